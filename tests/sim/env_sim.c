@@ -47,23 +47,22 @@ uint64_t sim_process_world_time(const struct sim_process *p, uint64_t local_us)
 {
     const struct sim_node *n = p->node;
     uint64_t now = n->sim->sched.now_us;
-    uint64_t at = now, step = 1;
 
-    while (p->clock_off_us + machine_now(n, at) < local_us) { /* doubles away, ... */
-        at = now + step;
-        step *= 2;
+    if (p->clock_off_us + machine_now(n, now) >= local_us) {
+        return now;
     }
-    uint64_t low = now, high = at;
-    while (low < high) { /* ... and searches back */
-        uint64_t middle = low + (high - low) / 2;
+    uint64_t local = local_us - p->clock_off_us - n->anchor_local_us;
+    uint64_t rate = (uint64_t)(SIM_PPM + n->drift_ppm);
+    uint64_t at = n->anchor_us + local / rate * SIM_PPM + local % rate * SIM_PPM / rate;
 
-        if (p->clock_off_us + machine_now(n, middle) < local_us) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+    /* Rounding leaves it a microsecond or two off. */
+    while (p->clock_off_us + machine_now(n, at) < local_us) {
+        at++;
     }
-    return low;
+    while (p->clock_off_us + machine_now(n, at - 1) >= local_us) {
+        at--;
+    }
+    return at;
 }
 
 static int64_t world_wall(struct env *e)

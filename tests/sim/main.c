@@ -10,7 +10,8 @@
  *          the other and says in shared memory where it is; when it dies, that seed has failed, and the
  *          next child goes on behind it.
  * FORMAT   For each failure the message, then "FAILED name seed N" and the command that replays it; the last
- *          line is "N passed, N failed". The exit status is 0 if and only if something ran and nothing failed.
+ *          lines are "N simulated seconds" and "N passed, N failed". The exit status is 0 if and only if something ran
+ *          and nothing failed.
  */
 #include "base/arena.h"
 #include "tests/sim/scenario.h"
@@ -19,6 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -46,7 +48,8 @@ const char *__asan_default_options(void)
 /* What the child tells the parent. */
 struct progress {
     uint64_t seed;
-    bool finished; /* all seeds; what fails then is the leak check */
+    uint64_t simulated_us; /* of all seeds that passed */
+    bool finished;         /* all seeds; what fails then is the leak check */
 };
 
 /* What processes that play scenarios side by side have in common. */
@@ -83,7 +86,8 @@ _Noreturn void scenario_fail(const char *file, int line, const char *format, ...
 }
 
 /* One world from beginning to end; its hash. */
-static uint64_t run_once(const struct scenario *s, const struct options *o, uint64_t seed)
+static uint64_t run_once(const struct scenario *s, const struct options *o, uint64_t seed,
+                         uint64_t *took_us)
 {
     struct sim_profile profile =
         o->calm ? sim_profile_calm() : sim_profile_from_seed(seed, s->with);
@@ -100,18 +104,24 @@ static uint64_t run_once(const struct scenario *s, const struct options *o, uint
         printf("%s seed %" PRIu64 ": hash %016" PRIx64 ", %" PRIu64 " events, %" PRIu64 " ms\n",
                s->name, seed, hash, sim_event_count(run.sim), sim_now(run.sim) / 1000);
     }
+    *took_us = sim_now(run.sim);
     sim_free(run.sim);
     arena_deinit(&arena);
     return hash;
 }
 
-static void run_seed(const struct scenario *s, const struct options *o, uint64_t seed)
+/* How many simulated microseconds it took. */
+static uint64_t run_seed(const struct scenario *s, const struct options *o, uint64_t seed)
 {
-    (void)alarm(SEED_SECONDS_MAX);
-    uint64_t hash = run_once(s, o, seed);
-    if (o->twice && run_once(s, o, seed) != hash) {
+    uint64_t took_us;
+
+    /* Processor time: a seed never waits, and a busy machine must not fail it. */
+    (void)setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = SEED_SECONDS_MAX}, NULL);
+    uint64_t hash = run_once(s, o, seed, &took_us);
+    if (o->twice && run_once(s, o, seed, &took_us) != hash) {
         scenario_fail(s->name, 0, "the same seed gave two histories");
     }
+    return took_us;
 }
 
 /* Runs seeds from `from` on in a child; true when all passed. */
@@ -126,7 +136,7 @@ static bool run_child(const struct scenario *s, const struct options *o, uint64_
     if (child == 0) {
         for (uint64_t seed = from; seed < o->from + o->count; seed++) {
             shared->seed = seed;
-            run_seed(s, o, seed);
+            shared->simulated_us += run_seed(s, o, seed);
         }
         shared->finished = true;
         exit(EXIT_SUCCESS); /* with the leak check */
@@ -273,6 +283,11 @@ int main(int argc, char **argv)
     ASSERT(all != MAP_FAILED);
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     bool good = run_all(&o, all);
+    uint64_t simulated_us = 0;
+    for (int i = 0; i < JOBS_MAX; i++) {
+        simulated_us += all->progress[i].simulated_us;
+    }
+    printf("%" PRIu64 " simulated seconds\n", simulated_us / 1000000);
     printf("%" PRIu64 " passed, %" PRIu64 " failed\n", all->ran - all->failed, all->failed);
     return all->ran == 0 || all->failed > 0 || !good;
 }

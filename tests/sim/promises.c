@@ -9,6 +9,7 @@
 #include "broker/peers/peers.h"
 #include "broker/replica/group_internal.h"
 #include "broker/replica/replica_id.h"
+#include "tests/sim/agreement.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/sim_mem.h"
 
@@ -32,6 +33,7 @@ struct reign {
         uint32_t term;
         uint64_t leader;
     } terms[TERMS_KEPT];
+    struct agreement agreement;
 };
 
 struct promises {
@@ -200,11 +202,10 @@ static void hear(struct promises *p, const struct plog_key *key, const struct ra
     s->term = MAX(s->term, m->term);
 }
 
-static const struct group *group_of(const struct promises *p, const struct plog_key *key,
-                                    int32_t node)
+static const struct group *group_of(const struct plog_key *key, int32_t node)
 {
     for (int i = 0; i < NODES_MAX; i++) {
-        const struct node *n = p->nodes[i].node;
+        const struct node *n = listening->nodes[i].node;
 
         if (n != NULL && n->broker_id == node) {
             return group_on(n->cores[core_of_partition(n, &key->topic_id, key->partition)], key);
@@ -216,7 +217,7 @@ static const struct group *group_of(const struct promises *p, const struct plog_
 static void take(struct core *on, const struct peer_message *m)
 {
     const struct plog_key key = {m->group, m->partition};
-    const struct group *to = group_on(on, &key), *from = group_of(listening, &key, m->node);
+    const struct group *to = group_on(on, &key), *from = group_of(&key, m->node);
     struct raft_message message;
     struct raft_snapshot snapshot;
     struct raft_wire_note note;
@@ -224,13 +225,18 @@ static void take(struct core *on, const struct peer_message *m)
     SCENARIO_CHECK(raft_wire_read(m->head, &message, &note, &snapshot) == OK,
                    "node %d says what makes no sense: %s", m->node, err_crumb());
     hear(listening, &key, &message);
+    struct agreement *agreement = &reign_of(listening, &key)->agreement;
     if (from != NULL) {
         compare(speaker_of(listening, &key, message.from), from);
+        agreement_look(agreement, from, group_of);
     }
     if (to != NULL) {
         compare(speaker_of(listening, &key, message.to), to);
     }
     groups_take(on, m);
+    if (to != NULL) {
+        agreement_look(agreement, to, group_of);
+    }
 }
 
 struct promises *promises_new(void)
@@ -278,6 +284,7 @@ void promises_free(struct promises *p)
     }
     map_for_each(&p->reigns, link)
     {
+        agreement_deinit(&CONTAINER_OF(link, struct reign, link)->agreement);
         sim_release(CONTAINER_OF(link, struct reign, link));
     }
     map_deinit(&p->speakers);

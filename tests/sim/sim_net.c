@@ -68,7 +68,7 @@ struct sim_connection *sim_connection_new(struct sim_node *from, struct sim_node
         c->ends[side].state = SIM_END_CONNECTING;
         p->cap = (uint32_t)sim_random_range(&s->net_random, s->profile.buffer_bytes_min,
                                             s->profile.buffer_bytes_max);
-        p->ring = sim_alloc(p->cap);
+        p->ring = sim_resize(NULL, p->cap);
     }
     list_add_last(&s->connections, &c->link);
     return c;

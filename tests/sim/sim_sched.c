@@ -110,7 +110,7 @@ static void take(struct sim_sched *q, struct sim_event *e)
 struct sim_event *sim_sched_add(struct sim_sched *q, uint64_t time_us, struct sim_what what,
                                 void (*fn)(void *), void *context)
 {
-    struct sim_event *e = sim_alloc(sizeof(*e));
+    struct sim_event *e = sim_resize(NULL, sizeof(*e));
 
     *e = (struct sim_event){.time = MAX(time_us, q->now_us),
                             .tie = sim_random_next(&q->random),

@@ -1,0 +1,89 @@
+"""Plays scenarios of whole clusters with fresh seeds until so many simulated hours have passed.
+
+An hour is one of a cluster, whatever the number of its nodes, and only seeds that pass count. Every failing seed is printed with
+the command that repeats it. The last line is "N passed, N failed".
+"""
+
+import argparse
+import collections
+import itertools
+import os
+import random
+import re
+import subprocess
+import sys
+from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
+from dataclasses import dataclass
+
+# Seeds in each round: most go to the scenarios with most kinds of faults.
+SEEDS = {
+    "clusters_lose_nothing_in_trouble": 120,
+    "transactions_in_a_cluster_are_whole_or_not_there": 50,
+    "partitions_move_in_trouble": 30,
+    "transactions_whose_partitions_move_are_whole_or_not_there": 20,
+    "a_cluster_begins_once": 20,
+    "clusters_go_on_without_one_disk": 15,
+    "clusters_mend_the_ends_of_logs": 10,
+    "clusters_fill_empty_disks_again": 10,
+    "clusters_mend_what_a_disk_has_lost": 5,
+    "clusters_restart_one_by_one": 5,
+}
+FAILURES_MAX = 100
+
+
+@dataclass
+class Tally:
+    passed: int = 0
+    failed: int = 0
+    hours: float = 0
+
+    def add(self, other: "Tally") -> None:
+        self.passed += other.passed
+        self.failed += other.failed
+        self.hours += other.hours
+
+
+def play(program: str, name: str, first: int) -> tuple[str, Tally]:
+    command = [program, name, "--seeds", str(first), str(SEEDS[name])]
+    out = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, check=False).stdout
+    end = re.search(r"^(\d+) simulated seconds\n(\d+) passed, (\d+) failed$", out, re.MULTILINE)
+    if end is None or int(end[2]) + int(end[3]) == 0:
+        print(f"{out}FAILED {' '.join(command)}: it ran no seed to its end", flush=True)
+        return name, Tally(failed=1)
+    print(out[: end.start()], end="", flush=True)
+    return name, Tally(int(end[2]), int(end[3]), int(end[1]) / 3600)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--program", required=True, help="weir_sim")
+    parser.add_argument("--hours", type=float, default=10, help="simulated ones (default 10)")
+    parser.add_argument("--first", type=int, default=random.randrange(10**6, 10**9), help="seed (default: drawn)")
+    parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="processes at once (default: one a core)")
+    args = parser.parse_args()
+    todo = ((name, args.first + n * count) for n in itertools.count() for name, count in SEEDS.items())
+    total = Tally()
+    each: dict[str, Tally] = collections.defaultdict(Tally)
+    running: set[Future[tuple[str, Tally]]] = set()
+    print(f"seeds from {args.first}", flush=True)
+    with ThreadPoolExecutor(args.jobs) as pool:
+        while True:
+            while len(running) < args.jobs and total.hours < args.hours and total.failed < FAILURES_MAX:
+                running.add(pool.submit(play, args.program, *next(todo)))
+            if not running:
+                break
+            done, running = wait(running, return_when=FIRST_COMPLETED)
+            before = int(total.hours)
+            for name, tally in (future.result() for future in done):
+                each[name].add(tally)
+                total.add(tally)
+            if int(total.hours) > before:
+                print(f"{int(total.hours)} of {args.hours:g} hours, {total.passed} seeds", file=sys.stderr)
+    for name, tally in [*each.items(), ("all", total)]:
+        print(f"{name:60} {tally.hours:7.1f} hours {tally.passed:7} seeds")
+    print(f"{total.passed} passed, {total.failed} failed")
+    return int(total.failed > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
