@@ -5,8 +5,8 @@
  * JOB      One at a time per log, in the core's flush lane (one after the other): finish cuts that are durable
  *          in the journal, write bytes up to the stable mark into one segment, write that segment's index when
  *          it is complete, write a checkpoint whose position is reached. Nothing but the checkpoint is synced.
- *          A log that streams is written up to its end, and stream.c has it synced. Much of it passes by the page cache
- *          (direct.c).
+ *          A log that streams is written up to its end, and stream.c has it synced. Large pieces of a busy log pass by
+ *          the page cache (direct.c).
  * WHEN     A log has FLUSH_BYTES_MIN waiting; too much memory is dirty; a journal file is to be recycled;
  *          the store is closed.
  * COUNTS   unflushed_from is the oldest journal generation with an entry that files do not show yet. A job
@@ -376,6 +376,7 @@ static void carry_bytes(struct plog *l, struct flush_job *f)
     f->upto = MIN(limit, segment_end(g));
     gather(l, f);
     f->direct = stream_passes_cache(l, f->upto - l->flushed_at);
+    l->files_written_us = l->store->now_us;
     if (g->sealed && g->index_loaded && f->upto == segment_end(g)) {
         /* Without it the samples are made again from the file. */
         (void)index_write(&g->index, g->summary.base_offset, g->summary.bytes, &f->index);
@@ -536,10 +537,10 @@ static void flush_done(struct store *s, struct store_job *j)
         release(f);
         return;
     }
-    l->stream.repeats = j->err != OK;
     if (j->err == OK) {
         succeeded(l, f);
     } else {
+        l->flush_failed_at = MAX(l->flush_failed_at, f->upto);
         undo(l, f);
         if (store_refusal_of(j->err) == ERR_NOSPACE) {
             l->dir_made = l->dir_made && !f->make_dirs;

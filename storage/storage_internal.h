@@ -72,7 +72,6 @@ struct stream {
     uint64_t named_next;          /* of one that is not durable yet; 0: none */
     uint64_t named_ticket;        /* with which that one is durable */
     bool loose;     /* the journal has entries past the newest SYNCED one that are older than it */
-    bool repeats;   /* its last flush failed, and left who knows what in the page cache */
     uint32_t heavy; /* groups in a row with much of it; while it flows, rounds with little */
 };
 
@@ -163,6 +162,7 @@ struct plog {
     uint64_t after_flush;         /* what it becomes when the job in flight succeeds */
     bool flush_busy;
     uint64_t flush_limit;         /* cut below what the flush in flight writes */
+    uint64_t flush_failed_at;     /* below: a failed flush may have left bytes in the page cache */
     uint64_t checkpoint_at;       /* of the last one written or taken */
     int64_t aged_ms;              /* retention.c's own */
     int64_t checkpoint_end;       /* next offset of the one on disk; 0: none */
@@ -183,13 +183,14 @@ struct plog {
     bool note_lost;   /* plog_note_lost() */
     bool blind;       /* it failed while it was opened: what it holds is not known */
     struct list_link
-        stranded_link;      /* store.stranded: only the journal surely has its last entries */
-    uint64_t stranded_from; /* the first journal generation with such an entry */
-    uint32_t cut_count;     /* how often the end went back */
-    uint64_t files_read_us; /* when a read last went to its files; 0: never */
-    uint32_t users;         /* jobs */
-    bool gone;              /* plog_free() or plog_delete() was called; freed with its last user */
-    bool delete_files;      /* plog_delete() */
+        stranded_link;         /* store.stranded: only the journal surely has its last entries */
+    uint64_t stranded_from;    /* the first journal generation with such an entry */
+    uint32_t cut_count;        /* how often the end went back */
+    uint64_t files_read_us;    /* when a read last went to its files; 0: never */
+    uint64_t files_written_us; /* the same of a flush */
+    uint32_t users;            /* jobs */
+    bool gone;         /* plog_free() or plog_delete() was called; freed with its last user */
+    bool delete_files; /* plog_delete() */
 };
 
 /* plog_raft.c: the first boundary at this offset, before the internal entries there. */

@@ -12,9 +12,9 @@
  *          a journal file is wanted back.
  * ROOM     A full journal gets a file back when no stream needs it any more, and for that they must be named anew. So some
  *          room is kept for SYNCED entries, and there are no more streams than it suffices for.
- * CACHE    Readers at the end of a log find it in memory, and nobody else needs the page cache, which costs more processor
- *          time than all the rest. So much at a time is written past it (direct.c), unless readers who lag behind come
- *          for the files.
+ * CACHE    Readers at the end of a log find it in memory, so the page cache serves only those that lag behind. It costs more
+ *          processor time than all the rest, and what gathers there holds up the journal when it is synced. So large pieces
+ *          of a busy log, stream or not, are written past it (direct.c), unless readers come for the files.
  * FAILURE  The sync of a stream's file fails: that log fails (failure.c), and what was not named is taken back.
  */
 #include "base/mem.h"
@@ -25,6 +25,7 @@ enum {
     LIGHT_ROUNDS = 16, /* in a row, before it ends */
     LIGHT_PART = 8,    /* of what makes a group heavy */
     READ_RECENTLY_US = 10 * 1000 * 1000,
+    WRITTEN_RECENTLY_US = 1000 * 1000,
     CLOSE_ROUNDS_MAX = 100000,
 };
 
@@ -33,13 +34,19 @@ static uint64_t heavy_bytes(const struct store *s)
     return s->config.stream_bytes == 0 ? (uint64_t)STORE_STREAM_BYTES : s->config.stream_bytes;
 }
 
+static bool is_within(const struct store *s, uint64_t then_us, uint64_t span_us)
+{
+    return then_us != 0 && s->now_us - then_us < span_us;
+}
+
 bool stream_passes_cache(const struct plog *l, uint64_t bytes)
 {
-    bool is_read =
-        l->files_read_us != 0 && l->store->now_us - l->files_read_us < (uint64_t)READ_RECENTLY_US;
+    const struct store *s = l->store;
+    bool is_busy = stream_flows(l) || (l->role == PLOG_RECORDS &&
+                                       is_within(s, l->files_written_us, WRITTEN_RECENTLY_US));
 
-    return stream_flows(l) && bytes >= heavy_bytes(l->store) / LIGHT_PART && !is_read &&
-           !l->stream.repeats;
+    return is_busy && bytes >= heavy_bytes(s) / LIGHT_PART &&
+           !is_within(s, l->files_read_us, READ_RECENTLY_US) && l->flushed_at >= l->flush_failed_at;
 }
 
 void stream_note_group(struct plog *l, uint64_t bytes)

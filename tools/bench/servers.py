@@ -29,13 +29,13 @@ class Kafka:
     name = "kafka"
 
     def __init__(self, *settings: str) -> None:
-        self.dir, self.settings, self.at = tempfile.mkdtemp(prefix="weir-bench-"), settings, ""
+        self.data, self.settings, self.at = tempfile.mkdtemp(prefix="weir-bench-"), settings, ""
 
     def __enter__(self) -> Self:
         for tries in range(3):
             port = free_port()
             try:
-                run(KAFKA, "start", self.dir, "-p", str(port), *self.settings, timeout=300)
+                run(KAFKA, "start", self.data, "-p", str(port), *self.settings, timeout=300)
             except AssertionError:  # its second port, the next one, was taken
                 if tries == 2:
                     raise
@@ -45,11 +45,11 @@ class Kafka:
         return self
 
     def __exit__(self, *_: object) -> None:
-        run(KAFKA, "stop", self.dir)
-        shutil.rmtree(self.dir, ignore_errors=True)
+        run(KAFKA, "stop", self.data)
+        shutil.rmtree(self.data, ignore_errors=True)
 
     def pid(self) -> int:
-        return int(next(pathlib.Path(self.dir).rglob("*pid*")).read_text(encoding="ascii"))
+        return int(next(pathlib.Path(self.data).rglob("*pid*")).read_text(encoding="ascii"))
 
 
 Server = Weir | Kafka

@@ -1,0 +1,109 @@
+#!/usr/bin/env python3
+"""tools/bench/upkeep.py: what retention and compaction cost, and what producers notice of them.
+
+    tools/dev bench upkeep [--only retention|compaction|cost] [--gb N] [--pairs N] [--kafka]
+
+A partition is filled with records of 1,000 bytes, not compressed, a million for each GB; every tenth repeats an earlier key.
+
+retention, compaction   16 producers of another topic wait for each answer. Their p99 is the median over spans of 2 s: while the
+                        partition's files go or are compacted, against the spans before and after.
+cost                    processor time and memory of that compaction on an idle broker; beside Apache Kafka if asked
+"""
+import argparse
+import pathlib
+import statistics
+import subprocess
+import time
+
+from servers import WEIR, Kafka, Server, Weir, cpu_seconds, load, memory_mib, run
+
+QUIET_SPANS, SPANS_MAX, SPAN_S, PATIENCE_S = 3, 20, 2, 900
+BEGIN = {"retention": ("-c", "retention.bytes=1"), "compaction": ("-c", "cleanup.policy=compact")}
+PROMPT = ("log.retention.check.interval.ms=500", "log.cleaner.backoff.ms=500", "log.segment.delete.delay.ms=0",
+          "log.segment.bytes=104857600")
+
+
+def weir(server: Server, *words: str) -> None:
+    run(WEIR, *words, "-b", server.at, timeout=120)
+
+
+def fill(server: Server, gb: float) -> list[pathlib.Path]:
+    """The files that are to go: all but the newest."""
+    weir(server, "topic", "create", "old", "-p", "1")
+    command = [WEIR, "produce", "old", "--input", r"%k\t%v", "-z", "none", "-b", server.at]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as producer:
+        assert producer.stdin is not None
+        value = b"v" * 980
+        producer.stdin.writelines(b"%010d\t%s\n" % (n if n % 10 else n // 2, value) for n in range(int(gb * 1e6)))
+    assert producer.returncode == 0
+    run("sync", timeout=PATIENCE_S)
+    return sorted(path for path in pathlib.Path(server.data).rglob("*.log") if "/old" in str(path))[:-1]
+
+
+class Work:
+    """Begins retention or compaction, and says when its last file has been removed or replaced."""
+
+    def __init__(self, server: Server, name: str, files: list[pathlib.Path]) -> None:
+        self.last, self.size, self.begin = files[-1], files[-1].stat().st_size, time.monotonic()
+        self.inode = self.last.stat().st_ino
+        weir(server, "topic", "alter", "old", *BEGIN[name])
+
+    def goes_on(self) -> bool:
+        assert time.monotonic() - self.begin < PATIENCE_S, f"{self.last} stays"
+        try:
+            now = self.last.stat()
+        except FileNotFoundError:
+            return False
+        return (now.st_ino, now.st_size) == (self.inode, self.size)
+
+    def wait(self) -> None:
+        while self.goes_on():
+            time.sleep(0.1)
+
+
+def span(server: Server) -> float:
+    return load("weir_produce_load", server, "load", 8, 16, SPAN_S, 1, 1000)["p99_ms"]
+
+
+def noticed(name: str, gb: float) -> str:
+    with Weir(*PROMPT) as server:
+        files = fill(server, gb)
+        weir(server, "topic", "create", "load", "-p", "8")
+        quiet = [span(server) for _ in range(QUIET_SPANS)]
+        work = Work(server, name, files)
+        beside = [span(server)]
+        while work.goes_on() and len(beside) < SPANS_MAX:
+            beside.append(span(server))
+        work.wait()
+        took = time.monotonic() - work.begin
+        quiet += [span(server) for _ in range(QUIET_SPANS)]
+    a, b = statistics.median(quiet), statistics.median(beside)
+    return (f"p99 {a:.2f} ms without (worst span {max(quiet):.2f}), {b:.2f} ms beside it (worst {max(beside):.2f}): "
+            f"{b / a:.2f}x; done after {took:.0f} s")
+
+
+def cost(server: Server, gb: float) -> str:
+    with server:
+        files = fill(server, gb)
+        before, held = cpu_seconds(server.pid()), memory_mib(server.pid(), "VmHWM")
+        work = Work(server, "compaction", files)
+        work.wait()
+        return (f"{server.name:5} {cpu_seconds(server.pid()) - before:.1f} CPU-s in {time.monotonic() - work.begin:.0f} s; "
+                f"most memory {memory_mib(server.pid(), 'VmHWM'):.0f} MiB, {held:.0f} before it")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--only", choices=[*BEGIN, "cost"])
+    parser.add_argument("--gb", type=float, default=2)
+    parser.add_argument("--pairs", type=int, default=1)
+    parser.add_argument("--kafka", action="store_true", help="also Apache Kafka's cost, in turn")
+    args = parser.parse_args()
+    for name in [args.only] if args.only else [*BEGIN, "cost"]:
+        for _ in range(args.pairs):
+            print(f"{name:11}", noticed(name, args.gb) if name in BEGIN else cost(Weir(*PROMPT), args.gb), flush=True)
+            if name == "cost" and args.kafka:
+                print(f"{name:11}", cost(Kafka(*PROMPT), args.gb), flush=True)
+
+
+main()
