@@ -6,6 +6,9 @@
  * NUMBERS  The controller gives the smallest that is free, and remembers for GRANT_US to which directory: until then the node
  *          has registered. A controller that is elected meanwhile may give one twice; then the second node is told that the
  *          number is taken.
+ * ADDRESS  A node registers a new address only when it has the metadata, and these are sent to its address. So the address
+ *          in its question is tried. The registered one holds again when the node falls silent there: it may have been a
+ *          second process with the same number.
  * OWNER    Core 0.
  */
 #include "broker/formation.h"
@@ -19,9 +22,10 @@
 #include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/metadata_members.h"
+#include "broker/metadata/neighbours.h"
 #include "broker/metadata/own_endpoints.h"
 
-enum { GRANTS_MAX = 32, GRANT_US = 60 * 1000 * 1000 };
+enum { GRANTS_MAX = 32, GRANT_US = 60 * 1000 * 1000, TRY_US = 5 * 1000 * 1000 };
 
 struct formation_desk {
     struct core *core;
@@ -36,6 +40,8 @@ struct formation_desk {
         struct uuid directory;
         uint64_t until_us;
     } grants[GRANTS_MAX];
+    struct timer tries; /* of addresses that are not registered */
+    uint64_t tried_us;
 };
 
 static struct formation_desk *desk_of(struct core *c)
@@ -265,13 +271,38 @@ static bool may_found(const struct node *n, int32_t node)
                                           : node == n->options.voters[0].node;
 }
 
-/* It has no metadata, and wants to follow them. */
+static void tries_end(struct timer *t)
+{
+    struct formation_desk *d = CONTAINER_OF(t, struct formation_desk, tries);
+
+    neighbours_end_tries(d->core);
+    if (d->core->now_us < d->tried_us + TRY_US) {
+        core_timer(d->core, t, TRY_US);
+    }
+}
+
+static void try_address(struct core *c, int32_t node, const struct env_endpoint *at)
+{
+    struct formation_desk *d = desk_of(c);
+
+    if (d == NULL) {
+        return; /* it asks again */
+    }
+    neighbours_try(c, node, at);
+    d->tried_us = c->now_us;
+    if (!timer_pending(&d->tries)) {
+        d->tries.fire = tries_end;
+        core_timer(c, &d->tries, TRY_US);
+    }
+}
+
+/* It wants to follow the metadata. Its vote may be needed before there is a controller. */
 static void take_in(struct core *c, int32_t node, const struct formation_message *m)
 {
     struct env_endpoint at;
 
-    if (metadata_decides(c) && formation_address(c, m, &at) && !peers_knows(c, node)) {
-        (void)peers_know(c, node, &at); /* else it asks again */
+    if ((metadata_decides(c) || peers_knows(c, node)) && formation_address(c, m, &at)) {
+        try_address(c, node, &at);
     }
     members_ask(c, replica_id_make(node, metadata_nonce(m->directory)));
 }
@@ -306,6 +337,7 @@ void formation_desk_free(struct core *c)
     if (d == NULL) {
         return;
     }
+    timer_wheel_cancel(&c->timers, &d->tries);
     if (d->lane != NULL) {
         env_lane_free(c->env, d->lane);
         core_jobs_drop(c);

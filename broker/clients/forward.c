@@ -4,21 +4,26 @@
  *          its answer.
  * HERE     What only this node can do stays: its loggers. So does a request that the controller has not answered: its
  *          handler says why nothing was changed.
+ * KNOWN    The reply waits until this node has the change, because the client's next request counts on it. A node that
+ *          cannot follow the metadata replies after CATCH_UP_US all the same: the change is made.
  * OWNER    The core of the connection.
  */
 #include "broker/clients/forward.h"
 
 #include "broker/metadata/controller_call.h"
+#include "broker/metadata/image.h"
 #include "protocol/frame.h"
 #include "schema/alter_configs.h"
 #include "schema/dispatch.h"
 #include "schema/incremental_alter_configs.h"
 
-enum { RESOURCE_BROKER_LOGGER = 8 };
+enum { RESOURCE_BROKER_LOGGER = 8, LOOK_US = 1000, CATCH_UP_US = 2 * 1000 * 1000 };
 
 struct forwarded {
     struct controller_call call;
     struct exchange *e;
+    struct timer look; /* whether this node has the change */
+    uint64_t until_us;
 };
 
 /* Loggers are each node's own; InitProducerId asks the controller by itself, if it needs to. */
@@ -54,16 +59,31 @@ static void given_up(struct request *rq)
     struct forwarded *f = rq->handler_state;
 
     controller_call_cancel(&f->call);
+    timer_wheel_cancel(&rq->core->timers, &f->look);
+}
+
+static void reply_when_known(struct timer *t)
+{
+    struct forwarded *f = CONTAINER_OF(t, struct forwarded, look);
+    struct request *rq = &f->e->rq;
+
+    if (image_version(rq->core->image) < f->call.version && rq->core->now_us < f->until_us) {
+        core_timer(rq->core, t, LOOK_US);
+        return;
+    }
+    rq->sent = NULL;
+    request_release(rq);
 }
 
 static void arrived(struct controller_call *call, struct bytes answer)
 {
-    struct exchange *e = CONTAINER_OF(call, struct forwarded, call)->e;
+    struct forwarded *f = CONTAINER_OF(call, struct forwarded, call);
+    struct exchange *e = f->e;
     struct request *rq = &e->rq;
 
-    rq->sent = NULL;
-    rq->handler_state = NULL;
     if (!answers(e, answer)) {
+        rq->sent = NULL;
+        rq->handler_state = NULL;
         e->row->handle(rq, rq->in, rq->out);
         request_release(rq);
         return;
@@ -77,7 +97,9 @@ static void arrived(struct controller_call *call, struct bytes answer)
         e->slices = &e->one_slice;
         e->slice_count = 1;
     }
-    request_release(rq);
+    f->until_us = rq->core->now_us + CATCH_UP_US;
+    f->look = (struct timer){.fire = reply_when_known};
+    reply_when_known(&f->look);
 }
 
 bool forward_request(struct exchange *e, struct bytes frame)

@@ -22,6 +22,7 @@ struct served {
     const struct dispatch_row *row;
     struct peer_question *question;
     size_t charged;
+    bool tells_version; /* of the metadata, behind the frame */
 };
 
 static void served_free(struct core *c, struct served *s)
@@ -49,7 +50,8 @@ static struct bytes encode(struct served *s)
     const struct api_info *api = s->row->api;
     int16_t version = s->rq.version;
     size_t body = message_size(api->response, version, s->rq.out);
-    size_t total = 1 + frame_response_size(api, version) + body;
+    size_t total =
+        1 + frame_response_size(api, version) + body + (s->tells_version ? sizeof(int64_t) : 0);
     uint8_t *at = s->arena.exhausted ? NULL : arena_alloc(&s->arena, total);
 
     if (at == NULL) {
@@ -59,6 +61,9 @@ static struct bytes encode(struct served *s)
     wire_put_u8(&w, CONTROLLER_ANSWERED);
     frame_write_response(&w, api, version, s->rq.correlation_id, body);
     message_write(&w, api->response, version, s->rq.out);
+    if (s->tells_version) {
+        wire_put_u64(&w, (uint64_t)image_version(s->rq.core->image));
+    }
     ASSERT(w.at == w.end);
     return (struct bytes){at, total};
 }
@@ -155,6 +160,7 @@ static void serve(struct core *c, const struct peer_message *m, struct peer_ques
         budget_force(&c->connections->budget, held - s->charged);
         s->charged = held;
     }
+    s->tells_version = m->kind == PEER_CONTROLLER && m->head.len > 0;
     s->rq.holds = 1;
     s->row->handle(&s->rq, s->rq.in, s->rq.out);
     request_release(&s->rq);

@@ -59,12 +59,23 @@ static void end(struct controller_call *call, struct bytes answer)
     call->done(call, answer);
 }
 
+static void take_answer(struct controller_call *call, struct bytes answer)
+{
+    struct wire_reader r = wire_reader_of(answer);
+    struct bytes frame = bytes_slice(answer, 0, FRAME_LENGTH_BYTES + (size_t)wire_u32(&r));
+
+    r = wire_reader_of(bytes_slice(answer, frame.len, answer.len));
+    int64_t version = (int64_t)wire_u64(&r);
+    call->version = r.err == OK ? version : 0;
+    end(call, frame);
+}
+
 static void answered(struct core *on, struct peer_call *c, enum err e, struct bytes answer)
 {
     struct controller_call *call = CONTAINER_OF(c, struct controller_call, call);
 
     if (e == OK && answer.len > 0 && answer.at[0] == CONTROLLER_ANSWERED) {
-        end(call, bytes_slice(answer, 1, answer.len));
+        take_answer(call, bytes_slice(answer, 1, answer.len));
     } else if (on->now_us >= call->until_us ||
                (e == OK && (answer.len == 0 || answer.at[0] == CONTROLLER_REFUSED))) {
         end(call, BYTES_NULL);
@@ -77,8 +88,11 @@ static void ask(struct controller_call *call)
 {
     struct core *c = call->core;
     int32_t controller = image_controller_id(c->image);
-    const struct peer_message question = {
-        .node = controller, .kind = PEER_CONTROLLER, .body = &call->frame, .body_count = 1};
+    const struct peer_message question = {.node = controller,
+                                          .kind = PEER_CONTROLLER,
+                                          .head = BYTES("v"),
+                                          .body = &call->frame,
+                                          .body_count = 1};
 
     if (c->now_us >= call->until_us) {
         end(call, BYTES_NULL);

@@ -17,7 +17,8 @@ enum {
     CONTROLLER_RETRY_US = 100 * 1000,
 };
 
-/* The first byte of what the controller answers; the frame follows. */
+/* The first byte of what the controller answers; the frame follows. If the question has a head, the i64 version of the
+ * controller's metadata follows the frame; older builds neither ask for it nor send it. */
 enum controller_status {
     CONTROLLER_ANSWERED = 0,
     CONTROLLER_ELSEWHERE = 1, /* or too much to do: ask again */
@@ -30,6 +31,7 @@ struct controller_call {
     /* Once, never inside controller_call_start(). `answer`: the frame with its size, there during the call only. Null: there
      * is none, and asking again is of no use. */
     void (*done)(struct controller_call *call, struct bytes answer);
+    int64_t version; /* for done(): an image of this version has what was changed; 0: not known */
     /* controller_call.c's own from here on. */
     struct core *core;
     struct peer_call call;

@@ -84,6 +84,24 @@ static void meet(struct core *c, const struct image_broker *b)
     }
 }
 
+void neighbours_try(struct core *c, int32_t node, const struct env_endpoint *at)
+{
+    if (!is_voter(c->node, node) && !peers_is_alive(c, node)) {
+        (void)peers_know(c, node, at); /* else it asks again */
+    }
+}
+
+void neighbours_end_tries(struct core *c)
+{
+    for (int32_t i = 0; i < image_broker_count(c->image); i++) {
+        const struct image_broker *b = image_broker_at(c->image, i);
+
+        if (!peers_is_alive(c, b->id)) {
+            meet(c, b);
+        }
+    }
+}
+
 void neighbours_image_changed(struct core *c, const struct image *old)
 {
     if (c->peers == NULL) {

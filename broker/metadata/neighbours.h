@@ -16,3 +16,9 @@ bool neighbour_address(const struct core *c, const struct image_broker *b,
                        struct env_endpoint *out);
 enum err neighbours_open(struct core *c);
 void neighbours_image_changed(struct core *c, const struct image *old);
+
+/* A node says where it is before it has registered. This core looks for it there, unless it answers at the address that is
+ * known, or the settings name one. */
+void neighbours_try(struct core *c, int32_t node, const struct env_endpoint *at);
+/* Nodes that do not answer are looked for at their registered addresses again. */
+void neighbours_end_tries(struct core *c);

@@ -2,7 +2,7 @@
  *
  * PROMISE  There is one cluster, whatever happens to the controllers while it begins. All nodes follow its metadata, the
  *          controllers alone vote about them, and partitions are on brokers only. One node more than there is room for is
- *          turned away, and takes no other's place.
+ *          turned away, and takes no other's place. A broker may come back at another address, with its disk or without.
  */
 #include "base/mem.h"
 #include "broker/config/config.h"
@@ -11,7 +11,11 @@
 #include "broker/metadata/auto_create.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/metadata_members.h"
+#include "broker/metadata/registration.h"
 #include "broker/node_life.h"
+#include "broker/peers/peers.h"
+#include "schema/create_topics.h"
+#include "tests/sim/kafka_link.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/scenario.h"
 
@@ -20,7 +24,10 @@
 enum {
     CONTROLLERS = 3,
     NODES = 20,
-    ROOM = 5, /* where one node is too many */
+    FEW_NODES = 6,
+    CREATE_VERSION = 7,
+    ASKED = 4, /* a broker with one core */
+    ROOM = 5,  /* where one node is too many */
     PORT = 9092,
     TROUBLE_US = 6 * 1000 * 1000,
     GAP_US_MAX = 800 * 1000,
@@ -36,6 +43,7 @@ struct place {
     struct node *node;                      /* NULL: down */
     struct env_endpoint seeds[CONTROLLERS]; /* the other controllers */
     int seed_count;
+    const char *data_dir;
 };
 
 struct world {
@@ -64,6 +72,7 @@ static void place_add(struct world *w, int at)
     (void)snprintf(host, sizeof(host), "10.0.0.%d", at + 1);
     (void)snprintf(id, sizeof(id), "%d", at);
     (void)snprintf(listeners, sizeof(listeners), "PLAINTEXT://%s:%d", host, PORT);
+    p->data_dir = "/data";
     p->machine = sim_node_add(w->run->sim, host);
     SCENARIO_CHECK(config_new(&p->config) == OK, "config");
     set(p->config, "listeners", listeners);
@@ -85,7 +94,7 @@ static void start(struct world *w, int at)
     struct node_options options = {
         .env = sim_node_env(p->machine),
         .config = p->config,
-        .data_dir = BYTES("/data"),
+        .data_dir = bytes_of(p->data_dir),
         .core_count = 1 + at % 2,
         .memory_bytes = 64 << 20,
         .seeds = p->seeds,
@@ -263,4 +272,149 @@ SCENARIO(a_node_too_many_is_turned_away, SIM_FEW_SEEDS)
     }
     SCENARIO_CHECK(outside == 1, "%d nodes have no metadata", outside);
     strike(w);
+}
+
+/* ---- addresses that change ---- */
+
+static void end_process(struct world *w, int at)
+{
+    sim_node_kill(w->places[at].machine);
+    down(w, w->places[at].machine);
+    (void)sim_node_restart(w->places[at].machine);
+}
+
+static int controller_of(const struct world *w)
+{
+    return image_controller_id(node_core(w->places[CONTROLLERS].node, 0)->image);
+}
+
+static struct world *whole_world(struct scenario_run *run)
+{
+    struct world *w = world_new(run, FEW_NODES, FEW_NODES);
+
+    SCENARIO_CHECK(sim_run_until(run->sim, is_whole, w, CALM_US), "there is no cluster");
+    return w;
+}
+
+static bool last_is_registered(void *context)
+{
+    const struct world *w = context;
+
+    return registration_stands(node_core(w->places[w->count - 1].node, 0));
+}
+
+SCENARIO(a_broker_comes_back_at_another_address, SIM_FEW_SEEDS)
+{
+    struct world *w = whole_world(run);
+    int last = w->count - 1, controller = controller_of(w);
+
+    end_process(w, last);
+    if (run->seed % 2 == 0) {
+        w->places[last].data_dir = "/empty";
+    } else { /* its metadata name a controller that is none any more */
+        end_process(w, controller);
+        sim_run_for(run->sim, TROUBLE_US);
+        start(w, controller);
+    }
+    set(w->places[last].config, "listeners", "PLAINTEXT://10.0.0.6:9999");
+    start(w, last);
+    SCENARIO_CHECK(sim_run_until(run->sim, last_is_registered, w, CALM_US), "it is not taken in");
+    make_a_topic(w);
+    strike(w);
+}
+
+static bool twin_is_reached(void *context)
+{
+    const struct world *w = context;
+
+    return peers_is_alive(node_core(w->places[controller_of(w)].node, 0), w->count - 1);
+}
+
+SCENARIO(a_broker_is_found_again_when_its_twin_has_gone, SIM_FEW_SEEDS)
+{
+    struct world *w = whole_world(run);
+    int last = w->count - 1, twin = w->count;
+
+    for (int i = 0; i < last; i++) {
+        sim_net_cut_both(w->places[i].machine, w->places[last].machine);
+    }
+    sim_run_for(run->sim, TROUBLE_US);
+    place_add(w, twin);
+    set(w->places[twin].config, "node.id", "5");
+    start(w, twin);
+    SCENARIO_CHECK(sim_run_until(run->sim, twin_is_reached, w, CALM_US), "the twin is not reached");
+    sim_node_kill(w->places[twin].machine);
+    node_free(w->places[twin].node);
+    config_free(w->places[twin].config);
+    sim_net_heal_all(run->sim);
+    sim_run_for(run->sim, CALM_US / 4);
+    make_a_topic(w);
+    strike(w);
+}
+
+/* ---- a change that another node decides ---- */
+
+struct creator {
+    struct kafka_link link;
+    struct world *world;
+    bool answered;
+};
+
+static void creator_up(void *context)
+{
+    struct creator *c = context;
+    struct create_topics_request rq;
+
+    create_topics_request_init(&rq);
+    rq.topics = create_topics_request_topics_new(c->world->run->arena, 1);
+    rq.topics.at[0].name = TOPIC;
+    rq.topics.at[0].num_partitions = 1;
+    rq.topics.at[0].replication_factor = 1;
+    rq.timeout_ms = 0;
+    kafka_link_send(&c->link, API_CREATE_TOPICS, CREATE_VERSION, &rq, 0);
+}
+
+static void creator_down(void *context)
+{
+    (void)context; /* the link connects again */
+}
+
+static void creator_answer(void *context, const struct kafka_link_waiting *asked, struct bytes body)
+{
+    struct creator *c = context;
+
+    (void)asked;
+    (void)body;
+    c->answered = true;
+    SCENARIO_CHECK(topic_at(c->world, ASKED) != NULL, "the node does not know what it has made");
+}
+
+static bool creator_step(void *context)
+{
+    struct creator *c = context;
+
+    kafka_link_poll(&c->link, GAP_US_MAX);
+    return !c->answered;
+}
+
+SCENARIO(a_node_knows_the_topic_that_was_made_through_it, SIM_FEW_SEEDS)
+{
+    struct creator c = {.world = whole_world(run)};
+    struct env *env = sim_node_env(sim_node_add(run->sim, "10.0.1.1"));
+    struct env_thread *thread;
+
+    sim_run_for(run->sim, TROUBLE_US);
+    sim_disk_fault_add(
+        sim_node_disk(c.world->places[ASKED].machine),
+        &(struct sim_disk_fault){
+            .op = SIM_DISK_SYNC, .path_part = "/journal/", .nth = 1, .slow_us = GAP_US_MAX});
+    kafka_link_init(&c.link, env, "10.0.0.5", PORT);
+    c.link.up = creator_up;
+    c.link.down = creator_down;
+    c.link.answer = creator_answer;
+    c.link.context = &c;
+    SCENARIO_CHECK(env_thread_start(env, "creator", creator_step, &c, &thread) == OK, "a client");
+    env_thread_join(env, thread);
+    kafka_link_deinit(&c.link);
+    strike(c.world);
 }

@@ -88,7 +88,7 @@ TEST(a_topic_asked_for_at_any_node_is_made_by_the_controller)
     place_init(p, arena);
     for (int again = 0; again < 2; again++) {
         ask(p, API_CREATE_TOPICS, &in, &out);
-        run(p, SECOND_US);
+        run(p, 3 * SECOND_US); /* the first node waits for the change, which never comes here */
         CHECK_EQ(p->answers, 1 + again);
         CHECK_EQ(out.topics.len, 1);
         CHECK_EQ(out.topics.at[0].error_code, again ? KAFKA_TOPIC_ALREADY_EXISTS : KAFKA_NONE);
@@ -109,7 +109,7 @@ quorum(struct place *p, struct bytes topic, int32_t partition, struct describe_q
     in.topics.at[0].partitions = describe_quorum_request_partitions_new(p->arena, 1);
     in.topics.at[0].partitions.at[0].partition_index = partition;
     ask(p, API_DESCRIBE_QUORUM, &in, out);
-    run(p, SECOND_US);
+    run(p, 3 * SECOND_US);
     CHECK_EQ(out->topics.len, 1);
     CHECK_EQ(out->topics.at[0].partitions.len, 1);
     return &out->topics.at[0].partitions.at[0];
@@ -208,19 +208,19 @@ TEST(settings_are_changed_by_the_controller_and_loggers_by_the_node_itself)
     struct incremental_alter_configs_request in =
         alteration(arena, RESOURCE_BROKER, BYTES(""), BYTES("message.max.bytes"), BYTES("5000"));
     ask(p, API_INCREMENTAL_ALTER_CONFIGS, &in, &out);
-    run(p, SECOND_US);
+    run(p, 3 * SECOND_US);
     CHECK_EQ(p->answers, 1);
     CHECK_EQ(out.responses.at[0].error_code, KAFKA_NONE);
     CHECK_EQ(image_resource_count(node_core(p->at[CONTROLLER].node, 0)->image), 1);
     CHECK_EQ(image_resource_count(node_core(p->at[FIRST].node, 0)->image), 0);
     in = alteration(arena, RESOURCE_BROKER, BYTES("1"), BYTES("background.threads"), BYTES("9"));
     ask(p, API_INCREMENTAL_ALTER_CONFIGS, &in, &out);
-    run(p, SECOND_US);
+    run(p, 3 * SECOND_US);
     CHECK_EQ(out.responses.at[0].error_code, KAFKA_NONE); /* of broker 1, decided by broker 2 */
     CHECK_EQ(image_resource_count(node_core(p->at[CONTROLLER].node, 0)->image), 2);
     in = alteration(arena, 8, BYTES("1"), BYTES("root"), BYTES("ERROR"));
     ask(p, API_INCREMENTAL_ALTER_CONFIGS, &in, &out);
-    run(p, SECOND_US);
+    run(p, 3 * SECOND_US);
     CHECK_EQ(p->answers, 3);
     CHECK_EQ(out.responses.at[0].error_code, KAFKA_NONE); /* node 2 would refuse it */
     place_free(p);
@@ -241,7 +241,7 @@ TEST(a_controller_that_comes_back_in_time_is_asked_again)
     (void)sim_node_restart(p->at[CONTROLLER].machine);
     node_up(p, CONTROLLER);
     meet(p, CONTROLLER);
-    run(p, 4 * SECOND_US);
+    run(p, 6 * SECOND_US);
     CHECK_EQ(p->answers, 1);
     CHECK_EQ(out.topics.at[0].error_code, KAFKA_NONE);
     CHECK(knows(p, CONTROLLER, BYTES("t")));
