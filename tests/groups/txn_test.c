@@ -134,6 +134,20 @@ TEST(a_transaction_that_takes_too_long_is_aborted)
     txn_rig_end(r);
 }
 
+TEST(a_fenced_producer_does_not_take_the_end_of_its_successor_for_its_own)
+{
+    struct txn_rig *r = txn_rig_new(arena);
+    struct txn_given first = txn_init(r, "id"), second = txn_init(r, "id");
+
+    r->end_version = 4; /* the successor keeps its epoch */
+    CHECK_EQ(txn_add(r, "id", second, "t", 2), KAFKA_NONE);
+    CHECK_EQ(txn_finish(r, "id", &second, false), KAFKA_NONE);
+    txn_marked(r);
+    r->end_version = 5;
+    CHECK_EQ(txn_finish(r, "id", &first, false), KAFKA_PRODUCER_FENCED);
+    txn_rig_end(r);
+}
+
 TEST(a_producer_that_recovers_gets_the_next_epoch_and_the_same_when_it_asks_again)
 {
     struct txn_rig *r = txn_rig_new(arena);

@@ -143,14 +143,16 @@ static void prepare(struct txns *t, struct txn *one, const struct ending *e)
     }
 }
 
-/* Sent again, and the first one was carried out: it has the epoch before the current one. */
+/* Sent again, and the first one was carried out: it has the epoch before the current one. If the last end raised no
+ * epoch, the current one was given to another producer. */
 static bool is_retry(const struct transaction_log_value *v, const struct ending *e)
 {
     bool rotated = e->producer_id == v->previous_producer_id &&
                    e->producer_epoch == TXN_EPOCH_LAST && v->producer_epoch == 0;
 
-    return e->bumps && (rotated || (e->producer_id == v->producer_id &&
-                                    v->producer_epoch == e->producer_epoch + 1));
+    return e->bumps && v->client_transaction_version >= TXN_BUMPS_EPOCH &&
+           (rotated ||
+            (e->producer_id == v->producer_id && v->producer_epoch == e->producer_epoch + 1));
 }
 
 /* What the epochs say. */
