@@ -301,13 +301,7 @@ bool members_lead_handed_over(struct core *c)
 {
     struct metadata *m = c->index == 0 ? c->metadata : NULL;
 
-    if (m != NULL && !m->handed_over && !replica_lead_is_open(&m->replica)) {
-        m->handed_over = true;
-        m->hands_over = m->replica.role.serving;
-        replica_hand_over(&m->replica, 0);
-    }
-    return m == NULL ||
-           (m->handed_over && !(m->hands_over && replica_is_handing_over(&m->replica)));
+    return m == NULL || replica_retire(&m->replica);
 }
 
 void members_image_changed(struct core *c, const struct image *old)

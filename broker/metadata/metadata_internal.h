@@ -33,8 +33,7 @@ struct metadata {
     struct core *core;
     struct metadata_asked asked[METADATA_ASKED_MAX];
     int asked_count;
-    bool handed_over, hands_over; /* the node is about to end */
-    struct replica replica;       /* of its log */
+    struct replica replica; /* of its log */
     struct metadata_snapshots *snapshots;
     const struct image *durable; /* what may be published */
     const struct image *draft;

@@ -1,7 +1,5 @@
 /* broker/partition/leads.c: leads go to other replicas on purpose.
  *
- * ONCE     A node that ends hands each lead over once: if all end together, the last ones keep what comes back to them. It stays
- *          until the next leader serves, and while none is known: the others may need its vote.
  * IN SYNC  The preferred replica gets the lead only when it has kept up: else clients would wait for it.
  * OWNER    The core of the partitions.
  */
@@ -23,12 +21,7 @@ bool leads_handed_over(struct core *c)
     {
         struct partition *p = CONTAINER_OF(link, struct partition, link);
 
-        if (!p->handed_over && !replica_lead_is_open(&p->replica)) {
-            p->handed_over = true;
-            p->hands_over = p->replica.role.serving;
-            replica_hand_over(&p->replica, 0);
-        }
-        all = all && p->handed_over && !(p->hands_over && replica_is_handing_over(&p->replica));
+        all = replica_retire(&p->replica) && all;
     }
     return all;
 }

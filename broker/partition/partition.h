@@ -48,7 +48,6 @@ struct partition {
     struct partition_mark marks[PARTITION_MARKS]; /* what lies between the two; in order */
     int mark_count;
     int32_t image_epoch, image_leader_epoch; /* of the partition, in the image that it follows */
-    bool handed_over, hands_over; /* broker/partition/leads.c: the node is about to end */
     bool reassigning;  /* broker/partition/reassign.h: its members may have to change ... */
     bool reassigned;   /* ... and have, the controller is to hear it */
     bool lead_offered; /* it leads, and is to leave: another one was asked to take over first */

@@ -99,6 +99,8 @@ struct replica {
     bool (*may_begin)(void *context, int64_t log_start, int32_t node);
     bool (*pace)(void *context, struct replica_pace *p);
     bool paced;
+    bool retires;
+    struct replica_role retired_as; /* when replica_retire() first knew of a leader */
     void *context;
 };
 
@@ -151,6 +153,10 @@ int replica_members(const struct replica *r, struct replica_member *out, bool *s
 /* Hands the lead to this member, or (0) to one that has most and is alive. Appends are refused from now on (ERR_NOT_LEADER),
  * those under way are committed first. It goes on as before when that takes longer than an election. */
 void replica_hand_over(struct replica *r, uint64_t to);
+/* The node is about to end: call it with each turn until it is true. A leader tries to hand over until the next one serves.
+ * A lead that comes back later is kept, because all nodes may be ending. False also while no leader is known: the others may
+ * need this vote. */
+bool replica_retire(struct replica *r);
 /* Is `pace` to be asked from now on? */
 void replica_pace_set(struct replica *r, bool paced);
 /* Until another one serves, or this one goes on. */

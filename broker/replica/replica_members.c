@@ -120,3 +120,15 @@ void replica_hand_over(struct replica *r, uint64_t to)
         group_hand_over(r->group, to);
     }
 }
+
+bool replica_retire(struct replica *r)
+{
+    if (!replica_lead_is_open(r)) {
+        r->retired_as = r->retires ? r->retired_as : r->role;
+        r->retires = true;
+        if (r->role.epoch == r->retired_as.epoch) {
+            replica_hand_over(r, 0);
+        }
+    }
+    return r->retires && !(r->retired_as.serving && replica_is_handing_over(r));
+}
