@@ -90,55 +90,53 @@ void cluster_stage_blackout(struct cluster_stage *s)
     }
 }
 
-static bool stop_is_over(void *context)
+/* The partitions that it serves, one bit for each. */
+static uint32_t served_by(struct node *n)
 {
-    return node_stopped(context);
-}
-
-/* Does a broker serve it? */
-static bool is_served(const struct cluster_stage *s, const struct uuid *topic, int32_t partition)
-{
-    for (int i = 0; i < s->count; i++) {
-        struct node *n = s->brokers[i].node;
-        if (n == NULL) {
-            continue;
-        }
-        const struct partition *p =
-            partition_find(node_core(n, core_of_partition(n, topic, partition)), topic, partition);
-        if (p != NULL && p->replica.role.serving) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool all_are_served(const struct cluster_stage *s)
-{
-    const struct node *any = s->brokers[0].node != NULL ? s->brokers[0].node : s->brokers[1].node;
     const struct image_topic *topic =
-        image_topic_by_name(node_core(any, 0)->image, BYTES(NODE_TOPIC));
+        image_topic_by_name(node_core(n, 0)->image, BYTES(NODE_TOPIC));
+    uint32_t bits = 0;
 
     for (int32_t i = 0; i < topic->partition_count; i++) {
-        if (!is_served(s, &topic->id, i)) {
-            return false;
-        }
+        const struct partition *p =
+            partition_find(node_core(n, core_of_partition(n, &topic->id, i)), &topic->id, i);
+
+        bits |= p != NULL && p->replica.role.serving ? 1U << i : 0;
     }
-    return true;
+    return bits;
+}
+
+/* Other partitions may lose their leader at any time, since the network may stall. */
+struct stopping {
+    const struct cluster_stage *stage;
+    int broker;
+    uint32_t owed; /* partitions that it served, and that no other broker has served since */
+};
+
+static bool stop_is_over(void *context)
+{
+    struct stopping *x = context;
+
+    for (int i = 0; i < x->stage->count && x->owed != 0; i++) {
+        x->owed &= i == x->broker ? ~0U : ~served_by(x->stage->brokers[i].node);
+    }
+    return node_stopped(x->stage->brokers[x->broker].node);
 }
 
 void cluster_stage_stop(struct cluster_stage *s, int broker)
 {
     struct cluster_broker *b = &s->brokers[broker];
+    struct stopping x = {s, broker, served_by(b->node)};
 
     sim_note(s->run->sim, "clean stop of broker %d", broker);
     node_stop_begin(b->node);
-    SCENARIO_CHECK(sim_run_until(s->run->sim, stop_is_over, b->node, STOP_US_MAX),
+    SCENARIO_CHECK(sim_run_until(s->run->sim, stop_is_over, &x, STOP_US_MAX),
                    "broker %d does not stop", broker);
     SCENARIO_CHECK(node_stop(b->node) == OK, "node_stop: %s", err_crumb());
     sim_node_kill(b->machine);
     cluster_stage_down(s, broker);
-
-    SCENARIO_CHECK(all_are_served(s), "broker %d is gone, and partitions have no leader", broker);
+    SCENARIO_CHECK(x.owed == 0, "broker %d is gone, and has not handed over partitions %#x", broker,
+                   x.owed);
 }
 
 /* ---- moving ---- */
