@@ -20,6 +20,7 @@
 
 enum {
     TICK_US = 1000,
+    LOOKED_AT_MAX = 8, /* timers of a slot, to find the first */
     SLOT_DUE = TIMER_WHEEL_LEVELS * TIMER_WHEEL_SPAN,
     DIGIT_MASK = TIMER_WHEEL_SPAN - 1
 };
@@ -99,10 +100,26 @@ static uint64_t next_slot(const struct timer_wheel *w, unsigned *level)
     return UINT64_MAX;
 }
 
+/* A slot of a higher level begins before its timers are due. Looking at a few of them costs less than a wake that only
+ * moves them down. */
+static uint64_t next_tick(const struct timer_wheel *w)
+{
+    unsigned level = 0;
+    uint64_t begin = next_slot(w, &level), first = UINT64_MAX;
+    const struct list *slot = &w->slots[level * TIMER_WHEEL_SPAN + digit(begin, level)];
+
+    if (level == 0 || slot->len > LOOKED_AT_MAX) {
+        return begin;
+    }
+    list_for_each (slot, link) {
+        first = MIN(first, CONTAINER_OF(link, const struct timer, link)->due_tick);
+    }
+    return first;
+}
+
 uint64_t timer_wheel_next_us(const struct timer_wheel *w)
 {
-    unsigned level;
-    uint64_t tick = list_empty(&w->due) ? next_slot(w, &level) : w->tick;
+    uint64_t tick = list_empty(&w->due) ? next_tick(w) : w->tick;
 
     return tick == UINT64_MAX ? UINT64_MAX : w->origin_us + tick * TICK_US;
 }

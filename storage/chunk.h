@@ -44,6 +44,7 @@ void chunk_unref(struct chunk *c);
 /* -- storage's own -- */
 
 enum {
+    CHUNK_BYTES_FIRST = 512, /* of a log: an idle replica never needs more */
     CHUNK_BYTES_MIN = 4 << 10,
     CHUNK_BYTES_MAX = 1 << 20,
     CHUNK_LAID_BYTES_MIN = 128 << 10, /* from this size on chunk_lay() has room */

@@ -67,7 +67,7 @@ enum err plog_make(struct store *s, const struct plog_config *config, struct plo
     l->end.max_timestamp = l->stable.max_timestamp = l->flying.max_timestamp = BATCH_NO_TIMESTAMP;
     l->end.at = l->stable.at = l->flying.at = l->journaled.at = LOG_AT_FIRST;
     l->flushed_at = l->checkpoint_at = LOG_AT_FIRST;
-    l->chunk_bytes = CHUNK_BYTES_MIN;
+    l->chunk_bytes = CHUNK_BYTES_FIRST;
     l->first_term = -1;
     list_init(&l->segments);
     list_init(&l->chunks);

@@ -54,13 +54,13 @@ void in_sync_begin(struct partition *p, const struct image_topic *topic)
     replicas_behind_heard(topic, p->key.partition, p->replica.role.epoch, p->behind);
 }
 
-void in_sync_look(struct partition *p)
+bool in_sync_look(struct partition *p)
 {
     const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
     struct replica_sync s;
 
     if (p->replica.group == NULL || !p->replica.role.serving || topic == NULL) {
-        return;
+        return false;
     }
     find(p, &s);
     uint32_t behind = bits_of(&topic->partitions[p->key.partition], &s);
@@ -69,4 +69,5 @@ void in_sync_look(struct partition *p)
         replicas_behind_heard(topic, p->key.partition, p->replica.role.epoch, behind);
         leader_news_tell(p);
     }
+    return !s.rests;
 }

@@ -12,5 +12,6 @@
 bool in_sync_enough(const struct partition *p);
 /* It leads from now on: it lacks nothing itself, and of the others it knows what the last leader said. */
 void in_sync_begin(struct partition *p, const struct image_topic *topic);
-/* Called now and then on the leader: tells the others when something has changed. */
-void in_sync_look(struct partition *p);
+/* Called now and then on the leader: tells the others when something has changed. False: nothing will before its
+ * replica moves or has another role. */
+bool in_sync_look(struct partition *p);

@@ -177,6 +177,7 @@ static void log_moved(void *context, enum err e)
     struct partition *p = context;
 
     partition_enter(p);
+    upkeep_replica_moved(p);
     follow_watermark(p);
     transactions_forget_ended(partition_transactions(p),
                               MIN(partition_high_watermark(p), plog_written_end(p->log)));
@@ -264,6 +265,7 @@ static void role_changed(void *context)
     const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
 
     partition_enter(p);
+    upkeep_replica_moved(p);
     if (topic != NULL) {
         tell_leader(p, topic);
     }

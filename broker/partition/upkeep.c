@@ -184,7 +184,9 @@ static uint64_t look_at_some(struct core *c, struct core_chore *chore)
         if (link == NULL) {
             return IN_SYNC_US;
         }
-        in_sync_look(CONTAINER_OF(link, struct partition, in_sync_link));
+        if (!in_sync_look(CONTAINER_OF(link, struct partition, in_sync_link))) {
+            list_remove(&r->partitions, link);
+        }
     }
     return 0;
 }
@@ -249,7 +251,13 @@ void upkeep_follow(struct core *c, struct partition *p)
     link_if(&c->upkeep.retention.partitions, &p->retention_link, true);
     link_if(&c->upkeep.compaction.partitions, &p->compaction_link,
             (p->settings.cleanup & CLEANUP_COMPACT) != 0);
-    link_if(&c->upkeep.in_sync.partitions, &p->in_sync_link, true);
+    upkeep_replica_moved(p);
+}
+
+void upkeep_replica_moved(struct partition *p)
+{
+    link_if(&p->core->upkeep.in_sync.partitions, &p->in_sync_link,
+            p->replica.role.serving && list_linked(&p->retention_link));
 }
 
 void upkeep_remove(struct core *c, struct partition *p)

@@ -20,5 +20,7 @@ int64_t upkeep_next_deletion_ms(const struct partition *p, bool *by_size);
 bool upkeep_may_lack(const struct partition *p);
 /* A partition is new, or its settings may have changed. */
 void upkeep_follow(struct core *c, struct partition *p);
+/* Or it has another role. Only leaders that do not rest are asked which followers keep up. */
+void upkeep_replica_moved(struct partition *p);
 /* Also when it was never there. */
 void upkeep_remove(struct core *c, struct partition *p);

@@ -20,7 +20,7 @@ void group_in_sync(const struct group *g, uint64_t lag_ms, struct replica_sync *
     struct raft_configuration c;
     struct raft_peer_view p;
 
-    *out = (struct replica_sync){0};
+    *out = (struct replica_sync){.rests = g->resting};
     if (g->raft == NULL) {
         return;
     }

@@ -22,6 +22,7 @@ enum {
     IDLE_MS = 2000, /* without an append, before a leader asks */
     AGAIN_US = 60 * 1000 * 1000,
     PATIENCE_US = 180 * 1000 * 1000,
+    TOGETHER_US = 4 * 1000 * 1000, /* rests end at multiples of it, so that many share a frame */
     US_PER_MS = 1000,
     WORD_BYTES = 13,
 };
@@ -92,6 +93,9 @@ static void time_came(struct timer *t)
     struct group *g = CONTAINER_OF(t, struct group, timer);
 
     group_rest_end(g);
+    if (g->serving) {
+        group_rest_look(g); /* now, with the others, and not at its next beat */
+    }
     group_follow_deadline(g);
 }
 
@@ -101,7 +105,8 @@ static void rest(struct group *g, uint64_t wait_us)
     g->rest_from_ms = g->core->now_us / US_PER_MS;
     timer_wheel_cancel(&g->core->timers, &g->timer);
     g->timer.fire = time_came;
-    core_timer(g->core, &g->timer, wait_us + env_random(g->core->env) % (wait_us / 2));
+    wait_us += env_random(g->core->env) % (wait_us / 2);
+    core_timer(g->core, &g->timer, wait_us - (g->core->now_us + wait_us) % TOGETHER_US);
 }
 
 void group_rest_end(struct group *g)
@@ -110,6 +115,9 @@ void group_rest_end(struct group *g)
         g->resting = false;
         g->rested_ms += g->core->now_us / US_PER_MS - g->rest_from_ms;
         timer_wheel_cancel(&g->core->timers, &g->timer);
+        if (g->serving) {
+            group_tell_moved(g, OK); /* followers may fall behind again */
+        }
     }
 }
 

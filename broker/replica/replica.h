@@ -39,6 +39,7 @@ struct replica_sync {
     int voters, in_sync; /* of these */
     int behind_count;    /* learners among them */
     uint64_t behind[REPLICA_COUNT_MAX];
+    bool rests; /* none of this changes before the next moved() */
 };
 
 /* Before data are read for a replica that is new. */

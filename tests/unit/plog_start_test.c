@@ -21,6 +21,7 @@ static struct storage_host *host_or_die(struct sim **sim)
     struct storage_host *h = storage_host_new(*sim, sim_node_add(*sim, "10.0.0.1"));
 
     CHECK_OK(storage_start(h, 1));
+    h->logs[LOG].log->chunk_bytes = CHUNK_BYTES_MIN; /* one chunk for all: entries_of() */
     for (int i = 0; i < RECORDS; i++) {
         append(h);
     }

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """tools/bench/partitions.py: what many partitions cost one node, and how soon it is back after kill -9.
 
-    tools/dev bench partitions [--only idle|logs|offsets] [--partitions N] [--logs N] [--commits N]
+    tools/dev bench partitions [--only idle|replicas|logs|offsets] [--partitions N] [--logs N] [--commits N]
 
 idle      topics of one partition: the broker's processor time while nothing is asked of them, then topics made one by
           one on a connection that stands: how long each answer took, and the processor time
+replicas  three nodes, --logs partitions with three replicas: processor time and memory of the node that takes most
 logs      partitions with a record in each: the time from the start of the process until it is ready
 offsets   commits of one group, 100 partitions at a time: the time from the start of the process until the group's offsets
           are answered
@@ -23,6 +24,7 @@ from collections.abc import Callable
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent.parent / "tests" / "clients"))
 from ask import Client, api, patiently
 from batch import batch
+from cluster_test import Cluster, weir
 from servers import Weir, cpu_seconds, memory_mib
 
 TOPICS_PER_REQUEST, PARTITIONS_PER_TOPIC = 1000, 1000
@@ -53,6 +55,17 @@ def idle(args: argparse.Namespace) -> dict[str, float]:
             took.append((time.perf_counter() - begin) * 1000)
         figures["CPU ms/creation"] = (cpu_seconds(server.pid()) - before) * 1000 / CREATIONS
     return figures | {"ms/creation": statistics.median(took), "p99": statistics.quantiles(took, n=100)[98]}
+
+
+def replicas(args: argparse.Namespace) -> dict[str, float]:
+    with Cluster() as cluster:
+        for first in range(0, args.logs, PARTITIONS_PER_TOPIC):
+            weir(cluster, "topic", "create", f"idle-{first}", "-p", str(min(PARTITIONS_PER_TOPIC, args.logs - first)), "-r", "3")
+        time.sleep(SETTLE_S)
+        before = {member.process.pid: cpu_seconds(member.process.pid) for member in cluster.members}
+        time.sleep(IDLE_S)
+        return {"idle CPU %": max(cpu_seconds(pid) - then for pid, then in before.items()) * 100 / IDLE_S,
+                "RSS MiB": max(memory_mib(pid) for pid in before)}
 
 
 def starts(server: Weir, wait: Callable[[Weir], None]) -> dict[str, float]:
@@ -118,7 +131,7 @@ def offsets(args: argparse.Namespace) -> dict[str, float]:
         return starts(server, ask_offsets)
 
 
-PROGRAMS = {"idle": idle, "logs": logs, "offsets": offsets}
+PROGRAMS = {"idle": idle, "replicas": replicas, "logs": logs, "offsets": offsets}
 
 
 def main() -> None:
