@@ -15,6 +15,8 @@
  *          that it was made of (segment_name). Before that it is removed by the next start.
  * PACE     What was written is synced soon, a little at a time: a whole segment at once would keep the disk from the syncs
  *          that producers wait for.
+ * CACHE    Large files are read and written past the page cache. Filling it costs more processor time than all the rest, and
+ *          pushes out what consumers read.
  * LIMITS   A batch that unpacks to more than UNPACKED_BYTES_MAX stays as it is.
  */
 #include "storage/clean.h"
@@ -22,13 +24,12 @@
 #include "base/mem.h"
 #include "protocol/compression.h"
 #include "protocol/record.h"
+#include "storage/direct.h"
 
 #include <stdio.h>
 
 enum {
-    STEP_BYTES = 1 << 20, /* read in one step */
-    OUT_BYTES = 256 << 10,
-    SYNC_BYTES = 1 << 20,
+    DIRECT_SYNC_BYTES = 8 << 20,
     OUT_BYTES_MAX = INT32_MAX,
     UNPACKED_BYTES_MAX = 32 << 20,
 };
@@ -166,7 +167,9 @@ static enum err open_source(struct cleaning *c)
     char path[ENV_PATH_BYTES];
 
     segment_path(c->dir, &c->sources[c->at].name, ".log", path);
-    TRY(segment_scan_open(&c->scan, c->env, path, 0));
+    TRY(c->sources[c->at].bytes < c->direct_bytes
+            ? segment_scan_open(&c->scan, c->env, path, 0)
+            : segment_scan_open_direct(&c->scan, c->env, path));
     c->scanning = true;
     return OK;
 }
@@ -184,6 +187,7 @@ static enum err next_batch(struct cleaning *c, struct batch *b)
         c->at++;
         return ERR_NOT_FOUND;
     }
+    c->scan.read_bytes = c->piece_bytes;
     enum err e = segment_scan_next(&c->scan, b);
     return e == ERR_NOT_FOUND ? fail(ERR_CORRUPT, "a segment ends early") : e;
 }
@@ -226,7 +230,7 @@ static enum err map_some(struct cleaning *c)
             c->at++;
         }
     }
-    while (bytes < STEP_BYTES) {
+    while (bytes < c->piece_bytes) {
         if (c->at == c->count) {
             map_ends(c, c->sources[c->count - 1].end);
             return OK;
@@ -255,23 +259,36 @@ static enum err map_some(struct cleaning *c)
 
 /* -- writing -- */
 
-static enum err write_out(struct cleaning *c)
+static enum err write_piece(struct cleaning *c, struct env_slice piece)
 {
-    struct env_slice slice = {c->out.at, c->out.len};
+    bool direct = c->group.bytes + piece.len >= c->direct_bytes;
+    char path[ENV_PATH_BYTES];
 
-    if (c->out.len == 0) {
-        return OK;
-    }
-    TRY(env_write(c->env, c->out_file, &slice, 1, c->group.bytes));
-    c->group.bytes += c->out.len;
-    c->step_bytes += c->out.len;
-    c->unsynced += c->out.len;
-    buf_reset(&c->out);
-    if (c->unsynced < SYNC_BYTES) {
+    unfinished_path(c, path);
+    TRY(direct ? direct_write(c->env, path, c->out_file, &piece, 1, c->group.bytes)
+               : env_write(c->env, c->out_file, &piece, 1, c->group.bytes));
+    c->group.bytes += piece.len;
+    c->step_bytes += piece.len;
+    c->unsynced += piece.len;
+    if (c->unsynced < (direct ? (size_t)DIRECT_SYNC_BYTES : c->piece_bytes)) {
         return OK;
     }
     c->unsynced = 0;
     return sync_once(env_sync(c->env, c->out_file));
+}
+
+/* The first bytes of c->out. */
+static enum err write_out(struct cleaning *c, size_t len)
+{
+    if (len == 0) {
+        return OK;
+    }
+    for (size_t at = 0; at < len; at += c->piece_bytes) {
+        TRY(write_piece(c, (struct env_slice){c->out.at + at, MIN(len - at, c->piece_bytes)}));
+    }
+    c->out.len -= len;
+    memmove(c->out.at, c->out.at + len, c->out.len);
+    return OK;
 }
 
 /* A batch of this header was added to c->out. */
@@ -282,7 +299,8 @@ static enum err emitted(struct cleaning *c, const struct batch_header *h)
         c->group.max_timestamp_offset = h->base_offset;
     }
     TRY(clean_kept(&c->transactions, h));
-    return c->out.len < OUT_BYTES ? OK : write_out(c);
+    return c->out.len < c->piece_bytes ? OK
+                                       : write_out(c, c->out.len - c->out.len % c->piece_bytes);
 }
 
 static enum err emit(struct cleaning *c, const struct batch_header *h, struct bytes batch)
@@ -613,7 +631,7 @@ static enum err end_group(struct cleaning *c)
     char from[ENV_PATH_BYTES], to[ENV_PATH_BYTES];
 
     TRY(close_hole(c));
-    TRY(write_out(c));
+    TRY(write_out(c, c->out.len));
     TRY(sync_once(env_sync(c->env, c->out_file)));
     c->writing = false;
     enum err e = env_close(c->env, c->out_file);
@@ -635,7 +653,7 @@ static enum err write_some(struct cleaning *c, enum clean_next *next)
         }
         TRY(begin_group(c));
     }
-    while (bytes < STEP_BYTES) {
+    while (bytes < c->piece_bytes) {
         if (c->at == c->group.end) {
             *next = CLEAN_GROUP;
             return end_group(c);

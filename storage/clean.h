@@ -41,6 +41,8 @@ struct cleaning {
     int64_t now_ms, delete_retention_ms; /* store_age_ms() */
     size_t map_bytes_max;
     uint64_t group_bytes_max;
+    uint64_t direct_bytes; /* files are read and written past the page cache from this size on */
+    size_t piece_bytes;    /* of a step, a read, a write: whole blocks; may change between steps */
     uint64_t secret[2];
     struct buf
         remembered; /* int64_t last offsets of batches that must stay, if only empty; rising */

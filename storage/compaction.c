@@ -1,8 +1,10 @@
 /* storage/compaction.c: a log is compacted while it works: when, from which segments, and how new files take their place.
  *
  * WHEN     Enough of it is dirty (not compacted yet), or the oldest dirty segment is older than allowed. One log of a core
- *          at a time; a step of clean.c is a job, and after each the core waits REST times as long as it took, so that
- *          disk and processor are left to others.
+ *          at a time; a step of clean.c is a job.
+ * PACE     While any core of the node writes to its journal, steps are small, because a sync may have to wait for one, and
+ *          after each the core waits REST times as long as it took. Otherwise they are large and follow at once, which costs
+ *          less processor time.
  * MEMORY   The map of keys takes from what chunks may have, so that the store as a whole stays within its bound.
  * SWAP     The new file is durable when the core hears of it. Its segment takes the place of the old ones in memory, and
  *          their files go. Readers that hold an old one go on with it; a load under way starts over.
@@ -22,6 +24,9 @@
 enum {
     MAP_MEMORY_PART = 2,
     US_PER_SECOND = 1000000,
+    PIECE_BYTES = 1 << 20,
+    GENTLE_PIECE_BYTES = 256 << 10,
+    GENTLE_US = 2 * US_PER_SECOND,
     REST = 3,
     REST_US_MIN = 200,
     FAILED_WAIT_MS = 10 * 60 * 1000,
@@ -236,6 +241,18 @@ static enum err swap(struct plog *l, struct compaction *x)
 
 /* -- steps -- */
 
+static bool is_gentle(const struct store *s, uint64_t span_us)
+{
+    return s->config.group_us == NULL || s->now_us < *s->config.group_us + span_us;
+}
+
+void compaction_make_way(const struct store *s)
+{
+    if (!is_gentle(s, GENTLE_US / 2)) { /* seldom, so that cores do not fight for the word */
+        *s->config.group_us = s->now_us;
+    }
+}
+
 static void step_work(struct store_job *j)
 {
     struct compaction *x = CONTAINER_OF(j, struct compaction, job);
@@ -252,7 +269,9 @@ static uint64_t pause_us(const struct compaction *x)
                        ? 0
                        : (double)x->cleaning.step_bytes * US_PER_SECOND / x->io_bytes_per_second;
 
-    return MAX(REST * x->took_us + REST_US_MIN, (uint64_t)MIN(io_us, (double)PAUSE_US_MAX));
+    uint64_t rest_us = is_gentle(x->job.store, GENTLE_US) ? REST * x->took_us + REST_US_MIN : 0;
+
+    return MAX(rest_us, (uint64_t)MIN(io_us, (double)PAUSE_US_MAX));
 }
 
 /* The map may grow to twice its size in a step. */
@@ -269,7 +288,7 @@ static void step_done(struct store *s, struct store_job *j)
 
     lend(s, x);
     x->running = false;
-    x->due_us = env_now_us(s->env) + pause_us(x);
+    x->due_us = pause_us(x) == 0 ? 0 : env_now_us(s->env) + pause_us(x);
     if (l->gone || l->failure != OK || l->compact_stop) {
         finish(x);
         return;
@@ -303,6 +322,7 @@ void compaction_run(struct store *s)
         return;
     }
     x->running = true;
+    x->cleaning.piece_bytes = is_gentle(s, GENTLE_US) ? GENTLE_PIECE_BYTES : PIECE_BYTES;
     x->job = (struct store_job){.work = step_work, .done = step_done, .drop = drop, .store = s};
     store_submit(s, lane_of(s), &x->job);
 }
@@ -337,6 +357,7 @@ static enum err fill(struct plog *l, const struct plog_compaction *c, const stru
         to->map_bytes_max = MIN(to->map_bytes_max, c->map_bytes);
     }
     to->group_bytes_max = (uint64_t)MAX(l->settings.segment_bytes, 0);
+    to->direct_bytes = stream_large_file_bytes(l->store);
     to->secret[0] = env_random(env);
     to->secret[1] = env_random(env);
     TRY(producers_remembered(l->producers, &to->remembered));

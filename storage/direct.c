@@ -150,11 +150,12 @@ enum err direct_write(struct env *env, const char *path, int file, const struct 
     if (b.begin >= b.end || (b.joints = mem_pages(joints_bytes(slices, count, position))) == NULL) {
         return env_write(env, file, slices, count, position);
     }
-    if (env_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_DIRECT, &direct) != OK) {
+    enum err e = env_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_DIRECT, &direct);
+    if (e != OK) {
         mem_free(b.joints);
-        return env_write(env, file, slices, count, position);
+        return e == ERR_IO ? e : env_write(env, file, slices, count, position);
     }
-    enum err e = write_both_ways(env, file, direct, &b, &p);
+    e = write_both_ways(env, file, direct, &b, &p);
     enum err closed = env_close(env, direct);
     mem_free(b.joints);
     return e != OK ? e : closed;

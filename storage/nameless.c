@@ -40,10 +40,10 @@ enum err nameless_make(struct env *env, const char *path, uint64_t step, struct 
     return OK;
 }
 
-void nameless_shrink(struct env *env, struct nameless *f)
+void nameless_shrink(struct env *env, struct nameless *f, uint64_t more)
 {
     ASSERT(f->file >= 0 && f->bytes > f->step);
-    f->bytes -= f->step;
+    f->bytes -= f->step + MIN(more, f->bytes - f->step);
     if (env_truncate(env, f->file, f->bytes) != OK || f->bytes <= f->step) {
         (void)env_close(env, f->file);
         f->file = -1;
@@ -56,7 +56,7 @@ enum err unlink_in_steps(struct env *env, const char *path)
 
     TRY(nameless_make(env, path, STORE_FREED_BYTES, &f));
     while (f.file >= 0) {
-        nameless_shrink(env, &f);
+        nameless_shrink(env, &f, NAMELESS_HURRY_BYTES);
     }
     return OK;
 }

@@ -3,6 +3,8 @@
 
 #include "base/env.h"
 
+enum { NAMELESS_HURRY_BYTES = 3 << 20 }; /* more for each step, where space is wanted soon */
+
 struct nameless {
     int file; /* -1: none */
     uint64_t bytes;
@@ -12,7 +14,7 @@ struct nameless {
 /* B. Takes its name from a file that no other descriptor needs any more. What is left of it is in `out`, perhaps nothing.
  * Errors as env_unlink(). */
 enum err nameless_make(struct env *env, const char *path, uint64_t step, struct nameless *out);
-/* B. Frees the next bytes. The last ones go with the descriptor. */
-void nameless_shrink(struct env *env, struct nameless *f);
+/* B. Frees the bytes of a step, and `more`. The last ones go with the descriptor. */
+void nameless_shrink(struct env *env, struct nameless *f, uint64_t more);
 /* B. All of it, without rests between the steps. */
 enum err unlink_in_steps(struct env *env, const char *path);

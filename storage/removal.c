@@ -4,8 +4,9 @@
  *          not need the delay: they hold the segment they read, and its descriptor.
  * ORDER    The log start above a file is durable when it comes here (plog_drop_old), so a crash may leave it or not: a start
  *          removes what lies below the log start.
- * PACE     One file after the other, in steps (nameless.c), with rests in between: the disk may be busy with each. Without
- *          rests for what should have gone long ago, so that a log which grows quickly does not outrun its retention.
+ * PACE     One file after the other, in steps (nameless.c), with rests in between: the disk may be busy with each.
+ * LATE     Logs must not outrun their retention. So a file that should have gone LATE_US ago goes without rests, and each
+ *          step frees CATCH_UP times what was appended since the last one: on a busy disk there are few steps in a second.
  * READ     A file that a job still uses keeps its bytes: it goes at once, with the last descriptor.
  * SPACE    A full disk cannot wait: then they go at once.
  * LIMITS   One small block of memory per file; without it the segment stays until the start moves again.
@@ -16,7 +17,7 @@
 
 #include <stdio.h>
 
-enum { US_PER_MS = 1000, REST = 7, LATE_US = 60 * 1000 * 1000 };
+enum { US_PER_MS = 1000, REST = 7, CATCH_UP = 2, LATE_US = 60 * 1000 * 1000 };
 #define DELAY_MS_MAX (INT64_MAX / (4 * US_PER_MS))
 
 struct removal {
@@ -30,6 +31,7 @@ struct removal_job {
     struct store_job job;
     struct removal *next; /* NULL: the nameless file is shortened */
     struct nameless file; /* what is left of it */
+    uint64_t more;        /* bytes to free, beside those of a step */
     uint64_t took_us;
 };
 
@@ -91,7 +93,7 @@ static void removal_work(struct store_job *j)
     if (x->next != NULL) {
         j->err = remove_one(j->env, x->next, &x->file);
     } else {
-        nameless_shrink(j->env, &x->file);
+        nameless_shrink(j->env, &x->file, x->more);
     }
     x->took_us = env_now_us(j->env) - begin_us;
 }
@@ -143,9 +145,16 @@ void removal_run(struct store *s)
     s->nameless.file = -1;
     if (x->file.file < 0) {
         x->next = removal_of(list_take(&s->removals));
-        s->removal_late = s->now_us > x->next->due_us + LATE_US;
+        s->removal_due_us = x->next->due_us;
     }
-    s->removal_late = s->removal_late || full;
+    s->removal_late = full || s->now_us > s->removal_due_us + LATE_US;
+    if (s->removal_late) {
+        x->more =
+            full ? NAMELESS_HURRY_BYTES : CATCH_UP * (s->stats.append_bytes - s->removal_appended);
+    }
+    if (x->next == NULL || !s->removal_late) {
+        s->removal_appended = s->stats.append_bytes;
+    }
     s->removing = true;
     store_submit(s, s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane, &x->job);
 }

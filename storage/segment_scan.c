@@ -8,18 +8,30 @@
 #include "base/mem.h"
 #include "storage/storage_internal.h"
 
-enum { PIECE_BYTES = 1 << 20 };
+enum { PIECE_BYTES = 1 << 20, BLOCK_BYTES = 4096 };
 
-enum err segment_scan_open(struct segment_scan *c, struct env *env, const char *path,
-                           uint64_t position)
+static enum err begin(struct segment_scan *c, const char *path)
 {
-    *c = (struct segment_scan){.env = env, .file = -1, .position = position};
-    TRY(env_open(env, path, ENV_OPEN_READ, &c->file));
-    enum err e = env_size(env, c->file, &c->size);
+    TRY(env_open(c->env, path, ENV_OPEN_READ | (c->direct ? ENV_OPEN_DIRECT : 0U), &c->file));
+    enum err e = env_size(c->env, c->file, &c->size);
     if (e != OK) {
         segment_scan_close(c);
     }
     return e;
+}
+
+enum err segment_scan_open(struct segment_scan *c, struct env *env, const char *path,
+                           uint64_t position)
+{
+    *c = (struct segment_scan){
+        .env = env, .file = -1, .position = position, .read_bytes = PIECE_BYTES};
+    return begin(c, path);
+}
+
+enum err segment_scan_open_direct(struct segment_scan *c, struct env *env, const char *path)
+{
+    *c = (struct segment_scan){.env = env, .file = -1, .direct = true, .read_bytes = PIECE_BYTES};
+    return begin(c, path);
 }
 
 void segment_scan_close(struct segment_scan *c)
@@ -33,30 +45,50 @@ void segment_scan_close(struct segment_scan *c)
 
 void segment_scan_seek(struct segment_scan *c, uint64_t position)
 {
+    ASSERT(!c->direct);
     c->position = position;
     c->have = c->at = 0;
 }
 
-/* The piece begins at c->position and holds `want` bytes, if the file does. */
+/* The piece gets room for so many bytes, and begins with what it had from `from` on. */
+static enum err move_up(struct segment_scan *c, size_t from, size_t bytes)
+{
+    uint8_t *to = bytes > c->piece_bytes ? mem_pages(bytes) : c->piece;
+
+    if (to == NULL) {
+        return fail(ERR_NOMEM, "%zu bytes of a segment", bytes);
+    }
+    c->have -= from;
+    if (c->have > 0) {
+        memmove(to, c->piece + from, c->have);
+    }
+    if (to != c->piece) {
+        mem_free(c->piece);
+        c->piece = to;
+        c->piece_bytes = bytes;
+    }
+    return OK;
+}
+
+/* The piece holds `want` bytes from c->position on, if the file does. No byte is read twice. */
 static enum err refill(struct segment_scan *c, size_t want)
 {
-    size_t got;
+    size_t unit = c->direct ? BLOCK_BYTES : 1, before = (size_t)(c->position % unit), got;
 
-    want = (size_t)MIN(MAX((uint64_t)want, MIN((uint64_t)PIECE_BYTES, c->size - c->position)),
-                       c->size - c->position);
-    if (want > c->piece_bytes) {
-        mem_free(c->piece);
-        c->piece_bytes = 0;
-        c->piece = mem_alloc(want);
-        if (c->piece == NULL) {
-            return fail(ERR_NOMEM, "%zu bytes of a segment", want);
-        }
-        c->piece_bytes = want;
+    want = before + (size_t)MIN((uint64_t)MAX(want, c->read_bytes), c->size - c->position);
+    want = (want + unit - 1) / unit * unit;
+    c->have -= c->have % unit; /* the file ended there */
+    TRY(move_up(c, c->at - before, want));
+    c->at = before;
+    while (c->have < want) {
+        size_t len = MIN(want - c->have, c->read_bytes);
+
+        TRY(env_read(c->env, c->file, c->piece + c->have, len, c->position - before + c->have,
+                     &got));
+        c->have += got;
+        want = got < len ? c->have : want;
     }
-    TRY(env_read(c->env, c->file, c->piece, want, c->position, &got));
-    c->have = got;
-    c->at = 0;
-    return OK;
+    return c->have < c->at ? fail(ERR_CORRUPT, "a segment has become shorter") : OK;
 }
 
 enum err segment_scan_next(struct segment_scan *c, struct batch *out)

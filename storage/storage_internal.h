@@ -249,6 +249,8 @@ struct store {
     struct list removals;      /* struct removal: files to be removed, by time */
     struct nameless nameless;  /* the one that is being removed */
     uint64_t removal_rests_us; /* until then */
+    uint64_t removal_due_us;   /* of that file */
+    uint64_t removal_appended; /* stats.append_bytes when a step last made up for them */
     bool removing, removal_late;
     struct compaction *compaction; /* of one log at a time; NULL: none */
     size_t lent_bytes;             /* store_memory_lend() */
@@ -452,6 +454,8 @@ static inline bool stream_flows(const struct plog *l)
 {
     return l->stream.way == STREAM_FLOWS;
 }
+/* From this size on a file is compacted past the page cache. */
+uint64_t stream_large_file_bytes(const struct store *s);
 /* Is a flush of so many bytes better written past the page cache? */
 bool stream_passes_cache(const struct plog *l, uint64_t bytes);
 /* Starts what is due. */
@@ -510,6 +514,8 @@ void removals_forget(const struct plog *l);
 
 /* compaction.c */
 void compaction_run(struct store *s);
+/* A group begins: compactions of all cores go gently for a while. */
+void compaction_make_way(const struct store *s);
 /* When compaction_run() has something to do; UINT64_MAX for never. */
 uint64_t compaction_deadline_us(const struct store *s);
 /* B. Gives up what waits for its next step. */
@@ -704,9 +710,13 @@ struct segment_scan {
     uint64_t position, size; /* of the next batch; of the file */
     uint8_t *piece;
     size_t piece_bytes, have, at; /* room, content, what was given out of it */
+    size_t read_bytes;            /* at a time: whole blocks of 4096; the caller may change it */
+    bool direct;
 };
 enum err segment_scan_open(struct segment_scan *c, struct env *env, const char *path,
                            uint64_t position);
+/* From its beginning, past the page cache; it cannot seek. */
+enum err segment_scan_open_direct(struct segment_scan *c, struct env *env, const char *path);
 /* A view valid until the next call. ERR_NOT_FOUND: exactly the end. ERR_CORRUPT: no good batch at c->position;
  * ERR_IO, ERR_NOMEM. */
 enum err segment_scan_next(struct segment_scan *c, struct batch *out);

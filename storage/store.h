@@ -21,7 +21,7 @@ struct store_recovery;
 
 /* Descriptors of segment files per core. Beside them a store has one per journal file (journal_bytes_max /
  * journal_file_bytes, and 8 as a rule), and up to STORE_FILES_BESIDE for what its helpers open and close at once. */
-enum { STORE_STREAM_BYTES = 512 << 10, STORE_FREED_BYTES = 4 << 20 };
+enum { STORE_STREAM_BYTES = 512 << 10, STORE_FREED_BYTES = 1 << 20 };
 enum { STORE_FILES_DEFAULT = 512, STORE_FILES_MIN = 32, STORE_FILES_BESIDE = 8 };
 
 struct store_config {
@@ -41,6 +41,8 @@ struct store_config {
     struct store_recovery *recovery; /* of this start; needed */
     struct env_lane *read_lane;      /* shared by all cores: cold reads */
     struct env_lane *slow_lane;      /* shared: unlink, rename */
+    /* Shared: about when any core last began a group. Compaction hurries while none does. NULL: it never hurries. */
+    _Atomic uint64_t *group_us;
     /* Something of the disk changed for the worse or the better; for the log line and metrics. */
     void (*on_state)(void *context, enum err e);
     void *context;

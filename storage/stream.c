@@ -21,9 +21,10 @@
 #include "storage/storage_internal.h"
 
 enum {
-    HEAVY_GROUPS = 2,  /* in a row, before a log begins to stream */
-    LIGHT_ROUNDS = 16, /* in a row, before it ends */
-    LIGHT_PART = 8,    /* of what makes a group heavy */
+    HEAVY_GROUPS = 2,       /* in a row, before a log begins to stream */
+    LIGHT_ROUNDS = 16,      /* in a row, before it ends */
+    LIGHT_PART = 8,         /* of what makes a group heavy */
+    LARGE_FILE_GROUPS = 16, /* heavy ones that make a large file */
     READ_RECENTLY_US = 10 * 1000 * 1000,
     WRITTEN_RECENTLY_US = 1000 * 1000,
     CLOSE_ROUNDS_MAX = 100000,
@@ -32,6 +33,11 @@ enum {
 static uint64_t heavy_bytes(const struct store *s)
 {
     return s->config.stream_bytes == 0 ? (uint64_t)STORE_STREAM_BYTES : s->config.stream_bytes;
+}
+
+uint64_t stream_large_file_bytes(const struct store *s)
+{
+    return MIN(heavy_bytes(s), UINT64_MAX / LARGE_FILE_GROUPS) * LARGE_FILE_GROUPS;
 }
 
 static bool is_within(const struct store *s, uint64_t then_us, uint64_t span_us)

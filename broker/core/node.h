@@ -75,6 +75,7 @@ struct node {
     uint32_t starts;      /* of this node in a cluster, this one included: never the same twice */
     struct env_thread *threads[CORE_COUNT_MAX];
     struct env_lane *read_lane, *slow_lane; /* of all cores */
+    _Atomic uint64_t group_us;              /* storage/store.h */
     struct store_recovery *recovery;        /* while it starts */
     uint16_t port;                          /* of the first listener */
     struct age age;

@@ -342,3 +342,35 @@ TEST(a_power_loss_at_any_moment_of_a_compaction_loses_nothing)
         CHECK(at < 5000);
     }
 }
+
+TEST(a_file_of_many_pieces_is_compacted_sooner_while_no_core_writes)
+{
+    int64_t took_ms[2];
+
+    for (int idle = 0; idle < 2; idle++) {
+        struct sim *sim;
+        struct storage_host *h = host_of(&sim, 3, NULL);
+        _Atomic uint64_t group_us = 0;
+        struct keyed_log k;
+
+        h->stream_bytes = 6000; /* such files pass by the page cache */
+        h->logs[LOG].settings.segment_bytes = 3 << 20;
+        CHECK_OK(storage_start(h, 1));
+        h->stores[0]->config.group_us = &group_us;
+        keyed_log_init(&k, h, LOG, 5000);
+        for (int i = 0; i < 5000 && h->logs[LOG].log->segments.len < 2; i++) {
+            CHECK_OK(keyed_log_append(&k, 9, 2000));
+            storage_settle(h);
+        }
+        k.acked = k.count;
+        CHECK(group_us != 0);
+        sim_run_for(sim, 10 * 1000 * 1000);
+        group_us = idle ? group_us : UINT64_MAX / 2; /* as if another core never stopped */
+        took_ms[idle] = compact_once(&k, &eager);
+        CHECK(keyed_log_check(&k) < k.count);
+        keyed_log_deinit(&k);
+        work_end(h, sim);
+    }
+    CHECK_SAYS(2 * took_ms[1] < took_ms[0], "%" PRId64 " and %" PRId64 " ms", took_ms[1],
+               took_ms[0]);
+}

@@ -171,3 +171,30 @@ TEST(a_large_file_loses_its_name_and_then_its_bytes_in_steps)
     storage_check(h);
     work_end(h, sim);
 }
+
+TEST(a_log_that_grows_faster_than_steps_free_does_not_outrun_its_retention)
+{
+    struct sim *sim;
+    struct storage_host *h = work_host(&sim, 7, NULL);
+    struct sim_disk *disk = sim_node_disk(h->node);
+    uint64_t used[4];
+
+    h->freed_bytes = 100;
+    CHECK_OK(storage_start(h, 1));
+    for (size_t i = 0; i < COUNT_OF(used); i++) {
+        for (int turn = 0; turn < 300; turn++) { /* one step in each, at most */
+            if (turn % 8 == 0) {
+                CHECK_OK(storage_append(
+                    h, LOG,
+                    &(struct storage_sent){.records = 10, .value_bytes = 1000, .producer = -1}));
+            }
+            CHECK_OK(storage_retain(h, LOG, &(struct plog_retention){-1, 20000},
+                                    plog_durable_end(h->logs[LOG].log)));
+            (void)storage_turn(h);
+            sim_run_for(sim, 1000 * 1000);
+        }
+        used[i] = sim_disk_used(disk);
+    }
+    CHECK_SAYS(used[3] < used[1] + 200000, "%" PRIu64 " bytes, then %" PRIu64, used[1], used[3]);
+    work_end(h, sim);
+}

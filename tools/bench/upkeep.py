@@ -20,7 +20,7 @@ from servers import WEIR, Kafka, Server, Weir, cpu_seconds, load, memory_mib, ru
 QUIET_SPANS, SPANS_MAX, SPAN_S, PATIENCE_S = 3, 20, 2, 900
 BEGIN = {"retention": ("-c", "retention.bytes=1"), "compaction": ("-c", "cleanup.policy=compact")}
 PROMPT = ("log.retention.check.interval.ms=500", "log.cleaner.backoff.ms=500", "log.segment.delete.delay.ms=0",
-          "log.segment.bytes=104857600")
+          "log.segment.bytes=104857600", "log.cleaner.min.cleanable.ratio=0.01")
 
 
 def weir(server: Server, *words: str) -> None:
