@@ -36,6 +36,10 @@ enum {
     TEXT_BYTES = 500,
 };
 
+#define STALE                                                                                 \
+    "its cluster has no majority, or does not reach this node; or this data directory is an " \
+    "older copy: then start with an empty one"
+
 /* One of the other voters, or a seed. */
 struct other {
     struct formation *formation;
@@ -147,7 +151,7 @@ static void tell_waiting(struct formation *f)
 
     for (int i = 0; i < f->count; i++) {
         const struct other *o = &f->others[i];
-        const char *why = why_not(o);
+        const char *why = o->standing == FORMATION_IN_CLUSTER && o->knows_us ? STALE : why_not(o);
 
         if (why != NULL && (!is_early || o->full)) {
             int len = snprintf(text, sizeof(text), "node=%d address=%s:%u why=\"%s\"", o->at.node,

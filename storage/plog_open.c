@@ -258,6 +258,7 @@ static enum err check_files(struct opening *o)
             TRY(check_file(o, i, name));
         } else if (!is_old(o, g->base_offset) && !is_merged(o, g->base_offset)) {
             opening_report(o, g->base_offset, 0, "the file is missing");
+            o->log->file_lost = opening_name(o, opening_name_count(o) - 1)->base > g->base_offset;
             o->believed = false;
         } else if (i + 1 == c->segment_count) { /* the scan must begin exactly where it ended */
             o->believed = name_of(o, c->next_offset) != NULL;
@@ -458,7 +459,10 @@ static enum err open_steps(struct opening *o)
         TRY(recovery_redone(o->recovery, o->entries, -1, o->dir, l->store->files_max));
     }
     TRY(raft_recover_note(l, &o->checkpoint, o->entries));
+    const struct checkpoint *c = &o->checkpoint;
+    int64_t durable_end = o->believed && c->segment_count > 0 ? c->next_offset + c->delta : 0;
     if (opening_name_count(o) == 0) {
+        l->end_lost = durable_end > 0;
         return open_empty(o);
     }
     TRY(check_files(o));
@@ -467,6 +471,7 @@ static enum err open_steps(struct opening *o)
     }
     TRY(opening_scan(o));
     drop_empty_last(o);
+    l->end_lost = l->end.offset + l->end.delta < durable_end;
     int64_t first =
         list_empty(&l->segments)
             ? l->end.offset

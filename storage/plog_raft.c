@@ -302,3 +302,11 @@ enum err plog_append_copy(struct plog *l, struct bytes batches, int64_t append_t
     }
     return plog_append_measured(l, &a, out);
 }
+
+bool plog_note_is_missing(const struct plog *l)
+{
+    struct plog_entry_note known[2];
+    int count = plog_configurations(l, known);
+
+    return plog_note(l).len == 0 && count > 0 && plog_bound_last(l).index > known[count - 1].index;
+}

@@ -68,6 +68,10 @@ enum err plog_truncate_index(struct plog *l, uint64_t index, uint64_t *ticket);
  * plog_truncate_index() gives it up, also at the index where the log ends now, the log takes no entries, and the hidden bytes
  * stay in the file. */
 bool plog_end_is_hidden(const struct plog *l);
+/* When it was opened, its files ended before what its checkpoint calls durable. It takes entries all the same. */
+bool plog_end_was_lost(const struct plog *l);
+/* When it was opened, a segment was missing and later ones were there. The next start does not know of it. */
+bool plog_file_was_lost(const struct plog *l);
 
 /* What follows this boundary may still be cut off: a file that ends behind it stays, though the log start has passed all of its
  * records. Internal entries can follow the last record that is committed. Until it is set, only what lies before the log start
@@ -92,6 +96,8 @@ struct bytes plog_note(const struct plog *l);
 /* True: the disk does not give back what may have been one. Such a replica may have voted, and must not take part any more
  * unless it is alone. */
 bool plog_note_lost(const struct plog *l);
+/* It has none, but entries behind a configuration: a replica takes those only when its note is durable. */
+bool plog_note_is_missing(const struct plog *l);
 
 /* Where a log begins, for a replica that has nothing before it. */
 struct plog_origin {

@@ -181,6 +181,8 @@ struct plog {
     struct file_cut cut;
     enum err failure; /* ERR_IO: one of its files failed; it takes nothing before the next start */
     bool note_lost;   /* plog_note_lost() */
+    bool end_lost;    /* plog_end_was_lost() */
+    bool file_lost;   /* plog_file_was_lost() */
     bool blind;       /* it failed while it was opened: what it holds is not known */
     struct list_link
         stranded_link;         /* store.stranded: only the journal surely has its last entries */

@@ -1,5 +1,5 @@
 /* broker/handlers/alter_partition.c: AlterPartition (KIP-497): from other nodes, never from clients. A leader says that its
- * partition has the replicas that were wanted: broker/metadata/reassigned.h.
+ * partition has the replicas that were wanted, or a node that its replica is lost: broker/metadata/reassigned.h.
  */
 #include "schema/alter_partition.h"
 #include "broker/handlers/handler.h"
@@ -44,16 +44,19 @@ void handle_alter_partition(struct request *rq, const struct alter_partition_req
         const struct alter_partition_request_topic *topic = &in->topics.at[i];
 
         for (int32_t j = 0; j < topic->partitions.len; j++) {
+            const struct alter_partition_request_partition *p = &topic->partitions.at[j];
+            bool lost = p->partition_epoch == REASSIGNED_LOST;
+
             rows[count++] =
-                (struct reassigned_row){topic->topic_id, topic->partitions.at[j].partition_index,
-                                        topic->partitions.at[j].partition_epoch};
+                (struct reassigned_row){topic->topic_id, p->partition_index,
+                                        lost ? p->leader_epoch : p->partition_epoch, lost};
         }
     }
     *a = (struct asked_alteration){
         .rq = rq,
         .out = out,
         .reassigned = {
-            .change.done = altered, .leader = in->broker_id, .rows = rows, .row_count = count}};
+            .change.done = altered, .node = in->broker_id, .rows = rows, .row_count = count}};
     request_hold(rq);
     reassigned_submit(rq->core, &a->reassigned);
 }

@@ -395,6 +395,9 @@ static enum err load(struct metadata *m, struct bytes cluster_id)
     };
 
     TRY(replica_open(&m->replica, m->core, &config));
+    if (plog_note_is_missing(m->replica.log)) { /* it would take itself for a node alone */
+        return fail(ERR_CORRUPT, "term and vote are lost");
+    }
     TRY(check_alone(m));
     const struct metadata_log log = {
         .log = m->replica.log,
@@ -411,6 +414,16 @@ static enum err load(struct metadata *m, struct bytes cluster_id)
     return e;
 }
 
+/* Without its metadata a node cannot tell which of its files count, so it does not mend them by itself. */
+static enum err fail_damaged(void)
+{
+    log_error("the metadata of this node are damaged", "cause=\"%s\"", err_reason());
+    return fail(
+        ERR_CORRUPT,
+        "damaged metadata: start with the same node.id, an empty data directory, and --seed "
+        "unless settings name other nodes. Keep the old directory until all is copied");
+}
+
 enum err metadata_open(struct core *core_0, struct bytes cluster_id)
 {
     struct metadata *m = mem_zalloc(1, sizeof(*m));
@@ -424,7 +437,7 @@ enum err metadata_open(struct core *core_0, struct bytes cluster_id)
     enum err e = load(m, cluster_id);
     if (e != OK) {
         metadata_close(core_0);
-        return e;
+        return e == ERR_CORRUPT && core_0->node->options.clustered ? fail_damaged() : e;
     }
     m->draft = image_ref(m->durable);
     m->published = image_ref(m->durable);

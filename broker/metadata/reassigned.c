@@ -5,6 +5,7 @@
  */
 #include "broker/metadata/reassigned.h"
 
+#include "broker/metadata/registration.h"
 #include "broker/replica/replica_id.h"
 
 static void take(struct metadata *m, const struct reassigned *r, const struct reassigned_row *row)
@@ -15,6 +16,10 @@ static void take(struct metadata *m, const struct reassigned *r, const struct re
 
     if (topic == NULL || row->partition < 0 || row->partition >= topic->partition_count ||
         topic->partitions[row->partition].epoch != row->epoch) {
+        return;
+    }
+    if (row->lost) {
+        registration_renew_replica(m, topic, row->partition, r->node);
         return;
     }
     struct image_partition now = topic->partitions[row->partition];
@@ -31,7 +36,7 @@ static void take(struct metadata *m, const struct reassigned *r, const struct re
     now.replicas = replicas;
     now.memberships = memberships;
     now.replica_count = count;
-    now.leader = r->leader;
+    now.leader = r->node;
     now.leader_epoch++;
     metadata_put_partition_change(m, topic, row->partition, &now);
 }

@@ -10,12 +10,16 @@
 struct reassigned_row {
     struct uuid topic;
     int32_t partition, epoch; /* image_partition.epoch */
+    bool lost; /* nothing is done: the node's replica is to be replaced by one of another name */
 };
+
+/* In AlterPartition a lost replica has this partition_epoch, which older controllers ignore, and the real one in leader_epoch. */
+enum { REASSIGNED_LOST = -2 };
 
 /* Embedded in what lives until change.done() is called. */
 struct reassigned {
     struct metadata_change change; /* done is set */
-    int32_t leader;                /* the node that says so */
+    int32_t node;                  /* that says so */
     struct reassigned_row *rows;
     int32_t row_count;
 };

@@ -36,9 +36,8 @@ static bool is_reachable(const struct image_broker *b)
     return b->endpoint_count > 0;
 }
 
-/* Other names for the replicas of this partition that were on the broker's lost disk. */
-static void renew_partition(struct metadata *m, const struct image_topic *topic, int32_t partition,
-                            int32_t broker)
+void registration_renew_replica(struct metadata *m, const struct image_topic *topic,
+                                int32_t partition, int32_t broker)
 {
     struct image_partition now = topic->partitions[partition];
     struct image_membership memberships[PARTITION_REPLICA_COUNT_MAX];
@@ -68,7 +67,7 @@ static void renew_replicas(struct metadata *m, int32_t broker)
     for (int32_t i = 0; i < image_topic_count(draft); i++) {
         const struct image_topic *topic = image_topic_at(draft, i);
         for (int32_t j = 0; j < topic->partition_count; j++) {
-            renew_partition(m, topic, j, broker);
+            registration_renew_replica(m, topic, j, broker);
         }
     }
 }

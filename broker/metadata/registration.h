@@ -20,6 +20,9 @@ struct registration {
 };
 /* On any core of the controller. */
 void registration_submit(struct core *from, struct registration *r);
+/* Within a decision: the broker's replica of this partition is lost, and one of another name joins in its place. */
+void registration_renew_replica(struct metadata *m, const struct image_topic *topic,
+                                int32_t partition, int32_t broker);
 
 /* ---- parts of the life of core 0: broker/node_life.c ---- */
 

@@ -281,9 +281,7 @@ static void role_changed(void *context)
         machine_role_changed(p->machine);
     }
     appends_follow_lead(p);
-    if (p->replica.role.serving) {
-        reassign_leads(p);
-    }
+    reassign_role_changed(p);
     fetches_wake(p);
     partition_leave(p);
 }
@@ -311,6 +309,7 @@ static void name_replicas(const struct core *c, const struct image_partition *p,
                           struct replica_config *out, uint64_t members[RAFT_MEMBER_MAX])
 {
     out->members = members;
+    out->node_count = p->replica_count;
     out->has_others = p->replica_count > 1;
     for (int32_t i = 0; i < MIN(p->replica_count, RAFT_MEMBER_MAX); i++) {
         out->id = p->replicas[i] == c->node->broker_id ? image_replica_id(p, i) : out->id;

@@ -75,9 +75,9 @@ static int32_t collect(struct reassigning *r, struct reassigned_row *rows)
     {
         const struct partition *p = CONTAINER_OF(link, struct partition, link);
 
-        if (is_done(p) && count < ROWS_MAX) {
-            rows[count++] =
-                (struct reassigned_row){p->key.topic_id, p->key.partition, p->image_epoch};
+        if ((is_done(p) || p->replica.wants_new_name) && count < ROWS_MAX) {
+            rows[count++] = (struct reassigned_row){p->key.topic_id, p->key.partition,
+                                                    p->image_epoch, p->replica.wants_new_name};
         }
     }
     return count;
@@ -96,8 +96,11 @@ static struct bytes request_of(struct reassigning *r)
         topic->topic_id = r->own.rows[i].topic;
         topic->partitions = alter_partition_request_partitions_new(&r->arena, 1);
         if (topic->partitions.len > 0) {
-            topic->partitions.at[0].partition_index = r->own.rows[i].partition;
-            topic->partitions.at[0].partition_epoch = r->own.rows[i].epoch;
+            const struct reassigned_row *row = &r->own.rows[i];
+
+            topic->partitions.at[0].partition_index = row->partition;
+            topic->partitions.at[0].partition_epoch = row->lost ? REASSIGNED_LOST : row->epoch;
+            topic->partitions.at[0].leader_epoch = row->lost ? row->epoch : 0;
         }
     }
     return controller_frame(&r->arena, API_ALTER_PARTITION, &in);
@@ -108,7 +111,7 @@ static void tell(struct timer *t)
     struct reassigning *r = CONTAINER_OF(t, struct reassigning, timer);
 
     arena_reset(&r->arena);
-    r->own = (struct reassigned){.change.done = decided_here, .leader = r->core->node->broker_id};
+    r->own = (struct reassigned){.change.done = decided_here, .node = r->core->node->broker_id};
     r->own.rows = ARENA_ARRAY(&r->arena, struct reassigned_row, ROWS_MAX);
     r->own.row_count = r->own.rows == NULL ? 0 : collect(r, r->own.rows);
     if (r->own.row_count == 0) {
@@ -128,11 +131,8 @@ static void tell(struct timer *t)
     }
 }
 
-static void done(struct partition *p)
+static void tell_soon(struct core *c)
 {
-    struct core *c = p->core;
-
-    p->reassigned = true;
     if (c->reassigning == NULL) {
         c->reassigning = mem_zalloc(1, sizeof(*c->reassigning));
         if (c->reassigning == NULL) {
@@ -248,7 +248,8 @@ static void go_on(struct partition *p, const struct image_partition *now)
         return;
     }
     if (count < now->replica_count || has_new(now)) {
-        done(p);
+        p->reassigned = true;
+        tell_soon(p->core);
     } else {
         p->reassigning = false;
     }
@@ -263,8 +264,14 @@ void reassign_go_on(struct partition *p)
     }
 }
 
-void reassign_leads(struct partition *p)
+void reassign_role_changed(struct partition *p)
 {
+    if (p->replica.wants_new_name) {
+        tell_soon(p->core);
+    }
+    if (!p->replica.role.serving) {
+        return;
+    }
     p->lead_offered = false;
     p->reassigning = p->reassigning || p->replica.group != NULL;
     if (p->reassigning) {

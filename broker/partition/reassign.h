@@ -2,7 +2,7 @@
  *
  * Metadata say which replicas are to join and to leave (broker/metadata/image.h). The one that leads has its group change
  * (broker/replica/replica.h), and tells the controller when it is done; then they are the partition's replicas, and nothing is
- * to change any more.
+ * to change any more. A replica that has lost its term and vote tells the controller the same way, and is replaced.
  *
  * OWNER  The partition's core.
  */
@@ -12,8 +12,8 @@
 
 /* The image has something new about this partition, or it is new here. */
 void reassign_follow(struct partition *p, const struct image_partition *now);
-/* Its replica leads now: the last leader may have left something undone. */
-void reassign_leads(struct partition *p);
+/* If its replica leads now, the last leader may have left something undone. */
+void reassign_role_changed(struct partition *p);
 /* One of its ends moved; only if p->reassigning. */
 void reassign_go_on(struct partition *p);
 

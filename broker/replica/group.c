@@ -522,5 +522,6 @@ struct group_role group_role(const struct group *g)
 {
     return (struct group_role){.leader = g->leader == 0 ? -1 : replica_node(g->leader),
                                .term = (int32_t)g->term,
-                               .serving = may_answer(g)};
+                               .serving = may_answer(g),
+                               .wants_new_name = g->wants_new_name};
 }

@@ -27,6 +27,7 @@ struct group_config {
      * or a leader will tell. */
     const uint64_t *members;
     int member_count;
+    int node_count; /* broker/replica/replica.h */
     /* What it calls committed is committed at its next start, too: for a state that acts upon it at once (metadata).
      * Costs a sync more. */
     bool remembers;
@@ -55,6 +56,7 @@ struct group_role {
     int32_t leader; /* node; -1: not known */
     int32_t term;
     bool serving; /* this replica leads and may answer */
+    bool wants_new_name;
 };
 struct group_role group_role(const struct group *g);
 /* A leader's; broker/replica/replica.h. */

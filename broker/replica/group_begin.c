@@ -7,6 +7,9 @@
  *            stays on the disk until there is a leader (group_take.c): it may be the only copy. Where the others are no majority
  *            without it, the replica stays silent. So do all, when the ends of a majority are damaged at the same start: none can
  *            tell what had been acknowledged.
+ * FORGOT     A replica that has lost its term and vote never speaks again. When it hears a leader, it wants to be replaced by one
+ *            of another name (broker/partition/reassign.h); until then its files may be the only copy. So does one that
+ *            lacks a segment: as a leader it would have the others delete theirs.
  * FIRST      All first members of a new group write the same first entry, which names them: from then on the log knows who
  *            is in, whatever metadata say later. The first of them is to lead. It asks the others at once, but they may hear
  *            of the partition later, and what came before is lost. So it asks again, until one answers.
@@ -195,11 +198,24 @@ static bool others_suffice(const struct group *g)
     uint64_t index[2];
     int voters = 0;
 
-    (void)configurations_of(g, known, index);
+    if (configurations_of(g, known, index) == 0) {
+        return !g->config.remembers && g->config.node_count > 2;
+    }
     for (uint32_t i = 0; i < known[0].count; i++) {
         voters += (known[0].members[i].roles & RAFT_VOTER) != 0;
     }
     return !g->config.remembers && voters > 2;
+}
+
+static bool lacks_note(const struct group *g)
+{
+    return plog_note_lost(g->log) ||
+           (plog_note_is_missing(g->log) && !g->config.was_alone && others_suffice(g));
+}
+
+static bool lacks_entries(const struct group *g)
+{
+    return plog_end_is_hidden(g->log) || (g->lives == 0 && plog_end_was_lost(g->log));
 }
 
 /* That must be durable before the log takes entries again, for then its end looks like any other. */
@@ -243,12 +259,19 @@ void group_begin(struct group *g)
     if (g->fatal) {
         return;
     }
-    if (plog_note_lost(g->log)) {
+    if (lacks_note(g)) {
         g->fatal = true; /* it may have voted, and would vote again */
+        g->forgot = plog_is_known(g->log) && others_suffice(g);
         e = fail(ERR_CORRUPT, "the disk has lost what this replica promised");
+    } else if (g->lives == 0 && plog_file_was_lost(g->log) && others_suffice(g)) {
+        g->fatal = g->forgot = true;
+        e = fail(ERR_CORRUPT,
+                 "a segment is missing, and the other replicas will replace this one. If they lack "
+                 "it too, "
+                 "start again to go on without it");
     } else if (plog_note(g->log).len == 0 || g->first != NULL) {
         e = become_replica(g);
-    } else if (!g->damaged && plog_end_is_hidden(g->log) && others_suffice(g)) {
+    } else if (!g->damaged && lacks_entries(g) && others_suffice(g)) {
         e = note_damage(g);
     } else if (g->note_due) {
         e = group_note(g, &g->note_ticket);

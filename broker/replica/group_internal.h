@@ -88,6 +88,8 @@ struct group {
     bool apply;            /* RAFT_IN_APPLIED is owed */
     bool note_due;         /* what was noted last may be lost: again, before the next beginning */
     bool fatal;
+    bool forgot;         /* its term and vote, or a segment; the others are a majority without it */
+    bool wants_new_name; /* ... and they have a leader */
     bool damaged;        /* its disk has lost some of its log: no vote before it has caught up */
     struct list reading; /* struct group_read: on their way */
     struct group_read *fetched; /* given with RAFT_IN_FETCHED */

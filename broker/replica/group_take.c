@@ -83,6 +83,11 @@ static enum err receive(struct group *g, const struct peer_message *m)
     if (message.to != g->config.replica_id || replica_node(message.from) != m->node) {
         return OK; /* for a replica that was here before */
     }
+    if (g->forgot) {
+        g->wants_new_name = g->wants_new_name || message.kind == RAFT_APPEND;
+        group_tell_role(g);
+        return OK;
+    }
     g->body = m->body_count > 0 ? m->body[0] : (struct bytes){m->head.at, 0};
     if (message.kind == RAFT_APPEND) {
         TRY(look_through(&message.append, g->body, note.delta, configurations,
@@ -111,7 +116,7 @@ void groups_take(struct core *on, const struct peer_message *m)
 {
     struct group *g = group_of_key(on, &(struct plog_key){m->group, m->partition});
 
-    if (g != NULL && g->raft != NULL && receive(g, m) != OK) {
+    if (g != NULL && (g->raft != NULL || g->forgot) && receive(g, m) != OK) {
         log_warn("a message of another replica makes no sense", "partition=%d node=%d: %s",
                  m->partition, m->node, err_crumb());
     }

@@ -42,6 +42,7 @@ static void group_role_changed(void *context)
     struct group_role now = group_role(r->group);
 
     r->role = (struct replica_role){now.leader, now.term, now.serving};
+    r->wants_new_name = now.wants_new_name;
     r->role_changed(r->context);
 }
 
@@ -134,7 +135,9 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
     if (is_alone(config) && plog_note(r->log).len == 0) {
         return OK;
     }
-    struct group_config group = {.members = config->members, .member_count = config->member_count};
+    struct group_config group = {.members = config->members,
+                                 .member_count = config->member_count,
+                                 .node_count = config->node_count};
     enum err e = replica_join(r, &group);
     /* Not config->epoch: that may be larger than any term, and news of the leader would be taken for old. */
     r->role = (struct replica_role){-1, 0, false};

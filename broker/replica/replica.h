@@ -69,6 +69,7 @@ struct replica_config {
     uint64_t id;
     const uint64_t *members;
     int member_count;
+    int node_count;  /* that have a replica by the metadata: for a log that has lost its members */
     bool has_others; /* without members: it waits for a leader, or for replica_found() */
     bool remembers;  /* replica_committed() never goes back with a start; broker/replica/group.h */
     /* One of the ends moved; or, with an error, what was appended and is not committed is gone. Never called inside an
@@ -100,6 +101,8 @@ struct replica {
     bool (*may_begin)(void *context, int64_t log_start, int32_t node);
     bool (*pace)(void *context, struct replica_pace *p);
     bool paced;
+    bool
+        wants_new_name; /* it has lost its term and vote, and the others have a leader: role_changed() tells */
     bool retires;
     struct replica_role retired_as; /* when replica_retire() first knew of a leader */
     void *context;

@@ -2,6 +2,7 @@
 """A node that runs alone, with topics, becomes a cluster while it runs: two others join by its address, at the same time."""
 import json
 import os
+import pathlib
 import signal
 import subprocess
 import tempfile
@@ -102,6 +103,28 @@ def a_node_that_was_removed_comes_back(folder):
     assert ends == [0] * 4, ends
 
 
+def a_node_with_damaged_metadata_says_what_to_do(folder):
+    """The first node has no setting that names the others: it must not go on as a cluster of its own."""
+    first = Joining(f"{folder}/damaged").begin().wait()
+    nodes = [first] + [Joining(f"{folder}/sound-{i}", "--seed", first.at).begin().wait() for i in (2, 3)]
+    try:
+        wait_until(lambda: voters(first.at) == [1, 2, 3], "not all nodes vote")
+        run(WEIR, "topic", "create", "kept", "-r", "3", "-b", first.at)
+        run(WEIR, "produce", "kept", "one", "-b", first.at)
+        assert first.end() == 0
+        [checkpoint] = pathlib.Path(first.folder).glob("topics/__cluster_metadata/*/checkpoint")
+        checkpoint.write_bytes(checkpoint.read_bytes()[::-1])
+        for _ in range(2):  # the first start writes another checkpoint
+            done = subprocess.run(first.command, capture_output=True, text=True, check=False, timeout=WAIT_S)
+            assert done.returncode != 0 and "an empty data directory" in done.stderr, done
+        nodes[0] = Joining(f"{folder}/anew", "--seed", nodes[1].at, "--set", "node.id=1").begin().wait()  # on another port
+        wait_until(lambda: nodes_of(nodes[0].at) == [1, 2, 3], "it is not taken in")
+        assert run(WEIR, "consume", "kept", "-e", "-b", nodes[0].at) == b"one\n"
+    finally:
+        ends = [node.end() for node in nodes]
+    assert ends == [0] * 3, ends
+
+
 def what_cannot_join_says_why(folder):
     first = Joining(f"{folder}/alone").begin().wait()
     other = Joining(f"{folder}/other").begin().wait()
@@ -125,6 +148,7 @@ def main():
     with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
         tests.test(a_node_alone_becomes_a_cluster, folder)
         tests.test(a_node_that_was_removed_comes_back, folder)
+        tests.test(a_node_with_damaged_metadata_says_what_to_do, folder)
         tests.test(what_cannot_join_says_why, folder)
     tests.end()
 

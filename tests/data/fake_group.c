@@ -124,7 +124,7 @@ void reassign_follow(struct partition *p, const struct image_partition *now)
     p->image_epoch = now->epoch;
 }
 
-void reassign_leads(struct partition *p)
+void reassign_role_changed(struct partition *p)
 {
     (void)p;
 }

@@ -18,6 +18,7 @@ enum {
     VALUE_BYTES_MAX = 2000,
     ELECTED_US = 3 * 1000 * 1000,
     STARTS = 3,
+    CHECKPOINT_BYTES_MIN = 64,
     MENDING_US_MAX = 300 * 1000,
     JOURNAL_WRITES_MAX = 4,
     READ_US = 60 * 1000 * 1000,
@@ -227,5 +228,67 @@ SCENARIO(clusters_mend_the_ends_of_logs, SIM_FEW_SEEDS)
         check_use_of(&s, i);
         cluster_stage_check(&s);
     }
+    cluster_stage_strike(&s);
+}
+
+/* ---- whole files ---- */
+
+enum loss { CHECKPOINT_DAMAGED, CHECKPOINT_GONE, SEGMENTS_GONE, FIRST_SEGMENT_GONE, LOSSES };
+
+static void remove_for_good(struct env *env, const char *path)
+{
+    char dir[ENV_PATH_BYTES];
+
+    (void)snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(path, '/') - path), path);
+    SCENARIO_CHECK(env_unlink(env, path) == OK && env_sync_dir(env, dir) == OK, "%s stays", path);
+}
+
+static void lose_files(struct cluster_stage *s, int broker, enum loss loss)
+{
+    static const char *const names[LOSSES] = {"/checkpoint", "/checkpoint", ".log",
+                                              "/00000000000000000000.log"};
+    struct sim_node *machine = s->brokers[broker].machine;
+    struct buf files;
+
+    buf_init(&files, FILE_BYTES_MAX);
+    SCENARIO_CHECK(sim_disk_files(sim_node_disk(machine), &files) == OK, "files");
+    for (const char *at = (const char *)files.at; at < (const char *)files.at + files.len;
+         at += strlen(at) + 1) {
+        if (strstr(at, "/" NODE_TOPIC "/") == NULL || strstr(at, names[loss]) == NULL) {
+            continue;
+        }
+        if (loss == CHECKPOINT_DAMAGED) {
+            flip(s, broker, at, sim_random_below(s->random, CHECKPOINT_BYTES_MIN));
+        } else {
+            remove_for_good(sim_node_env(machine), at);
+        }
+    }
+    buf_deinit(&files);
+}
+
+/* After a clean stop the checkpoint alone has term and vote. promises.h notices a replica that takes part without them, or
+ * without its entries. */
+SCENARIO(clusters_replace_what_a_replica_has_forgotten, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = 3, .pause_us_max = PAUSE_US_MAX};
+
+    cluster_stage_set(&s);
+    cluster_stage_check(&s);
+    int broker = (int)sim_random_below(s.random, (uint64_t)s.count);
+    sim_run_for(run->sim, ELECTED_US);
+    cluster_stage_stop(&s, broker);
+    (void)sim_node_restart(s.brokers[broker].machine);
+    enum loss loss = (enum loss)sim_random_below(s.random, LOSSES);
+    lose_files(&s, broker, loss);
+    (void)cluster_stage_up(&s, broker);
+    /* A second start accepts that a first segment is gone. */
+    if (loss != FIRST_SEGMENT_GONE && sim_random_below(s.random, 2) == 0) {
+        disturb_mending(&s, broker);
+    }
+    sim_run_for(run->sim, READ_US / 4);
+    SCENARIO_CHECK(sim_run_until(run->sim, cluster_stage_is_settled, &s, READ_US),
+                   "replicas are not replaced");
+    check_use_of(&s, broker);
+    cluster_stage_check(&s);
     cluster_stage_strike(&s);
 }

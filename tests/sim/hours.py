@@ -26,6 +26,8 @@ SEEDS = {
     "clusters_mend_the_ends_of_logs": 10,
     "clusters_fill_empty_disks_again": 10,
     "clusters_mend_what_a_disk_has_lost": 5,
+    "clusters_replace_what_a_replica_has_forgotten": 5,
+    "a_broker_comes_back_at_another_address": 2,
     "clusters_restart_one_by_one": 5,
 }
 FAILURES_MAX = 100

@@ -110,8 +110,8 @@ static void compare(struct speaker *s, const struct group *g)
     int node = replica_node(s->id);
     uint64_t durable = plog_durable_index(g->log);
 
-    if (g->config.replica_id != s->id) {
-        return;
+    if (g->config.replica_id != s->id || (g->lives == 0 && plog_note(g->log).len == 0)) {
+        return; /* one without a note is looked at if it ever begins */
     }
     SCENARIO_CHECK(g->term >= s->term,
                    "node %d has forgotten term %u of partition %d: it is in term %u", node, s->term,
@@ -122,7 +122,7 @@ static void compare(struct speaker *s, const struct group *g)
     if (durable < plog_bound_first(g->log).index) {
         return; /* a snapshot takes the place of all that was there: on its way to the disk */
     }
-    if (g->damaged || plog_end_is_hidden(g->log)) {
+    if (g->damaged || plog_end_is_hidden(g->log) || (g->lives == 0 && plog_end_was_lost(g->log))) {
         struct raft_view v = {.fenced = true};
 
         if (g->raft != NULL) {
