@@ -158,10 +158,13 @@ TEST(a_producer_that_recovers_gets_the_next_epoch_and_the_same_when_it_asks_agai
     struct txn_given again = txn_init_again(r, "id", first);
     CHECK_EQ(again.error, KAFKA_NONE);
     CHECK_EQ(again.epoch, second.epoch);
+    fake_restart(r->host); /* the next coordinator knows it, too */
+    CHECK_EQ(txn_init_again(r, "id", first).epoch, second.epoch);
     struct txn_given third = txn_init_again(r, "id", second);
     CHECK_EQ(third.epoch, second.epoch + 1);
     CHECK_EQ(txn_init_again(r, "id", first).error, KAFKA_PRODUCER_FENCED);
     (void)txn_init(r, "id"); /* somebody else */
+    fake_restart(r->host);
     CHECK_EQ(txn_init_again(r, "id", third).error, KAFKA_PRODUCER_FENCED);
     CHECK_EQ(txn_init_again(r, "id", (struct txn_given){KAFKA_NONE, 5, 0}).error,
              KAFKA_PRODUCER_FENCED);

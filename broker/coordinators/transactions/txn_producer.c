@@ -73,12 +73,12 @@ static void begin(struct txns *t, struct txn *one, struct coordinator_call *c)
     v.transaction_timeout_ms = in->transaction_timeout_ms;
     v.transaction_start_timestamp_ms = -1;
     v.transaction_last_update_timestamp_ms = txns_wall_ms(t);
-    int16_t last = one != NULL && v.producer_epoch == before ? one->last_epoch : before;
-    one = txns_put(t, in->transactional_id, &v);
-    if (one != NULL) {
+    if (one != NULL) { /* before the record, which has it */
+        int16_t last = v.producer_epoch == before ? one->last_epoch : before;
+
         one->last_epoch = in->producer_epoch == TXN_NO_EPOCH ? TXN_NO_EPOCH : last;
     }
-    answer(t, one, c, KAFKA_NONE);
+    answer(t, txns_put(t, in->transactional_id, &v), c, KAFKA_NONE);
 }
 
 void txn_init_producer(struct txns *t, struct coordinator_call *c)

@@ -11,6 +11,9 @@
 
 enum { KIND_TRANSACTION = 0, KIND_BYTES = 2, VALUE_VERSION = 1, VALUE_VERSION_MAX = 1 };
 
+/* Kafka's record has no field for it. Without it, an InitProducerId that is sent again to the next coordinator is fenced. */
+#define LAST_EPOCH_HEADER BYTES("weir.last.epoch")
+
 /* ---- open ones ---- */
 
 static bool is_idle(const struct txn *one)
@@ -234,15 +237,19 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
                          const struct transaction_log_value *value)
 {
     struct arena *a = &t->base.scratch;
-    struct record_header age = coordinator_age_header(&t->base, txns_age_ms(t));
+    bool renewed = one != NULL && value != NULL && value->transaction_status == TXN_EMPTY &&
+                   one->last_epoch != TXN_NO_EPOCH;
+    struct record_header headers[] = {
+        coordinator_age_header(&t->base, txns_age_ms(t)),
+        {LAST_EPOCH_HEADER, renewed ? arena_format(a, "%d", one->last_epoch) : BYTES_NULL}};
     struct batch_builder_record record = {
         .timestamp_ms = txns_wall_ms(t),
         .key = framed(a, &transaction_log_key_message, KIND_TRANSACTION,
                       &(struct transaction_log_key){.transactional_id = id}),
         .value = value == NULL ? BYTES_NULL
                                : framed(a, &transaction_log_value_message, VALUE_VERSION, value),
-        .headers = &age,
-        .header_count = 1,
+        .headers = headers,
+        .header_count = renewed ? 2 : 1,
     };
 
     return coordinator_write(&t->base, one == NULL ? NULL : &one->subject, &record);
@@ -281,6 +288,20 @@ static int16_t number_of(struct bytes b)
     return (int16_t)wire_load_u16(b.at);
 }
 
+static int16_t last_epoch_of(struct bytes headers)
+{
+    struct record_header h;
+    int64_t epoch;
+
+    while (record_header_next(&headers, &h)) {
+        if (bytes_equal(h.key, LAST_EPOCH_HEADER) && bytes_to_i64(h.value, &epoch) == OK &&
+            epoch >= 0 && epoch <= TXN_EPOCH_MAX) {
+            return (int16_t)epoch;
+        }
+    }
+    return TXN_NO_EPOCH;
+}
+
 static enum err load_record(struct txns *t, const struct record *r)
 {
     struct arena *a = &t->base.scratch;
@@ -311,6 +332,7 @@ static enum err load_record(struct txns *t, const struct record *r)
         return fail(ERR_CORRUPT, "a transaction in state %d", value.transaction_status);
     }
     TRY(apply(t, key.transactional_id, &value, &one));
+    one->last_epoch = last_epoch_of(r->headers);
     one->idle_age_ms = coordinator_record_age(&t->base, r->headers);
     if (one->idle_age_ms < 0) {
         one->idle_age_ms = txns_age_ms(t); /* written by Kafka */

@@ -37,7 +37,7 @@ struct txn {
     struct transaction_log_value value; /* its partitions are `topics` */
     struct txn_topic *topics;           /* owned, one block with names and numbers; NULL: none */
     int32_t topic_count;
-    /* Before the last InitProducerId that named it; not in the log, as in Kafka: then a retry is fenced. */
+    /* Before the last InitProducerId that named it: a retry gets the same answer. */
     int16_t last_epoch;
     int64_t idle_age_ms;              /* host.age_ms() at the last change */
     struct coordinator_timer timeout; /* while ongoing */
