@@ -97,6 +97,17 @@ static bool goes_on(const struct mending *m, int file, uint64_t position, const 
            got == sizeof(header) && memcmp(header, b->bytes.at, sizeof(header)) == 0;
 }
 
+/* Does a batch with this offset begin there? */
+static bool goes_on_at(const struct mending *m, int file, uint64_t position, int64_t offset)
+{
+    uint8_t header[BATCH_HEADER_BYTES];
+    struct batch_header h;
+    size_t got = 0;
+
+    return env_read(m->job.env, file, header, sizeof(header), position, &got) == OK &&
+           batch_header_read((struct bytes){header, got}, &h) == OK && h.base_offset == offset;
+}
+
 /* What is lost with the first entries. */
 static struct bytes header_before(const struct mending *m)
 {
@@ -110,6 +121,8 @@ static struct bytes part_that_fits(const struct mending *m, int file, struct byt
     struct bytes rest = entries;
     uint64_t at = m->place.position + header_before(m).len;
     size_t fits = 0;
+    bool records_only =
+        true; /* internal entries share offsets, so an offset would not say enough */
     struct batch b;
 
     while (at < m->limit && batch_next(&rest, &b) == OK && batch_crc_ok(b.bytes)) {
@@ -120,6 +133,11 @@ static struct bytes part_that_fits(const struct mending *m, int file, struct byt
         delta += batch_is_internal(&b.header) ? 1 : 0;
         if (at == m->limit && (uint64_t)(batch_next_offset(&b.header) + delta) == m->limit_index) {
             fits = before + b.bytes.len;
+        }
+        records_only = records_only && !batch_is_internal(&b.header);
+        if (fits == 0 && rest.len == 0 && records_only && at < m->limit &&
+            goes_on_at(m, file, at, batch_next_offset(&b.header))) {
+            fits = entries.len; /* the peer's next entry may be damaged, too */
         }
     }
     return fits == 0 ? BYTES_NULL : (struct bytes){entries.at, fits};
@@ -301,7 +319,7 @@ enum err plog_mend(struct plog *l, struct bytes entries)
 {
     struct segment *g = l->met.known && !l->met.busy ? damaged_segment(l) : NULL;
 
-    if (g == NULL || l->failure != OK || (!g->sealed && l->stream.way != STREAM_NOT)) {
+    if (g == NULL || l->failure != OK) {
         l->met.known = l->met.known && l->met.busy;
         return fail(ERR_AGAIN, "the log has changed since the damage was met");
     }
