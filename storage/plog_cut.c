@@ -187,7 +187,6 @@ static enum err journal_cut(struct plog *l, const struct mark *to)
                                    .offset = end->offset});
 }
 
-/* Without any entry it is not known either where the log begins. */
 bool plog_end_was_lost(const struct plog *l)
 {
     return l->end_lost;
@@ -198,6 +197,7 @@ bool plog_file_was_lost(const struct plog *l)
     return l->file_lost;
 }
 
+/* Without any entry it is not known either where the log begins. */
 bool plog_end_is_hidden(const struct plog *l)
 {
     return l->damage != OK && l->end.at > 0;

@@ -148,9 +148,30 @@ static enum err read_header(const struct opening *o, const struct segment_name *
     return e == ERR_NOT_FOUND ? ERR_CORRUPT : e;
 }
 
+/* Does the file go on to the log start without a fault, with so many internal entries? */
+static enum err reaches_start(const struct opening *o, const struct segment_name *name,
+                              int64_t internal, bool *out)
+{
+    char path[ENV_PATH_BYTES];
+    struct segment_scan c;
+    struct batch b;
+    int64_t end = name->base, found = -1; /* the header is none */
+    enum err e;
+
+    segment_path(o->dir, name, ".log", path);
+    TRY(segment_scan_open(&c, o->env, path, 0));
+    while ((e = segment_scan_next(&c, &b)) == OK) {
+        found += batch_is_internal(&b.header) ? 1 : 0;
+        end = batch_next_offset(&b.header);
+    }
+    segment_scan_close(&c);
+    *out = end == o->start && found == internal;
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 /* The start has passed the records of this file, and the next one begins just there. Internal entries behind its last record may
  * still be cut off, and only Raft knows. What a redo made again of a removed file has no header, and the checkpoint does not
- * know it. */
+ * know it. A file that the log had given up may be back after a power loss, without its last bytes or without its successor. */
 static enum err may_be_cut(const struct opening *o, size_t i, bool *out)
 {
     const struct checkpoint *c = &o->checkpoint;
@@ -165,7 +186,9 @@ static enum err may_be_cut(const struct opening *o, size_t i, bool *out)
     enum err e = read_header(o, opening_name(o, i), &h);
     if (e == OK) {
         e = read_header(o, opening_name(o, i + 1), &next);
-        *out = e == OK && next.delta > h.delta;
+    }
+    if (e == OK && next.delta > h.delta) {
+        e = reaches_start(o, opening_name(o, i), next.delta - h.delta, out);
     }
     return e == ERR_CORRUPT ? OK : e;
 }
