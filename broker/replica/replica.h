@@ -103,8 +103,7 @@ struct replica {
     bool paced;
     bool
         wants_new_name; /* it has lost its term and vote, and the others have a leader: role_changed() tells */
-    bool retires;
-    struct replica_role retired_as; /* when replica_retire() first knew of a leader */
+    bool retires, hands_over, has_handed_over; /* replica_retire() */
     void *context;
 };
 

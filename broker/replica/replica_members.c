@@ -124,11 +124,15 @@ void replica_hand_over(struct replica *r, uint64_t to)
 bool replica_retire(struct replica *r)
 {
     if (!replica_lead_is_open(r)) {
-        r->retired_as = r->retires ? r->retired_as : r->role;
         r->retires = true;
-        if (r->role.epoch == r->retired_as.epoch) {
+        if (r->role.serving && !r->has_handed_over) {
+            r->hands_over = true;
             replica_hand_over(r, 0);
         }
     }
-    return r->retires && !(r->retired_as.serving && replica_is_handing_over(r));
+    if (r->hands_over && (replica_is_handing_over(r) || replica_lead_is_open(r))) {
+        return false;
+    }
+    r->has_handed_over = r->has_handed_over || (r->hands_over && !r->role.serving);
+    return r->retires;
 }
