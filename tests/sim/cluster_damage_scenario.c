@@ -171,7 +171,7 @@ static void check_use_of(struct cluster_stage *s, int broker)
     }
     sim_net_cut_both(s->brokers[away].machine, s->reading);
     cluster_stage_read_again(s);
-    SCENARIO_CHECK(sim_run_until(s->run->sim, all_is_read, s, READ_US),
+    SCENARIO_CHECK(cluster_stage_wait(s, all_is_read, READ_US),
                    "broker %d is of no use: %lld, %lld and %lld values are read", broker,
                    (long long)node_reader_end(s->readers[0]),
                    (long long)node_reader_end(s->readers[1]),
@@ -207,8 +207,7 @@ SCENARIO(clusters_mend_the_ends_of_logs, SIM_FEW_SEEDS)
     int64_t damaged[CLUSTER_WRITERS] = {0};
 
     cluster_stage_set(&s);
-    SCENARIO_CHECK(sim_run_until(run->sim, cluster_stage_is_settled, &s, READ_US),
-                   "there is no topic");
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, READ_US), "there is no topic");
     for (int i = 0; i < s.count; i++) {
         for (int n = 0; n < STARTS; n++) {
             sim_run_for(run->sim, ELECTED_US);
@@ -286,7 +285,7 @@ SCENARIO(clusters_replace_what_a_replica_has_forgotten, SIM_FEW_SEEDS)
         disturb_mending(&s, broker);
     }
     sim_run_for(run->sim, READ_US / 4);
-    SCENARIO_CHECK(sim_run_until(run->sim, cluster_stage_is_settled, &s, READ_US),
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, READ_US),
                    "replicas are not replaced");
     check_use_of(&s, broker);
     cluster_stage_check(&s);

@@ -59,7 +59,7 @@ SCENARIO(clusters_restart_one_by_one, SIM_FEW_SEEDS)
     struct cluster_stage s = {.run = run, .count = 3, .pause_us_max = PAUSE_US_MAX / 2};
 
     cluster_stage_set(&s);
-    SCENARIO_CHECK(sim_run_until(run->sim, cluster_stage_is_settled, &s, SETTLED_US),
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, SETTLED_US),
                    "there is no topic");
     sim_run_for(run->sim, 3000 * 1000);
     for (int i = 0; i < s.count; i++) {
@@ -110,7 +110,7 @@ SCENARIO(partitions_move_in_trouble, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
     sim_run_for(run->sim, TROUBLE_US);
     nemesis_calm(m);
     s.at_rest = true;
-    SCENARIO_CHECK(sim_run_until(run->sim, cluster_stage_is_settled, &s, SETTLED_US),
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, SETTLED_US),
                    "partitions do not get the replicas that they are to have");
     cluster_stage_check(&s);
     cluster_stage_read_again(&s);
@@ -128,7 +128,7 @@ SCENARIO(clusters_fill_empty_disks_again, SIM_FEW_SEEDS)
     cluster_stage_check(&s);
     for (int i = 0; i < s.count; i++) { /* at the end no disk is left of the first ones */
         cluster_stage_empty(&s, i);
-        SCENARIO_CHECK(sim_run_until(run->sim, cluster_stage_is_settled, &s, SETTLED_US),
+        SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, SETTLED_US),
                        "broker %d does not get its replicas again", i);
     }
     cluster_stage_read_again(&s);

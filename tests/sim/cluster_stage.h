@@ -65,6 +65,9 @@ void cluster_stage_empty(struct cluster_stage *s, int broker);
 /* All replicas of the metadata and of the topic are as metadata want them. */
 bool cluster_stage_is_settled(void *stage);
 int cluster_stage_number(const struct cluster_stage *s, const struct sim_node *machine);
+/* As sim_run_until(). No progress is promised while networks or disks keep stalling for as long as an election takes: where a
+ * seed has such stalls and the time is up, they end, and it is given once more. */
+bool cluster_stage_wait(struct cluster_stage *s, bool (*done)(void *stage), uint64_t us);
 /* Has no client seen anything wrong? Ends the seed otherwise. */
 void cluster_stage_look(const struct cluster_stage *s);
 void cluster_stage_check(struct cluster_stage *s);
