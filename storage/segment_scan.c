@@ -59,7 +59,7 @@ static enum err move_up(struct segment_scan *c, size_t from, size_t bytes)
         return fail(ERR_NOMEM, "%zu bytes of a segment", bytes);
     }
     c->have -= from;
-    if (c->have > 0) {
+    if (c->piece != NULL) {
         memmove(to, c->piece + from, c->have);
     }
     if (to != c->piece) {

@@ -52,7 +52,7 @@ uint64_t sim_process_world_time(const struct sim_process *p, uint64_t local_us)
         return now;
     }
     uint64_t local = local_us - p->clock_off_us - n->anchor_local_us;
-    uint64_t rate = (uint64_t)(SIM_PPM + n->drift_ppm);
+    uint64_t rate = (uint64_t)((int64_t)SIM_PPM + n->drift_ppm);
     uint64_t at = n->anchor_us + local / rate * SIM_PPM + local % rate * SIM_PPM / rate;
 
     /* Rounding leaves it a microsecond or two off. */
