@@ -222,7 +222,6 @@ static enum err store_start(struct node *n, struct core *c)
         .recovery = n->recovery,
         .read_lane = n->read_lane,
         .slow_lane = n->slow_lane,
-        .group_us = &n->group_us,
         .on_state = store_state,
         .context = c,
     };

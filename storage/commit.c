@@ -203,7 +203,6 @@ void commit_start(struct store *s)
         return; /* no memory, or no free file: with a later turn */
     }
     s->ticket_flying = s->ticket_next;
-    compaction_make_way(s);
 
     bool wanted = logs_take_off(s);
 

@@ -2,7 +2,7 @@
  *
  * WHEN     Enough of it is dirty (not compacted yet), or the oldest dirty segment is older than allowed. One log of a core
  *          at a time; a step of clean.c is a job.
- * PACE     While any core of the node writes to its journal, steps are small, because a sync may have to wait for one, and
+ * PACE     Unless it is told to hurry, steps are small, because a sync may have to wait for one, and
  *          after each the core waits REST times as long as it took. Otherwise they are large and follow at once, which costs
  *          less processor time.
  * MEMORY   The map of keys takes from what chunks may have, so that the store as a whole stays within its bound.
@@ -26,7 +26,6 @@ enum {
     US_PER_SECOND = 1000000,
     PIECE_BYTES = 1 << 20,
     GENTLE_PIECE_BYTES = 256 << 10,
-    GENTLE_US = 2 * US_PER_SECOND,
     REST = 3,
     REST_US_MIN = 200,
     FAILED_WAIT_MS = 10 * 60 * 1000,
@@ -41,7 +40,7 @@ struct compaction {
     uint64_t due_us;  /* of the next step */
     uint64_t took_us; /* the last one */
     double io_bytes_per_second;
-    bool running;
+    bool running, hurries;
     uint64_t bytes_before, bytes_after;
 };
 
@@ -241,15 +240,10 @@ static enum err swap(struct plog *l, struct compaction *x)
 
 /* -- steps -- */
 
-static bool is_gentle(const struct store *s, uint64_t span_us)
+void store_compaction_hurry(struct store *s, bool hurry)
 {
-    return s->config.group_us == NULL || s->now_us < *s->config.group_us + span_us;
-}
-
-void compaction_make_way(const struct store *s)
-{
-    if (!is_gentle(s, GENTLE_US / 2)) { /* seldom, so that cores do not fight for the word */
-        *s->config.group_us = s->now_us;
+    if (s->compaction != NULL) {
+        s->compaction->hurries = hurry;
     }
 }
 
@@ -269,7 +263,7 @@ static uint64_t pause_us(const struct compaction *x)
                        ? 0
                        : (double)x->cleaning.step_bytes * US_PER_SECOND / x->io_bytes_per_second;
 
-    uint64_t rest_us = is_gentle(x->job.store, GENTLE_US) ? REST * x->took_us + REST_US_MIN : 0;
+    uint64_t rest_us = x->hurries ? 0 : REST * x->took_us + REST_US_MIN;
 
     return MAX(rest_us, (uint64_t)MIN(io_us, (double)PAUSE_US_MAX));
 }
@@ -322,7 +316,7 @@ void compaction_run(struct store *s)
         return;
     }
     x->running = true;
-    x->cleaning.piece_bytes = is_gentle(s, GENTLE_US) ? GENTLE_PIECE_BYTES : PIECE_BYTES;
+    x->cleaning.piece_bytes = x->hurries ? PIECE_BYTES : GENTLE_PIECE_BYTES;
     x->job = (struct store_job){.work = step_work, .done = step_done, .drop = drop, .store = s};
     store_submit(s, lane_of(s), &x->job);
 }

@@ -516,8 +516,6 @@ void removals_forget(const struct plog *l);
 
 /* compaction.c */
 void compaction_run(struct store *s);
-/* A group begins: compactions of all cores go gently for a while. */
-void compaction_make_way(const struct store *s);
 /* When compaction_run() has something to do; UINT64_MAX for never. */
 uint64_t compaction_deadline_us(const struct store *s);
 /* B. Gives up what waits for its next step. */

@@ -41,8 +41,6 @@ struct store_config {
     struct store_recovery *recovery; /* of this start; needed */
     struct env_lane *read_lane;      /* shared by all cores: cold reads */
     struct env_lane *slow_lane;      /* shared: unlink, rename */
-    /* Shared: about when any core last began a group. Compaction hurries while none does. NULL: it never hurries. */
-    _Atomic uint64_t *group_us;
     /* Something of the disk changed for the worse or the better; for the log line and metrics. */
     void (*on_state)(void *context, enum err e);
     void *context;
@@ -89,6 +87,8 @@ uint64_t store_durable_ticket(const struct store *s);
 bool store_is_full(const struct store *s);
 /* Is a log of it being compacted? */
 bool store_is_compacting(const struct store *s);
+/* The compaction under way may take the whole disk, or no longer. Each begins gently. */
+void store_compaction_hurry(struct store *s, bool hurry);
 
 /* How much room the disk has. done() is called once, on the core; err is ERR_CLOSED when the store goes first. */
 struct store_space {

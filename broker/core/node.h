@@ -12,6 +12,7 @@
 #include "broker/config/endpoints.h"
 #include "broker/config/voters.h"
 #include "broker/core/age.h"
+#include "broker/core/idle_disk.h"
 #include "broker/core/tour.h"
 
 struct core_part;
@@ -75,9 +76,9 @@ struct node {
     uint32_t starts;      /* of this node in a cluster, this one included: never the same twice */
     struct env_thread *threads[CORE_COUNT_MAX];
     struct env_lane *read_lane, *slow_lane; /* of all cores */
-    _Atomic uint64_t group_us;              /* storage/store.h */
-    struct store_recovery *recovery;        /* while it starts */
-    uint16_t port;                          /* of the first listener */
+    struct idle_disk idle_disks[CORE_COUNT_MAX];
+    struct store_recovery *recovery; /* while it starts */
+    uint16_t port;                   /* of the first listener */
     struct age age;
     struct core_round retire, part, stop, leave; /* broker/core/core.c's own */
     bool has_data;

@@ -158,6 +158,7 @@ static uint64_t compact_some(struct core *c, struct core_chore *chore)
 
     for (int n = PARTITIONS_PER_RUN; n > 0; n--) {
         if (store_is_compacting(c->store)) {
+            idle_disk_look(c);
             return COMPACTING_US;
         }
         struct list_link *link = take_next(r);

@@ -4,6 +4,7 @@
  *          comes here is a bug.
  */
 #include "broker/coordinators/transaction_check.h"
+#include "broker/core/idle_disk.h"
 #include "broker/metadata/controller_call.h"
 #include "broker/partition/leader_news.h"
 #include "broker/partition/near_replica.h"
@@ -217,4 +218,9 @@ void transaction_check_add(struct transaction_checks *all, struct transaction_ch
 void transaction_checks_start(struct transaction_checks *all)
 {
     all->done(all);
+}
+
+void idle_disk_look(struct core *c)
+{
+    (void)c;
 }

@@ -78,7 +78,7 @@ TEST(a_compacted_log_has_the_last_value_of_each_key)
 }
 
 /* Milliseconds that it takes. */
-static int64_t compact_once(struct keyed_log *k, const struct plog_compaction *how)
+static int64_t compact_once(struct keyed_log *k, const struct plog_compaction *how, bool hurry)
 {
     struct storage_host *h = k->host;
     struct store *s = h->stores[0];
@@ -87,6 +87,7 @@ static int64_t compact_once(struct keyed_log *k, const struct plog_compaction *h
     for (int i = 0; i < 10; i++) { /* at first it wants everything in files, and a checkpoint */
         CHECK_OK(plog_compact(l, how, plog_durable_end(l)));
         if (store_is_compacting(s)) {
+            store_compaction_hurry(s, hurry);
             break;
         }
         keyed_log_settle(k);
@@ -113,7 +114,7 @@ TEST(it_reads_and_writes_no_more_in_a_second_than_it_may)
     append(&k, 200);
     slow.io_bytes_per_second = 10000;
     int64_t bytes = (int64_t)plog_bytes(h->logs[LOG].log);
-    int64_t ms = compact_once(&k, &slow);
+    int64_t ms = compact_once(&k, &slow, false);
     CHECK_SAYS(ms >= bytes / 20, "%" PRId64 " bytes in %" PRId64 " ms", bytes, ms);
     (void)keyed_log_check(&k);
     keyed_log_deinit(&k);
@@ -343,30 +344,25 @@ TEST(a_power_loss_at_any_moment_of_a_compaction_loses_nothing)
     }
 }
 
-TEST(a_file_of_many_pieces_is_compacted_sooner_while_no_core_writes)
+TEST(a_file_of_many_pieces_is_compacted_sooner_in_a_hurry)
 {
     int64_t took_ms[2];
 
     for (int idle = 0; idle < 2; idle++) {
         struct sim *sim;
         struct storage_host *h = host_of(&sim, 3, NULL);
-        _Atomic uint64_t group_us = 0;
         struct keyed_log k;
 
         h->stream_bytes = 6000; /* such files pass by the page cache */
         h->logs[LOG].settings.segment_bytes = 3 << 20;
         CHECK_OK(storage_start(h, 1));
-        h->stores[0]->config.group_us = &group_us;
         keyed_log_init(&k, h, LOG, 5000);
         for (int i = 0; i < 5000 && h->logs[LOG].log->segments.len < 2; i++) {
             CHECK_OK(keyed_log_append(&k, 9, 2000));
             storage_settle(h);
         }
         k.acked = k.count;
-        CHECK(group_us != 0);
-        sim_run_for(sim, 10 * 1000 * 1000);
-        group_us = idle ? group_us : UINT64_MAX / 2; /* as if another core never stopped */
-        took_ms[idle] = compact_once(&k, &eager);
+        took_ms[idle] = compact_once(&k, &eager, idle == 1);
         CHECK(keyed_log_check(&k) < k.count);
         keyed_log_deinit(&k);
         work_end(h, sim);

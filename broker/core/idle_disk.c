@@ -1,0 +1,44 @@
+/* broker/core/idle_disk.c: counts the groups of all journals.
+ *
+ * WHY      All cores share the disk, and a store knows only its own producers. The core that compacts asks, so that appends
+ *          pay nothing for it.
+ */
+#include "broker/core/idle_disk.h"
+
+#include "broker/core/node.h"
+#include "storage/store.h"
+
+enum { IDLE_US = 1000 * 1000 };
+
+static bool count_groups(struct core *on, struct core_tour *t)
+{
+    struct store_stats stats;
+
+    store_stats(on->store, &stats);
+    CONTAINER_OF(t, struct idle_disk, tour)->groups += stats.groups;
+    return false;
+}
+
+static void groups_counted(struct core_tour *t)
+{
+    struct idle_disk *d = CONTAINER_OF(t, struct idle_disk, tour);
+
+    d->under_way = false;
+    if (d->groups != d->groups_before) {
+        d->groups_before = d->groups;
+        d->written_us = t->home->now_us;
+    }
+    store_compaction_hurry(t->home->store, t->home->now_us - d->written_us >= IDLE_US);
+}
+
+void idle_disk_look(struct core *c)
+{
+    struct idle_disk *d = &c->node->idle_disks[c->index];
+
+    if (!d->under_way) {
+        d->under_way = true;
+        d->groups = 0;
+        d->tour = (struct core_tour){.visit = count_groups, .done = groups_counted};
+        core_tour_start(c, &d->tour);
+    }
+}
