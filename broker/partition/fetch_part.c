@@ -205,9 +205,13 @@ static enum kafka_error look_at_follower(const struct fetch_part *part, const st
     if (error != KAFKA_NONE) {
         return error;
     }
-    return part->offset < part->log_start        ? KAFKA_OFFSET_OUT_OF_RANGE
-           : part->offset > part->high_watermark ? KAFKA_OFFSET_NOT_AVAILABLE
-                                                 : KAFKA_NONE;
+    if (part->offset < part->log_start) {
+        return KAFKA_OFFSET_OUT_OF_RANGE;
+    }
+    /* A full disk takes back what is committed and not durable here. Consumers must not see the end go back. */
+    return part->high_watermark < MAX(part->offset, p->shown_high_watermark)
+               ? KAFKA_OFFSET_NOT_AVAILABLE
+               : KAFKA_NONE;
 }
 
 /* The checks that need no reading. */
@@ -275,6 +279,7 @@ static void answer(struct fetch_part *part, struct partition *p)
     part->high_watermark = partition_high_watermark(p);
     part->last_stable = partition_last_stable(p);
     part->log_start = plog_start(p->log);
+    p->shown_high_watermark = MAX(p->shown_high_watermark, part->high_watermark);
     note_seen(part, p);
     part->error = look(part, p);
 

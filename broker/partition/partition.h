@@ -37,9 +37,10 @@ struct partition {
     struct list write_waiting; /* struct append: the same for what this node has written */
     struct list
         room_waiting; /* struct append: not in the log yet, for lack of memory or of a leader; in order */
-    struct list fetch_waiting;                                      /* struct fetch_part */
-    struct list trims_waiting;                                      /* struct trim */
-    struct list markers_waiting;                                    /* struct marker */
+    struct list fetch_waiting;    /* struct fetch_part */
+    struct list trims_waiting;    /* struct trim */
+    struct list markers_waiting;  /* struct marker */
+    int64_t shown_high_watermark; /* the highest that a fetch has seen */
     struct list_link retention_link, compaction_link, in_sync_link; /* broker/partition/upkeep.h */
     struct timer room_timer;
     /* Bytes appended since the log was opened; of these, below the high watermark. */
