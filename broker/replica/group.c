@@ -299,7 +299,9 @@ static void fall_silent(struct group *g)
     group_outbox_drop(g);
     drop_reads(g);
     group_read_end(&g->hot);
-    group_confirmed(g, UINT64_MAX, false);
+    if (!g->core->node->closing) { /* else the requests that wait are freed already */
+        group_confirmed(g, UINT64_MAX, false);
+    }
     timer_wheel_cancel(&g->core->timers, &g->timer);
     group_tell_role(g);
 }
