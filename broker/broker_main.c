@@ -111,6 +111,11 @@ static int failed(const char *what, enum err e)
     return e == ERR_USAGE || e == ERR_EXISTS ? BROKER_EXIT_USAGE : BROKER_EXIT_FAILED;
 }
 
+static int not_started(enum err e)
+{
+    return e == ERR_CLOSED && env_linux_stop_asked() ? BROKER_EXIT_OK : failed("start failed", e);
+}
+
 static void wait_for_stop(struct env *env, struct env_poller *poller)
 {
     struct env_event events[2];
@@ -120,28 +125,66 @@ static void wait_for_stop(struct env *env, struct env_poller *poller)
     }
 }
 
-/* The node is made; `poller` is the main thread's. */
+/* Starts new nodes until one finds its metadata whole. ERR_CLOSED: a stop was asked for. *n is the caller's to free. */
+static enum err start(const struct node_options *options, struct node **n)
+{
+    struct env_event events[2];
+
+    for (int starts = 0; starts < NODE_MENDING_STARTS_MAX; starts++) {
+        TRY(node_start(*n));
+        if (!(*n)->mends) {
+            return OK;
+        }
+        (void)env_poll(options->env, options->owner, events, (int)COUNT_OF(events), -1);
+        TRY(node_stop(*n));
+        if (env_linux_stop_asked()) {
+            return ERR_CLOSED;
+        }
+        node_free(*n);
+        *n = NULL;
+        TRY(node_new(options, n));
+    }
+    return fail(ERR_CORRUPT, "the metadata are still damaged after %d repairs: replace the disk",
+                NODE_MENDING_STARTS_MAX);
+}
+
+/* The node has started; `poller` is the main thread's. */
 static int run(struct env *env, struct node *n, struct env_poller *poller, const char *hint,
                uint64_t began_us)
 {
-    enum err e = env_linux_on_stop(env, poller);
-
-    e = e == OK ? node_start(n) : e;
-    if (e != OK) {
-        return failed("start failed", e);
-    }
     print_ready(n, hint, env_now_us(env) - began_us);
     env_linux_notify("READY=1");
     wait_for_stop(env, poller);
     uint64_t asked_us = env_now_us(env);
     env_linux_notify("STOPPING=1");
     log_info("stopping", "cores=%d", node_core_count(n));
-    e = node_stop(n);
+    enum err e = node_stop(n);
     if (e != OK) {
         return failed("stop failed", e);
     }
     log_info("stopped", "took_ms=%" PRIu64, (env_now_us(env) - asked_us) / US_PER_MS);
     return BROKER_EXIT_OK;
+}
+
+static int live(const struct node_options *options, const char *hint, uint64_t began_us)
+{
+    struct node *n = NULL;
+    enum err e = node_new(options, &n);
+
+    if (e != OK) {
+        return failed("start failed", e);
+    }
+    log_info("starting", "data=%s cores=%d memory_mib=%" PRIu64 " files=%" PRIu64, n->data_dir,
+             n->core_count, options->memory_bytes >> MEMORY_MIB_BITS, options->files_max);
+    if (n->descriptors.lacking > 0) {
+        log_warn("few descriptors", "files=%" PRIu64 " lacking=%" PRIu64 " setting=\"%s\"",
+                 options->files_max, n->descriptors.lacking, FILES_SETTING);
+    }
+    e = env_linux_on_stop(options->env, options->owner);
+    e = e == OK ? start(options, &n) : e;
+    int code = e == OK ? run(options->env, n, options->owner, hint, began_us) : not_started(e);
+    node_free(n);
+    return code;
 }
 
 /* The other nodes, and this node's number, which may be one that another node gives. */
@@ -157,8 +200,6 @@ static int run_in(struct env *env, const struct broker_options *o)
 {
     uint64_t began_us = env_now_us(env), files = env_linux_files_max();
     uint64_t memory = memory_bytes(o->config);
-    struct env_poller *poller = NULL;
-    struct node *n = NULL;
     struct network network;
     struct meeting meeting = {.seed_count = 0};
     struct node_options options = {
@@ -185,24 +226,10 @@ static int run_in(struct env *env, const struct broker_options *o)
     options.clustered = meeting.seed_count > 0 ||
                         voters_name_others(meeting.voters.at, meeting.voters.count,
                                            (int32_t)config_i64(o->config, CONFIG_NODE_ID));
-    if (e == ERR_CLOSED && env_linux_stop_asked()) {
-        return BROKER_EXIT_OK;
-    }
-    e = e == OK ? node_new(&options, &n) : e;
-    if (e != OK) {
-        return failed("start failed", e);
-    }
-    log_info("starting", "data=%s cores=%d memory_mib=%" PRIu64 " files=%" PRIu64, n->data_dir,
-             n->core_count, options.memory_bytes >> MEMORY_MIB_BITS, files);
-    if (n->descriptors.lacking > 0) {
-        log_warn("few descriptors", "files=%" PRIu64 " lacking=%" PRIu64 " setting=\"%s\"", files,
-                 n->descriptors.lacking, FILES_SETTING);
-    }
-    e = env_poller_new(env, &poller);
-    int code = e == OK ? run(env, n, poller, o->hint, began_us) : failed("start failed", e);
-    node_free(n);
-    if (poller != NULL) {
-        env_poller_free(env, poller);
+    e = e == OK ? env_poller_new(env, &options.owner) : e;
+    int code = e == OK ? live(&options, o->hint, began_us) : not_started(e);
+    if (options.owner != NULL) {
+        env_poller_free(env, options.owner);
     }
     log_clock(NULL, NULL);
     return code;

@@ -33,6 +33,7 @@
 #include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/metadata_fetch.h"
+#include "broker/metadata/metadata_mend.h"
 #include "broker/metadata/neighbours.h"
 #include "broker/metadata/registration.h"
 #include "broker/metrics/metrics_door.h"
@@ -104,6 +105,15 @@ static const struct core_part parts[] = {
     {.free = metadata_close},
     {.free = metrics_door_free},
     {.free = listeners_free},
+    {.free = replicas_free},
+};
+
+/* In their place, in a start that only mends the metadata. */
+static const struct core_part mending_parts[] = {
+    {.open = neighbours_open},
+    {.turn = peers_turn, .turn_end = peers_turn_end, .let_go = peers_let_go, .free = peers_free},
+    {.open = metadata_mend_open, .stop = metadata_mend_stop, .free = metadata_mend_stop},
+    {.free = metadata_close},
     {.free = replicas_free},
 };
 
@@ -306,6 +316,12 @@ static enum err logs_open(struct node *n)
         TRY(store_start(n, n->cores[i]));
     }
     TRY(metadata_open(zero, bytes_of(id.cluster_id)));
+    if (n->mends) {
+        n->parts = mending_parts;
+        n->part_count = COUNT_OF(mending_parts);
+        n->peer_taker_count = 0;
+        store_recover_keep_others(n->recovery);
+    }
     if (n->options.clustered) {
         TRY(identity_count_start(n->env, n->data_dir, &id));
         n->starts = (uint32_t)id.starts;
@@ -428,8 +444,10 @@ enum err node_start(struct node *n)
     if (n->has_data) {
         TRY(data_open(n));
     }
-    TRY(connections_start(n));
-    TRY(listen(n));
+    if (!n->mends) {
+        TRY(connections_start(n));
+        TRY(listen(n));
+    }
     return threads_start(n);
 }
 

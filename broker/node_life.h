@@ -6,10 +6,15 @@
  *          closes the stores, so that the next start scans nothing. node_free without node_stop is for what a
  *          failed start or (in simulation) a crash leaves: memory is freed, nothing is written; no core
  *          may run any more.
+ * MENDS    A node of a cluster whose metadata are damaged starts with `mends` set. It opens no partition and no listener, gets
+ *          one damaged place back from other nodes, and stops by itself. The caller then starts a new node.
  */
 #pragma once
 
 #include "broker/core/node.h"
+
+/* A disk that needs more starts than this does not keep what is written to it. */
+enum { NODE_MENDING_STARTS_MAX = 100 };
 
 /* ERR_NOMEM, ERR_USAGE. The options' config and env outlive the node. */
 enum err node_new(const struct node_options *options, struct node **out);

@@ -18,6 +18,7 @@
 #include "base/mem.h"
 #include "storage/direct.h"
 #include "storage/storage_internal.h"
+#include "storage/witness.h"
 
 #include <stdio.h>
 
@@ -30,6 +31,7 @@ struct flush_job {
     char dir[ENV_PATH_BYTES];
     bool make_dirs, create, opens;
     bool sync_names; /* those of the directory, too: the checkpoint may be all that there is */
+    bool witness;    /* is made, with the checkpoint */
     bool direct;     /* past the page cache */
     int file;
     int64_t base;
@@ -245,7 +247,11 @@ static enum err flush_steps(struct env *env, struct flush_job *f)
         return OK;
     }
     TRY(checkpoint_replace(env, f->dir, buf_view(&f->checkpoint)));
-    return f->sync_names ? sync_names(env, f->dir) : OK;
+    TRY(f->sync_names ? sync_names(env, f->dir) : OK);
+    if (f->witness) {
+        witness_make(env, f->dir);
+    }
+    return OK;
 }
 
 static void flush_work(struct store_job *j)
@@ -644,6 +650,7 @@ void flush_start(struct plog *l)
     carry_cut(l, f);
     f->make_dirs = !l->dir_made;
     f->sync_names = l->raft != NULL && !l->dir_synced;
+    f->witness = plog_note(l).len > 0;
     f->covers_all = f->upto >= l->stable.at &&
                     (!l->must_checkpoint || (f->checkpoint.len > 0 && f->covers_control));
     bool pending = list_linked(&l->open_link) || list_linked(&l->flying_link);

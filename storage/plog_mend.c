@@ -307,12 +307,26 @@ bool plog_damage(const struct plog *l, uint64_t *index)
 /* NULL: the file is not what it was, and a read will tell whether it still has damage. */
 static struct segment *damaged_segment(const struct plog *l)
 {
-    struct segment *g = plog_segment_of(l, l->met.place.offset);
+    struct segment *g = plog_segment_of(l, l->met.segment.base);
 
     return g != NULL && g->name.base == l->met.segment.base && g->name.end == l->met.segment.end &&
                    g->name.generation == l->met.segment.generation
                ? g
                : NULL;
+}
+
+bool plog_scan_met_damage(const struct plog *l)
+{
+    return l->met.scanned && l->damage == OK;
+}
+
+void plog_look_for_damage(struct plog *l)
+{
+    struct segment *g = l->met.scanned && !l->met.busy ? damaged_segment(l) : NULL;
+
+    if (g != NULL) {
+        (void)mend_start(l, g, &l->met.place, l->met.place.offset, BYTES_NULL);
+    }
 }
 
 enum err plog_mend(struct plog *l, struct bytes entries)

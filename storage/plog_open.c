@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/opening.h"
+#include "storage/witness.h"
 
 #include <stdio.h>
 
@@ -414,6 +415,12 @@ static bool has_note_to_keep(const struct plog *l)
     return plog_note(l).len > 0 && plog_end_is_hidden(l);
 }
 
+/* No node starts without a part of its metadata, and the next attempt must find that they are missing, too. */
+static bool lacks_metadata(const struct plog *l)
+{
+    return l->role == PLOG_METADATA && (l->end_lost || l->folder_lost);
+}
+
 /* Cuts and log starts of the journals stand in a new checkpoint before the journals go. It is synced with all that was
  * written at this start, so that thousands of logs do not wait for that one by one; only where the old one may hold
  * a log start or a note that stands nowhere else, the new one must be durable before it takes its place. */
@@ -422,7 +429,7 @@ static enum err replace_checkpoint(struct opening *o)
     struct plog *l = o->log;
     int file;
 
-    if ((l->damage != OK && !has_note_to_keep(l)) ||
+    if ((l->damage != OK && !has_note_to_keep(l)) || lacks_metadata(l) ||
         (list_empty(&l->segments) && l->raft == NULL) ||
         (!o->control && (o->believed || !o->there))) {
         return OK;
@@ -468,6 +475,7 @@ static enum err open_steps(struct opening *o)
         TRY(load_checkpoint(o));
     }
     TRY(take_reset(o));
+    l->folder_lost = !o->there && opening_name_count(o) == 0 && witness_is_there(o->env, o->dir);
     note_control(o);
     if (o->entries != NULL) {
         TRY(plog_redo(l, o->entries, o->dir, &o->floor));
@@ -617,10 +625,15 @@ static enum err scan_to(struct plog *l, const struct segment *g, int64_t offset,
     int64_t expect = sample == NULL ? g->summary.base_offset : sample->offset;
     enum err e = OK;
     while (e == OK && c.position < g->summary.bytes) {
+        struct damage_place place = {.position = c.position, .offset = expect};
+
         e = segment_scan_next(&c, &b);
         if (e == OK && b.header.base_offset != expect) {
             e = fail(ERR_CORRUPT, "offset %" PRId64 " where %" PRId64 " must be",
                      b.header.base_offset, expect);
+        }
+        if (e == ERR_CORRUPT || e == ERR_IO) {
+            l->met = (struct damage_met){.scanned = true, .segment = g->name, .place = place};
         }
         expect = e == OK ? batch_next_offset(&b.header) : expect;
         if (e == OK && !batch_is_internal(&b.header) && expect > offset) {
@@ -643,7 +656,8 @@ enum err plog_scan(struct plog *l, int64_t offset,
     list_for_each (&l->segments, link) {
         const struct segment *g = CONTAINER_OF(link, struct segment, link);
 
-        if (from == NULL || g->summary.base_offset >= from->summary.base_offset) {
+        if (offset < l->end.offset &&
+            (from == NULL || g->summary.base_offset >= from->summary.base_offset)) {
             TRY(scan_to(l, g, offset, fn, context));
         }
     }

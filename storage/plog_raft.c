@@ -308,5 +308,6 @@ bool plog_note_is_missing(const struct plog *l)
     struct plog_entry_note known[2];
     int count = plog_configurations(l, known);
 
-    return plog_note(l).len == 0 && count > 0 && plog_bound_last(l).index > known[count - 1].index;
+    return l->folder_lost || (plog_note(l).len == 0 && count > 0 &&
+                              plog_bound_last(l).index > known[count - 1].index);
 }

@@ -96,7 +96,8 @@ struct bytes plog_note(const struct plog *l);
 /* True: the disk does not give back what may have been one. Such a replica may have voted, and must not take part any more
  * unless it is alone. */
 bool plog_note_lost(const struct plog *l);
-/* It has none, but entries behind a configuration: a replica takes those only when its note is durable. */
+/* It has none, but entries behind a configuration: a replica takes those only when its note is durable. Or all of its
+ * files were removed. */
 bool plog_note_is_missing(const struct plog *l);
 
 /* Where a log begins, for a replica that has nothing before it. */
@@ -116,6 +117,10 @@ struct plog_origin {
 enum err plog_reset(struct plog *l, const struct plog_origin *o, uint64_t *ticket);
 /* Where a read has met damage in the files; false: nowhere, or it was mended. It is in the first entries behind `index`. */
 bool plog_damage(const struct plog *l, uint64_t *index);
+/* Did plog_scan() end at bytes that plog_mend() can replace? Not where the end of the log is hidden. */
+bool plog_scan_met_damage(const struct plog *l);
+/* Looks for that damage as if a read had met it: on_damage() tells. May be called again. */
+void plog_look_for_damage(struct plog *l);
 /* Puts a peer's bytes in place of the damaged ones: whole entries from that boundary on, committed ones only, the more the
  * better. They are copied; the configuration's on_damage() tells the end: ERR_NOT_FOUND, they do not fit there. ERR_AGAIN:
  * there is nothing to mend now, and a read will tell if there still is damage; ERR_NOMEM. */

@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "storage/aside.h"
 #include "storage/storage_internal.h"
+#include "storage/witness.h"
 
 #include <stdio.h>
 
@@ -359,6 +360,21 @@ static void write_anew(struct store_recovery *r)
     sync_redone(r);
 }
 
+/* The journals are gone, so each note stands in a durable checkpoint. */
+static void witnesses_make(const struct store *s)
+{
+    char dir[ENV_PATH_BYTES];
+
+    list_for_each (&s->logs, link) {
+        const struct plog *l = CONTAINER_OF(link, const struct plog, link);
+
+        if (plog_note(l).len > 0 && l->failure == OK) {
+            plog_dir(l, dir);
+            witness_make(s->env, dir);
+        }
+    }
+}
+
 /* Everything stands in synced files, or in a journal file of this start. */
 static enum err settle(struct store_recovery *r, struct store *home)
 {
@@ -432,6 +448,17 @@ static enum err strays_go(const struct store_recovery *r, struct store *home)
     return OK;
 }
 
+void store_recover_keep_others(struct store_recovery *r)
+{
+    r->metadata_seen = false;
+    map_for_each(&r->logs, link)
+    {
+        struct recovered_log *l = CONTAINER_OF(link, struct recovered_log, link);
+
+        l->failed = l->failed || l->log == NULL;
+    }
+}
+
 enum err store_recover_end(struct store_recovery *r)
 {
     struct store *home = r->store_count == 0 ? NULL : r->stores[0];
@@ -442,6 +469,9 @@ enum err store_recover_end(struct store_recovery *r)
     }
     if (home != NULL) {
         e = settle(r, home);
+        for (int i = 0; e == OK && i < r->store_count; i++) {
+            witnesses_make(r->stores[i]);
+        }
         if (e != OK && r->last_unsaved) {
             e = fail(e,
                      "the journals of earlier starts can neither be removed nor made durable: %s",

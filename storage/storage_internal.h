@@ -115,6 +115,7 @@ struct damage_place {
 
 struct damage_met {
     bool busy, known; /* it is looked for, or mended; `place` says where it is */
+    bool scanned;     /* plog_scan() could not go on from `place` */
     struct segment_name segment;
     struct damage_place place;
 };
@@ -183,6 +184,7 @@ struct plog {
     bool note_lost;   /* plog_note_lost() */
     bool end_lost;    /* plog_end_was_lost() */
     bool file_lost;   /* plog_file_was_lost() */
+    bool folder_lost; /* storage/witness.h */
     bool blind;       /* it failed while it was opened: what it holds is not known */
     struct list_link
         stranded_link;         /* store.stranded: only the journal surely has its last entries */

@@ -51,6 +51,9 @@ struct store_config {
 enum err store_recover(struct env *env, const char *data_dir, struct store_recovery **out);
 /* The last end left journals: logs may have lost what was written and not durable. */
 bool store_recover_unclean(const struct store_recovery *r);
+/* Before store_recover_end(), in a start that does not open all logs: the others keep their directories and their entries in
+ * the journals for the next start. */
+void store_recover_keep_others(struct store_recovery *r);
 /* B. Frees it in any case. Directories of unknown logs are removed only when a log of the node itself was
  * opened and held something: without metadata nothing is known to be unknown. */
 enum err store_recover_end(struct store_recovery *r);

@@ -11,6 +11,7 @@
  */
 #include "base/mem.h"
 #include "storage/storage_internal.h"
+#include "storage/witness.h"
 
 #include <stdio.h>
 
@@ -40,6 +41,7 @@ enum err remove_dir(struct env *env, const char *path, bool large)
     char file[ENV_PATH_BYTES];
     struct buf names;
 
+    witness_remove(env, path);
     buf_init(&names, NAMES_BYTES_MAX);
     enum err e = env_list(env, path, &names);
     for (size_t at = 0; e == OK && at < names.len; at += strlen((const char *)names.at + at) + 1) {
@@ -165,7 +167,8 @@ void trash_log(const struct plog *l)
 {
     char dir[ENV_PATH_BYTES];
     struct store *s = l->store;
-    struct trash_job *t = l->dir_made && s->flush_lane != NULL ? trash_new(s) : NULL;
+    struct trash_job *t =
+        (l->dir_made || l->folder_lost) && s->flush_lane != NULL ? trash_new(s) : NULL;
 
     if (t == NULL) {
         return;

@@ -44,8 +44,9 @@ struct node_options {
     bool clustered;     /* there are other nodes, or will be */
     int node_count_max; /* of the cluster; 0: NODE_COUNT_MAX. For tests, to which that is a lot */
     const struct network
-        *network;     /* where others reach this machine; outlives the node. NULL: not known */
-    uint64_t spin_us; /* 0 with one processor and in simulation */
+        *network; /* where others reach this machine; outlives the node. NULL: not known */
+    struct env_poller *owner; /* woken when a node that mends stops by itself; may be NULL */
+    uint64_t spin_us;         /* 0 with one processor and in simulation */
     /* Which APIs are served; NULL: dispatch_find, all that have a handler. */
     const struct dispatch_row *(*api_find)(int16_t api_key);
 };
@@ -82,6 +83,7 @@ struct node {
     struct age age;
     struct core_round retire, part, stop, leave; /* broker/core/core.c's own */
     bool has_data;
+    bool mends;   /* it has started only to mend its metadata: broker/node_life.h */
     bool closing; /* no core runs any more, one thread takes all apart: nobody reads messages */
     bool start_failed; /* some core has no thread: the others leave at once */
 };

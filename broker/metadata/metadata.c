@@ -398,6 +398,9 @@ static enum err load(struct metadata *m, struct bytes cluster_id)
     if (plog_note_is_missing(m->replica.log)) { /* it would take itself for a node alone */
         return fail(ERR_CORRUPT, "term and vote are lost");
     }
+    if (plog_end_was_lost(m->replica.log)) { /* the files of later topics would be removed */
+        return fail(ERR_CORRUPT, "the end of the metadata log is missing");
+    }
     TRY(check_alone(m));
     const struct metadata_log log = {
         .log = m->replica.log,
@@ -405,6 +408,7 @@ static enum err load(struct metadata *m, struct bytes cluster_id)
         .alone = m->replica.group == NULL};
     enum err e = metadata_snapshots_open(m->core, &log, &m->writer, &m->snapshots);
     if (e == OK) {
+        m->core->node->mends = metadata_snapshots_lack(m->snapshots);
         metadata_put_own(m, metadata_writer_edit(&m->writer), cluster_id);
         m->producer_id_next = metadata_writer_next_producer_id(&m->writer);
         e = metadata_writer_replayed(
@@ -414,14 +418,11 @@ static enum err load(struct metadata *m, struct bytes cluster_id)
     return e;
 }
 
-/* Without its metadata a node cannot tell which of its files count, so it does not mend them by itself. */
+/* No other node can say how this one has voted, or how far its log went. */
 static enum err fail_damaged(void)
 {
     log_error("the metadata of this node are damaged", "cause=\"%s\"", err_reason());
-    return fail(
-        ERR_CORRUPT,
-        "damaged metadata: start with the same node.id, an empty data directory, and --seed "
-        "unless settings name other nodes. Keep the old directory until all is copied");
+    return fail(ERR_CORRUPT, "damaged metadata: " METADATA_LOST_ADVICE);
 }
 
 enum err metadata_open(struct core *core_0, struct bytes cluster_id)

@@ -87,7 +87,8 @@ int64_t metadata_producer_id(struct metadata *m);
 /* ---- life, called by the node ---- */
 
 /* B. Start-up, core 0, after store_new(): reads the log and builds the first image, with this broker in
- * it. core->metadata and core->image of core 0 are set. ERR_CORRUPT: the log does not parse. */
+ * it. core->metadata and core->image of core 0 are set. Where other nodes have to mend
+ * the log first, node->mends is set. ERR_CORRUPT: they cannot. */
 enum err metadata_open(struct core *core_0, struct bytes cluster_id);
 /* No core runs any more, the store is still open: nothing but the store writes after this. */
 void metadata_stop(struct core *core_0);

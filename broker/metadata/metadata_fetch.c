@@ -141,6 +141,11 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
         give_up(f, e == OK ? ERR_AGAIN : e, "the node has no such piece");
         return;
     }
+    if (id.end_offset <= metadata_snapshots_last(f->metadata->snapshots) ||
+        id.end_offset < plog_start(f->metadata->replica.log)) {
+        give_up(f, ERR_AGAIN, "the node has only an older one");
+        return;
+    }
     buf_reset(&f->piece);
     e = buf_add(&f->piece, piece);
     if (e != OK) {
@@ -165,7 +170,7 @@ static void ask(struct metadata_fetch *f)
                ANSWER_US);
 }
 
-static void begin(struct metadata *m, int32_t node)
+void metadata_fetch_from(struct metadata *m, int32_t node)
 {
     struct metadata_fetch *f = m->fetch;
 
@@ -180,7 +185,7 @@ static void begin(struct metadata *m, int32_t node)
     if (f->busy || !metadata_snapshots_hold(m->snapshots, true)) {
         return;
     }
-    log_info("metadata are too far behind, fetching a snapshot", "node=%d offset=%" PRId64, node,
+    log_info("metadata are missing here, fetching a snapshot", "node=%d offset=%" PRId64, node,
              image_version(m->durable));
     f->busy = true;
     f->node = node;
@@ -197,7 +202,7 @@ bool metadata_may_begin(void *context, int64_t log_start, int32_t node)
     if (metadata_snapshots_last(m->snapshots) >= log_start) {
         return adopted;
     }
-    begin(m, node);
+    metadata_fetch_from(m, node);
     return false;
 }
 

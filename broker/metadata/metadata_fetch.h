@@ -14,6 +14,8 @@
 /* The replica of the metadata log may begin at `log_start`, as that of `node` does: this node has a snapshot for it.
  * False: not yet, it is being fetched; the leader will ask again. */
 bool metadata_may_begin(void *context, int64_t log_start, int32_t node);
+/* Asks that node for its newest snapshot, unless one is being fetched or written. */
+void metadata_fetch_from(struct metadata *m, int32_t node);
 /* A snapshot has come, and nothing else is being done with the image: takes its place. */
 void metadata_adopt(struct metadata *m);
 /* No core runs any more, and no helper. */

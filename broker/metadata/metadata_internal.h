@@ -56,7 +56,16 @@ struct metadata {
     struct timer retry;
     struct metadata_fetch *fetch; /* NULL until needed */
     struct list given;            /* metadata_fetch.c: pieces of snapshots for other nodes */
+    struct {
+        struct timer timer;
+        uint64_t progress; /* at the start */
+        uint32_t looks;
+    } mend; /* metadata_mend.c */
 };
+
+#define METADATA_LOST_ADVICE                                                                       \
+    "start with the same node.id, an empty data directory, and --seed unless settings name other " \
+    "nodes. Keep the old directory until all is copied"
 
 /* ---- metadata.c ---- */
 

@@ -4,7 +4,7 @@
  *          snapshots older than the one before it -> the log begins where that one ends. A crash between any two
  *          steps leaves more than is needed, never less.
  * START    The newest snapshot, then the log from its end on. If it does not verify, the one before. A log that
- *          begins after offset 0 without a snapshot for its beginning is refused: topics would be missing, and
+ *          begins after offset 0 without a snapshot for its beginning is not used: topics would be missing, and
  *          their files would be removed as those of topics that nothing knows.
  * FAILURE  A snapshot that cannot be written is one line in the log; the next one is tried when the log has grown
  *          again. Until then nothing goes.
@@ -16,7 +16,7 @@
 #include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "broker/metadata/metadata_snapshot_file.h"
-#include "storage/plog.h"
+#include "storage/plog_raft.h"
 
 #include <stdio.h>
 
@@ -30,6 +30,7 @@ struct metadata_snapshots {
     uint64_t last_bytes;  /* its size */
     uint64_t grown_bytes; /* the log since then, or since the last attempt */
     bool held;
+    bool lacks; /* metadata_snapshots_lack() */
     /* The one being written; its image is NULL when there is none. */
     struct core_job job;
     struct metadata_snapshot now;
@@ -95,7 +96,7 @@ void metadata_snapshots_grown(struct metadata_snapshots *s, uint64_t bytes,
         MIN(MAX(s->last_bytes, (uint64_t)SNAPSHOT_GROWTH_BYTES), growth_max(s->core->config));
 
     s->grown_bytes += bytes;
-    if (s->grown_bytes < due || s->now.image != NULL || s->lane == NULL || s->held ||
+    if (s->grown_bytes < due || s->now.image != NULL || s->lane == NULL || s->held || s->lacks ||
         image_version(durable) == s->last) {
         return;
     }
@@ -187,6 +188,7 @@ static enum err load_snapshot(struct metadata_snapshots *s, struct metadata_writ
                         plog_end(s->log), id.end_offset);
         }
         if (id.end_offset < plog_start(s->log)) {
+            s->lacks = !alone;
             return fail(ERR_CORRUPT,
                         "the metadata log begins at offset %" PRId64
                         ", and there is no good snapshot of what was before",
@@ -221,12 +223,21 @@ enum err metadata_snapshots_open(struct core *core_0, const struct metadata_log 
     enum err e = env_lane_new(core_0->env, "metadata", 1, &s->lane);
     e = e == OK ? load_snapshot(s, w, from->alone) : e;
     e = e == OK ? plog_scan(s->log, s->last, replay_log, &(struct replay){s, w, from->end}) : e;
-    if (e != OK) {
+    s->lacks = s->lacks || (!from->alone && plog_scan_met_damage(s->log));
+    if (s->lacks) {
+        log_error("the metadata of this node are damaged, other nodes are asked for them",
+                  "cause=\"%s\"", err_reason());
+    } else if (e != OK) {
         metadata_snapshots_close(s);
         return e;
     }
     *out = s;
     return OK;
+}
+
+bool metadata_snapshots_lack(const struct metadata_snapshots *s)
+{
+    return s->lacks;
 }
 
 void metadata_snapshots_stop(struct metadata_snapshots *s)

@@ -23,9 +23,12 @@ struct metadata_log {
 };
 
 /* B. Start-up. Begins the writer and replays the newest good snapshot and the log after it. ERR_CORRUPT: what
- * there is does not make a whole. */
+ * there is does not make a whole, and cannot be mended. */
 enum err metadata_snapshots_open(struct core *core_0, const struct metadata_log *from,
                                  struct metadata_writer *w, struct metadata_snapshots **out);
+
+/* The start met damage that other nodes can mend, and the writer has only what stands before it. No snapshot is made then. */
+bool metadata_snapshots_lack(const struct metadata_snapshots *s);
 
 /* Where the newest snapshot ends; 0: there is none. */
 int64_t metadata_snapshots_last(const struct metadata_snapshots *s);

@@ -206,6 +206,16 @@ void peers_forget(struct core *c, int32_t node)
     n->lines[PEER_CONTROL].wanted = false;
 }
 
+uint32_t peers_known(const struct core *c, int32_t out[PEER_NODE_COUNT_MAX])
+{
+    uint32_t count = 0;
+
+    list_for_each (&c->peers->nodes, link) {
+        out[count++] = CONTAINER_OF(link, struct peer_node, link)->id;
+    }
+    return count;
+}
+
 bool peers_knows(const struct core *c, int32_t node)
 {
     return c->peers != NULL && peers_find(c->peers, node) != NULL;

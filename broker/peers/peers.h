@@ -100,6 +100,8 @@ enum err peers_know(struct core *c, int32_t node, const struct env_endpoint *at)
 void peers_forget(struct core *c, int32_t node);
 /* Has peers_know() said where it is? */
 bool peers_knows(const struct core *c, int32_t node);
+/* All nodes and addresses that peers_know() has named; how many. */
+uint32_t peers_known(const struct core *c, int32_t out[PEER_NODE_COUNT_MAX]);
 /* This node itself always is. False until the first beat is answered. */
 bool peers_is_alive(const struct core *c, int32_t node);
 

@@ -47,21 +47,31 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
     }
 }
 
-/* The next other member, in the configuration's order. -1: all have been asked. */
-static int32_t next_to_ask(struct group *g)
+/* The next other member, in the configuration's order. A node that mends its metadata may not know where the members are, and
+ * asks every address that it has. False: all have been asked. */
+static bool next_to_ask(struct group *g, int32_t *node)
 {
+    int32_t known[PEER_NODE_COUNT_MAX];
     struct raft_configuration c = {0};
 
+    if (g->core->node->mends) {
+        bool any = g->mend_asked < peers_known(g->core, known);
+
+        *node = any ? known[g->mend_asked++] : -1;
+        return any;
+    }
     if (g->raft != NULL) {
         raft_configuration_get(g->raft, &c);
     }
     while (g->mend_asked < c.count) {
         uint64_t id = c.members[g->mend_asked++].replica_id;
-        if (id != g->config.replica_id && peers_is_alive(g->core, replica_node(id))) {
-            return replica_node(id);
+
+        *node = replica_node(id);
+        if (id != g->config.replica_id && peers_is_alive(g->core, *node)) {
+            return true;
         }
     }
-    return -1;
+    return false;
 }
 
 static void ask_next(struct group *g)
@@ -69,12 +79,12 @@ static void ask_next(struct group *g)
     uint8_t head[sizeof(uint64_t)];
     struct wire_writer w = wire_writer_of(head, sizeof(head));
     uint64_t index;
+    int32_t node;
 
     if (g->mending || !plog_damage(g->log, &index)) {
         return;
     }
-    int32_t node = next_to_ask(g);
-    if (node < 0) {
+    if (!next_to_ask(g, &node)) {
         timer_wheel_cancel(&g->core->timers, &g->mend_timer);
         g->mend_timer.fire = time_came;
         core_timer(g->core, &g->mend_timer, AGAIN_US);
@@ -94,7 +104,7 @@ static void ask_next(struct group *g)
 
 void group_log_damaged(struct group *g, enum err e)
 {
-    if (e == ERR_CORRUPT) {
+    if (e == ERR_CORRUPT && !g->mending) { /* else a silent node would be asked for ever */
         timer_wheel_cancel(&g->core->timers, &g->mend_timer);
         g->mend_asked = 0;
     }

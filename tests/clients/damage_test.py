@@ -2,7 +2,9 @@
 """Three nodes; one is stopped, bytes of its disk change, and it starts again: it has the right ones from the others, and
 serves them itself."""
 import glob
+import os
 import re
+import shutil
 import signal
 import subprocess
 import time
@@ -107,6 +109,28 @@ def records_of_a_damaged_journal_come_back(cluster, where):
     check_mended(cluster, member, topic, values)
 
 
+def a_removed_folder_comes_back(cluster, how):
+    member, topic = cluster.members[1], f"removed-{how.name}"
+
+    def restart():
+        member.end(how)
+        member.start()
+
+    values = fill(cluster, topic, restart)
+    member.end(how)
+    folder = folder_of(cluster, member, topic)
+    shutil.rmtree(folder)
+    member.start()
+    for _ in range(PATIENCE_S * 5):
+        if not os.path.exists(f"{cluster.folder}/{member.number}/replicas/{os.path.basename(folder)}"):
+            break
+        time.sleep(0.2)
+    wait_for_replicas(cluster, topic, NODES)
+    assert read_from(cluster, member, topic) == values
+    restart()
+    assert folder_of(cluster, member, topic) != folder, "the replica goes on under its old name"
+
+
 def main():
     tests = Tests()
     if missing("kcat"):
@@ -118,6 +142,8 @@ def main():
         tests.test(an_end_comes_back_that_nothing_else_knows, cluster)
         tests.test(records_of_a_damaged_journal_come_back, cluster, "middle")
         tests.test(records_of_a_damaged_journal_come_back, cluster, "end")
+        tests.test(a_removed_folder_comes_back, cluster, signal.SIGTERM)
+        tests.test(a_removed_folder_comes_back, cluster, signal.SIGKILL)
     tests.end()
 
 

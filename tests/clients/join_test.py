@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 import tempfile
@@ -115,11 +116,55 @@ def a_node_with_damaged_metadata_says_what_to_do(folder):
         [checkpoint] = pathlib.Path(first.folder).glob("topics/__cluster_metadata/*/checkpoint")
         checkpoint.write_bytes(checkpoint.read_bytes()[::-1])
         for _ in range(2):  # the first start writes another checkpoint
-            done = subprocess.run(first.command, capture_output=True, text=True, check=False, timeout=WAIT_S)
-            assert done.returncode != 0 and "an empty data directory" in done.stderr, done
+            assert "an empty data directory" in refusal(first)
         nodes[0] = Joining(f"{folder}/anew", "--seed", nodes[1].at, "--set", "node.id=1").begin().wait()  # on another port
         wait_until(lambda: nodes_of(nodes[0].at) == [1, 2, 3], "it is not taken in")
         assert run(WEIR, "consume", "kept", "-e", "-b", nodes[0].at) == b"one\n"
+    finally:
+        ends = [node.end() for node in nodes]
+    assert ends == [0] * 3, ends
+
+
+def damage_metadata(node, text):
+    [segment] = pathlib.Path(node.folder).glob("topics/__cluster_metadata/*/*.log")
+    assert text in segment.read_bytes()
+    segment.write_bytes(segment.read_bytes().replace(text, text.upper()))
+    return segment
+
+
+def refusal(node):
+    done = subprocess.run(node.command, capture_output=True, text=True, check=False, timeout=WAIT_S)
+    assert done.returncode != 0, done
+    return done.stderr
+
+
+def damaged_metadata_come_from_another_node(folder):
+    """The first topic stands before all addresses in the log, and has its only replica on the first node."""
+    first = Joining(f"{folder}/mends").begin().wait()
+    run(WEIR, "produce", "early", "one", "-b", first.at)
+    nodes = [first] + [Joining(f"{folder}/helps-{i}", "--seed", first.at).begin().wait() for i in (2, 3)]
+    try:
+        wait_until(lambda: voters(first.at) == nodes_of(first.at) == [1, 2, 3], "not all nodes vote")
+        run(WEIR, "topic", "create", "later", "-r", "3", "-b", first.at)
+        assert first.end() == 0
+        segment = damage_metadata(first, b"later")
+        assert first.begin().wait().end() == 0
+        run(WEIR, "log", "verify", str(segment))
+
+        damage_metadata(first, b"early")
+        assert "start with --seed" in refusal(first)
+        first.command += ["--seed", f"127.0.0.1:{free_port()}"]
+        first.begin()
+        wait_until(lambda: "still damaged" in pathlib.Path(f"{first.folder}.log").read_text(), "it does not say that it waits")
+        assert first.end() == 0
+        first.command[-1] = nodes[1].at
+        first.begin().wait()
+        assert run(WEIR, "consume", "early", "-e", "-b", first.at) == b"one\n"
+
+        assert first.end() == 0
+        for lose in (segment.unlink, lambda: shutil.rmtree(segment.parent)):  # no other node knows how far it went
+            lose()
+            assert all("an empty data directory" in refusal(first) for _ in range(2))
     finally:
         ends = [node.end() for node in nodes]
     assert ends == [0] * 3, ends
@@ -149,6 +194,7 @@ def main():
         tests.test(a_node_alone_becomes_a_cluster, folder)
         tests.test(a_node_that_was_removed_comes_back, folder)
         tests.test(a_node_with_damaged_metadata_says_what_to_do, folder)
+        tests.test(damaged_metadata_come_from_another_node, folder)
         tests.test(what_cannot_join_says_why, folder)
     tests.end()
 

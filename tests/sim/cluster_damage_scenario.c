@@ -232,7 +232,14 @@ SCENARIO(clusters_mend_the_ends_of_logs, SIM_FEW_SEEDS)
 
 /* ---- whole files ---- */
 
-enum loss { CHECKPOINT_DAMAGED, CHECKPOINT_GONE, SEGMENTS_GONE, FIRST_SEGMENT_GONE, LOSSES };
+enum loss {
+    CHECKPOINT_DAMAGED,
+    CHECKPOINT_GONE,
+    SEGMENTS_GONE,
+    FIRST_SEGMENT_GONE,
+    ALL_GONE,
+    LOSSES
+};
 
 static void remove_for_good(struct env *env, const char *path)
 {
@@ -245,7 +252,7 @@ static void remove_for_good(struct env *env, const char *path)
 static void lose_files(struct cluster_stage *s, int broker, enum loss loss)
 {
     static const char *const names[LOSSES] = {"/checkpoint", "/checkpoint", ".log",
-                                              "/00000000000000000000.log"};
+                                              "/00000000000000000000.log", "/"};
     struct sim_node *machine = s->brokers[broker].machine;
     struct buf files;
 
@@ -287,6 +294,104 @@ SCENARIO(clusters_replace_what_a_replica_has_forgotten, SIM_FEW_SEEDS)
     sim_run_for(run->sim, READ_US / 4);
     SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, READ_US),
                    "replicas are not replaced");
+    check_use_of(&s, broker);
+    cluster_stage_check(&s);
+    cluster_stage_strike(&s);
+}
+
+/* ---- metadata ---- */
+
+/* One bit of each file that has these texts in its path. Not of a leader epoch, which no checksum covers. */
+static void damage_files(struct cluster_stage *s, int broker, const char *folder,
+                         const char *suffix)
+{
+    const struct sim_disk *disk = sim_node_disk(s->brokers[broker].machine);
+    struct buf files, content;
+
+    buf_init(&files, FILE_BYTES_MAX);
+    buf_init(&content, FILE_BYTES_MAX);
+    SCENARIO_CHECK(sim_disk_files(disk, &files) == OK, "files");
+    for (const char *at = (const char *)files.at; at < (const char *)files.at + files.len;
+         at += strlen(at) + 1) {
+        buf_reset(&content);
+        if (strstr(at, folder) == NULL || strstr(at, suffix) == NULL ||
+            sim_disk_peek(disk, at, &content) != OK) {
+            continue;
+        }
+        struct bytes rest = buf_view(&content), chosen = BYTES_NULL;
+        struct batch b;
+
+        for (uint64_t n = 1; batch_next(&rest, &b) == OK; n++) {
+            chosen = sim_random_below(s->random, n) == 0 ? b.bytes : chosen;
+        }
+        if (chosen.len > 0) {
+            uint64_t byte = sim_random_below(s->random, chosen.len - sizeof(int32_t));
+
+            byte += byte < BATCH_OVERHEAD_BYTES ? 0 : sizeof(int32_t);
+            flip(s, broker, at, (uint64_t)(chosen.at - content.at) + byte);
+        }
+    }
+    buf_deinit(&content);
+    buf_deinit(&files);
+}
+
+static bool has_stopped(void *node)
+{
+    return node_stopped(node);
+}
+
+/* As broker/broker_main.c does it, but power may go meanwhile. */
+static void start_until_whole(struct cluster_stage *s, int broker)
+{
+    struct cluster_broker *b = &s->brokers[broker];
+
+    for (int starts = 0; cluster_stage_up(s, broker) && b->node->mends; starts++) {
+        SCENARIO_CHECK(starts < NODE_MENDING_STARTS_MAX, "the metadata stay damaged");
+        if (sim_random_below(s->random, 4) == 0) {
+            sim_run_for(s->run->sim, sim_random_below(s->random, MENDING_US_MAX));
+            sim_node_power_off(b->machine);
+        } else {
+            SCENARIO_CHECK(sim_run_until(s->run->sim, has_stopped, b->node, READ_US),
+                           "the metadata are not mended");
+            SCENARIO_CHECK(node_stop(b->node) == OK, "node_stop: %s", err_crumb());
+            sim_node_kill(b->machine);
+        }
+        cluster_stage_down(s, broker);
+        (void)sim_node_restart(b->machine);
+    }
+}
+
+/* After a power loss the journals have records and votes of partitions that the damaged metadata do not name. promises.h
+ * notices when they are lost. */
+SCENARIO(clusters_mend_the_metadata_of_a_node, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = 3, .pause_us_max = LONG_PAUSE_US_MAX};
+
+    cluster_stage_set(&s);
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, READ_US), "there is no topic");
+    int broker = (int)sim_random_below(s.random, (uint64_t)s.count);
+    struct sim_node *machine = s.brokers[broker].machine;
+    uint64_t what = sim_random_below(s.random, 3);
+
+    sim_run_for(run->sim, ELECTED_US);
+    cluster_stage_stop(&s, broker);
+    (void)sim_node_restart(machine);
+    if (sim_random_below(s.random, 2) == 0) {
+        (void)cluster_stage_up(&s, broker);
+        sim_run_for(run->sim, ELECTED_US);
+        sim_node_power_off(machine);
+        cluster_stage_down(&s, broker);
+        (void)sim_node_restart(machine);
+    }
+    if (what != 0) {
+        damage_files(&s, broker, "/__cluster_metadata/", ".log");
+    }
+    if (what != 1) {
+        damage_files(&s, broker, "/metadata/", ".checkpoint");
+    }
+    start_until_whole(&s, broker);
+    cluster_stage_check(&s);
+    sim_run_for(run->sim, ELECTED_US);
     check_use_of(&s, broker);
     cluster_stage_check(&s);
     cluster_stage_strike(&s);

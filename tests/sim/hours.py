@@ -27,6 +27,7 @@ SEEDS = {
     "clusters_fill_empty_disks_again": 10,
     "clusters_mend_what_a_disk_has_lost": 5,
     "clusters_replace_what_a_replica_has_forgotten": 5,
+    "clusters_mend_the_metadata_of_a_node": 5,
     "a_broker_comes_back_at_another_address": 2,
     "clusters_restart_one_by_one": 5,
 }
