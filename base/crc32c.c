@@ -9,6 +9,8 @@
  *          clmul of two reflected words gives their product times x, and the instruction, fed with that as
  *          data, multiplies by x^32 and reduces; so the factor is x^(8n-33), a constant for each stripe.
  *          Large stripes make the joins cheap, small ones serve short batches; the rest goes in words.
+ * WIDE     With AVX-512 one clmul multiplies four words. Four registers hold 256 bytes; each round moves them past the next
+ *          256 and adds those. What is left in the end has the checksum of the whole.
  * PORTABLE Eight bytes a step through eight tables: table[n][c] is the checksum of byte c followed by n
  *          zeros. It is linear in c, so 64 powers of x make the tables, at compile time: SPAN8 lists
  *          all sums of its eight arguments.
@@ -145,7 +147,84 @@ TARGET_CRC uint32_t crc32c_fast(uint32_t crc, struct bytes data)
     return ~c;
 }
 
+#define TARGET_WIDE __attribute__((target("sse4.2,avx512f,vpclmulqdq")))
+
+enum {
+    WIDE_BYTES = 64,
+    WIDE_REGISTERS = 4,
+    ROUND_BYTES = WIDE_REGISTERS * WIDE_BYTES,
+    WIDE_BYTES_MIN = 2 * ROUND_BYTES
+};
+
+/* To move 16 bytes past n more: x^(8n+31) for their first word, x^(8n-33) for the second. */
+static const uint64_t past_round[2] = {0xdcb17aa4u, 0xb9e02b86u};
+static const uint64_t past_register[2] = {0x740eef02u, 0x9e4addf8u};
+
+TARGET_WIDE static inline __m512i move_and_add(__m512i x, const uint64_t past[2], __m512i next)
+{
+    __m512i factors = _mm512_broadcast_i32x4(_mm_set_epi64x((int64_t)past[1], (int64_t)past[0]));
+
+    return _mm512_clmulepi64_epi128(x, factors, 0x00) ^ _mm512_clmulepi64_epi128(x, factors, 0x11) ^
+           next;
+}
+
+TARGET_WIDE static inline __m512i load_and_copy(const uint8_t *from, uint8_t *to, size_t at)
+{
+    __m512i x = _mm512_loadu_si512(from + at);
+
+    if (to != NULL) {
+        _mm512_storeu_si512(to + at, x);
+    }
+    return x;
+}
+
+/* Whole rounds, at least one. */
+TARGET_WIDE static uint32_t rounds(uint32_t crc, struct bytes data, uint8_t *to)
+{
+    __m512i x[WIDE_REGISTERS];
+    uint64_t words[WIDE_BYTES / sizeof(uint64_t)], c = 0;
+
+    for (size_t i = 0; i < WIDE_REGISTERS; i++) {
+        x[i] = load_and_copy(data.at, to, i * WIDE_BYTES);
+    }
+    x[0] ^= _mm512_maskz_set1_epi64(1, (uint32_t)~crc);
+    for (size_t at = ROUND_BYTES; at < data.len; at += ROUND_BYTES) {
+#pragma GCC unroll 4
+        for (size_t i = 0; i < WIDE_REGISTERS; i++) {
+            x[i] = move_and_add(x[i], past_round, load_and_copy(data.at, to, at + i * WIDE_BYTES));
+        }
+    }
+    for (size_t i = 1; i < WIDE_REGISTERS; i++) {
+        x[0] = move_and_add(x[0], past_register, x[i]);
+    }
+    _mm512_storeu_si512(words, x[0]);
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
+        c = _mm_crc32_u64(c, words[i]);
+    }
+    return ~(uint32_t)c;
+}
+
+/* Takes the first bytes, and copies them unless `to` is NULL; how many. */
+static size_t wide(uint32_t *crc, struct bytes data, uint8_t *to)
+{
+    if (data.len < WIDE_BYTES_MIN || !__builtin_cpu_supports("avx512f") ||
+        !__builtin_cpu_supports("vpclmulqdq")) {
+        return 0;
+    }
+    data.len -= data.len % ROUND_BYTES;
+    *crc = rounds(*crc, data, to);
+    return data.len;
+}
+
 #else
+
+static size_t wide(const uint32_t *crc, struct bytes data, const uint8_t *to)
+{
+    (void)crc;
+    (void)data;
+    (void)to;
+    return 0;
+}
 
 bool crc32c_has_fast(void)
 {
@@ -163,6 +242,9 @@ uint32_t crc32c_fast(uint32_t crc, struct bytes data)
 
 uint32_t crc32c(uint32_t crc, struct bytes data)
 {
+    size_t done = wide(&crc, data, NULL);
+
+    data = done == 0 ? data : (struct bytes){data.at + done, data.len - done};
     return crc32c_has_fast() ? crc32c_fast(crc, data) : crc32c_portable(crc, data);
 }
 
@@ -171,13 +253,11 @@ uint32_t crc32c_copy(uint32_t crc, void *to, struct bytes from)
 {
     uint8_t *at = to;
 
-    while (from.len > 0) {
-        size_t n = MIN(from.len, (size_t)COPY_CHUNK_BYTES);
-        memcpy(at, from.at, n);
-        crc = crc32c(crc, (struct bytes){at, n});
-        at += n;
-        from.at += n;
-        from.len -= n;
+    for (size_t done = wide(&crc, from, at); done < from.len; done += COPY_CHUNK_BYTES) {
+        size_t n = MIN(from.len - done, (size_t)COPY_CHUNK_BYTES);
+
+        memcpy(at + done, from.at + done, n);
+        crc = crc32c(crc, (struct bytes){at + done, n});
     }
     return crc;
 }

@@ -1,7 +1,7 @@
 /* base/crc32c.h: CRC-32C (Castagnoli, RFC 3720 appendix B.4), as Kafka's record batches use it.
  *
  * Continue a checksum by passing the last result: crc32c(crc32c(0, a), b) is that of a followed by b.
- * The processor's own instruction (three interleaved streams) when there is one, tables otherwise; same
+ * The processor's own instructions when it has them, tables otherwise; same
  * results. Any thread.
  */
 #pragma once
@@ -13,7 +13,7 @@ uint32_t crc32c(uint32_t crc, struct bytes data);
 /* memcpy and checksum in one pass, so that the bytes are read once. */
 uint32_t crc32c_copy(uint32_t crc, void *to, struct bytes from);
 
-/* The two ways, for tests. crc32c_fast must not be called where crc32c_has_fast() is false. */
+/* The ways without AVX-512, for tests. crc32c_fast must not be called where crc32c_has_fast() is false. */
 bool crc32c_has_fast(void);
 uint32_t crc32c_fast(uint32_t crc, struct bytes data);
 uint32_t crc32c_portable(uint32_t crc, struct bytes data);
