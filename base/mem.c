@@ -14,7 +14,6 @@
 
 enum {
     PAGE_BYTES = 4096,
-    HUGE_PAGE_BYTES = 2 << 20,
     ALLOCATOR_BYTES = 16 /* of its own, beside each block */
 };
 
@@ -82,17 +81,17 @@ void *mem_table(size_t bytes)
 {
     size_t whole;
 
-    if (bytes < HUGE_PAGE_BYTES) {
+    if (bytes < MEM_HUGE_PAGE_BYTES) {
         return mem_zalloc(1, bytes);
     }
-    if (must_fail() || __builtin_add_overflow(bytes, (size_t)(HUGE_PAGE_BYTES - 1), &whole)) {
+    if (must_fail() || __builtin_add_overflow(bytes, (size_t)(MEM_HUGE_PAGE_BYTES - 1), &whole)) {
         return NULL;
     }
-    whole &= ~(size_t)(HUGE_PAGE_BYTES - 1);
-    void *at = aligned_alloc(HUGE_PAGE_BYTES, whole);
+    whole &= ~(size_t)(MEM_HUGE_PAGE_BYTES - 1);
+    void *at = aligned_alloc(MEM_HUGE_PAGE_BYTES, whole);
     if (at != NULL) {
         /* Without them it is slower, and right. The rest would take a whole one for some bytes. */
-        (void)madvise(at, bytes & ~(size_t)(HUGE_PAGE_BYTES - 1), MADV_HUGEPAGE);
+        (void)madvise(at, bytes & ~(size_t)(MEM_HUGE_PAGE_BYTES - 1), MADV_HUGEPAGE);
         memset(at, 0, bytes);
     }
     return at;

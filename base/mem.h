@@ -17,8 +17,11 @@ void mem_free(void *at);
 /* Whole pages, aligned to 4096, as O_DIRECT needs; free with mem_free(). `bytes` is rounded up. */
 void *mem_pages(size_t bytes);
 
-/* Cleared, for a large table that is looked up at random: in huge pages where the system has them, since there a look does
- * not search the page tables as well. Free with mem_free(). */
+enum { MEM_HUGE_PAGE_BYTES = 2 << 20 };
+
+/* Cleared, for a large table that is looked up at random or a buffer that the disk uses again and again. From
+ * MEM_HUGE_PAGE_BYTES on it is aligned, and in huge pages where the system has them: a look does not search the page tables
+ * as well, and the disk gets one piece. Free with mem_free(). */
 void *mem_table(size_t bytes);
 
 /* Cleared memory that is counted: *sum has what it takes until mem_counted_free(), which need not know of whom it is.

@@ -29,6 +29,7 @@
 #include <stdio.h>
 
 enum {
+    BLOCK_BYTES = 4096,
     DIRECT_SYNC_BYTES = 8 << 20,
     OUT_BYTES_MAX = INT32_MAX,
     UNPACKED_BYTES_MAX = 32 << 20,
@@ -104,10 +105,11 @@ struct looked {
     struct record record;
     struct bytes raw; /* with the length in front */
     struct key_place place;
+    bool has_place;
 };
 
-/* *count is 0 behind the last. */
-static enum err look_at_next(const struct cleaning *c, struct record_reader *reader,
+/* *count is 0 behind the last. Without a map they get no places. */
+static enum err look_at_next(const struct key_map *map, struct record_reader *reader,
                              struct looked out[LOOKED_MAX], int *count)
 {
     enum err e = OK;
@@ -121,8 +123,14 @@ static enum err look_at_next(const struct cleaning *c, struct record_reader *rea
             break;
         }
         l->raw = (struct bytes){from, (size_t)(reader->at - from)};
-        if (l->record.key.at != NULL) {
-            l->place = key_map_place(&c->map, l->record.key);
+        l->has_place = map != NULL && l->record.key.at != NULL;
+        if (l->has_place) {
+            l->place = key_map_place(map, l->record.key);
+        }
+    }
+    for (int i = 0; i < *count; i++) {
+        if (out[i].has_place) {
+            key_map_fetch(map, &out[i].place);
         }
     }
     return e == OK || e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "records do not parse");
@@ -148,7 +156,7 @@ static enum err map_batch(struct cleaning *c, const struct batch *b, bool *full)
     }
     record_reader_init(&reader, records, b->header.record_count);
     while (count > 0) {
-        TRY(look_at_next(c, &reader, looked, &count));
+        TRY(look_at_next(&c->map, &reader, looked, &count));
         for (int i = 0; i < count; i++) {
             const struct record *r = &looked[i].record;
 
@@ -261,7 +269,7 @@ static enum err map_some(struct cleaning *c)
 
 static enum err write_piece(struct cleaning *c, struct env_slice piece)
 {
-    bool direct = c->group.bytes + piece.len >= c->direct_bytes;
+    bool direct = c->out_direct;
     char path[ENV_PATH_BYTES];
 
     unfinished_path(c, path);
@@ -299,8 +307,8 @@ static enum err emitted(struct cleaning *c, const struct batch_header *h)
         c->group.max_timestamp_offset = h->base_offset;
     }
     TRY(clean_kept(&c->transactions, h));
-    return c->out.len < c->piece_bytes ? OK
-                                       : write_out(c, c->out.len - c->out.len % c->piece_bytes);
+    return c->out.len < c->piece_bytes / 2 ? OK
+                                           : write_out(c, c->out.len - c->out.len % BLOCK_BYTES);
 }
 
 static enum err emit(struct cleaning *c, const struct batch_header *h, struct bytes batch)
@@ -411,8 +419,11 @@ static bool stays(const struct cleaning *c, const struct looked *l, int64_t offs
     if (offset == c->limit - 1) {
         return true;
     }
-    return r->key.at != NULL && key_map_get(&c->map, &l->place) <= offset &&
-           !(r->value.at == NULL && expired && !c->keeps_old);
+    if (r->key.at == NULL || (r->value.at == NULL && expired && !c->keeps_old)) {
+        return false;
+    }
+    return l->has_place ? key_map_get(&c->map, &l->place) <= offset
+                        : !key_map_is_outdated(&c->map, offset);
 }
 
 static int64_t time_of(const struct batch_header *h, const struct record *r)
@@ -430,12 +441,14 @@ static enum err filter(struct cleaning *c, const struct batch_header *h, struct 
     int count = 1;
     bool set;
     int64_t horizon = horizon_of(c, h, &set);
+    bool marked = key_map_has_mark(&c->map, h->base_offset) &&
+                  key_map_has_mark(&c->map, batch_last_offset(h));
 
     *v = (struct verdict){.max_timestamp = BATCH_NO_TIMESTAMP};
     buf_reset(&c->records);
     record_reader_init(&reader, records, h->record_count);
     while (count > 0) {
-        TRY(look_at_next(c, &reader, looked, &count));
+        TRY(look_at_next(marked ? NULL : &c->map, &reader, looked, &count));
         for (int i = 0; i < count; i++) {
             const struct looked *l = &looked[i];
 
@@ -619,7 +632,14 @@ static enum err begin_group(struct cleaning *c)
     g->name.part = c->clean_to < g->name.end;
     c->hole.base = c->hole.next = 0;
     c->unsynced = 0;
+    c->out_direct = bytes >= c->direct_bytes;
     buf_reset(&c->out);
+    if (bytes >= MEM_HUGE_PAGE_BYTES &&
+        c->out.cap < MEM_HUGE_PAGE_BYTES) { /* written without a copy */
+        mem_free(c->out.at);
+        c->out.at = mem_table(MEM_HUGE_PAGE_BYTES);
+        c->out.cap = c->out.at == NULL ? 0 : MEM_HUGE_PAGE_BYTES;
+    }
     unfinished_path(c, path);
     TRY(env_open(c->env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &c->out_file));
     c->writing = true;

@@ -61,7 +61,7 @@ struct cleaning {
     bool keeps_old; /* a batch could not be looked into, or a replica lacks some */
     int out_file;
     uint64_t unsynced;
-    bool writing;
+    bool writing, out_direct;
     struct buf out; /* not written yet */
     struct buf plain, records, rebased;
     struct compression *compression;

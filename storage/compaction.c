@@ -5,7 +5,8 @@
  * PACE     Unless it is told to hurry, steps are small, because a sync may have to wait for one, and
  *          after each the core waits REST times as long as it took. Otherwise they are large and follow at once, which costs
  *          less processor time.
- * MEMORY   The map of keys takes from what chunks may have, so that the store as a whole stays within its bound.
+ * MEMORY   The map of keys takes from what chunks may have, so that the store as a whole stays within its bound. Each
+ *          pass reads and writes the log again, so one compaction at a time may get a larger map from the caller.
  * SWAP     The new file is durable when the core hears of it. Its segment takes the place of the old ones in memory, and
  *          their files go. Readers that hold an old one go on with it; a load under way starts over.
  * PLACES   `at` of what lies before the swapped segments moves, so that the log has no gap there. All of it is in files, and
@@ -24,8 +25,9 @@
 enum {
     MAP_MEMORY_PART = 2,
     US_PER_SECOND = 1000000,
-    PIECE_BYTES = 1 << 20,
+    PIECE_BYTES = 2 << 20,
     GENTLE_PIECE_BYTES = 256 << 10,
+    TRIM_EVERY_BYTES = 8 << 20,
     REST = 3,
     REST_US_MIN = 200,
     FAILED_WAIT_MS = 10 * 60 * 1000,
@@ -41,6 +43,9 @@ struct compaction {
     uint64_t took_us; /* the last one */
     double io_bytes_per_second;
     bool running, hurries;
+    size_t large_map_bytes; /* 0: it needs none, or has asked */
+    bool *large_map_taken;
+    bool has_large_map;
     uint64_t bytes_before, bytes_after;
 };
 
@@ -142,7 +147,12 @@ static void drop(struct store_job *j)
 
 static void end_work(struct store_job *j)
 {
-    clean_deinit(&CONTAINER_OF(j, struct compaction, job)->cleaning);
+    struct compaction *x = CONTAINER_OF(j, struct compaction, job);
+
+    clean_deinit(&x->cleaning);
+    if (x->has_large_map) {
+        *x->large_map_taken = false;
+    }
 }
 
 static void end_done(struct store *s, struct store_job *j)
@@ -247,12 +257,27 @@ void store_compaction_hurry(struct store *s, bool hurry)
     }
 }
 
+/* On the lane, before the first step. */
+static void ask_for_large_map(struct compaction *x)
+{
+    if (x->large_map_bytes > x->cleaning.map_bytes_max && !*x->large_map_taken) {
+        *x->large_map_taken = x->has_large_map = true;
+        x->cleaning.map_bytes_max = x->large_map_bytes;
+    }
+    x->large_map_bytes = 0;
+}
+
 static void step_work(struct store_job *j)
 {
     struct compaction *x = CONTAINER_OF(j, struct compaction, job);
     uint64_t begin_us = env_now_us(j->env);
+    size_t before = x->cleaning.map.bytes;
 
+    ask_for_large_map(x);
     j->err = clean_step(&x->cleaning, &x->next);
+    if (x->cleaning.map.bytes / TRIM_EVERY_BYTES > before / TRIM_EVERY_BYTES) {
+        mem_trim(); /* the allocator keeps what chunks and smaller slots have given up */
+    }
     x->took_us = env_now_us(j->env) - begin_us;
 }
 
@@ -268,11 +293,12 @@ static uint64_t pause_us(const struct compaction *x)
     return MAX(rest_us, (uint64_t)MIN(io_us, (double)PAUSE_US_MAX));
 }
 
-/* The map may grow to twice its size in a step. */
+/* As much as the map may have after the next step. */
 static void lend(struct store *s, const struct compaction *x)
 {
-    store_memory_lend(
-        s, MIN(x->cleaning.map_bytes_max, MAX(x->cleaning.map.bytes, key_map_bytes(0)) * 2));
+    size_t grown = MAX(x->cleaning.map.bytes, key_map_bytes(0)) * KEY_MAP_GROWTH_MAX;
+
+    store_memory_lend(s, x->has_large_map ? grown : MIN(x->cleaning.map_bytes_max, grown));
 }
 
 static void step_done(struct store *s, struct store_job *j)
@@ -396,6 +422,8 @@ static enum err begin(struct plog *l, const struct plog_compaction *c, const str
     l->compacting = true;
     l->compact_end = v->end;
     x->io_bytes_per_second = c->io_bytes_per_second;
+    x->large_map_bytes = MIN(c->large_map_bytes, key_map_bytes((uint64_t)(v->end - l->clean_to)));
+    x->large_map_taken = c->large_map_taken;
     s->compaction = x;
     lend(s, x);
     return OK;

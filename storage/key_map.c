@@ -2,8 +2,9 @@
  *
  * GROWTH   How many keys there are is known at the end only: a log may have ten records of each or one. So the map begins small.
  *          It has parts that grow one by one, because old and new slots of what grows are there together.
- * SPEED    With millions of keys each look is a miss of all caches, some 100 ns. So a caller asks for the places of several
+ * SPEED    With millions of keys each look is a miss of all caches, some 100 ns. So a caller fetches the slots of several
  *          keys first, and finds them in the cache when it comes to them.
+ * MARKS    A key that is put again sets a bit for its former offset. Those bits are read in order, which saves the second look.
  * WHY      The hash is the only thing that tells keys apart, so it must be one for which nobody can make two that collide.
  *          SipHash-2-4 with 128 bits is made for that, and quick with short keys.
  */
@@ -12,6 +13,7 @@
 #include "base/mem.h"
 
 #include <endian.h>
+#include <limits.h>
 
 /* -- SipHash-2-4 with 128 bits of result -- */
 
@@ -87,7 +89,7 @@ static void sip_hash(struct bytes key, const uint64_t secret[2], uint64_t out[2]
 
 /* -- the map -- */
 
-enum { OFFSET_BITS = 40, PART_BITS = 4, PART_SLOTS_FIRST = 128 };
+enum { OFFSET_BITS = 40, PART_BITS = 4, PART_SLOTS_FIRST = 128, MARKS_MEMORY_PART = 16 };
 #define OFFSET_MASK ((UINT64_C(1) << OFFSET_BITS) - 1)
 
 static_assert(KEY_MAP_PARTS == 1 << PART_BITS, "the upper bits of a hash choose the part");
@@ -97,7 +99,7 @@ static uint64_t part_slots(uint64_t keys)
 {
     uint64_t each = keys / KEY_MAP_PARTS;
 
-    return MAX(each + each / 7 + each / 16 + 1, (uint64_t)PART_SLOTS_FIRST);
+    return MAX(each + each / 7 + each / 64 + PART_SLOTS_FIRST / 2, (uint64_t)PART_SLOTS_FIRST);
 }
 
 size_t key_map_bytes(uint64_t keys)
@@ -158,6 +160,10 @@ enum err key_map_init(struct key_map *m, uint64_t keys, size_t bytes_max, const 
             return fail(ERR_NOMEM, "slots for keys");
         }
     }
+    size_t mark_bytes = (size_t)MIN(keys / CHAR_BIT, bytes_max / MARKS_MEMORY_PART) + 1;
+
+    m->marks = mem_zalloc(mark_bytes, 1);
+    m->mark_count = m->marks == NULL ? 0 : (uint64_t)mark_bytes * CHAR_BIT;
     return OK;
 }
 
@@ -166,6 +172,7 @@ void key_map_deinit(struct key_map *m)
     for (int i = 0; i < KEY_MAP_PARTS; i++) {
         mem_free(m->parts[i].slots);
     }
+    mem_free(m->marks);
     *m = (struct key_map){0};
 }
 
@@ -179,19 +186,24 @@ struct key_place key_map_place(const struct key_map *m, struct bytes key)
     uint64_t hash[2];
 
     sip_hash(key, m->secret, hash);
-
-    const struct key_part *p = &m->parts[part_of(hash[0])];
-
-    __builtin_prefetch(&p->slots[home_of(p, hash[0])]);
     return (struct key_place){hash[0], hash[1] << OFFSET_BITS};
 }
 
-/* It is filled to seven eighths. */
+void key_map_fetch(const struct key_map *m, const struct key_place *place)
+{
+    const struct key_part *p = &m->parts[part_of(place->hash)];
+
+    __builtin_prefetch(&p->slots[home_of(p, place->hash)]);
+}
+
+/* It is filled to seven eighths. The last doublings are made at once, since fresh memory costs as much as filling it. */
 static bool has_room(struct key_map *m, struct key_part *p)
 {
+    size_t more = p->slot_count * KEY_MAP_GROWTH_MAX < m->part_slots_max ? p->slot_count * 2
+                                                                         : m->part_slots_max;
+
     return p->count < p->slot_count - p->slot_count / 8 ||
-           (p->slot_count < m->part_slots_max &&
-            resize(m, p, MIN(p->slot_count * 2, m->part_slots_max)));
+           (p->slot_count < m->part_slots_max && resize(m, p, more));
 }
 
 bool key_map_put(struct key_map *m, const struct key_place *place, int64_t offset)
@@ -210,6 +222,10 @@ bool key_map_put(struct key_map *m, const struct key_place *place, int64_t offse
         }
         p->count++;
         slot = find(p, place->hash, place->rest); /* the part may have grown */
+    } else if ((slot->rest & OFFSET_MASK) <= m->mark_count) {
+        uint64_t at = (slot->rest & OFFSET_MASK) - 1;
+
+        m->marks[at / CHAR_BIT] |= (uint8_t)(1U << at % CHAR_BIT);
     }
     *slot = (struct key_slot){place->hash, place->rest | (uint64_t)(offset - m->base + 1)};
     return true;
@@ -221,4 +237,16 @@ int64_t key_map_get(const struct key_map *m, const struct key_place *place)
         find(&m->parts[part_of(place->hash)], place->hash, place->rest)->rest & OFFSET_MASK;
 
     return offset == 0 ? -1 : m->base + (int64_t)offset - 1;
+}
+
+bool key_map_has_mark(const struct key_map *m, int64_t offset)
+{
+    return m->any && offset >= m->base && (uint64_t)(offset - m->base) < m->mark_count;
+}
+
+bool key_map_is_outdated(const struct key_map *m, int64_t offset)
+{
+    uint64_t at = (uint64_t)(offset - m->base);
+
+    return at < m->mark_count && (m->marks[at / CHAR_BIT] >> at % CHAR_BIT & 1) != 0;
 }

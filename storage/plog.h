@@ -140,6 +140,10 @@ struct plog_compaction {
     /* Memory for keys, taken from that for chunks while it lasts, and at most half of it; 0: that half. With more keys there
      * are more passes. */
     size_t map_bytes;
+    /* One compaction of all stores may have a larger map, also beyond that half: the first that may need it. The stores
+     * share the flag, and a slow lane of width 1: only jobs of that lane touch it. */
+    size_t large_map_bytes; /* 0: none */
+    bool *large_map_taken;
     double io_bytes_per_second; /* read and written; 0: only as the rests between steps have it */
     /* Tombstones and ends of transactions stay, also when their time has come: a replica that has not seen them would keep for
      * ever what they remove and decide. */

@@ -31,7 +31,10 @@ enum err segment_scan_open(struct segment_scan *c, struct env *env, const char *
 enum err segment_scan_open_direct(struct segment_scan *c, struct env *env, const char *path)
 {
     *c = (struct segment_scan){.env = env, .file = -1, .direct = true, .read_bytes = PIECE_BYTES};
-    return begin(c, path);
+    TRY(begin(c, path));
+    c->piece = c->size < MEM_HUGE_PAGE_BYTES ? NULL : mem_table(MEM_HUGE_PAGE_BYTES);
+    c->piece_bytes = c->piece == NULL ? 0 : MEM_HUGE_PAGE_BYTES;
+    return OK;
 }
 
 void segment_scan_close(struct segment_scan *c)
@@ -75,7 +78,7 @@ static enum err refill(struct segment_scan *c, size_t want)
 {
     size_t unit = c->direct ? BLOCK_BYTES : 1, before = (size_t)(c->position % unit), got;
 
-    want = before + (size_t)MIN((uint64_t)MAX(want, c->read_bytes), c->size - c->position);
+    want = before + (size_t)MIN((uint64_t)MAX(want, c->read_bytes - before), c->size - c->position);
     want = (want + unit - 1) / unit * unit;
     c->have -= c->have % unit; /* the file ended there */
     TRY(move_up(c, c->at - before, want));

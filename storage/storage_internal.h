@@ -293,7 +293,7 @@ uint64_t store_ticket(struct store *s);
 /* How much time has passed for the node: config.age_ms, and what passed since. */
 int64_t store_age_ms(const struct store *s);
 size_t store_dirty_max(const struct store *s);
-/* So much of the memory for chunks is used for something else now. */
+/* So much of the memory for chunks is used for something else now. Beyond half of it only the cache shrinks. */
 void store_memory_lend(struct store *s, size_t bytes);
 /* Closes descriptors in the background. */
 void store_close_file(struct store *s, int file);

@@ -97,14 +97,16 @@ uint64_t store_durable_ticket(const struct store *s)
 
 size_t store_dirty_max(const struct store *s)
 {
-    size_t chunks = s->config.memory_bytes_max - s->lent_bytes;
+    size_t chunks = s->config.memory_bytes_max - MIN(s->lent_bytes, s->config.memory_bytes_max / 2);
 
     return (size_t)MIN((uint64_t)chunks / 2, reserve_dirty_max(s));
 }
 
 void store_memory_lend(struct store *s, size_t bytes)
 {
-    s->lent_bytes = MIN(bytes, s->config.memory_bytes_max);
+    enum { KEPT_PART = 16 };
+
+    s->lent_bytes = MIN(bytes, s->config.memory_bytes_max - s->config.memory_bytes_max / KEPT_PART);
     chunk_pool_limit(s->chunks, s->config.memory_bytes_max - s->lent_bytes);
 }
 

@@ -44,6 +44,7 @@ struct memory_shares memory_shares_of(uint64_t process_bytes, uint64_t log_bytes
         .request_bytes = (size_t)request,
         .frame_bytes = (size_t)MAX(part, share_bytes_min),
         .log_bytes = (size_t)MAX(logs / count, share_bytes_min),
+        .spare_bytes = log_bytes > 0 ? 0 : (size_t)(part - logs),
         .partition_bytes = (size_t)state,
         .group_bytes = (size_t)state,
         .partition_count = (int64_t)(state * count / MEMORY_PARTITION_BYTES),

@@ -24,6 +24,7 @@ struct memory_shares {
     size_t log_bytes;     /* of one core */
     size_t
         partition_bytes; /* of one core: its partitions, and what their logs keep beside log bytes */
+    size_t spare_bytes;  /* of the node: the logs' part has so much more than they take */
     size_t group_bytes;  /* of one core */
     int64_t partition_count; /* of the node */
 };

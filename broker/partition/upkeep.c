@@ -10,6 +10,7 @@
 
 #include "base/log.h"
 #include "broker/config/config.h"
+#include "broker/core/memory_held.h"
 #include "broker/core/node.h"
 #include "broker/metadata/leaders.h"
 #include "broker/partition/in_sync.h"
@@ -142,6 +143,9 @@ static void compact(struct partition *p)
         .delete_retention_ms = MAX(s->delete_retention_ms, retention_ms_min),
         .dirty_ratio = s->min_dirty_ratio,
         .map_bytes = (size_t)MAX(keys_bytes / node_core_count(c->node), 1),
+        .large_map_bytes =
+            MIN((size_t)MAX(keys_bytes, 0), memory_shares_beside(c->node, 0).spare_bytes / 2),
+        .large_map_taken = &c->node->large_map_taken,
         .io_bytes_per_second = io_bytes_per_second(c),
         .keeps_ends = upkeep_may_lack(p)};
     enum err e = plog_compact(p->log, &how, partition_last_stable(p));

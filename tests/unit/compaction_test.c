@@ -155,14 +155,15 @@ TEST(tombstones_go_after_their_time_and_nothing_comes_back)
     work_end(h, sim);
 }
 
-TEST(more_keys_than_memory_take_more_passes)
+/* For more keys than the least map takes. */
+static int passes_with(struct plog_compaction how)
 {
     struct sim *sim;
     struct storage_host *h = host_of(&sim, 9, NULL);
-    struct plog_compaction how = eager;
     struct keyed_log k;
+    int passes = 0;
 
-    how.map_bytes = 1; /* the least there is */
+    how.map_bytes = 1;
     CHECK_OK(storage_start(h, 1));
     keyed_log_init(&k, h, LOG, 6000);
     for (int i = 0; i < 60; i++) {
@@ -170,11 +171,35 @@ TEST(more_keys_than_memory_take_more_passes)
         storage_settle(h);
     }
     k.acked = k.count;
-    int64_t all = k.count;
-    compact(&k, &how);
-    CHECK(keyed_log_check(&k) < all / 2);
+    struct plog *l = h->logs[LOG].log;
+    for (int i = 0; i < 20; i++) {
+        CHECK_OK(plog_compact(l, &how, plog_durable_end(l)));
+        passes += l->compacting;
+        keyed_log_settle(&k);
+    }
+    CHECK(keyed_log_check(&k) < k.count / 2);
     keyed_log_deinit(&k);
     work_end(h, sim);
+    return passes;
+}
+
+TEST(more_keys_than_memory_take_more_passes)
+{
+    CHECK(passes_with(eager) > 5);
+}
+
+TEST(one_compaction_at_a_time_gets_the_large_map)
+{
+    struct plog_compaction how = eager;
+    bool taken = false;
+
+    how.large_map_bytes = 1 << 20;
+    how.large_map_taken = &taken;
+    CHECK(passes_with(how) <= 2); /* the second one for what was in memory alone */
+    CHECK(!taken);
+    taken = true;
+    CHECK(passes_with(how) > 5);
+    CHECK(taken);
 }
 
 TEST(a_log_is_left_alone_until_enough_is_dirty_or_old)

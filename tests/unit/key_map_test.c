@@ -119,3 +119,23 @@ TEST(offsets_far_apart_need_another_map)
     CHECK_EQ(get(&m, BYTES("b")), INT64_MAX / 2 + (1LL << 40) - 2);
     key_map_deinit(&m);
 }
+
+TEST(marks_tell_which_offsets_are_outdated)
+{
+    enum { FIRST = 1000, OFFSETS = 50000, KEYS = 700 };
+    struct key_map m;
+
+    CHECK_OK(key_map_init(&m, OFFSETS, 64 << 10, secret));
+    CHECK(!key_map_has_mark(&m, 0));
+    for (uint64_t i = 0; i < OFFSETS; i++) {
+        uint64_t key = i % 100 == 0 ? KEYS + i : i % KEYS;
+        CHECK(put(&m, key_of(&key), FIRST + (int64_t)i));
+    }
+    CHECK(!key_map_has_mark(&m, FIRST - 1));
+    int64_t at = FIRST;
+    for (; key_map_has_mark(&m, at); at++) {
+        CHECK_EQ(key_map_is_outdated(&m, at), at % 100 != 0);
+    }
+    CHECK(at > OFFSETS / 2 && at < OFFSETS); /* there is no memory for more */
+    key_map_deinit(&m);
+}
