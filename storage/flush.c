@@ -7,7 +7,7 @@
  *          it is complete, write a checkpoint whose position is reached. Nothing but the checkpoint is synced.
  *          A log that streams is written up to its end, and stream.c has it synced. Large pieces of a busy log pass by
  *          the page cache (direct.c).
- * WHEN     A log has FLUSH_BYTES_MIN waiting; too much memory is dirty; a journal file is to be recycled;
+ * WHEN     A log has flush_bytes() waiting; too much memory is dirty; a journal file is to be recycled;
  *          the store is closed.
  * COUNTS   unflushed_from is the oldest journal generation with an entry that files do not show yet. A job
  *          notes in after_flush what it will be if the job succeeds: zero, or the generation of what came or
@@ -22,7 +22,13 @@
 
 #include <stdio.h>
 
-enum { FLUSH_SLICES = 64, MAKE_TRIES_MAX = 100 };
+enum {
+    FLUSH_SLICES = 64,
+    MAKE_TRIES_MAX = 100,
+    GATHER_US = 100 * 1000,
+    GATHER_BYTES_MAX = 768 << 10,
+    GATHER_MEMORY_PART = 4,
+};
 
 struct flush_job {
     struct store_job job;
@@ -585,6 +591,16 @@ void flush_want(struct plog *l)
     }
 }
 
+/* A write costs much processor time whatever its size, so a log that was written a moment ago gathers more. */
+static uint64_t flush_bytes(const struct plog *l)
+{
+    const struct store *s = l->store;
+    uint64_t share = store_dirty_max(s) / GATHER_MEMORY_PART / MAX(s->dirty_logs.len, (size_t)1);
+    bool gathers = l->files_written_us != 0 && s->now_us - l->files_written_us < GATHER_US;
+
+    return MAX(gathers ? MIN(share, (uint64_t)GATHER_BYTES_MAX) : 0, (uint64_t)FLUSH_BYTES_MIN);
+}
+
 void flush_durable(struct plog *l)
 {
     plog_start_follow(l);
@@ -592,7 +608,7 @@ void flush_durable(struct plog *l)
 
     bool cut = l->cut.pending && l->cut.ticket <= l->store->ticket_durable;
 
-    if ((l->stable.at > l->flushed_at && l->stable.at - l->flushed_at >= FLUSH_BYTES_MIN) || cut ||
+    if ((l->stable.at > l->flushed_at && l->stable.at - l->flushed_at >= flush_bytes(l)) || cut ||
         (l->checkpoint.len > 0 && l->checkpoint_taken_at <= l->stable.at)) {
         flush_want(l);
     }

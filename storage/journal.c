@@ -29,7 +29,8 @@
 
 enum {
     BUFFER_BYTES_MIN = 16 << 10,
-    BUFFER_BYTES_IDLE = 256 << 10,
+    BUFFER_BYTES_SMALL =
+        256 << 10,         /* a larger one is a huge page, which the disk gets in one piece */
     AHEAD_BYTES = 1 << 20, /* files grow to multiples of this */
     AHEAD_GROUP_BYTES_MAX = 128 << 10,
     ZEROES_BYTES = 64 << 10,
@@ -161,7 +162,8 @@ static enum err buffer_reserve(struct journal_buffer *b, size_t need)
     while (room < need) {
         room *= 2;
     }
-    uint8_t *at = mem_pages(room);
+    room = room > BUFFER_BYTES_SMALL ? MAX(room, (size_t)MEM_HUGE_PAGE_BYTES) : room;
+    uint8_t *at = room > BUFFER_BYTES_SMALL ? mem_table(room) : mem_pages(room);
     if (at == NULL) {
         return fail(ERR_NOMEM, "a journal buffer of %zu bytes", room);
     }
@@ -417,7 +419,7 @@ void journal_end(struct journal *j)
         j->current->bytes = j->write.reserve;
     }
     j->sequence_durable = j->sequence_next - 1;
-    if (j->flying.room > BUFFER_BYTES_IDLE && j->flying.len < j->flying.room / 4) {
+    if (j->flying.room > MEM_HUGE_PAGE_BYTES && j->flying.len < j->flying.room / 4) {
         mem_free(j->flying.at);
         j->flying = (struct journal_buffer){0};
     }
