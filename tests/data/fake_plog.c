@@ -183,6 +183,12 @@ bool store_is_full(const struct store *s)
     return false;
 }
 
+size_t store_state_bytes(const struct store *s)
+{
+    (void)s;
+    return 0;
+}
+
 bool store_is_compacting(const struct store *s)
 {
     return s != NULL;
