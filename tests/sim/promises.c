@@ -2,18 +2,20 @@
  *
  * HOW      It stands before the product's own taker of Raft messages. What a replica said is compared with its group and its
  *          log when the message arrives, and again whenever that replica is about to hear something: so a start that has
- *          forgotten a promise is noticed before it can do harm.
+ *          forgotten a promise is noticed before it can do harm. A part of its own looks at all replicas of a core after each turn.
  */
 #include "tests/sim/promises.h"
 
+#include "broker/core/part.h"
 #include "broker/peers/peers.h"
 #include "broker/replica/group_internal.h"
 #include "broker/replica/replica_id.h"
 #include "tests/sim/agreement.h"
+#include "tests/sim/invariants.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/sim_mem.h"
 
-enum { NODES_MAX = 8, TAKERS_MAX = 16, TERMS_KEPT = 64 };
+enum { NODES_MAX = 8, TAKERS_MAX = 16, PARTS_MAX = 48, TERMS_KEPT = 64 };
 
 /* What one replica has said. */
 struct speaker {
@@ -34,12 +36,14 @@ struct reign {
         uint64_t leader;
     } terms[TERMS_KEPT];
     struct agreement agreement;
+    struct shown shown;
 };
 
 struct promises {
     struct promised_node {
         struct node *node;
         struct peer_taker takers[TAKERS_MAX];
+        struct core_part parts[PARTS_MAX];
     } nodes[NODES_MAX];
     struct map speakers, reigns;
 };
@@ -137,19 +141,17 @@ static void compare(struct speaker *s, const struct group *g)
                    (unsigned long long)s->durable, s->key.partition, (unsigned long long)durable);
 }
 
-static void led(struct promises *p, const struct plog_key *key, const struct raft_message *m)
+static void led(struct reign *r, uint32_t term, uint64_t leader)
 {
-    struct reign *r = reign_of(p, key);
-    uint32_t at = m->term % TERMS_KEPT;
+    uint32_t at = term % TERMS_KEPT;
 
-    if (r->terms[at].term < m->term) {
-        r->terms[at].term = m->term;
-        r->terms[at].leader = m->from;
+    if (r->terms[at].term < term) {
+        r->terms[at].term = term;
+        r->terms[at].leader = leader;
     }
-    SCENARIO_CHECK(r->terms[at].term != m->term || r->terms[at].leader == m->from,
+    SCENARIO_CHECK(r->terms[at].term != term || r->terms[at].leader == leader,
                    "nodes %d and %d lead partition %d in term %u",
-                   replica_node(r->terms[at].leader), replica_node(m->from), key->partition,
-                   m->term);
+                   replica_node(r->terms[at].leader), replica_node(leader), r->key.partition, term);
 }
 
 static void voted(struct speaker *s, uint32_t term, uint64_t vote)
@@ -196,7 +198,7 @@ static void hear(struct promises *p, const struct plog_key *key, const struct ra
     case RAFT_APPEND:
     case RAFT_SNAPSHOT:
     case RAFT_TIMEOUT_NOW:
-        led(p, key, m);
+        led(reign_of(p, key), m->term, m->from);
         break;
     }
     s->term = MAX(s->term, m->term);
@@ -239,6 +241,25 @@ static void take(struct core *on, const struct peer_message *m)
     }
 }
 
+static bool turn_ended(struct core *c)
+{
+    map_for_each(&c->groups, link)
+    {
+        const struct group *g = CONTAINER_OF(link, const struct group, link);
+        struct reign *r = reign_of(listening, &g->config.key);
+
+        if (g->serving) {
+            led(r, g->term, g->config.replica_id);
+        }
+        agreement_look(&r->agreement, g, group_of);
+        invariants_of_replica(g, &r->shown);
+    }
+    if (c->store != NULL) {
+        invariants_of_store(c->store);
+    }
+    return false;
+}
+
 struct promises *promises_new(void)
 {
     listening = sim_alloc(sizeof(*listening));
@@ -265,6 +286,10 @@ void promises_follow(struct promises *p, struct node *n)
         }
     }
     n->peer_takers = followed->takers;
+    ASSERT(n->part_count < PARTS_MAX);
+    memcpy(followed->parts, n->parts, (size_t)n->part_count * sizeof(followed->parts[0]));
+    followed->parts[n->part_count++] = (struct core_part){.turn_end = turn_ended};
+    n->parts = followed->parts;
 }
 
 void promises_leave(struct promises *p, const struct node *n)

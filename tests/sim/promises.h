@@ -8,6 +8,7 @@
  * CHECKED  With each message that arrives, of all groups: a term has one leader. A replica votes once in a term, and knows its
  *          term and vote after each start. What it called durable is in its log until a later leader has cut it.
  *          Only a replica that knows of damage may have less. Sender and receiver hold what is committed (agreement.h).
+ *          After each turn of a core: so do all of its replicas, and invariants.h holds.
  * ONE      At a time in a process: who takes messages has no context of its own.
  */
 #pragma once

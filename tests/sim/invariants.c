@@ -1,0 +1,68 @@
+/* tests/sim/invariants.c: looks into a core between two turns.
+ *
+ * WHY      A client sees a wrong offset only if it asks in that very moment.
+ */
+#include "tests/sim/invariants.h"
+
+#include "broker/partition/partition.h"
+#include "storage/storage_internal.h"
+#include "tests/sim/scenario.h"
+
+static void check_leader(const struct group *g)
+{
+    struct plog_entry_note known[2];
+
+    SCENARIO_CHECK(plog_term_at(g->log, g->commit) == (int32_t)g->term,
+                   "partition %d is served in term %u, of which nothing is committed",
+                   g->config.key.partition, g->term);
+    SCENARIO_CHECK(plog_configurations(g->log, known) < 2 || known[1].index <= g->commit,
+                   "partition %d has two configurations that are not committed",
+                   g->config.key.partition);
+}
+
+static void check_offsets(const struct partition *p, uint32_t term, struct shown *shown)
+{
+    int64_t stable = partition_last_stable(p), high = partition_high_watermark(p);
+
+    SCENARIO_CHECK(plog_start(p->log) <= stable && stable <= high && high <= plog_end(p->log),
+                   "partition %d: start %" PRId64 ", last stable %" PRId64
+                   ", high watermark %" PRId64 ", end %" PRId64,
+                   p->key.partition, plog_start(p->log), stable, high, plog_end(p->log));
+    SCENARIO_CHECK(term != shown->term || stable >= shown->last_stable,
+                   "the last stable offset of partition %d goes from %" PRId64 " back to %" PRId64,
+                   p->key.partition, shown->last_stable, stable);
+    if (term >= shown->term) {
+        *shown = (struct shown){term, stable};
+    }
+}
+
+void invariants_of_replica(const struct group *g, struct shown *shown)
+{
+    const struct plog_key *key = &g->config.key;
+    const struct plog *l = g->log;
+
+    SCENARIO_CHECK(core_of_partition(g->core->node, &key->topic_id, key->partition) ==
+                       g->core->index,
+                   "partition %d lives on core %d", key->partition, g->core->index);
+    SCENARIO_CHECK(l->stable.at <= l->end.at && l->flushed_at <= l->end.at &&
+                       l->start <= l->end.offset && l->clean_to <= l->end.offset,
+                   "a mark of partition %d lies behind its end", key->partition);
+    if (!g->serving) {
+        return;
+    }
+    check_leader(g);
+    const struct partition *p = partition_find(g->core, &key->topic_id, key->partition);
+    if (p != NULL && p->replica.group == g) {
+        check_offsets(p, g->term, shown);
+    }
+}
+
+void invariants_of_store(const struct store *s)
+{
+    SCENARIO_CHECK(s->ticket_durable <= s->ticket_flying && s->ticket_flying <= s->ticket_next,
+                   "ticket %" PRIu64 " is durable too early", s->ticket_durable);
+    SCENARIO_CHECK(
+        s->flushes <= FLUSHES_MAX && s->closing <= CLOSING_MAX &&
+            (journal_used(&s->journal) <= s->journal.bytes_max || s->journal.used.len == 1),
+        "the store of core %d passes a bound", s->config.core);
+}
