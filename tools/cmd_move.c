@@ -1,5 +1,6 @@
 /* tools/cmd_move.c: replicas go to other nodes: `weir partition move` where they are told to, `weir cluster drain` away from a
- * node, `weir cluster balance` to those that have less. `weir cluster remove` forgets a node that has none.
+ * node, `weir cluster add` to one, `weir cluster balance` to those that have less.
+ * `weir cluster remove` forgets a node that has none.
  *
  * WHY      People think of nodes that go and come; the lists of replicas that a cluster wants are worked out for them.
  */
@@ -95,7 +96,7 @@ int command_partition_move(struct cli *c)
     return moves_run(c, &plan);
 }
 
-/* ---- drain and balance ---- */
+/* ---- drain, balance and add ---- */
 
 static int world_of(struct cli *c, const struct cluster_nodes *n, struct plan_world *w)
 {
@@ -195,27 +196,50 @@ static int elect_first(struct cli *c)
     return CLI_OK;
 }
 
-int command_cluster_balance(struct cli *c)
+/* `only`: the one node that gets replicas; NULL: any. */
+static int balance(struct cli *c, const struct cluster_nodes *n, const struct cluster_node *only)
 {
-    struct cluster_nodes n;
     struct plan_world w;
-    int exit = cluster_nodes_load(c, &n);
+    int exit = world_of(c, n, &w);
 
-    exit = exit == CLI_OK ? world_of(c, &n, &w) : exit;
     if (exit != CLI_OK) {
         return exit;
     }
-    for (int32_t i = 0; i < n.count; i++) {
-        if (n.at[i].state != NODE_UP) {
+    for (int32_t i = 0; i < n->count; i++) {
+        if (n->at[i].state != NODE_UP) {
             return cli_fail(c, CLI_REFUSED,
                             "node %d does not answer: start it, or drain it, before the others are "
                             "balanced",
-                            n.at[i].id);
+                            n->at[i].id);
         }
     }
+    w.only = only == NULL ? NULL : &w.nodes[only - n->at];
     struct move_plan plan = plan_balance(&w);
-    exit = run_plan(c, &plan, "so that all nodes have as many");
+    exit = run_plan(c, &plan,
+                    only == NULL ? "so that all nodes have as many"
+                                 : "so that this node has its part");
     return exit == CLI_OK && !cli_has(c, CLI_OPT_DRY_RUN) ? elect_first(c) : exit;
+}
+
+int command_cluster_balance(struct cli *c)
+{
+    struct cluster_nodes n;
+    int exit = cluster_nodes_load(c, &n);
+
+    return exit == CLI_OK ? balance(c, &n, NULL) : exit;
+}
+
+int command_cluster_add(struct cli *c)
+{
+    struct cluster_nodes n = {0};
+    struct cluster_node *coming = NULL;
+    int exit = find_node(c, &n, &coming);
+
+    if (exit == CLI_NOT_FOUND && n.count > 0) {
+        (void)fprintf(stderr, "  start it first: weir broker --seed %.*s:%d --set node.id=%.*s\n",
+                      BYTES_ARG(n.at[0].host), n.at[0].port, BYTES_ARG(c->arguments[0]));
+    }
+    return exit == CLI_OK ? balance(c, &n, coming) : exit;
 }
 
 /* ---- remove ---- */

@@ -26,6 +26,11 @@ static bool has(const struct int32_array *replicas, int32_t node)
     return false;
 }
 
+static bool may_get(const struct plan_world *w, const struct plan_node *n)
+{
+    return n->takes && (w->only == NULL || w->only == n);
+}
+
 /* Is another replica than number `but` in this rack? */
 static bool has_rack(const struct plan_world *w, const struct int32_array *replicas, int32_t but,
                      struct bytes rack)
@@ -50,7 +55,7 @@ static struct plan_node *place_for(const struct plan_world *w, const struct int3
 
     for (int32_t i = 0; i < w->node_count; i++) {
         struct plan_node *n = &w->nodes[i];
-        if (!n->takes || has(replicas, n->id)) {
+        if (!may_get(w, n) || has(replicas, n->id)) {
             continue;
         }
         bool own = !has_rack(w, replicas, at, n->rack);

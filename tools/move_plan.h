@@ -33,6 +33,7 @@ struct plan_world {
     struct plan_node *nodes;
     int32_t node_count;
     const struct metadata_response_topics *topics;
+    const struct plan_node *only; /* the one node that gets new replicas; NULL: any that takes */
 };
 
 /* Everything leaves the nodes that take nothing. */

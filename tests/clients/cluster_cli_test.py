@@ -13,7 +13,7 @@ from cluster_test import NODES, Cluster, create
 from kill_test import PARTITIONS
 from node import WAIT_S, WEIR, Tests
 
-OK, REFUSED, USAGE, NO_SERVER, PARTLY, CHECK = 0, 1, 2, 3, 6, 7
+OK, REFUSED, USAGE, NO_SERVER, NOT_FOUND, PARTLY, CHECK = 0, 1, 2, 3, 4, 6, 7
 RECORDS, GROUPS = 60, 8
 ALL = list(range(1, NODES + 1))
 
@@ -162,7 +162,10 @@ def a_node_is_drained_and_gets_its_part_again(cluster):
     until(lambda: rows(at, "cluster", "status")[0]["replicas"] == 0)
     weir(at, "cluster", "remove", "1", expect=REFUSED)  # it is up
     weir(at, "cluster", "remove", "2", expect=REFUSED)  # it has replicas
-    rows(at, "cluster", "balance", "--yes")
+    weir(at, "cluster", "add", "9", expect=NOT_FOUND)
+    assert rows(at, "cluster", "add", "1", "--yes")
+    until(lambda: rows(at, "cluster", "status")[0]["replicas"] > 0)
+    weir(at, "cluster", "balance", "--yes")
     until(is_even, at, "replicas")
     until(is_even, at, "leads")
     assert values(at, "moved") == sorted(list(range(1000)) * 2)

@@ -29,7 +29,7 @@ static void world_init(struct world *w, struct arena *arena, int partitions, int
             p->replica_nodes.at[r] = (i + r) % used;
         }
     }
-    w->plan = (struct plan_world){arena, w->nodes, NODES_MAX, &w->topics};
+    w->plan = (struct plan_world){arena, w->nodes, NODES_MAX, &w->topics, NULL};
 }
 
 static void check_moves(const struct move_plan *plan)
@@ -94,6 +94,19 @@ TEST(new_nodes_get_their_part_of_replicas_and_leaders_and_no_more_moves)
     world_init(&w, arena, 60, NODES_MAX);
     plan = plan_balance(&w.plan);
     CHECK_EQ(plan.count, 0);
+}
+
+TEST(a_node_that_is_added_gets_its_part_and_no_other_gets_any)
+{
+    struct world w;
+
+    world_init(&w, arena, 60, 3);
+    w.plan.only = &w.nodes[4];
+    struct move_plan plan = plan_balance(&w.plan);
+    check_moves(&plan);
+    CHECK(w.nodes[4].replicas >= 44 && w.nodes[4].replicas <= 46);
+    CHECK(w.nodes[4].firsts >= 14 && w.nodes[4].firsts <= 16);
+    CHECK_EQ(w.nodes[3].replicas + w.nodes[5].replicas, 0);
 }
 
 TEST(a_partition_never_spans_fewer_racks)
