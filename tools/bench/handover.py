@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""tools/bench/handover.py: how long a producer waits when the leader of its partition changes on purpose.
+"""tools/bench/handover.py: how long a producer waits when the leader of its partition changes.
 
-    tools/dev bench handover [--times N] [--client librdkafka|java] [--only elect|move|stop]
+    tools/dev bench handover [--times N] [--client librdkafka|java] [--only elect|move|stop|kill]
 
 elect   the preferred replica takes the lead back (ElectLeaders)
 move    the partition leaves the node that leads it (`weir partition move`)
 stop    the node that leads is stopped (SIGTERM)
+kill    it is killed (SIGKILL)
 
 Three nodes, one partition, a producer with its defaults that always has records to send. Counted is the longest time
 between two acknowledgements around each change. Every record is looked for afterwards.
@@ -31,7 +32,7 @@ BEFORE_S, AFTER_S, LONGEST_S = 0.3, 1.5, 5
 WARM_UP = 5000  # records
 RECORDS = 1 << 40  # until it is told to end
 CLIENTS = {"librdkafka": [], "java": [str(ROOT / "tests/oracle/kafka"), "run", str(ROOT / "tests/clients/JavaWriter.java")]}
-REPLICAS = {"elect": NODES, "move": NODES - 1, "stop": NODES}
+REPLICAS = {"elect": NODES, "move": NODES - 1, "stop": NODES, "kill": NODES}
 
 
 class Writer(threading.Thread):
@@ -86,6 +87,10 @@ def stop(cluster: Cluster, topic: str) -> None:
     assert leader(cluster, topic).end(signal.SIGTERM) == 0
 
 
+def kill(cluster: Cluster, topic: str) -> None:
+    leader(cluster, topic).end(signal.SIGKILL)
+
+
 def settle(cluster: Cluster, topic: str, replicas: int) -> None:
     for member in cluster.members:
         if member.process.poll() is not None:
@@ -130,7 +135,7 @@ def check(cluster: Cluster, topic: str, acked: list[tuple[int, int]]) -> None:
 
 
 def main() -> None:
-    changes = {"elect": elect, "move": move, "stop": stop}
+    changes = {"elect": elect, "move": move, "stop": stop, "kill": kill}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--times", type=int, default=10)
     parser.add_argument("--client", choices=CLIENTS, default="librdkafka")
