@@ -443,6 +443,7 @@ void core_image_set(struct core *c, const struct image *image)
 
     ASSERT_ON_CORE(c);
     c->image = image;
+    c->image_us = c->now_us;
     for (int i = 0; i < c->node->part_count; i++) {
         if (c->node->parts[i].image_changed != NULL) {
             c->node->parts[i].image_changed(c, old);

@@ -94,6 +94,7 @@ struct core {
     struct timer_wheel timers;
     struct store *store;       /* NULL: this node keeps nothing (tests of the engine) */
     const struct image *image; /* newest metadata this core has seen; broker/metadata/image.h */
+    uint64_t image_us;         /* when it came; 0: with the start */
     uint64_t now_us;           /* read once per turn, and again after a wait */
     int64_t wall_ms;
     struct core_stats stats; /* broker/core/metrics.h */

@@ -110,7 +110,8 @@ static void wait_for_leaders(struct growth *g)
             names[count++] = g->out->results.at[i].name;
         }
     }
-    await_leaders(g->rq, names, count, g->in->timeout_ms);
+    await_leaders(g->rq, &(struct leaders_wanted){
+                             .topics = names, .count = count, .timeout_ms = g->in->timeout_ms});
 }
 
 static void grown(struct metadata_change *change)

@@ -104,7 +104,8 @@ static void wait_for_leaders(struct creation *c)
             names[count++] = c->out->topics.at[i].name;
         }
     }
-    await_leaders(c->rq, names, count, c->in->timeout_ms);
+    await_leaders(c->rq, &(struct leaders_wanted){
+                             .topics = names, .count = count, .timeout_ms = c->in->timeout_ms});
 }
 
 static void created(struct metadata_change *change)

@@ -13,6 +13,7 @@
 
 #include "broker/core/node.h"
 #include "broker/metadata/auto_create.h"
+#include "broker/metadata/await_leaders.h"
 #include "broker/metadata/cluster_view.h"
 #include "broker/metadata/topic_plan.h"
 
@@ -38,17 +39,11 @@ static void fill_brokers(struct request *rq, struct metadata_response *out)
     out->controller_id = controller_view(rq);
 }
 
-static void fill_topic(struct request *rq, const struct metadata_request *in,
-                       const struct image_topic *topic, struct metadata_response_topic *out)
+static void fill_partitions(struct request *rq, const struct image_topic *topic,
+                            struct metadata_response_topic *out)
 {
-    out->name = topic->name;
-    out->topic_id = topic->id;
-    out->is_internal = topic->internal;
-    if (in->include_topic_authorized_operations) {
-        out->topic_authorized_operations = TOPIC_OPERATIONS;
-    }
     const struct broker_states *states = rq->handler_state;
-    out->partitions = metadata_response_partitions_new(rq->arena, topic->partition_count);
+
     for (int32_t i = 0; i < out->partitions.len; i++) {
         struct replicas_view replicas = replicas_view(states, rq->arena, topic, i);
         struct metadata_response_partition *to = &out->partitions.at[i];
@@ -67,6 +62,19 @@ static void fill_topic(struct request *rq, const struct metadata_request *in,
             to->error_code = KAFKA_LEADER_NOT_AVAILABLE;
         }
     }
+}
+
+static void fill_topic(struct request *rq, const struct metadata_request *in,
+                       const struct image_topic *topic, struct metadata_response_topic *out)
+{
+    out->name = topic->name;
+    out->topic_id = topic->id;
+    out->is_internal = topic->internal;
+    if (in->include_topic_authorized_operations) {
+        out->topic_authorized_operations = TOPIC_OPERATIONS;
+    }
+    out->partitions = metadata_response_partitions_new(rq->arena, topic->partition_count);
+    fill_partitions(rq, topic, out);
 }
 
 static void fill_missing(struct request *rq, const struct metadata_request *in, struct bytes name,
@@ -180,6 +188,51 @@ static void refuse_all(struct request *rq, const struct metadata_request *in,
     }
 }
 
+/* Has it a partition of which this node has never heard a leader? */
+static bool is_new(const struct metadata_response_topic *topic)
+{
+    for (int32_t i = 0; i < topic->partitions.len; i++) {
+        if (topic->partitions.at[i].leader_epoch < 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void fill_new_again(struct request *rq, void *response)
+{
+    const struct metadata_response *out = response;
+
+    rq->handler_state = broker_states_of(rq);
+    for (int32_t i = 0; i < out->topics.len; i++) {
+        struct metadata_response_topic *topic = &out->topics.at[i];
+
+        if (is_new(topic)) {
+            fill_partitions(rq, image_topic_by_id(rq->image, topic->topic_id), topic);
+        }
+    }
+}
+
+static void await_new(struct request *rq, struct metadata_response *out)
+{
+    struct leaders_wanted wanted = {
+        .timeout_ms = await_leaders_ms_left(rq->core), .then = fill_new_again, .context = out};
+    struct bytes *names = wanted.timeout_ms == 0 || out->topics.len <= 0
+                              ? NULL
+                              : ARENA_ARRAY(rq->arena, struct bytes, out->topics.len);
+
+    for (int32_t i = 0; names != NULL && i < out->topics.len; i++) {
+        if (is_new(&out->topics.at[i])) {
+            names[wanted.count++] = out->topics.at[i].name;
+        }
+    }
+    if (wanted.count > 0) {
+        wanted.topics = names;
+        request_hold(rq);
+        await_leaders(rq, &wanted);
+    }
+}
+
 void handle_metadata(struct request *rq, const struct metadata_request *in,
                      struct metadata_response *out)
 {
@@ -196,7 +249,8 @@ void handle_metadata(struct request *rq, const struct metadata_request *in,
     }
     if (all) {
         fill_all(rq, in, out);
-        return;
+    } else {
+        fill_asked(rq, in, out);
     }
-    fill_asked(rq, in, out);
+    await_new(rq, out);
 }

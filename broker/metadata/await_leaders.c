@@ -11,16 +11,16 @@ enum { LOOK_US = 2 * 1000, US_PER_MS = 1000 };
 struct leaders_awaited {
     struct timer timer;
     struct request *rq;
-    const struct bytes *topics;
-    int32_t count;
+    struct leaders_wanted wanted;
     int32_t at, partition; /* the first that had none */
     uint64_t until_us;
 };
 
 static bool all_are_led(struct leaders_awaited *a)
 {
-    for (; a->at < a->count; a->at++, a->partition = 0) {
-        const struct image_topic *topic = image_topic_by_name(a->rq->core->image, a->topics[a->at]);
+    for (; a->at < a->wanted.count; a->at++, a->partition = 0) {
+        const struct image_topic *topic =
+            image_topic_by_name(a->rq->core->image, a->wanted.topics[a->at]);
 
         for (; topic != NULL && a->partition < topic->partition_count; a->partition++) {
             if (leader_of(topic, a->partition).broker < 0) {
@@ -37,6 +37,9 @@ static void look(struct timer *t)
 
     if (all_are_led(a) || a->rq->core->now_us >= a->until_us || request_abandoned(a->rq)) {
         a->rq->sent = NULL;
+        if (a->wanted.then != NULL) {
+            a->wanted.then(a->rq, a->wanted.context);
+        }
         request_release(a->rq);
     } else {
         request_timer(a->rq, t, LOOK_US);
@@ -51,8 +54,7 @@ static void dropped(struct request *rq)
     timer_wheel_cancel(&rq->core->timers, &a->timer);
 }
 
-void await_leaders(struct request *rq, const struct bytes *topics, int32_t count,
-                   int32_t timeout_ms)
+void await_leaders(struct request *rq, const struct leaders_wanted *wanted)
 {
     struct leaders_awaited *a = ARENA_NEW(rq->arena, struct leaders_awaited);
 
@@ -63,11 +65,19 @@ void await_leaders(struct request *rq, const struct bytes *topics, int32_t count
     *a = (struct leaders_awaited){
         .timer.fire = look,
         .rq = rq,
-        .topics = topics,
-        .count = count,
-        .until_us =
-            rq->core->now_us + (uint64_t)MIN(MAX(timeout_ms, 0), AWAIT_LEADERS_MS_MAX) * US_PER_MS};
+        .wanted = *wanted,
+        .until_us = rq->core->now_us +
+                    (uint64_t)MIN(MAX(wanted->timeout_ms, 0), AWAIT_LEADERS_MS_MAX) * US_PER_MS};
     rq->handler_state = a;
     rq->sent = dropped;
     look(&a->timer);
+}
+
+int32_t await_leaders_ms_left(const struct core *c)
+{
+    uint64_t since_ms = (c->now_us - c->image_us) / US_PER_MS;
+
+    return c->image_us == 0 || since_ms >= AWAIT_LEADERS_MS_MAX
+               ? 0
+               : AWAIT_LEADERS_MS_MAX - (int32_t)since_ms;
 }

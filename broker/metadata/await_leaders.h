@@ -2,7 +2,8 @@
  *
  * Their replicas need some milliseconds to agree on one. A client that asks for it sooner is told to come again, which it
  * does much later. So the answer to a request that made partitions waits until this node has heard of their leaders, or for
- * AWAIT_LEADERS_MS_MAX: they are made in any case.
+ * AWAIT_LEADERS_MS_MAX: they are made in any case. So does a Metadata answer on any node, since Kafka never shows a new partition
+ * without a leader, and some clients keep such an answer for ever.
  *
  * OWNER    The request's core. Memory is the request's.
  */
@@ -12,7 +13,16 @@
 
 enum { AWAIT_LEADERS_MS_MAX = 500 };
 
-/* Takes over a hold of the request. `topics` are names and live as long as it; null names, and topics that are not there, are
- * not waited for. The core's image has them. timeout_ms is the client's. */
-void await_leaders(struct request *rq, const struct bytes *topics, int32_t count,
-                   int32_t timeout_ms);
+struct leaders_wanted {
+    /* Names that live as long as the request. Null ones, and topics that the core's image lacks, are not waited for. */
+    const struct bytes *topics;
+    int32_t count;
+    int32_t timeout_ms;
+    void (*then)(struct request *rq, void *context); /* before the answer leaves; may be NULL */
+    void *context;
+};
+
+/* Takes over a hold of the request, and its handler_state until `then`. */
+void await_leaders(struct request *rq, const struct leaders_wanted *wanted);
+/* For how long partitions that came with the core's newest image may still be waited for; 0: no longer. */
+int32_t await_leaders_ms_left(const struct core *c);

@@ -14,6 +14,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from ask import TOPIC, Client, Refused, accept, patiently
 from kill_test import PARTITIONS, RDKAFKA, Writer, check_all_is_there
@@ -220,6 +221,23 @@ def new_partitions_have_leaders(cluster):
             client.delete(topic)
 
 
+def no_node_shows_a_new_topic_without_leaders(cluster):
+    """Kafka never does, and rskafka keeps such an answer for ever. A node may give up waiting on a busy machine."""
+    with Client(cluster.members[0].at) as maker, Client(cluster.members[1].at) as asker, ThreadPoolExecutor(1) as pool:
+        for i in range(10):
+            begin = time.monotonic()
+            made = pool.submit(maker.call, "create_topics", 7, timeout_ms=5000, topics=[
+                {"name": f"fresh-{i}", "num_partitions": 3, "replication_factor": 1 if i % 2 else NODES}])
+            shown = []
+            while not shown:
+                assert time.monotonic() < begin + PATIENCE_S, made.result()
+                answer = asker.call("metadata", 12, topics=[{"name": f"fresh-{i}"}], allow_auto_topic_creation=False)
+                shown = answer["topics"][0]["partitions"]
+            assert all(p["leader_id"] > 0 for p in shown) or time.monotonic() > begin + 0.49, shown
+            made.result()
+            maker.delete(f"fresh-{i}")
+
+
 def partitions_without_other_replicas_are_found(cluster):
     weir(cluster, "topic", "create", "single", "-p", str(2 * NODES), "-r", "1")
     for partition in range(2 * NODES):
@@ -288,6 +306,7 @@ def main():
         tests.test(what_was_acknowledged_survives, cluster, rounds, count)
         tests.test(every_node_knows_every_topic, cluster)
         tests.test(new_partitions_have_leaders, cluster)
+        tests.test(no_node_shows_a_new_topic_without_leaders, cluster)
         tests.test(partitions_without_other_replicas_are_found, cluster)
         tests.test(deleted_records_stay_deleted, cluster)
         tests.test(too_few_replicas_refuse_what_all_should_have, cluster)
