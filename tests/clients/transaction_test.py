@@ -239,6 +239,14 @@ def late_and_fenced_requests_are_refused(node):
         wait_until(lambda: committed(client, "seen", 1)[-2:] == [b"lost", b"second"])
 
 
+def commit_late(producer):
+    answer = producer.client.call(
+        "txn_offset_commit", 5 if isinstance(producer, NewProducer) else 3, transactional_id="late", group_id="copiers",
+        producer_id=producer.id, producer_epoch=producer.epoch,
+        topics=[{"name": "input", "partitions": [{"partition_index": 0, "committed_offset": 30, "committed_metadata": ""}]}])
+    accept(answer["topics"][0]["partitions"][0], "TxnOffsetCommit")
+
+
 def late_offsets_are_refused(node):
     """Else they would wait for an end that never comes, and hold up the group."""
     with Client(node.at) as client:
@@ -250,10 +258,7 @@ def late_offsets_are_refused(node):
             producer.end(True)
             wait_until(lambda: stable_offset(client) == 20)
             producer.epoch = before
-            answer = client.call("txn_offset_commit", 5 if kind is NewProducer else 3, transactional_id="late", group_id="copiers",
-                                 producer_id=producer.id, producer_epoch=before, topics=[{"name": "input", "partitions": [{
-                                     "partition_index": 0, "committed_offset": 30, "committed_metadata": ""}]}])
-            found = refused(accept, answer["topics"][0]["partitions"][0], "TxnOffsetCommit")
+            found = refused(repeat, commit_late, producer)  # the coordinator may still be ending the transaction
             assert found == error, found
             assert stable_offset(client) == 20
 
