@@ -11,6 +11,9 @@
  *          Large stripes make the joins cheap, small ones serve short batches; the rest goes in words.
  * WIDE     With AVX-512 one clmul multiplies four words. Four registers hold 256 bytes; each round moves them past the next
  *          256 and adds those. What is left in the end has the checksum of the whole.
+ * AWAY     A store into a cache line that another processor has read, as the disk's driver or a hypervisor does with a buffer
+ *          that is used again and again, waits until that processor has given the line up. Streaming stores do not. They
+ *          want whole lines, and a fence before another thread may be told of the bytes.
  * PORTABLE Eight bytes a step through eight tables: table[n][c] is the checksum of byte c followed by n
  *          zeros. It is linear in c, so 64 powers of x make the tables, at compile time: SPAN8 lists
  *          all sums of its eight arguments.
@@ -26,6 +29,14 @@ static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "words are loaded as th
 
 /* Copied, then checked while in the first-level cache; one long block. */
 enum { COPY_CHUNK_BYTES = 6144 };
+
+enum { LINE_BYTES = 64, AWAY_BYTES_MIN = 4096 };
+
+/* Where bytes are copied to while they are checked. */
+struct copy {
+    uint8_t *to; /* NULL: nowhere */
+    bool away;   /* past the caches; `to` begins a cache line */
+};
 
 #define SPAN1(s, a)                   (s), ((s) ^ (a))
 #define SPAN2(s, b, a)                SPAN1(s, a), SPAN1((s) ^ (b), a)
@@ -168,31 +179,37 @@ TARGET_WIDE static inline __m512i move_and_add(__m512i x, const uint64_t past[2]
            next;
 }
 
-TARGET_WIDE static inline __m512i load_and_copy(const uint8_t *from, uint8_t *to, size_t at)
+TARGET_WIDE static inline __m512i load_and_copy(const uint8_t *from, struct copy copy, size_t at)
 {
     __m512i x = _mm512_loadu_si512(from + at);
 
-    if (to != NULL) {
-        _mm512_storeu_si512(to + at, x);
+    if (copy.away) {
+        _mm512_stream_si512((void *)(copy.to + at), x);
+    } else if (copy.to != NULL) {
+        _mm512_storeu_si512(copy.to + at, x);
     }
     return x;
 }
 
 /* Whole rounds, at least one. */
-TARGET_WIDE static uint32_t rounds(uint32_t crc, struct bytes data, uint8_t *to)
+TARGET_WIDE static uint32_t rounds(uint32_t crc, struct bytes data, struct copy copy)
 {
     __m512i x[WIDE_REGISTERS];
     uint64_t words[WIDE_BYTES / sizeof(uint64_t)], c = 0;
 
     for (size_t i = 0; i < WIDE_REGISTERS; i++) {
-        x[i] = load_and_copy(data.at, to, i * WIDE_BYTES);
+        x[i] = load_and_copy(data.at, copy, i * WIDE_BYTES);
     }
     x[0] ^= _mm512_maskz_set1_epi64(1, (uint32_t)~crc);
     for (size_t at = ROUND_BYTES; at < data.len; at += ROUND_BYTES) {
 #pragma GCC unroll 4
         for (size_t i = 0; i < WIDE_REGISTERS; i++) {
-            x[i] = move_and_add(x[i], past_round, load_and_copy(data.at, to, at + i * WIDE_BYTES));
+            x[i] =
+                move_and_add(x[i], past_round, load_and_copy(data.at, copy, at + i * WIDE_BYTES));
         }
+    }
+    if (copy.away) {
+        _mm_sfence();
     }
     for (size_t i = 1; i < WIDE_REGISTERS; i++) {
         x[0] = move_and_add(x[0], past_register, x[i]);
@@ -204,25 +221,25 @@ TARGET_WIDE static uint32_t rounds(uint32_t crc, struct bytes data, uint8_t *to)
     return ~(uint32_t)c;
 }
 
-/* Takes the first bytes, and copies them unless `to` is NULL; how many. */
-static size_t wide(uint32_t *crc, struct bytes data, uint8_t *to)
+/* Takes the first bytes; how many. */
+static size_t wide(uint32_t *crc, struct bytes data, struct copy copy)
 {
     if (data.len < WIDE_BYTES_MIN || !__builtin_cpu_supports("avx512f") ||
         !__builtin_cpu_supports("vpclmulqdq")) {
         return 0;
     }
     data.len -= data.len % ROUND_BYTES;
-    *crc = rounds(*crc, data, to);
+    *crc = rounds(*crc, data, copy);
     return data.len;
 }
 
 #else
 
-static size_t wide(const uint32_t *crc, struct bytes data, const uint8_t *to)
+static size_t wide(const uint32_t *crc, struct bytes data, struct copy copy)
 {
     (void)crc;
     (void)data;
-    (void)to;
+    (void)copy;
     return 0;
 }
 
@@ -242,22 +259,37 @@ uint32_t crc32c_fast(uint32_t crc, struct bytes data)
 
 uint32_t crc32c(uint32_t crc, struct bytes data)
 {
-    size_t done = wide(&crc, data, NULL);
+    size_t done = wide(&crc, data, (struct copy){0});
 
     data = done == 0 ? data : (struct bytes){data.at + done, data.len - done};
     return crc32c_has_fast() ? crc32c_fast(crc, data) : crc32c_portable(crc, data);
 }
 
-/* The checksum is that of the copy, so it holds even if somebody changes the source meanwhile. */
-uint32_t crc32c_copy(uint32_t crc, void *to, struct bytes from)
+/* The checksum is that of the copy, so it holds even if the source changes meanwhile. */
+static uint32_t copy_all(uint32_t crc, struct copy copy, struct bytes from)
 {
-    uint8_t *at = to;
-
-    for (size_t done = wide(&crc, from, at); done < from.len; done += COPY_CHUNK_BYTES) {
+    for (size_t done = wide(&crc, from, copy); done < from.len; done += COPY_CHUNK_BYTES) {
         size_t n = MIN(from.len - done, (size_t)COPY_CHUNK_BYTES);
 
-        memcpy(at + done, from.at + done, n);
-        crc = crc32c(crc, (struct bytes){at + done, n});
+        memcpy(copy.to + done, from.at + done, n);
+        crc = crc32c(crc, (struct bytes){copy.to + done, n});
     }
     return crc;
+}
+
+uint32_t crc32c_copy(uint32_t crc, void *to, struct bytes from)
+{
+    return copy_all(crc, (struct copy){.to = to}, from);
+}
+
+uint32_t crc32c_copy_away(uint32_t crc, void *to, struct bytes from)
+{
+    if (from.len < AWAY_BYTES_MIN) {
+        return crc32c_copy(crc, to, from);
+    }
+    size_t head = (LINE_BYTES - (uintptr_t)to % LINE_BYTES) % LINE_BYTES;
+
+    crc = crc32c_copy(crc, to, bytes_slice(from, 0, head));
+    return copy_all(crc, (struct copy){(uint8_t *)to + head, true},
+                    bytes_slice(from, head, from.len));
 }

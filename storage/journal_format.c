@@ -166,7 +166,7 @@ uint32_t journal_entry_write(uint8_t *at, const struct journal_entry *entry, uin
     if (entry->payload.len == 0) {
         return entries_crc;
     }
-    return crc32c_copy(entries_crc, at + JOURNAL_ENTRY_HEADER_BYTES, entry->payload);
+    return crc32c_copy_away(entries_crc, at + JOURNAL_ENTRY_HEADER_BYTES, entry->payload);
 }
 
 static bool is_known(int kind)

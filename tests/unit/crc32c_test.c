@@ -83,17 +83,29 @@ TEST(a_checksum_can_be_continued_anywhere)
     }
 }
 
-TEST(a_fused_copy_copies_and_checks)
+static void check_copies(struct arena *arena, uint32_t (*copy)(uint32_t, void *, struct bytes))
 {
     struct bytes data = random_data(arena);
-    uint8_t *to = arena_alloc(arena, DATA_BYTES + 64);
+    uint8_t *room = arena_alloc(arena, DATA_BYTES + 128);
 
-    for (int i = 0; i < 100; i++) {
+    for (size_t i = 0; i < 256; i++) {
         struct bytes part = {data.at + test_random_below(64), test_random_below(DATA_BYTES)};
-        to[part.len] = 0x5a;
-        CHECK_EQ(crc32c_copy(7, to, part), crc32c_portable(7, part));
+        uint8_t *to = room + 1 + i % 64;
+
+        to[-1] = to[part.len] = 0x5a;
+        CHECK_EQ(copy(7, to, part), crc32c_portable(7, part));
         CHECK_EQ(memcmp(to, part.at, part.len), 0);
-        CHECK_EQ(to[part.len], 0x5a);
+        CHECK(to[-1] == 0x5a && to[part.len] == 0x5a);
     }
-    CHECK_EQ(crc32c_copy(7, NULL, BYTES_NULL), 7);
+    CHECK_EQ(copy(7, NULL, BYTES_NULL), 7);
+}
+
+TEST(a_fused_copy_copies_and_checks)
+{
+    check_copies(arena, crc32c_copy);
+}
+
+TEST(a_copy_past_the_caches_begins_anywhere_in_a_line)
+{
+    check_copies(arena, crc32c_copy_away);
 }
