@@ -3,6 +3,8 @@
  * WHY      A follower that hears no leader for E..2E asks whether it would be elected (pre-vote) before it disturbs
  *          anyone with a new term. A leader that does not hear a majority for E goes by itself (check-quorum). Both
  *          together keep a member that was cut off or removed from deposing a leader that works.
+ * IN LINE  When the host knows that the leader is gone, all followers hear it in the same moment. They campaign one after the
+ *          other then, by priority and place in the configuration: chance would take longer, and split more votes.
  * STATES   FOLLOWER -timeout-> PRE_CANDIDATE -majority would-> CANDIDATE (term + 1) -majority votes-> LEADER
  *          any -higher term-> FOLLOWER; PRE_CANDIDATE, CANDIDATE -leader heard, or lost-> FOLLOWER
  * VOTES    A candidate's own vote counts when it is durable, like all others (I6): else it could vote twice in a term.
@@ -11,6 +13,12 @@
  * LIMITS   Nobody campaigns for a term above RAFT_TERM_MAX.
  */
 #include "raft/raft_internal.h"
+
+enum {
+    LINE_PLACES = 5, /* within E */
+    LINE_SLACK_PART =
+        50, /* of E: time for the other followers to hear it too, and as much jitter */
+};
 
 /* splitmix64. */
 static uint64_t next_random(struct raft *r)
@@ -44,6 +52,33 @@ void raft_election_reset(struct raft *r)
         to = own == highest ? election_ms / 2 : election_ms;
     }
     r->election_at_ms = r->now_ms + election_ms + from + next_random(r) % (to - from);
+}
+
+/* How many of the remaining voters campaign before this replica. */
+static uint32_t place_in_line(struct raft *r, uint64_t gone)
+{
+    const struct raft_peer *self = raft_peer_find(r, r->replica_id);
+    uint32_t place = 0;
+
+    for (uint32_t i = 0; self != NULL && i < r->peer_count; i++) {
+        const struct raft_peer *p = &r->peers[i];
+
+        if ((p->roles[LATEST] & (RAFT_VOTER | RAFT_OUTGOING)) != 0 && p->replica_id != gone) {
+            place += p->priority[LATEST] == self->priority[LATEST]
+                         ? p < self
+                         : p->priority[LATEST] > self->priority[LATEST];
+        }
+    }
+    return MIN(place, (uint32_t)LINE_PLACES - 1);
+}
+
+void raft_election_succeed(struct raft *r, uint64_t gone)
+{
+    uint64_t step_ms = r->options->election_ms / LINE_PLACES;
+    uint64_t slack_ms = r->options->election_ms / LINE_SLACK_PART;
+
+    r->election_at_ms =
+        r->now_ms + place_in_line(r, gone) * step_ms + slack_ms + next_random(r) % (slack_ms + 1);
 }
 
 bool raft_promotable(const struct raft *r)

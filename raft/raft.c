@@ -153,8 +153,7 @@ static void peer_heard(struct raft *r, uint64_t replica_id, bool alive)
     } else if (r->role == RAFT_FOLLOWER && !alive && replica_id == r->leader && replica_id != 0) {
         raft_say(r, "leader %" PRIu64 " is gone", replica_id);
         raft_become_follower(r, r->term, 0);
-        raft_election_reset(r);
-        r->election_at_ms -= r->options->election_ms; /* the jitter remains */
+        raft_election_succeed(r, replica_id);
     }
 }
 

@@ -182,6 +182,8 @@ void raft_tickets_cut(struct raft *r, uint64_t index);
 /* -- election.c ---------------------------------------------------------------------------------------- */
 
 void raft_election_reset(struct raft *r);
+/* The host knows that this leader is gone: the election comes before any time-out. */
+void raft_election_succeed(struct raft *r, uint64_t gone);
 bool raft_promotable(const struct raft *r);
 /* True while a live leader is known, which nobody may disturb. */
 bool raft_sticky(const struct raft *r);
