@@ -188,18 +188,30 @@ static void refuse_all(struct request *rq, const struct metadata_request *in,
     }
 }
 
-/* Has it a partition of which this node has never heard a leader? */
-static bool is_new(const struct metadata_response_topic *topic)
+/* Leaders that are worth a wait: for how long those of new partitions are, and successors of lost ones. */
+struct patience {
+    int32_t new_ms, successor_ms;
+};
+
+static int32_t wait_ms(const struct request *rq, const struct metadata_response_topic *topic,
+                       struct patience patience)
 {
+    int32_t ms = 0;
+
     for (int32_t i = 0; i < topic->partitions.len; i++) {
-        if (topic->partitions.at[i].leader_epoch < 0) {
-            return true;
+        const struct metadata_response_partition *p = &topic->partitions.at[i];
+
+        if (p->leader_epoch < 0) { /* this node has never heard of a leader */
+            ms = MAX(ms, patience.new_ms);
+        } else if (patience.successor_ms > ms &&
+                   leader_needs_successor(rq->core, p->leader_id, p->replica_nodes.len)) {
+            ms = patience.successor_ms;
         }
     }
-    return false;
+    return ms;
 }
 
-static void fill_new_again(struct request *rq, void *response)
+static void fill_leaders_again(struct request *rq, void *response)
 {
     const struct metadata_response *out = response;
 
@@ -207,23 +219,27 @@ static void fill_new_again(struct request *rq, void *response)
     for (int32_t i = 0; i < out->topics.len; i++) {
         struct metadata_response_topic *topic = &out->topics.at[i];
 
-        if (is_new(topic)) {
+        if (topic->partitions.len > 0) {
             fill_partitions(rq, image_topic_by_id(rq->image, topic->topic_id), topic);
         }
     }
 }
 
-static void await_new(struct request *rq, struct metadata_response *out)
+static void await_missing(struct request *rq, struct metadata_response *out)
 {
-    struct leaders_wanted wanted = {
-        .timeout_ms = await_leaders_ms_left(rq->core), .then = fill_new_again, .context = out};
-    struct bytes *names = wanted.timeout_ms == 0 || out->topics.len <= 0
+    struct patience patience = {await_leaders_ms_left(rq->core),
+                                await_successors_ms_left(rq->core)};
+    struct leaders_wanted wanted = {.then = fill_leaders_again, .context = out};
+    struct bytes *names = patience.new_ms + patience.successor_ms == 0 || out->topics.len <= 0
                               ? NULL
                               : ARENA_ARRAY(rq->arena, struct bytes, out->topics.len);
 
     for (int32_t i = 0; names != NULL && i < out->topics.len; i++) {
-        if (is_new(&out->topics.at[i])) {
+        int32_t ms = wait_ms(rq, &out->topics.at[i], patience);
+
+        if (ms > 0) {
             names[wanted.count++] = out->topics.at[i].name;
+            wanted.timeout_ms = MAX(wanted.timeout_ms, ms);
         }
     }
     if (wanted.count > 0) {
@@ -252,5 +268,5 @@ void handle_metadata(struct request *rq, const struct metadata_request *in,
     } else {
         fill_asked(rq, in, out);
     }
-    await_new(rq, out);
+    await_missing(rq, out);
 }

@@ -5,8 +5,9 @@
 
 #include "broker/metadata/image.h"
 #include "broker/metadata/leaders.h"
+#include "broker/peers/peers.h"
 
-enum { LOOK_US = 2 * 1000, US_PER_MS = 1000 };
+enum { LOOK_US = 2 * 1000, US_PER_MS = 1000, SUCCESSION_REPLICAS_MIN = 3 };
 
 struct leaders_awaited {
     struct timer timer;
@@ -16,6 +17,11 @@ struct leaders_awaited {
     uint64_t until_us;
 };
 
+bool leader_needs_successor(const struct core *c, int32_t leader, int32_t replica_count)
+{
+    return leader >= 0 && replica_count >= SUCCESSION_REPLICAS_MIN && !peers_is_alive(c, leader);
+}
+
 static bool all_are_led(struct leaders_awaited *a)
 {
     for (; a->at < a->wanted.count; a->at++, a->partition = 0) {
@@ -23,7 +29,11 @@ static bool all_are_led(struct leaders_awaited *a)
             image_topic_by_name(a->rq->core->image, a->wanted.topics[a->at]);
 
         for (; topic != NULL && a->partition < topic->partition_count; a->partition++) {
-            if (leader_of(topic, a->partition).broker < 0) {
+            int32_t leader = leader_of(topic, a->partition).broker;
+
+            if (leader < 0 ||
+                leader_needs_successor(a->rq->core, leader,
+                                       topic->partitions[a->partition].replica_count)) {
                 return false;
             }
         }
@@ -73,11 +83,19 @@ void await_leaders(struct request *rq, const struct leaders_wanted *wanted)
     look(&a->timer);
 }
 
+static int32_t ms_left(const struct core *c, uint64_t from_us, int32_t span_ms)
+{
+    uint64_t since_ms = (c->now_us - from_us) / US_PER_MS;
+
+    return from_us == 0 || since_ms >= (uint64_t)span_ms ? 0 : span_ms - (int32_t)since_ms;
+}
+
 int32_t await_leaders_ms_left(const struct core *c)
 {
-    uint64_t since_ms = (c->now_us - c->image_us) / US_PER_MS;
+    return ms_left(c, c->image_us, AWAIT_LEADERS_MS_MAX);
+}
 
-    return c->image_us == 0 || since_ms >= AWAIT_LEADERS_MS_MAX
-               ? 0
-               : AWAIT_LEADERS_MS_MAX - (int32_t)since_ms;
+int32_t await_successors_ms_left(const struct core *c)
+{
+    return ms_left(c, peers_lost_us(c), AWAIT_SUCCESSORS_MS_MAX);
 }

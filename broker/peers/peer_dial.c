@@ -113,6 +113,7 @@ static void ended(struct peer_link *l, const char *why)
         peer_calls_fail(n->peers, n->id);
     } else {
         struct peer_line *bulk = &n->lines[PEER_BULK];
+        n->peers->lost_us = n->alive ? l->core->now_us : n->peers->lost_us;
         n->alive = false;
         bulk->wanted = false; /* the same is not logged twice */
         bulk->wait = line->wait;

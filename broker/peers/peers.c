@@ -228,6 +228,11 @@ bool peers_is_alive(const struct core *c, int32_t node)
     return n != NULL ? n->alive : node == c->node->broker_id;
 }
 
+uint64_t peers_lost_us(const struct core *c)
+{
+    return c->peers == NULL ? 0 : c->peers->lost_us;
+}
+
 /* ---- messages ---- */
 
 enum err peers_send(struct core *c, enum peer_lane lane, const struct peer_message *m)

@@ -104,6 +104,8 @@ bool peers_knows(const struct core *c, int32_t node);
 uint32_t peers_known(const struct core *c, int32_t out[PEER_NODE_COUNT_MAX]);
 /* This node itself always is. False until the first beat is answered. */
 bool peers_is_alive(const struct core *c, int32_t node);
+/* The core's time at which one of its nodes last ceased to be alive; 0: none has. */
+uint64_t peers_lost_us(const struct core *c);
 
 /* ---- messages ---- */
 

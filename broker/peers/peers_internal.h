@@ -94,6 +94,7 @@ struct peers {
     char cluster_id[PEER_CLUSTER_ID_BYTES_MAX];
     struct list nodes, gone;
     struct timer tick;
+    uint64_t lost_us;        /* when a node last ceased to be alive; 0: never */
     size_t frame_bytes_max;  /* content, on PEER_BULK */
     size_t bulk_bytes_max;   /* that wait for one node */
     struct list dirty;       /* links with something to send */

@@ -238,6 +238,21 @@ def no_node_shows_a_new_topic_without_leaders(cluster):
             maker.delete(f"fresh-{i}")
 
 
+def no_node_names_a_leader_that_it_has_just_lost(cluster):
+    """librdkafka would ask again a second later. A node may give up waiting on a busy machine."""
+    create(cluster, "orphans")
+    for dead, asked in zip(cluster.members, cluster.members[1:] + cluster.members[:1]):
+        wait_for_replicas(cluster, "orphans", NODES)
+        with Client(asked.at) as client:
+            begin = time.monotonic()
+            dead.end(signal.SIGKILL)
+            client.call("api_versions", 3, client_software_name="test", client_software_version="1")  # a turn of that node
+            shown = client.call("metadata", 12, topics=[{"name": "orphans"}])["topics"][0]["partitions"]
+            waited = time.monotonic() - begin
+        dead.start()
+        assert all(p["leader_id"] not in (-1, dead.number) for p in shown) or waited > 0.29, shown
+
+
 def partitions_without_other_replicas_are_found(cluster):
     weir(cluster, "topic", "create", "single", "-p", str(2 * NODES), "-r", "1")
     for partition in range(2 * NODES):
@@ -307,6 +322,7 @@ def main():
         tests.test(every_node_knows_every_topic, cluster)
         tests.test(new_partitions_have_leaders, cluster)
         tests.test(no_node_shows_a_new_topic_without_leaders, cluster)
+        tests.test(no_node_names_a_leader_that_it_has_just_lost, cluster)
         tests.test(partitions_without_other_replicas_are_found, cluster)
         tests.test(deleted_records_stay_deleted, cluster)
         tests.test(too_few_replicas_refuse_what_all_should_have, cluster)
