@@ -180,6 +180,11 @@ void plog_settings_set(struct plog *l, const struct plog_settings *settings)
 
 /* -- looking -- */
 
+const char *plog_topic(const struct plog *l)
+{
+    return l->topic;
+}
+
 int64_t plog_start(const struct plog *l)
 {
     return l->start;

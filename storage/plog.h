@@ -93,6 +93,7 @@ enum err plog_append(struct plog *l, struct bytes batches, int32_t leader_epoch,
 /* May plog_append() of so many bytes fail for lack of room in memory right now? Then wait. */
 bool plog_has_room(const struct plog *l, size_t bytes);
 
+const char *plog_topic(const struct plog *l);   /* for messages */
 int64_t plog_start(const struct plog *l);       /* log start offset */
 int64_t plog_end(const struct plog *l);         /* next offset to be given */
 int64_t plog_durable_end(const struct plog *l); /* all below is on disk */

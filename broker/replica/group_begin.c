@@ -288,8 +288,8 @@ void group_begin(struct group *g)
         }
     }
     if (e != OK) {
-        log_error("a replica cannot begin", "partition=%d error=%s: %s", g->config.key.partition,
-                  err_name(e), err_crumb());
+        log_error("a replica cannot begin", "topic=%s partition=%d error=%s: %s",
+                  plog_topic(g->log), g->config.key.partition, err_name(e), err_crumb());
     }
     if (g->raft == NULL) {
         group_begin_later(g);

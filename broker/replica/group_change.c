@@ -85,8 +85,8 @@ void group_wish(struct group *g, struct raft_configuration *wanted)
 void group_change_ended(struct group *g, enum raft_reason reason)
 {
     if (reason == RAFT_NOT_CAUGHT_UP) {
-        log_warn("a new replica does not catch up, it is tried again", "partition=%d",
-                 g->config.key.partition);
+        log_warn("a new replica does not catch up, it is tried again", "topic=%s partition=%d",
+                 plog_topic(g->log), g->config.key.partition);
     }
     group_tell_moved(g, OK);
 }
@@ -203,8 +203,8 @@ void group_hand_over_ended(struct group *g, enum raft_reason reason)
         return; /* after this step another one is to take it */
     }
     if (reason != RAFT_DONE && reason != RAFT_LOST) {
-        log_info("the lead stays where it is", "partition=%d reason=%s", g->config.key.partition,
-                 raft_reason_name(reason));
+        log_info("the lead stays where it is", "topic=%s partition=%d reason=%s",
+                 plog_topic(g->log), g->config.key.partition, raft_reason_name(reason));
     }
     g->hand_to = 0;
     group_tell_moved(g, OK);

@@ -29,8 +29,9 @@ enum {
 static void broken(struct group *g, const char *what, enum err e)
 {
     if (!g->broken && g->cut_at == 0) {
-        log_error("a replica cannot do what was decided", "partition=%d what=\"%s\" error=%s: %s",
-                  g->config.key.partition, what, err_name(e), err_crumb());
+        log_error("a replica cannot do what was decided",
+                  "topic=%s partition=%d what=\"%s\" error=%s: %s", plog_topic(g->log),
+                  g->config.key.partition, what, err_name(e), err_text(e));
     }
     g->broken = true;
 }
@@ -419,12 +420,14 @@ void group_execute(struct group *g, const struct raft_out *out)
         group_tell_role(g);
         break;
     case RAFT_OUT_SUSPECT:
-        log_error("a replica has lost what it had called durable", "partition=%d node=%d",
-                  g->config.key.partition, replica_node(out->suspect.replica_id));
+        log_error("a replica has lost what it had called durable", "topic=%s partition=%d node=%d",
+                  plog_topic(g->log), g->config.key.partition,
+                  replica_node(out->suspect.replica_id));
         break;
     case RAFT_OUT_FATAL:
         log_error("replicas contradict each other: this one is silent from now on",
-                  "partition=%d reason=\"%s\"", g->config.key.partition, out->fatal.why);
+                  "topic=%s partition=%d reason=\"%s\"", plog_topic(g->log),
+                  g->config.key.partition, out->fatal.why);
         g->fatal = true;
         break;
     case RAFT_OUT_CONFIGURATION:

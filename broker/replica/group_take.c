@@ -117,8 +117,8 @@ void groups_take(struct core *on, const struct peer_message *m)
     struct group *g = group_of_key(on, &(struct plog_key){m->group, m->partition});
 
     if (g != NULL && (g->raft != NULL || g->forgot) && receive(g, m) != OK) {
-        log_warn("a message of another replica makes no sense", "partition=%d node=%d: %s",
-                 m->partition, m->node, err_crumb());
+        log_warn("a message of another replica makes no sense", "topic=%s partition=%d node=%d: %s",
+                 plog_topic(g->log), m->partition, m->node, err_crumb());
     }
 }
 
