@@ -54,7 +54,7 @@ bool config_is_dynamic(enum config_key key)
         return false;
     }
     return info->use == CONFIG_STORED || info->mode == CONFIG_DYNAMIC_ONLY ||
-           info->topic_key != NULL || is_group_default(info->name);
+           info->topic_key != NULL || is_group_default(info->name) || key == CONFIG_WEIR_FILL_RATE;
 }
 
 struct config_name config_name_of(struct bytes name)

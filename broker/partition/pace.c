@@ -17,7 +17,7 @@
 
 enum { LOOK_US = 10 * 1000, US_PER_S = 1000 * 1000, FOLLOWERS_MAX = 128, ID_BYTES = 16 };
 
-/* Bytes that may be sent, below 0 what is still to be waited for. */
+/* Bytes that may be sent, below 0 what is still to be waited for. It saves up no more than the time between two looks brings. */
 struct purse {
     int32_t node;
     int64_t left;
@@ -28,7 +28,7 @@ struct pace_desk {
     struct core *zero;
     struct list waiting; /* struct replica_pace, in order */
     struct timer timer;
-    struct purse leading, following[FOLLOWERS_MAX];
+    struct purse filling, leading, following[FOLLOWERS_MAX];
     int following_count;
 };
 
@@ -76,6 +76,19 @@ static int64_t rate_of(const struct core *zero, int32_t broker, enum config_key 
     return text.at != NULL && bytes_to_i64(text, &rate) == OK ? rate : INT64_MAX;
 }
 
+static int64_t fill_rate(const struct core *zero)
+{
+    struct config_view view = config_view_of(zero->config, zero->image);
+    int64_t rate = config_view_i64(&view, CONFIG_WEIR_FILL_RATE);
+
+    return rate == 0 ? INT64_MAX : rate;
+}
+
+static bool is_named_by_throttle(const struct replica_pace *r)
+{
+    return r->by_leader || r->by_follower;
+}
+
 /* ---- the desk ---- */
 
 /* False: its time has not come. */
@@ -86,9 +99,11 @@ static bool may_pay(struct purse *p, int64_t rate, uint64_t now_us)
         return true;
     }
     uint64_t passed_us = MIN(now_us - p->at_us, (uint64_t)US_PER_S);
-    p->left = MIN(p->left + (int64_t)((double)rate * (double)passed_us / US_PER_S), 0);
+    double per_us = (double)rate / US_PER_S;
+
+    p->left = (int64_t)MIN((double)p->left + per_us * (double)passed_us, per_us * LOOK_US);
     p->at_us = now_us;
-    return p->left == 0 && rate > 0;
+    return p->left >= 0 && rate > 0;
 }
 
 static struct purse *follower(struct pace_desk *d, int32_t node)
@@ -108,6 +123,10 @@ static struct purse *follower(struct pace_desk *d, int32_t node)
 static bool may_go(struct pace_desk *d, const struct replica_pace *r)
 {
     struct core *zero = d->zero;
+
+    if (!is_named_by_throttle(r)) {
+        return may_pay(&d->filling, fill_rate(zero), zero->now_us);
+    }
     bool leading = !r->by_leader || may_pay(&d->leading,
                                             rate_of(zero, zero->node->broker_id,
                                                     CONFIG_LEADER_REPLICATION_THROTTLED_RATE),
@@ -164,6 +183,7 @@ static void arrives(struct core *zero, struct message *m)
         mailbox_send(zero, r->core, m);
         return;
     }
+    d->filling.left -= is_named_by_throttle(r) ? 0 : r->sent_bytes;
     d->leading.left -= r->by_leader ? r->sent_bytes : 0;
     if (r->by_follower) {
         follower(d, r->node)->left -= r->sent_bytes;
@@ -196,7 +216,7 @@ bool pace_asked(const struct partition *p, struct replica_pace *r)
     r->by_follower =
         is_named(replicas_of(topic, TOPIC_CONFIG_FOLLOWER_REPLICATION_THROTTLED_REPLICAS),
                  p->key.partition, r->node);
-    if (!r->by_leader && !r->by_follower) {
+    if (!is_named_by_throttle(r) && !r->is_old) {
         return false;
     }
     r->core = p->core->index;

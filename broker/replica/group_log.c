@@ -116,7 +116,7 @@ static enum raft_read after(const void *context, uint64_t prev, uint32_t bytes_m
     if (prev < plog_bound_first(g->log).index) {
         return RAFT_READ_GONE;
     }
-    if (g->config.paced && group_pace_is_at(g, prev)) {
+    if (group_pace_is_at(g, prev)) {
         return RAFT_READ_COLD; /* so it is asked for by name */
     }
     if (!g->hot.open || g->hot.after != prev) {

@@ -14,10 +14,26 @@ void group_pace_set(struct group *g, bool paced)
     g->config.paced = paced;
 }
 
+/* The newest configuration is the one that has let the new replicas in. */
+static bool is_old(const struct group *g, uint64_t after)
+{
+    struct plog_entry_note newest[2];
+
+    return plog_configurations(g->log, newest) > 0 && after + 1 < newest[0].index;
+}
+
+static bool is_paced(const struct group *g, uint64_t after)
+{
+    return g->config.pace != NULL && (g->config.paced || is_old(g, after));
+}
+
 bool group_pace_is_at(const struct group *g, uint64_t after)
 {
     struct raft_peer_view p;
 
+    if (!is_paced(g, after)) {
+        return false;
+    }
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
         if ((p.roles & RAFT_LEARNER) != 0 && p.sent == after) {
             return true;
@@ -54,14 +70,16 @@ static void go(struct replica_pace *p)
 
 bool group_pace_read(struct group *g, struct group_read *r)
 {
-    r->is_paced = g->config.paced && is_new(g, r->to);
+    r->is_paced = is_paced(g, r->after) && is_new(g, r->to);
     if (!r->is_paced) {
         return false;
     }
     r->group = g;
     r->on = g->core;
-    r->pace =
-        (struct replica_pace){.node = replica_node(r->to), .sent_bytes = g->paced_bytes, .go = go};
+    r->pace = (struct replica_pace){.node = replica_node(r->to),
+                                    .sent_bytes = g->paced_bytes,
+                                    .is_old = is_old(g, r->after),
+                                    .go = go};
     if (!g->config.pace(g->config.context, &r->pace)) {
         return false;
     }

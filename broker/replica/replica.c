@@ -56,7 +56,7 @@ enum err replica_join(struct replica *r, struct group_config *config)
     config->moved = group_moved;
     config->role_changed = group_role_changed;
     config->may_begin = group_may_begin;
-    config->pace = group_pace;
+    config->pace = r->pace == NULL ? NULL : group_pace;
     config->paced = r->paced;
     config->context = r;
     return group_new(config, &r->group);

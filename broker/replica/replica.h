@@ -46,13 +46,14 @@ struct replica_sync {
 struct replica_pace {
     int32_t node;       /* of the new one */
     int64_t sent_bytes; /* to it, since it was asked last */
+    bool is_old;        /* what it needs next was in the log before it was let in */
     /* When it may go on. On the replica's core, and not inside config.pace(). */
     void (*go)(struct replica_pace *p);
     /* The user's, until then. */
     struct message message;
     struct list_link link;
     int core;
-    bool by_leader, by_follower;
+    bool by_leader, by_follower; /* neither: by the rate for old records */
 };
 
 struct replica_config {
@@ -80,7 +81,7 @@ struct replica_config {
     bool (*may_begin)(void *context, int64_t log_start, int32_t node);
     /* Another role than before; likewise. Never for a replica alone. */
     void (*role_changed)(void *context);
-    /* Asked after replica_pace_set(). True: p->go() will be called. False: it may go at once. NULL: always. */
+    /* Asked for old records, and after replica_pace_set() for all. True: p->go() will be called. False: it may go at once. NULL: always. */
     bool (*pace)(void *context, struct replica_pace *p);
     void *context;
 };
@@ -160,7 +161,7 @@ void replica_hand_over(struct replica *r, uint64_t to);
  * A lead that comes back later is kept, because all nodes may be ending. False also while no leader is known: the others may
  * need this vote. */
 bool replica_retire(struct replica *r);
-/* Is `pace` to be asked from now on? */
+/* Is `pace` to be asked for all records from now on, not only for old ones? */
 void replica_pace_set(struct replica *r, bool paced);
 /* Until another one serves, or this one goes on. */
 bool replica_is_handing_over(const struct replica *r);

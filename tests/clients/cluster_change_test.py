@@ -20,6 +20,7 @@ from node import Tests
 
 HOMES = ([1], [2, 3], [3, 1, 2], [2], [1, 2, 3])
 THROTTLED_BATCHES, BATCH_BYTES = 30, 900000
+THROTTLED_REPLICAS = ("leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
 ANSWER_S = 20  # far more than it takes, on a busy machine
 
 
@@ -142,6 +143,20 @@ def new_replicas_are_filled_no_faster_than_told(cluster):
     assert json.loads(weir(cluster, "offsets", "slow", "-o", "json"))[0]["end"] == THROTTLED_BATCHES
 
 
+def old_records_are_copied_at_the_fill_rate(cluster):
+    """The topic of the test before, without its throttle."""
+    with Client(cluster.members[0].at) as client:
+        alter(client, [(TOPIC, "slow", dict.fromkeys(THROTTLED_REPLICAS, ""))])
+        alter(client, [(BROKER, "", {"weir.fill.rate": str(BATCH_BYTES * 10)})])
+        began = time.monotonic()
+        weir(cluster, "partition", "move", "slow", "--onto", "3")
+        took = time.monotonic() - began
+        alter(client, [(BROKER, "", {"weir.fill.rate": "0"})])
+    assert took > THROTTLED_BATCHES / 10 - 1, f"{took:.1f} s"
+    weir(cluster, "partition", "move", "slow", "--onto", "1")
+    assert json.loads(weir(cluster, "offsets", "slow", "-o", "json"))[0]["end"] == THROTTLED_BATCHES
+
+
 def log_dirs(member):
     """None: the node sends clients away, since the cluster has not taken its new disk in yet."""
     with Client(member.at) as client:
@@ -223,6 +238,7 @@ def main():
         tests.test(partitions_move, cluster, count)
         tests.test(producers_do_not_notice_that_leaders_move, cluster)
         tests.test(new_replicas_are_filled_no_faster_than_told, cluster)
+        tests.test(old_records_are_copied_at_the_fill_rate, cluster)
         tests.test(emptied_disks_are_filled_again, cluster, count)
     tests.end()
 

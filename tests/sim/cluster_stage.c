@@ -293,6 +293,7 @@ int cluster_stage_number(const struct cluster_stage *s, const struct sim_node *m
 static void broker_add(struct cluster_stage *s, int at)
 {
     static const char *const stream_bytes[] = {"1", "2000", "1048576"};
+    static const char *const fill_rates[] = {"104857600", "0", "300000", "50000"};
     struct cluster_broker *b = &s->brokers[at];
     const char *host = s->voters[at].at.host;
     char id[16], listeners[ENV_HOST_BYTES + 32];
@@ -305,6 +306,7 @@ static void broker_add(struct cluster_stage *s, int at)
     set(b->config, "node.id", id);
     set(b->config, "cluster.id", "simulated");
     set(b->config, "weir.stream.bytes", stream_bytes[s->run->seed % COUNT_OF(stream_bytes)]);
+    set(b->config, "weir.fill.rate", fill_rates[s->run->seed % COUNT_OF(fill_rates)]);
     set(b->config, "log.roll.ms", "1500");
     set(b->config, "log.cleaner.backoff.ms", "1000");
     set(b->config, "log.cleaner.min.cleanable.ratio", "0.01");
