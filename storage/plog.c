@@ -472,7 +472,7 @@ bool plog_has_room(const struct plog *l, size_t bytes)
         s->memory_wanted = true;
         return false;
     }
-    return stream_flows(l) || journal_wants(&s->journal, need);
+    return stream_flows(l) || stream_journal_takes(l, need);
 }
 
 static enum err check_batches(const struct plog *l, struct bytes rest)

@@ -229,6 +229,7 @@ struct store {
     struct list open_logs, flying_logs, failed_logs, told_logs;
     struct list dirty_logs, flush_queue, stranded;
     struct list streams;
+    uint64_t crowded_us;           /* when the journal last had no room for a heavy append */
     struct list unsynced_segments; /* open, and not in the next list */
     struct list files, indexes;    /* least recently used first */
     struct list read_queue;        /* struct read_wait that wait for a load to end */
@@ -451,6 +452,8 @@ enum err segment_file_cut(struct env *env, const char *path, uint64_t bytes);
 void flush_start(struct plog *l);
 
 /* stream.c: large streams go to their files once, and the journal only names how far they are synced. */
+/* May a log that does not flow put so much into the journal now? */
+bool stream_journal_takes(const struct plog *l, size_t bytes);
 /* So much of the log is in the group that takes off. */
 void stream_note_group(struct plog *l, uint64_t bytes);
 /* Does an append go to the files alone? */

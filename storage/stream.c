@@ -12,6 +12,8 @@
  *          a journal file is wanted back.
  * ROOM     A full journal gets a file back when no stream needs it any more, and for that they must be named anew. So some
  *          room is kept for SYNCED entries, and there are no more streams than it suffices for.
+ * CROWD    When many logs begin to get much at once, the journal turns some away. Then one heavy group begins a stream, and a log
+ *          whose stream begins leaves the journal to those that have none yet. Else the same few fill every group.
  * CACHE    Readers at the end of a log find it in memory, so the page cache serves only those that lag behind. It costs more
  *          processor time than all the rest, and what gathers there holds up the journal when it is synced. So large pieces
  *          of a busy log, stream or not, are written past it (direct.c), unless readers come for the files.
@@ -27,6 +29,7 @@ enum {
     LARGE_FILE_GROUPS = 16, /* heavy ones that make a large file */
     READ_RECENTLY_US = 10 * 1000 * 1000,
     WRITTEN_RECENTLY_US = 1000 * 1000,
+    CROWDED_US = 100 * 1000,
     CLOSE_ROUNDS_MAX = 100000,
 };
 
@@ -55,6 +58,26 @@ bool stream_passes_cache(const struct plog *l, uint64_t bytes)
            !is_within(s, l->files_read_us, READ_RECENTLY_US) && l->flushed_at >= l->flush_failed_at;
 }
 
+static bool is_crowded(const struct store *s)
+{
+    return is_within(s, s->crowded_us, CROWDED_US);
+}
+
+bool stream_journal_takes(const struct plog *l, size_t bytes)
+{
+    struct store *s = l->store;
+    bool heavy = bytes >= heavy_bytes(s);
+
+    if (heavy && l->stream.way == STREAM_BEGINS && is_crowded(s)) {
+        return false;
+    }
+    bool takes = journal_wants(&s->journal, bytes);
+    if (!takes && heavy && l->stream.way == STREAM_NOT) {
+        s->crowded_us = s->now_us;
+    }
+    return takes;
+}
+
 void stream_note_group(struct plog *l, uint64_t bytes)
 {
     struct stream *m = &l->stream;
@@ -67,7 +90,7 @@ void stream_note_group(struct plog *l, uint64_t bytes)
         return;
     }
     m->heavy = bytes >= heavy_bytes(l->store) ? m->heavy + 1 : 0;
-    if (m->heavy >= HEAVY_GROUPS) {
+    if (m->heavy >= (is_crowded(l->store) ? 1 : HEAVY_GROUPS)) {
         *m = (struct stream){.way = STREAM_BEGINS};
         list_add_last(&l->store->streams, &m->link);
     }

@@ -1,0 +1,59 @@
+/* tests/unit/stream_test.c: when a log begins to stream. */
+#include "storage/storage_internal.h"
+#include "tests/harness/test.h"
+#include "tests/unit/store_work.h"
+
+enum { HEAVY_BYTES = 6000, APPENDS_MAX = 1000 };
+
+static const struct storage_sent heavy = {
+    .records = 40, .value_bytes = 1000, .timestamp = 1000, .producer = -1};
+
+/* Log 1 has one heavy append in the open group. Log 0 holds metadata, and never streams. */
+static struct storage_host *started(struct sim **sim)
+{
+    struct storage_host *h = work_host(sim, 1, NULL);
+
+    h->stream_bytes = HEAVY_BYTES;
+    h->memory_bytes = 64 << 20;
+    h->logs[2].settings.segment_bytes = 64 << 20;
+    CHECK_EQ(storage_start(h, 1), OK);
+    (void)storage_turn(h);
+    CHECK_EQ(storage_append(h, 1, &heavy), OK);
+    return h;
+}
+
+TEST(one_heavy_group_begins_no_stream)
+{
+    struct sim *sim;
+    struct storage_host *h = started(&sim);
+
+    storage_settle(h);
+    CHECK_EQ(h->logs[1].log->stream.way, STREAM_NOT);
+    work_end(h, sim);
+}
+
+TEST(a_crowded_journal_is_left_to_logs_that_have_no_stream_yet)
+{
+    struct sim *sim;
+    struct storage_host *h = started(&sim);
+    const struct plog *first = h->logs[1].log, *late = h->logs[3].log;
+    enum err e = OK;
+
+    for (int i = 0; i < APPENDS_MAX && e == OK; i++) {
+        e = storage_append(h, 2, &heavy);
+    }
+    CHECK_EQ(e, ERR_LIMIT);
+    (void)storage_turn(h);
+    CHECK_EQ(first->stream.way, STREAM_BEGINS);
+
+    h->stores[0]->journal.bytes_max = 64 << 20; /* so that lack of room is no reason */
+    CHECK(!plog_has_room(first, HEAVY_BYTES));
+    CHECK(plog_has_room(late, HEAVY_BYTES));
+
+    storage_settle(h);
+    CHECK_EQ(storage_append(h, 1, &heavy), OK);
+    storage_settle(h);
+    CHECK_EQ(storage_crash_and_restart(h, 1, true), OK);
+    storage_check(h);
+    work_end(h, sim);
+}
