@@ -171,6 +171,23 @@ TEST(a_producer_that_recovers_gets_the_next_epoch_and_the_same_when_it_asks_agai
     txn_rig_end(r);
 }
 
+/* The producer has the answer already, and has gone on with its epoch. */
+TEST(a_late_copy_of_a_recovery_changes_nothing)
+{
+    struct txn_rig *r = txn_rig_new(arena);
+    struct txn_given first = txn_init(r, "id"), p = txn_init_again(r, "id", first);
+
+    r->end_version = 4;
+    CHECK_EQ(txn_add(r, "id", p, "t", 0), KAFKA_NONE);
+    CHECK_EQ(txn_init_again(r, "id", first).error, KAFKA_PRODUCER_FENCED);
+    CHECK_EQ(txn_state_of(r, "id"), TXN_ONGOING);
+    CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE);
+    txn_marked(r);
+    CHECK_EQ(txn_init_again(r, "id", first).error, KAFKA_PRODUCER_FENCED);
+    CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE); /* that answer was lost */
+    txn_rig_end(r);
+}
+
 TEST(a_producer_id_whose_epochs_are_used_up_is_replaced)
 {
     struct txn_rig *r = txn_rig_new(arena);

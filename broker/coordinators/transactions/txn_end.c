@@ -138,8 +138,8 @@ static void prepare(struct txns *t, struct txn *one, const struct ending *e)
     v.transaction_status = e->commit ? TXN_PREPARE_COMMIT : TXN_PREPARE_ABORT;
     v.transaction_last_update_timestamp_ms = txns_wall_ms(t);
     one = txns_put(t, one->id, &v);
-    if (one != NULL && e->bumps) {
-        one->last_epoch = before;
+    if (one != NULL) {
+        one->last_epoch = e->bumps ? before : TXN_NO_EPOCH;
     }
 }
 

@@ -4,6 +4,8 @@
  *          had begun is aborted first: the caller hears CONCURRENT_TRANSACTIONS until that is done, and comes again.
  * AGAIN    A producer that recovers from an error names the id and epoch it had. It gets the next epoch only if nobody else
  *          came in between; the same answer once more if its last call was answered and the answer got lost.
+ * LATE     Once the producer has used its new epoch, the same call can only be a copy that was long on its way. It is refused, and
+ *          neither aborts the open transaction nor makes the coordinator forget how the last one ended.
  * USED UP  With the last epoch the transactional id gets a fresh producer id.
  */
 #include "broker/coordinators/transactions/txns_internal.h"
@@ -51,6 +53,12 @@ static enum kafka_error next_epoch(const struct txn *one, const struct init_prod
         return KAFKA_PRODUCER_FENCED;
     }
     return KAFKA_NONE;
+}
+
+static bool is_late_copy(const struct txn *one, const struct init_producer_id_request *in)
+{
+    return one->value.transaction_status == TXN_ONGOING && in->producer_epoch != TXN_NO_EPOCH &&
+           in->producer_epoch == one->last_epoch;
 }
 
 static void begin(struct txns *t, struct txn *one, struct coordinator_call *c)
@@ -103,7 +111,7 @@ void txn_init_producer(struct txns *t, struct coordinator_call *c)
         }
         return;
     }
-    if (in->producer_id != -1 && !is_known(&one->value, in)) {
+    if (in->producer_id != -1 && (!is_known(&one->value, in) || is_late_copy(one, in))) {
         answer(t, one, c, KAFKA_PRODUCER_FENCED);
         return;
     }
