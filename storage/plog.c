@@ -467,8 +467,10 @@ bool plog_has_room(const struct plog *l, size_t bytes)
                                                           : MAX(need, chunk_bytes(l));
     struct store *s = l->store;
     size_t dirty = s->chunks->dirty_bytes;
+    /* An append that begins a segment takes a chunk although the tail has room: it may pass the bound by that one. */
+    size_t slack = more > 0 ? 0 : CHUNK_BYTES_MAX;
 
-    if (more > 0 && dirty > 0 && dirty + more > store_dirty_max(s)) {
+    if (dirty > 0 && dirty + more > store_dirty_max(s) + slack) {
         s->memory_wanted = true;
         return false;
     }

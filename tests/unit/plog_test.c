@@ -470,6 +470,30 @@ TEST(the_largest_time_is_that_below_the_asked_end)
     end(h, sim);
 }
 
+TEST(segments_smaller_than_a_chunk_pin_no_more_memory_than_others)
+{
+    struct sim *sim = sim_new(1, NULL);
+    struct storage_host *h = storage_host_new(sim, sim_node_add(sim, "10.0.0.1"));
+    struct store_stats stats;
+    enum err e = OK;
+
+    h->memory_bytes = 16 << 20;
+    h->logs[1].settings.segment_bytes = 1000;
+    CHECK_OK(storage_start(h, 1));
+    for (int i = 0; i < 1000 && e == OK; i++) {
+        e = storage_append(
+            h, 1, &(struct storage_sent){.records = 1, .value_bytes = 1000, .producer = -1});
+    }
+    store_stats(h->stores[0], &stats);
+    CHECK(stats.chunk_bytes <= h->memory_bytes);
+    CHECK_EQ(e, ERR_LIMIT);
+    storage_settle(h);
+    append(h, 1, 1, 1000);
+    storage_settle(h);
+    storage_check(h);
+    end(h, sim);
+}
+
 TEST(a_full_memory_or_journal_makes_appends_wait_and_then_go_on)
 {
     struct sim *sim = sim_new(1, NULL);
