@@ -142,10 +142,21 @@ static bool leads_better(const struct candidate *a, const struct candidate *b)
                                           : a->everywhere_first < b->everywhere_first;
 }
 
+/* The first of them succeeds a leader that dies, so they take turns at being the first. */
+static void rotate(int32_t *followers, int32_t count, int32_t steps)
+{
+    for (int32_t left = count < 2 ? 0 : steps % count; left > 0; left--) {
+        int32_t first = followers[0];
+
+        memmove(&followers[0], &followers[1], (size_t)(count - 1) * sizeof(*followers));
+        followers[count - 1] = first;
+    }
+}
+
 void placement_next(struct placement *p, int32_t count, int32_t *brokers)
 {
     struct candidate *leader = NULL;
-    int32_t leader_at = 0;
+    int32_t leader_at = 0, live = 0;
 
     ASSERT(count <= p->count && p->live_count > 0);
     memset(p->in_rack, 0, (size_t)p->rack_count * sizeof(*p->in_rack));
@@ -155,15 +166,17 @@ void placement_next(struct placement *p, int32_t count, int32_t *brokers)
     for (int32_t i = 0; i < count; i++) {
         struct candidate *c = take_best(p);
         brokers[i] = c->broker;
+        live += c->live;
         if (leader == NULL || leads_better(c, leader)) {
             leader = c;
             leader_at = i;
         }
     }
     if (leader != NULL) {
-        leader->here_first++;
-        leader->everywhere_first++;
         memmove(&brokers[1], &brokers[0], (size_t)leader_at * sizeof(*brokers));
         brokers[0] = leader->broker;
+        rotate(&brokers[1], live - 1, leader->everywhere_first);
+        leader->here_first++;
+        leader->everywhere_first++;
     }
 }

@@ -3,7 +3,8 @@
  * The replicas of a partition stand in as many racks as there are. Within that, the topic is spread evenly over the
  * brokers, and what is left over goes to those that have least; the same holds for which replica is to lead. Brokers that are not
  * alive get replicas only where there are not enough others, and never the first one: so topics can be made while a node
- * restarts. The same image gives the same places.
+ * restarts. The second replicas of a broker's partitions differ, so that several share its leads when it dies.
+ * The same image gives the same places.
  */
 #pragma once
 

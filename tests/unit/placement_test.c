@@ -89,6 +89,24 @@ TEST(replicas_and_leaders_are_even_over_topics_of_any_size)
     image_unref(i);
 }
 
+TEST(the_leads_of_a_broker_have_several_successors)
+{
+    static const struct given brokers[3] = {{NULL, false}};
+    const struct image *i = world(brokers, 3);
+    struct placement *places = placement_new(i, NULL, arena);
+    int32_t seconds[4][4] = {{0}}, got[3];
+
+    for (int n = 0; n < 12; n++) {
+        placement_next(places, 3, got);
+        seconds[got[0]][got[1]]++;
+    }
+    for (int first = 1; first <= 3; first++) {
+        CHECK_EQ(seconds[first][first % 3 + 1], 2);
+        CHECK_EQ(seconds[first][(first + 1) % 3 + 1], 2);
+    }
+    image_unref(i);
+}
+
 TEST(what_is_deleted_is_not_counted)
 {
     static const struct given brokers[2] = {{NULL, false}};
