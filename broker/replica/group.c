@@ -233,14 +233,7 @@ static void read_ended(struct group_read *r)
 
 static void read_done(struct plog_read *read)
 {
-    struct group_read *r = CONTAINER_OF(read, struct group_read, read);
-
-    if (r->group == NULL) {
-        group_read_end(r);
-        mem_free(r);
-    } else {
-        read_ended(r);
-    }
+    read_ended(CONTAINER_OF(read, struct group_read, read));
 }
 
 void group_read_start(struct group *g, struct group_read *r)
@@ -280,7 +273,13 @@ static void drop_reads(struct group *g)
         mem_free(CONTAINER_OF(link, struct group_read, link));
     }
     while ((link = list_take_first(&g->reading)) != NULL) {
-        CONTAINER_OF(link, struct group_read, link)->group = NULL; /* read_done() frees it */
+        struct group_read *r = CONTAINER_OF(link, struct group_read, link);
+
+        r->group = NULL; /* one that waits for its pace is freed when that lets it go */
+        if (r->open) {   /* a store that closes would never say that it is done */
+            group_read_end(r);
+            mem_free(r);
+        }
     }
 }
 
