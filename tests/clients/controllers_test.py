@@ -28,7 +28,7 @@ class Process:
             self.at = f"localhost:{free_port()}"
             listeners.append(f"PLAINTEXT://{self.at}")
         if "controller" in roles:
-            listeners.append(f"CONTROLLER://:{port}")
+            listeners.append(f"CONTROLLER://localhost:{port}")
         with open(self.file, "w", encoding="utf-8") as file:
             file.write(f"process.roles={roles}\nnode.id={number}\n{quorum}\nlisteners={','.join(listeners)}\n{NAMES}"
                        f"log.dirs={self.data}\noffsets.topic.replication.factor=1\n")
@@ -76,10 +76,11 @@ def quorum_at(at):
 
 
 def wait_for_voters(at, *voters):
-    """Until these vote, and have answered just now."""
+    """Until these vote, have all, and have answered just now. An emptied node is listed with its old replica at first, which lags."""
     def they_vote():
         rows = [row for row in quorum_at(at) if row["role"] != "observer"]
-        return sorted(row["node"] for row in rows) == list(voters) and all(row["silent_ms"] is not None and row["silent_ms"] < 1000 for row in rows)
+        return sorted(row["node"] for row in rows) == list(voters) and all(
+            row["lag"] == 0 and row["silent_ms"] is not None and row["silent_ms"] < 1000 for row in rows)
 
     wait_until(they_vote, f"not {voters} vote")
 
