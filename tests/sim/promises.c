@@ -10,6 +10,7 @@
 #include "broker/peers/peers.h"
 #include "broker/replica/group_internal.h"
 #include "broker/replica/replica_id.h"
+#include "storage/storage_internal.h"
 #include "tests/sim/agreement.h"
 #include "tests/sim/invariants.h"
 #include "tests/sim/scenario.h"
@@ -27,6 +28,15 @@ struct speaker {
     uint64_t vote, durable;
 };
 
+/* The vote that a replica had at the end of its core's last turn. */
+struct ballot {
+    uint64_t replica_id, vote;
+    uint32_t lives, term;
+    uint64_t ticket_last; /* the store's newest then */
+    uint64_t
+        ticket_before; /* the newest before the turn that wrote the vote; 0: it was read from the disk */
+};
+
 /* Who led the newest terms of a group. */
 struct reign {
     struct map_link link;
@@ -37,6 +47,7 @@ struct reign {
     } terms[TERMS_KEPT];
     struct agreement agreement;
     struct shown shown;
+    struct ballot ballots[NODES_MAX];
 };
 
 struct promises {
@@ -166,6 +177,43 @@ static void voted(struct speaker *s, uint32_t term, uint64_t vote)
     }
 }
 
+static struct ballot *ballot_of(struct reign *r, const struct node *n)
+{
+    return &r->ballots[n->broker_id % NODES_MAX];
+}
+
+static bool is_of_this_life(const struct ballot *b, const struct group *g)
+{
+    return b->replica_id == g->config.replica_id && b->lives == g->lives;
+}
+
+static void ballot_follow(struct ballot *b, const struct group *g)
+{
+    bool same_life = is_of_this_life(b, g);
+
+    if (!same_life || b->term != g->term || b->vote != g->vote) {
+        *b = (struct ballot){.replica_id = g->config.replica_id,
+                             .vote = g->vote,
+                             .lives = g->lives,
+                             .term = g->term,
+                             .ticket_before = same_life ? b->ticket_last : 0};
+    }
+    b->ticket_last = g->core->store->ticket_next;
+}
+
+/* Without this only a power loss in the same millisecond would show a vote that left too early. */
+static void ballot_check(const struct ballot *b, const struct group *g,
+                         const struct raft_message *m)
+{
+    bool is_that_vote = m->kind == RAFT_VOTE_REPLY && m->vote_reply.granted &&
+                        m->from == b->replica_id && m->term == b->term && m->to == b->vote;
+
+    SCENARIO_CHECK(!is_that_vote || b->ticket_before == 0 || !is_of_this_life(b, g) ||
+                       g->core->store->ticket_durable > b->ticket_before,
+                   "node %d votes in term %u of partition %d before its disk has the vote",
+                   replica_node(m->from), m->term, g->config.key.partition);
+}
+
 static void called_durable(struct speaker *s, uint32_t term, uint64_t durable)
 {
     if (s->durable_term < term) {
@@ -227,8 +275,10 @@ static void take(struct core *on, const struct peer_message *m)
     SCENARIO_CHECK(raft_wire_read(m->head, &message, &note, &snapshot) == OK,
                    "node %d says what makes no sense: %s", m->node, err_crumb());
     hear(listening, &key, &message);
-    struct agreement *agreement = &reign_of(listening, &key)->agreement;
+    struct reign *reign = reign_of(listening, &key);
+    struct agreement *agreement = &reign->agreement;
     if (from != NULL) {
+        ballot_check(ballot_of(reign, from->core->node), from, &message);
         compare(speaker_of(listening, &key, message.from), from);
         agreement_look(agreement, from, group_of);
     }
@@ -251,6 +301,7 @@ static bool turn_ended(struct core *c)
         if (g->serving) {
             led(r, g->term, g->config.replica_id);
         }
+        ballot_follow(ballot_of(r, c->node), g);
         agreement_look(&r->agreement, g, group_of);
         invariants_of_replica(g, &r->shown);
     }
@@ -292,11 +343,21 @@ void promises_follow(struct promises *p, struct node *n)
     n->parts = followed->parts;
 }
 
+/* The tickets of its next process begin anew. */
+static void forget_ballots(struct promises *p, const struct node *n)
+{
+    map_for_each(&p->reigns, link)
+    {
+        *ballot_of(CONTAINER_OF(link, struct reign, link), n) = (struct ballot){0};
+    }
+}
+
 void promises_leave(struct promises *p, const struct node *n)
 {
     for (int i = 0; i < NODES_MAX && n != NULL; i++) {
         if (p->nodes[i].node == n) {
             p->nodes[i].node = NULL;
+            forget_ballots(p, n);
         }
     }
 }
