@@ -283,9 +283,11 @@ static void answer(struct fetch_part *part, struct partition *p)
     note_seen(part, p);
     part->error = look(part, p);
 
-    /* It would send a consumer elsewhere, and a leader that was replaced without knowing has not seen what that one read. */
-    if (part->error == KAFKA_OFFSET_OUT_OF_RANGE && p->replica.group != NULL &&
-        p->replica.role.serving && !part->confirmed) {
+    /* A leader that was replaced without knowing has not seen what the consumer read from its successor. It must neither send the
+     * consumer to another offset nor show it an end that goes back. */
+    bool in_doubt = part->error == KAFKA_OFFSET_OUT_OF_RANGE ||
+                    (part->error == KAFKA_NONE && part->offset > part->high_watermark);
+    if (in_doubt && p->replica.group != NULL && p->replica.role.serving && !part->confirmed) {
         part->confirmation.done = confirmed;
         replica_confirm(&p->replica, &part->confirmation);
         return;

@@ -17,6 +17,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from ask import TOPIC, Client, Refused, accept, patiently
+from batch import batch
 from kill_test import PARTITIONS, RDKAFKA, Writer, check_all_is_there
 from node import READY, WEIR, Tests, free_port, missing, run
 
@@ -253,6 +254,28 @@ def no_node_names_a_leader_that_it_has_just_lost(cluster):
         assert all(p["leader_id"] not in (-1, dead.number) for p in shown) or waited > 0.29, shown
 
 
+def a_leader_without_a_majority_shows_no_end_below_the_consumer(cluster):
+    """The consumer may have come so far with a successor."""
+    create(cluster, "alone")
+    wait_for_replicas(cluster, "alone", NODES)
+    leader = cluster.members[json.loads(weir(cluster, "partition", "list", "alone", "-o", "json"))[0]["leader"] - 1]
+    others = [member for member in cluster.members if member is not leader]
+    with Client(leader.at) as client:
+        try:
+            for member in others:
+                member.process.send_signal(signal.SIGSTOP)
+                os.waitpid(member.process.pid, os.WUNTRACED)
+            client.produce("alone", 0, batch(), acks=1)
+            answer = client.fetch("alone", 0, 1)
+            raise AssertionError(f"a consumer at offset 1 is shown the end {answer['high_watermark']}")
+        except Refused as refused:
+            assert refused.name in ("NOT_LEADER_OR_FOLLOWER", "OFFSET_NOT_AVAILABLE"), refused
+        finally:
+            for member in others:
+                member.process.send_signal(signal.SIGCONT)
+    wait_for_replicas(cluster, "alone", NODES)
+
+
 def partitions_without_other_replicas_are_found(cluster):
     weir(cluster, "topic", "create", "single", "-p", str(2 * NODES), "-r", "1")
     for partition in range(2 * NODES):
@@ -323,6 +346,7 @@ def main():
         tests.test(new_partitions_have_leaders, cluster)
         tests.test(no_node_shows_a_new_topic_without_leaders, cluster)
         tests.test(no_node_names_a_leader_that_it_has_just_lost, cluster)
+        tests.test(a_leader_without_a_majority_shows_no_end_below_the_consumer, cluster)
         tests.test(partitions_without_other_replicas_are_found, cluster)
         tests.test(deleted_records_stay_deleted, cluster)
         tests.test(too_few_replicas_refuse_what_all_should_have, cluster)
