@@ -6,13 +6,14 @@
 #include "tests/harness/test.h"
 #include "tests/sim/sim_storage.h"
 
-enum { LOG = 1, OTHER = 3, BYTES_MAX = 1 << 20 };
+enum { LOG = 1, OTHER = 3, BYTES_MAX = 1 << 20, MEMORY_BYTES = 64 << 20 };
 
 static struct storage_host *host_or_die(struct sim **sim)
 {
     *sim = sim_new(1, NULL);
     struct storage_host *h = storage_host_new(*sim, sim_node_add(*sim, "10.0.0.1"));
 
+    h->memory_bytes = MEMORY_BYTES; /* tests fill many small segments without a turn */
     CHECK_OK(storage_start(h, 1));
     return h;
 }
