@@ -16,8 +16,8 @@
 
 enum {
     LINE_PLACES = 5, /* within E */
-    LINE_SLACK_PART =
-        50, /* of E: time for the other followers to hear it too, and as much jitter */
+    /* Of E: time for the other followers to hear it too, and as much jitter. */
+    LINE_SLACK_PART = 50,
 };
 
 /* splitmix64. */

@@ -30,7 +30,7 @@ struct leaders_wanted {
 void await_leaders(struct request *rq, const struct leaders_wanted *wanted);
 /* For how long partitions that came with the core's newest image may still be waited for; 0: no longer. */
 int32_t await_leaders_ms_left(const struct core *c);
-/* The same for successors of the leaders on the node that the core has lost last. */
+/* The same for successors of leaders that are not alive, counted from when the core last lost a node. */
 int32_t await_successors_ms_left(const struct core *c);
 /* This leader's node is not alive, and the other replicas are enough to elect another. */
 bool leader_needs_successor(const struct core *c, int32_t leader, int32_t replica_count);

@@ -5,7 +5,8 @@
  * AGAIN    A producer that recovers from an error names the id and epoch it had. It gets the next epoch only if nobody else
  *          came in between; the same answer once more if its last call was answered and the answer got lost.
  * LATE     Once the producer has used its new epoch, the same call can only be a copy that was long on its way. It is refused, and
- *          neither aborts the open transaction nor makes the coordinator forget how the last one ended.
+ *          neither aborts the open transaction nor makes the coordinator forget how the last one ended. The log does not keep
+ *          the old epoch for an open transaction, so after a move of the coordinator such a copy aborts it, as a new producer would.
  * USED UP  With the last epoch the transactional id gets a fresh producer id.
  */
 #include "broker/coordinators/transactions/txns_internal.h"
