@@ -473,7 +473,7 @@ void stream_durable(struct plog *l);
 void stream_rest(struct store *s, uint64_t below);
 /* The end went back to `to`. */
 void stream_cut(struct plog *l, const struct mark *to);
-/* The log failed: what the journal does not name is taken back, and the log hears of it with a later turn. */
+/* The log failed. A later turn takes back what the journal does not name, and tells the owner. */
 void stream_lose(struct plog *l);
 /* The log begins anew: nothing of it is to be named any more. */
 void stream_drop(struct plog *l);

@@ -17,7 +17,8 @@
  * CACHE    Readers at the end of a log find it in memory, so the page cache serves only those that lag behind. It costs more
  *          processor time than all the rest, and what gathers there holds up the journal when it is synced. So large pieces
  *          of a busy log, stream or not, are written past it (direct.c), unless readers come for the files.
- * FAILURE  The sync of a stream's file fails: that log fails (failure.c), and what was not named is taken back.
+ * FAILURE  The sync of a stream's file fails: that log fails (failure.c). What was not named is taken back when the rest is
+ *          durable, and the log's owner is told in the same call: Raft counts on every entry until it hears otherwise.
  */
 #include "base/mem.h"
 #include "storage/storage_internal.h"
@@ -254,7 +255,8 @@ static void refuse(struct plog *l, enum err e)
 /* What the journal has is told first. */
 static void part(struct plog *l)
 {
-    if (l->stable.at == l->end.at) {
+    if (l->stable.at == l->journaled.at) {
+        plog_take_back(l, &l->journaled);
         end(l);
         plog_tell(l, l->failure);
     }
@@ -350,7 +352,6 @@ void stream_lose(struct plog *l)
     }
     l->stream.way = STREAM_LOST;
     l->stream.named_from = l->stream.named_next = 0;
-    plog_take_back(l, &l->journaled);
 }
 
 /* -- its end in the files -- */

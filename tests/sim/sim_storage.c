@@ -361,6 +361,17 @@ static bool runs(const struct storage_host *h)
     return sim_node_up(h->node) && !sim_node_crashed(h->node);
 }
 
+/* The owner of a log may act between any two events, and counts on what it has appended. */
+static void check_ends(const struct storage_host *h)
+{
+    for (int i = 0; i < STORAGE_LOGS; i++) {
+        const struct storage_log *g = &h->logs[i];
+
+        STORAGE_CHECK(g->log == NULL || g->blind || g->damaged || plog_end(g->log) >= g->model.end,
+                      "%s: appends were taken back, and on_durable was not called", g->topic);
+    }
+}
+
 bool storage_turn(struct storage_host *h)
 {
     struct env_event events[EVENTS];
@@ -376,9 +387,11 @@ bool storage_turn(struct storage_host *h)
             STORAGE_CHECK(events[k].kind == ENV_EVENT_JOB &&
                               store_job_done(h->stores[i], events[k].tag),
                           "an event of nobody");
+            check_ends(h);
         }
         any = any || n > 0;
         store_commit(h->stores[i], env_now_us(h->env));
+        check_ends(h);
     }
     for (int i = 0; i < STORAGE_LOGS; i++) {
         struct model *m = &h->logs[i].model;

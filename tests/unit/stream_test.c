@@ -1,4 +1,4 @@
-/* tests/unit/stream_test.c: when a log begins to stream. */
+/* tests/unit/stream_test.c: when a log begins to stream, and how it ends when its file fails. */
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"
 #include "tests/unit/store_work.h"
@@ -53,6 +53,35 @@ TEST(a_crowded_journal_is_left_to_logs_that_have_no_stream_yet)
     storage_settle(h);
     CHECK_EQ(storage_append(h, 1, &heavy), OK);
     storage_settle(h);
+    CHECK_EQ(storage_crash_and_restart(h, 1, true), OK);
+    storage_check(h);
+    work_end(h, sim);
+}
+
+/* storage_turn() checks after every event that no end has gone back in silence. */
+TEST(a_stream_whose_file_fails_loses_appends_only_when_its_owner_is_told)
+{
+    struct sim *sim;
+    struct storage_host *h = started(&sim);
+    const struct plog *l = h->logs[1].log;
+
+    for (int i = 0; i < APPENDS_MAX && l->stream.way != STREAM_FLOWS; i++) {
+        CHECK_EQ(storage_append(h, 1, &heavy), OK);
+        storage_settle(h);
+    }
+    CHECK_EQ(l->stream.way, STREAM_FLOWS);
+
+    int64_t durable = plog_durable_end(l);
+    h->logs_may_fail = true;
+    sim_disk_fault_add(sim_node_disk(h->node),
+                       &(struct sim_disk_fault){
+                           .op = SIM_DISK_SYNC, .path_part = ".log", .nth = 1, .err = ERR_IO});
+    CHECK_EQ(storage_append(h, 1, &heavy), OK);
+    storage_settle(h);
+    CHECK(h->logs[1].failed);
+    CHECK_EQ(plog_end(l), durable);
+    CHECK_EQ(storage_append(h, 1, &heavy), ERR_IO);
+
     CHECK_EQ(storage_crash_and_restart(h, 1, true), OK);
     storage_check(h);
     work_end(h, sim);
