@@ -10,6 +10,7 @@
 #include "broker/metadata/metadata_members.h"
 #include "broker/metadata/reassignment.h"
 #include "broker/partition/partition.h"
+#include "broker/peers/peers.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/sim_mem.h"
 
@@ -107,6 +108,12 @@ static uint32_t served_by(struct node *n)
     return bits;
 }
 
+static bool has_stalls(const struct sim_profile *p)
+{
+    return (p->tail_ppm != 0 && p->tail_us_max >= STALL_US) ||
+           (p->slow_ppm != 0 && p->slow_us_max >= STALL_US);
+}
+
 /* Other partitions may lose their leader at any time, since the network may stall. */
 struct stopping {
     const struct cluster_stage *stage;
@@ -114,10 +121,29 @@ struct stopping {
     uint32_t owed; /* partitions that it served, and that no other broker has served since */
 };
 
+/* One of its cores hears no other broker, and this seed's stalls can be the cause. No hand-over is possible then. */
+static bool is_cut_off(const struct stopping *x)
+{
+    struct node *n = x->stage->brokers[x->broker].node;
+
+    for (int k = 0; k < n->core_count; k++) {
+        int alive = 0;
+
+        for (int i = 0; i < x->stage->count; i++) {
+            alive += i != x->broker && peers_is_alive(node_core(n, k), i);
+        }
+        if (alive == 0) {
+            return has_stalls(sim_profile_of(x->stage->run->sim));
+        }
+    }
+    return false;
+}
+
 static bool stop_is_over(void *context)
 {
     struct stopping *x = context;
 
+    x->owed = x->owed != 0 && is_cut_off(x) ? 0 : x->owed;
     for (int i = 0; i < x->stage->count && x->owed != 0; i++) {
         x->owed &= i == x->broker ? ~0U : ~served_by(x->stage->brokers[i].node);
     }
@@ -383,8 +409,7 @@ bool cluster_stage_wait(struct cluster_stage *s, bool (*done)(void *stage), uint
     if (sim_run_until(s->run->sim, done, s, us)) {
         return true;
     }
-    if ((p.tail_ppm == 0 || p.tail_us_max < STALL_US) &&
-        (p.slow_ppm == 0 || p.slow_us_max < STALL_US)) {
+    if (!has_stalls(&p)) {
         return false;
     }
     p.tail_ppm = p.slow_ppm = 0;
