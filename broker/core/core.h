@@ -152,9 +152,9 @@ struct core {
     /* The loop's own from here on. */
     struct list chores; /* those that want to run now */
     struct timer stop_timer;
-    struct timer leads_timer; /* partition/leads.c */
-    uint64_t crossed_us;      /* when a message of another core was last seen */
-    int watch_trust;          /* rises when watching the mailboxes pays, falls when it does not */
+    struct timer leads_timer, named_leads_timer; /* partition/leads.c */
+    uint64_t crossed_us;                         /* when a message of another core was last seen */
+    int watch_trust; /* rises when watching the mailboxes pays, falls when it does not */
     int watch_skipped;
     bool again;        /* there is work for the next turn */
     bool mailbox_full; /* a ring was full: flush soon */

@@ -9,8 +9,9 @@
 
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/metadata.h"
+#include "broker/partition/leads.h"
 
-enum { PREFERRED = 0, UNCLEAN = 1, LOOK_US = 20 * 1000, US_PER_MS = 1000, WAIT_MS_MAX = 10 * 1000 };
+enum { PREFERRED = 0, UNCLEAN = 1, LOOK_US = 20 * 1000, US_PER_MS = 1000 };
 
 struct election {
     struct metadata_change change;
@@ -154,7 +155,7 @@ static void elections_decided(struct metadata_change *change)
         return;
     }
     e->until_us =
-        e->rq->core->now_us + (uint64_t)MIN(MAX(e->in->timeout_ms, 0), WAIT_MS_MAX) * US_PER_MS;
+        e->rq->core->now_us + (uint64_t)MIN(MAX(e->in->timeout_ms, 0), LEADS_NAMED_MS) * US_PER_MS;
     e->timer.fire = look_who_leads;
     e->rq->handler_state = e;
     e->rq->sent = drop_election;

@@ -12,7 +12,11 @@
 
 #include "broker/partition/partition.h"
 
-/* The image names another leader than before. */
+enum {
+    LEADS_NAMED_MS = 10 * 1000
+}; /* for so long a leader that the metadata name is offered the lead */
+
+/* The partition in a new image, which may name another leader than before. */
 void leads_follow(struct partition *p, const struct image_partition *now);
 
 /* ---- for the tables of broker/node_life.c ---- */

@@ -374,6 +374,7 @@ static enum err add(struct core *c, const struct image_topic *topic, int32_t par
     if (p->replica.role.serving && c->peers != NULL) { /* alone: its role never changes */
         leader_news_tell(p);
     }
+    p->image_leader_epoch = topic->partitions[partition].leader_epoch; /* no news: leads.h */
     reassign_follow(p, &topic->partitions[partition]);
     tell_of_one(p);
     return OK;

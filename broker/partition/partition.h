@@ -49,6 +49,7 @@ struct partition {
     struct partition_mark marks[PARTITION_MARKS]; /* what lies between the two; in order */
     int mark_count;
     int32_t image_epoch, image_leader_epoch; /* of the partition, in the image that it follows */
+    int lead_tries;    /* broker/partition/leads.h: left for the leader that this image names */
     bool reassigning;  /* broker/partition/reassign.h: its members may have to change ... */
     bool reassigned;   /* ... and have, the controller is to hear it */
     bool lead_offered; /* it leads, and is to leave: another one was asked to take over first */
