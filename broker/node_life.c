@@ -99,7 +99,9 @@ static const struct core_part parts[] = {
     {.free = auto_creations_free},
     {.image_changed = registration_image_changed, .free = registration_free},
     {.image_changed = admission_image_changed}, /* once the rest of the core follows it */
-    {.image_changed = broker_watch_image_changed, .free = broker_watch_free},
+    {.image_changed = broker_watch_image_changed,
+     .stop = broker_watch_say_farewell,
+     .free = broker_watch_free},
     {.image_changed = members_image_changed, .retired = members_lead_handed_over},
     {.free = fetch_sessions_free},
     {.free = metadata_close},
@@ -121,6 +123,7 @@ static const struct machine_kind *const machines[] = {&group_machine, &transacti
 
 static const struct peer_taker takers[] = {
     {.kind = PEER_CONTROLLER, .asked = forward_asked, .changed = broker_watch_peer_changed},
+    {.kind = PEER_FAREWELL, .take = broker_watch_take_farewell},
     {.kind = PEER_PRODUCE, .asked = forward_produce_asked},
     {.kind = PEER_SNAPSHOT, .asked = metadata_snapshot_asked},
     {.kind = PEER_RAFT, .take = groups_take, .changed = groups_peer_changed},

@@ -2,6 +2,8 @@
  *
  * WHY      Comparing the whole needs no memory of events, so a new controller, or one whose change failed, goes on where the
  *          last one stopped. There are few brokers.
+ * FAREWELL It names the process, so it means nothing for the next one of that node. Every node keeps it: the controller may be
+ *          about to change, most of all when it is the one that stops.
  * OWNER    Core 0.
  */
 #include "broker/metadata/broker_watch.h"
@@ -10,7 +12,7 @@
 #include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "broker/metadata/metadata.h"
-#include "broker/peers/peers.h"
+#include "broker/metadata/registration.h"
 
 enum { US_PER_MS = 1000, RETRY_US = 1000 * 1000 };
 
@@ -24,6 +26,11 @@ struct broker_watch {
         int32_t node;
         uint64_t since_us;
     } away[PEER_NODE_COUNT_MAX];
+    int farewell_count;
+    struct farewell {
+        int32_t node;
+        struct uuid incarnation;
+    } farewells[PEER_NODE_COUNT_MAX]; /* the last of each node */
 };
 
 static uint64_t session_us(const struct core *c)
@@ -55,6 +62,24 @@ static void is_back(struct broker_watch *w, int32_t node)
     }
 }
 
+/* farewell_count: there is none. */
+static int farewell_of(const struct broker_watch *w, int32_t node)
+{
+    int at = 0;
+
+    while (at < w->farewell_count && w->farewells[at].node != node) {
+        at++;
+    }
+    return at;
+}
+
+static bool has_left(const struct broker_watch *w, const struct image_broker *b)
+{
+    int at = farewell_of(w, b->id);
+
+    return at < w->farewell_count && uuid_equal(w->farewells[at].incarnation, b->incarnation);
+}
+
 /* Is the broker to be fenced, or unfenced, now? If later, *wait_us gets smaller. */
 static bool is_due(struct broker_watch *w, const struct image_broker *b, uint64_t *wait_us)
 {
@@ -63,6 +88,10 @@ static bool is_due(struct broker_watch *w, const struct image_broker *b, uint64_
 
     if (b->epoch < 0) {
         return false; /* it has not registered */
+    }
+    if (has_left(w, b)) {
+        is_back(w, b->id);
+        return !b->fenced;
     }
     if (alive || b->fenced) {
         is_back(w, b->id);
@@ -163,6 +192,41 @@ void broker_watch_image_changed(struct core *c, const struct image *old)
 {
     (void)old;
     watch(c);
+}
+
+void broker_watch_say_farewell(struct core *c)
+{
+    int32_t nodes[PEER_NODE_COUNT_MAX];
+
+    if (c->index != 0 || c->peers == NULL || !registration_is_known(c)) {
+        return;
+    }
+    const struct uuid *own = &image_broker_find(c->image, c->node->broker_id)->incarnation;
+    uint32_t count = peers_known(c, nodes);
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (nodes[i] >= 0 && nodes[i] != c->node->broker_id) {
+            (void)peers_send(c, PEER_CONTROL,
+                             &(struct peer_message){.node = nodes[i],
+                                                    .kind = PEER_FAREWELL,
+                                                    .head = {own->at, sizeof(own->at)}});
+        }
+    }
+}
+
+void broker_watch_take_farewell(struct core *on, const struct peer_message *m)
+{
+    struct broker_watch *w = on->broker_watch;
+    struct farewell heard = {.node = m->node};
+    int at = w == NULL ? PEER_NODE_COUNT_MAX : farewell_of(w, m->node);
+
+    if (at == PEER_NODE_COUNT_MAX || m->head.len < sizeof(heard.incarnation.at)) {
+        return;
+    }
+    memcpy(heard.incarnation.at, m->head.at, sizeof(heard.incarnation.at));
+    w->farewells[at] = heard;
+    w->farewell_count = MAX(w->farewell_count, at + 1);
+    watch(on);
 }
 
 void broker_watch_free(struct core *c)

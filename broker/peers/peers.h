@@ -47,6 +47,7 @@ enum peer_kind {
     PEER_MARKER = 8,
     PEER_TRANSACTION = 9,
     PEER_PRODUCE = 10,
+    PEER_FAREWELL = 11,
     PEER_KIND_MAX = 63
 };
 
