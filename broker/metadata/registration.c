@@ -5,7 +5,7 @@
  * LOST     A replica on a disk that is gone may have voted and acknowledged; in its old name the empty one would do so again
  *          and contradict itself. It gets a new name, and joins. Where it was the only replica nothing can be contradicted,
  *          and it stays what it is: empty.
- * FAILURE  A registration that is refused is tried again after RETRY_US; the log says why.
+ * FAILURE  A registration that is refused is tried again, soon at first and then every RETRY_US; the log says why.
  * OWNER    Core 0.
  */
 #include "broker/metadata/registration.h"
@@ -21,8 +21,9 @@
 #include "schema/apis.h"
 #include "schema/broker_registration.h"
 
-/* A controller that was elected just now refuses for a moment: that is not worth a line. */
-enum { RETRY_US = 1000 * 1000, TOLD_FIRST = 5, TOLD_EVERY = 60, ARENA_BYTES = 64 << 10 };
+/* A controller that was elected just now refuses for a moment: that is not worth a line, nor a second without clients. */
+enum { RETRY_US = 1000 * 1000, QUICK_RETRIES = 6, TOLD_FIRST = 10, TOLD_EVERY = 60 };
+enum { ARENA_BYTES = 64 << 10 };
 
 /* ---- on the controller ---- */
 
@@ -190,8 +191,10 @@ static void ended(struct registering *r, const char *why)
     if (r->failures % TOLD_EVERY == TOLD_FIRST) {
         log_warn("this broker is not registered yet", "reason=\"%s\"", why);
     }
+    int halvings = why == NULL ? 0 : MAX(QUICK_RETRIES + 1 - r->failures, 0);
+
     r->retry.fire = retry_fired;
-    core_timer(r->core, &r->retry, RETRY_US);
+    core_timer(r->core, &r->retry, (uint64_t)RETRY_US >> halvings);
 }
 
 static const char *why_of(enum kafka_error error)
