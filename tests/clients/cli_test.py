@@ -6,6 +6,7 @@ import glob
 import io
 import json
 import os
+import pathlib
 import re
 import select
 import signal
@@ -139,6 +140,14 @@ def file_environment_and_command_line_win_in_this_order(_):
             err = broker.communicate(timeout=WAIT_S)[1].decode()
         assert re.search(r"^ignored: .*num\.network\.threads \(without effect here\)$", err, re.M), err
         assert broker.returncode == 0, err
+
+
+def no_setting_that_the_broker_reads_is_called_ignored():
+    broker = pathlib.Path(__file__).resolve().parents[2] / "broker"
+    read = {key for file in broker.rglob("*.c")
+            for key in re.findall(r"config_(?:i64|bool|text)\([^;()]*\bCONFIG_(\w+)\)", file.read_text(encoding="utf-8"))}
+    ignored = set(re.findall(r"^BROKER_KEY\((\w+),.* STORED, ", (broker / "config/config.def").read_text(encoding="utf-8"), re.M))
+    assert read and ignored and not read & ignored, read & ignored
 
 
 def broker_of(folder, *arguments, **environment):
@@ -636,6 +645,7 @@ def main():
                  what_kafka_wants_of_a_node_starts_or_is_refused_with_advice,
                  data_has_one_place_whatever_folder_a_broker_starts_in, dev_keeps_its_data_below_the_home_folder):
         tests.test(test, ())
+    tests.test(no_setting_that_the_broker_reads_is_called_ignored)
     with Node() as node:
         for test in (a_wrong_command_line_is_told_so, topics_are_created_listed_and_described,
                      plurals_and_short_verbs_are_understood, what_the_server_refuses_is_told_and_counted,
