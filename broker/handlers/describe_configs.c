@@ -125,6 +125,9 @@ static void describe_broker(const struct description *d)
             told = describe_cluster_config(&d->view, (enum config_key)i, &c);
         } else if (told) {
             describe_broker_config(&d->view, (enum config_key)i, &c);
+            /* Kafka lists a throttle only while it is set, and programs take that for "throttled". */
+            told = config_info((enum config_key)i)->mode != CONFIG_DYNAMIC_ONLY ||
+                   c.source != DESCRIBED_DEFAULT;
         }
         if (told) {
             add(d, &c);
