@@ -1,4 +1,5 @@
 /* tests/groups/offsets_txn_test.c: offsets that are committed by a transaction. */
+#include "schema/consumer_group_heartbeat.h"
 #include "schema/delete_groups.h"
 #include "schema/offset_commit.h"
 #include "schema/offset_fetch.h"
@@ -170,4 +171,49 @@ TEST(a_deleted_group_is_not_brought_back_by_a_marker)
         CHECK_EQ(groups_count(h->groups), 0);
         fake_host_end(h);
     }
+}
+
+static enum kafka_error commit_as_member(struct fake_host *h, int16_t version, int32_t epoch)
+{
+    struct txn_offset_commit_request_partition p = {.committed_leader_epoch = -1};
+    struct txn_offset_commit_request_topic t = {
+        .name = BYTES("t"), .topic_id = fake_topic_id(h, "t"), .partitions = {&p, 1}};
+    struct txn_offset_commit_request in;
+
+    txn_offset_commit_request_init(&in);
+    in.transactional_id = BYTES("id");
+    in.group_id = BYTES("g");
+    in.member_id = BYTES("m");
+    in.generation_id_or_member_epoch = epoch;
+    in.topics = (struct txn_offset_commit_request_topics){&t, 1};
+    const struct txn_offset_commit_response *out =
+        fake_answer(FAKE_RUN(h, group_txn_offset_commit, txn_offset_commit, version, &in));
+    return out->topics.at[0].partitions.at[0].error_code;
+}
+
+TEST(only_producers_that_know_them_get_the_errors_of_the_consumer_protocol)
+{
+    struct fake_host *h = host_with_topic(arena);
+    struct bytes topic = BYTES("t");
+    struct consumer_group_heartbeat_request join;
+
+    CHECK_EQ(commit_as_member(h, 5, 1), KAFKA_ILLEGAL_GENERATION);
+    CHECK_EQ(commit_as_member(h, 6, 1), KAFKA_GROUP_ID_NOT_FOUND);
+
+    consumer_group_heartbeat_request_init(&join);
+    join.group_id = BYTES("g");
+    join.member_id = BYTES("m");
+    join.rebalance_timeout_ms = 1000;
+    join.subscribed_topic_names.at = &topic;
+    join.subscribed_topic_names.len = 1;
+    join.topic_partitions.len = 0;
+    const struct consumer_group_heartbeat_response *joined =
+        fake_answer(FAKE_RUN(h, group_consumer_heartbeat, consumer_group_heartbeat, 1, &join));
+    CHECK_EQ(joined->error_code, KAFKA_NONE);
+    int32_t epoch = joined->member_epoch;
+
+    CHECK_EQ(commit_as_member(h, 5, epoch + 1), KAFKA_ILLEGAL_GENERATION);
+    CHECK_EQ(commit_as_member(h, 6, epoch + 1), KAFKA_STALE_MEMBER_EPOCH);
+    CHECK_EQ(commit_as_member(h, 5, epoch), KAFKA_NONE);
+    fake_host_end(h);
 }

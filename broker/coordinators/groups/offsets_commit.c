@@ -134,6 +134,16 @@ static enum kafka_error check_partition(struct commit *c, int32_t topic, int32_t
                                        in->partition_index);
 }
 
+/* A producer before TxnOffsetCommit 6 takes the errors of the consumer protocol for fatal. With ILLEGAL_GENERATION it aborts
+ * and goes on. */
+static enum kafka_error as_caller_knows(const struct commit *c, enum kafka_error error)
+{
+    bool is_new = error == KAFKA_STALE_MEMBER_EPOCH || error == KAFKA_GROUP_ID_NOT_FOUND;
+
+    return is_new && c->by.transactional && c->by.version < IDS_FROM ? KAFKA_ILLEGAL_GENERATION
+                                                                     : error;
+}
+
 static enum kafka_error check_group(struct commit *c)
 {
     if (c->records_bytes > REQUEST_RECORDS_BYTES_MAX) {
@@ -142,9 +152,8 @@ static enum kafka_error check_group(struct commit *c)
     if (c->group == NULL) {
         return c->by.generation < 0 && groups_are_full(c->g) ? KAFKA_GROUP_MAX_SIZE_REACHED
                : c->by.generation < 0                        ? KAFKA_NONE
-               : c->by.version >= GROUP_ID_NOT_FOUND_FROM && !c->by.transactional
-                   ? KAFKA_GROUP_ID_NOT_FOUND
-                   : KAFKA_ILLEGAL_GENERATION;
+               : c->by.version >= GROUP_ID_NOT_FOUND_FROM    ? KAFKA_GROUP_ID_NOT_FOUND
+                                                             : KAFKA_ILLEGAL_GENERATION;
     }
     if (c->group->consumer == NULL) {
         return classic_check_commit(c->g, c->group, &c->by);
@@ -237,7 +246,7 @@ struct group *offsets_commit(struct groups *g, struct arena *a, const struct off
     };
 
     if (answer_begin(&c, a) && c.valid > 0) {
-        enum kafka_error error = check_group(&c);
+        enum kafka_error error = as_caller_knows(&c, check_group(&c));
 
         if (error == KAFKA_NONE && what->by.transactional &&
             !coordinator_write_for(&g->base, what->producer_id, what->producer_epoch)) {
