@@ -20,12 +20,19 @@ WEIR = os.path.abspath(os.environ.get("WEIR", "build/debug/weir"))
 SETTINGS = tuple(os.environ.get("WEIR_TEST_SETTINGS", "").split())
 READY = re.compile(r"ready in (\d+) ms  kafka (\S+):(\d+)  data (.*)")
 WAIT_S = 60
+PORTS_GIVEN = set()
 
 
 def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
+    """Never the same twice: the kernel offers a port again as long as no broker has taken it."""
+    for _ in range(100):
+        with socket.socket() as s:
+            s.bind(("127.0.0.1", 0))
+            port = s.getsockname()[1]
+        if port not in PORTS_GIVEN:
+            PORTS_GIVEN.add(port)
+            return port
+    raise AssertionError("no free port")
 
 
 class Node:
