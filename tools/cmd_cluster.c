@@ -16,6 +16,8 @@
 #include <stdio.h>
 
 enum { TOLD_MAX = 5, FREE_PERCENT_MIN = 5, PERCENT = 100, SILENT_MS = 10 * 1000 };
+/* Less than the controller waits before it replaces the replica of a lost disk. */
+enum { LOST_REPLICA_MS = 2000 };
 
 static void cell_known(struct cli_table *t, int64_t number)
 {
@@ -176,6 +178,36 @@ static void check_voters(struct findings *f, const struct cluster_nodes *n)
     }
 }
 
+/* A node with a new disk serves clients a moment before it votes again. One more lost disk in that time costs the majority. */
+static void check_lost_voters(struct findings *f, const struct cluster_nodes *n)
+{
+    const struct describe_quorum_response_replica_states *voters = &n->quorum.current_voters;
+    int64_t newest_ms = 0; /* the leader's own: its clock, not this machine's */
+
+    for (int32_t i = 0; n->has_quorum && i < voters->len; i++) {
+        newest_ms = MAX(newest_ms, voters->at[i].last_fetch_timestamp);
+    }
+    for (int32_t i = 0; n->has_quorum && i < voters->len; i++) {
+        const struct describe_quorum_response_replica_state *v = &voters->at[i];
+        const struct cluster_node *node = cluster_node_find(n, v->replica_id);
+
+        if (node != NULL && node->state == NODE_UP &&
+            v->last_fetch_timestamp < newest_ms - LOST_REPLICA_MS) {
+            finding_add(f,
+                        &(struct finding){
+                            .check = "voter",
+                            .wrong = true,
+                            .what = arena_format(f->cli->arena,
+                                                 "node %d is up, but does not vote on changes of "
+                                                 "the cluster",
+                                                 v->replica_id),
+                            .advice = BYTES("with a new disk it does in some seconds: stop no "
+                                            "other node before. Else see its log"),
+                            .since_ms = v->last_fetch_timestamp});
+        }
+    }
+}
+
 /* ---- health: partitions ---- */
 
 /* Partitions with the same trouble. */
@@ -250,6 +282,7 @@ int command_cluster_health(struct cli *c)
         check_node(&f, &n.at[i]);
     }
     check_voters(&f, &n);
+    check_lost_voters(&f, &n);
     check_partitions(&f, &n);
     if (f.wrong == 0 && f.table == NULL) {
         (void)printf("healthy: %d node%s, %d topic%s\n", n.count, n.count == 1 ? "" : "s",
