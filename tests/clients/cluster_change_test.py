@@ -4,10 +4,12 @@ other, partitions move, disks are emptied. Every acknowledged record is there, a
 
     cluster_change_test.py [records]
 """
+import concurrent.futures
 import json
 import os
 import shutil
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -15,8 +17,9 @@ import time
 from ask import BROKER, TOPIC, Client, Refused, accept, patiently
 from batch import batch, record
 from cluster_test import NODES, PATIENCE_S, Cluster, create, wait_for_replicas, weir
+from join_test import wait_until
 from kill_test import PARTITIONS, RDKAFKA, Writer, check_all_is_there
-from node import Tests
+from node import WEIR, Tests
 
 HOMES = ([1], [2, 3], [3, 1, 2], [2], [1, 2, 3])
 THROTTLED_BATCHES, BATCH_BYTES = 30, 900000
@@ -92,6 +95,62 @@ def preferred_replicas_lead_again(cluster):
     assert all(leader == first for leader, first in now), now
 
 
+class PatientCluster(Cluster):
+    """Its controller waits for a silent broker longer than any test does."""
+
+    def make_members(self, binary):
+        members = super().make_members(binary)
+        for member in members:
+            with open(f"{self.folder}/{member.number}.properties", "a", encoding="utf-8") as file:
+                file.write("\nbroker.session.timeout.ms=3600000\n")
+        return members
+
+
+def brokers_seen_by(member):
+    with Client(member.at) as client:
+        return client.call("metadata", 12, topics=[], allow_auto_topic_creation=False)
+
+
+def a_preferred_replica_that_is_behind_leads_when_it_has_caught_up(cluster):
+    late, other = cluster.members[:2]
+    create(cluster, "late")
+    wait_for_replicas(cluster, "late", NODES)
+    with Client(other.at) as client, Client(other.at) as asker, concurrent.futures.ThreadPoolExecutor() as pool:
+        def states():
+            return [p for p in partitions_of(client, "late") if p["replica_nodes"][0] == late.number]
+
+        late.process.send_signal(signal.SIGSTOP)
+        try:
+            wait_until(lambda: all(p["leader_id"] not in (-1, late.number) and late.number not in p["isr_nodes"] for p in states()),
+                       "other nodes do not take over")
+            wait_until(lambda: brokers_seen_by(other)["controller_id"] != late.number, "no other controller")
+            answer = pool.submit(asker.call, "elect_leaders", 2, election_type=0, timeout_ms=PATIENCE_S * 1000, topic_partitions=[
+                {"topic": "late", "partitions": [p["partition_index"] for p in states()]}])
+            concurrent.futures.wait([answer], timeout=0.5)  # so that the first offer is in vain
+        finally:
+            late.process.send_signal(signal.SIGCONT)
+        results = accept(answer.result(), "elect")["replica_election_results"][0]["partition_result"]
+        assert results and all(p["error_code"] == "NONE" for p in results), results
+        assert all(p["leader_id"] == late.number for p in states()), states()
+
+
+def clients_are_not_sent_to_a_node_that_has_stopped(cluster):
+    """Each in turn, so the controller too."""
+    def listed(member):
+        return sorted(b["node_id"] for b in brokers_seen_by(member)["brokers"])
+
+    def wait_for_list(members):
+        wait_until(lambda: all(listed(m) == [one.number for one in members] for m in members), "other brokers are listed")
+
+    create(cluster, "stops")
+    for member in cluster.members:
+        wait_for_replicas(cluster, "stops", NODES)
+        wait_for_list(cluster.members)
+        assert member.end(signal.SIGTERM) == 0
+        wait_for_list([m for m in cluster.members if m is not member])
+        member.start()
+
+
 def move(cluster, topic, home):
     """To these nodes; returns when the data is there and the old replicas are gone."""
     with Client(cluster.members[0].at) as client:
@@ -130,7 +189,9 @@ def new_replicas_are_filled_no_faster_than_told(cluster):
     with Client(cluster.members[0].at) as client:
         for _ in range(THROTTLED_BATCHES):
             client.produce("slow", 0, batch(records=record(value=bytes(BATCH_BYTES))))
+        assert not client.settings(BROKER, "1").keys() & rates, "a throttle is listed that is not set"
         alter(client, [(BROKER, str(m.number), dict.fromkeys(rates, str(BATCH_BYTES * 10))) for m in cluster.members])
+        wait_until(lambda: client.settings(BROKER, "1").keys() >= set(rates), "the throttles are not listed")
         alter(client, [(TOPIC, "slow", {"leader.replication.throttled.replicas": "0:1",
                                         "follower.replication.throttled.replicas": "0:2"})])
         began = time.monotonic()
@@ -212,6 +273,13 @@ def wait_until_it_has(member, topic):
     raise AssertionError(f"node {member.number} does not get {topic}: {found}")
 
 
+def all_vote(cluster):
+    """As `weir cluster health` has it. Partitions with two replicas stay in need after a lost disk."""
+    done = subprocess.run([WEIR, "cluster", "health", "-b", cluster.at, "-o", "json"], capture_output=True, check=False,
+                          timeout=PATIENCE_S)
+    return bool(done.stdout) and not {row["check"] for row in json.loads(done.stdout)} & {"controller", "node", "voter"}
+
+
 def emptied_disks_are_filled_again(cluster, count):
     def empty(_):
         for member in cluster.members:
@@ -220,6 +288,7 @@ def emptied_disks_are_filled_again(cluster, count):
             member.start()
             wait_until_it_has(member, "disks")
             wait_for_replicas(cluster, "disks", NODES)
+            wait_until(lambda: all_vote(cluster), f"node {member.number} does not vote again")
 
     create(cluster, "disks")
     write_meanwhile(cluster, "disks", count, empty)
@@ -240,6 +309,9 @@ def main():
         tests.test(new_replicas_are_filled_no_faster_than_told, cluster)
         tests.test(old_records_are_copied_at_the_fill_rate, cluster)
         tests.test(emptied_disks_are_filled_again, cluster, count)
+    with PatientCluster() as cluster:
+        tests.test(a_preferred_replica_that_is_behind_leads_when_it_has_caught_up, cluster)
+        tests.test(clients_are_not_sent_to_a_node_that_has_stopped, cluster)
     tests.end()
 
 
