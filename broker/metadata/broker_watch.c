@@ -198,7 +198,7 @@ void broker_watch_say_farewell(struct core *c)
 {
     int32_t nodes[PEER_NODE_COUNT_MAX];
 
-    if (c->index != 0 || c->peers == NULL || !registration_is_known(c)) {
+    if (c->index != 0 || c->peers == NULL || c->image == NULL || !registration_is_known(c)) {
         return;
     }
     const struct uuid *own = &image_broker_find(c->image, c->node->broker_id)->incarnation;
