@@ -38,6 +38,7 @@ struct ledger_transaction {
 struct ledger {
     int32_t count; /* numbers begin at 1 */
     bool settled;  /* ledger_settle() was called */
+    bool moves;    /* partitions get other replicas */
     bool at_peace; /* no fault any more, one producer for each id: nothing is refused */
     struct ledger_transaction at[LEDGER_TRANSACTIONS_MAX];
     struct ledger_id {

@@ -162,7 +162,10 @@ static void take_partition(struct ledger_reader *r, const struct fetch_response_
     struct batch b;
     enum err e = OK;
 
-    if (p->last_stable_offset < r->last_stable || p->high_watermark < r->high_watermark) {
+    /* A partition may leave a broker and come back while the connection lasts: then a new follower answers, which knows less. */
+    bool same_replica = !r->options.ledger->moves || r->fetch_version < FROM_ANY_REPLICA;
+    if (same_replica &&
+        (p->last_stable_offset < r->last_stable || p->high_watermark < r->high_watermark)) {
         is_wrong(r, "an end that goes back: last stable offset, before", p->last_stable_offset,
                  r->last_stable);
     }

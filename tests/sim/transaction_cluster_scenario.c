@@ -124,6 +124,7 @@ SCENARIO(transactions_whose_partitions_move_are_whole_or_not_there,
     set(&t, run);
     sim_run_for(run->sim, sim_random_below(t.cluster.random, CALM_US_MAX));
     struct nemesis *m = trouble_new(&t);
+    t.ledger.ledger->moves = true;
     move_again(&t.cluster);
     sim_run_for(run->sim, TROUBLE_US);
     nemesis_calm(m);
