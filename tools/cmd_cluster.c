@@ -154,57 +154,41 @@ static void check_node(struct findings *f, const struct cluster_node *n)
     }
 }
 
-/* Of the metadata log, on nodes that are no brokers of the cluster: nothing else would tell that they are missed. */
-static void check_voters(struct findings *f, const struct cluster_nodes *n)
+/* Only what check_node() does not tell: a voter that is no broker, and a node with a new disk, which serves clients a moment
+ * before it votes again. One more lost disk in that time costs the majority. */
+static void check_voter(struct findings *f, const struct cluster_node *node,
+                        const struct describe_quorum_response_replica_state *v, int64_t now_ms)
 {
-    const struct describe_quorum_response_replica_states *voters = &n->quorum.current_voters;
-    int64_t now = env_wall_ms(f->cli->env);
+    struct arena *arena = f->cli->arena;
+    struct finding one = {.check = "voter", .wrong = true, .since_ms = v->last_fetch_timestamp};
 
-    for (int32_t i = 0; n->has_quorum && i < voters->len; i++) {
-        const struct describe_quorum_response_replica_state *v = &voters->at[i];
-        if (cluster_node_find(n, v->replica_id) == NULL &&
-            now - v->last_fetch_timestamp > SILENT_MS) {
-            finding_add(f, &(struct finding){
-                               .check = "voter",
-                               .wrong = true,
-                               .what = arena_format(f->cli->arena,
-                                                    "node %d votes on changes of the cluster, and "
-                                                    "is away",
-                                                    v->replica_id),
-                               .advice = BYTES("start it: with too few voters left nothing can "
-                                               "change"),
-                               .since_ms = v->last_fetch_timestamp});
-        }
+    if (node == NULL && v->last_fetch_timestamp < now_ms - SILENT_MS) {
+        one.what = arena_format(arena, "node %d votes on changes of the cluster, and is away",
+                                v->replica_id);
+        one.advice = BYTES("start it: with too few voters left nothing can change");
+        finding_add(f, &one);
+    } else if (node != NULL && node->state == NODE_UP &&
+               v->last_fetch_timestamp < now_ms - LOST_REPLICA_MS) {
+        one.what = arena_format(arena, "node %d is up, but does not vote on changes of the cluster",
+                                v->replica_id);
+        one.advice = BYTES(
+            "with a new disk it does in some seconds: stop no other node before. Else see its log");
+        finding_add(f, &one);
     }
 }
 
-/* A node with a new disk serves clients a moment before it votes again. One more lost disk in that time costs the majority. */
-static void check_lost_voters(struct findings *f, const struct cluster_nodes *n)
+/* Of the metadata log. */
+static void check_voters(struct findings *f, const struct cluster_nodes *n)
 {
     const struct describe_quorum_response_replica_states *voters = &n->quorum.current_voters;
-    int64_t newest_ms = 0; /* the leader's own: its clock, not this machine's */
+    int32_t count = n->has_quorum ? voters->len : 0;
+    int64_t now_ms = 0; /* the newest is the leader's own: its clock, not this machine's */
 
-    for (int32_t i = 0; n->has_quorum && i < voters->len; i++) {
-        newest_ms = MAX(newest_ms, voters->at[i].last_fetch_timestamp);
+    for (int32_t i = 0; i < count; i++) {
+        now_ms = MAX(now_ms, voters->at[i].last_fetch_timestamp);
     }
-    for (int32_t i = 0; n->has_quorum && i < voters->len; i++) {
-        const struct describe_quorum_response_replica_state *v = &voters->at[i];
-        const struct cluster_node *node = cluster_node_find(n, v->replica_id);
-
-        if (node != NULL && node->state == NODE_UP &&
-            v->last_fetch_timestamp < newest_ms - LOST_REPLICA_MS) {
-            finding_add(f,
-                        &(struct finding){
-                            .check = "voter",
-                            .wrong = true,
-                            .what = arena_format(f->cli->arena,
-                                                 "node %d is up, but does not vote on changes of "
-                                                 "the cluster",
-                                                 v->replica_id),
-                            .advice = BYTES("with a new disk it does in some seconds: stop no "
-                                            "other node before. Else see its log"),
-                            .since_ms = v->last_fetch_timestamp});
-        }
+    for (int32_t i = 0; i < count; i++) {
+        check_voter(f, cluster_node_find(n, voters->at[i].replica_id), &voters->at[i], now_ms);
     }
 }
 
@@ -282,7 +266,6 @@ int command_cluster_health(struct cli *c)
         check_node(&f, &n.at[i]);
     }
     check_voters(&f, &n);
-    check_lost_voters(&f, &n);
     check_partitions(&f, &n);
     if (f.wrong == 0 && f.table == NULL) {
         (void)printf("healthy: %d node%s, %d topic%s\n", n.count, n.count == 1 ? "" : "s",

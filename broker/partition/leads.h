@@ -12,9 +12,8 @@
 
 #include "broker/partition/partition.h"
 
-enum {
-    LEADS_NAMED_MS = 10 * 1000
-}; /* for so long a leader that the metadata name is offered the lead */
+/* For so long a leader that the metadata name is offered the lead. */
+enum { LEADS_NAMED_MS = 10 * 1000 };
 
 /* The partition in a new image, which may name another leader than before. */
 void leads_follow(struct partition *p, const struct image_partition *now);
