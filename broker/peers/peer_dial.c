@@ -233,8 +233,8 @@ static void line_tick(struct peer_line *line)
         return;
     }
     int silent = peer_link_tick(l);
-    int most = bulk && l->state == PEER_LINK_OPEN ? PEER_BULK_SILENT_BEATS : PEER_SILENT_BEATS;
-    if (silent >= most) {
+    int most = bulk ? PEER_BULK_SILENT_BEATS : PEER_SILENT_BEATS;
+    if (silent >= (l->state == PEER_LINK_OPEN ? most : PEER_GREETING_BEATS)) {
         peer_link_end(l, l->state == PEER_LINK_OPEN ? "it does not answer"
                                                     : "no answer to a greeting");
     } else if (bulk && ++line->idle >= PEER_BULK_IDLE_BEATS) {

@@ -214,7 +214,7 @@ static void moves_in(struct core *on, struct message *m)
 
 void peer_guest_tick(struct peer_guest *g)
 {
-    int most = g->link.state == PEER_LINK_OPEN ? PEER_GUEST_SILENT_BEATS : PEER_SILENT_BEATS;
+    int most = g->link.state == PEER_LINK_OPEN ? PEER_GUEST_SILENT_BEATS : PEER_GREETING_BEATS;
     int silent = peer_link_tick(&g->link);
 
     if (silent >= most) {

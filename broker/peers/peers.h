@@ -58,7 +58,9 @@ enum {
     PEER_SOCKETS = 32, /* that a core is given: two lanes both ways, to and from eight nodes */
 
     PEER_BEAT_US = 100 * 1000,
-    PEER_SILENT_BEATS = 10, /* unanswered: the node is not alive any more */
+    /* So many without an answer: the node is not alive any more. Its partitions have other leaders within a second then, and
+     * TCP has had time to send a lost packet twice more (after 200 and 600 ms). */
+    PEER_SILENT_BEATS = 7,
     /* After so long with both nodes and the network between them in order, each is alive for the other. */
     PEER_HEAL_US = 5 * 1000 * 1000,
 };

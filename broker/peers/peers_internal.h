@@ -18,6 +18,7 @@ enum {
     PEER_SCRATCH_BYTES = 64 << 10, /* one read of small frames; per core */
     PEER_CONTROL_FRAME_BYTES_MAX = 64 << 10,
     PEER_CONTROL_SHEET_BYTES = 8 << 10, /* of an ordinary frame */
+    PEER_GREETING_BEATS = 10,           /* until a new connection is open */
     PEER_BULK_SILENT_BEATS = 100,       /* a disk may be slow */
     PEER_GUEST_SILENT_BEATS = 50,       /* for the one that was dialled */
     PEER_BULK_IDLE_BEATS = 600,  /* nothing was sent: the connection for large messages is closed */

@@ -22,7 +22,7 @@
 #include "broker/core/node.h"
 
 enum {
-    ELECTION_MS = 500,
+    ELECTION_MS = 450, /* a leader that is cut off gives up within twice that: less than a second */
     BEAT_MS = 100,
     WINDOW_BYTES = 2 << 20,
     WINDOW_MESSAGES = 64,

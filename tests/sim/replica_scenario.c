@@ -21,7 +21,9 @@ enum {
     FAR_US_MAX = 150 * 1000, /* one way */
     RESTING_US = 20 * 1000 * 1000,
     APART_US_MAX = 50 * 1000,
-    AT_ONCE_US = 150 * 1000, /* no election time-out has passed */
+    AT_ONCE_US = 150 * 1000,  /* no election time-out has passed */
+    TAKEOVER_US = 950 * 1000, /* leaves a client some of its second */
+    BEFORE_TROUBLE_US_MAX = 500 * 1000,
 };
 
 static int number_of(const struct replica_world *w, const struct sim_node *machine)
@@ -133,6 +135,63 @@ SCENARIO(replicas_come_to_rest_however_far_apart_they_are, SIM_FEW_SEEDS)
     SCENARIO_CHECK(sim_run_until(run->sim, all_rest, &w, RESTING_US), "a replica does not rest");
     sim_run_for(run->sim, RESTING_US / 2);
     SCENARIO_CHECK(all_rest(&w), "a replica rests no more, and nothing has happened");
+    replica_world_strike(&w);
+}
+
+/* The node whose replica serves in the newest term. */
+static struct replica_node_of *newest_leader(struct replica_world *w)
+{
+    int best = 0;
+
+    for (int i = 1; i < w->count; i++) {
+        best = w->served[i] > w->served[best] ? i : best;
+    }
+    return &w->nodes[best];
+}
+
+enum silence { PAUSED, CUT_OFF, DEAF, SILENCES };
+
+static void silence(struct replica_world *w, struct replica_node_of *leader, enum silence how)
+{
+    if (how == PAUSED) {
+        sim_node_pause(leader->machine, 2 * TAKEOVER_US);
+        return;
+    }
+    for (int i = 0; i < w->count; i++) {
+        if (&w->nodes[i] != leader) {
+            sim_net_cut(w->nodes[i].machine, leader->machine);
+        }
+        if (&w->nodes[i] != leader && how == CUT_OFF) {
+            sim_net_cut(leader->machine, w->nodes[i].machine);
+        }
+    }
+}
+
+/* No connection ends, so only time-outs can tell. A leader that still runs must also give up: its clients wait until then. */
+SCENARIO(a_silent_leader_is_replaced_within_a_second, SIM_FEW_SEEDS)
+{
+    struct replica_world w = {.run = run, .count = 3};
+    const struct sim_profile calm = sim_profile_calm();
+    enum silence how = run->seed % SILENCES;
+    bool rests = run->seed % 2 == 0;
+
+    sim_profile_set(run->sim, &calm);
+    replica_world_set(&w);
+    SCENARIO_CHECK(sim_run_until(run->sim, many_are_committed, &w, TROUBLE_US), "too few values");
+    if (rests) {
+        replica_world_check(&w);
+        SCENARIO_CHECK(sim_run_until(run->sim, all_rest, &w, RESTING_US), "they do not rest");
+    }
+    sim_run_for(run->sim, sim_random_below(w.random, BEFORE_TROUBLE_US_MAX));
+    struct replica_node_of *old = newest_leader(&w);
+    silence(&w, old, how);
+    sim_run_for(run->sim, TAKEOVER_US);
+    SCENARIO_CHECK(newest_leader(&w) != old, "no other replica leads");
+    SCENARIO_CHECK(how == PAUSED || rests || !old->replica.role.serving, "the old one still leads");
+    if (!rests) { /* else the writers have ended */
+        sim_net_heal_all(run->sim);
+        replica_world_check(&w);
+    }
     replica_world_strike(&w);
 }
 
