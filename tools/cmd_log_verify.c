@@ -4,7 +4,7 @@
  * FORMAT   A row for each bad range of a file: where it begins, how long it is, the offset that was expected. The
  *          files of a folder are those called *.log, at any depth up to DEPTH_MAX. A batch must have a checksum
  *          that fits and an offset that follows: in our logs exactly, in others (which may be compacted) at all.
- *          The last batch of the last file of a log may be torn while a broker runs.
+ *          While a broker runs, the last batch of a log may be torn, and files go between the listing and their turn.
  * OWNER    One thread. Progress goes to standard error when that is a terminal, after a second.
  */
 #include "tools/cli_internal.h"
@@ -126,10 +126,32 @@ static enum err check_batches(struct verify *v)
     }
 }
 
-static void check_file(struct verify *v, const char *path)
+/* Its folder does not list it any more. A link that leads nowhere is listed, and a fault. `path` has a slash. */
+static bool is_deleted(const struct verify *v, const char *path)
+{
+    const char *name = strrchr(path, '/') + 1;
+    char folder[ENV_PATH_BYTES];
+    struct buf names;
+
+    (void)snprintf(folder, sizeof(folder), "%.*s", (int)(name - path), path);
+    buf_init(&names, NAMES_BYTES_MAX);
+    enum err e = env_list(v->cli->env, folder, &names);
+    bool deleted = e == OK || e == ERR_NOT_FOUND;
+    for (size_t at = 0; deleted && at < names.len; at += strlen((const char *)names.at + at) + 1) {
+        deleted = strcmp((const char *)names.at + at, name) != 0;
+    }
+    buf_deinit(&names);
+    return deleted;
+}
+
+/* `named`: on the command line, so that it must be there. */
+static void check_file(struct verify *v, const char *path, bool named)
 {
     enum err e = segment_file_open(v->cli->env, path, &v->file);
 
+    if (e == ERR_NOT_FOUND && !named && is_deleted(v, path)) {
+        return;
+    }
     v->path = path;
     v->expected = segment_file_name_offset(bytes_of(path));
     v->ours = false;
@@ -154,7 +176,7 @@ static bool ends_in(const char *path, struct bytes end)
     return p.len > end.len && bytes_equal(bytes_slice(p, p.len - end.len, end.len), end);
 }
 
-/* DEPTH_MAX bounds it. `named`: on the command line, so that it must be there. */
+/* DEPTH_MAX bounds it. */
 static void check_path(struct verify *v, const char *path, int depth, bool named)
 {
     struct buf names;
@@ -163,7 +185,7 @@ static void check_path(struct verify *v, const char *path, int depth, bool named
     if (env_list(v->cli->env, path, &names) != OK) {
         buf_deinit(&names);
         if (named || ends_in(path, BYTES(".log"))) {
-            check_file(v, path);
+            check_file(v, path, named);
         }
         v->journals += ends_in(path, BYTES(".journal"));
         return;

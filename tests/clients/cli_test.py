@@ -638,6 +638,25 @@ def damage_is_found_and_ends_with_seven(node):
     assert f"weir log verify {node.data}/data" in err, err
 
 
+def a_segment_that_goes_during_the_check_is_no_fault(node):
+    """As under retention. The first file has so many faults that the command waits, with the folder listed, until they are read."""
+    file = segments(node, "lines-none")[0]
+    size = json.loads(out(None, "log", "dump", file, "-o", "json"))[0]["size"]
+    with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
+        first, second = pathlib.Path(folder, "a.log"), pathlib.Path(folder, "b.log")
+        first.write_bytes((pathlib.Path(file).read_bytes()[:size] + b"\xff") * 5000)
+        second.touch()
+        with subprocess.Popen([WEIR, "log", "verify", folder, "-o", "jsonl"], stdout=subprocess.PIPE,
+                              stderr=subprocess.PIPE, text=True) as process:
+            assert select.select([process.stdout], [], [], WAIT_S)[0]
+            second.unlink()
+            err = process.communicate(timeout=WAIT_S)[1]
+        assert re.fullmatch(r"1 segments, [\d.]+ MiB, 5000 bad\n", err), err
+        first.unlink()
+        second.symlink_to("nowhere")  # it is still listed, so something is missing
+        assert str(second) in weir(None, "log", "verify", folder, expect=NOT_FOUND)[1]
+
+
 def main():
     tests = Tests()
     for test in (every_command_has_help_and_an_example, without_a_broker_it_says_how_to_start_one,
@@ -668,7 +687,7 @@ def main():
                      blank_lines_between_records_are_passed_over, a_time_in_seconds_is_pointed_out,
                      the_journal_of_a_broker_that_runs_is_told,
                      segment_files_are_dumped, metadata_is_dumped_in_words, whole_logs_are_found_good,
-                     damage_is_found_and_ends_with_seven):
+                     damage_is_found_and_ends_with_seven, a_segment_that_goes_during_the_check_is_no_fault):
             tests.test(test, node)
     tests.end()
 
