@@ -179,6 +179,16 @@ static void print_created(struct cli *c, struct cli_table *t,
     cli_cell(t, uuid_is_zero(topic->topic_id) ? BYTES_NULL : bytes_of(id));
 }
 
+/* In Kafka one of two replicas goes on alone, so people expect it here. */
+static void warn_of_two_replicas(void)
+{
+    (void)fputs(
+        "weir: a partition with two replicas needs both: it stops while one node is away, "
+        "and for good when one disk is lost.\n"
+        "  give it three: weir partition move TOPIC --onto A,B,C\n",
+        stderr);
+}
+
 int command_topic_create(struct cli *c)
 {
     static const struct cli_column columns[] = {{"TOPIC", "topic", CLI_TEXT},
@@ -201,6 +211,7 @@ int command_topic_create(struct cli *c)
         return cli_fail_err(c, e, "create");
     }
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+    bool has_two = false;
     for (int32_t i = 0; i < rs.topics.len; i++) {
         const struct create_topics_response_topic *topic = &rs.topics.at[i];
         if (topic->error_code != KAFKA_NONE) {
@@ -208,9 +219,14 @@ int command_topic_create(struct cli *c)
             failed++;
         } else {
             print_created(c, t, topic);
+            has_two = has_two || topic->replication_factor == 2;
         }
     }
-    return cli_table_end_partly(t, rs.topics.len - failed, failed, exit);
+    exit = cli_table_end_partly(t, rs.topics.len - failed, failed, exit);
+    if (has_two) {
+        warn_of_two_replicas();
+    }
+    return exit;
 }
 
 /* ---- delete ---- */
