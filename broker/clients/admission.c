@@ -1,4 +1,4 @@
-/* broker/clients/admission.c: requests that came before the node knew its cluster.
+/* broker/clients/admission.c: requests that come while the node does not know how its cluster stands.
  *
  * WHY      Kafka's brokers do not listen before they are registered. Ours listen at once, since other nodes come by the same
  *          door.
@@ -8,11 +8,14 @@
  */
 #include "broker/clients/admission.h"
 
+#include "broker/clients/connection.h"
 #include "broker/clients/dispatch.h"
 #include "broker/core/node.h"
 #include "broker/metadata/registration.h"
 #include "broker/peers/peers.h"
 #include "schema/apis.h"
+
+static const char not_in_yet[] = "this node is not in the cluster yet, others serve";
 
 struct waiting {
     struct list_link link; /* core->admission.waiting */
@@ -35,10 +38,36 @@ static bool knows_others(const struct core *c)
     return true;
 }
 
-static void send_away(struct exchange *e)
+/* Of the brokers that clients are told of, more are silent than alive. */
+static bool is_cut_off(const struct core *c)
+{
+    int alive = 0, silent = 0;
+
+    for (int32_t i = 0; i < image_broker_count(c->image); i++) {
+        const struct image_broker *b = image_broker_at(c->image, i);
+
+        if (peers_is_alive(c, b->id)) {
+            alive++;
+        } else if (!b->fenced && peers_knows(c, b->id)) {
+            silent++;
+        }
+    }
+    return silent > alive;
+}
+
+static bool should_ask_elsewhere(const struct exchange *e)
+{
+    const struct core *c = e->rq.core;
+
+    return (e->rq.api_key == API_METADATA || e->rq.api_key == API_FIND_COORDINATOR) &&
+           c->peers != NULL && c->image != NULL && !e->rq.to_controller &&
+           c->now_us - e->connection->opened_us >= ADMISSION_NEW_US && is_cut_off(c);
+}
+
+static void send_away(struct exchange *e, const char *why)
 {
     e->rq.holds = 1;
-    request_close(&e->rq, "this node is not in the cluster yet, others serve");
+    request_close(&e->rq, why);
     request_release(&e->rq);
 }
 
@@ -71,7 +100,7 @@ void admission_stand_outside(struct core *c, bool outside)
         timer_wheel_cancel(&c->timers, &c->admission.timer);
     }
     while (outside && (link = list_take_first(&c->admission.waiting)) != NULL) {
-        send_away(CONTAINER_OF(link, struct waiting, link)->e);
+        send_away(CONTAINER_OF(link, struct waiting, link)->e, not_in_yet);
     }
 }
 
@@ -80,12 +109,16 @@ bool admission_wait(struct exchange *e, struct bytes frame)
     struct core *c = e->rq.core;
     struct waiting *w;
 
+    if (should_ask_elsewhere(e)) {
+        send_away(e, "this node is cut off from most brokers, others may know the leaders");
+        return true;
+    }
     if (!c->admission.closed || e->rq.api_key == API_API_VERSIONS ||
         (w = ARENA_NEW(&e->arena, struct waiting)) == NULL) {
         return false;
     }
     if (c->admission.outside) {
-        send_away(e);
+        send_away(e, not_in_yet);
         return true;
     }
     *w = (struct waiting){.e = e, .frame = frame};

@@ -7,13 +7,18 @@
  * Where others serve while this node has a new or an emptied disk, the connection ends instead: being taken in lasts seconds,
  * and clients that are sent away go to the others at once, as they do when a broker does not listen.
  *
+ * A node that is cut off from most brokers hears of no new leader. A client with no other connection would ask it again and
+ * again, for as long as the cut lasts. So Metadata and FindCoordinator end the connection there, and the client tries another
+ * node. A connection younger than ADMISSION_NEW_US is answered all the same: the others may be down, and tools must be able to
+ * show that.
+ *
  * OWNER  Each core, as parts of its life (broker/node_life.c). A node alone does not wait.
  */
 #pragma once
 
 #include "broker/clients/exchange.h"
 
-enum { ADMISSION_US = 10 * 1000 * 1000 };
+enum { ADMISSION_US = 10 * 1000 * 1000, ADMISSION_NEW_US = 500 * 1000 };
 
 /* True: dispatch_serve() will be called for it later, or its connection ends. */
 bool admission_wait(struct exchange *e, struct bytes frame);

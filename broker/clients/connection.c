@@ -233,7 +233,7 @@ static void arrived(struct core *on, struct message *m)
     c->core = on;
     c->socket.ready = ready;
     c->open = true;
-    c->active_us = on->now_us;
+    c->opened_us = c->active_us = on->now_us;
     c->timer.fire = silent;
     list_add_last(&cs->open, &c->link);
     on->stats.connections_accepted++;

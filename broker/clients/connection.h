@@ -55,6 +55,7 @@ struct connection {
     bool to_controller;     /* that listener is one of controllers */
     bool only_node;         /* there is room for another node of the cluster, and for no client */
     int home;               /* core that made it */
+    uint64_t opened_us;     /* by the clock of the core that serves it */
     struct message message; /* lends it, and brings it home */
     /* Runs at home when the connection has ended and the socket is closed. */
     void (*ended)(struct core *home, struct connection *c);

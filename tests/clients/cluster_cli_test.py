@@ -9,6 +9,7 @@ import signal
 import subprocess
 import time
 
+from ask import Client
 from cluster_test import NODES, Cluster, create
 from kill_test import PARTITIONS
 from node import WAIT_S, WEIR, Tests
@@ -194,6 +195,31 @@ def a_node_is_removed_and_comes_back(cluster):
     assert values(at, "moved") == sorted(list(range(1000)) * 2)
 
 
+def is_sent_away(client, request):
+    try:
+        request(client)
+    except ConnectionError:
+        return True
+    return False
+
+
+def a_node_without_most_others_sends_clients_elsewhere(cluster):
+    """It cannot tell whether they are down or it is cut off. Without one of them it stays as it is."""
+    at = cluster.members[0].at
+    questions = (Client.topics, lambda client: client.call("find_coordinator", 4, coordinator_keys=["group"]))
+    with Client(at) as first, Client(at) as second:
+        kill(cluster, 2)
+        until(lambda: rows(at, "cluster", "status")[1]["state"] == "away")
+        assert not any(is_sent_away(first, question) for question in questions)
+        start(cluster, 2)
+        until(is_healthy, at)
+        kill(cluster, 2, 3)
+        for client, question in zip((first, second), questions):
+            until(is_sent_away, client, question)
+    start(cluster, 2, 3)
+    until(is_healthy, at)
+
+
 def without_a_majority_commands_say_what_is_missing(cluster):
     kill(cluster, 2, 3)
     at = cluster.members[0].at
@@ -218,6 +244,7 @@ def main():
         tests.test(a_node_that_went_just_now_is_not_noticed, cluster)
         tests.test(the_nodes_are_shown_with_what_they_have, cluster)
         tests.test(health_names_the_node_that_is_missing_and_what_lacks_it, cluster)
+        tests.test(a_node_without_most_others_sends_clients_elsewhere, cluster)
         tests.test(without_a_majority_commands_say_what_is_missing, cluster)
         tests.test(two_replicas_are_warned_of, cluster)
         tests.test(replicas_move_and_keep_every_record, cluster)

@@ -12,15 +12,19 @@ import subprocess
 import sys
 import time
 
+from ask import Client, accept
+from cluster_change_test import partitions_of
 from cluster_test import NODES, create, wait_for_replicas, weir
 from disk.mounted import inside
-from kill_test import RDKAFKA, Writer, check_all_is_there
+from join_test import wait_until
+from kill_test import PARTITIONS, RDKAFKA, Writer, check_all_is_there
 from lab.machines import ALSO, PROGRAMS, Lab
 from node import Tests
 
 KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
 ROUND_S, LAST_S, GAP_S, END_S = 40, 8, 3, 180
 COUNT = 12000  # records of each writer in a round
+ENDLESS, MORE, LEAVE_S = 1 << 30, 2000, 30  # a writer that goes on has so many more acknowledged in that time
 WORST = 0.1    # of the troubles: all nodes die
 
 
@@ -93,6 +97,32 @@ def nothing_is_lost(lab, kinds, dice, number):
         weir(lab, "topic", "delete", topic, "--yes")
 
 
+def a_producer_leaves_a_node_that_is_cut_off(lab, kind, writer_of):
+    """It knows no other node at first, and has no reason to talk to one: all its partitions are led there."""
+    topic, (leader, *others) = f"left-{kind}", lab.members
+    with Client(leader.at) as client:
+        accept(client.call("create_topics", 7, timeout_ms=END_S * 1000, topics=[{
+            "name": topic, "num_partitions": -1, "replication_factor": -1,
+            "assignments": [{"partition_index": i, "broker_ids": [m.number for m in lab.members]} for i in range(PARTITIONS)],
+        }])["topics"][0], "create")
+    writer = writer_of(leader, topic, ENDLESS)
+    try:
+        writer.start()
+        assert writer.wait_for(1), "nothing is acknowledged"
+        for other in others:
+            leader.cut(other)
+        with Client(others[0].at) as client:
+            wait_until(lambda: {p["leader_id"] for p in partitions_of(client, topic)} <= {m.number for m in others},
+                       "other leaders")
+        goal = writer.wait_for(0) + MORE
+        assert writer.wait_for(goal, LEAVE_S) >= goal, "the producer stays with the node that is cut off"
+    finally:
+        writer.process.kill()
+        leader.heal()
+    wait_for_replicas(lab, topic, NODES)
+    weir(lab, "topic", "delete", topic, "--yes")
+
+
 def main():
     seconds = int(sys.argv[1]) if len(sys.argv) > 1 else 60
     tests = Tests()
@@ -102,9 +132,11 @@ def main():
     if why_not:
         tests.skip("machines in trouble", why_not)
         tests.end()
-    end = time.monotonic() + seconds
     number = 0
     with Lab() as lab:
+        for kind, writer_of in kinds.items():
+            tests.test(a_producer_leaves_a_node_that_is_cut_off, lab, kind, writer_of)
+        end = time.monotonic() + seconds
         while tests.failed == 0 and (number == 0 or time.monotonic() < end):
             print(f"round {number}: WEIR_SEED={seed + number}", flush=True)
             tests.test(nothing_is_lost, lab, kinds, random.Random(seed + number), number)
