@@ -12,11 +12,31 @@ struct asked_alteration {
     struct alter_partition_response *out;
 };
 
+/* A topic for each row, in their order. */
+static void answer_rows(const struct reassigned *r, struct arena *arena,
+                        struct alter_partition_response *out)
+{
+    out->topics = alter_partition_response_topics_new(arena, r->row_count);
+    for (int32_t i = 0; i < out->topics.len; i++) {
+        struct alter_partition_response_topic *topic = &out->topics.at[i];
+
+        topic->topic_id = r->rows[i].topic;
+        topic->partitions = alter_partition_response_partitions_new(arena, 1);
+        if (topic->partitions.len > 0) {
+            topic->partitions.at[0].partition_index = r->rows[i].partition;
+            topic->partitions.at[0].partition_epoch = r->rows[i].newest_epoch;
+        }
+    }
+}
+
 static void altered(struct metadata_change *change)
 {
     struct asked_alteration *a = CONTAINER_OF(change, struct asked_alteration, reassigned.change);
 
     a->out->error_code = metadata_error_of(change->err);
+    if (change->err == OK) {
+        answer_rows(&a->reassigned, a->rq->arena, a->out);
+    }
     request_release(a->rq);
 }
 
@@ -48,8 +68,10 @@ void handle_alter_partition(struct request *rq, const struct alter_partition_req
             bool lost = p->partition_epoch == REASSIGNED_LOST;
 
             rows[count++] =
-                (struct reassigned_row){topic->topic_id, p->partition_index,
-                                        lost ? p->leader_epoch : p->partition_epoch, lost};
+                (struct reassigned_row){.topic = topic->topic_id,
+                                        .partition = p->partition_index,
+                                        .epoch = lost ? p->leader_epoch : p->partition_epoch,
+                                        .lost = lost};
         }
     }
     *a = (struct asked_alteration){

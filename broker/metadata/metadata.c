@@ -53,11 +53,16 @@ static void change_send_home(struct metadata *m, struct metadata_change *c, enum
     mailbox_send(m->core, c->from->index, &c->message);
 }
 
+static bool is_confirmed(const struct metadata *m, const struct metadata_change *c)
+{
+    return !c->confirms || replica_is_confirmed(&m->replica, c->wait_mark);
+}
+
 static void changes_answer(struct metadata *m)
 {
     list_for_each (&m->waiting, link) {
         struct metadata_change *c = CONTAINER_OF(link, struct metadata_change, link);
-        if (c->wait_version > m->published_version) {
+        if (c->wait_version > m->published_version || !is_confirmed(m, c)) {
             break;
         }
         list_remove(&m->waiting, link);
@@ -142,7 +147,7 @@ static void pending_failed(struct metadata *m, enum err err)
     m->producer_id_next = m->producer_id_durable_end; /* ids given out meanwhile stay unused */
     list_for_each (&m->waiting, at) {
         struct metadata_change *c = CONTAINER_OF(at, struct metadata_change, link);
-        if (c->wait_version > image_version(m->durable)) {
+        if (c->wait_version > image_version(m->durable) || !is_confirmed(m, c)) {
             list_remove(&m->waiting, at);
             change_send_home(m, c, err);
         }
@@ -156,6 +161,7 @@ static void log_moved(void *context, enum err err)
     if (err == OK) {
         pending_done(m, replica_promised(&m->replica));
         metadata_follow(m);
+        changes_answer(m); /* those that waited to be confirmed */
     } else {
         pending_failed(m, err);
     }
@@ -232,7 +238,8 @@ static void change_arrived(struct core *on, struct message *message)
         return;
     }
     c->wait_version = image_version(m->draft);
-    if (c->wait_version <= m->published_version) {
+    c->wait_mark = c->confirms ? replica_confirm_mark(&m->replica) : 0;
+    if (c->wait_version <= m->published_version && is_confirmed(m, c)) {
         change_send_home(m, c, OK);
     } else {
         list_add_last(&m->waiting, &c->link);

@@ -35,7 +35,11 @@ struct metadata_change {
      * decide() are void. ERR_NOT_LEADER: this node is not the controller; if it was when decide() ran, the next one may
      * find the change in the log or not. */
     enum err err;
-    int64_t wait_version; /* metadata's own, as is the link */
+    /* What decide() has read must be the newest there is, also when it changes nothing: the voters are asked whether this node
+     * is still the controller. */
+    bool confirms;
+    int64_t wait_version; /* metadata's own from here on */
+    uint64_t wait_mark;
     struct list_link link;
 };
 

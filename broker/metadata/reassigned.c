@@ -8,14 +8,18 @@
 #include "broker/metadata/registration.h"
 #include "broker/replica/replica_id.h"
 
-static void take(struct metadata *m, const struct reassigned *r, const struct reassigned_row *row)
+static void take(struct metadata *m, const struct reassigned *r, struct reassigned_row *row)
 {
     const struct image_topic *topic = image_topic_by_id(metadata_draft(m), row->topic);
     struct image_membership memberships[REPLICA_COUNT_MAX];
     int32_t replicas[REPLICA_COUNT_MAX], count = 0;
 
-    if (topic == NULL || row->partition < 0 || row->partition >= topic->partition_count ||
-        topic->partitions[row->partition].epoch != row->epoch) {
+    if (topic == NULL || row->partition < 0 || row->partition >= topic->partition_count) {
+        row->newest_epoch = -1;
+        return;
+    }
+    row->newest_epoch = topic->partitions[row->partition].epoch;
+    if (row->newest_epoch != row->epoch) {
         return;
     }
     if (row->lost) {
@@ -53,5 +57,6 @@ static void decide(struct metadata *m, struct metadata_change *change)
 void reassigned_submit(struct core *from, struct reassigned *r)
 {
     r->change.decide = decide;
+    r->change.confirms = true;
     metadata_submit(from, &r->change);
 }

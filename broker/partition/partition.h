@@ -49,12 +49,18 @@ struct partition {
     struct partition_mark marks[PARTITION_MARKS]; /* what lies between the two; in order */
     int mark_count;
     int32_t image_epoch, image_leader_epoch; /* of the partition, in the image that it follows */
-    int lead_tries;    /* broker/partition/leads.h: left for the leader that this image names */
-    bool reassigning;  /* broker/partition/reassign.h: its members may have to change ... */
-    bool reassigned;   /* ... and have, the controller is to hear it */
-    bool lead_offered; /* it leads, and is to leave: another one was asked to take over first */
-    bool deleted;      /* gone from the image and the map; freed when the last op has left */
-    int ops;           /* visits under way, reads not given back */
+    int lead_tries;   /* broker/partition/leads.h: left for the leader that this image names */
+    bool reassigning; /* broker/partition/reassign.h: its members may have to change ... */
+    bool reassigned;  /* ... and have, the controller is to hear it */
+    /* Of this lead: the controller is to be asked, has been asked, has named the epoch that the image must have at least. */
+    enum { EPOCH_UNKNOWN, EPOCH_WANTED, EPOCH_ASKED, EPOCH_KNOWN } epoch_state;
+    int32_t image_epoch_min;
+    bool
+        confirming; /* the members are as wanted: the others are asked whether this replica still leads ... */
+    uint64_t confirm_mark; /* ... replica_confirm_mark() */
+    bool lead_offered;     /* it leads, and is to leave: another one was asked to take over first */
+    bool deleted;          /* gone from the image and the map; freed when the last op has left */
+    int ops;               /* visits under way, reads not given back */
 };
 
 /* All of an owner core's partitions follow the image: new ones appear, removed ones go (their waiters are

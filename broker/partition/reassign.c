@@ -2,6 +2,10 @@
  *
  * WHY      Whoever leads compares what is with what is wanted, so a new leader goes on where the last one stopped. What is
  *          told names the partition's epoch: when the metadata have come to want something else meanwhile, it is not done.
+ * STALE    A replica that the metadata drop deletes its log, so it must not be a voter, nor become one again. Two rules see to
+ *          that. A leader tells that it is done only when a majority has confirmed its lead: one that was replaced knows old
+ *          members. And it changes no member before it has asked the controller for the partition's epoch, once in each lead,
+ *          and has an image with it: its own may still want what was called off.
  * TOLD     All partitions of a core in one request, one request at a time: a node that is emptied moves thousands.
  * FAILURE  Told again until the image says that it was heard.
  */
@@ -19,7 +23,7 @@
 
 enum {
     ROWS_MAX = 1000, /* of one request */
-    ARENA_BYTES = 256 << 10,
+    ARENA_BYTES = 1 << 20,
     SOON_US = 10 * 1000, /* others may be done as well */
     AGAIN_US = 500 * 1000,
 };
@@ -31,6 +35,7 @@ struct reassigning {
     struct reassigned own; /* where this node is the controller */
     struct controller_call call;
     bool under_way;
+    bool has_news; /* since the last request was made */
 };
 
 /* ---- telling ---- */
@@ -45,21 +50,46 @@ static void tell_later(struct reassigning *r, uint64_t wait_us)
     }
 }
 
+static void go_on_known(struct reassigning *r, const struct reassigned_row *row)
+{
+    struct partition *p = partition_find(r->core, &row->topic, row->partition);
+
+    if (p != NULL && p->epoch_state == EPOCH_ASKED && row->epoch == REASSIGNED_ASKS &&
+        row->newest_epoch >= 0) {
+        p->epoch_state = EPOCH_KNOWN;
+        p->image_epoch_min = row->newest_epoch;
+        reassign_go_on(p);
+    }
+}
+
+/* What was done the image tells. */
+static void ended(struct reassigning *r, bool has_answer)
+{
+    for (int32_t i = 0; has_answer && i < r->own.row_count; i++) {
+        go_on_known(r, &r->own.rows[i]);
+    }
+    r->under_way = false;
+    tell_later(r, r->has_news ? SOON_US : AGAIN_US);
+}
+
 static void decided_here(struct metadata_change *change)
 {
-    struct reassigning *r = CONTAINER_OF(change, struct reassigning, own.change);
-
-    r->under_way = false;
-    tell_later(r, AGAIN_US);
+    ended(CONTAINER_OF(change, struct reassigning, own.change), change->err == OK);
 }
 
 static void answered(struct controller_call *call, struct bytes answer)
 {
     struct reassigning *r = CONTAINER_OF(call, struct reassigning, call);
+    struct alter_partition_response rs;
+    bool good = controller_answer(&r->arena, API_ALTER_PARTITION, answer, &rs) &&
+                rs.topics.len == r->own.row_count;
 
-    (void)answer; /* the image tells */
-    r->under_way = false;
-    tell_later(r, AGAIN_US);
+    for (int32_t i = 0; good && i < rs.topics.len; i++) {
+        const struct alter_partition_response_partitions *one = &rs.topics.at[i].partitions;
+
+        r->own.rows[i].newest_epoch = one->len == 1 ? one->at[0].partition_epoch : -1;
+    }
+    ended(r, good);
 }
 
 static bool is_done(const struct partition *p)
@@ -73,11 +103,17 @@ static int32_t collect(struct reassigning *r, struct reassigned_row *rows)
 
     map_for_each(&r->core->partitions, link)
     {
-        const struct partition *p = CONTAINER_OF(link, struct partition, link);
+        struct partition *p = CONTAINER_OF(link, struct partition, link);
+        bool tells = is_done(p) || p->replica.wants_new_name;
+        bool asks = p->epoch_state == EPOCH_WANTED || p->epoch_state == EPOCH_ASKED;
 
-        if ((is_done(p) || p->replica.wants_new_name) && count < ROWS_MAX) {
-            rows[count++] = (struct reassigned_row){p->key.topic_id, p->key.partition,
-                                                    p->image_epoch, p->replica.wants_new_name};
+        if ((tells || asks) && count < ROWS_MAX) {
+            rows[count++] =
+                (struct reassigned_row){.topic = p->key.topic_id,
+                                        .partition = p->key.partition,
+                                        .epoch = tells ? p->image_epoch : REASSIGNED_ASKS,
+                                        .lost = p->replica.wants_new_name};
+            p->epoch_state = tells ? p->epoch_state : EPOCH_ASKED;
         }
     }
     return count;
@@ -111,6 +147,7 @@ static void tell(struct timer *t)
     struct reassigning *r = CONTAINER_OF(t, struct reassigning, timer);
 
     arena_reset(&r->arena);
+    r->has_news = false;
     r->own = (struct reassigned){.change.done = decided_here, .node = r->core->node->broker_id};
     r->own.rows = ARENA_ARRAY(&r->arena, struct reassigned_row, ROWS_MAX);
     r->own.row_count = r->own.rows == NULL ? 0 : collect(r, r->own.rows);
@@ -131,17 +168,23 @@ static void tell(struct timer *t)
     }
 }
 
-static void tell_soon(struct core *c)
+/* False: there is no memory, try with the next thing that happens to the partition. */
+static bool tell_soon(struct core *c)
 {
     if (c->reassigning == NULL) {
         c->reassigning = mem_zalloc(1, sizeof(*c->reassigning));
         if (c->reassigning == NULL) {
-            return; /* with the next thing that happens to a partition */
+            return false;
         }
         c->reassigning->core = c;
         arena_init(&c->reassigning->arena, ARENA_BYTES);
     }
-    tell_later(c->reassigning, SOON_US);
+    if (!c->reassigning->has_news) {
+        c->reassigning->has_news = true;
+        timer_wheel_cancel(&c->timers, &c->reassigning->timer);
+        tell_later(c->reassigning, SOON_US);
+    }
+    return true;
 }
 
 void reassign_free(struct core *c)
@@ -239,17 +282,39 @@ static bool leads_away(struct partition *p, struct replica_member *wanted, int c
     return true;
 }
 
+/* Its image is at least as new as the metadata were when it began to lead. If that is not known, the controller is asked. */
+static bool is_up_to_date(struct partition *p)
+{
+    if (p->epoch_state == EPOCH_UNKNOWN && tell_soon(p->core)) {
+        p->epoch_state = EPOCH_WANTED;
+    }
+    return p->epoch_state == EPOCH_KNOWN && p->image_epoch >= p->image_epoch_min;
+}
+
+static void confirm_and_tell(struct partition *p)
+{
+    if (!p->confirming) {
+        p->confirming = true;
+        p->confirm_mark = replica_confirm_mark(&p->replica);
+    }
+    if (!p->reassigned && replica_is_confirmed(&p->replica, p->confirm_mark)) {
+        p->reassigned = tell_soon(p->core);
+    }
+}
+
 static void go_on(struct partition *p, const struct image_partition *now)
 {
-    struct replica_member wanted[REPLICA_COUNT_MAX];
+    struct replica_member wanted[REPLICA_COUNT_MAX] = {0};
     int count = wanted_of(now, wanted);
 
+    if (!are_members(&p->replica, wanted, count) && !is_up_to_date(p)) {
+        return;
+    }
     if (leads_away(p, wanted, count) || !change(p, wanted, count)) {
         return;
     }
     if (count < now->replica_count || has_new(now)) {
-        p->reassigned = true;
-        tell_soon(p->core);
+        confirm_and_tell(p);
     } else {
         p->reassigning = false;
     }
@@ -267,8 +332,10 @@ void reassign_go_on(struct partition *p)
 void reassign_role_changed(struct partition *p)
 {
     if (p->replica.wants_new_name) {
-        tell_soon(p->core);
+        (void)tell_soon(p->core);
     }
+    p->epoch_state = EPOCH_UNKNOWN;
+    p->confirming = p->reassigned = false;
     if (!p->replica.role.serving) {
         return;
     }
@@ -283,7 +350,7 @@ void reassign_follow(struct partition *p, const struct image_partition *now)
 {
     leads_follow(p, now);
     if (p->image_epoch != now->epoch) {
-        p->reassigned = p->lead_offered = false;
+        p->confirming = p->reassigned = p->lead_offered = false;
         p->reassigning = true;
     }
     p->image_epoch = now->epoch;

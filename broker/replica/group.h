@@ -63,6 +63,8 @@ struct group_role group_role(const struct group *g);
 void group_in_sync(const struct group *g, uint64_t lag_ms, struct replica_sync *out);
 /* broker/replica/replica.h */
 void group_confirm(struct group *g, struct replica_confirmation *c);
+uint64_t group_confirm_mark(struct group *g);
+bool group_is_confirmed(const struct group *g, uint64_t mark);
 /* All below this offset is committed. */
 int64_t group_committed(const struct group *g);
 

@@ -89,6 +89,9 @@ static void start_raft(struct group *g)
         group_begin_later(g);
         return;
     }
+    mem_free(g->first);
+    g->first = NULL;
+    g->first_given = false;
     g->lives++;
     g->start_index = first.index;
     /* What a majority has may be more than what is left here. */
@@ -183,10 +186,16 @@ static enum err become_replica(struct group *g)
     TRY(name_members(g, newest == 0 ? FIRST_TERM : newest + 1));
     g->term = MAX(g->term, (uint32_t)MAX(plog_bound_last(g->log).term, newest));
     TRY(group_note(g, &g->note_ticket));
-    mem_free(g->first);
-    g->first = NULL;
+    g->first_given = g->first != NULL;
     g->note_due = false;
     return OK;
+}
+
+static bool lacks_first(const struct group *g)
+{
+    struct plog_entry_note known[2];
+
+    return g->first != NULL && (!g->first_given || plog_configurations(g->log, known) == 0);
 }
 
 /* ---- what the disk has lost ---- */
@@ -269,7 +278,7 @@ void group_begin(struct group *g)
                  "a segment is missing, and the other replicas will replace this one. If they lack "
                  "it too, "
                  "start again to go on without it");
-    } else if (plog_note(g->log).len == 0 || g->first != NULL) {
+    } else if (plog_note(g->log).len == 0 || lacks_first(g)) {
         e = become_replica(g);
     } else if (!g->damaged && lacks_entries(g) && others_suffice(g)) {
         e = note_damage(g);

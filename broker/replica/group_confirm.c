@@ -19,10 +19,29 @@ void group_confirm(struct group *g, struct replica_confirmation *c)
     group_step(g, &(struct raft_in){.kind = RAFT_IN_BARRIER, .barrier.ticket = c->ticket});
 }
 
+uint64_t group_confirm_mark(struct group *g)
+{
+    uint64_t mark = g->barrier_marked = ++g->barrier;
+
+    if (g->raft != NULL) {
+        group_step(g, &(struct raft_in){.kind = RAFT_IN_BARRIER, .barrier.ticket = mark});
+    }
+    return mark;
+}
+
+bool group_is_confirmed(const struct group *g, uint64_t mark)
+{
+    return g->barrier_passed >= mark;
+}
+
 void group_confirmed(struct group *g, uint64_t ticket, bool leads)
 {
     struct list_link *link;
 
+    if (leads && g->barrier_passed < g->barrier_marked) {
+        g->barrier_passed = ticket;
+        group_tell_moved(g, OK);
+    }
     while ((link = list_first(&g->confirming)) != NULL) {
         struct replica_confirmation *c = CONTAINER_OF(link, struct replica_confirmation, link);
 

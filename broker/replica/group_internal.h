@@ -55,7 +55,8 @@ struct group {
     uint32_t lives; /* how often it has begun in this process */
 
     struct raft_configuration
-        *first;           /* of a new group; NULL: the log knows, or a leader will tell */
+        *first;           /* of a new group; NULL: the disk knows, or a leader will tell */
+    bool first_given;     /* to the log, which loses it when the write fails */
     uint64_t cut_at;      /* 0, or the log could not be cut there at once */
     uint64_t note_ticket; /* with which what a start rests on is durable */
     uint64_t vote;
@@ -117,6 +118,8 @@ struct group {
     /* struct replica_confirmation: for Raft to answer; answered, to be told */
     struct list confirming, confirmed;
     uint64_t barrier; /* newest number given to one */
+    uint64_t barrier_marked,
+        barrier_passed; /* newest of group_confirm_mark(); newest that a majority has answered */
 
     struct message news; /* what the user is to hear */
     bool news_waits, tell_moved, tell_role, freed;

@@ -229,6 +229,16 @@ void replica_confirm(struct replica *r, struct replica_confirmation *c)
     group_confirm(r->group, c);
 }
 
+uint64_t replica_confirm_mark(struct replica *r)
+{
+    return r->group == NULL ? 0 : group_confirm_mark(r->group);
+}
+
+bool replica_is_confirmed(const struct replica *r, uint64_t mark)
+{
+    return r->group == NULL || group_is_confirmed(r->group, mark);
+}
+
 void replica_sync(const struct replica *r, uint64_t lag_ms, struct replica_sync *out)
 {
     *out = (struct replica_sync){.voters = 1, .in_sync = 1};

@@ -143,6 +143,10 @@ struct replica_confirmation {
 };
 /* Of a replica among others. The partition must not go before the answer. */
 void replica_confirm(struct replica *r, struct replica_confirmation *c);
+/* The same question, for a user that looks again after each moved(). The mark is void once the role has changed. */
+uint64_t replica_confirm_mark(struct replica *r);
+/* It still led when the mark was given. A replica alone always did. */
+bool replica_is_confirmed(const struct replica *r, uint64_t mark);
 /* A leader's: who has all, or had it at most `lag_ms` ago. */
 void replica_sync(const struct replica *r, uint64_t lag_ms, struct replica_sync *out);
 /* Asks for these members, this replica's name among them if it is to stay. They come in one after another: each gets the log

@@ -91,6 +91,19 @@ void group_in_sync(const struct group *g, uint64_t lag_ms, struct replica_sync *
     UNREACHABLE();
 }
 
+uint64_t group_confirm_mark(struct group *g)
+{
+    (void)g;
+    UNREACHABLE();
+}
+
+bool group_is_confirmed(const struct group *g, uint64_t mark)
+{
+    (void)g;
+    (void)mark;
+    UNREACHABLE();
+}
+
 void group_confirm(struct group *g, struct replica_confirmation *c)
 {
     (void)g;

@@ -5,6 +5,7 @@
 #include "tests/sim/invariants.h"
 
 #include "broker/partition/partition.h"
+#include "broker/replica/replica_id.h"
 #include "storage/storage_internal.h"
 #include "tests/sim/scenario.h"
 
@@ -32,7 +33,35 @@ static void check_offsets(const struct partition *p, uint32_t term, struct shown
                    "the last stable offset of partition %d goes from %" PRId64 " back to %" PRId64,
                    p->key.partition, shown->last_stable, stable);
     if (term >= shown->term) {
-        *shown = (struct shown){term, stable};
+        shown->term = term;
+        shown->last_stable = stable;
+    }
+}
+
+static void note_nodes(const struct partition *p, struct shown *shown)
+{
+    if (shown->nodes != 0 && p->image_epoch <= shown->partition_epoch) {
+        return;
+    }
+    const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
+    const struct image_partition *now = &topic->partitions[p->key.partition];
+
+    shown->partition_epoch = now->epoch;
+    shown->nodes = 0;
+    for (int32_t i = 0; i < now->replica_count; i++) {
+        shown->nodes |= UINT64_C(1) << now->replicas[i];
+    }
+}
+
+static void note_voters(const struct partition *p, struct shown *shown)
+{
+    struct replica_member members[REPLICA_COUNT_MAX];
+    bool settled;
+    int count = replica_members(&p->replica, members, &settled);
+
+    shown->voters = 0;
+    for (int i = 0; i < count; i++) {
+        shown->voters |= (uint64_t)members[i].voter << replica_node(members[i].id);
     }
 }
 
@@ -47,14 +76,23 @@ void invariants_of_replica(const struct group *g, struct shown *shown)
     SCENARIO_CHECK(l->stable.at <= l->end.at && l->flushed_at <= l->end.at &&
                        l->start <= l->end.offset && l->clean_to <= l->end.offset,
                    "a mark of partition %d lies behind its end", key->partition);
-    if (!g->serving) {
+    if (g->serving) {
+        check_leader(g);
+    }
+    const struct partition *p = partition_find(g->core, &key->topic_id, key->partition);
+    if (p == NULL || p->replica.group != g) {
         return;
     }
-    check_leader(g);
-    const struct partition *p = partition_find(g->core, &key->topic_id, key->partition);
-    if (p != NULL && p->replica.group == g) {
+    note_nodes(p, shown);
+    if (g->serving) {
         check_offsets(p, g->term, shown);
     }
+    if (g->serving && g->term == shown->term) {
+        note_voters(p, shown);
+    }
+    SCENARIO_CHECK((shown->voters & ~shown->nodes) == 0,
+                   "epoch %d takes partition %d from a node that votes in term %u",
+                   shown->partition_epoch, key->partition, shown->term);
 }
 
 void invariants_of_store(const struct store *s)

@@ -3,16 +3,20 @@
  * CHECKED  A replica lives on the core that owns its partition. A leader serves only when an entry of its term is committed, and
  *          has at most one configuration that is not. Log start <= last stable offset <= high watermark <= log end, and the
  *          last stable offset of a leader never goes back. No mark of a log lies behind its end, no durable ticket behind the
- *          last one given out. The journal and the jobs of a store keep their bounds. A violation ends the seed.
+ *          last one given out. The journal and the jobs of a store keep their bounds. The newest leader has no voter on a node
+ *          that the newest metadata have taken the partition from: that node deletes its log. A violation ends the seed.
  */
 #pragma once
 
 #include "broker/replica/group_internal.h"
 
-/* What the newest leader of a partition has shown. Zeroes: nothing yet. */
+/* What the newest leader of a partition has shown, and the newest metadata that a replica has seen. Zeroes: nothing yet. */
 struct shown {
     uint32_t term;
     int64_t last_stable;
+    uint64_t voters; /* a bit for the node of each */
+    int32_t partition_epoch;
+    uint64_t nodes; /* likewise, those with a replica in that epoch */
 };
 
 void invariants_of_replica(const struct group *g, struct shown *shown);

@@ -106,6 +106,29 @@ SCENARIO(new_replicas_have_a_leader_at_once, SIM_FEW_SEEDS)
     replica_world_strike(&w);
 }
 
+/* Without its first entry a log does not know its members, and no other replica can tell it. */
+SCENARIO(new_replicas_begin_when_their_first_write_has_failed, SIM_FEW_SEEDS)
+{
+    struct replica_world w = {.run = run, .count = 3, .bare = true};
+    const struct sim_profile calm = sim_profile_calm();
+    const struct sim_disk_fault full = {
+        .op = SIM_DISK_WRITE, .path_part = "/journal/", .nth = 1, .err = ERR_NOSPACE};
+
+    sim_profile_set(run->sim, &calm);
+    replica_world_set(&w);
+    for (int i = 0; i < w.count; i++) {
+        struct core *c = replica_world_enter(&w.nodes[i]);
+
+        sim_disk_fault_add(sim_node_disk(w.nodes[i].machine), &full);
+        w.nodes[i].id = replica_id_make(i, 0);
+        SCENARIO_CHECK(replica_world_open(&w.nodes[i], true) == OK, "it does not open");
+        replica_world_leave(c);
+    }
+    SCENARIO_CHECK(sim_run_until(run->sim, one_serves, &w, TROUBLE_US), "there is no leader");
+    replica_world_check(&w);
+    replica_world_strike(&w);
+}
+
 static bool all_rest(void *context)
 {
     const struct replica_world *w = context;
