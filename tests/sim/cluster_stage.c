@@ -30,6 +30,7 @@ struct move {
     struct metadata_change change;
     struct cluster_stage *stage;
     struct arena arena;
+    int32_t brokers[CLUSTER_BROKERS_MAX], count; /* of cluster_stage_move_first() */
 };
 
 static void set(struct config *c, const char *key, const char *value)
@@ -216,7 +217,20 @@ static void moved(struct metadata_change *change)
     arena_reset(&move->arena);
 }
 
-void cluster_stage_move(struct cluster_stage *s)
+static void decide_first(struct metadata *m, struct metadata_change *change)
+{
+    struct move *move = CONTAINER_OF(change, struct move, change);
+    const struct reassignment r = {.topic =
+                                       image_topic_by_name(metadata_draft(m), BYTES(NODE_TOPIC)),
+                                   .brokers = move->count == 0 ? NULL : move->brokers,
+                                   .count = move->count};
+    struct bytes message;
+
+    SCENARIO_CHECK(reassignment_put(m, &r, &move->arena, &message) == KAFKA_NONE, "it cannot move");
+}
+
+/* It is decided when the world goes on. NULL: no controller can be asked now. */
+static struct move *ask_controller(struct cluster_stage *s, metadata_decide *decide)
 {
     for (int i = 0; i < s->count; i++) {
         struct node *n = s->brokers[i].node;
@@ -226,14 +240,31 @@ void cluster_stage_move(struct cluster_stage *s)
             struct core *zero = node_core(n, 0);
 
             s->moves[i]->stage = s;
-            s->moves[i]->change = (struct metadata_change){.decide = decide_move, .done = moved};
+            s->moves[i]->change = (struct metadata_change){.decide = decide, .done = moved};
             (void)core_act_as(zero);
             zero->now_us = env_now_us(zero->env);
             metadata_submit(zero, &s->moves[i]->change);
             (void)core_act_as(NULL);
             env_wake(zero->env, zero->poller);
-            return;
+            return s->moves[i];
         }
+    }
+    return NULL;
+}
+
+void cluster_stage_move(struct cluster_stage *s)
+{
+    (void)ask_controller(s, decide_move);
+}
+
+void cluster_stage_move_first(struct cluster_stage *s, const int32_t *brokers, int32_t count)
+{
+    struct move *move = ask_controller(s, decide_first);
+
+    SCENARIO_CHECK(move != NULL, "there is no controller");
+    move->count = count;
+    for (int32_t i = 0; i < count; i++) {
+        move->brokers[i] = brokers[i];
     }
 }
 

@@ -60,6 +60,8 @@ void cluster_stage_blackout(struct cluster_stage *s);
 void cluster_stage_stop(struct cluster_stage *s, int broker);
 /* Asks the controller, if there is one, to give every partition other brokers, of those drawn. */
 void cluster_stage_move(struct cluster_stage *s);
+/* The same for partition 0 alone, to these brokers; NULL: its move is called off. There is a controller. */
+void cluster_stage_move_first(struct cluster_stage *s, const int32_t *brokers, int32_t count);
 /* It comes back with an empty disk. */
 void cluster_stage_empty(struct cluster_stage *s, int broker);
 /* All replicas of the metadata and of the topic are as metadata want them. */
