@@ -197,6 +197,14 @@ static void read_some(struct fetch_part *part, struct partition *p)
     }
 }
 
+/* The consumer has read all, and this follower gets no more: it hears no leader, or its disk takes nothing. The consumer would
+ * stay until it asks for metadata by itself, minutes later. */
+static bool waits_in_vain(const struct fetch_part *part, const struct partition *p)
+{
+    return !p->replica.role.serving && part->offset >= end_for(part) &&
+           (p->replica.role.leader < 0 || plog_state(p->log) != OK);
+}
+
 /* On a replica that follows. What lies past the high watermark it knows may be read from the leader, or here in a moment. */
 static enum kafka_error look_at_follower(const struct fetch_part *part, const struct partition *p)
 {
@@ -207,6 +215,9 @@ static enum kafka_error look_at_follower(const struct fetch_part *part, const st
     }
     if (part->offset < part->log_start) {
         return KAFKA_OFFSET_OUT_OF_RANGE;
+    }
+    if (waits_in_vain(part, p)) {
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
     /* A full disk takes back what is committed and not durable here. Consumers must not see the end go back. */
     return part->high_watermark < MAX(part->offset, p->shown_high_watermark)
@@ -374,7 +385,8 @@ static uint64_t gained(const struct fetch_part *part, const struct partition *p)
 
 static bool has_reason(struct fetch_part *part, const struct partition *p)
 {
-    part->changed = p == NULL || p->deleted || p->replica.role.epoch != part->seen_epoch;
+    part->changed = p == NULL || p->deleted || p->replica.role.epoch != part->seen_epoch ||
+                    waits_in_vain(part, p);
     part->gained = p == NULL ? 0 : gained(part, p);
     return part->changed || part->gained >= part->wanted;
 }

@@ -12,7 +12,8 @@ import subprocess
 import sys
 import time
 
-from ask import Client, accept
+from ask import Client, Refused, accept, patiently
+from batch import batch, record
 from cluster_change_test import partitions_of
 from cluster_test import NODES, create, wait_for_replicas, weir
 from disk.mounted import inside
@@ -25,6 +26,7 @@ KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
 ROUND_S, LAST_S, GAP_S, END_S = 40, 8, 3, 180
 COUNT = 12000  # records of each writer in a round
 ENDLESS, MORE, LEAVE_S = 1 << 30, 2000, 30  # a writer that goes on has so many more acknowledged in that time
+WAIT_S, LARGE_BYTES = 8, 500000
 WORST = 0.1    # of the troubles: all nodes die
 
 
@@ -97,14 +99,18 @@ def nothing_is_lost(lab, kinds, dice, number):
         weir(lab, "topic", "delete", topic, "--yes")
 
 
-def a_producer_leaves_a_node_that_is_cut_off(lab, kind, writer_of):
-    """It knows no other node at first, and has no reason to talk to one: all its partitions are led there."""
-    topic, (leader, *others) = f"left-{kind}", lab.members
-    with Client(leader.at) as client:
+def create_led_by_the_first(lab, topic):
+    with Client(lab.members[0].at) as client:
         accept(client.call("create_topics", 7, timeout_ms=END_S * 1000, topics=[{
             "name": topic, "num_partitions": -1, "replication_factor": -1,
             "assignments": [{"partition_index": i, "broker_ids": [m.number for m in lab.members]} for i in range(PARTITIONS)],
         }])["topics"][0], "create")
+
+
+def a_producer_leaves_a_node_that_is_cut_off(lab, kind, writer_of):
+    """It knows no other node at first, and has no reason to talk to one: all its partitions are led there."""
+    topic, (leader, *others) = f"left-{kind}", lab.members
+    create_led_by_the_first(lab, topic)
     writer = writer_of(leader, topic, ENDLESS)
     try:
         writer.start()
@@ -123,6 +129,47 @@ def a_producer_leaves_a_node_that_is_cut_off(lab, kind, writer_of):
     weir(lab, "topic", "delete", topic, "--yes")
 
 
+def refusal(request, *arguments):
+    """The name of the error, or None."""
+    try:
+        request(*arguments)
+    except Refused as error:
+        return error.name
+    return None
+
+
+def fill_until_another_leads(machine, topic):
+    def is_replaced():
+        refusal(client.produce, topic, 0, batch(records=record(value=bytes(LARGE_BYTES))))
+        return partitions_of(client, topic)[0]["leader_id"] not in (-1, machine.number)
+
+    machine.fill_disk()
+    with Client(machine.at) as client:
+        wait_until(is_replaced, "another leader")
+
+
+def a_consumer_is_sent_away_from_a_replica_that_gets_no_records(lab, why):
+    """Followers serve fetches, so the consumer of a leader that was replaced would notice nothing. What is there it may read."""
+    topic, (leader, *others) = f"read-{why}", lab.members
+    create_led_by_the_first(lab, topic)
+    with Client(leader.at) as client:
+        patiently(client.produce, topic, 0, batch())
+        try:
+            if why == "cut":
+                for other in others:
+                    leader.cut(other)
+            else:
+                fill_until_another_leads(leader, topic)
+            end = patiently(client.fetch, topic, 0, 0)["high_watermark"]
+            began = time.monotonic()
+            assert refusal(client.fetch, topic, 0, end, WAIT_S * 1000) == "NOT_LEADER_OR_FOLLOWER"
+            assert time.monotonic() - began < WAIT_S, "its fetch has waited to its end"
+        finally:
+            leader.heal()
+    wait_for_replicas(lab, topic, NODES)
+    weir(lab, "topic", "delete", topic, "--yes")
+
+
 def main():
     seconds = int(sys.argv[1]) if len(sys.argv) > 1 else 60
     tests = Tests()
@@ -136,6 +183,8 @@ def main():
     with Lab() as lab:
         for kind, writer_of in kinds.items():
             tests.test(a_producer_leaves_a_node_that_is_cut_off, lab, kind, writer_of)
+        for why in ("cut", "full"):
+            tests.test(a_consumer_is_sent_away_from_a_replica_that_gets_no_records, lab, why)
         end = time.monotonic() + seconds
         while tests.failed == 0 and (number == 0 or time.monotonic() < end):
             print(f"round {number}: WEIR_SEED={seed + number}", flush=True)
