@@ -55,12 +55,12 @@ struct partition {
     /* Of this lead: the controller is to be asked, has been asked, has named the epoch that the image must have at least. */
     enum { EPOCH_UNKNOWN, EPOCH_WANTED, EPOCH_ASKED, EPOCH_KNOWN } epoch_state;
     int32_t image_epoch_min;
-    bool
-        confirming; /* the members are as wanted: the others are asked whether this replica still leads ... */
-    uint64_t confirm_mark; /* ... replica_confirm_mark() */
-    bool lead_offered;     /* it leads, and is to leave: another one was asked to take over first */
-    bool deleted;          /* gone from the image and the map; freed when the last op has left */
-    int ops;               /* visits under way, reads not given back */
+    /* The members are as wanted, and are asked whether this replica still leads: replica_confirm_mark(). */
+    bool confirming;
+    uint64_t confirm_mark;
+    bool lead_offered; /* it leads, and is to leave: another one was asked to take over first */
+    bool deleted;      /* gone from the image and the map; freed when the last op has left */
+    int ops;           /* visits under way, reads not given back */
 };
 
 /* All of an owner core's partitions follow the image: new ones appear, removed ones go (their waiters are

@@ -117,9 +117,9 @@ struct group {
 
     /* struct replica_confirmation: for Raft to answer; answered, to be told */
     struct list confirming, confirmed;
-    uint64_t barrier; /* newest number given to one */
-    uint64_t barrier_marked,
-        barrier_passed; /* newest of group_confirm_mark(); newest that a majority has answered */
+    uint64_t barrier;        /* newest number given to one */
+    uint64_t barrier_marked; /* newest of group_confirm_mark() */
+    uint64_t barrier_passed; /* a majority has answered up to it; kept while a mark waits */
 
     struct message news; /* what the user is to hear */
     bool news_waits, tell_moved, tell_role, freed;
