@@ -4,6 +4,7 @@
  * UNKNOWN  Without an answer the batch may be in the log: REQUEST_TIMED_OUT, as after any late answer. A producer that is
  *          idempotent tries again without harm.
  * NOT      Within a transaction: that version would add the partition to it, which older producers do themselves before.
+ *          To a node that is not alive: the batch would wait for an attempt to connect, while another replica takes over.
  * OWNER    The core of the request.
  */
 #include "broker/partition/pass_on.h"
@@ -78,7 +79,7 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
     bool may_be_there = e == OK || e == ERR_CLOSED || e == ERR_AGAIN;
 
     if (answer != NULL && answer->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER &&
-        answer->current_leader.leader_id >= 0 && p->tries < TRIES_MAX) {
+        peers_is_alive(on, answer->current_leader.leader_id) && p->tries < TRIES_MAX) {
         ask(p, answer->current_leader.leader_id); /* it has moved on, and that node knows first */
         return;
     }
@@ -96,8 +97,8 @@ bool pass_on_start(struct request *rq, struct pass_on *p)
     struct leader leader = leader_of(p->topic, p->part->index);
 
     if (rq->version >= PRODUCE_LEADER_HINTS || rq->core->peers == NULL || leader.broker < 0 ||
-        leader.broker == rq->core->node->broker_id || p->topic->internal ||
-        p->in->transactional_id.at != NULL) {
+        leader.broker == rq->core->node->broker_id || !peers_is_alive(rq->core, leader.broker) ||
+        p->topic->internal || p->in->transactional_id.at != NULL) {
         return false;
     }
     p->rq = rq;

@@ -27,6 +27,7 @@ ROUND_S, LAST_S, GAP_S, END_S = 40, 8, 3, 180
 COUNT = 12000  # records of each writer in a round
 ENDLESS, MORE, LEAVE_S = 1 << 30, 2000, 30  # a writer that goes on has so many more acknowledged in that time
 WAIT_S, LARGE_BYTES = 8, 500000
+ATTEMPTS_S = 2  # in which a node tries to connect again
 WORST = 0.1    # of the troubles: all nodes die
 
 
@@ -99,18 +100,18 @@ def nothing_is_lost(lab, kinds, dice, number):
         weir(lab, "topic", "delete", topic, "--yes")
 
 
-def create_led_by_the_first(lab, topic):
-    with Client(lab.members[0].at) as client:
+def create_led_by_the_first(topic, machines):
+    with Client(machines[0].at) as client:
         accept(client.call("create_topics", 7, timeout_ms=END_S * 1000, topics=[{
             "name": topic, "num_partitions": -1, "replication_factor": -1,
-            "assignments": [{"partition_index": i, "broker_ids": [m.number for m in lab.members]} for i in range(PARTITIONS)],
+            "assignments": [{"partition_index": i, "broker_ids": [m.number for m in machines]} for i in range(PARTITIONS)],
         }])["topics"][0], "create")
 
 
 def a_producer_leaves_a_node_that_is_cut_off(lab, kind, writer_of):
     """It knows no other node at first, and has no reason to talk to one: all its partitions are led there."""
     topic, (leader, *others) = f"left-{kind}", lab.members
-    create_led_by_the_first(lab, topic)
+    create_led_by_the_first(topic, lab.members)
     writer = writer_of(leader, topic, ENDLESS)
     try:
         writer.start()
@@ -151,7 +152,7 @@ def fill_until_another_leads(machine, topic):
 def a_consumer_is_sent_away_from_a_replica_that_gets_no_records(lab, why):
     """Followers serve fetches, so the consumer of a leader that was replaced would notice nothing. What is there it may read."""
     topic, (leader, *others) = f"read-{why}", lab.members
-    create_led_by_the_first(lab, topic)
+    create_led_by_the_first(topic, lab.members)
     with Client(leader.at) as client:
         patiently(client.produce, topic, 0, batch())
         try:
@@ -170,6 +171,23 @@ def a_consumer_is_sent_away_from_a_replica_that_gets_no_records(lab, why):
     weir(lab, "topic", "delete", topic, "--yes")
 
 
+def no_batch_waits_for_a_leader_that_is_gone(lab):
+    """Batches of old versions are passed on to the leader. With one replica it has no successor, so this lasts."""
+    leader, other, _ = lab.members
+    create_led_by_the_first("alone", [leader])
+    with Client(other.at) as client:
+        patiently(client.produce, "alone", 0, batch())
+        try:
+            leader.cut()
+            refusal(client.produce, "alone", 0, batch())  # it waits until the leader counts as gone
+            end = time.monotonic() + ATTEMPTS_S
+            while time.monotonic() < end:
+                assert refusal(client.produce, "alone", 0, batch()) == "NOT_LEADER_OR_FOLLOWER", "it was passed on"
+        finally:
+            leader.heal()
+    weir(lab, "topic", "delete", "alone", "--yes")
+
+
 def main():
     seconds = int(sys.argv[1]) if len(sys.argv) > 1 else 60
     tests = Tests()
@@ -185,6 +203,7 @@ def main():
             tests.test(a_producer_leaves_a_node_that_is_cut_off, lab, kind, writer_of)
         for why in ("cut", "full"):
             tests.test(a_consumer_is_sent_away_from_a_replica_that_gets_no_records, lab, why)
+        tests.test(no_batch_waits_for_a_leader_that_is_gone, lab)
         end = time.monotonic() + seconds
         while tests.failed == 0 and (number == 0 or time.monotonic() < end):
             print(f"round {number}: WEIR_SEED={seed + number}", flush=True)
