@@ -185,6 +185,7 @@ def no_batch_waits_for_a_leader_that_is_gone(lab):
                 assert refusal(client.produce, "alone", 0, batch()) == "NOT_LEADER_OR_FOLLOWER", "it was passed on"
         finally:
             leader.heal()
+    weir(lab, "cluster", "health")  # until it passes: a request whose answer is lost is made twice, and fails the second time
     weir(lab, "topic", "delete", "alone", "--yes")
 
 
