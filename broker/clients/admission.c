@@ -2,8 +2,9 @@
  *
  * WHY      Kafka's brokers do not listen before they are registered. Ours listen at once, since other nodes come by the same
  *          door.
- * ENDS     With the image that has this process and all voters that are alive; with the time; when the node stops. A core
- *          that has let clients in does so until its process ends.
+ * ENDS     The wait ends with the image that has this process and all voters that are alive; with the time; when the node
+ *          stops. After that no request waits here again.
+ * CUT OFF  Judged anew for each question about leaders, by the brokers that this core hears: nothing is kept.
  * OWNER    Each core has its own list. Entries live in the arenas of their requests.
  */
 #include "broker/clients/admission.h"

@@ -1,5 +1,6 @@
 /* broker/handlers/alter_partition.c: AlterPartition (KIP-497): from other nodes, never from clients. A leader says that its
- * partition has the replicas that were wanted, or a node that its replica is lost: broker/metadata/reassigned.h.
+ * partition has the replicas that were wanted, or asks for its epoch; or a node says that its replica is lost:
+ * broker/metadata/reassigned.h.
  */
 #include "schema/alter_partition.h"
 #include "broker/handlers/handler.h"

@@ -1,8 +1,9 @@
 /* broker/partition/reassign.h: the replicas of a partition become those that the metadata want.
  *
- * Metadata say which replicas are to join and to leave (broker/metadata/image.h). The one that leads has its group change
- * (broker/replica/replica.h), and tells the controller when it is done; then they are the partition's replicas, and nothing is
- * to change any more. A replica that has lost its term and vote tells the controller the same way, and is replaced.
+ * Metadata say which replicas are to join and to leave (broker/metadata/image.h). The one that leads asks the controller
+ * whether its metadata are new enough, has its group change (broker/replica/replica.h), and tells the controller when it is
+ * done; then they are the partition's replicas, and nothing is to change any more.
+ * A replica that has lost its term and vote tells the controller the same way, and is replaced.
  *
  * OWNER  The partition's core.
  */

@@ -2,6 +2,7 @@
 """Three machines in trouble: nodes are killed and paused, cut off from one another, from all, or in one direction, lose and delay
 packets, and fill their disks; now and then all of them die at once. Meanwhile a librdkafka producer and a Java one write. When
 all is well again, both come to their end, and each acknowledged record is at its place, once and in order.
+Before that, single troubles: clients must not stay with, or wait for, a node that cannot serve them.
 
     trouble_test.py [seconds]        WEIR_SEED=N repeats the choice of troubles
 """
