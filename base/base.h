@@ -49,5 +49,7 @@ COLD _Noreturn void assert_failed(const char *what, const char *file, int line);
  * pointer to const gives what the caller asks for (say `const struct conn` when only reading). */
 #define CONTAINER_OF(pointer, type, member) ((type *)((uintptr_t)(pointer)-offsetof(type, member)))
 
+enum { US_PER_MS = 1000, US_PER_S = 1000 * 1000 };
+
 #define MIN(a, b) ((a) < (b) ? (a) : (b))
 #define MAX(a, b) ((a) > (b) ? (a) : (b))

@@ -32,7 +32,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { EVENTS_MAX = 256, US_PER_S = 1000000 };
+enum { EVENTS_MAX = 256 };
 
 struct env_poller {
     int epoll, eventfd;

@@ -9,18 +9,17 @@
 
 #include "base/env_linux.h"
 #include "base/log.h"
+#include "broker/cluster/bootstrap_config.h"
+#include "broker/cluster/seeds.h"
 #include "broker/config/config.h"
 #include "broker/config/memory_shares.h"
-#include "broker/meeting.h"
 #include "broker/node_life.h"
-#include "broker/seeds.h"
 
 #include <stdio.h>
 
 enum {
     PORT_DEFAULT = 9092,
     SPIN_US = 20,
-    US_PER_MS = 1000,
     MEMORY_MIB_BITS = 20,
     MEMORY_SMALL_BYTES = 1 << 30,
 };
@@ -130,9 +129,9 @@ static enum err start(const struct node_options *options, struct node **n)
 {
     struct env_event events[2];
 
-    for (int starts = 0; starts < NODE_MENDING_STARTS_MAX; starts++) {
+    for (int starts = 0; starts < NODE_REPAIRING_STARTS_MAX; starts++) {
         TRY(node_start(*n));
-        if (!(*n)->mends) {
+        if (!(*n)->repairs) {
             return OK;
         }
         (void)env_poll(options->env, options->owner, events, (int)COUNT_OF(events), -1);
@@ -145,7 +144,7 @@ static enum err start(const struct node_options *options, struct node **n)
         TRY(node_new(options, n));
     }
     return fail(ERR_CORRUPT, "the metadata are still damaged after %d repairs: replace the disk",
-                NODE_MENDING_STARTS_MAX);
+                NODE_REPAIRING_STARTS_MAX);
 }
 
 /* The node has started; `poller` is the main thread's. */
@@ -188,12 +187,13 @@ static int live(const struct node_options *options, const char *hint, uint64_t b
 }
 
 /* The other nodes, and this node's number, which may be one that another node gives. */
-static enum err settle(struct env *env, const struct broker_options *o, struct meeting *meeting)
+static enum err settle(struct env *env, const struct broker_options *o,
+                       struct bootstrap_config *bootstrap_config)
 {
     static const struct seeds_stop stop = {env_linux_on_stop, env_linux_stop_asked};
 
-    TRY(meeting_of(env, o->config, meeting));
-    return seeds_settle(env, o->config, data_dir(o), meeting, &stop);
+    TRY(bootstrap_config_of(env, o->config, bootstrap_config));
+    return seeds_settle(env, o->config, data_dir(o), bootstrap_config, &stop);
 }
 
 static int run_in(struct env *env, const struct broker_options *o)
@@ -201,15 +201,15 @@ static int run_in(struct env *env, const struct broker_options *o)
     uint64_t began_us = env_now_us(env), files = env_linux_files_max();
     uint64_t memory = memory_bytes(o->config);
     struct network network;
-    struct meeting meeting = {.seed_count = 0};
+    struct bootstrap_config bootstrap_config = {.seed_count = 0};
     struct node_options options = {
         .env = env,
         .config = o->config,
         .data_dir = data_dir(o),
         .memory_bytes = memory,
         .files_max = files,
-        .voters = meeting.voters.at,
-        .seeds = meeting.seeds,
+        .voters = bootstrap_config.voters.at,
+        .seeds = bootstrap_config.seeds,
         .network = &network,
         .spin_us = env_linux_core_count() > 1 ? SPIN_US : 0,
     };
@@ -219,13 +219,14 @@ static int run_in(struct env *env, const struct broker_options *o)
     log_priorities(env_linux_logs_to_journal());
     options.core_count = core_count(o->config, memory);
     enum err e = check_memory(memory);
-    e = e == OK ? settle(env, o, &meeting) : e;
-    options.voter_count = meeting.voters.count;
-    options.seed_count = meeting.seed_count;
-    options.seeds_begin = meeting.begins ? &meeting.cluster : NULL;
-    options.clustered = meeting.seed_count > 0 ||
-                        voters_name_others(meeting.voters.at, meeting.voters.count,
-                                           (int32_t)config_i64(o->config, CONFIG_NODE_ID));
+    e = e == OK ? settle(env, o, &bootstrap_config) : e;
+    options.voter_count = bootstrap_config.voters.count;
+    options.seed_count = bootstrap_config.seed_count;
+    options.seeds_begin = bootstrap_config.begins ? &bootstrap_config.cluster : NULL;
+    options.clustered =
+        bootstrap_config.seed_count > 0 ||
+        voters_name_others(bootstrap_config.voters.at, bootstrap_config.voters.count,
+                           (int32_t)config_i64(o->config, CONFIG_NODE_ID));
     e = e == OK ? env_poller_new(env, &options.owner) : e;
     int code = e == OK ? live(&options, o->hint, began_us) : not_started(e);
     if (options.owner != NULL) {

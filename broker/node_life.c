@@ -15,46 +15,45 @@
 #include "broker/clients/connection.h"
 #include "broker/clients/forward.h"
 #include "broker/clients/listener.h"
+#include "broker/cluster/first_peer.h"
+#include "broker/cluster/formation.h"
+#include "broker/cluster/identity.h"
 #include "broker/config/config.h"
 #include "broker/config/config_value.h"
+#include "broker/controller/auto_create.h"
+#include "broker/controller/broker_watch.h"
+#include "broker/controller/registration.h"
 #include "broker/coordinators/group_machine.h"
-#include "broker/coordinators/marking.h"
-#include "broker/coordinators/transaction_call.h"
-#include "broker/coordinators/transaction_machine.h"
+#include "broker/coordinators/transactions/marker_sender.h"
+#include "broker/coordinators/transactions/transaction_call.h"
+#include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/core/memory_held.h"
 #include "broker/core/part.h"
-#include "broker/first_neighbour.h"
-#include "broker/formation.h"
-#include "broker/identity.h"
+#include "broker/image/image.h"
+#include "broker/image/peer_addresses.h"
 #include "broker/memory_follow.h"
-#include "broker/metadata/auto_create.h"
-#include "broker/metadata/broker_watch.h"
-#include "broker/metadata/image.h"
 #include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/metadata_fetch.h"
-#include "broker/metadata/metadata_mend.h"
-#include "broker/metadata/neighbours.h"
-#include "broker/metadata/registration.h"
+#include "broker/metadata/metadata_repair.h"
 #include "broker/metrics/metrics_door.h"
 #include "broker/partition/fetch_part.h"
 #include "broker/partition/fetch_session.h"
-#include "broker/partition/leader_news.h"
-#include "broker/partition/leads.h"
+#include "broker/partition/leader_updates.h"
+#include "broker/partition/leadership.h"
 #include "broker/partition/machine.h"
+#include "broker/partition/maintenance.h"
 #include "broker/partition/marker_call.h"
-#include "broker/partition/pace.h"
-#include "broker/partition/reassign.h"
-#include "broker/partition/upkeep.h"
+#include "broker/partition/reassignment_apply.h"
+#include "broker/partition/throttle.h"
 #include "broker/peers/peers.h"
-#include "broker/replica/group.h"
+#include "broker/replica/raft_group.h"
 #include "schema/dispatch.h"
 #include "storage/store.h"
 
 #include <stdio.h>
 
 enum {
-    US_PER_MS = 1000,
     READ_LANE_WIDTH = 4,
     SLOW_LANE_WIDTH = 1,
 };
@@ -66,21 +65,21 @@ enum {
 static const struct core_part parts[] = {
     {.stop_entry = listeners_stop},
     {.stop_entry = metrics_door_stop},
-    {.turn_end = leader_news_send, /* before what it sends by */
-     .image_changed = leader_news_image_changed,
-     .free = leader_news_free},
-    {.open = neighbours_open, .image_changed = neighbours_image_changed},
+    {.turn_end = leader_updates_send, /* before what it sends by */
+     .image_changed = leader_updates_image_changed,
+     .free = leader_updates_free},
+    {.open = peer_addresses_open, .image_changed = peer_addresses_image_changed},
     {.open = formation_open, .image_changed = formation_image_changed, .free = formation_free},
-    {.free = formation_desk_free},
-    {.adopt = first_neighbour_adopt, .free = first_neighbour_free},
+    {.free = formation_state_free},
+    {.adopt = first_peer_adopt, .free = first_peer_free},
     {.turn = peers_turn,
      .turn_end = peers_turn_end,
      .adopt = peers_adopt,
      .let_go = peers_let_go,
      .free = peers_free},
-    {.free = reassign_free},
-    {.free = pace_free},
-    {.open = leads_open, .retired = leads_handed_over, .free = leads_free},
+    {.free = reassignment_apply_free},
+    {.free = throttle_free},
+    {.open = leadership_open, .retired = leadership_transferred, .free = leadership_free},
     {.open = partitions_open, .image_changed = partitions_image_changed, .free = partitions_close},
     {.image_changed = machines_image_changed, .stop = machines_stop, .free = machines_close},
     {.free = markings_free},
@@ -102,7 +101,7 @@ static const struct core_part parts[] = {
     {.image_changed = broker_watch_image_changed,
      .stop = broker_watch_say_farewell,
      .free = broker_watch_free},
-    {.image_changed = members_image_changed, .retired = members_lead_handed_over},
+    {.image_changed = members_image_changed, .retired = members_leadership_transferred},
     {.free = fetch_sessions_free},
     {.free = metadata_close},
     {.free = metrics_door_free},
@@ -111,28 +110,28 @@ static const struct core_part parts[] = {
 };
 
 /* In their place, in a start that only mends the metadata. */
-static const struct core_part mending_parts[] = {
-    {.open = neighbours_open},
+static const struct core_part repairing_parts[] = {
+    {.open = peer_addresses_open},
     {.turn = peers_turn, .turn_end = peers_turn_end, .let_go = peers_let_go, .free = peers_free},
-    {.open = metadata_mend_open, .stop = metadata_mend_stop, .free = metadata_mend_stop},
+    {.open = metadata_repair_open, .stop = metadata_repair_stop, .free = metadata_repair_stop},
     {.free = metadata_close},
     {.free = replicas_free},
 };
 
 static const struct machine_kind *const machines[] = {&group_machine, &transaction_machine};
 
-static const struct peer_taker takers[] = {
+static const struct peer_handler takers[] = {
     {.kind = PEER_CONTROLLER, .asked = forward_asked, .changed = broker_watch_peer_changed},
     {.kind = PEER_FAREWELL, .take = broker_watch_take_farewell},
     {.kind = PEER_PRODUCE, .asked = forward_produce_asked},
     {.kind = PEER_SNAPSHOT, .asked = metadata_snapshot_asked},
-    {.kind = PEER_RAFT, .take = groups_take, .changed = groups_peer_changed},
+    {.kind = PEER_RAFT, .take = raft_groups_take, .changed = raft_groups_peer_changed},
     {.kind = PEER_FORMATION, .asked = formation_asked, .changed = formation_peer_changed},
-    {.kind = PEER_REST, .take = groups_rest_take},
-    {.kind = PEER_MEND, .asked = groups_asked},
+    {.kind = PEER_REST, .take = raft_groups_quiesce_take},
+    {.kind = PEER_REPAIR, .asked = raft_groups_asked},
     {.kind = PEER_MARKER, .asked = marker_asked},
     {.kind = PEER_TRANSACTION, .asked = transaction_asked},
-    {.kind = PEER_LEADERS, .take = leader_news_take, .changed = leader_news_peer_changed},
+    {.kind = PEER_LEADERS, .take = leader_updates_take, .changed = leader_updates_peer_changed},
 };
 
 static uint64_t us_of_ms(int64_t ms)
@@ -178,7 +177,7 @@ enum err node_new(const struct node_options *options, struct node **out)
     n->machines = machines;
     n->machine_count = COUNT_OF(machines);
     n->peer_takers = takers;
-    n->peer_taker_count = COUNT_OF(takers);
+    n->peer_handler_count = COUNT_OF(takers);
     n->broker_id = (int32_t)config_i64(options->config, CONFIG_NODE_ID);
     n->is_broker = config_list_has(config_text(n->config, CONFIG_PROCESS_ROLES), BYTES("broker"));
     n->is_controller =
@@ -214,9 +213,9 @@ static void store_state(void *context, enum err e)
         log_error("disk failed", "core=%d error=%s detail=\"%s\"", c->index, err_name(e),
                   err_crumb());
         if (e == ERR_NOSPACE) {
-            upkeep_make_room(c);
+            maintenance_make_room(c);
         }
-        groups_disk_refuses(c);
+        raft_groups_disk_refuses(c);
     }
 }
 
@@ -319,10 +318,10 @@ static enum err logs_open(struct node *n)
         TRY(store_start(n, n->cores[i]));
     }
     TRY(metadata_open(zero, bytes_of(id.cluster_id)));
-    if (n->mends) {
-        n->parts = mending_parts;
-        n->part_count = COUNT_OF(mending_parts);
-        n->peer_taker_count = 0;
+    if (n->repairs) {
+        n->parts = repairing_parts;
+        n->part_count = COUNT_OF(repairing_parts);
+        n->peer_handler_count = 0;
         store_recover_keep_others(n->recovery);
     }
     if (n->options.clustered) {
@@ -447,7 +446,7 @@ enum err node_start(struct node *n)
     if (n->has_data) {
         TRY(data_open(n));
     }
-    if (!n->mends) {
+    if (!n->repairs) {
         TRY(connections_start(n));
         TRY(listen(n));
     }

@@ -14,7 +14,7 @@
 #include "broker/core/node.h"
 
 /* A disk that needs more starts than this does not keep what is written to it. */
-enum { NODE_MENDING_STARTS_MAX = 100 };
+enum { NODE_REPAIRING_STARTS_MAX = 100 };
 
 /* ERR_NOMEM, ERR_USAGE. The options' config and env outlive the node. */
 enum err node_new(const struct node_options *options, struct node **out);

@@ -2,7 +2,7 @@
  * anything is appended: the verdicts and error codes of Kafka 4.4 (the order of the questions, and the few
  * places where we are stricter, stand in the .c file).
  *
- * Sequence numbers and epochs of producers are not judged here (storage/producers.h does), nor whether the
+ * Sequence numbers and epochs of producers are not judged here (storage/producers/producers.h does), nor whether the
  * topic is there or may be written to.
  */
 #pragma once

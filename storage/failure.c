@@ -4,7 +4,7 @@
  *          calls the pages clean. The next start writes them again from the journal. Until then the log takes
  *          nothing, and the other logs of the core must not wait for it.
  * ASIDE    Journal files with its entries cannot be used again, and the journal has room for a few files only. So as
- *          soon as none of its entries is on its way, a job copies them into a file of their own (aside.c), and
+ *          soon as none of its entries is on its way, a job copies them into a file of their own (quarantine.c), and
  *          the journal goes on without them.
  * BOUND    Files set aside may take as much as the journal itself. What does not fit, or cannot be written, leaves the
  *          core nothing but to refuse appends to all its logs until the next start. A full disk is tried again.
@@ -13,7 +13,7 @@
  */
 #include "base/log.h"
 #include "base/mem.h"
-#include "storage/aside.h"
+#include "storage/journal/quarantine.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
@@ -89,25 +89,25 @@ void plog_fail(struct plog *l, const char *why)
 
 /* -- setting aside -- */
 
-struct aside_job {
+struct quarantine_job {
     struct store_job job;
-    struct aside_order order;
+    struct quarantine_order order;
 };
 
-static void aside_work(struct store_job *j)
+static void quarantine_work(struct store_job *j)
 {
-    j->err = aside_copy(j->env, &CONTAINER_OF(j, struct aside_job, job)->order);
+    j->err = quarantine_copy(j->env, &CONTAINER_OF(j, struct quarantine_job, job)->order);
 }
 
-static void aside_drop(struct store_job *j)
+static void quarantine_drop(struct store_job *j)
 {
-    struct aside_job *x = CONTAINER_OF(j, struct aside_job, job);
+    struct quarantine_job *x = CONTAINER_OF(j, struct quarantine_job, job);
 
-    aside_order_deinit(&x->order);
+    quarantine_order_deinit(&x->order);
     mem_free(x);
 }
 
-static bool ordered(const struct aside_order *o, const struct plog *l)
+static bool ordered(const struct quarantine_order *o, const struct plog *l)
 {
     for (size_t i = 0; i < o->key_count; i++) {
         if (plog_key_equal(&o->keys[i], &l->key)) {
@@ -117,13 +117,13 @@ static bool ordered(const struct aside_order *o, const struct plog *l)
     return false;
 }
 
-static void aside_done(struct store *s, struct store_job *j)
+static void quarantine_done(struct store *s, struct store_job *j)
 {
-    const struct aside_order *o = &CONTAINER_OF(j, struct aside_job, job)->order;
+    const struct quarantine_order *o = &CONTAINER_OF(j, struct quarantine_job, job)->order;
 
-    s->aside_busy = false;
+    s->quarantine_busy = false;
     if (j->err == OK) {
-        s->aside_bytes += o->bytes;
+        s->quarantine_bytes += o->bytes;
         list_for_each (&s->stranded, link) {
             struct plog *l = CONTAINER_OF(link, struct plog, stranded_link);
 
@@ -135,7 +135,7 @@ static void aside_done(struct store *s, struct store_job *j)
     } else {
         store_flush_failed(s, j->err, "journal of failed logs");
     }
-    aside_drop(j);
+    quarantine_drop(j);
 }
 
 /* Entries on their way are waited for: the copy must hold the last one. */
@@ -145,7 +145,7 @@ static bool is_still(const struct plog *l)
            !list_linked(&l->failed_link);
 }
 
-static enum err aside_fill(struct store *s, struct aside_order *o)
+static enum err quarantine_fill(struct store *s, struct quarantine_order *o)
 {
     const struct journal *j = &s->journal;
     uint64_t from = UINT64_MAX;
@@ -154,7 +154,7 @@ static enum err aside_fill(struct store *s, struct aside_order *o)
         const struct plog *l = CONTAINER_OF(link, struct plog, stranded_link);
 
         if (is_still(l)) {
-            TRY(aside_order_key(o, &l->key));
+            TRY(quarantine_order_key(o, &l->key));
             from = MIN(from, l->stranded_from);
         }
     }
@@ -162,33 +162,33 @@ static enum err aside_fill(struct store *s, struct aside_order *o)
         const struct journal_file *f = CONTAINER_OF(link, struct journal_file, link);
 
         if (o->key_count > 0 && f->generation >= from) {
-            TRY(aside_order_file(o, j, f->number));
+            TRY(quarantine_order_file(o, j, f->number));
         }
     }
     o->last_end = j->current == NULL ? UINT64_MAX : (j->busy ? j->write.position : j->position);
     o->incarnation = j->incarnation;
     o->core = j->core;
-    o->number = ++s->aside_count;
-    o->bytes_max = j->bytes_max - MIN(j->bytes_max, s->aside_bytes);
+    o->number = ++s->quarantine_count;
+    o->bytes_max = j->bytes_max - MIN(j->bytes_max, s->quarantine_bytes);
     return OK;
 }
 
-void aside_run(struct store *s)
+void quarantine_run(struct store *s)
 {
-    if (list_empty(&s->stranded) || s->aside_busy || store_refusal(s) != OK) {
+    if (list_empty(&s->stranded) || s->quarantine_busy || store_refusal(s) != OK) {
         return;
     }
-    struct aside_job *x = mem_zalloc(1, sizeof(*x));
+    struct quarantine_job *x = mem_zalloc(1, sizeof(*x));
     if (x == NULL) {
         return; /* with the next turn */
     }
-    x->job =
-        (struct store_job){.work = aside_work, .done = aside_done, .drop = aside_drop, .store = s};
-    aside_order_init(&x->order, s->journal_dir);
-    if (aside_fill(s, &x->order) != OK || x->order.key_count == 0) {
-        aside_drop(&x->job);
+    x->job = (struct store_job){
+        .work = quarantine_work, .done = quarantine_done, .drop = quarantine_drop, .store = s};
+    quarantine_order_init(&x->order, s->journal_dir);
+    if (quarantine_fill(s, &x->order) != OK || x->order.key_count == 0) {
+        quarantine_drop(&x->job);
         return;
     }
-    s->aside_busy = true;
+    s->quarantine_busy = true;
     store_submit(s, s->flush_lane, &x->job);
 }

@@ -17,8 +17,8 @@
  */
 #include "base/mem.h"
 #include "storage/direct.h"
+#include "storage/recovery/witness.h"
 #include "storage/storage_internal.h"
-#include "storage/witness.h"
 
 #include <stdio.h>
 

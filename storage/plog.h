@@ -5,7 +5,7 @@
  *          Nothing is created before the first append is flushed: an idle partition costs no file. The
  *          topic id in the path makes a re-created topic another directory, so deletion never races.
  * WRITING  plog_append() copies the batches into the tail chunk, stamps offset and leader epoch, and puts
- *          them into the core's journal (storage/journal.h). The ticket it returns completes when the
+ *          them into the core's journal (storage/journal/journal.h). The ticket it returns completes when the
  *          journal group is synced; then plog_durable_end() passes the batch and config.on_durable is
  *          called. Segment files are filled lazily from the chunks, only with what is durable already,
  *          and synced before the journal file that covers them is recycled.
@@ -26,7 +26,7 @@
 #include "base/uuid.h"
 #include "protocol/record_batch.h"
 #include "storage/chunk.h"
-#include "storage/producers.h"
+#include "storage/producers/producers.h"
 
 struct plog;
 struct store;
@@ -56,8 +56,8 @@ struct plog_config {
      * plog_written_end() were taken back (plog_end() says which), and nothing past plog_durable_end() will be durable
      * soon. Called from store_job_done(), never inside an append. */
     void (*on_durable)(void *context, struct plog *l, enum err e);
-    /* Of a log that other replicas have too (plog_mend() in plog_raft.h). ERR_CORRUPT: a read has met damage in its files.
-     * Then, of a plog_mend(): OK, or why the bytes could not be put in their place. May be NULL. */
+    /* Of a log that other replicas have too (plog_repair() in plog_raft.h). ERR_CORRUPT: a read has met damage in its files.
+     * Then, of a plog_repair(): OK, or why the bytes could not be put in their place. May be NULL. */
     void (*on_damage)(void *context, enum err e);
     void *context;
 };

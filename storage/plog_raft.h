@@ -117,14 +117,14 @@ struct plog_origin {
 enum err plog_reset(struct plog *l, const struct plog_origin *o, uint64_t *ticket);
 /* Where a read has met damage in the files; false: nowhere, or it was mended. It is in the first entries behind `index`. */
 bool plog_damage(const struct plog *l, uint64_t *index);
-/* Did plog_scan() end at bytes that plog_mend() can replace? Not where the end of the log is hidden. */
+/* Did plog_scan() end at bytes that plog_repair() can replace? Not where the end of the log is hidden. */
 bool plog_scan_met_damage(const struct plog *l);
 /* Looks for that damage as if a read had met it: on_damage() tells. May be called again. */
 void plog_look_for_damage(struct plog *l);
 /* Puts a peer's bytes in place of the damaged ones: whole entries from that boundary on, committed ones only, the more the
  * better. They are copied; the configuration's on_damage() tells the end: ERR_NOT_FOUND, they do not fit there. ERR_AGAIN:
  * there is nothing to mend now, and a read will tell if there still is damage; ERR_NOMEM. */
-enum err plog_mend(struct plog *l, struct bytes entries);
+enum err plog_repair(struct plog *l, struct bytes entries);
 
 /* Of this log, for a follower that is to begin at plog_bound_first(). `memory` gets the producers and nothing else; the
  * configuration is a view, valid until the log changes. ERR_LIMIT, ERR_NOMEM. */

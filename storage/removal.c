@@ -4,7 +4,7 @@
  *          not need the delay: they hold the segment they read, and its descriptor.
  * ORDER    The log start above a file is durable when it comes here (plog_drop_old), so a crash may leave it or not: a start
  *          removes what lies below the log start.
- * PACE     One file after the other, in steps (nameless.c), with rests in between: the disk may be busy with each.
+ * PACE     One file after the other, in steps (unlinked_file.c), with rests in between: the disk may be busy with each.
  * LATE     Logs must not outrun their retention. So a file that should have gone LATE_US ago goes without rests, and each
  *          step frees CATCH_UP times what was appended since the last one: on a busy disk there are few steps in a second.
  * READ     A file that a job still uses keeps its bytes: it goes at once, with the last descriptor.
@@ -17,7 +17,7 @@
 
 #include <stdio.h>
 
-enum { US_PER_MS = 1000, REST = 7, CATCH_UP = 2, LATE_US = 60 * 1000 * 1000 };
+enum { REST = 7, CATCH_UP = 2, LATE_US = 60 * 1000 * 1000 };
 #define DELAY_MS_MAX (INT64_MAX / (4 * US_PER_MS))
 
 struct removal {
@@ -29,9 +29,9 @@ struct removal {
 
 struct removal_job {
     struct store_job job;
-    struct removal *next; /* NULL: the nameless file is shortened */
-    struct nameless file; /* what is left of it */
-    uint64_t more;        /* bytes to free, beside those of a step */
+    struct removal *next;      /* NULL: the nameless file is shortened */
+    struct unlinked_file file; /* what is left of it */
+    uint64_t more;             /* bytes to free, beside those of a step */
     uint64_t took_us;
 };
 
@@ -73,7 +73,7 @@ enum err removal_add(const struct plog *l, const struct segment *g, int64_t dela
 
 /* -- on a helper -- */
 
-static enum err remove_one(struct env *env, const struct removal *r, struct nameless *left)
+static enum err remove_one(struct env *env, const struct removal *r, struct unlinked_file *left)
 {
     char index[ENV_PATH_BYTES];
 
@@ -81,7 +81,7 @@ static enum err remove_one(struct env *env, const struct removal *r, struct name
                    r->path);
     (void)env_unlink(env, index);
     enum err e =
-        r->step == 0 ? env_unlink(env, r->path) : nameless_make(env, r->path, r->step, left);
+        r->step == 0 ? env_unlink(env, r->path) : unlinked_file_make(env, r->path, r->step, left);
     return e == ERR_NOT_FOUND ? OK : e; /* its topic may be deleted */
 }
 
@@ -93,7 +93,7 @@ static void removal_work(struct store_job *j)
     if (x->next != NULL) {
         j->err = remove_one(j->env, x->next, &x->file);
     } else {
-        nameless_shrink(j->env, &x->file, x->more);
+        unlinked_file_shrink(j->env, &x->file, x->more);
     }
     x->took_us = env_now_us(j->env) - begin_us;
 }
@@ -116,7 +116,7 @@ static void removal_done(struct store *s, struct store_job *j)
     struct removal_job *x = CONTAINER_OF(j, struct removal_job, job);
 
     s->removing = false;
-    s->nameless = x->file;
+    s->unlinked_file = x->file;
     x->file.file = -1;
     s->removal_rests_us = env_now_us(s->env) + (s->removal_late ? 0 : REST * x->took_us);
     if (j->err != OK) {
@@ -141,16 +141,16 @@ void removal_run(struct store *s)
     }
     x->job = (struct store_job){
         .work = removal_work, .done = removal_done, .drop = removal_drop, .store = s};
-    x->file = s->nameless;
-    s->nameless.file = -1;
+    x->file = s->unlinked_file;
+    s->unlinked_file.file = -1;
     if (x->file.file < 0) {
         x->next = removal_of(list_take(&s->removals));
         s->removal_due_us = x->next->due_us;
     }
     s->removal_late = full || s->now_us > s->removal_due_us + LATE_US;
     if (s->removal_late) {
-        x->more =
-            full ? NAMELESS_HURRY_BYTES : CATCH_UP * (s->stats.append_bytes - s->removal_appended);
+        x->more = full ? UNLINKED_FILE_HURRY_BYTES
+                       : CATCH_UP * (s->stats.append_bytes - s->removal_appended);
     }
     if (x->next == NULL || !s->removal_late) {
         s->removal_appended = s->stats.append_bytes;
@@ -164,7 +164,7 @@ uint64_t removal_deadline_us(const struct store *s)
     if (s->removing) {
         return UINT64_MAX;
     }
-    if (s->nameless.file >= 0) {
+    if (s->unlinked_file.file >= 0) {
         return s->removal_rests_us;
     }
     return list_empty(&s->removals)
@@ -193,7 +193,7 @@ void removals_free(struct store *s)
     while (!list_empty(&s->removals)) {
         mem_free(removal_of(list_take(&s->removals)));
     }
-    if (s->nameless.file >= 0) {
-        (void)env_close(s->env, s->nameless.file);
+    if (s->unlinked_file.file >= 0) {
+        (void)env_close(s->env, s->unlinked_file.file);
     }
 }

@@ -5,8 +5,8 @@
 
 #include "base/env.h"
 #include "base/list.h"
-#include "storage/checkpoint.h"
 #include "storage/index.h"
+#include "storage/recovery/checkpoint.h"
 
 struct plog;
 struct store;

@@ -146,7 +146,7 @@ enum err flush_all_now(struct store *s)
         TRY(flush_log_now(CONTAINER_OF(link, struct plog, link)));
     }
     sync_start(s);
-    aside_run(s);
+    quarantine_run(s);
     TRY(store_refusal(s));
     if (sync_oldest_needed(s) != UINT64_MAX) {
         return fail(ERR_NOMEM, "a log could not be flushed");

@@ -7,14 +7,14 @@
  */
 #pragma once
 
-#include "storage/checkpoint.h"
-#include "storage/journal.h"
-#include "storage/nameless.h"
+#include "storage/journal/journal.h"
+#include "storage/journal/sync_set.h"
 #include "storage/plog_raft.h"
+#include "storage/recovery/checkpoint.h"
 #include "storage/reserve.h"
 #include "storage/segment.h"
 #include "storage/store.h"
-#include "storage/sync_set.h"
+#include "storage/unlinked_file.h"
 
 #include "base/hash_map.h"
 
@@ -106,7 +106,7 @@ static inline uint64_t segment_index(const struct segment *g)
     return (uint64_t)g->summary.base_offset + g->delta;
 }
 
-/* Damage in a file that a read has met (plog_mend.c). */
+/* Damage in a file that a read has met (plog_repair.c). */
 struct damage_place {
     uint64_t position; /* in the segment */
     int64_t offset;    /* that the batch there must have */
@@ -184,7 +184,7 @@ struct plog {
     bool note_lost;   /* plog_note_lost() */
     bool end_lost;    /* plog_end_was_lost() */
     bool file_lost;   /* plog_file_was_lost() */
-    bool folder_lost; /* storage/witness.h */
+    bool folder_lost; /* storage/recovery/witness.h */
     bool blind;       /* it failed while it was opened: what it holds is not known */
     struct list_link
         stranded_link;         /* store.stranded: only the journal surely has its last entries */
@@ -240,22 +240,22 @@ struct store {
     uint64_t now_us, retry_us, idle_us;
     uint64_t start_us;  /* when the store was made */
     uint64_t kept_from; /* journal generation of logs closed before they were flushed; 0: none */
-    bool sync_busy, aside_busy, trying, inline_jobs;
+    bool sync_busy, quarantine_busy, trying, inline_jobs;
     bool told_written;         /* logs were told so of the group that is not synced yet */
     bool files_wanted;         /* a flush waits for a descriptor, hence for a sync */
     uint32_t opening, closing; /* descriptors of segments on their way */
-    uint32_t aside_count;      /* files with entries of failed logs */
-    uint64_t aside_bytes;
+    uint32_t quarantine_count; /* files with entries of failed logs */
+    uint64_t quarantine_bytes;
     char cause[160];             /* of the newest failure */
     bool group_ended, gathering; /* since the last commit; the open group waits for the next one */
     bool memory_wanted;          /* an append was turned away because too much is dirty */
     size_t state_bytes, state_bytes_max; /* of all logs: samples, producers, segments */
     struct reserve reserve;
-    struct list removals;      /* struct removal: files to be removed, by time */
-    struct nameless nameless;  /* the one that is being removed */
-    uint64_t removal_rests_us; /* until then */
-    uint64_t removal_due_us;   /* of that file */
-    uint64_t removal_appended; /* stats.append_bytes when a step last made up for them */
+    struct list removals;               /* struct removal: files to be removed, by time */
+    struct unlinked_file unlinked_file; /* the one that is being removed */
+    uint64_t removal_rests_us;          /* until then */
+    uint64_t removal_due_us;            /* of that file */
+    uint64_t removal_appended;          /* stats.append_bytes when a step last made up for them */
     bool removing, removal_late;
     struct compaction *compaction; /* of one log at a time; NULL: none */
     size_t lent_bytes;             /* store_memory_lend() */
@@ -368,12 +368,12 @@ bool plog_entry_of(const struct plog *l, const struct batch_header *h, struct pl
 /* The boundary before the first segment. */
 uint64_t raft_first_index(const struct plog *l);
 
-/* plog_mend.c */
+/* plog_repair.c */
 /* A read that began at `from` did not get to the offset `target`. */
 void plog_damage_met(struct plog *l, struct segment *g, const struct damage_place *from,
                      int64_t target);
 
-/* header_mend.c: what the header of a segment was, with the configuration that is known to have been in force, and without. */
+/* header_repair.c: what the header of a segment was, with the configuration that is known to have been in force, and without. */
 struct segment_header_anew {
     int64_t base;
     bool sure; /* which of them it was */
@@ -506,7 +506,7 @@ enum err plog_refusal(const struct plog *l);
 /* Why it can't be cut. A cut frees space, so a full disk is no reason. */
 enum err plog_cut_refusal(const struct plog *l);
 /* Copies the entries of failed logs out of the journal, so that it can go on without them. */
-void aside_run(struct store *s);
+void quarantine_run(struct store *s);
 
 /* removal.c: files of segments below the log start. */
 /* Its files go after the delay. ERR_NOMEM. */
@@ -565,7 +565,7 @@ enum err segment_index_want(struct segment *g, struct store *s, struct read_wait
 
 /* Journal files of cores that do not exist. They have their name only when all of them is synced. */
 enum {
-    CORE_ASIDE = 1 << 16, /* aside.c */
+    CORE_ASIDE = 1 << 16, /* quarantine.c */
     CORE_LAST = 1 << 17,  /* last_group.c */
 };
 

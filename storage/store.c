@@ -18,13 +18,7 @@
 
 #include <stdio.h>
 
-enum {
-    US_PER_MS = 1000,
-    IDLE_US = 1000000,
-    DRAIN_EVENTS = 64,
-    DRAIN_TRIES = 1000,
-    DRAIN_WAIT_US = 10000
-};
+enum { IDLE_US = 1000000, DRAIN_EVENTS = 64, DRAIN_TRIES = 1000, DRAIN_WAIT_US = 10000 };
 
 /* -- jobs -- */
 
@@ -175,7 +169,7 @@ void store_commit(struct store *s, uint64_t now_us)
 {
     s->now_us = now_us;
     commit_try_again(s);
-    aside_run(s);
+    quarantine_run(s);
     reserve_run(s);
     removal_run(s);
     compaction_run(s);
@@ -261,7 +255,7 @@ enum err store_new(const struct store_config *config, struct store **out)
     s->start_us = env_now_us(s->env);
     s->recovery = config->recovery;
     s->state_bytes_max = SIZE_MAX;
-    s->lock = s->nameless.file = -1;
+    s->lock = s->unlinked_file.file = -1;
     s->files_max = (size_t)(config->files_max > 0 ? MAX(config->files_max, (int)STORE_FILES_MIN)
                                                   : (int)STORE_FILES_DEFAULT);
     (void)snprintf(s->data_dir, sizeof(s->data_dir), "%s", s->recovery->data_dir);

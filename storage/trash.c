@@ -10,8 +10,8 @@
  *          may be making it at that moment: log_dirs_make() expects that.
  */
 #include "base/mem.h"
+#include "storage/recovery/witness.h"
 #include "storage/storage_internal.h"
-#include "storage/witness.h"
 
 #include <stdio.h>
 

@@ -4,7 +4,7 @@
  * OWNER    The main thread; the environment outlives the command.
  */
 #include "base/env_linux.h"
-#include "tools/cli.h"
+#include "tools/cli/cli.h"
 
 #include <stdio.h>
 

@@ -26,14 +26,15 @@ LAYERS = {
     "tests": {"base", "protocol", "schema", "raft", "storage", "broker", "tools", "tests"},
 }
 # The folder of broker/ on which each of the others stands: it may include that one, and what that one may include.
-# The files of broker/ itself put a node together and include all of them.
-STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "metadata": "replica", "partition": "metadata", "clients": "metadata",
-             "coordinators": "partition", "metrics": "coordinators", "handlers": "coordinators"}
+# The files of broker/ itself and of broker/cluster/ put a node together and include all of them.
+STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "replica", "metadata": "image", "controller": "metadata",
+             "partition": "controller", "clients": "controller", "coordinators": "partition", "metrics": "coordinators",
+             "handlers": "coordinators"}
 LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|wire|varint)\.h",
                "tools": r"broker/(broker_main|config/config|config/config_value)\.h"}  # `weir broker`
 
 # Calls with the files they may stand in, and what others use instead; tests/ obeys the last two rows only.
-ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/(core/)?mailbox|broker/(metadata/)?(image(_tree)?|leaders)|base/(env_linux\w*|log))\.[ch]"  # image: any core counts
+ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/(core/)?mailbox|broker/image/(image(_tree)?|leaders)|base/(env_linux\w*|log))\.[ch]"  # image: any core counts
 CALLS = [
     ("clock_gettime gettimeofday time usleep sleep nanosleep timerfd_create", ENV, "env_now_us, env_wall_ms"),
     ("rand srand rand_r random srandom drand48 getrandom", ENV, "env_random"),
@@ -110,7 +111,7 @@ def broker_sees(path, name):
     folder, target = path.split("/")[1], name.split("/")[1]
     while folder != target and folder in STANDS_ON:
         folder = STANDS_ON[folder]
-    return folder == target or path.count("/") == 1
+    return folder == target or path.count("/") == 1 or path.startswith("broker/cluster/")
 
 
 def check_includes(path, lines):

@@ -11,8 +11,8 @@
 
 #include "broker/clients/connection.h"
 #include "broker/clients/dispatch.h"
+#include "broker/controller/registration.h"
 #include "broker/core/node.h"
-#include "broker/metadata/registration.h"
 #include "broker/peers/peers.h"
 #include "schema/apis.h"
 

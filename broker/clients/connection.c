@@ -14,7 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/node.h"
-#include "broker/metadata/image.h"
+#include "broker/image/image.h"
 
 enum {
     LOG_LINES = 5,

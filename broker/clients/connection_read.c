@@ -157,10 +157,10 @@ static void begin_frame(struct connection *c, size_t size, struct bytes there, s
 /* What begins with a size that no request has may not be a client: then the socket changes hands. */
 static bool give_away(struct connection *c, struct bytes received)
 {
-    struct core_stranger s = {.socket = c->socket.socket,
-                              .peer = &c->peer,
-                              .listener = c->listener,
-                              .received = received};
+    struct core_handoff s = {.socket = c->socket.socket,
+                             .peer = &c->peer,
+                             .listener = c->listener,
+                             .received = received};
 
     if (c->moved != received.len) {
         return false; /* it has sent requests */

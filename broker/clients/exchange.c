@@ -14,7 +14,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "broker/clients/connection.h"
-#include "broker/metadata/image.h"
+#include "broker/image/image.h"
 
 enum { FREE_EXCHANGES_MAX = 64, FRAME_IN_ARENA_MAX = 1024 };
 

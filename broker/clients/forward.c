@@ -10,8 +10,8 @@
  */
 #include "broker/clients/forward.h"
 
-#include "broker/metadata/controller_call.h"
-#include "broker/metadata/image.h"
+#include "broker/controller/controller_call.h"
+#include "broker/image/image.h"
 #include "protocol/frame.h"
 #include "schema/alter_configs.h"
 #include "schema/dispatch.h"

@@ -2,7 +2,7 @@
  *
  * Those for the controller have a flag in their row (schema/dispatch.h). The client's frame goes to the controller, is served
  * there like any other request, and the frame of its answer goes to the client. Batches for the leader of a partition come by
- * broker/partition/pass_on.h.
+ * broker/partition/produce_forward.h.
  */
 #pragma once
 
@@ -14,8 +14,8 @@
 bool forward_request(struct exchange *e, struct bytes frame);
 
 /* On the controller, and on the core of a partition: for the table of takers in broker/node_life.c. */
-void forward_asked(struct core *zero, const struct peer_message *m, struct peer_question *q);
+void forward_asked(struct core *zero, const struct peer_message *m, struct peer_request *q);
 void forward_produce_asked(struct core *owner, const struct peer_message *m,
-                           struct peer_question *q);
+                           struct peer_request *q);
 /* No core runs any more: the memory of requests that were being served for others. */
 void forward_free(struct core *c);

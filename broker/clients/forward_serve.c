@@ -9,8 +9,8 @@
 #include "base/mem.h"
 #include "broker/clients/connection.h"
 #include "broker/clients/forward.h"
+#include "broker/controller/controller_call.h"
 #include "broker/core/node.h"
-#include "broker/metadata/controller_call.h"
 #include "broker/metadata/metadata.h"
 #include "protocol/frame.h"
 #include "schema/dispatch.h"
@@ -20,7 +20,7 @@ struct served {
     struct list_link link; /* core->forwarded */
     struct arena arena;
     const struct dispatch_row *row;
-    struct peer_question *question;
+    struct peer_request *question;
     size_t charged;
     bool tells_version; /* of the metadata, behind the frame */
 };
@@ -37,7 +37,7 @@ static void served_free(struct core *c, struct served *s)
     mem_free(s);
 }
 
-static void answer_status(struct core *c, struct peer_question *q, enum controller_status status)
+static void answer_status(struct core *c, struct peer_request *q, enum controller_status status)
 {
     uint8_t byte = (uint8_t)status;
 
@@ -115,7 +115,7 @@ static bool decode(struct served *s, struct bytes frame, enum peer_kind kind)
     return message_read(&r, &s->arena, s->row->api->request, f.version, s->rq.in) == OK;
 }
 
-static struct served *served_new(struct core *c, struct peer_question *q, size_t frame_bytes)
+static struct served *served_new(struct core *c, struct peer_request *q, size_t frame_bytes)
 {
     struct budget *budget = &c->connections->budget;
     size_t charged = sizeof(struct served) + frame_bytes;
@@ -141,7 +141,7 @@ static struct served *served_new(struct core *c, struct peer_question *q, size_t
     return s;
 }
 
-static void serve(struct core *c, const struct peer_message *m, struct peer_question *q)
+static void serve(struct core *c, const struct peer_message *m, struct peer_request *q)
 {
     struct bytes frame = m->body_count == 0 ? BYTES("") : m->body[0];
     struct served *s = served_new(c, q, frame.len);
@@ -166,7 +166,7 @@ static void serve(struct core *c, const struct peer_message *m, struct peer_ques
     request_release(&s->rq);
 }
 
-void forward_asked(struct core *zero, const struct peer_message *m, struct peer_question *q)
+void forward_asked(struct core *zero, const struct peer_message *m, struct peer_request *q)
 {
     if (metadata_decides(zero) && !controller_is_elsewhere(zero)) {
         serve(zero, m, q);
@@ -175,8 +175,7 @@ void forward_asked(struct core *zero, const struct peer_message *m, struct peer_
     }
 }
 
-void forward_produce_asked(struct core *owner, const struct peer_message *m,
-                           struct peer_question *q)
+void forward_produce_asked(struct core *owner, const struct peer_message *m, struct peer_request *q)
 {
     serve(owner, m, q);
 }

@@ -2,7 +2,7 @@
  *
  * One table (config.def) makes everything: parsing, checks, DescribeConfigs, help. The order is defaults <
  * file < environment (KAFKA_*) < --set; a struct config never changes once the node runs, so every core
- * may read it. What is changed while it runs lies above it: broker/metadata/config_view.h.
+ * may read it. What is changed while it runs lies above it: broker/image/config_view.h.
  */
 #pragma once
 

@@ -7,7 +7,7 @@
  */
 #include "broker/config/descriptors.h"
 
-#include "storage/journal.h"
+#include "storage/journal/journal.h"
 
 enum {
     JOURNAL_FILES_MIN = 8,

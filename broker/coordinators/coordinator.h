@@ -20,7 +20,7 @@
 #include "broker/config/config.h"
 #include "broker/core/memory_held.h"
 #include "broker/core/metrics.h"
-#include "broker/metadata/image.h"
+#include "broker/image/image.h"
 #include "protocol/batch_builder.h"
 #include "protocol/record.h"
 #include "schema/errors.h"

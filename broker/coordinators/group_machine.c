@@ -7,9 +7,9 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/controller/topic_plan.h"
 #include "broker/coordinators/host.h"
 #include "broker/core/node.h"
-#include "broker/metadata/topic_plan.h"
 
 /* The machine's state. */
 struct hosted_groups {

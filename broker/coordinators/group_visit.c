@@ -14,10 +14,10 @@
 #include "broker/coordinators/group_visit.h"
 
 #include "broker/config/config_value.h"
+#include "broker/controller/topic_plan.h"
 #include "broker/coordinators/group_machine.h"
 #include "broker/coordinators/groups/group_partition.h"
 #include "broker/core/node.h"
-#include "broker/metadata/topic_plan.h"
 #include "broker/partition/in_sync.h"
 
 static void go_on(struct group_visit *v);
@@ -168,7 +168,7 @@ static void tour_each(void *context, const struct group_listing *l)
     t->each(t, l);
 }
 
-static bool tour_visit(struct core *on, struct core_tour *tour)
+static bool tour_visit(struct core *on, struct core_collect *tour)
 {
     struct group_tour *t = CONTAINER_OF(tour, struct group_tour, tour);
 
@@ -183,7 +183,7 @@ static bool tour_visit(struct core *on, struct core_tour *tour)
     return false;
 }
 
-static void tour_done(struct core_tour *tour)
+static void tour_done(struct core_collect *tour)
 {
     struct group_tour *t = CONTAINER_OF(tour, struct group_tour, tour);
 
@@ -197,5 +197,5 @@ void group_tour_start(struct group_tour *t)
     t->tour.done = tour_done;
     t->error = KAFKA_NONE;
     request_hold(t->rq);
-    core_tour_start(t->rq->core, &t->tour);
+    core_collect_start(t->rq->core, &t->tour);
 }

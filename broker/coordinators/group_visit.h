@@ -12,8 +12,8 @@
 
 #include "broker/coordinators/groups/groups.h"
 #include "broker/coordinators/transactions/txns.h"
+#include "broker/core/collect.h"
 #include "broker/core/request.h"
-#include "broker/core/tour.h"
 #include "broker/partition/partition.h"
 
 struct machine;
@@ -32,7 +32,7 @@ struct group_visit {
     /* It is about the consumer protocol: UNSUPPORTED_VERSION where the configuration does not allow that. */
     bool consumer_protocol;
     group_operation *operation;
-    /* Another kind of coordinator: its topic, and how it is called (broker/coordinators/transaction_visit.c). */
+    /* Another kind of coordinator: its topic, and how it is called (broker/coordinators/transactions/transaction_visit.c). */
     struct bytes topic;
     void (*run)(struct machine *m, struct group_visit *v);
     txn_operation *txn_operation;
@@ -54,7 +54,7 @@ void group_visit_start(struct group_visit *v);
 
 /* Every group of this node, one core after the other. */
 struct group_tour {
-    struct core_tour tour;
+    struct core_collect tour;
     struct request *rq;
     /* On the core of the group's coordinator: copies into rq->arena what it wants. */
     void (*each)(struct group_tour *t, const struct group_listing *l);

@@ -13,8 +13,6 @@
 
 #include <stdio.h>
 
-enum { US_PER_MS = 1000 };
-
 static const char name[] = "age";
 
 int64_t age_ms(const struct core *c)

@@ -22,7 +22,7 @@
 struct compression;
 struct config;
 struct connections; /* broker/clients/connection.h */
-struct image;       /* broker/metadata/image.h */
+struct image;       /* broker/image/image.h */
 struct listeners;   /* broker/clients/listener.h */
 struct node;        /* broker/core/node.h */
 struct peers;       /* broker/peers/peers.h */
@@ -67,9 +67,9 @@ struct core_spare {
 
 enum { CORE_CHORE_US = 500, CORE_DISK_WHY_BYTES = 256 };
 
-/* broker/partition/upkeep.h's own. */
-struct upkeep {
-    struct upkeep_round {
+/* broker/partition/maintenance.h's own. */
+struct maintenance {
+    struct maintenance_round {
         struct list partitions; /* the next to be looked at first */
         size_t left;            /* in this round */
         struct core_chore chore;
@@ -93,7 +93,7 @@ struct core {
     struct mailbox mailbox;
     struct timer_wheel timers;
     struct store *store;       /* NULL: this node keeps nothing (tests of the engine) */
-    const struct image *image; /* newest metadata this core has seen; broker/metadata/image.h */
+    const struct image *image; /* newest metadata this core has seen; broker/image/image.h */
     uint64_t image_us;         /* when it came; 0: with the start */
     uint64_t now_us;           /* read once per turn, and again after a wait */
     int64_t wall_ms;
@@ -106,37 +106,38 @@ struct core {
     const struct image *followed; /* partition.c: what they stand for ... */
     bool partitions_lack;         /* ... but for some that could not be made */
     struct timer partitions_timer;
-    struct upkeep upkeep;
-    struct map groups;         /* replica/group.h: replicas among others, by topic id and number */
-    struct timer groups_timer; /* while some lead and cannot append */
-    struct list groups_gone;   /* while the node is taken apart */
-    struct list groups_paced;  /* what they are to read for new replicas, and not yet */
-    struct leader_news *leader_news; /* partition/leader_news.h; NULL until needed */
-    struct reassigning *reassigning; /* partition/reassign.c; NULL until needed */
-    struct pace_desk *pace_desk;     /* core 0 only: partition/pace.c; likewise */
-    struct list machines;            /* partition/machine.h */
-    struct list markings;            /* coordinators/marking.h: ends of transactions under way */
-    struct list markers_asked;       /* partition/marker_call.h: of other nodes' transactions */
+    struct maintenance maintenance;
+    struct map groups; /* replica/group.h: replicas among others, by topic id and number */
+    struct timer raft_groups_timer;        /* while some lead and cannot append */
+    struct list raft_groups_gone;          /* while the node is taken apart */
+    struct list raft_groups_throttled;     /* what they are to read for new replicas, and not yet */
+    struct leader_updates *leader_updates; /* partition/leader_updates.h; NULL until needed */
+    struct reassigning *reassigning;       /* partition/reassign.c; NULL until needed */
+    struct throttle_state *throttle_state; /* core 0 only: partition/throttle.c; likewise */
+    struct list machines;                  /* partition/machine.h */
+    struct list markings;      /* coordinators/marking.h: ends of transactions under way */
+    struct list markers_asked; /* partition/marker_call.h: of other nodes' transactions */
     struct list
         transaction_checks; /* coordinators/transaction_check.h: in the order of their requests */
     uint32_t
-        passed_on; /* partition/pass_on.h: batches of this core's clients that are with other nodes */
+        produce_forwarded; /* partition/produce_forward.h: batches of this core's clients that are with other nodes */
     struct list transactions_asked; /* coordinators/transaction_call.h: questions of other nodes */
     struct peers *peers;            /* peers/peers.h; NULL: the node is in no cluster */
     struct list
         fetches_out; /* partition/fetch_part.c: reads of this core's logs that are not given back */
     /* partition/fetch_wait.c: log bytes in replies that are not sent, and how many there may be; 0: any number. */
     size_t fetch_lent, fetch_lent_max;
-    struct fetch_sessions *fetch_sessions;   /* partition/fetch_session.h */
-    struct compression *compression;         /* handlers/produce.c; NULL until needed */
-    struct admission admission;              /* clients/admission.h */
-    struct connections *connections;         /* clients/connection.h */
-    struct listeners *listeners;             /* core 0 only: clients/listener.h */
-    struct metadata *metadata;               /* core 0 only: metadata/metadata.h */
-    struct first_neighbour *first_neighbour; /* core 0 only: first_neighbour.c */
-    struct message knock;                    /* ... and of each core */
+    struct fetch_sessions *fetch_sessions; /* partition/fetch_session.h */
+    struct compression *compression;       /* handlers/produce.c; NULL until needed */
+    struct admission admission;            /* clients/admission.h */
+    struct connections *connections;       /* clients/connection.h */
+    struct listeners *listeners;           /* core 0 only: clients/listener.h */
+    struct metadata *metadata;             /* core 0 only: metadata/metadata.h */
+    struct first_peer *first_peer;         /* core 0 only: first_peer.c */
+    struct message knock;                  /* ... and of each core */
     bool knocking;
-    struct formation_desk *formation_desk; /* core 0 only: formation_answer.c; NULL until needed */
+    struct formation_state
+        *formation_state;              /* core 0 only: formation_answer.c; NULL until needed */
     struct formation *formation;       /* core 0 only: formation.h; NULL: the cluster is there */
     struct list forwarded;             /* clients/forward_serve.c */
     struct registering *registering;   /* core 0 only: metadata/registration.c */
@@ -152,9 +153,9 @@ struct core {
     /* The loop's own from here on. */
     struct list chores; /* those that want to run now */
     struct timer stop_timer;
-    struct timer leads_timer, named_leads_timer; /* partition/leads.c */
-    uint64_t crossed_us;                         /* when a message of another core was last seen */
-    int watch_trust; /* rises when watching the mailboxes pays, falls when it does not */
+    struct timer leadership_timer, named_leadership_timer; /* partition/leads.c */
+    uint64_t crossed_us; /* when a message of another core was last seen */
+    int watch_trust;     /* rises when watching the mailboxes pays, falls when it does not */
     int watch_skipped;
     bool again;        /* there is work for the next turn */
     bool mailbox_full; /* a ring was full: flush soon */

@@ -10,7 +10,7 @@
 
 enum { IDLE_US = 1000 * 1000 };
 
-static bool count_groups(struct core *on, struct core_tour *t)
+static bool count_groups(struct core *on, struct core_collect *t)
 {
     struct store_stats stats;
 
@@ -19,7 +19,7 @@ static bool count_groups(struct core *on, struct core_tour *t)
     return false;
 }
 
-static void groups_counted(struct core_tour *t)
+static void groups_counted(struct core_collect *t)
 {
     struct idle_disk *d = CONTAINER_OF(t, struct idle_disk, tour);
 
@@ -38,7 +38,7 @@ void idle_disk_look(struct core *c)
     if (!d->under_way) {
         d->under_way = true;
         d->groups = 0;
-        d->tour = (struct core_tour){.visit = count_groups, .done = groups_counted};
-        core_tour_start(c, &d->tour);
+        d->tour = (struct core_collect){.visit = count_groups, .done = groups_counted};
+        core_collect_start(c, &d->tour);
     }
 }

@@ -12,12 +12,12 @@
 #include "broker/config/endpoints.h"
 #include "broker/config/voters.h"
 #include "broker/core/age.h"
+#include "broker/core/collect.h"
 #include "broker/core/idle_disk.h"
-#include "broker/core/tour.h"
 
 struct core_part;
 struct machine_kind;
-struct peer_taker;
+struct peer_handler;
 struct dispatch_row;
 struct store_recovery;
 
@@ -60,7 +60,7 @@ struct node {
     bool is_broker, is_controller; /* process.roles; at least one */
     char cluster_id[CLUSTER_ID_BYTES_MAX + 1];
     struct uuid directory_id; /* of the data directory */
-    struct uuid founder;      /* of its cluster, as broker/identity.h has it; core 0 */
+    struct uuid founder;      /* of its cluster, as broker/cluster/identity.h has it; core 0 */
     uint64_t incarnation;     /* of this process */
     struct endpoints endpoints;
     struct descriptors descriptors;
@@ -70,11 +70,12 @@ struct node {
     int part_count;
     const struct machine_kind *const *machines; /* broker/partition/machine.h */
     int machine_count;
-    const struct peer_taker *peer_takers; /* broker/peers/peers.h */
-    int peer_taker_count;
-    int32_t unclean_ends; /* of the data directory, this start's included; broker/identity.h */
-    bool ends_unsaved;    /* this start's is not in the directory yet */
-    uint32_t starts;      /* of this node in a cluster, this one included: never the same twice */
+    const struct peer_handler *peer_takers; /* broker/peers/peers.h */
+    int peer_handler_count;
+    int32_t
+        unclean_ends;  /* of the data directory, this start's included; broker/cluster/identity.h */
+    bool ends_unsaved; /* this start's is not in the directory yet */
+    uint32_t starts;   /* of this node in a cluster, this one included: never the same twice */
     struct env_thread *threads[CORE_COUNT_MAX];
     struct env_lane *read_lane, *slow_lane; /* of all cores */
     bool large_map_taken;                   /* the slow lane's: struct plog_compaction */
@@ -84,7 +85,7 @@ struct node {
     struct age age;
     struct core_round retire, part, stop, leave; /* broker/core/core.c's own */
     bool has_data;
-    bool mends;   /* it has started only to mend its metadata: broker/node_life.h */
+    bool repairs; /* it has started only to mend its metadata: broker/node_life.h */
     bool closing; /* no core runs any more, one thread takes all apart: nobody reads messages */
     bool start_failed; /* some core has no thread: the others leave at once */
 };

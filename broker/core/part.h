@@ -10,7 +10,7 @@ struct core;
 struct image;
 
 /* A connection that begins as no client does. */
-struct core_stranger {
+struct core_handoff {
     int socket; /* not watched */
     const struct env_address *peer;
     struct bytes listener; /* name of the one it came by; lives as long as the node */
@@ -27,7 +27,7 @@ struct core_part {
     bool (*turn_end)(struct core *c);
 
     /* True: the socket is the module's from now on. */
-    bool (*adopt)(struct core *c, const struct core_stranger *s);
+    bool (*adopt)(struct core *c, const struct core_handoff *s);
 
     /* The core has a new image; the old one is still there. */
     void (*image_changed)(struct core *c, const struct image *old);

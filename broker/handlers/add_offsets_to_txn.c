@@ -2,9 +2,9 @@
  * transaction (broker/coordinators/transactions/txn_partitions.c).
  */
 #include "schema/add_offsets_to_txn.h"
-#include "broker/coordinators/transaction_visit.h"
+#include "broker/controller/auto_create.h"
+#include "broker/coordinators/transactions/transaction_visit.h"
 #include "broker/handlers/handler.h"
-#include "broker/metadata/auto_create.h"
 
 static struct bytes id_of_offsets(const struct group_visit *v)
 {

@@ -2,7 +2,7 @@
  * (broker/coordinators/transactions/txn_partitions.c). Before version 4 one transaction, then any number.
  */
 #include "schema/add_partitions_to_txn.h"
-#include "broker/coordinators/transaction_visit.h"
+#include "broker/coordinators/transactions/transaction_visit.h"
 #include "broker/handlers/handler.h"
 
 enum { BATCHED_FROM = 4 };

@@ -1,10 +1,10 @@
 /* broker/handlers/add_raft_voter.c: AddRaftVoter (KIP-853): a controller that is to vote about metadata. What becomes of it:
- * broker/metadata/voter_change.h.
+ * broker/controller/voter_change.h.
  */
 #include "schema/add_raft_voter.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/voter_change.h"
+#include "broker/controller/voter_change.h"
 
 void handle_add_raft_voter(struct request *rq, const struct add_raft_voter_request *in,
                            struct add_raft_voter_response *out)

@@ -1,11 +1,11 @@
 /* broker/handlers/alter_configs.c: AlterConfigs (KIP-133): all settings of a topic, broker or group at once. What is
  * not named goes back to its default; for that reason clients have left it for IncrementalAlterConfigs, whose rules
- * are the same (broker/metadata/alter_config.c).
+ * are the same (broker/controller/alter_config.c).
  */
 #include "schema/alter_configs.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/alter_config.h"
+#include "broker/controller/alter_config.h"
 
 static void answer(struct config_alterations *all)
 {

@@ -1,20 +1,20 @@
 /* broker/handlers/alter_partition.c: AlterPartition (KIP-497): from other nodes, never from clients. A leader says that its
  * partition has the replicas that were wanted, or asks for its epoch; or a node says that its replica is lost:
- * broker/metadata/reassigned.h.
+ * broker/controller/reassignment_complete.h.
  */
 #include "schema/alter_partition.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/reassigned.h"
+#include "broker/controller/reassignment_complete.h"
 
 struct asked_alteration {
-    struct reassigned reassigned;
+    struct reassignment_complete reassigned;
     struct request *rq;
     struct alter_partition_response *out;
 };
 
 /* A topic for each row, in their order. */
-static void answer_rows(const struct reassigned *r, struct arena *arena,
+static void answer_rows(const struct reassignment_complete *r, struct arena *arena,
                         struct alter_partition_response *out)
 {
     out->topics = alter_partition_response_topics_new(arena, r->row_count);
@@ -55,7 +55,8 @@ void handle_alter_partition(struct request *rq, const struct alter_partition_req
                             struct alter_partition_response *out)
 {
     struct asked_alteration *a = ARENA_NEW(rq->arena, struct asked_alteration);
-    struct reassigned_row *rows = ARENA_ARRAY(rq->arena, struct reassigned_row, count_rows(in));
+    struct reassignment_complete_row *rows =
+        ARENA_ARRAY(rq->arena, struct reassignment_complete_row, count_rows(in));
     int32_t count = 0;
 
     if (rq->arena->exhausted) {
@@ -68,11 +69,11 @@ void handle_alter_partition(struct request *rq, const struct alter_partition_req
             const struct alter_partition_request_partition *p = &topic->partitions.at[j];
             bool lost = p->partition_epoch == REASSIGNED_LOST;
 
-            rows[count++] =
-                (struct reassigned_row){.topic = topic->topic_id,
-                                        .partition = p->partition_index,
-                                        .epoch = lost ? p->leader_epoch : p->partition_epoch,
-                                        .lost = lost};
+            rows[count++] = (struct reassignment_complete_row){.topic = topic->topic_id,
+                                                               .partition = p->partition_index,
+                                                               .epoch = lost ? p->leader_epoch
+                                                                             : p->partition_epoch,
+                                                               .lost = lost};
         }
     }
     *a = (struct asked_alteration){
@@ -81,5 +82,5 @@ void handle_alter_partition(struct request *rq, const struct alter_partition_req
         .reassigned = {
             .change.done = altered, .node = in->broker_id, .rows = rows, .row_count = count}};
     request_hold(rq);
-    reassigned_submit(rq->core, &a->reassigned);
+    reassignment_complete_submit(rq->core, &a->reassigned);
 }

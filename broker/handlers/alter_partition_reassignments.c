@@ -4,7 +4,7 @@
 #include "schema/alter_partition_reassignments.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/reassignment.h"
+#include "broker/controller/reassignment.h"
 
 struct reassignments {
     struct metadata_change change;

@@ -4,14 +4,14 @@
  * it. From version 3 on the client names its software; from 5 on it may say which cluster and node it believes to talk to, and
  * is told to bootstrap again when it is wrong (KIP-1242). Unknown versions never come here: dispatch answers them itself.
  *
- * FEATURES From version 3 on (broker/metadata/features.h).
+ * FEATURES From version 3 on (broker/image/features.h).
  *          Version 3 cannot tell a lowest level of 0, so of such features it names only the level that is on (KIP-1022).
  */
 #include "schema/api_versions.h"
 #include "broker/handlers/handler.h"
 
 #include "broker/core/node.h"
-#include "broker/metadata/features.h"
+#include "broker/image/features.h"
 #include "protocol/message.h"
 
 enum {

@@ -1,11 +1,11 @@
 /* broker/handlers/broker_registration.c: BrokerRegistration (KIP-500): from other nodes, never from clients. What becomes of
- * it: broker/metadata/registration.h.
+ * it: broker/controller/registration.h.
  */
 #include "schema/broker_registration.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/controller/registration.h"
 #include "broker/metadata/broker_record.h"
-#include "broker/metadata/registration.h"
 
 struct asked_registration {
     struct registration registration;

@@ -6,9 +6,9 @@
 #include "schema/create_partitions.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/await_leaders.h"
-#include "broker/metadata/names.h"
-#include "broker/metadata/topic_plan.h"
+#include "broker/controller/names.h"
+#include "broker/controller/topic_plan.h"
+#include "broker/image/await_leaders.h"
 
 struct growth {
     struct metadata_change change;

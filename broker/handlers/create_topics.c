@@ -7,10 +7,10 @@
  */
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/await_leaders.h"
-#include "broker/metadata/describe_config.h"
-#include "broker/metadata/names.h"
-#include "broker/metadata/topic_plan.h"
+#include "broker/controller/names.h"
+#include "broker/controller/topic_plan.h"
+#include "broker/image/await_leaders.h"
+#include "broker/image/describe_config.h"
 
 struct creation {
     struct metadata_change change;

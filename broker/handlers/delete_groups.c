@@ -4,9 +4,9 @@
  * A group that is named twice is deleted and answered once, where it stands first.
  */
 #include "schema/delete_groups.h"
+#include "broker/controller/names.h"
 #include "broker/coordinators/group_visit.h"
 #include "broker/handlers/handler.h"
-#include "broker/metadata/names.h"
 
 static struct bytes group_of_delete_groups(const struct group_visit *v)
 {

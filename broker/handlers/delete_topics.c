@@ -6,7 +6,7 @@
 #include "schema/delete_topics.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/names.h"
+#include "broker/controller/names.h"
 
 enum { DELETE_BY_ID_FROM = 6 };
 

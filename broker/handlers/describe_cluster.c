@@ -6,7 +6,7 @@
 #include "schema/describe_cluster.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/cluster_view.h"
+#include "broker/image/cluster_view.h"
 
 enum { ENDPOINT_BROKERS = 1, ENDPOINT_CONTROLLERS = 2 };
 

@@ -6,9 +6,9 @@
 #include "schema/describe_configs.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/describe_config.h"
-#include "broker/metadata/loggers.h"
-#include "broker/metadata/topic_plan.h"
+#include "broker/controller/loggers.h"
+#include "broker/controller/topic_plan.h"
+#include "broker/image/describe_config.h"
 
 /* Does the request want this key? null and empty lists want all. */
 static bool wanted(const struct describe_configs_request_resource *in, struct bytes name)

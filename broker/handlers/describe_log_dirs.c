@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "broker/core/node.h"
-#include "broker/partition/upkeep.h"
+#include "broker/partition/maintenance.h"
 #include "storage/store.h"
 
 enum { VERSION_WITH_SPACE = 4 };
@@ -33,7 +33,7 @@ static void log_dir_at_owner(struct partition_op *op, struct partition *p)
     struct sizing *s = CONTAINER_OF(op, struct sizing, op);
 
     s->bytes = p == NULL ? 0 : (int64_t)plog_bytes(p->log);
-    s->next_deletion_ms = p == NULL ? INT64_MAX : upkeep_next_deletion_ms(p, &s->next_by_size);
+    s->next_deletion_ms = p == NULL ? INT64_MAX : maintenance_next_deletion_ms(p, &s->next_by_size);
     partition_op_finish(op);
 }
 

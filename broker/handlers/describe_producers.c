@@ -6,14 +6,14 @@
 #include "schema/describe_producers.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/controller/topic_plan.h"
+#include "broker/core/collect.h"
 #include "broker/core/node.h"
-#include "broker/core/tour.h"
-#include "broker/metadata/topic_plan.h"
 
 enum { PRODUCERS_PER_TURN = 1000 };
 
 struct describing {
-    struct core_tour tour;
+    struct core_collect tour;
     struct request *rq;
     struct describe_producers_response *out;
     const struct image_topic **topics; /* NULL: there is none of that name */
@@ -76,7 +76,7 @@ static bool look_at_next(struct core *on, struct describing *d, int32_t *produce
     return true;
 }
 
-static bool visit(struct core *on, struct core_tour *tour)
+static bool visit(struct core *on, struct core_collect *tour)
 {
     struct describing *d = CONTAINER_OF(tour, struct describing, tour);
     int32_t producers = 0;
@@ -90,7 +90,7 @@ static bool visit(struct core *on, struct core_tour *tour)
     return true;
 }
 
-static void done(struct core_tour *tour)
+static void done(struct core_collect *tour)
 {
     request_release(CONTAINER_OF(tour, struct describing, tour)->rq);
 }
@@ -145,5 +145,5 @@ void handle_describe_producers(struct request *rq, const struct describe_produce
         return;
     }
     request_hold(rq);
-    core_tour_start(rq->core, &d->tour);
+    core_collect_start(rq->core, &d->tour);
 }

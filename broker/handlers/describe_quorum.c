@@ -7,8 +7,8 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/core/node.h"
-#include "broker/metadata/cluster_view.h"
-#include "broker/metadata/own_endpoints.h"
+#include "broker/image/cluster_view.h"
+#include "broker/image/own_endpoints.h"
 #include "broker/metadata/quorum.h"
 #include "broker/replica/replica_id.h"
 

@@ -6,12 +6,12 @@
  */
 #include "schema/describe_topic_partitions.h"
 #include "broker/handlers/handler.h"
-#include "broker/metadata/leaders.h"
+#include "broker/image/leaders.h"
 
+#include "broker/controller/names.h"
+#include "broker/controller/topic_plan.h"
 #include "broker/core/node.h"
-#include "broker/metadata/cluster_view.h"
-#include "broker/metadata/names.h"
-#include "broker/metadata/topic_plan.h"
+#include "broker/image/cluster_view.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
  * (broker/coordinators/transactions/txn_describe.c).
  */
 #include "schema/describe_transactions.h"
-#include "broker/coordinators/transaction_visit.h"
+#include "broker/coordinators/transactions/transaction_visit.h"
 #include "broker/handlers/handler.h"
 
 static struct bytes id_of_describe(const struct group_visit *v)

@@ -1,17 +1,17 @@
 /* broker/handlers/elect_leaders.c: ElectLeaders (KIP-183, KIP-460): the first replica of a partition is to lead again.
  *
- * The metadata say who is to lead, and the one that leads hands over (broker/partition/leads.h). It is answered when that has
+ * The metadata say who is to lead, and the one that leads hands over (broker/partition/leadership.h). It is answered when that has
  * happened, or did not in time. There are no unclean elections: replicas that have what was acknowledged elect a leader by
  * themselves, and others must not lead.
  */
 #include "schema/elect_leaders.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/leaders.h"
+#include "broker/image/leaders.h"
 #include "broker/metadata/metadata.h"
-#include "broker/partition/leads.h"
+#include "broker/partition/leadership.h"
 
-enum { PREFERRED = 0, UNCLEAN = 1, LOOK_US = 20 * 1000, US_PER_MS = 1000 };
+enum { PREFERRED = 0, UNCLEAN = 1, LOOK_US = 20 * 1000 };
 
 struct election {
     struct metadata_change change;

@@ -2,9 +2,9 @@
  * when this end uses up the epochs of the old one.
  */
 #include "schema/end_txn.h"
-#include "broker/coordinators/transaction_visit.h"
+#include "broker/controller/producer_ids.h"
+#include "broker/coordinators/transactions/transaction_visit.h"
 #include "broker/handlers/handler.h"
-#include "broker/metadata/producer_ids.h"
 
 struct ending {
     struct producer_id_wish wish;

@@ -15,8 +15,8 @@
 #include "broker/handlers/handler.h"
 #include "schema/dispatch.h"
 
-#include "broker/metadata/cluster_view.h"
-#include "broker/metadata/leaders.h"
+#include "broker/image/cluster_view.h"
+#include "broker/image/leaders.h"
 #include "broker/partition/fetch_session.h"
 #include "broker/partition/fetch_wait.h"
 #include "broker/partition/near_replica.h"

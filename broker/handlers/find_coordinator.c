@@ -9,14 +9,14 @@
  *          share group's key that is none, is INVALID_REQUEST.
  */
 #include "schema/find_coordinator.h"
+#include "broker/controller/topic_plan.h"
 #include "broker/handlers/handler.h"
-#include "broker/metadata/topic_plan.h"
 
+#include "broker/controller/auto_create.h"
 #include "broker/coordinators/group_machine.h"
 #include "broker/coordinators/groups/group_partition.h"
 #include "broker/core/node.h"
-#include "broker/metadata/auto_create.h"
-#include "broker/metadata/cluster_view.h"
+#include "broker/image/cluster_view.h"
 
 enum { KEY_GROUP = 0, KEY_TRANSACTION = 1, KEY_SHARE = 2, KEYS_FROM = 4, SHARE_FROM = 6 };
 

@@ -17,7 +17,7 @@
 #include "broker/config/config.h"
 #include "broker/core/core.h"
 #include "broker/core/request.h"
-#include "broker/metadata/image.h"
+#include "broker/image/image.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/partition.h"
 #include "schema/dispatch.h"

@@ -1,11 +1,11 @@
 /* broker/handlers/incremental_alter_configs.c: IncrementalAlterConfigs (KIP-339): settings of topics, brokers and
  * groups, changed by differences: set, delete, append to a list, subtract from one. What may be changed, and how,
- * stands in broker/metadata/alter_config.c.
+ * stands in broker/controller/alter_config.c.
  */
 #include "schema/incremental_alter_configs.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/alter_config.h"
+#include "broker/controller/alter_config.h"
 
 static void answer(struct config_alterations *all)
 {

@@ -5,9 +5,9 @@
  * fresh id that it may need.
  */
 #include "schema/init_producer_id.h"
-#include "broker/coordinators/transaction_visit.h"
+#include "broker/controller/producer_ids.h"
+#include "broker/coordinators/transactions/transaction_visit.h"
 #include "broker/handlers/handler.h"
-#include "broker/metadata/producer_ids.h"
 
 struct initiation {
     struct producer_id_wish wish;

@@ -4,7 +4,7 @@
 #include "schema/list_partition_reassignments.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/reassignment.h"
+#include "broker/controller/reassignment.h"
 
 static struct int32_array nodes_that(const struct image_partition *p,
                                      bool (*are)(const struct image_partition *p, int32_t at),

@@ -8,10 +8,10 @@
 #include "schema/list_transactions.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/controller/names.h"
 #include "broker/coordinators/groups/topic_pattern.h"
-#include "broker/coordinators/transaction_machine.h"
-#include "broker/core/tour.h"
-#include "broker/metadata/names.h"
+#include "broker/coordinators/transactions/transaction_machine.h"
+#include "broker/core/collect.h"
 
 #include <stdlib.h>
 
@@ -21,7 +21,7 @@ struct found {
 };
 
 struct listing {
-    struct core_tour tour;
+    struct core_collect tour;
     struct request *rq;
     const struct list_transactions_request *in;
     struct list_transactions_response *out;
@@ -71,7 +71,7 @@ static void each(void *context, const struct txn_listing *one)
     l->count++;
 }
 
-static bool visit(struct core *on, struct core_tour *tour)
+static bool visit(struct core *on, struct core_collect *tour)
 {
     struct listing *l = CONTAINER_OF(tour, struct listing, tour);
 
@@ -123,7 +123,7 @@ static enum kafka_error select_found(struct listing *l)
     return e == OK ? KAFKA_NONE : KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
-static void done(struct core_tour *tour)
+static void done(struct core_collect *tour)
 {
     struct listing *l = CONTAINER_OF(tour, struct listing, tour);
 
@@ -192,5 +192,5 @@ void handle_list_transactions(struct request *rq, const struct list_transactions
     read_states(l);
     read_producers(l);
     request_hold(rq);
-    core_tour_start(rq->core, &l->tour);
+    core_collect_start(rq->core, &l->tour);
 }

@@ -9,13 +9,13 @@
  */
 #include "schema/metadata.h"
 #include "broker/handlers/handler.h"
-#include "broker/metadata/leaders.h"
+#include "broker/image/leaders.h"
 
+#include "broker/controller/auto_create.h"
+#include "broker/controller/topic_plan.h"
 #include "broker/core/node.h"
-#include "broker/metadata/auto_create.h"
-#include "broker/metadata/await_leaders.h"
-#include "broker/metadata/cluster_view.h"
-#include "broker/metadata/topic_plan.h"
+#include "broker/image/await_leaders.h"
+#include "broker/image/cluster_view.h"
 
 enum { EMPTY_MEANS_ALL_BEFORE = 1, LISTENER_NOT_FOUND_FROM = 6, IDS_FROM = 12 };
 

@@ -11,19 +11,19 @@
  * TIME     Whoever still waits after timeout_ms is told REQUEST_TIMED_OUT; the batch may be in the log.
  * TRANSACTIONS  A transactional batch in a request without a transactional id is TRANSACTIONAL_ID_AUTHORIZATION_FAILED for the
  *          whole request, as in Kafka. With one, the partition must be part of the transaction before the first batch is
- *          appended: its coordinator is asked (broker/coordinators/transaction_check.h), and all batches of the request wait
+ *          appended: its coordinator is asked (broker/coordinators/transactions/transaction_check.h), and all batches of the request wait
  *          for that. The transactional id of a request without such batches means nothing.
  */
 #include "schema/produce.h"
 #include "broker/handlers/handler.h"
 #include "schema/dispatch.h"
 
-#include "broker/coordinators/transaction_check.h"
-#include "broker/metadata/cluster_view.h"
-#include "broker/metadata/leaders.h"
+#include "broker/coordinators/transactions/transaction_check.h"
+#include "broker/image/cluster_view.h"
+#include "broker/image/leaders.h"
 #include "broker/partition/append.h"
 #include "broker/partition/partition_doubles.h"
-#include "broker/partition/pass_on.h"
+#include "broker/partition/produce_forward.h"
 #include "protocol/batch_validate.h"
 
 enum {
@@ -42,7 +42,7 @@ struct produce_part {
     const struct produce_request_partition *in;
     struct produce_response_partition *out;
     bool submitted;
-    struct pass_on pass_on; /* this node does not lead */
+    struct produce_forward produce_forward; /* this node does not lead */
     struct transaction_check check;
 };
 
@@ -108,10 +108,11 @@ static void part_ended(struct producing *p)
     }
 }
 
-static void passed_on(struct pass_on *p, const struct produce_response_partition *answer,
-                      enum kafka_error error)
+static void produce_forwarded(struct produce_forward *p,
+                              const struct produce_response_partition *answer,
+                              enum kafka_error error)
 {
-    struct produce_part *part = CONTAINER_OF(p, struct produce_part, pass_on);
+    struct produce_part *part = CONTAINER_OF(p, struct produce_part, produce_forward);
 
     if (answer != NULL) {
         *part->out = *answer;
@@ -121,12 +122,12 @@ static void passed_on(struct pass_on *p, const struct produce_response_partition
     part_ended(part->all);
 }
 
-static bool is_passed_on(struct produce_part *part)
+static bool is_produce_forwarded(struct produce_part *part)
 {
-    part->pass_on = (struct pass_on){
-        .in = part->all->in, .topic = part->topic, .part = part->in, .done = passed_on};
+    part->produce_forward = (struct produce_forward){
+        .in = part->all->in, .topic = part->topic, .part = part->in, .done = produce_forwarded};
     return part->append.error == KAFKA_NOT_LEADER_OR_FOLLOWER &&
-           pass_on_start(part->all->rq, &part->pass_on);
+           produce_forward_start(part->all->rq, &part->produce_forward);
 }
 
 /* This node has just begun to lead, and earlier batches of the same producer are still on their way by the node that led before:
@@ -134,14 +135,14 @@ static bool is_passed_on(struct produce_part *part)
 static bool has_overtaken(const struct produce_part *part)
 {
     return part->append.error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER &&
-           part->all->rq->core->passed_on > 0;
+           part->all->rq->core->produce_forwarded > 0;
 }
 
 static void appended(struct append *a)
 {
     struct produce_part *part = CONTAINER_OF(a, struct produce_part, append);
 
-    if (is_passed_on(part)) {
+    if (is_produce_forwarded(part)) {
         return;
     }
     part->out->error_code = has_overtaken(part) ? KAFKA_NOT_LEADER_OR_FOLLOWER : a->error;

@@ -1,10 +1,10 @@
 /* broker/handlers/remove_raft_voter.c: RemoveRaftVoter (KIP-853): a controller that is to vote no more. What becomes of it:
- * broker/metadata/voter_change.h.
+ * broker/controller/voter_change.h.
  */
 #include "schema/remove_raft_voter.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/voter_change.h"
+#include "broker/controller/voter_change.h"
 
 void handle_remove_raft_voter(struct request *rq, const struct remove_raft_voter_request *in,
                               struct remove_raft_voter_response *out)

@@ -2,15 +2,15 @@
  * (broker/coordinators/groups/offsets_txn.c).
  *
  * FIRST    The partition of __consumer_offsets that has the group must be part of the transaction, as any that a producer writes to
- *          (broker/coordinators/transaction_check.h). Else offsets that come late would wait for an end that never comes.
+ *          (broker/coordinators/transactions/transaction_check.h). Else offsets that come late would wait for an end that never comes.
  */
 #include "schema/txn_offset_commit.h"
+#include "broker/controller/topic_plan.h"
 #include "broker/coordinators/group_machine.h"
 #include "broker/coordinators/group_visit.h"
 #include "broker/coordinators/groups/group_partition.h"
-#include "broker/coordinators/transaction_check.h"
+#include "broker/coordinators/transactions/transaction_check.h"
 #include "broker/handlers/handler.h"
-#include "broker/metadata/topic_plan.h"
 
 enum { KNOWS_ABORTABLE_FROM = 4, ADDS_PARTITION_FROM = 5 }; /* KIP-890 */
 

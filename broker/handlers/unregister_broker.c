@@ -1,10 +1,10 @@
 /* broker/handlers/unregister_broker.c: UnregisterBroker (KIP-500): a node does not come back. What becomes of it:
- * broker/metadata/unregister.h.
+ * broker/controller/unregister.h.
  */
 #include "schema/unregister_broker.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/unregister.h"
+#include "broker/controller/unregister.h"
 
 void handle_unregister_broker(struct request *rq, const struct unregister_broker_request *in,
                               struct unregister_broker_response *out)

@@ -1,10 +1,10 @@
 /* broker/handlers/unregister_controller.c: UnregisterController: the same for a node that is a controller only. What becomes of
- * it: broker/metadata/unregister.h.
+ * it: broker/controller/unregister.h.
  */
 #include "schema/unregister_controller.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/unregister.h"
+#include "broker/controller/unregister.h"
 
 void handle_unregister_controller(struct request *rq,
                                   const struct unregister_controller_request *in,

@@ -6,7 +6,7 @@
 #include "schema/update_features.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/metadata/features.h"
+#include "broker/image/features.h"
 #include "broker/metadata/metadata.h"
 
 enum { TYPES_FROM = 1, UPGRADE = 1, UNSAFE_DOWNGRADE = 3 };

@@ -1,5 +1,5 @@
 /* broker/handlers/write_txn_markers.c: WriteTxnMarkers: ends of transactions, written as somebody else decided them: an operator
- * who aborts one that hangs (kafka-transactions.sh abort). Our own coordinator needs no request (broker/coordinators/marking.h).
+ * who aborts one that hangs (kafka-transactions.sh abort). Our own coordinator needs no request (broker/coordinators/transactions/marker_sender.h).
  */
 #include "schema/write_txn_markers.h"
 #include "broker/handlers/handler.h"

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/arena.h"
-#include "broker/metadata/image_edit.h"
+#include "broker/image/image_edit.h"
 #include "schema/metadata_records.h"
 
 void broker_to_record(struct register_broker_record *r, const struct image_broker *b,

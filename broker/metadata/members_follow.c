@@ -297,7 +297,7 @@ void members_ask(struct core *core_0, uint64_t id)
     look(core_0);
 }
 
-bool members_lead_handed_over(struct core *c)
+bool members_leadership_transferred(struct core *c)
 {
     struct metadata *m = c->index == 0 ? c->metadata : NULL;
 

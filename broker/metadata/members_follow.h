@@ -20,5 +20,5 @@ bool members_have_room(const struct core *core_0, int32_t node);
 /* ---- for the tables of broker/node_life.c ---- */
 
 /* The node is to end: another one becomes the controller first. */
-bool members_lead_handed_over(struct core *c);
+bool members_leadership_transferred(struct core *c);
 void members_image_changed(struct core *c, const struct image *old);

@@ -18,9 +18,9 @@
 #include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "broker/core/request.h"
+#include "broker/image/own_endpoints.h"
 #include "broker/metadata/metadata_fetch.h"
 #include "broker/metadata/metadata_members.h"
-#include "broker/metadata/own_endpoints.h"
 #include "broker/replica/replica_id.h"
 #include "storage/plog_raft.h"
 
@@ -415,7 +415,7 @@ static enum err load(struct metadata *m, struct bytes cluster_id)
         .alone = m->replica.group == NULL};
     enum err e = metadata_snapshots_open(m->core, &log, &m->writer, &m->snapshots);
     if (e == OK) {
-        m->core->node->mends = metadata_snapshots_lack(m->snapshots);
+        m->core->node->repairs = metadata_snapshots_lack(m->snapshots);
         metadata_put_own(m, metadata_writer_edit(&m->writer), cluster_id);
         m->producer_id_next = metadata_writer_next_producer_id(&m->writer);
         e = metadata_writer_replayed(

@@ -14,7 +14,7 @@
 #pragma once
 
 #include "broker/core/core.h"
-#include "broker/metadata/image.h"
+#include "broker/image/image.h"
 #include "schema/errors.h"
 
 struct metadata;

@@ -8,11 +8,11 @@
 #include "broker/metadata/metadata_apply.h"
 
 #include "base/mem.h"
+#include "broker/image/config_view.h"
+#include "broker/image/features.h"
+#include "broker/image/internal_topics.h"
 #include "broker/metadata/broker_record.h"
-#include "broker/metadata/config_view.h"
-#include "broker/metadata/features.h"
 #include "broker/metadata/partition_record.h"
-#include "broker/metadata/topic_plan.h"
 
 /* The topic whose records are arriving. Arrays grow by doubling in the arena. */
 struct open_topic {

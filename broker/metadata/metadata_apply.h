@@ -7,7 +7,7 @@
 
 #include "base/arena.h"
 #include "broker/config/config.h"
-#include "broker/metadata/image_edit.h"
+#include "broker/image/image_edit.h"
 #include "protocol/message.h"
 
 struct metadata_applier;

@@ -7,7 +7,7 @@
  */
 #include "broker/metadata/metadata_encode.h"
 
-#include "broker/metadata/features.h"
+#include "broker/image/features.h"
 
 void metadata_fill_topic(struct topic_record *r, struct uuid id, struct bytes name)
 {

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "base/arena.h"
-#include "broker/metadata/image.h"
+#include "broker/image/image.h"
 #include "protocol/batch_builder.h"
 #include "protocol/message.h"
 #include "schema/metadata_records.h"

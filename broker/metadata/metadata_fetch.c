@@ -244,7 +244,7 @@ void metadata_adopt(struct metadata *m)
 struct metadata_given {
     struct list_link link; /* metadata->given */
     struct core *core;
-    struct peer_question *question;
+    struct peer_request *question;
     struct metadata_snapshot_id id;
     uint64_t at, size;
     struct buf piece;
@@ -292,7 +292,7 @@ static void given(struct core *c, struct core_job *job)
 }
 
 void metadata_snapshot_asked(struct core *on, const struct peer_message *message,
-                             struct peer_question *q)
+                             struct peer_request *q)
 {
     struct wire_reader r = wire_reader_of(message->head);
     struct metadata_snapshot_id id = {.end_offset = wire_i64(&r)};

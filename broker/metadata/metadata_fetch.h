@@ -22,5 +22,4 @@ void metadata_adopt(struct metadata *m);
 void metadata_fetch_close(struct metadata *m);
 
 /* For the table in broker/node_life.c. */
-void metadata_snapshot_asked(struct core *on, const struct peer_message *m,
-                             struct peer_question *q);
+void metadata_snapshot_asked(struct core *on, const struct peer_message *m, struct peer_request *q);

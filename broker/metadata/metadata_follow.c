@@ -137,7 +137,7 @@ void metadata_follow(struct metadata *m)
     int64_t committed = replica_committed(&m->replica);
 
     if (m->reading || !list_empty(&m->pending) || timer_pending(&m->retry) ||
-        m->core->node->mends) {
+        m->core->node->repairs) {
         return;
     }
     metadata_adopt(m);

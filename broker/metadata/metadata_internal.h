@@ -1,7 +1,7 @@
 /* broker/metadata/metadata_internal.h: the metadata of core 0, as the files that keep them see them. */
 #pragma once
 
-#include "broker/core/tour.h"
+#include "broker/core/collect.h"
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/metadata_records.h"
 #include "broker/metadata/metadata_snapshot.h"
@@ -60,7 +60,7 @@ struct metadata {
         struct timer timer;
         uint64_t progress; /* at the start */
         uint32_t looks;
-    } mend; /* metadata_mend.c */
+    } repair; /* metadata_repair.c */
 };
 
 #define METADATA_LOST_ADVICE                                                                       \

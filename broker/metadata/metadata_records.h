@@ -8,7 +8,7 @@
 
 #include "base/arena.h"
 #include "broker/config/config.h"
-#include "broker/metadata/image_edit.h"
+#include "broker/image/image_edit.h"
 #include "protocol/batch_builder.h"
 
 struct metadata_applier;

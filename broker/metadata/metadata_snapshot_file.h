@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/env.h"
-#include "broker/metadata/image.h"
+#include "broker/image/image.h"
 
 /* The place in the log that a snapshot stands for: all before `end_offset`. Epoch as the log's last batch there. */
 struct metadata_snapshot_id {

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/arena.h"
-#include "broker/metadata/image.h"
+#include "broker/image/image.h"
 #include "schema/metadata_records.h"
 
 void partition_to_record(struct partition_record *r, struct uuid topic_id, int32_t partition,

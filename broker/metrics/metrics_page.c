@@ -13,7 +13,7 @@
 
 #include "base/mem.h"
 #include "broker/core/node.h"
-#include "broker/metadata/leaders.h"
+#include "broker/image/leaders.h"
 #include "broker/metrics/metrics_text.h"
 #include "broker/metrics/metrics_tour.h"
 #include "schema/dispatch.h"

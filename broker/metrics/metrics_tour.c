@@ -12,9 +12,9 @@
 #include "broker/metrics/metrics_tour.h"
 
 #include "broker/coordinators/group_machine.h"
-#include "broker/coordinators/transaction_machine.h"
+#include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/core/node.h"
-#include "broker/metadata/leaders.h"
+#include "broker/image/leaders.h"
 #include "broker/partition/in_sync.h"
 #include "broker/peers/peers.h"
 
@@ -286,7 +286,7 @@ static void begin_core(struct metrics_tour *t)
     t->topic = t->partition = 0;
 }
 
-static bool first_visit(struct core *on, struct core_tour *tour)
+static bool first_visit(struct core *on, struct core_collect *tour)
 {
     struct metrics_tour *t = CONTAINER_OF(tour, struct metrics_tour, tour);
 
@@ -301,7 +301,7 @@ static bool first_visit(struct core *on, struct core_tour *tour)
     return false;
 }
 
-static bool second_visit(struct core *on, struct core_tour *tour)
+static bool second_visit(struct core *on, struct core_collect *tour)
 {
     struct metrics_tour *t = CONTAINER_OF(tour, struct metrics_tour, tour);
 
@@ -312,18 +312,18 @@ static bool second_visit(struct core *on, struct core_tour *tour)
     return false;
 }
 
-static void second_done(struct core_tour *tour)
+static void second_done(struct core_collect *tour)
 {
     struct metrics_tour *t = CONTAINER_OF(tour, struct metrics_tour, tour);
 
     t->done(t);
 }
 
-static void first_done(struct core_tour *tour)
+static void first_done(struct core_collect *tour)
 {
     tour->visit = second_visit;
     tour->done = second_done;
-    core_tour_start(tour->home, tour);
+    core_collect_start(tour->home, tour);
 }
 
 void metrics_tour_start(struct core *zero, struct metrics_tour *t,
@@ -339,7 +339,7 @@ void metrics_tour_start(struct core *zero, struct metrics_tour *t,
         t->image = image_ref(zero->image);
         ranges_new(t);
     }
-    core_tour_start(zero, &t->tour);
+    core_collect_start(zero, &t->tour);
 }
 
 void metrics_tour_deinit(struct metrics_tour *t)

@@ -8,7 +8,7 @@
 
 #include "base/arena.h"
 #include "broker/coordinators/groups/groups.h"
-#include "broker/core/tour.h"
+#include "broker/core/collect.h"
 
 /* Memory for names, positions and ends; what does not fit is counted as left out. */
 enum { METRICS_TOUR_BYTES_MAX = 32 << 20 };
@@ -52,7 +52,7 @@ struct metrics_replicas {
 };
 
 struct metrics_tour {
-    struct core_tour tour;
+    struct core_collect tour;
     const struct image *image; /* of the whole tour; NULL: the node keeps nothing */
     struct arena arena;
     struct core_stats stats; /* of all cores */

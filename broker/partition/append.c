@@ -403,7 +403,7 @@ static void look_at_owner(struct partition_op *op, struct partition *p)
 
     l->open = !led || is_open(p, l);
     if (led) { /* else the stand is none that there is, also when this replica begins to lead before the append */
-        l->stand = partition_producer_stand(p, l->producer_id);
+        l->stand = partition_producer_fence(p, l->producer_id);
         l->coordinator_epoch = producers_coordinator_epoch(plog_producers(p->log), l->producer_id);
     }
     partition_op_finish(op);
@@ -420,7 +420,7 @@ void transaction_look(struct core *from, struct transaction_look *l)
 {
     l->op.run = look_at_owner;
     l->op.done = look_back_home;
-    l->stand = (struct producer_stand){.leader_epoch = -1, .last_end = -1};
+    l->stand = (struct producer_fence){.leader_epoch = -1, .last_end = -1};
     partition_op_submit(from, &l->op);
 }
 

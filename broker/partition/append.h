@@ -24,7 +24,7 @@ struct append {
     struct batch_header header;
     int16_t acks;
     /* transactional: what transaction_look() said before the coordinator was asked */
-    struct producer_stand stand;
+    struct producer_fence stand;
     void (*done)(struct append *a); /* on the request's core */
 
     /* The answer. log_append_time_ms is given; it becomes later where the partition has a later one. */
@@ -57,7 +57,7 @@ struct transaction_look {
     bool open; /* or not led here: the append is refused */
     int32_t
         coordinator_epoch; /* the newest that has ended a transaction of the producer here, -1: none */
-    struct producer_stand stand;
+    struct producer_fence stand;
 };
 void transaction_look(struct core *from, struct transaction_look *l);
 

@@ -1,13 +1,13 @@
 /* broker/partition/in_sync.c: what a leader knows of those that follow it, for producers and for people.
  *
  * WHY      Nothing is kept but what was told last: it is worked out when it is asked, from what the replicas have said
- *          (broker/replica/group_in_sync.c).
+ *          (broker/replica/raft_group_in_sync.c).
  */
 #include "broker/partition/in_sync.h"
 
 #include "broker/config/config.h"
-#include "broker/metadata/leaders.h"
-#include "broker/partition/leader_news.h"
+#include "broker/image/leaders.h"
+#include "broker/partition/leader_updates.h"
 
 static void find(const struct partition *p, struct replica_sync *out)
 {
@@ -67,7 +67,7 @@ bool in_sync_look(struct partition *p)
     if (behind != p->behind) {
         p->behind = behind;
         replicas_behind_heard(topic, p->key.partition, p->replica.role.epoch, behind);
-        leader_news_tell(p);
+        leader_updates_tell(p);
     }
     return !s.rests;
 }

@@ -2,7 +2,7 @@
  *
  * GATE     min.insync.replicas: with fewer of them a batch with acks=all is refused before it is in the log. What is
  *          acknowledged is on a majority, whatever that setting says.
- * TOLD     All brokers hear of a change (broker/partition/leader_news.h), so that each can answer Metadata.
+ * TOLD     All brokers hear of a change (broker/partition/leader_updates.h), so that each can answer Metadata.
  */
 #pragma once
 

@@ -289,7 +289,7 @@ bool machine_producer_ok(const struct machine *m, int64_t producer_id, int16_t p
 }
 
 enum kafka_error machine_check_stand(const struct machine *m, int64_t producer_id,
-                                     struct producer_stand was)
+                                     struct producer_fence was)
 {
     return partition_check_stand(m->partition, producer_id, was);
 }

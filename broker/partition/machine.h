@@ -56,7 +56,7 @@ bool machine_has_room(const struct machine *m, size_t bytes);
 bool machine_producer_ok(const struct machine *m, int64_t producer_id, int16_t producer_epoch);
 /* partition_check_stand() */
 enum kafka_error machine_check_stand(const struct machine *m, int64_t producer_id,
-                                     struct producer_stand was);
+                                     struct producer_fence was);
 /* Memory and log have come apart: the state is destroyed in the next turn, and loaded anew. */
 void machine_reload(struct machine *m);
 struct core *machine_core(const struct machine *m);

@@ -23,10 +23,10 @@ static void finish(struct marker *m, enum kafka_error error)
 
 static bool is_late(const struct partition *p, struct marker *m)
 {
-    struct producer_stand named = m->stand;
+    struct producer_fence named = m->stand;
 
-    m->stand = partition_producer_stand(p, m->end.producer_id);
-    return m->only_at && !producer_stand_equal(named, m->stand);
+    m->stand = partition_producer_fence(p, m->end.producer_id);
+    return m->only_at && !producer_fence_equal(named, m->stand);
 }
 
 static enum kafka_error refusal(const struct partition *p, struct marker *m)

@@ -20,7 +20,7 @@ struct marker {
     void (*done)(struct marker *m); /* on the core that submitted it */
     void *context;
     bool only_at; /* `stand` */
-    struct producer_stand stand;
+    struct producer_fence stand;
 
     enum kafka_error error;
 

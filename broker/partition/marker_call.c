@@ -3,7 +3,7 @@
  * WHY      An answer can get lost, and a question can arrive long after its sender gave it up and sent another one. Until
  *          version 2 of transactions the next one of a producer has the same epoch, so a late marker would end that: a part of
  *          it would be committed before the rest. Therefore a marker holds for one stand of the producer only
- *          (struct producer_stand). The first question names none that there is, and is told the right one.
+ *          (struct producer_fence). The first question names none that there is, and is told the right one.
  * FORMAT   Numbers big-endian. Bytes behind the last field are of a newer version, and mean nothing here.
  *
  *              question: 1 commit, 8 producer id, 2 its epoch, 4 coordinator epoch, 12 stand
@@ -19,15 +19,15 @@
 
 enum { QUESTION_BYTES = 27, ANSWER_BYTES = 14, ANSWER_US = 10 * 1000 * 1000 };
 
-static void put_stand(struct wire_writer *w, struct producer_stand s)
+static void put_stand(struct wire_writer *w, struct producer_fence s)
 {
     wire_put_i32(w, s.leader_epoch);
     wire_put_u64(w, (uint64_t)s.last_end);
 }
 
-static struct producer_stand take_stand(struct wire_reader *r)
+static struct producer_fence take_stand(struct wire_reader *r)
 {
-    struct producer_stand s = {.leader_epoch = wire_i32(r)};
+    struct producer_fence s = {.leader_epoch = wire_i32(r)};
 
     s.last_end = wire_i64(r);
     return s;
@@ -46,7 +46,7 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
     m->marker.error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (e == OK) {
         enum kafka_error error = wire_i16(&r);
-        struct producer_stand stand = take_stand(&r);
+        struct producer_fence stand = take_stand(&r);
 
         if (r.err == OK && error == KAFKA_CONCURRENT_TRANSACTIONS) {
             m->marker.stand = stand;
@@ -99,7 +99,7 @@ void marker_call_start(struct core *c, int32_t leader, struct marker_call *m)
         m->marker.error = KAFKA_NOT_LEADER_OR_FOLLOWER;
         m->done(m);
     } else {
-        m->marker.stand = (struct producer_stand){.leader_epoch = -1, .last_end = -1};
+        m->marker.stand = (struct producer_fence){.leader_epoch = -1, .last_end = -1};
         ask(m);
     }
 }
@@ -110,10 +110,10 @@ struct asked_marker {
     struct list_link link; /* core->markers_asked */
     struct marker marker;
     struct core *core;
-    struct peer_question *question;
+    struct peer_request *question;
 };
 
-static void answer(struct core *on, struct peer_question *q, const struct marker *m)
+static void answer(struct core *on, struct peer_request *q, const struct marker *m)
 {
     uint8_t bytes[ANSWER_BYTES];
     struct wire_writer w = wire_writer_of(bytes, sizeof(bytes));
@@ -148,7 +148,7 @@ static bool read_question(const struct peer_message *from, struct marker *out)
     return r.err == OK && out->end.producer_id >= 0 && out->end.producer_epoch >= 0;
 }
 
-void marker_asked(struct core *on, const struct peer_message *m, struct peer_question *q)
+void marker_asked(struct core *on, const struct peer_message *m, struct peer_request *q)
 {
     struct asked_marker *a = mem_zalloc(1, sizeof(*a));
     struct marker refused = {.error = KAFKA_NOT_LEADER_OR_FOLLOWER};

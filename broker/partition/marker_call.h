@@ -24,6 +24,6 @@ struct marker_call {
 void marker_call_start(struct core *c, int32_t leader, struct marker_call *m);
 
 /* On the leader's node: for the table of takers in broker/node_life.c. */
-void marker_asked(struct core *on, const struct peer_message *m, struct peer_question *q);
+void marker_asked(struct core *on, const struct peer_message *m, struct peer_request *q);
 /* No core runs any more: the memory of markers that came from other nodes. */
 void markers_asked_free(struct core *c);

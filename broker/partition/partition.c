@@ -19,17 +19,17 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/node.h"
-#include "broker/metadata/leaders.h"
+#include "broker/image/leaders.h"
 #include "broker/partition/append.h"
 #include "broker/partition/fetch_part.h"
 #include "broker/partition/in_sync.h"
-#include "broker/partition/leader_news.h"
+#include "broker/partition/leader_updates.h"
 #include "broker/partition/machine.h"
+#include "broker/partition/maintenance.h"
 #include "broker/partition/marker.h"
-#include "broker/partition/pace.h"
-#include "broker/partition/reassign.h"
+#include "broker/partition/reassignment_apply.h"
+#include "broker/partition/throttle.h"
 #include "broker/partition/trim.h"
-#include "broker/partition/upkeep.h"
 #include "broker/replica/replica_id.h"
 #include "raft/raft.h"
 
@@ -79,22 +79,22 @@ int64_t partition_last_stable(const struct partition *p)
     return MAX(end, plog_start(p->log)); /* a transaction may have begun before what is left */
 }
 
-struct producer_stand partition_producer_stand(const struct partition *p, int64_t producer_id)
+struct producer_fence partition_producer_fence(const struct partition *p, int64_t producer_id)
 {
-    return (struct producer_stand){
+    return (struct producer_fence){
         .leader_epoch = p->replica.role.epoch,
         .last_end = producers_last_end(plog_producers(p->log), producer_id),
     };
 }
 
 enum kafka_error partition_check_stand(const struct partition *p, int64_t producer_id,
-                                       struct producer_stand was)
+                                       struct producer_fence was)
 {
     if (was.leader_epoch != p->replica.role.epoch) {
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
     return transactions_begun_at(partition_transactions(p), producer_id) >= 0 ||
-                   producer_stand_equal(partition_producer_stand(p, producer_id), was)
+                   producer_fence_equal(partition_producer_fence(p, producer_id), was)
                ? KAFKA_NONE
                : KAFKA_NOT_ENOUGH_REPLICAS;
 }
@@ -177,7 +177,7 @@ static void log_moved(void *context, enum err e)
     struct partition *p = context;
 
     partition_enter(p);
-    upkeep_replica_moved(p);
+    maintenance_replica_moved(p);
     follow_watermark(p);
     transactions_forget_ended(partition_transactions(p),
                               MIN(partition_high_watermark(p), plog_written_end(p->log)));
@@ -197,7 +197,7 @@ static void log_moved(void *context, enum err e)
         machine_log_moved(p->machine, e);
     }
     if (p->reassigning) {
-        reassign_go_on(p);
+        reassignment_apply_continue(p);
     }
     partition_leave(p);
 }
@@ -255,7 +255,7 @@ static void tell_leader(const struct partition *p, const struct image_topic *top
 static void tell_of_one(const struct partition *p)
 {
     if (p->replica.group == NULL && p->core->peers != NULL) {
-        leader_news_tell(p);
+        leader_updates_tell(p);
     }
 }
 
@@ -265,14 +265,14 @@ static void role_changed(void *context)
     const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
 
     partition_enter(p);
-    upkeep_replica_moved(p);
+    maintenance_replica_moved(p);
     if (topic != NULL) {
         tell_leader(p, topic);
     }
     if (p->replica.role.serving) {
         p->serves_since_us = p->core->now_us;
         in_sync_begin(p, topic);
-        leader_news_tell(p);
+        leader_updates_tell(p);
     } else {
         trims_refuse(p, KAFKA_NOT_LEADER_OR_FOLLOWER);
         markers_refuse(p, KAFKA_NOT_LEADER_OR_FOLLOWER);
@@ -281,14 +281,14 @@ static void role_changed(void *context)
         machine_role_changed(p->machine);
     }
     appends_follow_lead(p);
-    reassign_role_changed(p);
+    reassignment_apply_role_changed(p);
     fetches_wake(p);
     partition_leave(p);
 }
 
-static bool pace(void *context, struct replica_pace *r)
+static bool throttle(void *context, struct replica_throttle *r)
 {
-    return pace_asked(context, r);
+    return throttle_asked(context, r);
 }
 
 /* What lives on partitions of this topic; NULL: nothing. */
@@ -352,7 +352,7 @@ static enum err add(struct core *c, const struct image_topic *topic, int32_t par
                                     .is_new = is_new,
                                     .moved = log_moved,
                                     .role_changed = role_changed,
-                                    .pace = pace,
+                                    .throttle = throttle,
                                     .context = p};
 
     name_replicas(c, &topic->partitions[partition], &config, members);
@@ -368,14 +368,14 @@ static enum err add(struct core *c, const struct image_topic *topic, int32_t par
     }
     p->append_time_ms = plog_max_timestamp(p->log);
     map_add(&c->partitions, hash_of(&p->key.topic_id, partition), &p->link);
-    upkeep_follow(c, p);
-    pace_follow(p, topic);
+    maintenance_follow(c, p);
+    throttle_follow(p, topic);
     tell_leader(p, topic);
     if (p->replica.role.serving && c->peers != NULL) { /* alone: its role never changes */
-        leader_news_tell(p);
+        leader_updates_tell(p);
     }
     p->image_leader_epoch = topic->partitions[partition].leader_epoch; /* no news: leads.h */
-    reassign_follow(p, &topic->partitions[partition]);
+    reassignment_apply_follow(p, &topic->partitions[partition]);
     tell_of_one(p);
     return OK;
 }
@@ -388,9 +388,9 @@ static void change(struct partition *p, const struct image_topic *topic)
     p->settings = topic->settings;
     p->replica.relaxed = topic->settings.relaxed;
     plog_settings_set(p->log, &settings);
-    upkeep_follow(p->core, p);
-    pace_follow(p, topic);
-    reassign_follow(p, &topic->partitions[p->key.partition]);
+    maintenance_follow(p->core, p);
+    throttle_follow(p, topic);
+    reassignment_apply_follow(p, &topic->partitions[p->key.partition]);
     if (p->replica.group == NULL && p->replica.role.epoch < epoch) {
         p->replica.role.epoch = epoch;
         tell_leader(p, topic);
@@ -402,7 +402,7 @@ static void change(struct partition *p, const struct image_topic *topic)
 static void let_go(struct partition *p, enum kafka_error error)
 {
     map_remove(&p->core->partitions, &p->link);
-    upkeep_remove(p->core, p);
+    maintenance_remove(p->core, p);
     p->deleted = true;
     partition_enter(p);
     appends_refuse(p, error);
@@ -541,7 +541,7 @@ enum err partitions_open(struct core *c)
 
     image_topics_changed(NULL, c->image, follow, &f);
     followed(c, c->image);
-    upkeep_start(c);
+    maintenance_start(c);
     if (!f.may_open) { /* a disk that is not registered has nothing that could be missed */
         c->partitions_lack = true;
         return OK;
@@ -556,7 +556,7 @@ void partitions_close(struct core *c)
         struct partition *p = CONTAINER_OF(link, struct partition, link);
 
         map_remove(&c->partitions, link);
-        upkeep_remove(c, p);
+        maintenance_remove(c, p);
         timer_wheel_cancel(&c->timers, &p->room_timer);
         machine_free(p->machine);
         replica_close(&p->replica);
@@ -564,7 +564,7 @@ void partitions_close(struct core *c)
         mem_free(p);
     }
     map_deinit(&c->partitions);
-    upkeep_stop(c);
+    maintenance_stop(c);
     timer_wheel_cancel(&c->timers, &c->partitions_timer);
     image_unref(c->followed);
     c->followed = NULL;

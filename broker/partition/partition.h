@@ -8,7 +8,7 @@
 
 #include "base/list.h"
 #include "broker/core/core.h"
-#include "broker/metadata/image.h"
+#include "broker/image/image.h"
 #include "broker/replica/replica.h"
 #include "schema/errors.h"
 
@@ -29,7 +29,7 @@ struct partition {
     struct plog *log;        /* the replica's: to read from, and to delete from */
     struct machine *machine; /* of an internal topic; broker/partition/machine.h; NULL: none */
     struct topic_settings settings;
-    uint32_t behind; /* a leader's: what it told of the others; broker/metadata/leaders.h */
+    uint32_t behind; /* a leader's: what it told of the others; broker/image/leaders.h */
     uint64_t opened_us;
     uint64_t serves_since_us;  /* among replicas: when this one took over */
     int64_t append_time_ms;    /* of the newest batch that the broker stamped */
@@ -41,7 +41,8 @@ struct partition {
     struct list trims_waiting;    /* struct trim */
     struct list markers_waiting;  /* struct marker */
     int64_t shown_high_watermark; /* the highest that a fetch has seen */
-    struct list_link retention_link, compaction_link, in_sync_link; /* broker/partition/upkeep.h */
+    struct list_link retention_link, compaction_link,
+        in_sync_link; /* broker/partition/maintenance.h */
     struct timer room_timer;
     /* Bytes appended since the log was opened; of these, below the high watermark. */
     uint64_t appended_bytes, visible_bytes;
@@ -49,9 +50,10 @@ struct partition {
     struct partition_mark marks[PARTITION_MARKS]; /* what lies between the two; in order */
     int mark_count;
     int32_t image_epoch, image_leader_epoch; /* of the partition, in the image that it follows */
-    int lead_tries;   /* broker/partition/leads.h: left for the leader that this image names */
-    bool reassigning; /* broker/partition/reassign.h: its members may have to change ... */
-    bool reassigned;  /* ... and have, the controller is to hear it */
+    int lead_tries; /* broker/partition/leadership.h: left for the leader that this image names */
+    bool
+        reassigning; /* broker/partition/reassignment_apply.h: its members may have to change ... */
+    bool reassigned; /* ... and have, the controller is to hear it */
     /* Of this lead: the controller is to be asked, has been asked, has named the epoch that the image must have at least. */
     enum { EPOCH_UNKNOWN, EPOCH_WANTED, EPOCH_ASKED, EPOCH_KNOWN } epoch_state;
     int32_t image_epoch_min;
@@ -86,19 +88,19 @@ struct transactions *partition_transactions(const struct partition *p);
 /* How far a partition is with the transactions of one producer. While it stays the same none of them has ended here, and no other
  * replica has led. So what was found out elsewhere about the open transaction still holds, and what was sent before is known to be
  * late. */
-struct producer_stand {
+struct producer_fence {
     int32_t leader_epoch;
     int64_t last_end; /* offset of its newest marker, -1: none is known */
 };
-struct producer_stand partition_producer_stand(const struct partition *p, int64_t producer_id);
-static inline bool producer_stand_equal(struct producer_stand a, struct producer_stand b)
+struct producer_fence partition_producer_fence(const struct partition *p, int64_t producer_id);
+static inline bool producer_fence_equal(struct producer_fence a, struct producer_fence b)
 {
     return a.leader_epoch == b.leader_epoch && a.last_end == b.last_end;
 }
 /* Does it still hold that this partition is part of the producer's transaction? NOT_LEADER_OR_FOLLOWER: it must be found out again.
  * NOT_ENOUGH_REPLICAS, which producers repeat: one has ended meanwhile, and it may be the one before. */
 enum kafka_error partition_check_stand(const struct partition *p, int64_t producer_id,
-                                       struct producer_stand was);
+                                       struct producer_fence was);
 
 /* NOT_LEADER_OR_FOLLOWER when another replica leads. FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH when a client says another epoch than ours; -1: says none.
  * KAFKA_STORAGE_ERROR when it is not known what the log holds. */

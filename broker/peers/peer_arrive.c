@@ -17,9 +17,9 @@ struct peer_parcel {
     struct bytes items;
 };
 
-static const struct peer_taker *taker_of(const struct core *on, uint8_t kind)
+static const struct peer_handler *taker_of(const struct core *on, uint8_t kind)
 {
-    for (int i = 0; i < on->node->peer_taker_count; i++) {
+    for (int i = 0; i < on->node->peer_handler_count; i++) {
         if (on->node->peer_takers[i].kind == kind) {
             return &on->node->peer_takers[i];
         }
@@ -29,7 +29,7 @@ static const struct peer_taker *taker_of(const struct core *on, uint8_t kind)
 
 static void deliver(struct core *on, const struct peer_arrival *a, const struct peer_item *item)
 {
-    const struct peer_taker *t = taker_of(on, item->kind);
+    const struct peer_handler *t = taker_of(on, item->kind);
     struct peer_message m = {.node = a->from,
                              .kind = (enum peer_kind)item->kind,
                              .group = item->group,
@@ -39,7 +39,7 @@ static void deliver(struct core *on, const struct peer_arrival *a, const struct 
                              .body_count = item->body.len > 0};
 
     if (item->form == PEER_ASKED) {
-        peer_question_arrived(on, &(struct peer_asked){a->home, a->guest, item->call, t}, &m);
+        peer_request_arrived(on, &(struct peer_asked){a->home, a->guest, item->call, t}, &m);
     } else if (t != NULL && t->take != NULL) {
         t->take(on, &m);
     }

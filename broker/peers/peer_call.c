@@ -3,14 +3,14 @@
  * WHY      An answer comes back on the connection that the question went out on: so a node that is in no cluster yet, and
  *          whose address is known to none, can ask to join; and when the connection breaks, all that waited for it know.
  * FLOW     peers_call -> the node's connection for large messages -> the core that is asked there, which keeps a struct
- *          peer_question -> peers_answer -> the core that has the connection -> peer_answers() -> done()
+ *          peer_request -> peers_answer -> the core that has the connection -> peer_answers() -> done()
  * OWNER    A call: the core that made it. A question: the core that was asked; it is lent to the one that sends the answer.
  * FAILURE  done() says what is known. An answer that cannot be sent is lost, and the call runs into its time.
  */
 #include "base/mem.h"
 #include "broker/peers/peers_internal.h"
 
-struct peer_question {
+struct peer_request {
     struct list_link link; /* peers->questions */
     struct message message;
     int core;
@@ -150,7 +150,7 @@ bool peer_answers(struct peers *p, int32_t node, struct bytes items)
 
 static void question_free(struct core *on, struct message *m)
 {
-    struct peer_question *q = CONTAINER_OF(m, struct peer_question, message);
+    struct peer_request *q = CONTAINER_OF(m, struct peer_request, message);
 
     list_remove(&on->peers->questions, &q->link);
     mem_free(q->memory);
@@ -160,9 +160,9 @@ static void question_free(struct core *on, struct message *m)
 /* On the core that has the connection, or asked itself. */
 static void answer_goes(struct core *home, struct message *m)
 {
-    struct peer_question *q = CONTAINER_OF(m, struct peer_question, message);
+    struct peer_request *q = CONTAINER_OF(m, struct peer_request, message);
     struct peers *p = home->peers;
-    struct peer_guest *g = q->asked.guest == 0 ? NULL : peer_guest_find(p, q->asked.guest);
+    struct peer_inbound *g = q->asked.guest == 0 ? NULL : peer_inbound_find(p, q->asked.guest);
     struct peer_draft d = {.item = {.kind = q->kind,
                                     .form = PEER_ANSWERED,
                                     .status = (uint8_t)q->status,
@@ -181,17 +181,17 @@ static void answer_goes(struct core *home, struct message *m)
     mailbox_send(home, q->core, m);
 }
 
-static void answer(struct core *on, struct peer_question *q, enum peer_status status)
+static void answer(struct core *on, struct peer_request *q, enum peer_status status)
 {
     q->status = status;
     q->message.run = answer_goes;
     mailbox_send(on, q->asked.home, &q->message);
 }
 
-void peer_question_arrived(struct core *on, const struct peer_asked *asked,
-                           const struct peer_message *m)
+void peer_request_arrived(struct core *on, const struct peer_asked *asked,
+                          const struct peer_message *m)
 {
-    struct peer_question *q = on->peers == NULL ? NULL : mem_zalloc(1, sizeof(*q));
+    struct peer_request *q = on->peers == NULL ? NULL : mem_zalloc(1, sizeof(*q));
 
     if (q == NULL) {
         return;
@@ -208,7 +208,7 @@ void peer_question_arrived(struct core *on, const struct peer_asked *asked,
     }
 }
 
-void peers_answer(struct core *on, struct peer_question *q, struct bytes bytes)
+void peers_answer(struct core *on, struct peer_request *q, struct bytes bytes)
 {
     ASSERT_ON_CORE(on);
     ASSERT(q->core == on->index && q->memory == NULL);
@@ -242,7 +242,7 @@ void peer_calls_free(struct peers *p)
     struct list_link *link;
 
     while ((link = list_take_first(&p->questions)) != NULL) {
-        struct peer_question *q = CONTAINER_OF(link, struct peer_question, link);
+        struct peer_request *q = CONTAINER_OF(link, struct peer_request, link);
         mem_free(q->memory);
         mem_free(q);
     }

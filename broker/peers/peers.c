@@ -2,7 +2,7 @@
  *
  * WHY      Each core has connections of its own, so that nothing between nodes crosses cores where both have as many:
  *          core 3 dials, core 3 takes in, and the partitions that the two share are those of core 3.
- * FLOW     peers_send -> the lane's open frame -> one send per connection at the end of the turn -> peer_door.c and
+ * FLOW     peers_send -> the lane's open frame -> one send per connection at the end of the turn -> peer_accept.c and
  *          peer_arrive.c there. A message to this node itself waits in a frame as well, until the next turn.
  * TIME     One timer per core, PEER_BEAT_US, while it has others to talk to. Silence is counted in ticks of it and not by
  *          the clock: a process that was stopped for a while finds what came meanwhile before it takes the others
@@ -57,7 +57,7 @@ static void tick(struct timer *t)
         peer_node_tick(CONTAINER_OF(link, struct peer_node, link));
     }
     list_for_each (&p->guests, link) {
-        peer_guest_tick(CONTAINER_OF(link, struct peer_guest, here_link));
+        peer_inbound_tick(CONTAINER_OF(link, struct peer_inbound, here_link));
     }
     peers_wake(p);
 }
@@ -137,7 +137,7 @@ enum err peers_join(struct core *c, const struct peer_cluster *cluster)
         peer_node_end(CONTAINER_OF(link, struct peer_node, link), "this node joins a cluster");
     }
     list_for_each (&p->guests, link) {
-        peer_link_end(&CONTAINER_OF(link, struct peer_guest, here_link)->link,
+        peer_link_end(&CONTAINER_OF(link, struct peer_inbound, here_link)->link,
                       "this node joins a cluster");
     }
     return OK;
@@ -287,8 +287,8 @@ static void deliver_to_self(struct peers *p)
 static void tell_changed(struct core *c, struct peer_node *n)
 {
     n->alive_told = n->alive;
-    for (int i = 0; i < c->node->peer_taker_count; i++) {
-        const struct peer_taker *t = &c->node->peer_takers[i];
+    for (int i = 0; i < c->node->peer_handler_count; i++) {
+        const struct peer_handler *t = &c->node->peer_takers[i];
         if (t->changed != NULL) {
             t->changed(c, n->id, n->alive_told);
         }

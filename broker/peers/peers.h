@@ -31,7 +31,7 @@
 #include "base/uuid.h"
 
 struct core;
-struct core_stranger; /* broker/core/part.h */
+struct core_handoff; /* broker/core/part.h */
 
 enum peer_lane { PEER_CONTROL, PEER_BULK, PEER_LANES };
 
@@ -41,7 +41,7 @@ enum peer_kind {
     PEER_LEADERS = 2,
     PEER_CONTROLLER = 3,
     PEER_FORMATION = 4,
-    PEER_MEND = 5,
+    PEER_REPAIR = 5,
     PEER_SNAPSHOT = 6,
     PEER_REST = 7, /* no number twice: a taker is found by it */
     PEER_MARKER = 8,
@@ -117,15 +117,15 @@ uint64_t peers_lost_us(const struct core *c);
  * address is not known; ERR_CLOSED: it cannot be reached now; ERR_NOMEM. In each case the message is lost. */
 enum err peers_send(struct core *c, enum peer_lane lane, const struct peer_message *m);
 
-struct peer_question;
+struct peer_request;
 
 /* What happens with messages of a kind: a row of the table in broker/node_life.c. NULL: nothing. */
-struct peer_taker {
+struct peer_handler {
     enum peer_kind kind;
     /* The message and its bytes are there during the call only. */
     void (*take)(struct core *on, const struct peer_message *m);
     /* Somebody waits for peers_answer(on, q, ...), now or later. */
-    void (*asked)(struct core *on, const struct peer_message *m, struct peer_question *q);
+    void (*asked)(struct core *on, const struct peer_message *m, struct peer_request *q);
     /* On each core that knows the node, never inside a call of this header. */
     void (*changed)(struct core *on, int32_t node, bool alive);
 };
@@ -154,7 +154,7 @@ void peers_call(struct core *c, struct peer_call *call, const struct peer_messag
 void peers_call_cancel(struct core *c, struct peer_call *call);
 
 /* On the core that was asked, once. `q` is gone afterwards. */
-void peers_answer(struct core *on, struct peer_question *q, struct bytes bytes);
+void peers_answer(struct core *on, struct peer_request *q, struct bytes bytes);
 
 /* ---- parts of a core's life: broker/node_life.c ---- */
 
@@ -163,4 +163,4 @@ bool peers_turn_end(struct core *c);
 void peers_let_go(struct core *c);
 void peers_free(struct core *c);
 /* A client that begins as a node does. */
-bool peers_adopt(struct core *c, const struct core_stranger *s);
+bool peers_adopt(struct core *c, const struct core_handoff *s);

@@ -3,7 +3,7 @@
  *     peers.c        who is known, what is sent, parts of a turn
  *     peer_dial.c    connections that this core makes: one per node and lane
  *     peer_name.c    where a host name leads
- *     peer_door.c    connections that other nodes make: their way from the listener to a core
+ *     peer_accept.c    connections that other nodes make: their way from the listener to a core
  *     peer_arrive.c  messages to the cores they are for
  *     peer_call.c    questions and answers
  *     peer_link.c    one connection; peer_output.c, peer_frame.c, peer_hello.c: its bytes
@@ -20,10 +20,10 @@ enum {
     PEER_CONTROL_SHEET_BYTES = 8 << 10, /* of an ordinary frame */
     PEER_GREETING_BEATS = 10,           /* until a new connection is open */
     PEER_BULK_SILENT_BEATS = 100,       /* a disk may be slow */
-    PEER_GUEST_SILENT_BEATS = 50,       /* for the one that was dialled */
-    PEER_BULK_IDLE_BEATS = 600,  /* nothing was sent: the connection for large messages is closed */
-    PEER_WAIT_BEATS_MAX = 10,    /* between attempts to reach a node */
-    PEER_GUEST_COUNT_MAX = 4096, /* connections of other nodes */
+    PEER_INBOUND_SILENT_BEATS = 50,     /* for the one that was dialled */
+    PEER_BULK_IDLE_BEATS = 600, /* nothing was sent: the connection for large messages is closed */
+    PEER_WAIT_BEATS_MAX = 10,   /* between attempts to reach a node */
+    PEER_INBOUND_COUNT_MAX = 4096, /* connections of other nodes */
     PEER_TALE_BYTES = 200,
     PEER_TALE_US = 60 * 1000 * 1000,
 };
@@ -68,7 +68,7 @@ struct peer_node {
 
 /* A connection that another node made. It is made by the core that a client would have come to; core 0 decides whether
  * it comes in; then it belongs to one core until it ends, and goes home the same way. */
-struct peer_guest {
+struct peer_inbound {
     struct peer_link link;
     struct list_link made_link; /* home's peers->guests_made */
     struct list_link in_link;   /* core 0's peers->guests_in */
@@ -141,12 +141,12 @@ enum err peer_name_look_up(struct peer_node *n);
 /* B. Waits for those that are being looked up. */
 void peer_names_free(struct peers *p);
 
-/* peer_door.c */
-void peer_guest_tick(struct peer_guest *g);
+/* peer_accept.c */
+void peer_inbound_tick(struct peer_inbound *g);
 void peer_guests_send(struct peers *p);
 void peer_guests_let_go(struct peers *p);
 void peer_guests_free(struct peers *p);
-struct peer_guest *peer_guest_find(const struct peers *p, uint64_t id);
+struct peer_inbound *peer_inbound_find(const struct peers *p, uint64_t id);
 
 /* peer_arrive.c. Gives the items to their cores. `load`: as peer_link_user.messages. False: malformed. */
 bool peer_arrive(struct core *c, const struct peer_arrival *a, struct peer_load *load);
@@ -158,10 +158,10 @@ void peer_loads_free(struct peers *p);
 struct peer_asked {
     int home;
     uint64_t guest, call;
-    const struct peer_taker *taker; /* NULL: none */
+    const struct peer_handler *taker; /* NULL: none */
 };
-void peer_question_arrived(struct core *on, const struct peer_asked *asked,
-                           const struct peer_message *m);
+void peer_request_arrived(struct core *on, const struct peer_asked *asked,
+                          const struct peer_message *m);
 /* Answers came from that node. False: malformed. */
 bool peer_answers(struct peers *p, int32_t node, struct bytes items);
 /* Calls of this node end with ERR_CLOSED. */

@@ -29,24 +29,24 @@ static bool group_may_begin(void *context, int64_t log_start, int32_t node)
     return r->may_begin == NULL || r->may_begin(r->context, log_start, node);
 }
 
-static bool group_pace(void *context, struct replica_pace *p)
+static bool group_throttle(void *context, struct replica_throttle *p)
 {
     const struct replica *r = context;
 
-    return r->pace(r->context, p);
+    return r->throttle(r->context, p);
 }
 
 static void group_role_changed(void *context)
 {
     struct replica *r = context;
-    struct group_role now = group_role(r->group);
+    struct raft_group_role now = raft_group_role(r->group);
 
     r->role = (struct replica_role){now.leader, now.term, now.serving};
     r->wants_new_name = now.wants_new_name;
     r->role_changed(r->context);
 }
 
-enum err replica_join(struct replica *r, struct group_config *config)
+enum err replica_join(struct replica *r, struct raft_group_config *config)
 {
     config->core = r->core;
     config->log = r->log;
@@ -56,10 +56,10 @@ enum err replica_join(struct replica *r, struct group_config *config)
     config->moved = group_moved;
     config->role_changed = group_role_changed;
     config->may_begin = group_may_begin;
-    config->pace = r->pace == NULL ? NULL : group_pace;
-    config->paced = r->paced;
+    config->throttle = r->throttle == NULL ? NULL : group_throttle;
+    config->throttled = r->throttled;
     config->context = r;
-    return group_new(config, &r->group);
+    return raft_group_new(config, &r->group);
 }
 
 static void log_moved(void *context, struct plog *l, enum err e)
@@ -73,7 +73,7 @@ static void log_moved(void *context, struct plog *l, enum err e)
     if (r->awaited != NULL) {
         (void)replica_found_group(r);
     } else if (r->group != NULL) {
-        group_log_moved(r->group, e);
+        raft_group_log_moved(r->group, e);
     }
     r->moved(r->context, e);
 }
@@ -83,7 +83,7 @@ static void log_damaged(void *context, enum err e)
     struct replica *r = context;
 
     if (r->group != NULL && !r->core->node->closing) {
-        group_log_damaged(r->group, e);
+        raft_group_log_damaged(r->group, e);
     }
 }
 
@@ -128,16 +128,16 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
                           .moved = config->moved,
                           .role_changed = config->role_changed,
                           .may_begin = config->may_begin,
-                          .pace = config->pace,
+                          .throttle = config->throttle,
                           .context = config->context};
     TRY((config->is_new ? plog_new : plog_open)(c->store, &log, &r->log));
     r->role.epoch = MAX(r->role.epoch, plog_epoch(r->log));
     if (is_alone(config) && plog_note(r->log).len == 0) {
         return OK;
     }
-    struct group_config group = {.members = config->members,
-                                 .member_count = config->member_count,
-                                 .node_count = config->node_count};
+    struct raft_group_config group = {.members = config->members,
+                                      .member_count = config->member_count,
+                                      .node_count = config->node_count};
     enum err e = replica_join(r, &group);
     /* Not config->epoch: that may be larger than any term, and news of the leader would be taken for old. */
     r->role = (struct replica_role){-1, 0, false};
@@ -151,7 +151,7 @@ static void leave(struct replica *r)
 {
     mem_free(r->awaited);
     r->awaited = NULL;
-    group_free(r->group);
+    raft_group_free(r->group);
     r->group = NULL;
 }
 
@@ -176,13 +176,13 @@ void replica_delete(struct replica *r)
 enum err replica_found(struct replica *r, const uint64_t *members, int count)
 {
     ASSERT(r->group != NULL);
-    return group_found(r->group, members, count);
+    return raft_group_found(r->group, members, count);
 }
 
 enum err replica_append(struct replica *r, struct bytes batches, struct plog_appended *out)
 {
     if (r->group != NULL) {
-        return group_append(r->group, batches, out);
+        return raft_group_append(r->group, batches, out);
     }
     if (r->awaited != NULL) {
         return fail(ERR_NOT_LEADER, "it is to have other replicas in a moment");
@@ -197,19 +197,19 @@ enum err replica_append(struct replica *r, struct bytes batches, struct plog_app
 enum err replica_start_set(struct replica *r, int64_t offset, uint64_t *mark)
 {
     return r->group == NULL ? plog_start_set(r->log, offset, mark)
-                            : group_start_set(r->group, offset, mark);
+                            : raft_group_start_set(r->group, offset, mark);
 }
 
 bool replica_start_holds(const struct replica *r, int64_t offset, uint64_t mark)
 {
     return r->group == NULL ? plog_is_durable(r->log, mark)
-                            : group_start_holds(r->group, offset, mark);
+                            : raft_group_start_holds(r->group, offset, mark);
 }
 
 void replica_retained(struct replica *r)
 {
     if (r->group != NULL) {
-        group_start_tell(r->group);
+        raft_group_start_tell(r->group);
     }
 }
 
@@ -226,36 +226,36 @@ bool replica_has_room(const struct replica *r, size_t bytes)
 void replica_confirm(struct replica *r, struct replica_confirmation *c)
 {
     ASSERT(r->group != NULL);
-    group_confirm(r->group, c);
+    raft_group_confirm(r->group, c);
 }
 
 uint64_t replica_confirm_mark(struct replica *r)
 {
-    return r->group == NULL ? 0 : group_confirm_mark(r->group);
+    return r->group == NULL ? 0 : raft_group_confirm_mark(r->group);
 }
 
 bool replica_is_confirmed(const struct replica *r, uint64_t mark)
 {
-    return r->group == NULL || group_is_confirmed(r->group, mark);
+    return r->group == NULL || raft_group_is_confirmed(r->group, mark);
 }
 
 void replica_sync(const struct replica *r, uint64_t lag_ms, struct replica_sync *out)
 {
     *out = (struct replica_sync){.voters = 1, .in_sync = 1};
     if (r->group != NULL) {
-        group_in_sync(r->group, lag_ms, out);
+        raft_group_in_sync(r->group, lag_ms, out);
     }
 }
 
 int64_t replica_committed(const struct replica *r)
 {
-    return r->group == NULL ? plog_written_end(r->log) : group_committed(r->group);
+    return r->group == NULL ? plog_written_end(r->log) : raft_group_committed(r->group);
 }
 
 int64_t replica_promised(const struct replica *r)
 {
     if (r->group != NULL) {
-        return group_committed(r->group);
+        return raft_group_committed(r->group);
     }
     return r->relaxed ? plog_written_end(r->log) : plog_durable_end(r->log);
 }

@@ -4,7 +4,7 @@
  * Reading is the log's business (storage/plog.h, `log`).
  *
  * ALONE     On a node of its own the replica is the log: what the disk has is committed, and it always serves.
- * OTHERS    With replicas on other nodes they agree by Raft (broker/replica/group.h): committed is what a majority has on
+ * OTHERS    With replicas on other nodes they agree by Raft (broker/replica/raft_group.h): committed is what a majority has on
  *           disk, and one of them serves at a time.
  * MEMBERS   Change while it runs: replica_change(). A replica alone becomes one of a group when it gets others, with the log
  *           it has.
@@ -19,7 +19,7 @@
 #include "broker/replica/replica_id.h"
 #include "storage/plog.h"
 
-struct group; /* broker/replica/group.h */
+struct raft_group; /* broker/replica/raft_group.h */
 struct raft_configuration;
 
 struct replica_member {
@@ -43,12 +43,12 @@ struct replica_sync {
 };
 
 /* Before data are read for a replica that is new. */
-struct replica_pace {
+struct replica_throttle {
     int32_t node;       /* of the new one */
     int64_t sent_bytes; /* to it, since it was asked last */
     bool is_old;        /* what it needs next was in the log before it was let in */
     /* When it may go on. On the replica's core, and not inside config.pace(). */
-    void (*go)(struct replica_pace *p);
+    void (*go)(struct replica_throttle *p);
     /* The user's, until then. */
     struct message message;
     struct list_link link;
@@ -72,7 +72,8 @@ struct replica_config {
     int member_count;
     int node_count;  /* that have a replica by the metadata: for a log that has lost its members */
     bool has_others; /* without members: it waits for a leader, or for replica_found() */
-    bool remembers;  /* replica_committed() never goes back with a start; broker/replica/group.h */
+    bool
+        remembers; /* replica_committed() never goes back with a start; broker/replica/raft_group.h */
     /* One of the ends moved; or, with an error, what was appended and is not committed is gone. Never called inside an
      * append, nor once the node is being taken apart. */
     void (*moved)(void *context, enum err e);
@@ -81,8 +82,8 @@ struct replica_config {
     bool (*may_begin)(void *context, int64_t log_start, int32_t node);
     /* Another role than before; likewise. Never for a replica alone. */
     void (*role_changed)(void *context);
-    /* Asked for old records, and after replica_pace_set() for all. True: p->go() will be called. False: it may go at once. NULL: always. */
-    bool (*pace)(void *context, struct replica_pace *p);
+    /* Asked for old records, and after replica_throttle_set() for all. True: p->go() will be called. False: it may go at once. NULL: always. */
+    bool (*throttle)(void *context, struct replica_throttle *p);
     void *context;
 };
 
@@ -90,7 +91,7 @@ struct replica_config {
 struct replica {
     struct core *core;
     struct plog *log;
-    struct group *group; /* NULL: alone */
+    struct raft_group *group; /* NULL: alone */
     struct replica_role role;
     struct plog_key key;
     uint64_t id;
@@ -100,11 +101,11 @@ struct replica {
     void (*moved)(void *context, enum err e);
     void (*role_changed)(void *context);
     bool (*may_begin)(void *context, int64_t log_start, int32_t node);
-    bool (*pace)(void *context, struct replica_pace *p);
-    bool paced;
+    bool (*throttle)(void *context, struct replica_throttle *p);
+    bool throttled;
     bool
         wants_new_name; /* it has lost its term and vote, and the others have a leader: role_changed() tells */
-    bool retires, hands_over, has_handed_over; /* replica_retire() */
+    bool retires, hands_over, has_transferred_leadership; /* replica_retire() */
     void *context;
 };
 
@@ -160,13 +161,13 @@ enum err replica_change(struct replica *r, const struct replica_member *wanted, 
 int replica_members(const struct replica *r, struct replica_member *out, bool *settled);
 /* Hands the lead to this member, or (0) to one that has most and is alive. Appends are refused from now on (ERR_NOT_LEADER),
  * those under way are committed first. It goes on as before when that takes longer than an election. */
-void replica_hand_over(struct replica *r, uint64_t to);
+void replica_transfer_leadership(struct replica *r, uint64_t to);
 /* The node is about to end: call it with each turn until it is true. A leader tries to hand over until the next one serves.
  * A lead that comes back later is kept, because all nodes may be ending. False also while no leader is known: the others may
  * need this vote. */
 bool replica_retire(struct replica *r);
 /* Is `pace` to be asked for all records from now on, not only for old ones? */
-void replica_pace_set(struct replica *r, bool paced);
+void replica_throttle_set(struct replica *r, bool throttled);
 /* Until another one serves, or this one goes on. */
 bool replica_is_handing_over(const struct replica *r);
 /* The lead is on its way, here or elsewhere: an append is better kept for a moment than refused. moved() or role_changed()

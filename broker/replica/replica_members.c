@@ -22,13 +22,13 @@ enum err replica_found_group(struct replica *r)
     if (plog_state(r->log) != OK || plog_durable_index(r->log) != plog_bound_last(r->log).index) {
         return OK;
     }
-    struct group_config config = {
+    struct raft_group_config config = {
         .members = &r->id, .member_count = 1, .was_alone = true, .epoch = r->role.epoch};
     enum err e = replica_join(r, &config);
 
     if (e == OK) {
         r->role = (struct replica_role){-1, r->role.epoch, false};
-        group_wish(r->group, r->awaited);
+        raft_group_wish(r->group, r->awaited);
         r->awaited = NULL;
     } else {
         await_no_more(r); /* it goes on alone */
@@ -59,7 +59,7 @@ enum err replica_change(struct replica *r, const struct replica_member *wanted, 
     }
     to_configuration(wanted, count, &c);
     if (r->group != NULL) {
-        return group_change(r->group, &c);
+        return raft_group_change(r->group, &c);
     }
     if (!raft_configuration_valid(&c)) {
         return fail(ERR_USAGE, "these cannot be the members of a partition");
@@ -84,7 +84,7 @@ int replica_members(const struct replica *r, struct replica_member *out, bool *s
         *settled = r->awaited == NULL;
         return 1;
     }
-    group_members(r->group, &c, settled);
+    raft_group_members(r->group, &c, settled);
     for (uint32_t i = 0; i < c.count; i++) {
         out[i] = (struct replica_member){.id = c.members[i].replica_id,
                                          .voter = (c.members[i].roles & RAFT_LEARNER) == 0,
@@ -95,14 +95,14 @@ int replica_members(const struct replica *r, struct replica_member *out, bool *s
 
 bool replica_is_handing_over(const struct replica *r)
 {
-    return r->group != NULL && group_is_handing_over(r->group);
+    return r->group != NULL && raft_group_is_handing_over(r->group);
 }
 
-void replica_pace_set(struct replica *r, bool paced)
+void replica_throttle_set(struct replica *r, bool throttled)
 {
-    r->paced = paced && r->pace != NULL;
+    r->throttled = throttled && r->throttle != NULL;
     if (r->group != NULL) {
-        group_pace_set(r->group, r->paced);
+        raft_group_throttle_set(r->group, r->throttled);
     }
 }
 
@@ -110,14 +110,14 @@ void replica_pace_set(struct replica *r, bool paced)
 bool replica_lead_is_open(const struct replica *r)
 {
     return r->awaited != NULL ||
-           (r->group != NULL &&
-            (group_lead_is_open(r->group) || group_role(r->group).serving != r->role.serving));
+           (r->group != NULL && (raft_group_lead_is_open(r->group) ||
+                                 raft_group_role(r->group).serving != r->role.serving));
 }
 
-void replica_hand_over(struct replica *r, uint64_t to)
+void replica_transfer_leadership(struct replica *r, uint64_t to)
 {
     if (r->group != NULL) {
-        group_hand_over(r->group, to);
+        raft_group_transfer_leadership(r->group, to);
     }
 }
 
@@ -125,14 +125,15 @@ bool replica_retire(struct replica *r)
 {
     if (!replica_lead_is_open(r)) {
         r->retires = true;
-        if (r->role.serving && !r->has_handed_over) {
+        if (r->role.serving && !r->has_transferred_leadership) {
             r->hands_over = true;
-            replica_hand_over(r, 0);
+            replica_transfer_leadership(r, 0);
         }
     }
     if (r->hands_over && (replica_is_handing_over(r) || replica_lead_is_open(r))) {
         return false;
     }
-    r->has_handed_over = r->has_handed_over || (r->hands_over && !r->role.serving);
+    r->has_transferred_leadership =
+        r->has_transferred_leadership || (r->hands_over && !r->role.serving);
     return r->retires;
 }

@@ -6,7 +6,7 @@
 #include "broker/replica/replica_progress.h"
 
 #include "broker/core/node.h"
-#include "broker/replica/group_internal.h"
+#include "broker/replica/raft_group_internal.h"
 
 static struct replica_progress own(const struct replica *r, uint64_t id)
 {
@@ -16,14 +16,14 @@ static struct replica_progress own(const struct replica *r, uint64_t id)
         .id = id, .voter = true, .end = plog_end(r->log), .heard_ms = now, .caught_up_ms = now};
 }
 
-static int64_t wall_ms(const struct group *g, uint64_t at_ms)
+static int64_t wall_ms(const struct raft_group *g, uint64_t at_ms)
 {
-    return at_ms == 0 ? -1 : g->core->wall_ms - (int64_t)(group_now_ms(g) - at_ms);
+    return at_ms == 0 ? -1 : g->core->wall_ms - (int64_t)(raft_group_now_ms(g) - at_ms);
 }
 
 int replica_progress(const struct replica *r, struct replica_progress out[REPLICA_COUNT_MAX])
 {
-    const struct group *g = r->group;
+    const struct raft_group *g = r->group;
     struct raft_peer_view peer;
     int count = 1;
 

@@ -3,14 +3,14 @@
  * WHY      The replicas of these tests are alone: the data path is linked without Raft and without other nodes. A call that
  *          comes here is a bug.
  */
-#include "broker/coordinators/transaction_check.h"
+#include "broker/controller/controller_call.h"
+#include "broker/coordinators/transactions/transaction_check.h"
 #include "broker/core/idle_disk.h"
-#include "broker/metadata/controller_call.h"
-#include "broker/partition/leader_news.h"
+#include "broker/partition/leader_updates.h"
 #include "broker/partition/near_replica.h"
-#include "broker/partition/pace.h"
-#include "broker/partition/pass_on.h"
-#include "broker/partition/reassign.h"
+#include "broker/partition/produce_forward.h"
+#include "broker/partition/reassignment_apply.h"
+#include "broker/partition/throttle.h"
 #include "broker/peers/peers.h"
 #include "broker/replica/replica_internal.h"
 #include "storage/plog_raft.h"
@@ -21,31 +21,31 @@ struct bytes plog_note(const struct plog *l)
     return BYTES("");
 }
 
-enum err group_new(const struct group_config *config, struct group **out)
+enum err raft_group_new(const struct raft_group_config *config, struct raft_group **out)
 {
     (void)config;
     (void)out;
     UNREACHABLE();
 }
 
-void group_free(struct group *g)
+void raft_group_free(struct raft_group *g)
 {
     ASSERT(g == NULL);
 }
 
-struct group_role group_role(const struct group *g)
+struct raft_group_role raft_group_role(const struct raft_group *g)
 {
     (void)g;
     UNREACHABLE();
 }
 
-int64_t group_committed(const struct group *g)
+int64_t raft_group_committed(const struct raft_group *g)
 {
     (void)g;
     UNREACHABLE();
 }
 
-enum err group_found(struct group *g, const uint64_t *members, int count)
+enum err raft_group_found(struct raft_group *g, const uint64_t *members, int count)
 {
     (void)g;
     (void)members;
@@ -53,7 +53,7 @@ enum err group_found(struct group *g, const uint64_t *members, int count)
     UNREACHABLE();
 }
 
-enum err group_append(struct group *g, struct bytes batches, struct plog_appended *out)
+enum err raft_group_append(struct raft_group *g, struct bytes batches, struct plog_appended *out)
 {
     (void)g;
     (void)batches;
@@ -61,7 +61,7 @@ enum err group_append(struct group *g, struct bytes batches, struct plog_appende
     UNREACHABLE();
 }
 
-enum err group_start_set(struct group *g, int64_t offset, uint64_t *mark)
+enum err raft_group_start_set(struct raft_group *g, int64_t offset, uint64_t *mark)
 {
     (void)g;
     (void)offset;
@@ -69,7 +69,7 @@ enum err group_start_set(struct group *g, int64_t offset, uint64_t *mark)
     UNREACHABLE();
 }
 
-bool group_start_holds(const struct group *g, int64_t offset, uint64_t mark)
+bool raft_group_start_holds(const struct raft_group *g, int64_t offset, uint64_t mark)
 {
     (void)g;
     (void)offset;
@@ -77,13 +77,13 @@ bool group_start_holds(const struct group *g, int64_t offset, uint64_t mark)
     UNREACHABLE();
 }
 
-void group_start_tell(struct group *g)
+void raft_group_start_tell(struct raft_group *g)
 {
     (void)g;
     UNREACHABLE();
 }
 
-void group_in_sync(const struct group *g, uint64_t lag_ms, struct replica_sync *out)
+void raft_group_in_sync(const struct raft_group *g, uint64_t lag_ms, struct replica_sync *out)
 {
     (void)g;
     (void)lag_ms;
@@ -91,34 +91,34 @@ void group_in_sync(const struct group *g, uint64_t lag_ms, struct replica_sync *
     UNREACHABLE();
 }
 
-uint64_t group_confirm_mark(struct group *g)
+uint64_t raft_group_confirm_mark(struct raft_group *g)
 {
     (void)g;
     UNREACHABLE();
 }
 
-bool group_is_confirmed(const struct group *g, uint64_t mark)
+bool raft_group_is_confirmed(const struct raft_group *g, uint64_t mark)
 {
     (void)g;
     (void)mark;
     UNREACHABLE();
 }
 
-void group_confirm(struct group *g, struct replica_confirmation *c)
+void raft_group_confirm(struct raft_group *g, struct replica_confirmation *c)
 {
     (void)g;
     (void)c;
     UNREACHABLE();
 }
 
-void group_log_moved(struct group *g, enum err e)
+void raft_group_log_moved(struct raft_group *g, enum err e)
 {
     (void)g;
     (void)e;
     UNREACHABLE();
 }
 
-void group_log_damaged(struct group *g, enum err e)
+void raft_group_log_damaged(struct raft_group *g, enum err e)
 {
     (void)g;
     (void)e;
@@ -132,36 +132,36 @@ enum err replica_found_group(struct replica *r)
 }
 
 /* Nothing is to change about them. */
-void reassign_follow(struct partition *p, const struct image_partition *now)
+void reassignment_apply_follow(struct partition *p, const struct image_partition *now)
 {
     ASSERT(now->memberships == NULL);
     p->image_epoch = now->epoch;
 }
 
-void reassign_role_changed(struct partition *p)
+void reassignment_apply_role_changed(struct partition *p)
 {
     (void)p;
 }
 
-void reassign_go_on(struct partition *p)
-{
-    (void)p;
-    UNREACHABLE();
-}
-
-void leader_news_tell(const struct partition *p)
+void reassignment_apply_continue(struct partition *p)
 {
     (void)p;
     UNREACHABLE();
 }
 
-void pace_follow(struct partition *p, const struct image_topic *topic)
+void leader_updates_tell(const struct partition *p)
+{
+    (void)p;
+    UNREACHABLE();
+}
+
+void throttle_follow(struct partition *p, const struct image_topic *topic)
 {
     (void)p;
     (void)topic;
 }
 
-bool pace_asked(const struct partition *p, struct replica_pace *r)
+bool throttle_asked(const struct partition *p, struct replica_throttle *r)
 {
     (void)p;
     (void)r;
@@ -174,7 +174,7 @@ bool replica_lead_is_open(const struct replica *r)
     return false;
 }
 
-bool pass_on_start(struct request *rq, struct pass_on *p)
+bool produce_forward_start(struct request *rq, struct produce_forward *p)
 {
     (void)rq;
     (void)p;
@@ -211,7 +211,7 @@ void peers_call(struct core *c, struct peer_call *call, const struct peer_messag
     UNREACHABLE();
 }
 
-void peers_answer(struct core *on, struct peer_question *q, struct bytes bytes)
+void peers_answer(struct core *on, struct peer_request *q, struct bytes bytes)
 {
     (void)on;
     (void)q;
@@ -225,7 +225,7 @@ void transaction_check_add(struct transaction_checks *all, struct transaction_ch
     one->error = bytes_equal(all->transactional_id, BYTES("open"))
                      ? KAFKA_NONE
                      : KAFKA_INVALID_PRODUCER_ID_MAPPING;
-    one->look.stand = (struct producer_stand){.last_end = -1};
+    one->look.stand = (struct producer_fence){.last_end = -1};
 }
 
 void transaction_checks_start(struct transaction_checks *all)

@@ -6,8 +6,8 @@
 #include "tests/data/rig.h"
 
 #include "base/mem.h"
-#include "broker/metadata/config_view.h"
-#include "broker/metadata/image_edit.h"
+#include "broker/image/config_view.h"
+#include "broker/image/image_edit.h"
 
 enum { RUN_MESSAGES_MAX = 1 << 20 };
 

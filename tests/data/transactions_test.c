@@ -2,7 +2,7 @@
 #include "tests/data/rig.h"
 
 #include "base/mem.h"
-#include "broker/coordinators/marking.h"
+#include "broker/coordinators/transactions/marker_sender.h"
 #include "broker/partition/marker.h"
 
 /* As a coordinator or a producer within a transaction would; not durable yet. */
@@ -339,7 +339,7 @@ TEST(a_marker_that_comes_late_ends_no_other_transaction)
     sync_all(rig);
     struct marker late = marker_for(rig, &done, 0, 0);
     late.only_at = true;
-    late.stand = (struct producer_stand){-1, -1};
+    late.stand = (struct producer_fence){-1, -1};
     marker_submit(&rig->cores[0], &late);
     CHECK_EQ(late.error, KAFKA_CONCURRENT_TRANSACTIONS); /* and says where it stands */
 
@@ -421,11 +421,11 @@ TEST(a_transaction_has_ended_when_every_partition_has_its_marker)
     struct rig *rig = rig_new(arena, 2);
     struct txn_marking m = decision(topics, 2);
     struct ended e = {0};
-    const struct marking_order order = {4, ended, &e};
+    const struct marker_sender_order order = {4, ended, &e};
 
     rig_topic(rig, "t", 3, NULL);
     rig_log(rig, "t", 1)->full = true; /* takes nothing now */
-    CHECK(marking_start(&rig->cores[0], &m, &order));
+    CHECK(marker_sender_start(&rig->cores[0], &m, &order));
     rig_wait(rig, 1000);
     sync_three(rig);
     rig_wait(rig, 1000 * 1000);
@@ -453,19 +453,19 @@ TEST(a_coordinator_that_is_gone_hears_of_no_marker)
         struct rig *rig = rig_new(arena, 2);
         struct txn_marking m = decision(topics, 1);
         struct ended e = {0};
-        const struct marking_order order = {4, ended, &e};
+        const struct marker_sender_order order = {4, ended, &e};
 
         rig_topic(rig, "t", 3, NULL);
-        CHECK(marking_start(&rig->cores[0], &m, &order));
+        CHECK(marker_sender_start(&rig->cores[0], &m, &order));
         if (when > 0) {
             rig_wait(rig, 1000);
         }
         if (when < 2) {
-            marking_forget(&m);
+            marker_sender_forget(&m);
         }
         sync_three(rig);
         if (when == 2) {
-            marking_forget(&m); /* all is done, and not said yet */
+            marker_sender_forget(&m); /* all is done, and not said yet */
         }
         rig_wait(rig, 1000 * 1000);
         CHECK_EQ(e.count, 0);
@@ -480,17 +480,17 @@ TEST(a_coordinator_that_was_replaced_ends_nothing)
     struct rig *rig = rig_with_topic(arena);
     struct txn_marking m = decision(topics, 1);
     struct ended e = {0};
-    const struct marking_order order = {4, ended, &e};
+    const struct marker_sender_order order = {4, ended, &e};
     bool done;
     struct marker newer = marker_for(rig, &done, 1, 5);
 
     marker_submit(&rig->cores[0], &newer);
     sync_all(rig);
-    CHECK(marking_start(&rig->cores[0], &m, &order));
+    CHECK(marker_sender_start(&rig->cores[0], &m, &order));
     rig_wait(rig, 10 * 1000 * 1000);
     CHECK_EQ(e.count, 0);
     CHECK_EQ(plog_end(rig_log(rig, "t", 0)), 1);
-    marking_forget(&m);
+    marker_sender_forget(&m);
     CHECK_EQ(rig->cores[0].markings.len, 0);
     rig_end(rig);
 }

@@ -2,9 +2,9 @@
  *
  * FORMAT   Byte 0 chooses the kind; the rest is the word.
  */
-#include "tools/cli_position.h"
-#include "tools/partition_list.h"
-#include "tools/record_pattern.h"
+#include "tools/cli/cli_position.h"
+#include "tools/cli/partition_list.h"
+#include "tools/records/record_pattern.h"
 
 #include <stdlib.h>
 

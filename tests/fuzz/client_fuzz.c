@@ -8,7 +8,7 @@
  */
 #include "protocol/frame.h"
 #include "schema/api_versions.h"
-#include "tools/client.h"
+#include "tools/client/client.h"
 
 enum {
     HEAD = 2,

@@ -14,7 +14,7 @@ enum { MEMORY = 8 << 20, PIECE_HEAD = 3, ENTRIES_BYTES_MAX = 1 << 20 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void mend(uint8_t *at, size_t len, int64_t *offset, int32_t *internal)
+static void repair(uint8_t *at, size_t len, int64_t *offset, int32_t *internal)
 {
     struct batch_header h;
 
@@ -45,7 +45,7 @@ static void build(struct bytes rest, struct buf *out)
 
         ASSERT(e == OK);
         if (rest.at[0] % 2 == 0 && piece.len >= BATCH_HEADER_BYTES) {
-            mend(out->at + at, piece.len, &offset, &internal);
+            repair(out->at + at, piece.len, &offset, &internal);
         }
         rest = bytes_slice(rest, PIECE_HEAD + piece.len, rest.len);
     }

@@ -15,7 +15,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "protocol/wire.h"
-#include "storage/journal_format.h"
+#include "storage/journal/journal_format.h"
 #include "storage/store.h"
 #include "tests/sim/env_sim.h"
 

@@ -7,7 +7,7 @@
  */
 #include "base/log.h"
 #include "broker/coordinators/groups/groups.h"
-#include "broker/metadata/image_edit.h"
+#include "broker/image/image_edit.h"
 #include "protocol/batch_builder.h"
 #include "protocol/wire.h"
 

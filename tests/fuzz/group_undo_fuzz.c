@@ -3,7 +3,7 @@
  * PASSES   What was understood is written as a new file, which says the same.
  */
 #include "tests/sim/env_sim.h"
-#include "tools/group_plan.h"
+#include "tools/admin/group_plan.h"
 
 enum { ARENA_BYTES = 64 << 20, SIZE_MAX_BYTES = 1 << 16 };
 

@@ -5,7 +5,7 @@
  */
 #include "base/crc32c.h"
 #include "base/log.h"
-#include "broker/identity.h"
+#include "broker/cluster/identity.h"
 #include "tests/sim/env_sim.h"
 
 #include <stdio.h>

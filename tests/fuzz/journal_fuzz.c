@@ -6,7 +6,7 @@
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "protocol/wire.h"
-#include "storage/journal_format.h"
+#include "storage/journal/journal_format.h"
 
 enum {
     FILE_BYTES_MAX = 1 << 16,

@@ -19,12 +19,12 @@ static void take(struct core *on, const struct peer_message *m)
     ASSERT(core_of_partition(on->node, &m->group, m->partition) == on->index);
 }
 
-static void asked(struct core *on, const struct peer_message *m, struct peer_question *q)
+static void asked(struct core *on, const struct peer_message *m, struct peer_request *q)
 {
     peers_answer(on, q, m->head);
 }
 
-static const struct peer_taker takers[] = {{.kind = PEER_RAFT, .take = take, .asked = asked}};
+static const struct peer_handler takers[] = {{.kind = PEER_RAFT, .take = take, .asked = asked}};
 
 static void send_bytes(struct env *env, int socket, struct bytes b)
 {

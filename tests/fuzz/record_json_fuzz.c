@@ -2,7 +2,7 @@
  *
  * PASSES   What was understood is printed, and read again it is the same record.
  */
-#include "tools/record_json.h"
+#include "tools/records/record_json.h"
 
 #include <stdlib.h>
 

@@ -5,13 +5,13 @@
  */
 #include "protocol/wire.h"
 #include "tests/sim/env_sim.h"
-#include "tools/segment_file.h"
+#include "tools/records/segment_file.h"
 
 enum { FILE_BYTES_MAX = 1 << 16, CRC_AT = 17 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void mend_checksums(uint8_t *at, size_t len)
+static void repair_checksums(uint8_t *at, size_t len)
 {
     struct batch_header h;
 
@@ -67,7 +67,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     memcpy(content, data + 1, size - 1);
     if (data[0] % 4 != 0) {
-        mend_checksums(content, size - 1);
+        repair_checksums(content, size - 1);
     }
     struct sim *s = sim_new(1, NULL);
     struct sim_node *n = sim_node_add(s, "10.0.0.1");

@@ -6,8 +6,8 @@
  */
 #include "base/crc32c.h"
 #include "protocol/wire.h"
-#include "storage/checkpoint.h"
-#include "storage/producers.h"
+#include "storage/producers/producers.h"
+#include "storage/recovery/checkpoint.h"
 
 enum {
     HEAD = 2,
@@ -23,14 +23,14 @@ enum {
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void mend(uint8_t *at, size_t len)
+static void repair(uint8_t *at, size_t len)
 {
     if (len >= CRC_FROM) {
         wire_store_u32(at + CRC_AT, crc32c(0, (struct bytes){at + CRC_FROM, len - CRC_FROM}));
     }
 }
 
-static void mend_producers(uint8_t *at, size_t len)
+static void repair_producers(uint8_t *at, size_t len)
 {
     if (len >= PRODUCERS_CRC_END) {
         uint32_t crc = crc32c(0, (struct bytes){at, PRODUCERS_CRC_AT});
@@ -45,7 +45,7 @@ static void checkpoint(uint8_t *at, size_t len, bool mended)
     struct buf written;
 
     if (mended) {
-        mend(at, len);
+        repair(at, len);
     }
     if (checkpoint_read((struct bytes){at, len}, &c) != OK) {
         return;
@@ -66,7 +66,7 @@ static void index_file(uint8_t *at, size_t len, bool mended)
     struct index x;
 
     if (mended) {
-        mend(at, len);
+        repair(at, len);
     }
     if (index_read((struct bytes){at, len}, 0, SEGMENT_BYTES, &x) != OK) {
         return;
@@ -89,7 +89,7 @@ static void producers(uint8_t *at, size_t len, bool mended)
     e = producers_new(PRODUCERS_MAX, 2, &again);
     ASSERT(e == OK);
     if (mended) {
-        mend_producers(at, len);
+        repair_producers(at, len);
     }
     if (producers_restore(p, (struct bytes){at, len}) == OK) {
         buf_init(&first, WRITTEN_BYTES_MAX);

@@ -6,7 +6,7 @@
 #include "tests/groups/fake_host.h"
 
 #include "base/mem.h"
-#include "broker/metadata/image_edit.h"
+#include "broker/image/image_edit.h"
 
 enum {
     CALL_BYTES_MAX = 256 << 20,

@@ -3,10 +3,10 @@
 # The coordinator's own files are compiled once more: linking the broker would bring its host along.
 file(GLOB groups_tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/groups/*.c)
 file(GLOB groups_tested CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/broker/coordinators/groups/*.c
-    ${CMAKE_SOURCE_DIR}/broker/coordinators/transactions/*.c)
+    ${CMAKE_SOURCE_DIR}/broker/coordinators/transactions/txn*.c)
 file(GLOB groups_config CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/broker/config/*.c)
-set(groups_used coordinators/coordinator core/metrics metadata/config_view metadata/group_config metadata/topic_config metadata/image
-    metadata/image_tree metadata/leaders metadata/broker_loads)
+set(groups_used coordinators/coordinator core/metrics image/config_view image/group_config image/topic_config image/image
+    image/image_tree image/leaders image/broker_loads)
 list(TRANSFORM groups_used PREPEND ${CMAKE_SOURCE_DIR}/broker/)
 list(TRANSFORM groups_used APPEND .c)
 add_executable(weir_groups ${groups_tests} ${groups_tested} ${groups_config} ${groups_used})

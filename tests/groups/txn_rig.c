@@ -13,8 +13,8 @@ static void mark(void *context, struct txn_marking *m)
 {
     struct txn_rig *r = rig_of(context);
 
-    CHECK(r->marking_count < TXN_MARKINGS_MAX);
-    r->markings[r->marking_count++] = m;
+    CHECK(r->marker_sender_count < TXN_MARKINGS_MAX);
+    r->markings[r->marker_sender_count++] = m;
 }
 
 static void forget(void *context, struct txn_marking *m)
@@ -22,13 +22,13 @@ static void forget(void *context, struct txn_marking *m)
     struct txn_rig *r = rig_of(context);
     int kept = 0;
 
-    for (int i = 0; i < r->marking_count; i++) {
+    for (int i = 0; i < r->marker_sender_count; i++) {
         if (r->markings[i] != m) {
             r->markings[kept++] = r->markings[i];
         }
     }
-    CHECK_EQ(kept, r->marking_count - 1);
-    r->marking_count = kept;
+    CHECK_EQ(kept, r->marker_sender_count - 1);
+    r->marker_sender_count = kept;
 }
 
 static void start(struct fake_host *h, const struct coordinator_host *base)
@@ -48,7 +48,7 @@ static void stop(struct fake_host *h)
 {
     txns_free(rig_of(h)->txns);
     rig_of(h)->txns = NULL;
-    CHECK_EQ(rig_of(h)->marking_count, 0);
+    CHECK_EQ(rig_of(h)->marker_sender_count, 0);
 }
 
 static void run(struct fake_host *h, struct coordinator_call *c)
@@ -203,8 +203,8 @@ enum kafka_error txn_finish(struct txn_rig *r, const char *id, struct txn_given 
 
 void txn_marked(struct txn_rig *r)
 {
-    while (r->marking_count > 0) {
-        txns_marked(r->txns, r->markings[--r->marking_count]);
+    while (r->marker_sender_count > 0) {
+        txns_marked(r->txns, r->markings[--r->marker_sender_count]);
     }
     if (!r->host->slow) {
         fake_sync(r->host);

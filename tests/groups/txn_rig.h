@@ -4,7 +4,7 @@
  *     struct txn_given p = txn_init(r, "id");                        an epoch
  *     CHECK_EQ(txn_add(r, "id", p, "t", 2), KAFKA_NONE);
  *     CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE);
- *     CHECK_EQ(r->marking_count, 1);                                 r->markings[0] is what partitions hear
+ *     CHECK_EQ(r->marker_sender_count, 1);                                 r->markings[0] is what partitions hear
  *     txn_marked(r);                                                 they have it
  *     txn_rig_end(r);
  */
@@ -25,7 +25,7 @@ struct txn_rig {
     txn_operation *operation; /* of the next call */
     int64_t fresh_id;
     struct txn_marking *markings[TXN_MARKINGS_MAX];
-    int marking_count;
+    int marker_sender_count;
     int16_t end_version; /* of EndTxn: from 5 on each end gives a new epoch */
 };
 

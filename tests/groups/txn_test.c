@@ -15,11 +15,11 @@ TEST(a_transaction_is_answered_when_it_is_decided_and_ends_when_all_partitions_k
     CHECK_EQ(txn_add(r, "id", p, "t", 0), KAFKA_NONE);
     CHECK_EQ(txn_add(r, "id", p, "__consumer_offsets", 7), KAFKA_NONE);
     CHECK_EQ(txn_state_of(r, "id"), TXN_ONGOING);
-    CHECK_EQ(r->marking_count, 0);
+    CHECK_EQ(r->marker_sender_count, 0);
 
     CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE);
     CHECK_EQ(p.epoch, 1);
-    CHECK_EQ(r->marking_count, 1);
+    CHECK_EQ(r->marker_sender_count, 1);
     const struct txn_marking *m = r->markings[0];
     CHECK(m->commit);
     CHECK_EQ(m->producer_id, p.id);
@@ -54,14 +54,14 @@ TEST(nobody_hears_of_a_decision_before_it_is_durable)
                                                  .version = 5,
                                                  .in = &in});
     CHECK(!fake_answered(c));
-    CHECK_EQ(r->marking_count, 0);
+    CHECK_EQ(r->marker_sender_count, 0);
     fake_restart(r->host); /* it never was */
     CHECK_EQ(c->refused, KAFKA_NOT_COORDINATOR);
     CHECK_EQ(txn_state_of(r, "id"), TXN_ONGOING);
     CHECK_EQ(txn_verify(r, "id", p, "t", 2), KAFKA_NONE);
     r->host->slow = false;
     CHECK_EQ(txn_finish(r, "id", &p, false), KAFKA_NONE);
-    CHECK_EQ(r->marking_count, 1);
+    CHECK_EQ(r->marker_sender_count, 1);
     txn_rig_end(r);
 }
 
@@ -75,7 +75,7 @@ TEST(what_was_decided_is_marked_again_after_a_restart)
         CHECK_EQ(txn_add(r, "id", p, "t", 3), KAFKA_NONE);
         CHECK_EQ(txn_finish(r, "id", &p, commit == 1), KAFKA_NONE);
         fake_restart(r->host);
-        CHECK_EQ(r->marking_count, 1);
+        CHECK_EQ(r->marker_sender_count, 1);
         CHECK_EQ(r->markings[0]->commit, commit == 1);
         CHECK_EQ(r->markings[0]->producer_epoch, old.epoch + 1);
         CHECK_EQ(r->markings[0]->topics[0].partitions[0], 3);
@@ -83,9 +83,9 @@ TEST(what_was_decided_is_marked_again_after_a_restart)
         txn_marked(r);
         CHECK_EQ(txn_finish(r, "id", &old, commit == 1), KAFKA_NONE); /* sent again */
         CHECK_EQ(old.epoch, p.epoch);
-        CHECK_EQ(r->marking_count, 0);
+        CHECK_EQ(r->marker_sender_count, 0);
         fake_restart(r->host);
-        CHECK_EQ(r->marking_count, 0);
+        CHECK_EQ(r->marker_sender_count, 0);
     }
     txn_rig_end(r);
 }
@@ -97,7 +97,7 @@ TEST(another_producer_fences_the_first_and_aborts_what_it_began)
 
     CHECK_EQ(txn_add(r, "id", first, "t", 2), KAFKA_NONE);
     CHECK_EQ(txn_init(r, "id").error, KAFKA_CONCURRENT_TRANSACTIONS);
-    CHECK_EQ(r->marking_count, 1);
+    CHECK_EQ(r->marker_sender_count, 1);
     CHECK(!r->markings[0]->commit);
     CHECK(r->markings[0]->producer_epoch > first.epoch);
     CHECK_EQ(txn_add(r, "id", first, "t", 2), KAFKA_PRODUCER_FENCED);
@@ -122,15 +122,15 @@ TEST(a_transaction_that_takes_too_long_is_aborted)
     CHECK_EQ(txn_add(r, "id", p, "t", 1), KAFKA_NONE); /* no longer for that */
     fake_restart(r->host);
     fake_wait(r->host, 19 * 1000);
-    CHECK_EQ(r->marking_count, 0);
+    CHECK_EQ(r->marker_sender_count, 0);
     fake_wait(r->host, 2 * 1000);
-    CHECK_EQ(r->marking_count, 1);
+    CHECK_EQ(r->marker_sender_count, 1);
     CHECK(!r->markings[0]->commit);
     CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_PRODUCER_FENCED);
     txn_marked(r);
     CHECK_EQ(txn_state_of(r, "id"), TXN_COMPLETE_ABORT);
     fake_wait(r->host, 100 * 1000);
-    CHECK_EQ(r->marking_count, 0);
+    CHECK_EQ(r->marker_sender_count, 0);
     txn_rig_end(r);
 }
 

@@ -12,7 +12,7 @@
 
 enum { FIRST_CAP = 64 };
 
-static void check_has(const struct group *g, const struct agreed *e)
+static void check_has(const struct raft_group *g, const struct agreed *e)
 {
     if (e->index <= plog_bound_first(g->log).index) {
         return;
@@ -25,14 +25,14 @@ static void check_has(const struct group *g, const struct agreed *e)
                    replica_node(g->config.replica_id), plog_term_at(g->log, e->index));
 }
 
-static bool may_have(const struct group *g, uint64_t id, const struct agreed *e)
+static bool may_have(const struct raft_group *g, uint64_t id, const struct agreed *e)
 {
     return g == NULL || g->config.replica_id != id || g->raft == NULL || g->damaged ||
            e->index <= plog_bound_first(g->log).index ||
            (plog_durable_index(g->log) >= e->index && plog_term_at(g->log, e->index) == e->term);
 }
 
-static void check_majority(const struct group *leader, const struct agreed *e, uint8_t role,
+static void check_majority(const struct raft_group *leader, const struct agreed *e, uint8_t role,
                            agreement_find *find)
 {
     struct raft_configuration c;
@@ -52,7 +52,7 @@ static void check_majority(const struct group *leader, const struct agreed *e, u
                    e->index, leader->config.key.partition, have, voters);
 }
 
-static void add(struct agreement *a, const struct group *g, agreement_find *find)
+static void add(struct agreement *a, const struct raft_group *g, agreement_find *find)
 {
     struct agreed e = {g->commit, plog_offset_at(g->log, g->commit),
                        plog_term_at(g->log, g->commit)};
@@ -71,7 +71,7 @@ static void add(struct agreement *a, const struct group *g, agreement_find *find
     a->seen_in_term = g->term;
 }
 
-static void look_at_leader(struct agreement *a, const struct group *g)
+static void look_at_leader(struct agreement *a, const struct raft_group *g)
 {
     if (a->count > 0 && g->term >= a->seen_in_term) {
         check_has(g, &a->at[a->count - 1]);
@@ -87,7 +87,7 @@ static void look_at_leader(struct agreement *a, const struct group *g)
     }
 }
 
-void agreement_look(struct agreement *a, const struct group *g, agreement_find *find)
+void agreement_look(struct agreement *a, const struct raft_group *g, agreement_find *find)
 {
     size_t known = a->count;
 

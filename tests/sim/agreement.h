@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "broker/replica/group_internal.h"
+#include "broker/replica/raft_group_internal.h"
 
 struct agreed {
     uint64_t index;
@@ -27,8 +27,8 @@ struct agreement {
 };
 
 /* The replica of the same log on that node; NULL: the node is down, or has none. */
-typedef const struct group *agreement_find(const struct plog_key *key, int32_t node);
+typedef const struct raft_group *agreement_find(const struct plog_key *key, int32_t node);
 
 /* Between two steps of the replica. */
-void agreement_look(struct agreement *a, const struct group *g, agreement_find *find);
+void agreement_look(struct agreement *a, const struct raft_group *g, agreement_find *find);
 void agreement_deinit(struct agreement *a);

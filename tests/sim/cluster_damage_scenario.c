@@ -19,7 +19,7 @@ enum {
     ELECTED_US = 3 * 1000 * 1000,
     STARTS = 3,
     CHECKPOINT_BYTES_MIN = 64,
-    MENDING_US_MAX = 300 * 1000,
+    REPAIRING_US_MAX = 300 * 1000,
     JOURNAL_WRITES_MAX = 4,
     READ_US = 60 * 1000 * 1000,
 };
@@ -91,7 +91,7 @@ static void damage_segment(struct cluster_stage *s, int broker, int32_t partitio
     buf_deinit(&names);
 }
 
-SCENARIO(clusters_mend_what_a_disk_has_lost, SIM_FEW_SEEDS)
+SCENARIO(clusters_repair_what_a_disk_has_lost, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {
         .run = run, .count = 3, .pause_us_max = PAUSE_US_MAX, .value_bytes_max = VALUE_BYTES_MAX};
@@ -180,7 +180,7 @@ static void check_use_of(struct cluster_stage *s, int broker)
 }
 
 /* Power goes before it has its end again, perhaps, and one write of the journal may find no room. */
-static void disturb_mending(struct cluster_stage *s, int broker)
+static void disturb_repairing(struct cluster_stage *s, int broker)
 {
     struct sim_disk *d = sim_node_disk(s->brokers[broker].machine);
 
@@ -191,14 +191,14 @@ static void disturb_mending(struct cluster_stage *s, int broker)
                                         .nth = sim_random_range(s->random, 1, JOURNAL_WRITES_MAX),
                                         .err = ERR_NOSPACE});
     }
-    sim_run_for(s->run->sim, sim_random_below(s->random, MENDING_US_MAX));
+    sim_run_for(s->run->sim, sim_random_below(s->random, REPAIRING_US_MAX));
     sim_disk_faults_clear(d);
     cluster_stage_power_cut(s, broker);
 }
 
 /* Each time other records are the last. Once a start has written a checkpoint, the next one leaves a log that nothing but its own
  * bytes speaks of: when the last ones are damaged then, it cannot be told how far it went. */
-SCENARIO(clusters_mend_the_ends_of_logs, SIM_FEW_SEEDS)
+SCENARIO(clusters_repair_the_ends_of_logs, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {.run = run,
                               .count = 3,
@@ -218,7 +218,7 @@ SCENARIO(clusters_mend_the_ends_of_logs, SIM_FEW_SEEDS)
         }
         cluster_stage_power_cut(&s, i);
         if (sim_random_below(s.random, 2) == 0) {
-            disturb_mending(&s, i);
+            disturb_repairing(&s, i);
         }
     }
     cluster_stage_check(&s);
@@ -289,7 +289,7 @@ SCENARIO(clusters_replace_what_a_replica_has_forgotten, SIM_FEW_SEEDS)
     (void)cluster_stage_up(&s, broker);
     /* A second start accepts that a first segment is gone. */
     if (loss != FIRST_SEGMENT_GONE && sim_random_below(s.random, 2) == 0) {
-        disturb_mending(&s, broker);
+        disturb_repairing(&s, broker);
     }
     sim_run_for(run->sim, READ_US / 4);
     SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, READ_US),
@@ -345,10 +345,10 @@ static void start_until_whole(struct cluster_stage *s, int broker)
 {
     struct cluster_broker *b = &s->brokers[broker];
 
-    for (int starts = 0; cluster_stage_up(s, broker) && b->node->mends; starts++) {
-        SCENARIO_CHECK(starts < NODE_MENDING_STARTS_MAX, "the metadata stay damaged");
+    for (int starts = 0; cluster_stage_up(s, broker) && b->node->repairs; starts++) {
+        SCENARIO_CHECK(starts < NODE_REPAIRING_STARTS_MAX, "the metadata stay damaged");
         if (sim_random_below(s->random, 4) == 0) {
-            sim_run_for(s->run->sim, sim_random_below(s->random, MENDING_US_MAX));
+            sim_run_for(s->run->sim, sim_random_below(s->random, REPAIRING_US_MAX));
             sim_node_power_off(b->machine);
         } else {
             SCENARIO_CHECK(sim_run_until(s->run->sim, has_stopped, b->node, READ_US),
@@ -363,7 +363,7 @@ static void start_until_whole(struct cluster_stage *s, int broker)
 
 /* After a power loss the journals have records and votes of partitions that the damaged metadata do not name. promises.h
  * notices when they are lost. */
-SCENARIO(clusters_mend_the_metadata_of_a_node, SIM_FEW_SEEDS)
+SCENARIO(clusters_repair_the_metadata_of_a_node, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {.run = run, .count = 3, .pause_us_max = LONG_PAUSE_US_MAX};
 

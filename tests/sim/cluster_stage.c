@@ -5,10 +5,10 @@
  */
 #include "tests/sim/cluster_stage.h"
 
+#include "broker/controller/reassignment.h"
 #include "broker/core/node.h"
-#include "broker/metadata/leaders.h"
+#include "broker/image/leaders.h"
 #include "broker/metadata/metadata_members.h"
-#include "broker/metadata/reassignment.h"
 #include "broker/partition/partition.h"
 #include "broker/peers/peers.h"
 #include "tests/sim/ledger.h"

@@ -9,7 +9,7 @@
 #include "tests/sim/group_world.h"
 
 #include "base/mem.h"
-#include "broker/metadata/image_edit.h"
+#include "broker/image/image_edit.h"
 #include "protocol/record_batch.h"
 #include "tests/sim/group_check.h"
 #include "tests/sim/group_world_internal.h"

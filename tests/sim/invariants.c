@@ -9,7 +9,7 @@
 #include "storage/storage_internal.h"
 #include "tests/sim/scenario.h"
 
-static void check_leader(const struct group *g)
+static void check_leader(const struct raft_group *g)
 {
     struct plog_entry_note known[2];
 
@@ -65,7 +65,7 @@ static void note_voters(const struct partition *p, struct shown *shown)
     }
 }
 
-void invariants_of_replica(const struct group *g, struct shown *shown)
+void invariants_of_replica(const struct raft_group *g, struct shown *shown)
 {
     const struct plog_key *key = &g->config.key;
     const struct plog *l = g->log;

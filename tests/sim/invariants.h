@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "broker/replica/group_internal.h"
+#include "broker/replica/raft_group_internal.h"
 
 /* What the newest leader of a partition has shown, and the newest metadata that a replica has seen. Zeroes: nothing yet. */
 struct shown {
@@ -19,5 +19,5 @@ struct shown {
     uint64_t nodes; /* likewise, those with a replica in that epoch */
 };
 
-void invariants_of_replica(const struct group *g, struct shown *shown);
+void invariants_of_replica(const struct raft_group *g, struct shown *shown);
 void invariants_of_store(const struct store *s);

@@ -3,7 +3,7 @@
  * PROMISE  The metadata never drop a replica that votes (invariants.h): its node would delete the log. Chance needs thousands of
  *          seeds to get here, so these play it step by step.
  */
-#include "broker/metadata/reassigned.h"
+#include "broker/controller/reassignment_complete.h"
 #include "broker/partition/partition.h"
 #include "tests/sim/cluster_stage.h"
 
@@ -118,8 +118,8 @@ SCENARIO(a_leader_with_old_metadata_does_not_go_on_with_a_move, SIM_FEW_SEEDS)
 }
 
 struct question {
-    struct reassigned reassigned;
-    struct reassigned_row row;
+    struct reassignment_complete reassigned;
+    struct reassignment_complete_row row;
     bool answered;
 };
 
@@ -137,7 +137,7 @@ static enum err ask_epoch(const struct cluster_stage *s, int32_t controller)
                          .row = {.topic = topic->id, .epoch = REASSIGNED_ASKS}};
 
     (void)core_act_as(zero);
-    reassigned_submit(zero, &q.reassigned);
+    reassignment_complete_submit(zero, &q.reassigned);
     (void)core_act_as(NULL);
     env_wake(zero->env, zero->poller);
     sim_run_for(s->run->sim, STEP_US);

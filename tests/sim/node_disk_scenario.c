@@ -10,7 +10,7 @@
 enum {
     TROUBLE_COUNT_MAX = 12,
     TROUBLE_EVERY_US = 2000000,
-    PACE_US_MAX = 300000,
+    THROTTLE_US_MAX = 300000,
     VALUE_BYTES_MAX = 12000,
     LAST_US_MIN = 2500000, /* by then it has started */
     LAST_US_MAX = 8000000,
@@ -25,7 +25,7 @@ SCENARIO(a_node_on_a_failing_disk_keeps_what_it_acknowledged, SIM_WITH_NET_ERROR
     int troubles = (int)sim_random_range(sim_random(run->sim), 1, TROUBLE_COUNT_MAX);
 
     s.value_bytes_max = sim_random_below(sim_random(run->sim), 2) == 0 ? 0 : VALUE_BYTES_MAX;
-    s.pause_us_max = (uint32_t)sim_random_below(sim_random(run->sim), PACE_US_MAX);
+    s.pause_us_max = (uint32_t)sim_random_below(sim_random(run->sim), THROTTLE_US_MAX);
     node_stage_set(&s);
     for (int i = 0; i < troubles; i++) {
         sim_run_for(s.sim, sim_random_below(s.random, TROUBLE_EVERY_US));
@@ -43,7 +43,7 @@ SCENARIO(a_start_that_cannot_raise_its_epochs_leaves_partitions_that_take_record
 {
     struct node_stage s = {.sim = run->sim, .seed = run->seed};
 
-    s.pause_us_max = PACE_US_MAX;
+    s.pause_us_max = THROTTLE_US_MAX;
     node_stage_set(&s);
     for (int i = (int)sim_random_range(s.random, 1, 3); i > 0; i--) {
         sim_run_for(s.sim, sim_random_below(s.random, TROUBLE_EVERY_US));
@@ -101,7 +101,7 @@ SCENARIO(a_log_whose_files_fail_leaves_the_others_alone, SIM_WITH_NET_ERRORS | S
                            .value_bytes_max = VALUE_BYTES_MAX,
                            .stop_may_fail = true};
 
-    s.pause_us_max = (uint32_t)sim_random_below(sim_random(run->sim), PACE_US_MAX / 4);
+    s.pause_us_max = (uint32_t)sim_random_below(sim_random(run->sim), THROTTLE_US_MAX / 4);
     node_stage_set(&s);
     for (int i = (int)sim_random_range(s.random, 1, 4); i > 0; i--) {
         sim_run_for(s.sim, sim_random_below(s.random, TROUBLE_EVERY_US));

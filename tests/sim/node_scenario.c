@@ -8,7 +8,7 @@ enum {
     TROUBLE_COUNT_MAX = 6,
     TROUBLE_EVERY_US = 2500000,
     VALUE_BYTES_MAX = 12000, /* so that the journal is not all there is, and reads are cold */
-    PACE_US_MAX = 200000,
+    THROTTLE_US_MAX = 200000,
 };
 
 SCENARIO(a_node_keeps_what_it_acknowledged, SIM_WITH_NET_ERRORS | SIM_WITH_CLOCK_ERRORS)
@@ -16,7 +16,7 @@ SCENARIO(a_node_keeps_what_it_acknowledged, SIM_WITH_NET_ERRORS | SIM_WITH_CLOCK
     struct node_stage s = {.sim = run->sim, .seed = run->seed};
     int troubles = (int)sim_random_below(sim_random(run->sim), TROUBLE_COUNT_MAX + 1);
 
-    s.pause_us_max = (uint32_t)sim_random_below(sim_random(run->sim), PACE_US_MAX);
+    s.pause_us_max = (uint32_t)sim_random_below(sim_random(run->sim), THROTTLE_US_MAX);
     s.value_bytes_max = sim_random_below(sim_random(run->sim), 3) == 0 ? VALUE_BYTES_MAX : 0;
     node_stage_set(&s);
     for (int i = 0; i < troubles; i++) {

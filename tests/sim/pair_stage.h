@@ -7,7 +7,7 @@
 
 #include "base/log.h"
 #include "broker/config/config.h"
-#include "broker/metadata/image_edit.h"
+#include "broker/image/image_edit.h"
 #include "broker/metadata/metadata.h"
 #include "broker/node_life.h"
 #include "broker/peers/peers.h"

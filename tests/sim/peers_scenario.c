@@ -102,7 +102,7 @@ static void take(struct core *on, const struct peer_message *m)
     talk->heard[here][l.node][l.core][l.lane]++;
 }
 
-static void asked(struct core *on, const struct peer_message *m, struct peer_question *q)
+static void asked(struct core *on, const struct peer_message *m, struct peer_request *q)
 {
     (void)letter_of(on, m);
     if (below(20) > 0) { /* else the asker runs out of time */
@@ -115,7 +115,7 @@ static void changed(struct core *on, int32_t node, bool alive)
     SCENARIO_CHECK(peers_is_alive(on, node) == alive, "node %d is %d", node, alive);
 }
 
-static const struct peer_taker takers[] = {
+static const struct peer_handler takers[] = {
     {.kind = PEER_RAFT, .take = take, .asked = asked, .changed = changed}};
 
 /* ---- what goes ---- */

@@ -22,7 +22,7 @@ enum { STAGE_NODE_MAX = 5, STAGE_PORT = 9092 };
 
 struct peers_stage {
     struct sim *sim;
-    const struct peer_taker *takers;
+    const struct peer_handler *takers;
     int taker_count;
     const char *cluster_id;      /* NULL: "stage" */
     uint64_t memory_bytes;       /* of nodes added from now on; 0: the least */
@@ -79,7 +79,7 @@ static inline bool stage_up(struct peers_stage *s, int node)
     ASSERT(n->node == NULL);
     stage_ok(node_new(&options, &n->node));
     n->node->peer_takers = s->takers;
-    n->node->peer_taker_count = s->taker_count;
+    n->node->peer_handler_count = s->taker_count;
     if (node_start(n->node) != OK) {
         node_free(n->node);
         n->node = NULL;

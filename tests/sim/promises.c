@@ -8,7 +8,7 @@
 
 #include "broker/core/part.h"
 #include "broker/peers/peers.h"
-#include "broker/replica/group_internal.h"
+#include "broker/replica/raft_group_internal.h"
 #include "broker/replica/replica_id.h"
 #include "storage/storage_internal.h"
 #include "tests/sim/agreement.h"
@@ -53,7 +53,7 @@ struct reign {
 struct promises {
     struct promised_node {
         struct node *node;
-        struct peer_taker takers[TAKERS_MAX];
+        struct peer_handler takers[TAKERS_MAX];
         struct core_part parts[PARTS_MAX];
     } nodes[NODES_MAX];
     struct map speakers, reigns;
@@ -76,7 +76,7 @@ static bool is_speaker(const struct map_link *link, const void *wanted)
 static struct speaker *speaker_of(struct promises *p, const struct plog_key *key, uint64_t id)
 {
     const struct speaker wanted = {.key = *key, .id = id};
-    uint64_t hash = map_hash_u64(id, group_hash(key));
+    uint64_t hash = map_hash_u64(id, raft_group_hash(key));
     struct map_link *link = map_find(&p->speakers, hash, is_speaker, &wanted);
 
     if (link == NULL) {
@@ -95,13 +95,13 @@ static bool is_reign(const struct map_link *link, const void *key)
 
 static struct reign *reign_of(struct promises *p, const struct plog_key *key)
 {
-    struct map_link *link = map_find(&p->reigns, group_hash(key), is_reign, key);
+    struct map_link *link = map_find(&p->reigns, raft_group_hash(key), is_reign, key);
 
     if (link == NULL) {
         struct reign *r = sim_alloc(sizeof(*r));
 
         r->key = *key;
-        map_add(&p->reigns, group_hash(key), &r->link);
+        map_add(&p->reigns, raft_group_hash(key), &r->link);
         return r;
     }
     return CONTAINER_OF(link, struct reign, link);
@@ -109,18 +109,18 @@ static struct reign *reign_of(struct promises *p, const struct plog_key *key)
 
 static bool is_group(const struct map_link *link, const void *key)
 {
-    return key_equal(&CONTAINER_OF(link, const struct group, link)->config.key, key);
+    return key_equal(&CONTAINER_OF(link, const struct raft_group, link)->config.key, key);
 }
 
-static const struct group *group_on(const struct core *c, const struct plog_key *key)
+static const struct raft_group *group_on(const struct core *c, const struct plog_key *key)
 {
-    struct map_link *link = map_find(&c->groups, group_hash(key), is_group, key);
+    struct map_link *link = map_find(&c->groups, raft_group_hash(key), is_group, key);
 
-    return link == NULL ? NULL : CONTAINER_OF(link, const struct group, link);
+    return link == NULL ? NULL : CONTAINER_OF(link, const struct raft_group, link);
 }
 
 /* Does the replica still know what it has said? */
-static void compare(struct speaker *s, const struct group *g)
+static void compare(struct speaker *s, const struct raft_group *g)
 {
     int node = replica_node(s->id);
     uint64_t durable = plog_durable_index(g->log);
@@ -182,12 +182,12 @@ static struct ballot *ballot_of(struct reign *r, const struct node *n)
     return &r->ballots[n->broker_id % NODES_MAX];
 }
 
-static bool is_of_this_life(const struct ballot *b, const struct group *g)
+static bool is_of_this_life(const struct ballot *b, const struct raft_group *g)
 {
     return b->replica_id == g->config.replica_id && b->lives == g->lives;
 }
 
-static void ballot_follow(struct ballot *b, const struct group *g)
+static void ballot_follow(struct ballot *b, const struct raft_group *g)
 {
     bool same_life = is_of_this_life(b, g);
 
@@ -202,7 +202,7 @@ static void ballot_follow(struct ballot *b, const struct group *g)
 }
 
 /* Without this only a power loss in the same millisecond would show a vote that left too early. */
-static void ballot_check(const struct ballot *b, const struct group *g,
+static void ballot_check(const struct ballot *b, const struct raft_group *g,
                          const struct raft_message *m)
 {
     bool is_that_vote = m->kind == RAFT_VOTE_REPLY && m->vote_reply.granted &&
@@ -252,7 +252,7 @@ static void hear(struct promises *p, const struct plog_key *key, const struct ra
     s->term = MAX(s->term, m->term);
 }
 
-static const struct group *group_of(const struct plog_key *key, int32_t node)
+static const struct raft_group *group_of(const struct plog_key *key, int32_t node)
 {
     for (int i = 0; i < NODES_MAX; i++) {
         const struct node *n = listening->nodes[i].node;
@@ -267,7 +267,7 @@ static const struct group *group_of(const struct plog_key *key, int32_t node)
 static void take(struct core *on, const struct peer_message *m)
 {
     const struct plog_key key = {m->group, m->partition};
-    const struct group *to = group_on(on, &key), *from = group_of(&key, m->node);
+    const struct raft_group *to = group_on(on, &key), *from = group_of(&key, m->node);
     struct raft_message message;
     struct raft_snapshot snapshot;
     struct raft_wire_note note;
@@ -285,7 +285,7 @@ static void take(struct core *on, const struct peer_message *m)
     if (to != NULL) {
         compare(speaker_of(listening, &key, message.to), to);
     }
-    groups_take(on, m);
+    raft_groups_take(on, m);
     if (to != NULL) {
         agreement_look(agreement, to, group_of);
     }
@@ -295,7 +295,7 @@ static bool turn_ended(struct core *c)
 {
     map_for_each(&c->groups, link)
     {
-        const struct group *g = CONTAINER_OF(link, const struct group, link);
+        const struct raft_group *g = CONTAINER_OF(link, const struct raft_group, link);
         struct reign *r = reign_of(listening, &g->config.key);
 
         if (g->serving) {
@@ -321,7 +321,7 @@ void promises_follow(struct promises *p, struct node *n)
 {
     int at = 0;
 
-    ASSERT(n->peer_taker_count <= TAKERS_MAX);
+    ASSERT(n->peer_handler_count <= TAKERS_MAX);
     while (p->nodes[at].node != NULL) {
         at++;
         ASSERT(at < NODES_MAX);
@@ -330,8 +330,8 @@ void promises_follow(struct promises *p, struct node *n)
 
     followed->node = n;
     memcpy(followed->takers, n->peer_takers,
-           (size_t)n->peer_taker_count * sizeof(followed->takers[0]));
-    for (int i = 0; i < n->peer_taker_count; i++) {
+           (size_t)n->peer_handler_count * sizeof(followed->takers[0]));
+    for (int i = 0; i < n->peer_handler_count; i++) {
         if (followed->takers[i].kind == PEER_RAFT) {
             followed->takers[i].take = take;
         }

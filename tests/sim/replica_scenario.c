@@ -3,7 +3,7 @@
  * PROMISE  What was called committed stays, at its offset, on every replica, whichever minority is down, cut off or without
  *          power, and also when all lose power at once. When the trouble is over they go on by themselves.
  */
-#include "broker/replica/group_internal.h"
+#include "broker/replica/raft_group_internal.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/replica_wishes.h"
 

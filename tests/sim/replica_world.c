@@ -409,9 +409,9 @@ static void meet(struct replica_node_of *n)
 
 bool replica_world_up(struct replica_world *w, int node)
 {
-    static const struct peer_taker takers[] = {
-        {.kind = PEER_RAFT, .take = groups_take, .changed = groups_peer_changed},
-        {.kind = PEER_REST, .take = groups_rest_take}};
+    static const struct peer_handler takers[] = {
+        {.kind = PEER_RAFT, .take = raft_groups_take, .changed = raft_groups_peer_changed},
+        {.kind = PEER_REST, .take = raft_groups_quiesce_take}};
     struct replica_node_of *n = &w->nodes[node];
     char data_dir[16];
 
@@ -429,7 +429,7 @@ bool replica_world_up(struct replica_world *w, int node)
     n->starts++;
     ASSERT(node_new(&options, &n->node) == OK);
     n->node->peer_takers = takers;
-    n->node->peer_taker_count = COUNT_OF(takers);
+    n->node->peer_handler_count = COUNT_OF(takers);
     promises_follow(w->promises, n->node);
     sim_release(n->parts);
     n->parts = sim_alloc(((size_t)n->node->part_count + 1) * sizeof(n->parts[0]));

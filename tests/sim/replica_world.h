@@ -17,7 +17,7 @@
 #include "broker/config/config.h"
 #include "broker/core/part.h"
 #include "broker/node_life.h"
-#include "broker/replica/group.h"
+#include "broker/replica/raft_group.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_id.h"
 #include "tests/sim/promises.h"

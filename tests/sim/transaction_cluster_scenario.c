@@ -16,7 +16,7 @@ enum {
     GAP_US_MAX = 4 * 1000 * 1000,
     LAST_US_MAX = 4 * 1000 * 1000,
     PAUSE_US_MAX = 400 * 1000,
-    PACE_US_MAX = 100 * 1000,
+    THROTTLE_US_MAX = 100 * 1000,
     MOVE_US_MAX = 4 * 1000 * 1000,
     SETTLED_US = 120 * 1000 * 1000,
 };
@@ -57,7 +57,7 @@ static void set(struct transaction_cluster *t, struct scenario_run *run)
                                                     .port = PORT,
                                                     .server_count = BROKERS,
                                                     .pause_us_max = (uint32_t)sim_random_below(
-                                                        t->cluster.random, PACE_US_MAX)});
+                                                        t->cluster.random, THROTTLE_US_MAX)});
 }
 
 static void check(struct transaction_cluster *t)

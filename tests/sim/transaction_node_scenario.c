@@ -13,7 +13,7 @@ enum {
     TROUBLE_COUNT_MAX = 8,
     DISK_TROUBLE_COUNT_MAX = 12,
     TROUBLE_EVERY_US = 3000000,
-    PACE_US_MAX = 100000,
+    THROTTLE_US_MAX = 100000,
     SLOW_US_MAX = 300000,
 };
 
@@ -21,12 +21,12 @@ static void set(struct scenario_run *run, struct node_stage *s, struct ledger_st
 {
     log_level_set(LOG_ERROR);
     node_stage_set(s);
-    ledger_stage_set(l, &(struct ledger_stage_options){
-                            .sim = run->sim,
-                            .seed = run->seed,
-                            .port = PORT,
-                            .server_count = 1,
-                            .pause_us_max = (uint32_t)sim_random_below(s->random, PACE_US_MAX)});
+    ledger_stage_set(l, &(struct ledger_stage_options){.sim = run->sim,
+                                                       .seed = run->seed,
+                                                       .port = PORT,
+                                                       .server_count = 1,
+                                                       .pause_us_max = (uint32_t)sim_random_below(
+                                                           s->random, THROTTLE_US_MAX)});
 }
 
 static void check(struct node_stage *s, struct ledger_stage *l)

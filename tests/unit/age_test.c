@@ -8,7 +8,7 @@
 #include "tests/harness/test.h"
 #include "tests/sim/env_sim.h"
 
-enum { SECOND_MS = 1000, US_PER_MS = 1000 };
+enum { SECOND_MS = 1000 };
 static const int64_t week_ms = 7 * 24 * 3600 * 1000LL;
 
 struct place {

@@ -1,8 +1,8 @@
 /* tests/unit/alter_config_test.c: what may be changed, and what is written for it. The verdicts are those of Apache
  * Kafka 4.4, asked the same. */
-#include "broker/metadata/alter_config.h"
+#include "broker/controller/alter_config.h"
 
-#include "broker/metadata/image_edit.h"
+#include "broker/image/image_edit.h"
 #include "tests/harness/test.h"
 
 enum { WISH_ALTERS_MAX = 4 };

@@ -4,7 +4,7 @@
 
 #include "broker/core/node.h"
 #include "broker/handlers/handler.h"
-#include "broker/metadata/image_edit.h"
+#include "broker/image/image_edit.h"
 #include "tests/harness/test.h"
 
 static struct api_versions_response answer(struct arena *arena, int16_t version)

@@ -1,5 +1,5 @@
 /* tests/unit/cli_position_test.c: times and positions as people write them. */
-#include "tools/cli_position.h"
+#include "tools/cli/cli_position.h"
 
 #include "tests/harness/test.h"
 

@@ -2,8 +2,8 @@
 #include "broker/config/config_value.h"
 
 #include "base/mem.h"
-#include "broker/metadata/config_view.h"
-#include "broker/metadata/image_edit.h"
+#include "broker/image/config_view.h"
+#include "broker/image/image_edit.h"
 #include "protocol/compression.h"
 #include "tests/harness/test.h"
 

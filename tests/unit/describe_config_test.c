@@ -1,7 +1,7 @@
 /* tests/unit/describe_config_test.c: settings of brokers as Kafka 4.4 shows them. */
-#include "broker/metadata/describe_config.h"
+#include "broker/image/describe_config.h"
 
-#include "broker/metadata/image_edit.h"
+#include "broker/image/image_edit.h"
 #include "tests/harness/test.h"
 
 static struct config *config_or_die(const char *file)

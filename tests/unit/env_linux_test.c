@@ -336,14 +336,14 @@ TEST(each_step_runs_once_and_all_have_ended_on_return)
 
 /* Each of two jobs ends only after the other has begun, and both are submitted while one thread is idle,
  * or about to be: the lane must see that it needs a second. */
-struct meeting {
+struct bootstrap_config {
     struct env_job job;
     _Atomic bool *wait_for, *set;
 };
 
 static void meet(struct env_job *job)
 {
-    struct meeting *m = CONTAINER_OF(job, struct meeting, job);
+    struct bootstrap_config *m = CONTAINER_OF(job, struct bootstrap_config, job);
 
     atomic_store(m->set, true);
     while (!atomic_load(m->wait_for)) {
@@ -369,9 +369,9 @@ TEST(two_jobs_of_a_wide_lane_run_at_the_same_time)
     for (int round = 0; round < 50; round++) {
         struct env_lane *l;
         _Atomic bool a_came = false, b_came = false, alone = true;
-        struct meeting first = {{.run = meet, .home = p}, &alone, &alone};
-        struct meeting a = {{.run = meet, .home = p}, &b_came, &a_came};
-        struct meeting b = {{.run = meet, .home = p}, &a_came, &b_came};
+        struct bootstrap_config first = {{.run = meet, .home = p}, &alone, &alone};
+        struct bootstrap_config a = {{.run = meet, .home = p}, &b_came, &a_came};
+        struct bootstrap_config b = {{.run = meet, .home = p}, &a_came, &b_came};
         CHECK_OK(env_lane_new(e, "test", 2, &l));
         env_job_submit(e, l, &first.job);
         wait_for_jobs(e, p, 1);

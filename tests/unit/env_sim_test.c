@@ -508,15 +508,15 @@ static uint32_t lost_by_power_off(uint64_t seed, enum toy_mode mode)
 
 TEST(acknowledged_values_survive_power_loss_and_planted_bugs_do_not_pass)
 {
-    uint32_t early = 0, nameless = 0;
+    uint32_t early = 0, unlinked_file = 0;
 
     for (uint64_t seed = 0; seed < POWER_SEED_COUNT; seed++) {
         CHECK_SAYS(lost_by_power_off(seed, TOY_LOG) == 0, "seed=%" PRIu64, seed);
     }
     for (uint64_t seed = 0; seed < 40; seed++) {
         early += lost_by_power_off(seed, TOY_LOG_ACK_EARLY) > 0;
-        nameless += lost_by_power_off(seed, TOY_LOG_NO_DIR_SYNC) > 0;
+        unlinked_file += lost_by_power_off(seed, TOY_LOG_NO_DIR_SYNC) > 0;
     }
     CHECK(early > 0);
-    CHECK(nameless > 0);
+    CHECK(unlinked_file > 0);
 }

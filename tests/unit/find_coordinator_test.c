@@ -1,12 +1,12 @@
 /* tests/unit/find_coordinator_test.c: who coordinates. */
 #include "schema/find_coordinator.h"
 
+#include "broker/controller/topic_plan.h"
 #include "broker/coordinators/group_machine.h"
 #include "broker/core/node.h"
 #include "broker/handlers/handler.h"
-#include "broker/metadata/image_edit.h"
-#include "broker/metadata/leaders.h"
-#include "broker/metadata/topic_plan.h"
+#include "broker/image/image_edit.h"
+#include "broker/image/leaders.h"
 #include "tests/harness/test.h"
 
 struct bench {

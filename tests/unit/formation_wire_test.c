@@ -1,5 +1,5 @@
 /* tests/unit/formation_wire_test.c: what nodes say before they are in one cluster comes back as it was, and nothing else does. */
-#include "broker/formation_wire.h"
+#include "broker/cluster/formation_wire.h"
 
 #include "tests/harness/test.h"
 

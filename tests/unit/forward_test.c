@@ -1,7 +1,7 @@
 /* tests/unit/forward_test.c: a client of one node gets what only another one can decide. */
-#include "broker/metadata/auto_create.h"
-#include "broker/metadata/controller_call.h"
-#include "broker/metadata/topic_plan.h"
+#include "broker/controller/auto_create.h"
+#include "broker/controller/controller_call.h"
+#include "broker/controller/topic_plan.h"
 #include "protocol/frame.h"
 #include "schema/apis.h"
 #include "schema/create_topics.h"

@@ -1,6 +1,6 @@
 /* tests/unit/group_begin_test.c: a replica whose disk has lost some of its log begins only where the others can do without it. */
 #include "broker/core/node.h"
-#include "broker/replica/group_internal.h"
+#include "broker/replica/raft_group_internal.h"
 #include "broker/replica/replica_id.h"
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"
@@ -16,7 +16,7 @@ struct stage {
     struct storage_host *host;
     struct node node;
     struct core core;
-    struct group group;
+    struct raft_group group;
 };
 
 static void append(struct stage *s, int32_t term)
@@ -41,7 +41,7 @@ static void group_set(struct stage *s)
     s->group.log = l;
     s->group.term = TERM;
     if (plog_note(l).len > 0) {
-        CHECK_OK(group_note_read(&s->group));
+        CHECK_OK(raft_group_load_hard_state(&s->group));
     }
 }
 
@@ -71,14 +71,14 @@ static struct stage *stage_new(struct arena *arena, int voters, int32_t last_ter
     append(s, TERM);
     append(s, last_term);
     group_set(s);
-    CHECK_OK(group_note(&s->group, &ticket));
+    CHECK_OK(raft_group_save_hard_state(&s->group, &ticket));
     storage_settle(s->host);
     return s;
 }
 
 static void stage_free(struct stage *s)
 {
-    group_read_end(&s->group.hot);
+    raft_group_read_end(&s->group.hot);
     mem_free(s->group.raft);
     storage_host_free(s->host);
     sim_free(s->sim);
@@ -89,7 +89,7 @@ static bool begins(struct stage *s)
     for (int i = 0; i < TRIES && s->group.raft == NULL; i++) {
         s->host->logs[LOG].model.acked = s->host->logs[LOG].model.written = 0; /* it may be cut */
         timer_wheel_cancel(&s->core.timers, &s->group.timer);
-        group_begin(&s->group);
+        raft_group_begin(&s->group);
         storage_settle(s->host);
     }
     timer_wheel_cancel(&s->core.timers, &s->group.timer);
@@ -137,8 +137,8 @@ static void hear_leader(struct stage *s, uint32_t term)
     uint8_t head[RAFT_WIRE_BYTES_MAX];
     size_t len = raft_wire_write(&beat, &(struct raft_wire_note){0}, head);
 
-    groups_take(&s->core,
-                &(struct peer_message){.node = 1, .kind = PEER_RAFT, .head = {head, len}});
+    raft_groups_take(&s->core,
+                     &(struct peer_message){.node = 1, .kind = PEER_RAFT, .head = {head, len}});
     storage_settle(s->host);
 }
 
@@ -151,7 +151,7 @@ TEST(a_hidden_end_stays_until_there_is_a_leader_and_the_log_can_be_cut)
     group_set(s);
     CHECK(begins(s));
     s->group.news_waits = true; /* there is no one to tell */
-    map_add(&s->core.groups, group_hash(&s->group.config.key), &s->group.link);
+    map_add(&s->core.groups, raft_group_hash(&s->group.config.key), &s->group.link);
     (void)core_act_as(&s->core);
     hear_leader(s, TERM - 1); /* of before */
     CHECK(plog_end_is_hidden(s->group.log));

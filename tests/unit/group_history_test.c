@@ -1,5 +1,5 @@
 /* tests/unit/group_history_test.c: from successive records to events. */
-#include "tools/group_history.h"
+#include "tools/admin/group_history.h"
 
 #include "tests/harness/test.h"
 

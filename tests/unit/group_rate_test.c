@@ -1,5 +1,5 @@
 /* tests/unit/group_rate_test.c: rate, trend, the line that sums up, and conditions. */
-#include "tools/group_rate.h"
+#include "tools/admin/group_rate.h"
 
 #include "tests/harness/test.h"
 

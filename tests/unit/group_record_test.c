@@ -1,5 +1,5 @@
 /* tests/unit/group_record_test.c: records of __consumer_offsets, and the partition that has a group. */
-#include "tools/group_record.h"
+#include "tools/admin/group_record.h"
 
 #include "protocol/record.h"
 #include "schema/consumer_group_records.h"

@@ -1,5 +1,5 @@
 /* tests/unit/identity_test.c: meta.properties is written once, believed only whole, and checked. */
-#include "broker/identity.h"
+#include "broker/cluster/identity.h"
 
 #include "tests/harness/test.h"
 #include "tests/sim/env_sim.h"

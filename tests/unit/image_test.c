@@ -1,5 +1,5 @@
 /* tests/unit/image_test.c: images are immutable, shared and complete. */
-#include "broker/metadata/image_edit.h"
+#include "broker/image/image_edit.h"
 
 #include "base/mem.h"
 #include "tests/harness/test.h"

@@ -1,7 +1,7 @@
 /* tests/unit/image_tree_test.c: trees say the same as a plain array, whatever is done to them, and older versions
  * stay as they were.
  */
-#include "broker/metadata/image_tree.h"
+#include "broker/image/image_tree.h"
 
 #include "base/mem.h"
 #include "tests/harness/test.h"

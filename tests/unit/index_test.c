@@ -2,7 +2,7 @@
 #include "storage/index.h"
 
 #include "base/mem.h"
-#include "storage/checkpoint.h"
+#include "storage/recovery/checkpoint.h"
 #include "tests/harness/test.h"
 
 static struct index index_of(int count, uint64_t step)

@@ -1,5 +1,5 @@
 /* tests/unit/journal_test.c: the journal's bytes, and its files as they are filled, recycled and removed. */
-#include "storage/journal.h"
+#include "storage/journal/journal.h"
 
 #include "base/mem.h"
 #include "tests/harness/test.h"

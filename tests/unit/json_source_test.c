@@ -1,5 +1,5 @@
 /* tests/unit/json_source_test.c: values of a JSON document as they were written. */
-#include "tools/json_source.h"
+#include "tools/records/json_source.h"
 
 #include "base/mem.h"
 #include "tests/harness/test.h"

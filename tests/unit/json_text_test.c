@@ -1,5 +1,5 @@
 /* tests/unit/json_text_test.c: any bytes as a JSON string. */
-#include "tools/json_text.h"
+#include "tools/records/json_text.h"
 
 #include "tests/harness/test.h"
 

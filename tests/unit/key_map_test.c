@@ -1,5 +1,5 @@
 /* tests/unit/key_map_test.c: newest offsets by key in a fixed size. */
-#include "storage/key_map.h"
+#include "storage/compaction/key_map.h"
 
 #include "base/mem.h"
 #include "tests/harness/test.h"

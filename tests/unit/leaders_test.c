@@ -1,7 +1,7 @@
 /* tests/unit/leaders_test.c: leaders are heard of beside the images, and all images of a topic know them. */
-#include "broker/metadata/leaders.h"
+#include "broker/image/leaders.h"
 
-#include "broker/metadata/image_edit.h"
+#include "broker/image/image_edit.h"
 #include "tests/harness/test.h"
 
 static const struct uuid topic_id = {{1}};

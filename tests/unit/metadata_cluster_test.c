@@ -1,8 +1,8 @@
 /* tests/unit/metadata_cluster_test.c: metadata of three nodes: one decides, all follow, and another takes over. */
 #include "base/log.h"
 #include "broker/config/config.h"
-#include "broker/metadata/image_edit.h"
-#include "broker/metadata/leaders.h"
+#include "broker/image/image_edit.h"
+#include "broker/image/leaders.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/quorum.h"
 #include "broker/node_life.h"

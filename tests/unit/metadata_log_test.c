@@ -3,7 +3,7 @@
  */
 #include "base/log.h"
 #include "broker/config/config.h"
-#include "broker/metadata/auto_create.h"
+#include "broker/controller/auto_create.h"
 #include "broker/metadata/metadata.h"
 #include "broker/node_life.h"
 #include "storage/store.h"

@@ -4,8 +4,8 @@
 
 #include "broker/core/node.h"
 #include "broker/handlers/handler.h"
-#include "broker/metadata/image_edit.h"
-#include "broker/metadata/leaders.h"
+#include "broker/image/image_edit.h"
+#include "broker/image/leaders.h"
 #include "tests/harness/test.h"
 
 static const struct uuid ID_A = {{0xa}}, ID_B = {{0xb}}, ID_OTHER = {{0xc}}, ID_NONE = {{0}};

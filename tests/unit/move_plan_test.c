@@ -1,5 +1,5 @@
 /* tests/unit/move_plan_test.c: replicas leave a node, or spread over all, and no partition is worse off. */
-#include "tools/move_plan.h"
+#include "tools/admin/move_plan.h"
 
 #include "tests/harness/test.h"
 

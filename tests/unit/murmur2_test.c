@@ -1,5 +1,5 @@
 /* tests/unit/murmur2_test.c: keys land where Kafka's Java producer puts them. */
-#include "tools/murmur2.h"
+#include "tools/client/murmur2.h"
 
 #include "tests/harness/test.h"
 

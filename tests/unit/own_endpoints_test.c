@@ -1,5 +1,5 @@
 /* tests/unit/own_endpoints_test.c: addresses that a broker finds out by itself, and the one that each client is told. */
-#include "broker/metadata/own_endpoints.h"
+#include "broker/image/own_endpoints.h"
 
 #include "broker/config/config.h"
 #include "tests/harness/test.h"

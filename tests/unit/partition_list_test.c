@@ -1,5 +1,5 @@
 /* tests/unit/partition_list_test.c: partitions as people name them. */
-#include "tools/partition_list.h"
+#include "tools/cli/partition_list.h"
 
 #include "tests/harness/test.h"
 

@@ -17,7 +17,7 @@ static struct seen {
         size_t body;
     } messages[SEEN_MAX];
     int gone, come;
-    struct peer_question *question;
+    struct peer_request *question;
     struct core *asked;
 } seen;
 
@@ -35,7 +35,7 @@ static void take(struct core *on, const struct peer_message *m)
     seen.count++;
 }
 
-static void asked(struct core *on, const struct peer_message *m, struct peer_question *q)
+static void asked(struct core *on, const struct peer_message *m, struct peer_request *q)
 {
     if (bytes_equal(m->head, BYTES("later"))) {
         seen.asked = on;
@@ -52,7 +52,7 @@ static void changed(struct core *on, int32_t node, bool alive)
     seen.gone += !alive;
 }
 
-static const struct peer_taker takers[] = {
+static const struct peer_handler takers[] = {
     {.kind = PEER_RAFT, .take = take, .asked = asked, .changed = changed}};
 
 static struct peers_stage stage_of(int nodes, int cores)

@@ -88,7 +88,7 @@ static void take(struct core *on, const struct peer_message *m)
     }
 }
 
-static const struct peer_taker takers[] = {{.kind = PEER_RAFT, .take = take}};
+static const struct peer_handler takers[] = {{.kind = PEER_RAFT, .take = take}};
 
 /* A partition that this core owns: it is told there when the echo is to come here. */
 static int32_t partition_here(const struct core *c)
@@ -143,7 +143,7 @@ static struct node *node_of(struct env *env, struct config *config, const char *
     CHECK_OK(config_set(config, BYTES("node.id"), bytes_of(id), CONFIG_FROM_SET));
     CHECK_OK(node_new(&options, &n));
     n->peer_takers = takers;
-    n->peer_taker_count = COUNT_OF(takers);
+    n->peer_handler_count = COUNT_OF(takers);
     return n;
 }
 

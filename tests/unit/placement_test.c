@@ -1,8 +1,8 @@
 /* tests/unit/placement_test.c: new replicas go where there is least, in every rack, and to brokers that are alive. */
-#include "broker/metadata/placement.h"
+#include "broker/controller/placement.h"
 
-#include "broker/metadata/broker_loads.h"
-#include "broker/metadata/image_edit.h"
+#include "broker/image/broker_loads.h"
+#include "broker/image/image_edit.h"
 #include "tests/harness/test.h"
 
 enum { REPLICAS_MAX = 8, BROKERS_MAX = 8 };

@@ -1,5 +1,5 @@
 /* tests/unit/producers_test.c: duplicates, gaps, epochs, wrap, forgetting, snapshot. */
-#include "storage/producers.h"
+#include "storage/producers/producers.h"
 
 #include "base/mem.h"
 #include "protocol/wire.h"

@@ -1,5 +1,5 @@
 /* tests/unit/record_json_test.c: records as JSON lines, there and back. */
-#include "tools/record_json.h"
+#include "tools/records/record_json.h"
 
 #include "tests/harness/test.h"
 

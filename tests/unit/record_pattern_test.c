@@ -1,5 +1,5 @@
 /* tests/unit/record_pattern_test.c: the language of -o patterns. */
-#include "tools/record_pattern.h"
+#include "tools/records/record_pattern.h"
 
 #include "tests/harness/test.h"
 

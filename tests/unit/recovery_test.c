@@ -1,5 +1,5 @@
 /* tests/unit/recovery_test.c: what a start makes of journals, locks and directories it finds. */
-#include "storage/journal_format.h"
+#include "storage/journal/journal_format.h"
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"
 #include "tests/sim/sim_storage.h"

@@ -1,5 +1,5 @@
 /* tests/unit/registration_test.c: brokers come into the metadata by themselves, and the controller sees who is away. */
-#include "broker/metadata/registration.h"
+#include "broker/controller/registration.h"
 
 #include "broker/core/node.h"
 #include "broker/replica/replica_id.h"

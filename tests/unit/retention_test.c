@@ -161,11 +161,11 @@ TEST(a_large_file_loses_its_name_and_then_its_bytes_in_steps)
                             plog_durable_end(h->logs[LOG].log)));
     for (int turns = 0; turns < 5000; turns++) {
         uint64_t used = sim_disk_used(disk);
-        bool nameless = !work_has_file(h, first);
+        bool unlinked_file = !work_has_file(h, first);
 
         (void)storage_turn(h);
         sim_run_for(sim, 100);
-        steps += nameless && sim_disk_used(disk) < used;
+        steps += unlinked_file && sim_disk_used(disk) < used;
     }
     CHECK_SAYS(steps > 2, "%d steps", steps); /* the disk counts in blocks */
     storage_check(h);

@@ -1,5 +1,5 @@
 /* tests/unit/segment_file_test.c: walking files of batches, whole and damaged. */
-#include "tools/segment_file.h"
+#include "tools/records/segment_file.h"
 
 #include "base/env_linux.h"
 #include "base/mem.h"

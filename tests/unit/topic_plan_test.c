@@ -1,10 +1,10 @@
 /* tests/unit/topic_plan_test.c: which topics may be made, and how settings are described. */
-#include "broker/metadata/topic_plan.h"
+#include "broker/controller/topic_plan.h"
 
 #include "broker/config/config.h"
-#include "broker/metadata/describe_config.h"
-#include "broker/metadata/image_edit.h"
-#include "broker/metadata/names.h"
+#include "broker/controller/names.h"
+#include "broker/image/describe_config.h"
+#include "broker/image/image_edit.h"
 #include "tests/harness/test.h"
 
 static struct config *config_or_die(void)

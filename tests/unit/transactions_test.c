@@ -1,8 +1,8 @@
 /* tests/unit/transactions_test.c: which transactions a log holds: against a model that looks at the whole log each time. */
-#include "storage/transactions.h"
+#include "storage/producers/transactions.h"
 
 #include "base/mem.h"
-#include "storage/producers.h"
+#include "storage/producers/producers.h"
 #include "tests/harness/test.h"
 
 enum { LOG_MAX = 400, PRODUCERS = 6 };

@@ -13,7 +13,7 @@
 #include "protocol/batch_validate.h"
 #include "protocol/record_stream.h"
 #include "protocol/wire.h"
-#include "storage/producers.h"
+#include "storage/producers/producers.h"
 #include "tests/vectors/batch_check_internal.h"
 
 #include <jansson.h>

@@ -16,8 +16,6 @@
  */
 #include "broker/coordinators/groups/classic_internal.h"
 
-enum { US_PER_MS = 1000 };
-
 void classic_state_set(struct groups *g, struct classic_group *cg, enum classic_state state)
 {
     cg->state = state;

@@ -9,7 +9,7 @@
  */
 #include "broker/coordinators/groups/consumer_internal.h"
 
-#include "broker/metadata/config_view.h"
+#include "broker/image/config_view.h"
 
 int64_t consumer_session_ms(const struct groups *g, const struct group *group)
 {

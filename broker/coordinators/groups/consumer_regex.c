@@ -9,7 +9,7 @@
  */
 #include "broker/coordinators/groups/consumer_internal.h"
 
-enum { REGEX_EVERY_MS = 1000, US_PER_MS = 1000 };
+enum { REGEX_EVERY_MS = 1000 };
 
 static bool regex_has_text(const struct map_link *link, const void *text)
 {

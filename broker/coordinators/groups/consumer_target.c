@@ -9,11 +9,9 @@
 #include "broker/coordinators/groups/consumer_internal.h"
 
 #include "broker/coordinators/groups/subscription_hash.h"
-#include "broker/metadata/config_view.h"
+#include "broker/image/config_view.h"
 
 #include <stdlib.h>
-
-enum { US_PER_MS = 1000 };
 
 /* ---- topics that are read ---- */
 

@@ -6,9 +6,9 @@
  *          begin one that is never ended.
  * UNKNOWN  One topic or partition that does not exist, and none is added: the others are OPERATION_NOT_ATTEMPTED.
  */
+#include "broker/controller/topic_plan.h"
 #include "broker/coordinators/groups/group_partition.h"
 #include "broker/coordinators/transactions/txns_internal.h"
-#include "broker/metadata/topic_plan.h"
 #include "schema/add_offsets_to_txn.h"
 #include "schema/add_partitions_to_txn.h"
 

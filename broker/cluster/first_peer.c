@@ -1,0 +1,145 @@
+/* broker/cluster/first_peer.c: from one node to a cluster of one.
+ *
+ * WHY      Nobody plans a cluster when trying things out. The node's logs are already those of a group of one replica
+ *          (broker/replica/replica.h), so nothing is copied or moved.
+ * ORDER    That it was in a cluster is on the disk before others hear of it: the next start must look for them, and no two
+ *          starts may have one number (broker/cluster/identity.h).
+ * FAILURE  What cannot be written is tried again when the other node comes again.
+ * OWNER    Core 0; another core that is knocked at tells it.
+ */
+#include "broker/cluster/first_peer.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/cluster/identity.h"
+#include "broker/core/collect.h"
+#include "broker/core/node.h"
+#include "broker/partition/leadership.h"
+#include "broker/peers/peer_hello.h"
+#include "broker/peers/peers.h"
+#include "protocol/wire.h"
+
+struct first_peer {
+    struct core *core;
+    struct env_lane *lane;
+    struct core_job job;
+    struct identity id;
+    enum err err;
+    struct core_round round;
+    bool under_way;
+};
+
+static void joined(struct core_round *r)
+{
+    struct first_peer *f = CONTAINER_OF(r, struct first_peer, round);
+
+    log_info("other nodes may come in", "cluster_id=%s node=%d", f->core->node->cluster_id,
+             f->core->node->broker_id);
+}
+
+static void join(struct core *on, struct core_round *r)
+{
+    const struct node *n = on->node;
+    const struct peer_cluster cluster = {.cluster_id = bytes_of(n->cluster_id),
+                                         .directory_id = n->directory_id,
+                                         .incarnation = n->incarnation};
+
+    if (peers_join(on, &cluster) == OK) {
+        (void)leadership_open(on);
+        core_image_set(on, on->image); /* all modules look at it with other eyes now */
+    } else {
+        log_error("this core cannot speak to other nodes", "core=%d: %s", on->index, err_crumb());
+    }
+    core_round_answer(on, r);
+}
+
+static void note(struct env_job *job)
+{
+    struct first_peer *f =
+        CONTAINER_OF(CONTAINER_OF(job, struct core_job, job), struct first_peer, job);
+    const struct node *n = f->core->node;
+
+    f->err = identity_open(n->env, n->data_dir, n->broker_id, BYTES(""), &f->id);
+    f->err = f->err == OK ? identity_count_start(n->env, n->data_dir, &f->id) : f->err;
+}
+
+static void noted(struct core *c, struct core_job *job)
+{
+    struct first_peer *f = CONTAINER_OF(job, struct first_peer, job);
+
+    if (f->err != OK) {
+        log_warn("another node cannot come in yet", "error=%s", err_name(f->err));
+        f->under_way = false;
+        return;
+    }
+    c->node->starts = (uint32_t)f->id.starts;
+    c->node->options.clustered = true;
+    f->round.visit = join;
+    f->round.done = joined;
+    core_round_start(c, &f->round);
+}
+
+static void begin(struct core *zero)
+{
+    struct first_peer *f = zero->first_peer;
+
+    if (zero->peers != NULL || zero->metadata == NULL || (f != NULL && f->under_way)) {
+        return;
+    }
+    if (f == NULL) {
+        f = zero->first_peer = mem_zalloc(1, sizeof(*f));
+    }
+    if (f == NULL || (f->lane == NULL && env_lane_new(zero->env, "neighbour", 1, &f->lane) != OK)) {
+        return;
+    }
+    f->core = zero;
+    f->under_way = true;
+    f->job = (struct core_job){.job = {.run = note, .home = zero->poller}, .done = noted};
+    env_job_submit(zero->env, f->lane, &f->job.job);
+}
+
+/* The knock is at home again, for the next one. */
+static void knock_back(struct core *on, struct message *m)
+{
+    (void)m;
+    on->knocking = false;
+}
+
+static void knocked(struct core *zero, struct message *m)
+{
+    struct core *from = CONTAINER_OF(m, struct core, knock);
+
+    begin(zero);
+    m->run = knock_back;
+    mailbox_send(zero, from->index, m);
+}
+
+bool first_peer_adopt(struct core *c, const struct core_handoff *s)
+{
+    if (c->peers != NULL || c->image == NULL || s->received.len < sizeof(uint32_t) ||
+        wire_load_u32(s->received.at) != PEER_MAGIC) {
+        return false;
+    }
+    if (!c->knocking) {
+        c->knocking = true;
+        c->knock.run = knocked;
+        mailbox_send(c, 0, &c->knock);
+    }
+    env_close_socket(c->env, s->socket); /* it comes again */
+    return true;
+}
+
+void first_peer_free(struct core *c)
+{
+    struct first_peer *f = c->first_peer;
+
+    if (f == NULL) {
+        return;
+    }
+    if (f->lane != NULL) {
+        env_lane_free(c->env, f->lane);
+        core_jobs_drop(c);
+    }
+    mem_free(f);
+    c->first_peer = NULL;
+}

@@ -1,0 +1,347 @@
+/* broker/cluster/formation_answer.c: what a node answers to those that are in no cluster yet.
+ *
+ * WHY      The other half of broker/cluster/formation.c: giving a word to a founder, a number to a new node, and a place among the
+ *          replicas of the metadata to one that has none.
+ * WORD     It is on the disk before it is given (broker/cluster/identity.h); a helper writes it.
+ * NUMBERS  The controller gives the smallest that is free, and remembers for GRANT_US to which directory: until then the node
+ *          has registered. A controller that is elected meanwhile may give one twice; then the second node is told that the
+ *          number is taken.
+ * ADDRESS  A node registers a new address only when it has the metadata, and these are sent to its address. So the address
+ *          in its question is tried. The registered one holds again when the node falls silent there: it may have been a
+ *          second process with the same number.
+ * OWNER    Core 0.
+ */
+#include "broker/cluster/formation.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/cluster/formation_wire.h"
+#include "broker/cluster/identity.h"
+#include "broker/config/config.h"
+#include "broker/core/node.h"
+#include "broker/image/own_endpoints.h"
+#include "broker/image/peer_addresses.h"
+#include "broker/metadata/members_follow.h"
+#include "broker/metadata/metadata.h"
+#include "broker/metadata/metadata_members.h"
+
+enum { GRANTS_MAX = 32, GRANT_US = 60 * 1000 * 1000, TRY_US = 5 * 1000 * 1000 };
+
+struct formation_state {
+    struct core *core;
+    /* A word that is being given. */
+    struct env_lane *lane; /* NULL until needed */
+    struct core_job job;
+    struct uuid founder;
+    enum err agreed;
+    struct peer_request *question; /* NULL: none */
+    struct grant {
+        int32_t node;
+        struct uuid directory;
+        uint64_t until_us;
+    } grants[GRANTS_MAX];
+    struct timer tries; /* of addresses that are not registered */
+    uint64_t tried_us;
+};
+
+static struct formation_state *desk_of(struct core *c)
+{
+    if (c->formation_state == NULL) {
+        c->formation_state = mem_zalloc(1, sizeof(*c->formation_state));
+        if (c->formation_state != NULL) {
+            c->formation_state->core = c;
+        }
+    }
+    return c->formation_state;
+}
+
+/* ---- addresses ---- */
+
+/* Those of the listener by which nodes come: the first one, if it has none of that name (a controller has none for
+ * brokers). */
+static int addresses_of(const struct core *c, const struct image_endpoint *all, int count,
+                        struct image_endpoint out[FORMATION_ADDRESSES_MAX])
+{
+    const struct image_broker b = {.endpoints = all, .endpoint_count = count};
+    struct bytes name = config_text(c->config, CONFIG_INTER_BROKER_LISTENER_NAME);
+    int found = 0;
+
+    name = image_broker_endpoint(&b, name) == NULL && count > 0 ? all[0].listener : name;
+    for (int i = 0; i < count && found < FORMATION_ADDRESSES_MAX; i++) {
+        if (bytes_equal(all[i].listener, name)) {
+            out[found++] = all[i];
+        }
+    }
+    return found;
+}
+
+int formation_own_addresses(const struct core *c,
+                            struct image_endpoint out[FORMATION_ADDRESSES_MAX])
+{
+    struct image_endpoint all[OWN_ENDPOINTS_MAX];
+
+    return addresses_of(c, all, own_endpoints(c->node, true, all), out);
+}
+
+bool formation_address(const struct core *c, const struct formation_message *m,
+                       struct env_endpoint *out)
+{
+    const struct image_broker b = {.endpoints = m->addresses, .endpoint_count = m->address_count};
+    const struct image_endpoint *at = endpoint_for_node(c->node, &b, BYTES(""));
+
+    if (at == NULL || bytes_to_cstr(at->host, out->host, sizeof(out->host)) != OK) {
+        return false;
+    }
+    out->port = at->port;
+    return true;
+}
+
+/* ---- answering ---- */
+
+static void send(struct core *c, struct peer_request *q, const struct formation_message *m)
+{
+    uint8_t memory[FORMATION_BYTES_MAX];
+
+    peers_answer(c, q, (struct bytes){memory, formation_write(m, memory)});
+}
+
+static void name_controller(const struct core *c, struct formation_message *m)
+{
+    m->node = metadata_decides(c) ? c->node->broker_id : image_controller_id(c->image);
+    const struct image_broker *b = m->node < 0 ? NULL : image_broker_find(c->image, m->node);
+
+    if (m->node == c->node->broker_id) {
+        m->address_count = formation_own_addresses(c, m->addresses);
+    } else if (b != NULL) {
+        m->address_count = addresses_of(c, b->endpoints, b->endpoint_count, m->addresses);
+    }
+}
+
+static void answer(struct core *c, struct peer_request *q, enum formation_kind kind)
+{
+    struct formation_message m = {.kind = kind, .node = -1, .replica = metadata_replica_id(c)};
+
+    m.member_count = metadata_members(c, m.members);
+    if (m.member_count > 0) {
+        m.kind = kind == FORMATION_FULL ? FORMATION_FULL : FORMATION_IN_CLUSTER;
+        name_controller(c, &m);
+    }
+    send(c, q, &m);
+}
+
+static enum formation_kind standing_to(const struct node *n, struct uuid founder)
+{
+    return uuid_is_zero(n->founder)          ? FORMATION_FRESH
+           : uuid_equal(n->founder, founder) ? FORMATION_AGREED
+                                             : FORMATION_AGREED_ELSE;
+}
+
+/* ---- a word ---- */
+
+static void write_word(struct env_job *job)
+{
+    struct formation_state *d =
+        CONTAINER_OF(CONTAINER_OF(job, struct core_job, job), struct formation_state, job);
+    const struct node *n = d->core->node;
+
+    d->agreed = identity_agree(n->env, n->data_dir, d->founder);
+}
+
+static void word_written(struct core *c, struct core_job *job)
+{
+    struct formation_state *d = CONTAINER_OF(job, struct formation_state, job);
+    struct peer_request *q = d->question;
+
+    d->question = NULL;
+    if (d->agreed == OK) {
+        c->node->founder = d->founder;
+    } else {
+        log_warn("this node cannot agree to begin a cluster yet", "error=%s", err_name(d->agreed));
+    }
+    answer(c, q, standing_to(c->node, d->founder));
+}
+
+static void agree(struct core *c, struct uuid founder, struct peer_request *q)
+{
+    struct formation_state *d = desk_of(c);
+
+    if (d == NULL || d->question != NULL ||
+        (d->lane == NULL && env_lane_new(c->env, "formation", 1, &d->lane) != OK)) {
+        answer(c, q, FORMATION_FRESH); /* it asks again */
+        return;
+    }
+    d->question = q;
+    d->founder = founder;
+    d->job = (struct core_job){.job = {.run = write_word, .home = c->poller}, .done = word_written};
+    env_job_submit(c->env, d->lane, &d->job.job);
+}
+
+/* ---- a number ---- */
+
+static bool is_granted(const struct formation_state *d, int32_t node, struct uuid directory)
+{
+    for (int i = 0; i < GRANTS_MAX; i++) {
+        const struct grant *g = &d->grants[i];
+        if (g->node == node && g->until_us > d->core->now_us &&
+            !uuid_equal(g->directory, directory)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* By a node that is there, or may come back. */
+static bool is_used(const struct core *c, int32_t node)
+{
+    uint64_t members[REPLICA_COUNT_MAX];
+    int count = metadata_members(c, members);
+
+    for (int i = 0; i < count; i++) {
+        if (replica_node(members[i]) == node) {
+            return true;
+        }
+    }
+    return node == c->node->broker_id || image_broker_find(c->image, node) != NULL;
+}
+
+static int32_t choose_number(struct formation_state *d, const struct formation_message *asks)
+{
+    const struct core *c = d->core;
+    int32_t node = asks->node >= 0 ? asks->node : 1;
+
+    if (asks->node >= 0) { /* its disk may have been emptied */
+        return node == c->node->broker_id || peers_is_alive(c, node) ||
+                       is_granted(d, node, asks->directory)
+                   ? -1
+                   : node;
+    }
+    while (is_used(c, node) || is_granted(d, node, asks->directory)) {
+        node++;
+    }
+    return node;
+}
+
+static void give_number(struct core *c, const struct formation_message *asks,
+                        struct peer_request *q)
+{
+    struct formation_state *d = desk_of(c);
+    struct formation_message m = {.kind = FORMATION_NUMBER,
+                                  .replica = metadata_replica_id(c),
+                                  .cluster_id = bytes_of(c->node->cluster_id)};
+
+    if (d == NULL || !metadata_decides(c)) {
+        answer(c, q, FORMATION_FRESH);
+        return;
+    }
+    if (!members_have_room(c, asks->node)) {
+        answer(c, q, FORMATION_FULL);
+        return;
+    }
+    m.node = choose_number(d, asks);
+    if (m.node >= 0) {
+        memmove(&d->grants[1], &d->grants[0], sizeof(d->grants) - sizeof(d->grants[0]));
+        d->grants[0] = (struct grant){m.node, asks->directory, c->now_us + GRANT_US};
+    }
+    send(c, q, &m);
+}
+
+/* ---- questions ---- */
+
+/* Does the node that asks want to begin the same cluster? */
+static bool same_voters(const struct node *n, const struct formation_message *m)
+{
+    if (n->options.seeds_begin != NULL) {
+        char cluster[UUID_TEXT_BYTES + 1];
+
+        uuid_text(*n->options.seeds_begin, cluster);
+        return bytes_equal(m->cluster_id, bytes_of(cluster));
+    }
+    bool same = m->voter_count > 0 && m->voter_count == n->options.voter_count;
+
+    for (int i = 0; same && i < m->voter_count; i++) {
+        same = m->voters[i] == n->options.voters[i].node;
+    }
+    return same;
+}
+
+/* Of addresses only the one that asks knows all numbers. It needs the words of all others, and each is given once. */
+static bool may_found(const struct node *n, int32_t node)
+{
+    return n->options.seeds_begin != NULL ? node >= 0 && node < n->broker_id
+                                          : node == n->options.voters[0].node;
+}
+
+static void tries_end(struct timer *t)
+{
+    struct formation_state *d = CONTAINER_OF(t, struct formation_state, tries);
+
+    peer_addresses_end_tries(d->core);
+    if (d->core->now_us < d->tried_us + TRY_US) {
+        core_timer(d->core, t, TRY_US);
+    }
+}
+
+static void try_address(struct core *c, int32_t node, const struct env_endpoint *at)
+{
+    struct formation_state *d = desk_of(c);
+
+    if (d == NULL) {
+        return; /* it asks again */
+    }
+    peer_addresses_try(c, node, at);
+    d->tried_us = c->now_us;
+    if (!timer_pending(&d->tries)) {
+        d->tries.fire = tries_end;
+        core_timer(c, &d->tries, TRY_US);
+    }
+}
+
+/* It wants to follow the metadata. Its vote may be needed before there is a controller. */
+static void take_in(struct core *c, int32_t node, const struct formation_message *m)
+{
+    struct env_endpoint at;
+
+    if ((metadata_decides(c) || peers_knows(c, node)) && formation_address(c, m, &at)) {
+        try_address(c, node, &at);
+    }
+    members_ask(c, replica_id_make(node, metadata_nonce(m->directory)));
+}
+
+void formation_asked(struct core *on, const struct peer_message *from, struct peer_request *q)
+{
+    const struct node *n = on->node;
+    struct formation_message m;
+    uint64_t members[REPLICA_COUNT_MAX];
+
+    if (formation_read(from->head, &m) != OK) {
+        peers_answer(on, q, BYTES(""));
+    } else if (m.kind == FORMATION_ASK_NUMBER) {
+        give_number(on, &m, q);
+    } else if (metadata_members(on, members) > 0) {
+        take_in(on, from->node, &m);
+        answer(on, q, members_have_room(on, from->node) ? FORMATION_IN_CLUSTER : FORMATION_FULL);
+    } else if (!same_voters(n, &m)) {
+        answer(on, q, FORMATION_OTHER_VOTERS);
+    } else if (m.kind == FORMATION_ASK_WORD && may_found(n, from->node) &&
+               uuid_is_zero(n->founder)) {
+        agree(on, m.directory, q);
+    } else {
+        answer(on, q, standing_to(n, m.directory));
+    }
+}
+
+void formation_state_free(struct core *c)
+{
+    struct formation_state *d = c->formation_state;
+
+    if (d == NULL) {
+        return;
+    }
+    timer_wheel_cancel(&c->timers, &d->tries);
+    if (d->lane != NULL) {
+        env_lane_free(c->env, d->lane);
+        core_jobs_drop(c);
+    }
+    mem_free(d);
+    c->formation_state = NULL;
+}

@@ -1,0 +1,42 @@
+/* broker/cluster/identity.h: which node of which cluster a data directory belongs to, how often it was left uncleanly, and in a
+ * cluster, how often it was started.
+ *
+ * <data>/meta.properties, in the form of Kafka's file of that name (version, node.id, cluster.id,
+ * directory.id), and a last line with the CRC-32C of what stands before it. Written when the directory is fresh, and
+ * again by each start after an unclean end.
+ */
+#pragma once
+
+#include "broker/core/node.h"
+
+struct identity {
+    int32_t node_id;
+    char cluster_id[CLUSTER_ID_BYTES_MAX + 1];
+    struct uuid directory_id;
+    int32_t unclean_ends;
+    int32_t starts; /* 0: it was never in a cluster */
+    /* Directory of the node that begins the cluster: this one has agreed to it, and to no other. Zero: to none. */
+    struct uuid founder;
+};
+
+/* B. Before anything is written: is the directory fresh, or this node's? It need not exist, and nothing in it is
+ * changed. ERR_USAGE: it is another node's, or Apache Kafka's; ERR_CORRUPT. */
+enum err identity_check(struct env *env, const char *data_dir, int32_t node_id,
+                        struct bytes cluster_id);
+
+/* B. As it stands in the directory. ERR_NOT_FOUND, ERR_CORRUPT, ERR_USAGE: Apache Kafka's. */
+enum err identity_read(struct env *env, const char *data_dir, struct identity *out);
+
+/* B. The directory exists and is locked. `cluster_id` is what a fresh directory gets; empty: made up.
+ * ERR_CORRUPT; ERR_USAGE: the directory belongs to another node or cluster than asked for. */
+enum err identity_open(struct env *env, const char *data_dir, int32_t node_id,
+                       struct bytes cluster_id, struct identity *out);
+
+/* B. One more unclean end; durable when it returns. ERR_IO, ERR_NOSPACE: `id` is as before. */
+enum err identity_count_unclean_end(struct env *env, const char *data_dir, struct identity *id);
+
+/* B. The same for starts. Replicas name their start to others, so none may have the number of another. */
+enum err identity_count_start(struct env *env, const char *data_dir, struct identity *id);
+
+/* B. Agrees to a founder, for ever. ERR_EXISTS: it has agreed to another; else what the disk said. */
+enum err identity_agree(struct env *env, const char *data_dir, struct uuid founder);

@@ -1,0 +1,206 @@
+/* broker/cluster/seeds.c: a node without data, which does nothing but ask.
+ *
+ * WHY      The number stands in everything that a node writes. So it is found out before there is a data directory, by a core
+ *          that has nothing but connections to other nodes, and is taken apart afterwards.
+ * OWNER    The calling thread runs the core's turns itself.
+ */
+#include "broker/cluster/seeds.h"
+
+#include "base/log.h"
+#include "broker/cluster/bootstrap_config.h"
+#include "broker/cluster/formation_wire.h"
+#include "broker/cluster/identity.h"
+#include "broker/config/config.h"
+#include "broker/core/part.h"
+#include "broker/node_life.h"
+#include "broker/peers/peers.h"
+
+#include <stdio.h>
+
+enum {
+    ASK_US = 5 * 1000 * 1000,
+    AGAIN_US = 200 * 1000,
+    MEMORY_BYTES = 64 << 20,
+    CONTROLLER = -100, /* a number for its address; those of seeds are -1, -2 ... */
+};
+
+struct asking {
+    struct core *core;
+    struct peer_call call;
+    struct timer timer;
+    struct uuid directory; /* so that asking again gives the same number */
+    int32_t wanted;
+    int seed_count, asked; /* the next is the one of this number */
+    bool has_controller;   /* then it is asked by turns with the seeds */
+    bool done;
+    bool full; /* the cluster takes no more nodes */
+    int32_t node;
+    char cluster_id[CLUSTER_ID_BYTES_MAX + 1];
+};
+
+static const struct core_part parts[] = {
+    {.turn = peers_turn, .turn_end = peers_turn_end, .let_go = peers_let_go, .free = peers_free}};
+
+static void ask_again(struct asking *a);
+
+/* A node that is not the controller says where that is. */
+static void go_to_controller(struct asking *a, const struct formation_message *m)
+{
+    struct env_endpoint at = {.port = m->addresses[0].port};
+
+    if (m->address_count > 0 &&
+        bytes_to_cstr(m->addresses[0].host, at.host, sizeof(at.host)) == OK) {
+        a->has_controller = peers_know(a->core, CONTROLLER, &at) == OK;
+    }
+}
+
+static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes from)
+{
+    struct asking *a = CONTAINER_OF(call, struct asking, call);
+    struct formation_message m;
+
+    (void)on;
+    if (e == OK && formation_read(from, &m) == OK) {
+        if (m.kind == FORMATION_NUMBER &&
+            bytes_to_cstr(m.cluster_id, a->cluster_id, sizeof(a->cluster_id)) == OK) {
+            a->node = m.node;
+            a->done = true;
+            return;
+        }
+        a->full = a->done = m.kind == FORMATION_FULL;
+        if (a->done) {
+            return;
+        }
+        go_to_controller(a, &m);
+    }
+    ask_again(a);
+}
+
+static void ask(struct timer *t)
+{
+    struct asking *a = CONTAINER_OF(t, struct asking, timer);
+    const struct formation_message m = {
+        .kind = FORMATION_ASK_NUMBER, .node = a->wanted, .directory = a->directory};
+    uint8_t memory[FORMATION_BYTES_MAX];
+    int count = a->seed_count + a->has_controller, at = a->asked++ % count;
+
+    a->call = (struct peer_call){.done = answered};
+    peers_call(a->core, &a->call,
+               &(struct peer_message){.node = at == a->seed_count ? CONTROLLER : -1 - at,
+                                      .kind = PEER_FORMATION,
+                                      .head = {memory, formation_write(&m, memory)}},
+               ASK_US);
+}
+
+static void ask_again(struct asking *a)
+{
+    a->timer.fire = ask;
+    core_timer(a->core, &a->timer, AGAIN_US);
+}
+
+static enum err begin(struct asking *a, const struct env_endpoint *seeds)
+{
+    struct env *env = a->core->env;
+    const struct peer_cluster none = {
+        .cluster_id = BYTES(""), .directory_id = a->directory, .incarnation = env_random(env)};
+
+    TRY(peers_join(a->core, &none));
+    for (int i = 0; i < a->seed_count; i++) {
+        TRY(peers_know(a->core, -1 - i, &seeds[i]));
+    }
+    ask_again(a);
+    return OK;
+}
+
+static enum err ask_seeds(struct node *n, struct asking *a, const struct env_endpoint *seeds,
+                          const struct seeds_stop *stop)
+{
+    struct core *c = n->cores[0];
+
+    n->parts = parts;
+    n->part_count = COUNT_OF(parts);
+    n->peer_handler_count = 0;
+    a->core = c;
+    TRY(core_init(c, n->cores, 1));
+    TRY(stop->on_stop(c->env, c->poller));
+    (void)core_act_as(c);
+    enum err e = begin(a, seeds);
+    (void)core_act_as(NULL);
+    while (e == OK && !a->done) {
+        (void)core_turn(c);
+        e = stop->is_stopped() ? fail(ERR_CLOSED, "it is to stop before a seed has answered") : OK;
+    }
+    return e;
+}
+
+static enum err ask_for_number(struct env *env, struct config *config,
+                               const struct env_endpoint *seeds, const struct seeds_stop *stop,
+                               struct asking *a)
+{
+    struct node_options options = {
+        .env = env, .config = config, .core_count = 1, .memory_bytes = MEMORY_BYTES};
+    struct node *n = NULL;
+
+    a->directory = uuid_random(env_random(env), env_random(env));
+    a->wanted =
+        config_is_set(config, CONFIG_NODE_ID) ? (int32_t)config_i64(config, CONFIG_NODE_ID) : -1;
+    TRY(node_new(&options, &n));
+    enum err e = ask_seeds(n, a, seeds, stop);
+    node_free(n);
+    if (e == OK && a->full) {
+        return fail(ERR_USAGE,
+                    "the cluster has %d nodes, and no more can follow its metadata: 'weir cluster "
+                    "remove' forgets those that are gone",
+                    NODE_COUNT_MAX);
+    }
+    if (e == OK && a->node < 0) {
+        return fail(
+            ERR_USAGE,
+            "node.id=%d belongs to a node of the cluster that is there: set another number, "
+            "or leave it out",
+            a->wanted);
+    }
+    return e;
+}
+
+static enum err set_identity(struct config *config, int32_t node, const char *cluster_id)
+{
+    char id[16];
+
+    (void)snprintf(id, sizeof(id), "%d", node);
+    TRY(config_set(config, BYTES("node.id"), bytes_of(id), CONFIG_FROM_SET));
+    TRY(config_set(config, BYTES("broker.id"), bytes_of(id), CONFIG_FROM_DEFAULT));
+    return config_set(config, BYTES("cluster.id"), bytes_of(cluster_id), CONFIG_FROM_SET);
+}
+
+enum err seeds_settle(struct env *env, struct config *config, struct bytes data_dir,
+                      const struct bootstrap_config *bootstrap_config,
+                      const struct seeds_stop *stop)
+{
+    struct asking a = {.node = -1, .seed_count = bootstrap_config->seed_count};
+    struct identity id;
+    char dir[ENV_PATH_BYTES];
+
+    TRY(bytes_to_cstr(data_dir, dir, sizeof(dir)));
+    enum err e = identity_read(env, dir, &id);
+    if (e == OK && id.starts > 0 && !config_is_set(config, CONFIG_NODE_ID)) {
+        return set_identity(config, id.node_id, id.cluster_id);
+    }
+    if (a.seed_count == 0 || (e == OK && id.starts > 0)) {
+        return OK;
+    }
+    if (e == OK && !bootstrap_config->begins) {
+        return fail(
+            ERR_USAGE,
+            "this data directory is of a node that ran alone, and cannot join the cluster at "
+            "%s:%u: name an empty one",
+            bootstrap_config->seeds[0].host, (unsigned)bootstrap_config->seeds[0].port);
+    }
+    TRY(e == ERR_NOT_FOUND ? OK : e);
+    if (bootstrap_config->begins) {
+        return OK; /* broker/cluster/formation.h: it has a number of its own */
+    }
+    TRY(ask_for_number(env, config, bootstrap_config->seeds, stop, &a));
+    log_info("this node joins a cluster", "node=%d cluster_id=%s", a.node, a.cluster_id);
+    return set_identity(config, a.node, a.cluster_id);
+}

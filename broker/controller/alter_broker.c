@@ -1,0 +1,118 @@
+/* broker/controller/alter_broker.c: which settings of brokers may be changed while they run.
+ *
+ * WHY      Kafka takes any name that it does not know, and keys for single listeners ("listener.name.NAME.KEY"), because
+ *          plug-ins have settings of their own: they are kept and shown, without effect. What it refuses it lists in
+ *          sentences that tools compare, so the first three rules have its words.
+ * OURS     A key that has an effect here and is read only at the start is refused: its new value would be shown as if
+ *          it were in force.
+ * LIMITS   OTHERS_MAX names that are no keys.
+ */
+#include "broker/controller/alter_config.h"
+
+#include "broker/config/config_value.h"
+
+enum { OTHERS_MAX = 256, NAMES_BYTES_MAX = 1 << 20 };
+
+struct candidate {
+    struct bytes name;
+    struct config_name parts;
+    const struct config_info *info; /* NULL: no key */
+    bool for_all;                   /* set for all brokers, not for one */
+};
+
+static struct candidate candidate_of(struct bytes name, bool for_all)
+{
+    struct candidate c = {.name = name, .parts = config_name_of(name), .for_all = for_all};
+
+    c.info = c.parts.key == CONFIG_KEY_COUNT ? NULL : config_info(c.parts.key);
+    return c;
+}
+
+static bool is_fixed(const struct candidate *c)
+{
+    return !c->parts.of_listener && c->info != NULL && c->info->mode == CONFIG_READ_ONLY;
+}
+
+static bool wants_a_listener(const struct candidate *c)
+{
+    return bytes_starts_with(c->name, BYTES("ssl.key.")) ||
+           bytes_starts_with(c->name, BYTES("ssl.keystore.")) ||
+           bytes_starts_with(c->name, BYTES("ssl.truststore."));
+}
+
+static bool wants_a_broker(const struct candidate *c)
+{
+    return c->for_all && c->info != NULL && c->info->mode == CONFIG_PER_BROKER;
+}
+
+static const struct {
+    bool (*applies)(const struct candidate *c);
+    const char *text;
+} rules[] = {
+    {is_fixed, "Cannot update these configs dynamically"},
+    {wants_a_listener,
+     "These security configs can be dynamically updated only per-listener using "
+     "the listener prefix"},
+    {wants_a_broker,
+     "Cannot update these configs at default cluster level, broker id must be specified"},
+};
+
+/* "text: [name, name]" of all that a rule applies to; BYTES_NULL: none. */
+static struct bytes refused_by(size_t rule, struct own_configs next, bool for_all,
+                               struct arena *arena)
+{
+    struct bytes said = BYTES_NULL;
+    struct buf names;
+    enum err e = OK;
+
+    buf_init(&names, NAMES_BYTES_MAX);
+    for (int32_t i = 0; e == OK && i < next.len; i++) {
+        struct candidate c = candidate_of(next.at[i].key, for_all);
+        if (rules[rule].applies(&c)) {
+            e = buf_add_format(&names, "%s%.*s", names.len > 0 ? ", " : "", BYTES_ARG(c.name));
+        }
+    }
+    if (names.len > 0) {
+        said = arena_format(arena, "%s: [%.*s]", rules[rule].text, BYTES_ARG(buf_view(&names)));
+    }
+    buf_deinit(&names);
+    return said;
+}
+
+/* One value by its type, and whether it would be in force. BYTES_NULL: right. */
+static struct bytes wrong_about(const struct candidate *c, struct bytes value, struct arena *arena)
+{
+    struct bytes why;
+
+    if (c->info == NULL) {
+        return BYTES_NULL;
+    }
+    if (!c->parts.of_listener && !config_is_dynamic(c->parts.key)) {
+        return arena_format(arena, "%s is read when the broker starts: set it there and restart.",
+                            c->info->name);
+    }
+    if (config_check_value(c->info, value, arena, &why) != OK) {
+        return arena_format(arena, "Invalid value %.*s for configuration %s: %.*s",
+                            BYTES_ARG(value), c->info->name, BYTES_ARG(why));
+    }
+    return BYTES_NULL;
+}
+
+struct bytes broker_configs_wrong(struct own_configs next, bool for_all, struct arena *arena)
+{
+    struct bytes wrong = BYTES_NULL;
+    int32_t others = 0;
+
+    for (size_t i = 0; wrong.at == NULL && i < COUNT_OF(rules); i++) {
+        wrong = refused_by(i, next, for_all, arena);
+    }
+    for (int32_t i = 0; wrong.at == NULL && i < next.len; i++) {
+        struct candidate c = candidate_of(next.at[i].key, for_all);
+        wrong = wrong_about(&c, next.at[i].value, arena);
+        others += config_find(c.name) == CONFIG_KEY_COUNT;
+    }
+    if (wrong.at == NULL && others > OTHERS_MAX) {
+        return arena_format(arena, "More than %d settings that are not known here.", OTHERS_MAX);
+    }
+    return wrong;
+}

@@ -1,0 +1,123 @@
+/* broker/controller/controller_call.c: asking the controller until it answers.
+ *
+ * WHY      Clients and this node's own needs (topics made on first use) take the same way, and neither should hear of an
+ *          election that is over in a moment.
+ * OWNER    The core that asks.
+ */
+#include "broker/controller/controller_call.h"
+
+#include "broker/core/node.h"
+#include "broker/image/image.h"
+#include "protocol/frame.h"
+
+bool controller_is_elsewhere(const struct core *c)
+{
+    return c->peers != NULL && c->image != NULL &&
+           image_controller_id(c->image) != c->node->broker_id;
+}
+
+struct bytes controller_frame(struct arena *arena, int16_t api_key, const void *request)
+{
+    const struct api_info *api = api_find(api_key);
+    const struct frame_request head = {.api = api, .key = api_key, .version = api->last_stable};
+    size_t body = message_size(api->request, api->last_stable, request);
+    size_t total = frame_request_size(&head) + body;
+    uint8_t *at = arena->exhausted ? NULL : arena_alloc(arena, total);
+
+    if (at == NULL) {
+        return BYTES_NULL;
+    }
+    struct wire_writer w = wire_writer_of(at, total);
+    frame_write_request(&w, &head, body);
+    message_write(&w, api->request, api->last_stable, request);
+    return (struct bytes){at + FRAME_LENGTH_BYTES, total - FRAME_LENGTH_BYTES};
+}
+
+bool controller_answer(struct arena *arena, int16_t api_key, struct bytes answer, void *response)
+{
+    const struct api_info *api = api_find(api_key);
+    struct bytes kept = arena_copy(arena, bytes_slice(answer, FRAME_LENGTH_BYTES, answer.len));
+    struct frame_response f;
+
+    if (kept.len == 0 || frame_read_response(kept, api, api->last_stable, &f) != OK) {
+        return false;
+    }
+    struct wire_reader r = wire_reader_of(f.body);
+    return message_read(&r, arena, api->response, api->last_stable, response) == OK;
+}
+
+static void ask(struct controller_call *call);
+
+static void ask_again(struct timer *t)
+{
+    ask(CONTAINER_OF(t, struct controller_call, timer));
+}
+
+static void end(struct controller_call *call, struct bytes answer)
+{
+    controller_call_cancel(call);
+    call->done(call, answer);
+}
+
+static void take_answer(struct controller_call *call, struct bytes answer)
+{
+    struct wire_reader r = wire_reader_of(answer);
+    struct bytes frame = bytes_slice(answer, 0, FRAME_LENGTH_BYTES + (size_t)wire_u32(&r));
+
+    r = wire_reader_of(bytes_slice(answer, frame.len, answer.len));
+    int64_t version = (int64_t)wire_u64(&r);
+    call->version = r.err == OK ? version : 0;
+    end(call, frame);
+}
+
+static void answered(struct core *on, struct peer_call *c, enum err e, struct bytes answer)
+{
+    struct controller_call *call = CONTAINER_OF(c, struct controller_call, call);
+
+    if (e == OK && answer.len > 0 && answer.at[0] == CONTROLLER_ANSWERED) {
+        take_answer(call, bytes_slice(answer, 1, answer.len));
+    } else if (on->now_us >= call->until_us ||
+               (e == OK && (answer.len == 0 || answer.at[0] == CONTROLLER_REFUSED))) {
+        end(call, BYTES_NULL);
+    } else {
+        core_timer(on, &call->timer, CONTROLLER_RETRY_US);
+    }
+}
+
+static void ask(struct controller_call *call)
+{
+    struct core *c = call->core;
+    int32_t controller = image_controller_id(c->image);
+    const struct peer_message question = {.node = controller,
+                                          .kind = PEER_CONTROLLER,
+                                          .head = BYTES("v"),
+                                          .body = &call->frame,
+                                          .body_count = 1};
+
+    if (c->now_us >= call->until_us) {
+        end(call, BYTES_NULL);
+        return;
+    }
+    if (controller < 0) { /* none is known */
+        core_timer(c, &call->timer, CONTROLLER_RETRY_US);
+        return;
+    }
+    call->call = (struct peer_call){.done = answered};
+    peers_call(c, &call->call, &question, call->until_us - c->now_us);
+}
+
+void controller_call_start(struct core *c, struct controller_call *call)
+{
+    ASSERT(call->done != NULL && controller_is_elsewhere(c));
+    call->core = c;
+    call->until_us = c->now_us + CONTROLLER_CALL_US;
+    call->call = (struct peer_call){.done = answered};
+    call->timer = (struct timer){.fire = ask_again};
+    core_timer(c, &call->timer, 0);
+}
+
+void controller_call_cancel(struct controller_call *call)
+{
+    timer_wheel_cancel(&call->core->timers, &call->timer);
+    peers_call_cancel(call->core, &call->call);
+}

@@ -1,0 +1,155 @@
+/* broker/controller/partition_plan.c: the brokers of new partitions, chosen or given.
+ *
+ * GIVEN    Every broker of a row is registered and named once, one of them is alive, and all rows are of one length.
+ * FENCED   A topic can be made while one of its brokers is away: that broker has its replica when it comes back. So the
+ *          replication factor is held against all brokers that are registered, and the first live replica leads.
+ */
+#include "broker/controller/placement.h"
+#include "broker/controller/topic_plan.h"
+#include "broker/replica/replica_id.h"
+#include "raft/raft.h"
+
+static bool refuse_partitions(struct topic_plan *plan, enum kafka_error error, struct bytes message)
+{
+    plan->error = error;
+    plan->message = message;
+    return false;
+}
+
+/* The first of them that is alive; -1: none is. */
+static int32_t leader_among(const struct image *image, const struct int32_array *row)
+{
+    for (int32_t i = 0; i < row->len; i++) {
+        const struct image_broker *b = image_broker_find(image, row->at[i]);
+        if (b != NULL && image_broker_is_live(b)) {
+            return b->id;
+        }
+    }
+    return -1;
+}
+
+static bool is_twice(const struct int32_array *row, int32_t at)
+{
+    for (int32_t i = 0; i < at; i++) {
+        if (row->at[i] == row->at[at]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool check_row(struct topic_plan *plan, const struct image *image,
+                      const struct int32_array *row, struct arena *arena)
+{
+    if (row->len <= 0) {
+        return refuse_partitions(plan, KAFKA_INVALID_REPLICA_ASSIGNMENT,
+                                 BYTES("A manual assignment has a partition without replicas."));
+    }
+    for (int32_t i = 0; i < row->len; i++) {
+        if (image_host_find(image, row->at[i]) == NULL) {
+            return refuse_partitions(
+                plan, KAFKA_INVALID_REPLICA_ASSIGNMENT,
+                arena_format(arena, "A manual assignment names broker %d, which is not here.",
+                             row->at[i]));
+        }
+        if (is_twice(row, i)) {
+            return refuse_partitions(
+                plan, KAFKA_INVALID_REPLICA_ASSIGNMENT,
+                arena_format(arena, "A manual assignment names broker %d twice.", row->at[i]));
+        }
+    }
+    return true;
+}
+
+static void plan_given(struct topic_plan *plan, const struct image *image,
+                       const struct partition_plan *in, struct image_partition *out,
+                       struct arena *arena)
+{
+    for (int32_t i = 0; i < plan->topic.partition_count; i++) {
+        const struct int32_array row = in->assignments[i];
+        int32_t leader = leader_among(image, &row);
+        if (!check_row(plan, image, &row, arena)) {
+            return;
+        }
+        if (row.len != in->replication_factor) {
+            (void)refuse_partitions(
+                plan, KAFKA_INVALID_REPLICA_ASSIGNMENT,
+                arena_format(arena,
+                             "A manual assignment has a partition with %d replica(s), where others "
+                             "have %d.",
+                             row.len, in->replication_factor));
+            return;
+        }
+        if (leader < 0) {
+            (void)refuse_partitions(
+                plan, KAFKA_INVALID_REPLICA_ASSIGNMENT,
+                BYTES("A manual assignment has a partition whose brokers are all away."));
+            return;
+        }
+        out[i] = (struct image_partition){
+            .leader = leader, .replicas = row.at, .replica_count = row.len};
+    }
+}
+
+static void plan_chosen(struct topic_plan *plan, const struct image *image,
+                        const struct partition_plan *in, struct image_partition *out,
+                        struct arena *arena)
+{
+    struct placement *p = placement_new(image, in->topic, arena);
+
+    if (p == NULL) {
+        return;
+    }
+    if (in->replication_factor > placement_count(p)) {
+        (void)refuse_partitions(
+            plan, KAFKA_INVALID_REPLICATION_FACTOR,
+            arena_format(arena, "Replication factor %d is larger than the %d broker(s) here.",
+                         in->replication_factor, placement_count(p)));
+        return;
+    }
+    if (placement_live_count(p) == 0) {
+        (void)refuse_partitions(plan, KAFKA_INVALID_REPLICATION_FACTOR,
+                                BYTES("All brokers are away."));
+        return;
+    }
+    for (int32_t i = 0; i < plan->topic.partition_count; i++) {
+        int32_t *brokers = ARENA_ARRAY(arena, int32_t, in->replication_factor);
+        if (brokers == NULL) {
+            return;
+        }
+        placement_next(p, in->replication_factor, brokers);
+        out[i] = (struct image_partition){
+            .leader = brokers[0], .replicas = brokers, .replica_count = in->replication_factor};
+    }
+}
+
+static bool count_ok(struct topic_plan *plan, int32_t replicas, struct arena *arena)
+{
+    static_assert((int)PARTITION_REPLICA_COUNT_MAX <= (int)RAFT_MEMBER_MAX, "they all vote");
+    return replicas <= PARTITION_REPLICA_COUNT_MAX ||
+           refuse_partitions(plan, KAFKA_INVALID_REPLICATION_FACTOR,
+                             arena_format(arena, "A partition has at most %d replicas.",
+                                          PARTITION_REPLICA_COUNT_MAX));
+}
+
+void topic_plan_partitions(struct topic_plan *plan, const struct image *image,
+                           const struct partition_plan *in, struct arena *arena)
+{
+    int32_t added = in->count - (in->topic == NULL ? 0 : in->topic->partition_count);
+    struct image_partition *partitions = ARENA_ARRAY(arena, struct image_partition, added);
+
+    plan->topic.partitions = partitions;
+    plan->topic.partition_count = partitions == NULL ? 0 : added;
+    if (!count_ok(plan, in->replication_factor, arena)) {
+        return;
+    }
+    if (in->assignments != NULL) {
+        plan_given(plan, image, in, partitions, arena);
+    } else {
+        plan_chosen(plan, image, in, partitions, arena);
+    }
+    if (plan->error == KAFKA_NONE && arena->exhausted) {
+        (void)refuse_partitions(plan, KAFKA_UNKNOWN_SERVER_ERROR,
+                                BYTES("There is no memory for a request of this size."));
+    }
+}

@@ -1,0 +1,186 @@
+/* broker/controller/reassignment.c: from the replicas that there are and those that are wanted to what joins and what leaves.
+ *
+ * ORDER    Those that are wanted come first, in their order; then those that leave.
+ * AGAIN    A wish may change while the last one is under way. How far that has come only the leader knows, and it may be done:
+ *          so a replica that was to join and is not wanted any more has to leave like any other, and one that was to leave may
+ *          have to join.
+ * NAMES    A replica that is new draws its own: its node may have had another one before (broker/replica/replica_id.h).
+ */
+#include "broker/controller/reassignment.h"
+
+#include "broker/core/node.h"
+#include "broker/replica/replica_id.h"
+
+struct replicas {
+    int32_t nodes[PARTITION_REPLICA_COUNT_MAX];
+    struct image_membership memberships[PARTITION_REPLICA_COUNT_MAX];
+    int32_t count;
+};
+
+static int32_t find(const struct image_partition *p, int32_t node)
+{
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        if (p->replicas[i] == node) {
+            return i;
+        }
+    }
+    return -1;
+}
+
+static bool is_unfinished(const struct image_partition *p, int32_t at)
+{
+    return p->memberships != NULL && p->memberships[at].unfinished;
+}
+
+static bool is_in(const int32_t *nodes, int32_t count, int32_t node)
+{
+    for (int32_t i = 0; i < count; i++) {
+        if (nodes[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool put(struct replicas *to, int32_t node, struct image_membership membership)
+{
+    if (to->count == PARTITION_REPLICA_COUNT_MAX) {
+        return false;
+    }
+    to->nodes[to->count] = node;
+    to->memberships[to->count++] = membership;
+    return true;
+}
+
+/* It is wanted, as it was or anew. */
+static struct image_membership wanted(const struct metadata *m, const struct image_partition *p,
+                                      int32_t node)
+{
+    int32_t at = find(p, node);
+
+    if (at < 0) {
+        return (struct image_membership){.nonce = (uint32_t)env_random(metadata_core(m)->env) | 1,
+                                         .joins = true};
+    }
+    uint32_t nonce = replica_nonce(image_replica_id(p, at));
+    bool joins = image_replica_joins(p, at), leaves = image_replica_leaves(p, at);
+
+    return (struct image_membership){
+        .nonce = nonce, .joins = joins || is_unfinished(p, at), .leaves = joins && leaves};
+}
+
+static bool plan(const struct metadata *m, const struct reassignment *r,
+                 const struct image_partition *p, struct replicas *out)
+{
+    bool fits = true;
+
+    for (int32_t i = 0; i < r->count; i++) {
+        fits = fits && put(out, r->brokers[i], wanted(m, p, r->brokers[i]));
+    }
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        if (!is_in(r->brokers, r->count, p->replicas[i])) {
+            const struct image_membership leaves = {.nonce = replica_nonce(image_replica_id(p, i)),
+                                                    .unfinished = reassignment_adds(p, i) ||
+                                                                  is_unfinished(p, i),
+                                                    .leaves = true};
+            fits = fits && put(out, p->replicas[i], leaves);
+        }
+    }
+    return fits;
+}
+
+static bool same(const struct image_partition *p, const struct replicas *r)
+{
+    bool is = p->replica_count == r->count;
+
+    for (int32_t i = 0; is && i < r->count; i++) {
+        is = p->replicas[i] == r->nodes[i] &&
+             image_replica_joins(p, i) == r->memberships[i].joins &&
+             image_replica_leaves(p, i) == r->memberships[i].leaves;
+    }
+    return is;
+}
+
+static enum kafka_error check(struct metadata *m, const struct reassignment *r, struct arena *arena,
+                              struct bytes *message)
+{
+    if (r->count <= 0) {
+        *message = BYTES("A partition needs a replica.");
+        return KAFKA_INVALID_REPLICA_ASSIGNMENT;
+    }
+    for (int32_t i = 0; i < r->count; i++) {
+        const struct image_broker *b = image_host_find(metadata_draft(m), r->brokers[i]);
+
+        if (b == NULL) {
+            *message = arena_format(arena, "Broker %d is not registered.", r->brokers[i]);
+            return KAFKA_INVALID_REPLICA_ASSIGNMENT;
+        }
+        if (is_in(r->brokers, i, r->brokers[i])) {
+            *message = arena_format(arena, "Broker %d is named twice.", r->brokers[i]);
+            return KAFKA_INVALID_REPLICA_ASSIGNMENT;
+        }
+    }
+    return KAFKA_NONE;
+}
+
+/* Those that were members before the change under way. False: there is none. */
+static bool back(const struct image_partition *p, int32_t brokers[PARTITION_REPLICA_COUNT_MAX],
+                 struct reassignment *r)
+{
+    bool under_way = false;
+
+    r->brokers = brokers;
+    r->count = 0;
+    for (int32_t i = 0; i < MIN(p->replica_count, PARTITION_REPLICA_COUNT_MAX); i++) {
+        under_way = under_way || reassignment_adds(p, i) || reassignment_removes(p, i);
+        if (!reassignment_adds(p, i) && !is_unfinished(p, i)) {
+            brokers[r->count++] = p->replicas[i];
+        }
+    }
+    return under_way;
+}
+
+static int32_t count_now(const struct image_partition *p)
+{
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        count += reassignment_removes(p, i) ? 0 : 1;
+    }
+    return count;
+}
+
+enum kafka_error reassignment_put(struct metadata *m, const struct reassignment *r,
+                                  struct arena *arena, struct bytes *message)
+{
+    struct image_partition now = r->topic->partitions[r->partition];
+    const struct image_partition *old = &r->topic->partitions[r->partition];
+    struct replicas to = {.count = 0};
+    struct reassignment target = *r;
+    int32_t brokers[PARTITION_REPLICA_COUNT_MAX];
+
+    if (r->brokers == NULL && !back(old, brokers, &target)) {
+        return KAFKA_NO_REASSIGNMENT_IN_PROGRESS;
+    }
+    enum kafka_error error = check(m, &target, arena, message);
+    if (error != KAFKA_NONE) {
+        return error;
+    }
+    if (r->keep_count && target.count != count_now(old)) {
+        *message = arena_format(arena, "It has %d replica(s), and is to have %d.", count_now(old),
+                                target.count);
+        return KAFKA_INVALID_REPLICATION_FACTOR;
+    }
+    if (!plan(m, &target, old, &to)) {
+        *message = arena_format(arena, "With those that leave there are more than %d replicas.",
+                                PARTITION_REPLICA_COUNT_MAX);
+        return KAFKA_INVALID_REPLICA_ASSIGNMENT;
+    }
+    now.replicas = to.nodes;
+    now.memberships = to.memberships;
+    now.replica_count = to.count;
+    if (!same(old, &to)) {
+        metadata_put_partition_change(m, r->topic, r->partition, &now);
+    }
+    return KAFKA_NONE;
+}

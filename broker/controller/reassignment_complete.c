@@ -1,0 +1,64 @@
+/* broker/controller/reassignment_complete.c: what leaders have done, written down.
+ *
+ * EPOCH    The leader's epoch rises, as in Kafka: from then on a replica without a log of its own knows that it is none of the
+ *          first (broker/partition/partition.c).
+ */
+#include "broker/controller/reassignment_complete.h"
+
+#include "broker/controller/registration.h"
+#include "broker/replica/replica_id.h"
+
+static void take(struct metadata *m, const struct reassignment_complete *r,
+                 struct reassignment_complete_row *row)
+{
+    const struct image_topic *topic = image_topic_by_id(metadata_draft(m), row->topic);
+    struct image_membership memberships[REPLICA_COUNT_MAX];
+    int32_t replicas[REPLICA_COUNT_MAX], count = 0;
+
+    if (topic == NULL || row->partition < 0 || row->partition >= topic->partition_count) {
+        row->newest_epoch = -1;
+        return;
+    }
+    row->newest_epoch = topic->partitions[row->partition].epoch;
+    if (row->newest_epoch != row->epoch) {
+        return;
+    }
+    if (row->lost) {
+        registration_renew_replica(m, topic, row->partition, r->node);
+        return;
+    }
+    struct image_partition now = topic->partitions[row->partition];
+    for (int32_t i = 0; i < now.replica_count && count < REPLICA_COUNT_MAX; i++) {
+        if (image_replica_joins(&now, i) || !image_replica_leaves(&now, i)) {
+            replicas[count] = now.replicas[i];
+            memberships[count++] =
+                (struct image_membership){.nonce = replica_nonce(image_replica_id(&now, i))};
+        }
+    }
+    if (now.memberships == NULL || count == 0) {
+        return;
+    }
+    now.replicas = replicas;
+    now.memberships = memberships;
+    now.replica_count = count;
+    now.leader = r->node;
+    now.leader_epoch++;
+    metadata_put_partition_change(m, topic, row->partition, &now);
+}
+
+static void decide(struct metadata *m, struct metadata_change *change)
+{
+    const struct reassignment_complete *r =
+        CONTAINER_OF(change, struct reassignment_complete, change);
+
+    for (int32_t i = 0; i < r->row_count; i++) {
+        take(m, r, &r->rows[i]);
+    }
+}
+
+void reassignment_complete_submit(struct core *from, struct reassignment_complete *r)
+{
+    r->change.decide = decide;
+    r->change.confirms = true;
+    metadata_submit(from, &r->change);
+}

@@ -1,0 +1,304 @@
+/* broker/controller/registration.c: what this node says of itself, and what the controller makes of such words.
+ *
+ * WHEN     The image says whether this process is registered. So each new image is looked at, and nothing has to be
+ *          remembered or repeated by the clock.
+ * LOST     A replica on a disk that is gone may have voted and acknowledged; in its old name the empty one would do so again
+ *          and contradict itself. It gets a new name, and joins. Where it was the only replica nothing can be contradicted,
+ *          and it stays what it is: empty.
+ * FAILURE  A registration that is refused is tried again, soon at first and then every RETRY_US; the log says why.
+ * OWNER    Core 0.
+ */
+#include "broker/controller/registration.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/config/config.h"
+#include "broker/controller/controller_call.h"
+#include "broker/core/node.h"
+#include "broker/image/own_endpoints.h"
+#include "broker/metadata/broker_record.h"
+#include "broker/replica/replica_id.h"
+#include "schema/apis.h"
+#include "schema/broker_registration.h"
+
+/* A controller that was elected just now refuses for a moment: that is not worth a line, nor a second without clients. */
+enum { RETRY_US = 1000 * 1000, QUICK_RETRIES = 6, TOLD_FIRST = 10, TOLD_EVERY = 60 };
+enum { ARENA_BYTES = 64 << 10 };
+
+/* ---- on the controller ---- */
+
+static bool is_reachable(const struct image_broker *b)
+{
+    for (int32_t i = 0; i < b->endpoint_count; i++) {
+        if (b->endpoints[i].host.len == 0 || b->endpoints[i].port == 0) {
+            return false;
+        }
+    }
+    return b->endpoint_count > 0;
+}
+
+void registration_renew_replica(struct metadata *m, const struct image_topic *topic,
+                                int32_t partition, int32_t broker)
+{
+    struct image_partition now = topic->partitions[partition];
+    struct image_membership memberships[PARTITION_REPLICA_COUNT_MAX];
+    bool has = false;
+
+    for (int32_t i = 0; i < MIN(now.replica_count, PARTITION_REPLICA_COUNT_MAX); i++) {
+        bool joins = image_replica_joins(&now, i), leaves = image_replica_leaves(&now, i);
+        bool lost = now.replicas[i] == broker && (joins || !leaves);
+        memberships[i] = (struct image_membership){
+            .nonce = lost ? (uint32_t)env_random(metadata_core(m)->env) | 1
+                          : replica_nonce(image_replica_id(&now, i)),
+            .unfinished = !lost && now.memberships != NULL && now.memberships[i].unfinished,
+            .joins = lost || joins,
+            .leaves = leaves || (lost && !joins)};
+        has = has || lost;
+    }
+    if (has && now.replica_count > 1 && now.replica_count <= PARTITION_REPLICA_COUNT_MAX) {
+        now.memberships = memberships;
+        metadata_put_partition_change(m, topic, partition, &now);
+    }
+}
+
+static void renew_replicas(struct metadata *m, int32_t broker)
+{
+    const struct image *draft = metadata_draft(m);
+
+    for (int32_t i = 0; i < image_topic_count(draft); i++) {
+        const struct image_topic *topic = image_topic_at(draft, i);
+        for (int32_t j = 0; j < topic->partition_count; j++) {
+            registration_renew_replica(m, topic, j, broker);
+        }
+    }
+}
+
+static void decide_registration(struct metadata *m, struct metadata_change *change)
+{
+    struct registration *r = CONTAINER_OF(change, struct registration, change);
+    const struct image *draft = metadata_draft(m);
+    const struct image_broker *old = image_broker_find(draft, r->broker.id);
+
+    if (!bytes_equal(r->cluster_id, image_cluster_id(draft))) {
+        r->error = KAFKA_INCONSISTENT_CLUSTER_ID;
+        return;
+    }
+    if (!is_reachable(&r->broker)) {
+        r->error = KAFKA_INVALID_REGISTRATION;
+        return;
+    }
+    if (old != NULL && old->epoch >= 0 && uuid_equal(old->incarnation, r->broker.incarnation)) {
+        r->broker.epoch = old->epoch; /* the answer to the first time was lost */
+        return;
+    }
+    bool lost = old != NULL && old->epoch >= 0 && !uuid_equal(old->directory, r->broker.directory);
+    r->broker.fenced = !peers_is_alive(metadata_core(m), r->broker.id);
+    r->broker.epoch = metadata_put_broker(m, &r->broker);
+    if (lost) {
+        renew_replicas(m, r->broker.id);
+    }
+}
+
+void registration_submit(struct core *from, struct registration *r)
+{
+    r->change.decide = decide_registration;
+    r->error = KAFKA_NONE;
+    metadata_submit(from, &r->change);
+}
+
+/* ---- on the node that registers ---- */
+
+struct registering {
+    struct core *core;
+    struct arena arena;
+    struct registration own; /* where this node is the controller */
+    struct controller_call call;
+    struct timer retry;
+    bool under_way;
+    int failures; /* since it was registered last */
+    struct image_endpoint endpoints[OWN_ENDPOINTS_MAX];
+};
+
+static struct uuid incarnation_of(const struct peer_cluster *cluster)
+{
+    struct uuid out = {{0}};
+
+    for (int i = 0; i < 8; i++) {
+        out.at[i] = (uint8_t)(cluster->incarnation >> (8 * i));
+    }
+    return out;
+}
+
+static void describe_self(struct registering *r, const struct peer_cluster *cluster)
+{
+    const struct node *n = r->core->node;
+    int count = own_endpoints(n, true, r->endpoints);
+
+    r->own.cluster_id = cluster->cluster_id;
+    r->own.broker = (struct image_broker){.id = n->broker_id,
+                                          .endpoints = r->endpoints,
+                                          .endpoint_count = count,
+                                          .rack = config_text(r->core->config, CONFIG_BROKER_RACK),
+                                          .incarnation = incarnation_of(cluster),
+                                          .directory = cluster->directory_id,
+                                          .only_controls = !n->is_broker,
+                                          .never_controls = !n->is_controller};
+}
+
+static struct bytes request_of(struct registering *r)
+{
+    const struct image_broker *b = &r->own.broker;
+    struct broker_registration_request in;
+
+    broker_registration_request_init(&in);
+    in.broker_id = b->id;
+    in.cluster_id = r->own.cluster_id;
+    in.incarnation_id = b->incarnation;
+    in.rack = b->rack;
+    in.listeners = broker_registration_request_listeners_new(&r->arena, b->endpoint_count);
+    for (int32_t i = 0; i < in.listeners.len; i++) {
+        in.listeners.at[i].name = b->endpoints[i].listener;
+        in.listeners.at[i].host = b->endpoints[i].host;
+        in.listeners.at[i].port = b->endpoints[i].port;
+    }
+    if (broker_roles_level(b) != 0) {
+        in.features = broker_registration_request_features_new(&r->arena, 1);
+    }
+    for (int32_t i = 0; i < in.features.len; i++) {
+        in.features.at[i].name = BROKER_ROLES;
+        in.features.at[i].min_supported_version = broker_roles_level(b);
+        in.features.at[i].max_supported_version = broker_roles_level(b);
+    }
+    in.log_dirs = uuid_array_new(&r->arena, 1);
+    if (in.log_dirs.len > 0) {
+        in.log_dirs.at[0] = b->directory;
+    }
+    return controller_frame(&r->arena, API_BROKER_REGISTRATION, &in);
+}
+
+static void look(struct registering *r);
+
+static void retry_fired(struct timer *t)
+{
+    look(CONTAINER_OF(t, struct registering, retry));
+}
+
+/* The image that has it, if it was taken, is here already or on its way. */
+static void ended(struct registering *r, const char *why)
+{
+    r->under_way = false;
+    r->failures = why == NULL ? 0 : r->failures + 1;
+    if (r->failures % TOLD_EVERY == TOLD_FIRST) {
+        log_warn("this broker is not registered yet", "reason=\"%s\"", why);
+    }
+    int halvings = why == NULL ? 0 : MAX(QUICK_RETRIES + 1 - r->failures, 0);
+
+    r->retry.fire = retry_fired;
+    core_timer(r->core, &r->retry, (uint64_t)RETRY_US >> halvings);
+}
+
+static const char *why_of(enum kafka_error error)
+{
+    return error == KAFKA_NONE ? NULL
+           : error == KAFKA_INVALID_REGISTRATION
+               ? "this machine has no address that other nodes could use: connect it to a network, "
+                 "or set "
+                 "advertised.listeners (localhost, if all nodes run on this machine)"
+               : kafka_error_info(error)->text;
+}
+
+static void decided_here(struct metadata_change *change)
+{
+    struct registering *r = CONTAINER_OF(change, struct registering, own.change);
+
+    ended(r, change->err != OK ? err_text(change->err) : why_of(r->own.error));
+}
+
+static void answered(struct controller_call *call, struct bytes answer)
+{
+    struct registering *r = CONTAINER_OF(call, struct registering, call);
+    struct broker_registration_response out;
+
+    ended(r, controller_answer(&r->arena, API_BROKER_REGISTRATION, answer, &out)
+                 ? why_of(out.error_code)
+                 : "no controller answers");
+}
+
+static bool is_registered(const struct core *c, const struct peer_cluster *cluster)
+{
+    const struct image_broker *b = image_broker_find(c->image, c->node->broker_id);
+
+    return b != NULL && b->epoch >= 0 && uuid_equal(b->incarnation, incarnation_of(cluster));
+}
+
+bool registration_is_known(const struct core *c)
+{
+    struct peer_cluster cluster;
+
+    return peers_cluster(c, &cluster) && is_registered(c, &cluster);
+}
+
+bool registration_stands(const struct core *c)
+{
+    return registration_is_known(c) && !image_broker_find(c->image, c->node->broker_id)->fenced;
+}
+
+/* Registers this process unless that is done or under way. */
+static void look(struct registering *r)
+{
+    struct core *c = r->core;
+    struct peer_cluster cluster;
+
+    if (r->under_way || image_controller_id(c->image) < 0 || !peers_cluster(c, &cluster) ||
+        is_registered(c, &cluster)) {
+        return;
+    }
+    timer_wheel_cancel(&c->timers, &r->retry);
+    arena_reset(&r->arena);
+    describe_self(r, &cluster);
+    r->under_way = true;
+    if (!controller_is_elsewhere(c)) {
+        r->own.change.done = decided_here;
+        registration_submit(c, &r->own);
+        return;
+    }
+    r->call = (struct controller_call){.frame = request_of(r), .done = answered};
+    if (r->call.frame.at == NULL) {
+        ended(r, err_text(ERR_NOMEM));
+    } else {
+        controller_call_start(c, &r->call);
+    }
+}
+
+void registration_image_changed(struct core *c, const struct image *old)
+{
+    (void)old;
+    if (c->index != 0 || c->peers == NULL) {
+        return;
+    }
+    if (c->registering == NULL) {
+        c->registering = mem_zalloc(1, sizeof(*c->registering));
+        if (c->registering == NULL) {
+            return; /* until the next image */
+        }
+        c->registering->core = c;
+        arena_init(&c->registering->arena, ARENA_BYTES);
+    }
+    look(c->registering);
+}
+
+void registration_free(struct core *c)
+{
+    struct registering *r = c->registering;
+
+    if (r == NULL) {
+        return;
+    }
+    if (r->call.core != NULL) {
+        controller_call_cancel(&r->call);
+    }
+    timer_wheel_cancel(&c->timers, &r->retry);
+    arena_deinit(&r->arena);
+    mem_free(r);
+    c->registering = NULL;
+}

@@ -1,0 +1,65 @@
+/* broker/controller/voter_change.c: why voters are not changed by hand.
+ *
+ * OWNER    The request's core.
+ */
+#include "broker/controller/voter_change.h"
+
+#include "broker/image/image.h"
+#include "broker/replica/replica_id.h"
+
+static bool votes(const struct quorum_question *q, int32_t node)
+{
+    for (int i = 0; i < q->count; i++) {
+        if (q->replicas[i].voter && replica_node(q->replicas[i].id) == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void refuse(const struct voter_change *v, enum kafka_error error, struct bytes message)
+{
+    *v->error = error;
+    *v->message = message;
+}
+
+static void quorum_known(struct quorum_question *q)
+{
+    const struct voter_change *v = CONTAINER_OF(q, struct voter_change, question);
+    struct arena *arena = v->rq->arena;
+    bool is_voter = votes(q, v->node);
+
+    if (q->count == 0) {
+        refuse(v, KAFKA_NOT_LEADER_OR_FOLLOWER, BYTES("There is no controller now."));
+    } else if (v->joins && is_voter) {
+        refuse(v, KAFKA_DUPLICATE_VOTER, arena_format(arena, "Node %d votes already.", v->node));
+    } else if (!v->joins && !is_voter) {
+        refuse(v, KAFKA_VOTER_NOT_FOUND, arena_format(arena, "Node %d does not vote.", v->node));
+    } else if (v->joins) {
+        refuse(v, KAFKA_UNSUPPORTED_VERSION,
+               BYTES("Voters are not added by hand: start the node with process.roles=controller, "
+                     "and it "
+                     "votes when one is missing, or when controller.quorum.voters names it."));
+    } else {
+        refuse(v, KAFKA_UNSUPPORTED_VERSION,
+               arena_format(
+                   arena,
+                   "Voters are not removed by hand: stop node %d, and another one votes in its "
+                   "place; 'weir cluster remove %d' forgets it.",
+                   v->node, v->node));
+    }
+    request_release(v->rq);
+}
+
+void voter_change_answer(struct voter_change *v)
+{
+    if (v->cluster_id.at != NULL && !bytes_equal(v->cluster_id, image_cluster_id(v->rq->image))) {
+        refuse(v, KAFKA_INCONSISTENT_CLUSTER_ID,
+               arena_format(v->rq->arena, "This is cluster %.*s.",
+                            BYTES_ARG(image_cluster_id(v->rq->image))));
+        return;
+    }
+    v->question.done = quorum_known;
+    request_hold(v->rq);
+    quorum_ask(v->rq->core, &v->question);
+}

@@ -1,0 +1,200 @@
+/* broker/coordinators/transactions/marker_sender.c: markers under way.
+ *
+ * WHY      A transaction that is decided must end everywhere, whatever fails meanwhile: consumers of committed records wait for
+ *          each marker. So a partition that cannot take its marker now is asked again, for ever.
+ * ELSEWHERE  Each partition is asked where it is led now, and again at the next leader if that changes meanwhile.
+ * GONE     A partition that metadata do not know was deleted with its records. Where another node is the controller,
+ *          metadata here may only be late: there it must be unknown for UNKNOWN_US.
+ * FENCED   A partition that heard of a newer coordinator refuses this one, which will find out soon that it is none any more:
+ *          nothing is tried again, and nothing is called done. One that has a newer epoch of the producer needs no marker.
+ * OWNER    The coordinator's core.
+ */
+#include "broker/coordinators/transactions/marker_sender.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/controller/controller_call.h"
+#include "broker/image/leaders.h"
+#include "broker/partition/marker_call.h"
+
+enum { RETRY_US = 50 * 1000, UNKNOWN_US = 30 * 1000 * 1000 };
+
+struct marker_sender_part {
+    struct marker_call call;
+    struct marker_sender *all;
+    struct bytes topic; /* of the txn_marking; not once that is forgotten */
+    bool done, away;
+};
+
+struct marker_sender {
+    struct list_link link; /* core->markings */
+    struct core *core;
+    struct txn_marking *of; /* NULL: forgotten */
+    struct marker_sender_order order;
+    struct timer timer; /* the next try, or the end */
+    uint64_t begun_us;
+    int32_t count, left, away;
+    struct marker_sender_part parts[];
+};
+
+static void try_all(struct marker_sender *w);
+
+static void discard(struct marker_sender *w)
+{
+    timer_wheel_cancel(&w->core->timers, &w->timer);
+    list_remove(&w->core->markings, &w->link);
+    mem_free(w);
+}
+
+static void due(struct timer *t)
+{
+    struct marker_sender *w = CONTAINER_OF(t, struct marker_sender, timer);
+
+    if (w->left > 0) {
+        try_all(w);
+        return;
+    }
+    struct txn_marking *m = w->of;
+    struct marker_sender_order order = w->order;
+
+    m->context = NULL;
+    discard(w);
+    order.done(order.context, m);
+}
+
+static void due_in(struct marker_sender *w, uint64_t us)
+{
+    if (!timer_pending(&w->timer)) {
+        w->timer.fire = due;
+        core_timer(w->core, &w->timer, us);
+    }
+}
+
+static void came_back(struct marker_call *call)
+{
+    struct marker_sender_part *part = CONTAINER_OF(call, struct marker_sender_part, call);
+    const struct marker *marker = &call->marker;
+    struct marker_sender *w = part->all;
+
+    part->away = false;
+    w->away--;
+    if (marker->error == KAFKA_NONE || marker->error == KAFKA_INVALID_PRODUCER_EPOCH) {
+        part->done = true;
+        w->left--;
+    }
+    if (w->of == NULL) {
+        if (w->away == 0) {
+            discard(w);
+        }
+        return;
+    }
+    if (marker->error == KAFKA_TRANSACTION_COORDINATOR_FENCED) {
+        log_warn("another coordinator ends this transaction",
+                 "transactional_id=%.*s topic=%.*s partition=%d",
+                 BYTES_ARG(w->of->transactional_id), BYTES_ARG(part->topic), marker->op.partition);
+        part->away = true; /* for ever */
+    } else if (w->left == 0 || marker->error != KAFKA_NONE) {
+        due_in(w, w->left == 0 ? 0 : RETRY_US);
+    }
+}
+
+static bool is_gone(const struct marker_sender *w, const struct marker_sender_part *part)
+{
+    const struct image_topic *topic = image_topic_by_name(w->core->image, part->topic);
+
+    return (topic == NULL || part->call.marker.op.partition >= topic->partition_count) &&
+           (!controller_is_elsewhere(w->core) || w->core->now_us - w->begun_us > UNKNOWN_US);
+}
+
+static void try_one(struct marker_sender *w, struct marker_sender_part *part)
+{
+    const struct image_topic *topic = image_topic_by_name(w->core->image, part->topic);
+
+    if (is_gone(w, part)) {
+        part->done = true;
+        w->left--;
+    } else if (topic == NULL) {
+        due_in(w, RETRY_US);
+    } else {
+        part->away = true;
+        w->away++;
+        part->call.marker.op.topic_id = topic->id;
+        marker_call_start(w->core, leader_of(topic, part->call.marker.op.partition).broker,
+                          &part->call);
+    }
+}
+
+static void try_all(struct marker_sender *w)
+{
+    for (int32_t i = 0; i < w->count; i++) {
+        if (!w->parts[i].done && !w->parts[i].away) {
+            try_one(w, &w->parts[i]);
+        }
+    }
+    if (w->left == 0) {
+        due_in(w, 0);
+    }
+}
+
+static void fill(struct marker_sender *w, const struct txn_marking *m)
+{
+    for (int32_t i = 0; i < m->topic_count; i++) {
+        for (int32_t k = 0; k < m->topics[i].count; k++) {
+            w->parts[w->count++] = (struct marker_sender_part){
+                .call = {.marker = {.op.partition = m->topics[i].partitions[k],
+                                    .end = {.commit = m->commit,
+                                            .coordinator_epoch = w->order.coordinator_epoch,
+                                            .producer_id = m->producer_id,
+                                            .producer_epoch = m->producer_epoch}},
+                         .done = came_back},
+                .all = w,
+                .topic = m->topics[i].name};
+        }
+    }
+    w->left = w->count;
+}
+
+bool marker_sender_start(struct core *c, struct txn_marking *m,
+                         const struct marker_sender_order *order)
+{
+    size_t count = 0;
+
+    for (int32_t i = 0; i < m->topic_count; i++) {
+        count += (size_t)m->topics[i].count;
+    }
+    struct marker_sender *w = mem_zalloc(1, sizeof(*w) + count * sizeof(w->parts[0]));
+    if (w == NULL) {
+        return false;
+    }
+    w->core = c;
+    w->of = m;
+    w->order = *order;
+    w->begun_us = c->now_us;
+    m->context = w;
+    list_add_last(&c->markings, &w->link);
+    fill(w, m);
+    due_in(w, 0); /* never inside this call */
+    return true;
+}
+
+void marker_sender_forget(struct txn_marking *m)
+{
+    struct marker_sender *w = m->context;
+
+    m->context = NULL;
+    if (w == NULL) {
+        return;
+    }
+    w->of = NULL;
+    timer_wheel_cancel(&w->core->timers, &w->timer);
+    if (w->away == 0) {
+        discard(w);
+    }
+}
+
+void markings_free(struct core *c)
+{
+    while (!list_empty(&c->markings)) {
+        discard(CONTAINER_OF(list_first(&c->markings), struct marker_sender, link));
+    }
+}

@@ -1,0 +1,201 @@
+/* broker/coordinators/transactions/transaction_call.c: the same operation as for a client (txn_add_partitions), without a connection.
+ *
+ * FORMAT   Question: 2 bytes version, then the request; answer: 4 bytes epoch of the coordinator, then the response in the same
+ *          version. Both messages are as Kafka writes them. An answer without bytes: the question was not understood.
+ * LATE     What arrives after its sender gave it up changes nothing: to ask alone never does, and a producer that has partitions
+ *          added has a higher epoch in its next transaction.
+ * REPLACED A coordinator that was replaced without knowing does not have what was added since. That a partition is not in the
+ *          transaction is fatal to producers, so a majority is asked before it is said.
+ * OWNER    There the core of the coordinator's partition, here the one that asks.
+ */
+#include "broker/coordinators/transactions/transaction_call.h"
+
+#include "base/mem.h"
+#include "broker/coordinators/transactions/transaction_machine.h"
+
+enum { ANSWER_US = 10 * 1000 * 1000, ASKED_BYTES_MAX = 64 << 20, ONE_OF_MANY_FROM = 4 };
+
+/* ---- the partition's node ---- */
+
+static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes answer)
+{
+    struct transaction_call *t = CONTAINER_OF(call, struct transaction_call, call);
+    struct wire_reader r = wire_reader_of(answer);
+    struct bytes kept = arena_copy(t->arena, bytes_slice(answer, sizeof(t->epoch), SIZE_MAX));
+
+    (void)on;
+    t->epoch = wire_i32(&r);
+    if (e != OK || r.err != OK ||
+        add_partitions_to_txn_response_read(t->arena, kept, t->version, t->out) != OK) {
+        add_partitions_to_txn_response_init(t->out);
+        t->out->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    }
+    t->done(t);
+}
+
+void transaction_call_start(struct core *c, const struct transaction_place *to,
+                            struct transaction_call *t)
+{
+    /* Null when the arena is exhausted: then it is not understood there, and the connection ends here. */
+    struct bytes body = add_partitions_to_txn_request_bytes(t->arena, t->in, t->version);
+    uint8_t version[sizeof(uint16_t)];
+
+    wire_store_u16(version, (uint16_t)t->version);
+    t->call = (struct peer_call){.done = answered};
+    peers_call(c, &t->call,
+               &(struct peer_message){.node = to->node,
+                                      .kind = PEER_TRANSACTION,
+                                      .group = to->topic_id,
+                                      .partition = to->partition,
+                                      .head = {version, sizeof(version)},
+                                      .body = &body,
+                                      .body_count = 1},
+               ANSWER_US);
+}
+
+/* ---- the coordinator's node ---- */
+
+struct asked {
+    struct list_link link; /* core->transactions_asked */
+    struct core *core;
+    struct peer_request *question;
+    struct arena arena;
+    struct coordinator_call call;
+    struct partition *at; /* the coordinator's; NULL: it is not here */
+    struct replica_confirmation confirmation;
+    int32_t epoch;
+    struct add_partitions_to_txn_request in;
+    struct add_partitions_to_txn_response out;
+};
+
+static void asked_free(struct asked *a)
+{
+    list_remove(&a->core->transactions_asked, &a->link);
+    arena_deinit(&a->arena);
+    mem_free(a);
+}
+
+static void refuse(struct coordinator_call *c, enum kafka_error error)
+{
+    struct add_partitions_to_txn_response *out = c->out;
+
+    add_partitions_to_txn_response_init(out);
+    out->error_code = error;
+}
+
+static void tell(struct asked *a)
+{
+    const struct coordinator_call *c = &a->call;
+    size_t len = sizeof(a->epoch) + add_partitions_to_txn_response_size(&a->out, c->version);
+    uint8_t *at = a->arena.exhausted ? NULL : arena_alloc(&a->arena, len);
+
+    if (at != NULL) {
+        struct wire_writer w = wire_writer_of(at, len);
+        wire_put_i32(&w, a->epoch);
+        add_partitions_to_txn_response_write(&w, &a->out, c->version);
+    }
+    peers_answer(a->core, a->question, at == NULL ? BYTES("") : (struct bytes){at, len});
+    if (a->at != NULL) {
+        partition_leave(a->at);
+    }
+    asked_free(a);
+}
+
+static void confirmed(struct replica_confirmation *c, bool leads)
+{
+    struct asked *a = CONTAINER_OF(c, struct asked, confirmation);
+
+    if (!leads) {
+        refuse(&a->call, KAFKA_NOT_COORDINATOR);
+    }
+    tell(a);
+}
+
+/* Does it say of a partition that it is not in the transaction? */
+static bool denies(const struct asked *a)
+{
+    const struct add_partitions_to_txn_response_topic_results *topics =
+        &a->out.results_by_transaction.at[0].topic_results;
+
+    for (int32_t i = 0; i < topics->len; i++) {
+        for (int32_t k = 0; k < topics->at[i].results_by_partition.len; k++) {
+            if (topics->at[i].results_by_partition.at[k].partition_error_code != KAFKA_NONE) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void answer(struct coordinator_call *c)
+{
+    struct asked *a = CONTAINER_OF(c, struct asked, call);
+
+    if (a->at != NULL && a->at->replica.group != NULL && a->out.results_by_transaction.len > 0 &&
+        denies(a)) {
+        a->confirmation.done = confirmed;
+        replica_confirm(&a->at->replica, &a->confirmation);
+    } else {
+        tell(a);
+    }
+}
+
+/* False: these bytes are none, or there is no memory. */
+static bool read_question(struct asked *a, const struct peer_message *m)
+{
+    struct wire_reader head = wire_reader_of(m->head);
+    struct bytes body = m->body_count == 0 ? BYTES("") : arena_copy(&a->arena, m->body[0]);
+    int16_t version = wire_i16(&head);
+
+    if (head.err != OK || version < ONE_OF_MANY_FROM ||
+        add_partitions_to_txn_request_read(&a->arena, body, version, &a->in) != OK ||
+        a->in.transactions.len != 1) {
+        return false;
+    }
+    add_partitions_to_txn_response_init(&a->out);
+    a->out.results_by_transaction =
+        add_partitions_to_txn_response_transactions_new(&a->arena, a->in.transactions.len);
+    a->call = (struct coordinator_call){.arena = &a->arena,
+                                        .in = &a->in,
+                                        .out = &a->out,
+                                        .version = version,
+                                        .client_id = BYTES(""),
+                                        .client_host = BYTES(""),
+                                        .refuse = refuse,
+                                        .answer = answer};
+    return !a->arena.exhausted;
+}
+
+void transaction_asked(struct core *on, const struct peer_message *m, struct peer_request *q)
+{
+    struct partition *p = partition_find(on, &m->group, m->partition);
+    struct asked *a = mem_zalloc(1, sizeof(*a));
+
+    if (a == NULL) {
+        peers_answer(on, q, BYTES(""));
+        return;
+    }
+    a->core = on;
+    a->question = q;
+    arena_init(&a->arena, ASKED_BYTES_MAX);
+    list_add_last(&on->transactions_asked, &a->link);
+    if (!read_question(a, m)) {
+        peers_answer(on, q, BYTES(""));
+        asked_free(a);
+    } else if (p == NULL || p->machine == NULL) {
+        refuse(&a->call, KAFKA_NOT_COORDINATOR);
+        answer(&a->call);
+    } else {
+        a->at = p;
+        partition_enter(p);
+        a->epoch = machine_epoch(p->machine);
+        transaction_machine_run(p->machine, &a->call, txn_add_partitions);
+    }
+}
+
+void transactions_asked_free(struct core *c)
+{
+    while (!list_empty(&c->transactions_asked)) {
+        asked_free(CONTAINER_OF(list_first(&c->transactions_asked), struct asked, link));
+    }
+}

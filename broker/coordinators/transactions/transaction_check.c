@@ -1,0 +1,261 @@
+/* broker/coordinators/transactions/transaction_check.c: first a look at each partition, then one question to the coordinator for all that need
+ * it: AddPartitionsToTxn, as a broker of Kafka would send it.
+ *
+ * WHERE    The coordinator may be on any node. Its answer is about the transaction that is open there; that it is still the same one
+ *          when the batch comes to the log is for the append to see (struct producer_fence).
+ * REPLACED A coordinator that was replaced without knowing still has what its successor has ended. Where that successor's marker has
+ *          come, the partition knows the newer epoch, and the old one's word does not count.
+ * ERRORS   What may pass is NOT_ENOUGH_REPLICAS, which producers repeat. That the partition is not in the transaction is
+ *          TRANSACTION_ABORTABLE, or INVALID_TXN_STATE for clients that do not know that.
+ */
+#include "broker/coordinators/transactions/transaction_check.h"
+
+#include "broker/controller/topic_plan.h"
+#include "broker/coordinators/groups/group_partition.h"
+#include "broker/coordinators/transactions/transaction_visit.h"
+#include "broker/core/node.h"
+#include "broker/image/leaders.h"
+
+enum { VERIFIES = 4, ADDS = 5 }; /* versions of AddPartitionsToTxn */
+
+/* The oldest one of this client; NULL: there is none. */
+static struct transaction_checks *first_of(const struct core *c, const struct env_address *client)
+{
+    list_for_each (&c->transaction_checks, link) {
+        struct transaction_checks *all = CONTAINER_OF(link, struct transaction_checks, link);
+
+        if (all->rq->peer.port == client->port && strcmp(all->rq->peer.host, client->host) == 0) {
+            return all;
+        }
+    }
+    return NULL;
+}
+
+static void finish(struct transaction_checks *all)
+{
+    struct core *c = all->rq->core;
+    const struct env_address client = all->rq->peer;
+
+    all->ready = true;
+    while ((all = first_of(c, &client)) != NULL && all->ready) {
+        struct request *rq = all->rq;
+
+        list_remove(&c->transaction_checks, &all->link);
+        all->done(all);
+        request_release(rq);
+    }
+}
+
+/* The last two: the coordinator's node has not heard of a new topic yet. */
+static bool may_pass(enum kafka_error error)
+{
+    return error == KAFKA_CONCURRENT_TRANSACTIONS || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
+           error == KAFKA_COORDINATOR_NOT_AVAILABLE || error == KAFKA_NOT_COORDINATOR ||
+           error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION || error == KAFKA_OPERATION_NOT_ATTEMPTED;
+}
+
+static enum kafka_error error_for(const struct transaction_checks *all, enum kafka_error error)
+{
+    if (error == KAFKA_TRANSACTION_ABORTABLE && !all->knows_abortable) {
+        return KAFKA_INVALID_TXN_STATE;
+    }
+    return may_pass(error)                  ? KAFKA_NOT_ENOUGH_REPLICAS
+           : error == KAFKA_PRODUCER_FENCED ? KAFKA_INVALID_PRODUCER_EPOCH
+                                            : error;
+}
+
+static struct bytes id_of_check(const struct group_visit *v)
+{
+    return ((const struct add_partitions_to_txn_request *)v->call.in)
+        ->transactions.at[0]
+        .transactional_id;
+}
+
+static void refuse_check(struct coordinator_call *c, enum kafka_error error)
+{
+    struct add_partitions_to_txn_response *out = c->out;
+
+    out->error_code = error;
+    out->results_by_transaction.at[0].topic_results.len = 0;
+}
+
+/* What the answer says of the partition that was asked for at this place. */
+static enum kafka_error answer_at(const struct add_partitions_to_txn_response *out, int32_t at)
+{
+    if (out->error_code != KAFKA_NONE || out->results_by_transaction.len == 0) {
+        return out->error_code != KAFKA_NONE ? out->error_code : KAFKA_COORDINATOR_NOT_AVAILABLE;
+    }
+    const struct add_partitions_to_txn_response_topic_results *results =
+        &out->results_by_transaction.at[0].topic_results;
+    return at < results->len && results->at[at].results_by_partition.len > 0
+               ? results->at[at].results_by_partition.at[0].partition_error_code
+               : KAFKA_COORDINATOR_NOT_AVAILABLE;
+}
+
+/* One topic with one partition for each that needs it, in their order. */
+static void take_answer(struct transaction_checks *all, int32_t epoch,
+                        const struct add_partitions_to_txn_response *out)
+{
+    int32_t at = 0;
+
+    for (struct transaction_check *one = all->first; one != NULL; one = one->next) {
+        if (!one->look.open) {
+            enum kafka_error error = answer_at(out, at++);
+            bool replaced = error == KAFKA_NONE && epoch < one->look.coordinator_epoch;
+
+            one->error = error_for(all, replaced ? KAFKA_NOT_COORDINATOR : error);
+        }
+    }
+    finish(all);
+}
+
+static void visited(struct group_visit *v)
+{
+    take_answer(v->context, v->txn_epoch, v->call.out);
+}
+
+static void called(struct transaction_call *t)
+{
+    take_answer(CONTAINER_OF(t, struct transaction_checks, call), t->epoch, t->out);
+}
+
+static struct add_partitions_to_txn_request *question(const struct transaction_checks *all,
+                                                      int32_t count)
+{
+    struct arena *a = all->rq->arena;
+    struct add_partitions_to_txn_request *in = ARENA_NEW(a, struct add_partitions_to_txn_request);
+    int32_t at = 0;
+
+    if (in == NULL) {
+        return NULL;
+    }
+    add_partitions_to_txn_request_init(in);
+    in->transactions = add_partitions_to_txn_request_transactions_new(a, 1);
+    if (a->exhausted) {
+        return NULL;
+    }
+    struct add_partitions_to_txn_request_transaction *t = &in->transactions.at[0];
+    t->transactional_id = all->transactional_id;
+    t->producer_id = all->first->producer_id;
+    t->producer_epoch = all->first->producer_epoch;
+    t->verify_only = !all->adds;
+    t->topics = add_partitions_to_txn_request_topics_new(a, count);
+    for (struct transaction_check *one = all->first; one != NULL && at < t->topics.len;
+         one = one->next) {
+        if (!one->look.open) {
+            t->topics.at[at].name = one->topic->name;
+            t->topics.at[at++].partitions = (struct int32_array){&one->partition, 1};
+        }
+    }
+    return a->exhausted ? NULL : in;
+}
+
+/* False: it is this node, or not known. */
+static bool is_elsewhere(const struct transaction_checks *all, struct transaction_place *out)
+{
+    const struct core *c = all->rq->core;
+    const struct image_topic *topic = image_topic_by_name(all->rq->image, TRANSACTIONS_TOPIC);
+
+    if (topic == NULL || c->peers == NULL) {
+        return false;
+    }
+    out->topic_id = topic->id;
+    out->partition = group_partition_of(all->transactional_id, topic->partition_count);
+    out->node = leader_of(topic, out->partition).broker;
+    return out->node >= 0 && out->node != c->node->broker_id;
+}
+
+static void ask_here(struct transaction_checks *all, const struct add_partitions_to_txn_request *in,
+                     struct add_partitions_to_txn_response *out)
+{
+    struct group_visit *v = transaction_visit_new(all->rq, in, out, txn_add_partitions);
+
+    out->results_by_transaction =
+        add_partitions_to_txn_response_transactions_new(all->rq->arena, 1);
+    if (all->rq->arena->exhausted) {
+        finish(all);
+        return;
+    }
+    v->call.version = all->adds ? ADDS : VERIFIES;
+    v->group_of = id_of_check;
+    v->refuse = refuse_check;
+    v->done = visited;
+    v->context = all;
+    group_visit_start(v);
+}
+
+static void ask(struct transaction_checks *all, int32_t count)
+{
+    const struct add_partitions_to_txn_request *in = question(all, count);
+    struct add_partitions_to_txn_response *out =
+        ARENA_NEW(all->rq->arena, struct add_partitions_to_txn_response);
+    struct transaction_place place;
+
+    if (in == NULL || out == NULL) {
+        finish(all); /* the arena is exhausted: the connection ends */
+        return;
+    }
+    add_partitions_to_txn_response_init(out);
+    if (!is_elsewhere(all, &place)) {
+        ask_here(all, in, out);
+        return;
+    }
+    all->call = (struct transaction_call){.in = in,
+                                          .out = out,
+                                          .version = all->adds ? ADDS : VERIFIES,
+                                          .arena = all->rq->arena,
+                                          .done = called};
+    transaction_call_start(all->rq->core, &place, &all->call);
+}
+
+static void looked(struct transaction_look *l)
+{
+    struct transaction_checks *all = l->context;
+    int32_t count = 0;
+
+    if (--all->away > 0) {
+        return;
+    }
+    for (const struct transaction_check *one = all->first; one != NULL; one = one->next) {
+        count += one->look.open ? 0 : 1;
+    }
+    if (count == 0) {
+        finish(all);
+    } else {
+        ask(all, count);
+    }
+}
+
+void transaction_check_add(struct transaction_checks *all, struct transaction_check *one)
+{
+    if (all->last == NULL) {
+        all->first = one;
+    } else {
+        all->last->next = one;
+    }
+    all->last = one;
+    all->count++;
+}
+
+void transaction_checks_start(struct transaction_checks *all)
+{
+    struct core *c = all->rq->core;
+
+    request_hold(all->rq);
+    list_add_last(&c->transaction_checks, &all->link);
+    if (all->count == 0) {
+        finish(all);
+        return;
+    }
+    all->away = all->count; /* a look may come back within the call */
+    for (struct transaction_check *one = all->first, *next; one != NULL; one = next) {
+        next = one->next;
+        one->look = (struct transaction_look){
+            .op = {.topic_id = one->topic->id, .partition = one->partition},
+            .producer_id = one->producer_id,
+            .producer_epoch = one->producer_epoch,
+            .done = looked,
+            .context = all};
+        transaction_look(c, &one->look);
+    }
+}

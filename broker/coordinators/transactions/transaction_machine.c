@@ -1,0 +1,151 @@
+/* broker/coordinators/transactions/transaction_machine.c: transactions, called as a machine is; and the way from a decision to markers.
+ *
+ * EPOCH    Markers carry the leader epoch of this partition: it rises with every coordinator that takes over.
+ * OWNER    The partition's core.
+ */
+#include "broker/coordinators/transactions/transaction_machine.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/controller/topic_plan.h"
+#include "broker/coordinators/host.h"
+#include "broker/coordinators/transactions/marker_sender.h"
+#include "broker/core/node.h"
+
+/* The machine's state. */
+struct hosted_txns {
+    struct machine *machine;
+    struct txns *txns;
+};
+
+/* ---- decisions ---- */
+
+static void all_marked(void *context, struct txn_marking *m)
+{
+    const struct hosted_txns *h = machine_state(context);
+
+    txns_marked(h->txns, m);
+}
+
+static void mark(void *context, struct txn_marking *m)
+{
+    const struct marker_sender_order order = {
+        .coordinator_epoch = machine_epoch(context), .done = all_marked, .context = context};
+
+    if (!marker_sender_start(machine_core(context), m, &order)) {
+        log_warn("no memory to end a transaction, trying again", "transactional_id=%.*s",
+                 BYTES_ARG(m->transactional_id));
+        machine_reload(context);
+    }
+}
+
+static void forget(void *context, struct txn_marking *m)
+{
+    (void)context;
+    marker_sender_forget(m);
+}
+
+/* ---- as a machine ---- */
+
+static enum err create(struct machine *m, void **state)
+{
+    const struct txns_host host = {.base = coordinator_host_of(m), .mark = mark, .forget = forget};
+    struct hosted_txns *h = mem_zalloc(1, sizeof(*h));
+
+    if (h == NULL) {
+        return fail(ERR_NOMEM, "transaction coordinator of partition %d", machine_partition(m));
+    }
+    h->machine = m;
+    enum err e = txns_new(&host, machine_partition(m), &h->txns);
+    if (e != OK) {
+        mem_free(h);
+        return e;
+    }
+    *state = h;
+    return OK;
+}
+
+static enum err load(void *state, struct bytes batch)
+{
+    return txns_load(((struct hosted_txns *)state)->txns, batch);
+}
+
+static enum err load_end(void *state)
+{
+    (void)state;
+    return OK;
+}
+
+static void loaded(void *state, int64_t end_offset)
+{
+    const struct hosted_txns *h = state;
+
+    txns_loaded(h->txns, end_offset);
+    if (txns_count(h->txns) > 0) {
+        log_info("transactional ids loaded", "partition=%d ids=%zu end_offset=%" PRId64,
+                 machine_partition(h->machine), txns_count(h->txns), end_offset);
+    }
+}
+
+static void committed(void *state, int64_t end_offset)
+{
+    txns_durable(((struct hosted_txns *)state)->txns, end_offset);
+}
+
+static void lost(void *state)
+{
+    txns_append_lost(((struct hosted_txns *)state)->txns);
+}
+
+static void image_changed(void *state, const struct image *old)
+{
+    (void)state; /* markers look for themselves whether their topics are there */
+    (void)old;
+}
+
+static void destroy(void *state)
+{
+    struct hosted_txns *h = state;
+
+    if (machine_core(h->machine)->node->closing) {
+        txns_forget_calls(h->txns);
+    }
+    txns_free(h->txns);
+    mem_free(h);
+}
+
+const struct machine_kind transaction_machine = {
+    .topic = TRANSACTIONS_TOPIC,
+    .role = PLOG_OFFSETS,
+    .create = create,
+    .load = load,
+    .load_end = load_end,
+    .loaded = loaded,
+    .committed = committed,
+    .lost = lost,
+    .image_changed = image_changed,
+    .destroy = destroy,
+};
+
+/* ---- requests ---- */
+
+void transaction_machine_run(struct machine *m, struct coordinator_call *call,
+                             txn_operation *operation)
+{
+    const struct hosted_txns *h = machine_state(m);
+
+    if (h != NULL && !machine_is_apart(m)) {
+        txns_run(h->txns, call, operation);
+        return;
+    }
+    call->refuse(call, machine_is_elsewhere(m) ? KAFKA_NOT_COORDINATOR
+                                               : KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    call->answer(call);
+}
+
+const struct txns *transaction_machine_txns(const struct machine *m)
+{
+    const struct hosted_txns *h = machine_state(m);
+
+    return h == NULL ? NULL : h->txns;
+}

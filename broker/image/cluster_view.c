@@ -1,0 +1,153 @@
+/* broker/image/cluster_view.c: addresses depend on how the client came.
+ *
+ * WHY      A broker has an address for each of its listeners, and some are the one that the client has reached.
+ *          Replicas of most partitions are all in order; then the image's own array is the answer.
+ * OWNER    The request's core.
+ */
+#include "broker/image/cluster_view.h"
+
+#include "broker/image/own_endpoints.h"
+
+int32_t controller_view(const struct request *rq)
+{
+    int32_t id = image_controller_id(rq->image);
+    const struct image_broker *b = image_broker_find(rq->image, id);
+
+    return id < 0 || (b != NULL && b->only_controls) ? rq->core->node->broker_id : id;
+}
+
+bool broker_view(const struct request *rq, const struct image_broker *b, struct broker_view *out)
+{
+    const struct image_endpoint *at = b == NULL ? NULL : endpoint_for_client(rq, b);
+
+    if (at == NULL) {
+        return false;
+    }
+    *out = (struct broker_view){.id = b->id,
+                                .host = at->host.len == 0 ? bytes_of(rq->local.host) : at->host,
+                                .port = at->port == 0 ? rq->local.port : at->port,
+                                .rack = b->rack};
+    return true;
+}
+
+/* ---- replicas ---- */
+
+struct broker_state {
+    int32_t broker;
+    bool alive, reachable;
+};
+
+struct broker_states {
+    const struct broker_state *at; /* in order of broker */
+    int32_t count;
+};
+
+struct broker_states *broker_states_of(const struct request *rq)
+{
+    int32_t count = image_broker_count(rq->image);
+    struct broker_state *at = ARENA_ARRAY(rq->arena, struct broker_state, count);
+    struct broker_states *s = ARENA_NEW(rq->arena, struct broker_states);
+
+    if (at == NULL || s == NULL) {
+        return NULL;
+    }
+    for (int32_t i = 0; i < count; i++) {
+        const struct image_broker *b = image_broker_at(rq->image, i);
+        at[i] = (struct broker_state){.broker = b->id,
+                                      .alive = !b->fenced,
+                                      .reachable = !b->fenced &&
+                                                   image_broker_endpoint(b, rq->listener) != NULL};
+    }
+    *s = (struct broker_states){.at = at, .count = count};
+    return s;
+}
+
+static struct broker_state state_of(const struct broker_states *s, int32_t broker)
+{
+    int32_t low = 0, high = s->count;
+
+    while (low < high) {
+        int32_t middle = low + (high - low) / 2;
+        if (s->at[middle].broker < broker) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low < s->count && s->at[low].broker == broker ? s->at[low]
+                                                         : (struct broker_state){.broker = broker};
+}
+
+struct replicas_view replicas_view(const struct broker_states *states, struct arena *arena,
+                                   const struct image_topic *topic, int32_t partition)
+{
+    const struct image_partition *p = &topic->partitions[partition];
+    uint32_t behind = replicas_behind(topic, partition);
+    struct int32_array all = {(int32_t *)(uintptr_t)p->replicas, p->replica_count};
+    struct replicas_view out = {.all = all, .in_sync = all, .offline = {NULL, 0}};
+    bool plain = behind == 0;
+
+    for (int32_t i = 0; plain && states != NULL && i < all.len; i++) {
+        plain = state_of(states, all.at[i]).reachable && !image_replica_joins(p, i);
+    }
+    if (plain) {
+        return out;
+    }
+    out.in_sync = int32_array_new(arena, all.len);
+    out.offline = int32_array_new(arena, all.len);
+    if (arena->exhausted) {
+        return (struct replicas_view){.all = all};
+    }
+    out.in_sync.len = out.offline.len = 0;
+    for (int32_t i = 0; i < all.len; i++) {
+        struct broker_state s = state_of(states, all.at[i]);
+        if (s.alive && !image_replica_joins(p, i) && (behind >> i & 1) == 0) {
+            out.in_sync.at[out.in_sync.len++] = all.at[i];
+        }
+        if (!s.reachable) {
+            out.offline.at[out.offline.len++] = all.at[i];
+        }
+    }
+    return out;
+}
+
+/* ---- leaders ---- */
+
+enum kafka_error leader_error(const struct request *rq, int32_t leader)
+{
+    const struct image_broker *b = image_broker_find(rq->image, leader);
+
+    if (b == NULL || b->fenced) {
+        return KAFKA_LEADER_NOT_AVAILABLE;
+    }
+    return image_broker_endpoint(b, rq->listener) == NULL ? KAFKA_LISTENER_NOT_FOUND : KAFKA_NONE;
+}
+
+static void hint_add(struct leader_hints *hints, const struct request *rq, int32_t broker)
+{
+    const struct image_broker *b = image_broker_find(rq->image, broker);
+
+    for (int32_t i = 0; i < hints->count; i++) {
+        if (hints->at[i].id == broker) {
+            return;
+        }
+    }
+    if (hints->at == NULL) {
+        hints->at = ARENA_ARRAY(rq->arena, struct broker_view, image_broker_count(rq->image));
+    }
+    if (hints->at != NULL && b != NULL && !b->fenced &&
+        broker_view(rq, b, &hints->at[hints->count])) {
+        hints->count++;
+    }
+}
+
+struct leader leader_hint(struct leader_hints *hints, const struct request *rq,
+                          const struct image_topic *topic, int32_t partition)
+{
+    struct leader l = leader_of(topic, partition);
+
+    if (l.broker >= 0) {
+        hint_add(hints, rq, l.broker);
+    }
+    return l;
+}

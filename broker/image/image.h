@@ -1,0 +1,167 @@
+/* broker/image/image.h: what the cluster is: brokers, topics, partitions, settings. Immutable.
+ *
+ * Core 0 builds a new image from the last one and the records it applied (broker/metadata/metadata.c), and sends
+ * the pointer to every core. Parts that did not change are shared between images. An image lives as long
+ * as somebody holds a reference: a core holds its newest, a request the one it began with, so a handler
+ * sees one consistent world from start to end.
+ */
+#pragma once
+
+#include "base/bytes.h"
+#include "base/uuid.h"
+
+enum image_cleanup { CLEANUP_DELETE = 1, CLEANUP_COMPACT = 2 };
+
+/* A topic's settings, resolved: topic, else broker, else default. Raw values are in image_topic.configs. */
+struct topic_settings {
+    uint32_t cleanup; /* enum image_cleanup bits, 0: keep all */
+    int64_t segment_bytes, segment_ms, retention_ms, retention_bytes, delete_delay_ms;
+    int64_t min_compaction_lag_ms, max_compaction_lag_ms, delete_retention_ms;
+    double min_dirty_ratio;
+    int32_t max_message_bytes, index_interval_bytes, min_insync_replicas;
+    int8_t compression; /* enum codec, -1: "producer" */
+    int32_t gzip_level, lz4_level, zstd_level;
+    int32_t max_decompressed_bytes;
+    bool log_append_time;
+    int64_t timestamp_before_max_ms, timestamp_after_max_ms;
+    bool relaxed; /* weir.durability=relaxed */
+};
+
+struct image_config {
+    struct bytes key, value;
+};
+
+/* What a replica is beside its node. */
+struct image_membership {
+    uint32_t nonce;  /* broker/replica/replica_id.h */
+    bool unfinished; /* it leaves, and was still to join when that was decided */
+    /* It is to become a member; to be none any more; both: in place of one whose disk is lost. */
+    bool joins, leaves;
+};
+
+struct image_partition {
+    /* As its record has them; who leads it now: broker/image/leaders.h. */
+    int32_t leader, leader_epoch;
+    const int32_t *replicas; /* their nodes; the first is to lead if it can */
+    /* One for each replica. NULL: all are the first that their nodes have had, and stay. */
+    const struct image_membership *memberships;
+    int32_t replica_count;
+    int32_t epoch; /* changes of this partition so far */
+};
+/* broker/replica/replica_id.h */
+uint64_t image_replica_id(const struct image_partition *p, int32_t at);
+bool image_replica_joins(const struct image_partition *p, int32_t at);
+bool image_replica_leaves(const struct image_partition *p, int32_t at);
+
+struct image_topic {
+    struct uuid id;
+    struct bytes name;
+    bool internal;
+    const struct image_partition *partitions;
+    int32_t partition_count;
+    const struct image_config *configs; /* set on the topic, sorted by key */
+    int32_t config_count;
+    struct topic_settings settings;
+    uint64_t revision;       /* metadata offset that created it */
+    struct leaders *leaders; /* the image's own, set by it; broker/image/leaders.h */
+};
+
+/* Kinds of things that have settings, with the protocol's numbers. Those of topics stand in image_topic. */
+enum image_resource_type { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4, RESOURCE_GROUP = 32 };
+
+/* Settings of a broker ("1", or "" for all of them) or of a group. */
+struct image_resource {
+    int8_t type; /* RESOURCE_BROKER, RESOURCE_GROUP */
+    struct bytes name;
+    const struct image_config *configs; /* sorted by key; at least one */
+    int32_t config_count;
+};
+
+/* Where clients find a broker that come by the listener of this name, at whichever broker. */
+struct image_endpoint {
+    struct bytes listener;
+    struct bytes host; /* "": the address that the client has reached; only of this broker itself */
+    uint16_t port;     /* 0: the port that it has reached; likewise */
+};
+
+struct image_broker {
+    int32_t id;
+    const struct image_endpoint *endpoints;
+    int32_t endpoint_count;
+    struct bytes rack; /* null: none */
+    /* Its registration: the offset of that record in the metadata log. -1: it has none, being alone; clients find it as
+     * its settings say. */
+    int64_t epoch;
+    struct uuid incarnation; /* of its process */
+    struct uuid directory;   /* of its data */
+    bool fenced;             /* it is not alive, or not up to date: no new replicas, no clients */
+    bool stopping;           /* it is about to end, and leads nothing any more */
+    /* process.roles: it has no replicas of partitions, and no clients but those of controllers; or it has no vote about
+     * metadata. Neither: it is both. */
+    bool only_controls, never_controls;
+};
+
+struct image;
+
+const struct image *image_ref(const struct image *i); /* any core */
+void image_unref(const struct image *i);
+
+/* Metadata offset of the last record in it; grows. */
+int64_t image_version(const struct image *i);
+struct bytes image_cluster_id(const struct image *i);
+int32_t image_controller_id(const struct image *i);
+/* Level of the feature transaction.version as an operator has set it; -1: as it is from the beginning (features.h). */
+int16_t image_transaction_version(const struct image *i);
+/* In order of id; nodes that are controllers only are among them. */
+int32_t image_broker_count(const struct image *i);
+/* Those that can have replicas. */
+int32_t image_host_count(const struct image *i);
+const struct image_broker *image_broker_at(const struct image *i, int32_t at);
+/* NULL when there is none. */
+const struct image_broker *image_broker_find(const struct image *i, int32_t id);
+/* NULL when there is none that can have replicas. */
+static inline const struct image_broker *image_host_find(const struct image *i, int32_t id)
+{
+    const struct image_broker *b = image_broker_find(i, id);
+
+    return b == NULL || b->only_controls ? NULL : b;
+}
+/* May it lead, and are clients sent to it? */
+static inline bool image_broker_is_live(const struct image_broker *b)
+{
+    return !b->fenced && !b->stopping && !b->only_controls;
+}
+/* NULL: the broker has no listener of this name. */
+const struct image_endpoint *image_broker_endpoint(const struct image_broker *b,
+                                                   struct bytes listener);
+
+int32_t image_topic_count(const struct image *i);
+int64_t image_partition_count(const struct image *i);                 /* of all topics */
+const struct broker_loads *image_broker_loads(const struct image *i); /* broker_loads.h */
+/* In order of name. */
+const struct image_topic *image_topic_at(const struct image *i, int32_t at);
+/* NULL when there is none. */
+const struct image_topic *image_topic_by_name(const struct image *i, struct bytes name);
+const struct image_topic *image_topic_by_id(const struct image *i, struct uuid id);
+/* Index of the first topic whose name is >= `name` (paging). */
+int32_t image_topic_lower_bound(const struct image *i, struct bytes name);
+/* A topic whose name equals this one when '.' and '_' count as one character; NULL: none. */
+const struct image_topic *image_topic_alike(const struct image *i, struct bytes name);
+
+/* A topic that is not the same in both images; NULL: that one has none of this id. */
+typedef void image_topic_changed(void *context, const struct image_topic *old,
+                                 const struct image_topic *now);
+/* Calls fn for each, in order of id; `old` NULL: an empty world. Costs what changed, not what there is, when one
+ * image was made from the other. */
+void image_topics_changed(const struct image *old, const struct image *now, image_topic_changed *fn,
+                          void *context);
+
+/* In order of type, then name; only those that have settings. */
+int32_t image_resource_count(const struct image *i);
+const struct image_resource *image_resource_at(const struct image *i, int32_t at);
+/* NULL when nothing is set. */
+const struct image_resource *image_resource_find(const struct image *i, int8_t type,
+                                                 struct bytes name);
+/* What is set for a group, sorted by key; NULL and 0 when nothing is. */
+const struct image_config *image_group_configs(const struct image *i, struct bytes group,
+                                               int32_t *count);

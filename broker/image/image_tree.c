@@ -1,0 +1,445 @@
+/* broker/image/image_tree.c: a B+ tree whose nodes are shared between versions.
+ *
+ * WHY      A cluster has many topics and changes one at a time. With arrays every change cost a copy of all
+ *          pointers; here it costs a copy of some nodes, and finding out what changed costs as little, because
+ *          what two trees share is one pointer.
+ * CHANGING Two steps. First the way down is made the tree's own: nodes that others hold are copied, full ones
+ *          split. That may run out of memory, and then the tree still says what it said. Then the change
+ *          itself, which cannot fail.
+ * SHAPE    A node has 1 .. FAN entries, all leaves lie equally deep. Neighbours that fit into three quarters
+ *          of a node become one, so removals leave no trail of empty nodes.
+ * OWNER    References are counted by any core; a node with one reference, reached from a node with one
+ *          reference, can be seen by nobody else.
+ */
+#include "broker/image/image_tree.h"
+
+#include "base/mem.h"
+
+enum {
+    FAN = 30, /* a node is 256 bytes */
+    MERGE_LEN = FAN * 3 / 4,
+    HEIGHT_MAX = 16, /* more than 2^31 blocks need, with nodes half full */
+};
+
+struct image_tree {
+    atomic_uint references;
+    uint16_t height; /* 0: the entries are blocks */
+    uint16_t len;
+    int32_t count; /* blocks below */
+    void *at[FAN]; /* struct image_block, or struct image_tree of height - 1 */
+};
+
+/* The way to a place: nodes from the root on, and which entry of each. */
+struct way {
+    struct image_tree *node[HEIGHT_MAX];
+    int at[HEIGHT_MAX];
+    int depth;
+};
+
+static struct image_tree *child(const struct image_tree *t, int at)
+{
+    return t->at[at];
+}
+
+/* ---- references ---- */
+
+void image_block_ref(struct image_block *b)
+{
+    atomic_fetch_add_explicit(&b->references, 1, memory_order_relaxed);
+}
+
+void image_block_unref(struct image_block *b)
+{
+    if (atomic_fetch_sub(&b->references, 1) == 1) {
+        if (b->end != NULL) {
+            b->end(b);
+        }
+        mem_free(b);
+    }
+}
+
+struct image_tree *image_tree_ref(struct image_tree *t)
+{
+    if (t != NULL) {
+        atomic_fetch_add_explicit(&t->references, 1, memory_order_relaxed);
+    }
+    return t;
+}
+
+static void entry_ref(int height, void *entry)
+{
+    if (height == 0) {
+        image_block_ref(entry);
+    } else {
+        (void)image_tree_ref(entry);
+    }
+}
+
+void image_tree_unref(struct image_tree *t)
+{
+    if (t == NULL || atomic_fetch_sub(&t->references, 1) > 1) {
+        return;
+    }
+    for (int i = 0; i < t->len; i++) {
+        if (t->height == 0) {
+            image_block_unref(t->at[i]);
+        } else {
+            image_tree_unref(t->at[i]);
+        }
+    }
+    mem_free(t);
+}
+
+/* ---- reading ---- */
+
+static struct image_block *first_block(const struct image_tree *t)
+{
+    while (t->height > 0) {
+        t = child(t, 0);
+    }
+    return t->at[0];
+}
+
+static int compare_entry(const struct image_tree *t, int at, const struct image_order *order,
+                         const void *key)
+{
+    return order->compare(t->height == 0 ? t->at[at] : first_block(child(t, at)), key);
+}
+
+/* A leaf: the first entry that is not smaller. Else the child where such a block is, or would be put. */
+static int entry_for(const struct image_tree *t, const struct image_order *order, const void *key)
+{
+    int low = t->height > 0, high = t->len; /* the first child is right for all that is smaller */
+
+    while (low < high) {
+        int middle = (low + high) / 2, c = compare_entry(t, middle, order, key);
+        if (c < 0 || (c == 0 && t->height > 0)) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return t->height > 0 ? low - 1 : low;
+}
+
+int32_t image_tree_count(const struct image_tree *t)
+{
+    return t == NULL ? 0 : t->count;
+}
+
+struct image_block *image_tree_at(const struct image_tree *t, int32_t place)
+{
+    ASSERT(place >= 0 && place < image_tree_count(t));
+    while (t->height > 0) {
+        int at = 0;
+        while (place >= child(t, at)->count) {
+            place -= child(t, at)->count;
+            at++;
+        }
+        t = child(t, at);
+    }
+    return t->at[place];
+}
+
+int32_t image_tree_lower_bound(const struct image_tree *t, const struct image_order *order,
+                               const void *key)
+{
+    int32_t before = 0;
+
+    if (t == NULL) {
+        return 0;
+    }
+    for (; t->height > 0; t = child(t, entry_for(t, order, key))) {
+        for (int i = 0, at = entry_for(t, order, key); i < at; i++) {
+            before += child(t, i)->count;
+        }
+    }
+    return before + entry_for(t, order, key);
+}
+
+struct image_block *image_tree_find(const struct image_tree *t, const struct image_order *order,
+                                    const void *key)
+{
+    if (t == NULL) {
+        return NULL;
+    }
+    while (t->height > 0) {
+        t = child(t, entry_for(t, order, key));
+    }
+    int at = entry_for(t, order, key);
+    return at < t->len && order->compare(t->at[at], key) == 0 ? t->at[at] : NULL;
+}
+
+/* ---- changing ---- */
+
+static struct image_tree *node_new(int height)
+{
+    struct image_tree *t = mem_alloc(sizeof(*t));
+
+    if (t != NULL) {
+        atomic_init(&t->references, 1);
+        t->height = (uint16_t)height;
+        t->len = 0;
+        t->count = 0;
+    }
+    return t;
+}
+
+/* Makes *t a node that nobody else has. */
+static bool own(struct image_tree **t)
+{
+    struct image_tree *old = *t;
+
+    if (atomic_load(&old->references) == 1) {
+        return true;
+    }
+    struct image_tree *copy = node_new(old->height);
+    if (copy == NULL) {
+        return false;
+    }
+    copy->len = old->len;
+    copy->count = old->count;
+    for (int i = 0; i < old->len; i++) {
+        copy->at[i] = old->at[i];
+        entry_ref(copy->height, copy->at[i]);
+    }
+    image_tree_unref(old);
+    *t = copy;
+    return true;
+}
+
+static void entry_insert(struct image_tree *t, int at, void *entry)
+{
+    ASSERT(t->len < FAN);
+    memmove(&t->at[at + 1], &t->at[at], (size_t)(t->len - at) * sizeof(t->at[0]));
+    t->at[at] = entry;
+    t->len++;
+}
+
+static void entry_take_out(struct image_tree *t, int at)
+{
+    t->len--;
+    memmove(&t->at[at], &t->at[at + 1], (size_t)(t->len - at) * sizeof(t->at[0]));
+}
+
+static void recount(struct image_tree *t)
+{
+    t->count = t->height == 0 ? t->len : 0;
+    for (int i = 0; t->height > 0 && i < t->len; i++) {
+        t->count += child(t, i)->count;
+    }
+}
+
+/* The full child `at`, which is the parent's own, becomes two. */
+static bool split(struct image_tree *parent, int at)
+{
+    struct image_tree *left = child(parent, at), *right = node_new(left->height);
+
+    if (right == NULL) {
+        return false;
+    }
+    left->len = FAN / 2;
+    right->len = FAN - FAN / 2;
+    memcpy(right->at, &left->at[left->len], (size_t)right->len * sizeof(right->at[0]));
+    recount(left);
+    recount(right);
+    entry_insert(parent, at + 1, right);
+    return true;
+}
+
+/* A new root above a full one. */
+static bool grow(struct image_tree **t)
+{
+    struct image_tree *root = node_new((*t)->height + 1);
+
+    if (root == NULL) {
+        return false;
+    }
+    root->at[0] = *t;
+    root->len = 1;
+    root->count = (*t)->count;
+    *t = root;
+    return split(root, 0);
+}
+
+/* Makes the way to the key the tree's own, to a leaf that has room when `room` is wanted. */
+static bool own_way(struct image_tree **t, const struct image_order *order, const void *key,
+                    bool room, struct way *way)
+{
+    way->depth = 0;
+    if (!own(t) || (room && (*t)->len == FAN && !grow(t))) {
+        return false;
+    }
+    for (struct image_tree *node = *t;;) {
+        int at = entry_for(node, order, key);
+        if (node->height > 0) {
+            if (!own((struct image_tree **)&node->at[at]) ||
+                (room && child(node, at)->len == FAN && !split(node, at))) {
+                return false;
+            }
+            at = entry_for(node, order, key);
+        }
+        ASSERT(way->depth < HEIGHT_MAX);
+        way->node[way->depth] = node;
+        way->at[way->depth++] = at;
+        if (node->height == 0) {
+            return true;
+        }
+        node = child(node, at);
+    }
+}
+
+bool image_tree_put(struct image_tree **t, const struct image_order *order, struct image_block *b)
+{
+    const void *key = order->key(b);
+    struct way way;
+
+    if (*t == NULL && (*t = node_new(0)) == NULL) {
+        return false;
+    }
+    if (!own_way(t, order, key, true, &way)) {
+        return false;
+    }
+    struct image_tree *leaf = way.node[way.depth - 1];
+    int at = way.at[way.depth - 1];
+    image_block_ref(b);
+    if (at < leaf->len && order->compare(leaf->at[at], key) == 0) {
+        image_block_unref(leaf->at[at]);
+        leaf->at[at] = b;
+        return true;
+    }
+    entry_insert(leaf, at, b);
+    for (int i = 0; i < way.depth; i++) {
+        way.node[i]->count++;
+    }
+    return true;
+}
+
+/* The neighbour's entries go into child `at`, which is the parent's own. */
+static void merge(struct image_tree *parent, int at, int neighbour)
+{
+    struct image_tree *to = child(parent, at), *from = child(parent, neighbour);
+    int where = neighbour < at ? 0 : to->len;
+
+    memmove(&to->at[where + from->len], &to->at[where],
+            (size_t)(to->len - where) * sizeof(to->at[0]));
+    for (int i = 0; i < from->len; i++) {
+        to->at[where + i] = from->at[i];
+        entry_ref(to->height, from->at[i]);
+    }
+    to->len = (uint16_t)(to->len + from->len);
+    to->count += from->count;
+    image_tree_unref(from);
+    entry_take_out(parent, neighbour);
+}
+
+static void tidy_child(struct image_tree *parent, int at)
+{
+    struct image_tree *c = child(parent, at);
+
+    if (c->len == 0) {
+        image_tree_unref(c);
+        entry_take_out(parent, at);
+    } else if (at + 1 < parent->len && c->len + child(parent, at + 1)->len <= MERGE_LEN) {
+        merge(parent, at, at + 1);
+    } else if (at > 0 && c->len + child(parent, at - 1)->len <= MERGE_LEN) {
+        merge(parent, at, at - 1);
+    }
+}
+
+bool image_tree_remove(struct image_tree **t, const struct image_order *order, const void *key)
+{
+    struct way way;
+
+    if (image_tree_find(*t, order, key) == NULL) {
+        return true;
+    }
+    if (!own_way(t, order, key, false, &way)) {
+        return false;
+    }
+    struct image_tree *leaf = way.node[way.depth - 1];
+    image_block_unref(leaf->at[way.at[way.depth - 1]]);
+    entry_take_out(leaf, way.at[way.depth - 1]);
+    for (int i = way.depth - 1; i >= 0; i--) {
+        way.node[i]->count--;
+        if (i > 0) {
+            tidy_child(way.node[i - 1], way.at[i - 1]);
+        }
+    }
+    while (*t != NULL && ((*t)->len == 0 || ((*t)->height > 0 && (*t)->len == 1))) {
+        struct image_tree *root = *t;
+        *t = root->len == 0 ? NULL : image_tree_ref(child(root, 0));
+        image_tree_unref(root);
+    }
+    return true;
+}
+
+/* ---- differences ---- */
+
+/* A place in a tree: a block, or a whole subtree that begins here. */
+struct cursor {
+    const struct image_tree *node[HEIGHT_MAX];
+    int at[HEIGHT_MAX];
+    int depth; /* 0: at the end */
+};
+
+static const void *entry(const struct cursor *c)
+{
+    return c->depth == 0 ? NULL : c->node[c->depth - 1]->at[c->at[c->depth - 1]];
+}
+
+/* Of the entry: 0 for a block and at the end. */
+static int height(const struct cursor *c)
+{
+    return c->depth == 0 ? 0 : c->node[c->depth - 1]->height;
+}
+
+static void enter(struct cursor *c, const struct image_tree *t)
+{
+    if (t != NULL) {
+        c->node[c->depth] = t;
+        c->at[c->depth++] = 0;
+    }
+}
+
+static void skip(struct cursor *c)
+{
+    while (c->depth > 0 && ++c->at[c->depth - 1] == c->node[c->depth - 1]->len) {
+        c->depth--;
+    }
+}
+
+void image_tree_differences(const struct image_tree *a, const struct image_tree *b,
+                            const struct image_order *order,
+                            void (*fn)(void *context, const struct image_block *in_a,
+                                       const struct image_block *in_b),
+                            void *context)
+{
+    struct cursor x = {.depth = 0}, y = {.depth = 0};
+
+    if (a == b) {
+        return;
+    }
+    enter(&x, a);
+    enter(&y, b);
+    while (x.depth > 0 || y.depth > 0) {
+        if (entry(&x) == entry(&y)) {
+            skip(&x);
+            skip(&y);
+        } else if (height(&x) > 0 && height(&x) >= height(&y)) {
+            enter(&x, entry(&x));
+        } else if (height(&y) > 0) {
+            enter(&y, entry(&y));
+        } else {
+            const struct image_block *in_a = entry(&x), *in_b = entry(&y);
+            int c = in_a == NULL ? 1 : in_b == NULL ? -1 : order->compare(in_a, order->key(in_b));
+            fn(context, c <= 0 ? in_a : NULL, c >= 0 ? in_b : NULL);
+            if (c <= 0) {
+                skip(&x);
+            }
+            if (c >= 0) {
+                skip(&y);
+            }
+        }
+    }
+}

@@ -1,0 +1,144 @@
+/* broker/image/leaders.c: two words of memory for each partition.
+ *
+ * WHY      Every core answers for every partition, and only one core hears of a leader first. A word that all may read
+ *          and change costs no message, and no lock; what it says is whole at any moment.
+ * GROWTH   Partitions that come later have a block of their own that holds on to the one before: a core may hear of a
+ *          leader while core 0 makes the next image, and what it writes is in both.
+ * OWNER    Any core; this is one of the few files with atomics. Blocks count their references.
+ */
+#include "broker/image/leaders.h"
+
+#include "base/mem.h"
+
+#include <stdatomic.h>
+
+struct words {
+    atomic_uint_least64_t leader; /* epoch and broker */
+    atomic_uint_least64_t behind; /* epoch and a bit for each replica */
+};
+
+/* Partitions first .. first + count - 1. */
+struct leaders {
+    atomic_uint references;
+    int32_t first, count;
+    struct leaders *before; /* NULL: first is 0 */
+    struct words at[];
+};
+
+static uint64_t packed(struct leader l)
+{
+    return (uint64_t)(uint32_t)l.epoch << 32 | (uint32_t)l.broker;
+}
+
+static struct leader unpacked(uint64_t word)
+{
+    return (struct leader){.broker = (int32_t)(uint32_t)word, .epoch = (int32_t)(word >> 32)};
+}
+
+/* NULL: the partition is not there. */
+static struct words *words_of(const struct image_topic *topic, int32_t partition)
+{
+    struct leaders *l = topic == NULL ? NULL : topic->leaders;
+
+    if (l == NULL || partition < 0 || partition >= topic->partition_count) {
+        return NULL;
+    }
+    while (partition < l->first) {
+        l = l->before;
+    }
+    return &l->at[partition - l->first];
+}
+
+/* Unless what stands there is of a later epoch. */
+static void put(atomic_uint_least64_t *word, uint64_t now)
+{
+    uint64_t old = atomic_load_explicit(word, memory_order_relaxed);
+
+    while (unpacked(old).epoch <= unpacked(now).epoch &&
+           !atomic_compare_exchange_weak_explicit(word, &old, now, memory_order_relaxed,
+                                                  memory_order_relaxed)) {
+    }
+}
+
+struct leader leader_of(const struct image_topic *topic, int32_t partition)
+{
+    struct words *w = words_of(topic, partition);
+
+    return w == NULL ? (struct leader){-1, -1}
+                     : unpacked(atomic_load_explicit(&w->leader, memory_order_relaxed));
+}
+
+void leader_heard(const struct image_topic *topic, int32_t partition, struct leader now)
+{
+    struct words *w = words_of(topic, partition);
+
+    ASSERT(w != NULL && now.broker >= 0);
+    put(&w->leader, packed(now));
+}
+
+void leader_stepped_down(const struct image_topic *topic, int32_t partition, struct leader was)
+{
+    struct words *w = words_of(topic, partition);
+
+    ASSERT(w != NULL);
+    uint64_t word = atomic_load_explicit(&w->leader, memory_order_relaxed);
+    struct leader known = unpacked(word);
+    while (known.broker == was.broker && known.epoch <= was.epoch &&
+           !atomic_compare_exchange_weak_explicit(&w->leader, &word,
+                                                  packed((struct leader){-1, known.epoch}),
+                                                  memory_order_relaxed, memory_order_relaxed)) {
+        known = unpacked(word);
+    }
+}
+
+uint32_t replicas_behind(const struct image_topic *topic, int32_t partition)
+{
+    struct words *w = words_of(topic, partition);
+
+    return w == NULL ? 0 : (uint32_t)atomic_load_explicit(&w->behind, memory_order_relaxed);
+}
+
+void replicas_behind_heard(const struct image_topic *topic, int32_t partition, int32_t epoch,
+                           uint32_t behind)
+{
+    struct words *w = words_of(topic, partition);
+
+    ASSERT(w != NULL);
+    put(&w->behind, packed((struct leader){(int32_t)behind, epoch}));
+}
+
+struct leaders *leaders_grown(struct leaders *old, int32_t count)
+{
+    int32_t first = old == NULL ? 0 : old->first + old->count;
+
+    if (old != NULL) {
+        atomic_fetch_add(&old->references, 1);
+        if (count <= first) {
+            return old;
+        }
+    }
+    struct leaders *l = mem_alloc(sizeof(*l) + (size_t)(count - first) * sizeof(l->at[0]));
+    if (l == NULL) {
+        leaders_unref(old);
+        return NULL;
+    }
+    atomic_init(&l->references, 1);
+    l->first = first;
+    l->count = count - first;
+    l->before = old;
+    for (int32_t i = 0; i < l->count; i++) {
+        atomic_init(&l->at[i].leader, packed((struct leader){-1, -1}));
+        atomic_init(&l->at[i].behind, packed((struct leader){0, -1}));
+    }
+    return l;
+}
+
+void leaders_unref(struct leaders *l)
+{
+    while (l != NULL && atomic_fetch_sub(&l->references, 1) == 1) {
+        struct leaders *before = l->before;
+
+        mem_free(l);
+        l = before;
+    }
+}

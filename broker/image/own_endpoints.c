@@ -1,0 +1,150 @@
+/* broker/image/own_endpoints.c: addresses that nobody has to set.
+ *
+ * WHY      "Connected, then refused" is what people meet first with brokers in containers: the address that they are told
+ *          leads nowhere from where they are. The broker knows which address a client has reached, so it can tell those of
+ *          the other brokers that lie in the same network.
+ * HOST     A client on the machine that runs the containers comes through their gateway. Some of these machines reach no
+ *          address of a container, only published ports; so the port must be said (weir.published.port).
+ * SAME     Each machine may have one address that others have, too (Docker's bridge): with this node's own port it is this
+ *          node, whatever another one says.
+ * OWNER    No state.
+ */
+#include "broker/image/own_endpoints.h"
+
+#include "broker/config/config.h"
+
+/* Nearer than an address with all bits in common, or farther than a name. */
+enum nearness { NEAR_OURS = -3, NEAR_PUBLISHED = -2, NEAR_REACHED = 129, NEAR_OUTSIDE = 130 };
+
+#define PUBLISHED_HOST BYTES("localhost")
+
+static int add_addresses(const struct node *n, const struct image_endpoint *told,
+                         struct image_endpoint *out)
+{
+    const struct network *network = n->options.network;
+
+    for (int i = 0; i < network->count; i++) {
+        out[i] =
+            (struct image_endpoint){told->listener, bytes_of(network->addresses[i]), told->port};
+    }
+    return network->count;
+}
+
+/* Nodes that do not say by which listener they come take the first address. */
+static void put_first(struct image_endpoint *at, int count, struct bytes listener)
+{
+    int first = 0;
+
+    for (int i = 0; i < count; i++) {
+        if (bytes_equal(at[i].listener, listener)) {
+            struct image_endpoint one = at[i];
+
+            memmove(&at[first + 1], &at[first], (size_t)(i - first) * sizeof(*at));
+            at[first++] = one;
+        }
+    }
+}
+
+int own_endpoints(const struct node *n, bool for_others,
+                  struct image_endpoint out[OWN_ENDPOINTS_MAX])
+{
+    int64_t published = config_i64(n->config, CONFIG_WEIR_PUBLISHED_PORT);
+    int count = 0;
+
+    for (int i = 0; i < n->endpoints.count + n->endpoints.count_controllers; i++) {
+        const struct listener_config *told = &n->endpoints.told[i];
+        struct image_endpoint at = {told->name, told->host, told->port};
+
+        if (for_others && at.port == 0) {
+            at.port = i == 0 ? n->port : n->endpoints.listeners[i].port;
+        }
+        if (for_others && at.host.len == 0 && n->options.network != NULL &&
+            n->options.network->count > 0) {
+            count += add_addresses(n, &at, &out[count]);
+        } else {
+            /* A machine without addresses is reached from itself alone. Clients may have come by one that it lost. */
+            bool is_lone = for_others && at.host.len == 0 && i >= n->endpoints.count;
+            at.host = is_lone ? PUBLISHED_HOST : at.host;
+            out[count++] = at;
+        }
+    }
+    if (published > 0) {
+        out[count++] =
+            (struct image_endpoint){n->endpoints.told[0].name, PUBLISHED_HOST, (uint16_t)published};
+    }
+    put_first(out, count, config_text(n->config, CONFIG_INTER_BROKER_LISTENER_NAME));
+    return count;
+}
+
+static bool is_published(const struct image_endpoint *at)
+{
+    return bytes_equal(at->host, PUBLISHED_HOST);
+}
+
+const struct image_endpoint *endpoint_for_client(const struct request *rq,
+                                                 const struct image_broker *b)
+{
+    const struct network *network = rq->core->node->options.network;
+    bool outside = network != NULL && network->gateway[0] != '\0' &&
+                   strcmp(rq->peer.host, network->gateway) == 0;
+    const struct image_endpoint *best = NULL;
+    int best_bits = 0;
+
+    for (int32_t i = 0; i < b->endpoint_count; i++) {
+        const struct image_endpoint *at = &b->endpoints[i];
+        int bits = at->host.len == 0 ? NEAR_REACHED
+                                     : address_shared_bits(at->host, bytes_of(rq->local.host));
+
+        if (!bytes_equal(at->listener, rq->listener)) {
+            continue;
+        }
+        if (is_published(at)) {
+            bits = outside ? NEAR_OUTSIDE : NEAR_PUBLISHED;
+        } else if (b->id != rq->core->node->broker_id && at->port == rq->local.port &&
+                   bytes_equal(at->host, bytes_of(rq->local.host))) {
+            bits = NEAR_OURS;
+        }
+        if (best == NULL || bits > best_bits) {
+            best = at;
+            best_bits = bits;
+        }
+    }
+    return best;
+}
+
+/* How near it is to any address of this machine. */
+static int own_bits(const struct node *n, const struct image_endpoint *at)
+{
+    const struct network *network = n->options.network;
+    int best = -1;
+
+    for (int i = 0; network != NULL && i < network->count; i++) {
+        struct bytes own = bytes_of(network->addresses[i]);
+        if (at->port != n->port || !bytes_equal(own, at->host)) {
+            best = MAX(best, address_shared_bits(own, at->host));
+        }
+    }
+    return best;
+}
+
+const struct image_endpoint *endpoint_for_node(const struct node *n, const struct image_broker *b,
+                                               struct bytes listener)
+{
+    const struct image_endpoint *best = NULL;
+    int best_bits = 0;
+
+    if (listener.len == 0 || image_broker_endpoint(b, listener) == NULL) {
+        listener = b->endpoint_count > 0 ? b->endpoints[0].listener : BYTES("");
+    }
+    for (int32_t i = 0; i < b->endpoint_count; i++) {
+        const struct image_endpoint *at = &b->endpoints[i];
+        int bits = is_published(at) ? NEAR_PUBLISHED : own_bits(n, at);
+
+        if (at->host.len > 0 && at->port != 0 && bytes_equal(at->listener, listener) &&
+            (best == NULL || bits > best_bits)) {
+            best = at;
+            best_bits = bits;
+        }
+    }
+    return best;
+}

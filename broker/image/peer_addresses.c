@@ -1,0 +1,124 @@
+/* broker/image/peer_addresses.c: each core gets to know the other nodes.
+ *
+ * WHY      A connection to a node that is not needed yet tells that it is alive, which is what leaders and followers want to
+ *          know at once.
+ * MOVES    A node may come back at another address, and says so when it registers. Those of the settings are reached where
+ *          the settings say: that may be a listener which clients do not know.
+ */
+#include "broker/image/peer_addresses.h"
+
+#include "base/log.h"
+#include "broker/config/config.h"
+#include "broker/core/node.h"
+#include "broker/image/image.h"
+#include "broker/image/own_endpoints.h"
+#include "broker/peers/peers.h"
+
+/* Where this node reaches another one: by the listener of inter.broker.listener.name, else by its first one. NULL: there is
+ * no address that holds anywhere else. */
+static const struct image_endpoint *neighbour_endpoint(const struct core *c,
+                                                       const struct image_broker *b)
+{
+    return endpoint_for_node(c->node, b, config_text(c->config, CONFIG_INTER_BROKER_LISTENER_NAME));
+}
+
+bool neighbour_address(const struct core *c, const struct image_broker *b, struct env_endpoint *out)
+{
+    const struct image_endpoint *told = neighbour_endpoint(c, b);
+
+    if (told == NULL || bytes_to_cstr(told->host, out->host, sizeof(out->host)) != OK) {
+        return false;
+    }
+    out->port = told->port;
+    return true;
+}
+
+enum err peer_addresses_open(struct core *c)
+{
+    const struct node *n = c->node;
+    const struct peer_cluster cluster = {.cluster_id = bytes_of(n->cluster_id),
+                                         .directory_id = n->directory_id,
+                                         .incarnation = n->incarnation};
+
+    if (!n->options.clustered) {
+        return OK;
+    }
+    TRY(peers_join(c, &cluster));
+    for (int i = 0; i < n->options.voter_count; i++) {
+        TRY(peers_know(c, n->options.voters[i].node, &n->options.voters[i].at));
+    }
+    peer_addresses_image_changed(c, NULL);
+    return OK;
+}
+
+/* Is this the broker as the other image had it? */
+static bool is_same(const struct core *c, const struct image_broker *a,
+                    const struct image_broker *b)
+{
+    const struct image_endpoint *x = neighbour_endpoint(c, a);
+    const struct image_endpoint *y = b == NULL ? NULL : neighbour_endpoint(c, b);
+
+    return x != NULL && y != NULL && x->port == y->port && bytes_equal(x->host, y->host);
+}
+
+static bool is_voter(const struct node *n, int32_t id)
+{
+    for (int i = 0; i < n->options.voter_count; i++) {
+        if (n->options.voters[i].node == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void meet(struct core *c, const struct image_broker *b)
+{
+    struct env_endpoint at;
+
+    if (is_voter(c->node, b->id) || !neighbour_address(c, b, &at)) {
+        return;
+    }
+    if (peers_know(c, b->id, &at) != OK) {
+        log_warn("a node cannot be reached", "node=%d address=%s:%d: %s", b->id, at.host, at.port,
+                 err_crumb());
+    }
+}
+
+void peer_addresses_try(struct core *c, int32_t node, const struct env_endpoint *at)
+{
+    if (!is_voter(c->node, node) && !peers_is_alive(c, node)) {
+        (void)peers_know(c, node, at); /* else it asks again */
+    }
+}
+
+void peer_addresses_end_tries(struct core *c)
+{
+    for (int32_t i = 0; i < image_broker_count(c->image); i++) {
+        const struct image_broker *b = image_broker_at(c->image, i);
+
+        if (!peers_is_alive(c, b->id)) {
+            meet(c, b);
+        }
+    }
+}
+
+void peer_addresses_image_changed(struct core *c, const struct image *old)
+{
+    if (c->peers == NULL) {
+        return;
+    }
+    for (int32_t i = 0; i < image_broker_count(c->image); i++) {
+        const struct image_broker *b = image_broker_at(c->image, i);
+
+        if (old == NULL || !is_same(c, b, image_broker_find(old, b->id))) {
+            meet(c, b);
+        }
+    }
+    for (int32_t i = 0; old != NULL && i < image_broker_count(old); i++) {
+        int32_t id = image_broker_at(old, i)->id;
+
+        if (image_broker_find(c->image, id) == NULL && !is_voter(c->node, id)) {
+            peers_forget(c, id);
+        }
+    }
+}

@@ -1,0 +1,83 @@
+/* broker/metadata/metadata_repair.c: asks other nodes until a damaged place is replaced, or a snapshot stands for it.
+ *
+ * WAYS     Entries come as those of any log (broker/replica/raft_group_repair.c). Other nodes may have dropped them, or the snapshots
+ *          here may be damaged: then one node after the other is asked for a newer snapshot.
+ * SAFETY   Both bring only what is committed. Term, vote and the end of the log stay, so the replica keeps its name. It takes no
+ *          message of Raft meanwhile, since the node does not listen.
+ * FAILURE  It asks until it is stopped, and says so now and then.
+ */
+#include "broker/metadata/metadata_repair.h"
+
+#include "base/log.h"
+#include "broker/core/node.h"
+#include "broker/metadata/metadata_fetch.h"
+#include "storage/plog_raft.h"
+#include "storage/store.h"
+
+enum { LOOK_US = 200 * 1000, LOOKS_PER_FETCH = 5, LOOKS_PER_WARNING = 50 };
+
+/* Rises with each place that is mended, and with each snapshot. */
+static uint64_t progress(const struct metadata *m)
+{
+    struct store_stats stats;
+
+    store_stats(m->core->store, &stats);
+    return stats.mended_ranges + (uint64_t)metadata_snapshots_last(m->snapshots);
+}
+
+static void look(struct timer *t)
+{
+    struct metadata *m = CONTAINER_OF(t, struct metadata, repair.timer);
+    struct core *c = m->core;
+    int32_t nodes[PEER_NODE_COUNT_MAX];
+
+    if (progress(m) > m->repair.progress) {
+        mailbox_signal(c);
+        if (c->node->options.owner != NULL) {
+            env_wake(c->env, c->node->options.owner);
+        }
+        return;
+    }
+    plog_look_for_damage(m->replica.log);
+    if (++m->repair.looks % LOOKS_PER_FETCH == 0) {
+        uint32_t count = peers_known(c, nodes);
+
+        metadata_fetch_from(m, nodes[m->repair.looks / LOOKS_PER_FETCH % count]);
+    }
+    if (m->repair.looks % LOOKS_PER_WARNING == 0) {
+        log_warn("the metadata of this node are still damaged",
+                 "advice=\"start the other nodes, or name one with --seed. If they run, %s\"",
+                 METADATA_LOST_ADVICE);
+    }
+    core_timer(c, t, LOOK_US);
+}
+
+enum err metadata_repair_open(struct core *c)
+{
+    const struct node_options *o = &c->node->options;
+    struct metadata *m = c->metadata;
+    int32_t nodes[PEER_NODE_COUNT_MAX];
+
+    if (m == NULL) {
+        return OK;
+    }
+    for (int i = 0; i < o->seed_count; i++) {
+        TRY(peers_know(c, -1 - i, &o->seeds[i]));
+    }
+    if (peers_known(c, nodes) == 0) {
+        return fail(ERR_CORRUPT,
+                    "damaged metadata: to get them from another node of the cluster, start with "
+                    "--seed and its address");
+    }
+    m->repair.progress = progress(m);
+    m->repair.timer.fire = look;
+    core_timer(c, &m->repair.timer, LOOK_US);
+    return OK;
+}
+
+void metadata_repair_stop(struct core *c)
+{
+    if (c->metadata != NULL) {
+        timer_wheel_cancel(&c->timers, &c->metadata->repair.timer);
+    }
+}

@@ -1,0 +1,241 @@
+/* broker/partition/leader_updates.c: which node leads a partition, told from node to node.
+ *
+ * FORMAT   Rows of topic id (16 bytes), partition, node, epoch, replicas that are behind (4 bytes each, big-endian), up to
+ *          ROWS_MAX in a message.
+ * BATCHES  What changed in a turn is one message to each node, so that a node which takes over a thousand partitions does
+ *          not send a thousand.
+ * EARLY    The leader of a new topic may be faster than the metadata: up to EARLY_ROWS_MAX rows wait for it, the oldest go
+ *          first.
+ */
+#include "broker/partition/leader_updates.h"
+
+#include "base/mem.h"
+#include "broker/core/node.h"
+#include "broker/image/leaders.h"
+#include "protocol/wire.h"
+
+enum {
+    ROW_BYTES = 32,
+    ROWS_MAX = 1800,
+    EARLY_ROWS_MAX = 10000,
+    TOLD_ROWS_MAX = 1 << 20,
+    AGAIN_US = 50 * 1000
+};
+
+struct leader_updates {
+    struct timer again;
+    struct buf changed; /* rows to be told to all */
+    struct buf early;   /* core 0: rows of topics that are not known yet */
+};
+
+struct row {
+    struct uuid topic;
+    int32_t partition;
+    struct leader leader;
+    uint32_t behind;
+};
+
+static struct leader_updates *news_of(struct core *c)
+{
+    if (c->leader_updates == NULL) {
+        c->leader_updates = mem_zalloc(1, sizeof(*c->leader_updates));
+        if (c->leader_updates != NULL) {
+            buf_init(&c->leader_updates->changed, (size_t)TOLD_ROWS_MAX * ROW_BYTES);
+            buf_init(&c->leader_updates->early, (size_t)EARLY_ROWS_MAX * ROW_BYTES);
+        }
+    }
+    return c->leader_updates;
+}
+
+static enum err add_row(struct buf *to, const struct row *r)
+{
+    uint8_t memory[ROW_BYTES];
+    struct wire_writer w = wire_writer_of(memory, sizeof(memory));
+
+    wire_put_uuid(&w, r->topic);
+    wire_put_i32(&w, r->partition);
+    wire_put_i32(&w, r->leader.broker);
+    wire_put_i32(&w, r->leader.epoch);
+    wire_put_u32(&w, r->behind);
+    return buf_add(to, (struct bytes){memory, sizeof(memory)});
+}
+
+static struct row take_row(struct wire_reader *r)
+{
+    struct row row = {.topic = wire_uuid(r)};
+
+    row.partition = wire_i32(r);
+    row.leader.broker = wire_i32(r);
+    row.leader.epoch = wire_i32(r);
+    row.behind = wire_u32(r);
+    return row;
+}
+
+/* ---- telling ---- */
+
+static enum err add_partition(struct buf *to, const struct partition *p)
+{
+    return add_row(to, &(struct row){p->key.topic_id,
+                                     p->key.partition,
+                                     {p->replica.role.leader, p->replica.role.epoch},
+                                     p->behind});
+}
+
+void leader_updates_tell(const struct partition *p)
+{
+    struct leader_updates *n = news_of(p->core);
+
+    if (n != NULL) {
+        (void)add_partition(&n->changed, p);
+    }
+}
+
+/* False: the lane is full, try again soon. A node that is away hears all when it is back. */
+static bool send_rows(struct core *c, int32_t node, struct bytes rows)
+{
+    while (rows.len > 0) {
+        struct peer_message m = {.node = node,
+                                 .kind = PEER_LEADERS,
+                                 .head = bytes_slice(rows, 0, (size_t)ROWS_MAX * ROW_BYTES)};
+
+        enum err e = peers_send(c, PEER_CONTROL, &m);
+        if (e != OK) {
+            return e != ERR_LIMIT && e != ERR_NOMEM;
+        }
+        rows = bytes_slice(rows, m.head.len, rows.len);
+    }
+    return true;
+}
+
+static void try_again(struct timer *t)
+{
+    (void)t; /* the turn that it makes is all that is needed */
+}
+
+bool leader_updates_send(struct core *c)
+{
+    struct leader_updates *n = c->leader_updates;
+    bool sent = true;
+
+    if (n == NULL || n->changed.len == 0 || timer_pending(&n->again)) {
+        return false;
+    }
+    for (int32_t i = 0; i < image_broker_count(c->image); i++) {
+        int32_t node = image_broker_at(c->image, i)->id;
+
+        if (node != c->node->broker_id) {
+            sent = send_rows(c, node, buf_view(&n->changed)) && sent;
+        }
+    }
+    if (sent) {
+        buf_reset(&n->changed);
+    } else { /* to all once more: news that are known already change nothing */
+        n->again.fire = try_again;
+        core_timer(c, &n->again, AGAIN_US);
+    }
+    return false;
+}
+
+void leader_updates_peer_changed(struct core *on, int32_t node, bool alive)
+{
+    struct buf rows;
+
+    if (!alive || node == on->node->broker_id) {
+        return;
+    }
+    buf_init(&rows, (size_t)TOLD_ROWS_MAX * ROW_BYTES);
+    map_for_each(&on->partitions, link)
+    {
+        const struct partition *p = CONTAINER_OF(link, struct partition, link);
+
+        if (p->replica.role.serving && add_partition(&rows, p) != OK) {
+            break;
+        }
+    }
+    if (!send_rows(on, node, buf_view(&rows)) && news_of(on) != NULL) {
+        (void)buf_add(&on->leader_updates->changed, buf_view(&rows));
+    }
+    buf_deinit(&rows);
+}
+
+/* ---- hearing ---- */
+
+/* False: the topic is not known, or has not so many partitions. */
+static bool hear(const struct image *image, const struct row *r)
+{
+    const struct image_topic *topic = image_topic_by_id(image, r->topic);
+
+    if (topic == NULL || r->partition < 0 || r->partition >= topic->partition_count) {
+        return false;
+    }
+    leader_heard(topic, r->partition, r->leader);
+    replicas_behind_heard(topic, r->partition, r->leader.epoch, r->behind);
+    return true;
+}
+
+void leader_updates_take(struct core *on, const struct peer_message *m)
+{
+    struct wire_reader r = wire_reader_of(m->head);
+
+    while (wire_left(&r) >= ROW_BYTES) {
+        struct row row = take_row(&r);
+        struct leader_updates *n;
+
+        if (row.leader.broker != m->node || hear(on->image, &row) || (n = news_of(on)) == NULL) {
+            continue;
+        }
+        if (add_row(&n->early, &row) == ERR_LIMIT) {
+            n->early.len -= ROW_BYTES;
+            memmove(n->early.at, n->early.at + ROW_BYTES, n->early.len);
+            (void)add_row(&n->early, &row);
+        }
+    }
+}
+
+/* What was told before they were known has not reached them. */
+static void tell_new_brokers(struct core *c, const struct image *old)
+{
+    for (int32_t i = 0; i < image_broker_count(c->image); i++) {
+        int32_t id = image_broker_at(c->image, i)->id;
+
+        if (image_broker_find(old, id) == NULL && peers_is_alive(c, id)) {
+            leader_updates_peer_changed(c, id, true);
+        }
+    }
+}
+
+void leader_updates_image_changed(struct core *c, const struct image *old)
+{
+    struct leader_updates *n = c->leader_updates;
+
+    if (c->peers != NULL && old != NULL) {
+        tell_new_brokers(c, old);
+    }
+    if (n == NULL || n->early.len == 0) {
+        return;
+    }
+    struct wire_reader r = wire_reader_of(buf_view(&n->early));
+    size_t kept = 0;
+
+    while (wire_left(&r) >= ROW_BYTES) {
+        const uint8_t *at = r.at;
+        struct row row = take_row(&r);
+
+        if (!hear(c->image, &row)) {
+            memmove(n->early.at + kept, at, ROW_BYTES);
+            kept += ROW_BYTES;
+        }
+    }
+    n->early.len = kept;
+}
+
+void leader_updates_free(struct core *c)
+{
+    if (c->leader_updates != NULL) {
+        timer_wheel_cancel(&c->timers, &c->leader_updates->again);
+        buf_deinit(&c->leader_updates->changed);
+        buf_deinit(&c->leader_updates->early);
+        mem_free(c->leader_updates);
+        c->leader_updates = NULL;
+    }
+}

@@ -1,0 +1,272 @@
+/* broker/partition/maintenance.c: rounds over the partitions of a core.
+ *
+ * ORDER    A ring: the first partition is looked at and goes to the end, so partitions may come and go at any time.
+ * COST     PARTITIONS_PER_RUN of them take some ten microseconds; requests are served between two runs.
+ * FULL     On a full disk producers wait for what retention can give back, so it does not wait for its time.
+ * COMPACTS One log of a core at a time. While the store is at it the round waits. While a replica lacks records, tombstones and
+ *          ends of transactions stay: it would keep for ever what these remove and decide.
+ */
+#include "broker/partition/maintenance.h"
+
+#include "base/log.h"
+#include "broker/config/config.h"
+#include "broker/core/memory_held.h"
+#include "broker/core/node.h"
+#include "broker/image/leaders.h"
+#include "broker/partition/in_sync.h"
+#include "broker/partition/partition.h"
+#include "storage/store.h"
+
+#include <stdlib.h>
+
+enum {
+    PARTITIONS_PER_RUN = 32,
+    FIRST_ROUND_MS = 30000,
+    COMPACTING_US = 100 * 1000,
+    FULL_DISK_US = 1000 * 1000,
+    IN_SYNC_US = 500 * 1000,
+    ALONE_US = 10 * 1000 * 1000,
+};
+
+static uint64_t us_of(const struct core *c, enum config_key key)
+{
+    return (uint64_t)MIN(config_i64(c->config, key), INT64_MAX / US_PER_MS) * US_PER_MS;
+}
+
+/* The next partition of the round; NULL: it is over, and the next one begins with the next call. */
+static struct list_link *take_next(struct maintenance_round *r)
+{
+    r->left = MIN(r->left, r->partitions.len);
+    if (r->left == 0) {
+        r->left = SIZE_MAX;
+        return NULL;
+    }
+    struct list_link *link = list_take(&r->partitions);
+    list_add_last(&r->partitions, link);
+    r->left--;
+    return link;
+}
+
+/* ---- retention ---- */
+
+static struct plog_retention retention_of(const struct partition *p)
+{
+    bool deletes = (p->settings.cleanup & CLEANUP_DELETE) != 0;
+
+    return (struct plog_retention){.ms = deletes ? p->settings.retention_ms : -1,
+                                   .bytes = deletes ? p->settings.retention_bytes : -1};
+}
+
+int64_t maintenance_next_deletion_ms(const struct partition *p, bool *by_size)
+{
+    struct plog_retention r = retention_of(p);
+
+    return plog_retained_ms(p->log, &r, by_size);
+}
+
+static void delete_old(struct partition *p)
+{
+    struct plog_retention r = retention_of(p);
+    int64_t before = plog_start(p->log);
+    enum err e = plog_retain(p->log, &r, partition_high_watermark(p));
+
+    if (e != OK) {
+        log_debug("old records stay until the next round", "topic=%.*s partition=%d error=%s",
+                  BYTES_ARG(p->topic), p->key.partition, err_name(e));
+    } else if (plog_start(p->log) != before) {
+        log_info("old records deleted",
+                 "topic=%.*s partition=%d from=%" PRId64 " to=%" PRId64 " retention.ms=%" PRId64
+                 " retention.bytes=%" PRId64,
+                 BYTES_ARG(p->topic), p->key.partition, before, plog_start(p->log), r.ms, r.bytes);
+    }
+    replica_retained(&p->replica);
+}
+
+static uint64_t retain_some(struct core *c, struct core_chore *chore)
+{
+    struct maintenance_round *r = CONTAINER_OF(chore, struct maintenance_round, chore);
+
+    for (int n = PARTITIONS_PER_RUN; n > 0; n--) {
+        struct list_link *link = take_next(r);
+
+        if (link == NULL) {
+            uint64_t wait_us = us_of(c, CONFIG_LOG_RETENTION_CHECK_INTERVAL_MS);
+
+            return store_is_full(c->store) ? MIN(wait_us, (uint64_t)FULL_DISK_US) : wait_us;
+        }
+        delete_old(CONTAINER_OF(link, struct partition, retention_link));
+    }
+    return 0;
+}
+
+/* ---- compaction ---- */
+
+/* A core's part of what the node may do a second. */
+static double io_bytes_per_second(const struct core *c)
+{
+    char text[64];
+
+    return bytes_to_cstr(config_text(c->config, CONFIG_LOG_CLEANER_IO_MAX_BYTES_PER_SECOND), text,
+                         sizeof(text)) == OK
+               ? strtod(text, NULL) / node_core_count(c->node)
+               : 0;
+}
+
+/* So long may it take until this node hears that a replica is behind. */
+static int64_t news_ms(const struct core *c)
+{
+    int64_t lag_ms = config_i64(c->config, CONFIG_REPLICA_LAG_TIME_MAX_MS);
+
+    return 2 * MIN(MAX(lag_ms, 0), INT64_MAX / 4 / US_PER_MS);
+}
+
+bool maintenance_may_lack(const struct partition *p)
+{
+    const struct core *c = p->core;
+    const struct image_topic *topic = image_topic_by_id(c->followed, p->key.topic_id);
+
+    return p->replica.group != NULL &&
+           (topic == NULL || replicas_behind(topic, p->key.partition) != 0 ||
+            c->now_us - p->opened_us < (uint64_t)news_ms(c) * US_PER_MS);
+}
+
+static void compact(struct partition *p)
+{
+    const struct topic_settings *s = &p->settings;
+    const struct core *c = p->core;
+    int64_t keys_bytes = config_i64(c->config, CONFIG_LOG_CLEANER_DEDUPE_BUFFER_SIZE);
+    int64_t retention_ms_min = p->replica.group == NULL ? 0 : news_ms(c);
+    struct plog_compaction how = {
+        .min_lag_ms = s->min_compaction_lag_ms,
+        .max_lag_ms = s->max_compaction_lag_ms,
+        .delete_retention_ms = MAX(s->delete_retention_ms, retention_ms_min),
+        .dirty_ratio = s->min_dirty_ratio,
+        .map_bytes = (size_t)MAX(keys_bytes / node_core_count(c->node), 1),
+        .large_map_bytes =
+            MIN((size_t)MAX(keys_bytes, 0), memory_shares_beside(c->node, 0).spare_bytes / 2),
+        .large_map_taken = &c->node->large_map_taken,
+        .io_bytes_per_second = io_bytes_per_second(c),
+        .keeps_ends = maintenance_may_lack(p)};
+    enum err e = plog_compact(p->log, &how, partition_last_stable(p));
+
+    if (e != OK) {
+        log_debug("not compacted before the next round", "topic=%.*s partition=%d error=%s",
+                  BYTES_ARG(p->topic), p->key.partition, err_name(e));
+    }
+}
+
+static uint64_t compact_some(struct core *c, struct core_chore *chore)
+{
+    struct maintenance_round *r = CONTAINER_OF(chore, struct maintenance_round, chore);
+
+    for (int n = PARTITIONS_PER_RUN; n > 0; n--) {
+        if (store_is_compacting(c->store)) {
+            idle_disk_look(c);
+            return COMPACTING_US;
+        }
+        struct list_link *link = take_next(r);
+        if (link == NULL) {
+            return MAX(us_of(c, CONFIG_LOG_CLEANER_BACKOFF_MS), (uint64_t)COMPACTING_US);
+        }
+        compact(CONTAINER_OF(link, struct partition, compaction_link));
+    }
+    return 0;
+}
+
+/* ---- replicas that keep up ---- */
+
+static uint64_t look_at_some(struct core *c, struct core_chore *chore)
+{
+    struct maintenance_round *r = CONTAINER_OF(chore, struct maintenance_round, chore);
+
+    if (c->peers == NULL) { /* it may come into a cluster later */
+        return ALONE_US;
+    }
+    for (int n = PARTITIONS_PER_RUN; n > 0; n--) {
+        struct list_link *link = take_next(r);
+
+        if (link == NULL) {
+            return IN_SYNC_US;
+        }
+        if (!in_sync_look(CONTAINER_OF(link, struct partition, in_sync_link))) {
+            list_remove(&r->partitions, link);
+        }
+    }
+    return 0;
+}
+
+/* ---- life ---- */
+
+static uint64_t retention_begins(struct core *c, struct core_chore *chore)
+{
+    chore->run = retain_some;
+    return MIN(us_of(c, CONFIG_LOG_RETENTION_CHECK_INTERVAL_MS),
+               (uint64_t)FIRST_ROUND_MS * US_PER_MS);
+}
+
+static uint64_t compaction_begins(struct core *c, struct core_chore *chore)
+{
+    chore->run = compact_some;
+    return MAX(us_of(c, CONFIG_LOG_CLEANER_BACKOFF_MS), (uint64_t)COMPACTING_US);
+}
+
+static void begin(struct core *c, struct maintenance_round *r,
+                  uint64_t (*run)(struct core *c, struct core_chore *chore))
+{
+    r->left = SIZE_MAX;
+    r->chore.run = run;
+    core_chore_add(c, &r->chore);
+}
+
+void maintenance_start(struct core *c)
+{
+    begin(c, &c->maintenance.retention, retention_begins);
+    begin(c, &c->maintenance.in_sync, look_at_some);
+    if (config_bool(c->config, CONFIG_LOG_CLEANER_ENABLE)) {
+        begin(c, &c->maintenance.compaction, compaction_begins);
+    }
+}
+
+void maintenance_make_room(struct core *c)
+{
+    if (c->maintenance.retention.chore.core != NULL) { /* NULL: it has not begun, or is over */
+        core_chore_wake(&c->maintenance.retention.chore);
+    }
+}
+
+void maintenance_stop(struct core *c)
+{
+    core_chore_cancel(&c->maintenance.retention.chore);
+    core_chore_cancel(&c->maintenance.compaction.chore);
+    core_chore_cancel(&c->maintenance.in_sync.chore);
+}
+
+static void link_if(struct list *list, struct list_link *link, bool wanted)
+{
+    if (wanted && !list_linked(link)) {
+        list_add_last(list, link);
+    } else if (!wanted && list_linked(link)) {
+        list_remove(list, link);
+    }
+}
+
+void maintenance_follow(struct core *c, struct partition *p)
+{
+    link_if(&c->maintenance.retention.partitions, &p->retention_link, true);
+    link_if(&c->maintenance.compaction.partitions, &p->compaction_link,
+            (p->settings.cleanup & CLEANUP_COMPACT) != 0);
+    maintenance_replica_moved(p);
+}
+
+void maintenance_replica_moved(struct partition *p)
+{
+    link_if(&p->core->maintenance.in_sync.partitions, &p->in_sync_link,
+            p->replica.role.serving && list_linked(&p->retention_link));
+}
+
+void maintenance_remove(struct core *c, struct partition *p)
+{
+    link_if(&c->maintenance.retention.partitions, &p->retention_link, false);
+    link_if(&c->maintenance.compaction.partitions, &p->compaction_link, false);
+    link_if(&c->maintenance.in_sync.partitions, &p->in_sync_link, false);
+}

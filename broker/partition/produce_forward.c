@@ -1,0 +1,114 @@
+/* broker/partition/produce_forward.c: a Produce request of one partition, made for another node.
+ *
+ * HOW      The leader serves it like a client's (broker/clients/forward_serve.c), in a version that it does not pass on again.
+ * UNKNOWN  Without an answer the batch may be in the log: REQUEST_TIMED_OUT, as after any late answer. A producer that is
+ *          idempotent tries again without harm.
+ * NOT      Within a transaction: that version would add the partition to it, which older producers do themselves before.
+ *          To a node that is not alive: the batch would wait for an attempt to connect, while another replica takes over.
+ * OWNER    The core of the request.
+ */
+#include "broker/partition/produce_forward.h"
+
+#include "broker/controller/controller_call.h"
+#include "broker/core/node.h"
+#include "broker/image/leaders.h"
+#include "schema/dispatch.h"
+
+enum { PRODUCE_LEADER_HINTS = 10, TRIES_MAX = 3 };
+
+static struct bytes frame_of(struct request *rq, const struct produce_forward *p)
+{
+    struct produce_request out;
+
+    produce_request_init(&out);
+    out.transactional_id = p->in->transactional_id;
+    out.acks = p->in->acks == 0 ? 1 : p->in->acks; /* without an answer it would never end here */
+    out.timeout_ms = p->in->timeout_ms;
+    out.topic_data = produce_request_topics_new(rq->arena, 1);
+    if (out.topic_data.len > 0) {
+        out.topic_data.at[0].topic_id = p->topic->id;
+        out.topic_data.at[0].partition_data = produce_request_partitions_new(rq->arena, 1);
+    }
+    if (rq->arena->exhausted) {
+        return BYTES_NULL;
+    }
+    out.topic_data.at[0].partition_data.at[0] = *p->part;
+    return controller_frame(rq->arena, API_PRODUCE, &out);
+}
+
+static const struct produce_response_partition *read_answer(struct request *rq, struct bytes answer)
+{
+    struct produce_response *rs = ARENA_NEW(rq->arena, struct produce_response);
+
+    if (rs == NULL || answer.len == 0 || answer.at[0] != CONTROLLER_ANSWERED ||
+        !controller_answer(rq->arena, API_PRODUCE, bytes_slice(answer, 1, answer.len), rs) ||
+        rs->responses.len != 1 || rs->responses.at[0].partition_responses.len != 1) {
+        return NULL;
+    }
+    return &rs->responses.at[0].partition_responses.at[0];
+}
+
+/* That node may not know the topic yet, and this client no such error. A gap in the sequence would end what the producer does,
+ * and it may be there because one batch overtook another on this way. */
+static bool is_final(int16_t error)
+{
+    return error != KAFKA_UNKNOWN_TOPIC_ID && error != KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
+}
+
+static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes bytes);
+
+static void ask(struct produce_forward *p, int32_t leader)
+{
+    p->tries++;
+    p->call = (struct peer_call){.done = answered};
+    peers_call(p->rq->core, &p->call,
+               &(struct peer_message){.node = leader,
+                                      .kind = PEER_PRODUCE,
+                                      .group = p->topic->id,
+                                      .partition = p->part->index,
+                                      .body = &p->frame,
+                                      .body_count = 1},
+               (uint64_t)MAX(p->in->timeout_ms, 0) * US_PER_MS);
+}
+
+static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes bytes)
+{
+    struct produce_forward *p = CONTAINER_OF(call, struct produce_forward, call);
+    struct request *rq = p->rq;
+    const struct produce_response_partition *answer = e == OK ? read_answer(rq, bytes) : NULL;
+    bool may_be_there = e == OK || e == ERR_CLOSED || e == ERR_AGAIN;
+
+    if (answer != NULL && answer->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER &&
+        peers_is_alive(on, answer->current_leader.leader_id) && p->tries < TRIES_MAX) {
+        ask(p, answer->current_leader.leader_id); /* it has moved on, and that node knows first */
+        return;
+    }
+    if (answer != NULL && !is_final(answer->error_code)) {
+        answer = NULL;
+        may_be_there = false;
+    }
+    on->produce_forwarded--;
+    p->done(p, answer, may_be_there ? KAFKA_REQUEST_TIMED_OUT : KAFKA_NOT_LEADER_OR_FOLLOWER);
+    request_release(rq);
+}
+
+bool produce_forward_start(struct request *rq, struct produce_forward *p)
+{
+    struct leader leader = leader_of(p->topic, p->part->index);
+
+    if (rq->version >= PRODUCE_LEADER_HINTS || rq->core->peers == NULL || leader.broker < 0 ||
+        leader.broker == rq->core->node->broker_id || !peers_is_alive(rq->core, leader.broker) ||
+        p->topic->internal || p->in->transactional_id.at != NULL) {
+        return false;
+    }
+    p->rq = rq;
+    p->tries = 0;
+    p->frame = frame_of(rq, p);
+    if (p->frame.at == NULL) {
+        return false;
+    }
+    request_hold(rq);
+    rq->core->produce_forwarded++;
+    ask(p, leader.broker);
+    return true;
+}

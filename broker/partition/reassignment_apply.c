@@ -1,0 +1,362 @@
+/* broker/partition/reassignment_apply.c: one change of members after the other, from what the metadata want to what they are told.
+ *
+ * WHY      Whoever leads compares what is with what is wanted, so a new leader goes on where the last one stopped. What is
+ *          told names the partition's epoch: when the metadata have come to want something else meanwhile, it is not done.
+ * STALE    A replica that the metadata drop deletes its log, so it must not be a voter, nor become one again. Two rules see to
+ *          that. A leader tells that it is done only when a majority has confirmed its lead: one that was replaced knows old
+ *          members. And it changes no member before it has asked the controller for the partition's epoch, once in each lead,
+ *          and has an image with it: its own may still want what was called off.
+ * TOLD     All partitions of a core in one request, one request at a time: a node that is emptied moves thousands.
+ * FAILURE  Told again until the image says that it was heard.
+ */
+#include "broker/partition/reassignment_apply.h"
+
+#include "schema/alter_partition.h"
+#include "schema/dispatch.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/controller/controller_call.h"
+#include "broker/controller/reassignment_complete.h"
+#include "broker/core/node.h"
+#include "broker/partition/leadership.h"
+
+enum {
+    ROWS_MAX = 1000, /* of one request */
+    ARENA_BYTES = 1 << 20,
+    SOON_US = 10 * 1000, /* others may be done as well */
+    AGAIN_US = 500 * 1000,
+};
+
+struct reassigning {
+    struct core *core;
+    struct arena arena;
+    struct timer timer;
+    struct reassignment_complete own; /* where this node is the controller */
+    struct controller_call call;
+    bool under_way;
+    bool has_news; /* since the last request was made */
+};
+
+/* ---- telling ---- */
+
+static void tell(struct timer *t);
+
+static void tell_later(struct reassigning *r, uint64_t wait_us)
+{
+    if (!r->under_way && !timer_pending(&r->timer)) {
+        r->timer.fire = tell;
+        core_timer(r->core, &r->timer, wait_us);
+    }
+}
+
+static void go_on_known(struct reassigning *r, const struct reassignment_complete_row *row)
+{
+    struct partition *p = partition_find(r->core, &row->topic, row->partition);
+
+    if (p != NULL && p->epoch_state == EPOCH_ASKED && row->epoch == REASSIGNED_ASKS &&
+        row->newest_epoch >= 0) {
+        p->epoch_state = EPOCH_KNOWN;
+        p->image_epoch_min = row->newest_epoch;
+        reassignment_apply_continue(p);
+    }
+}
+
+/* What was done the image tells. */
+static void ended(struct reassigning *r, bool has_answer)
+{
+    for (int32_t i = 0; has_answer && i < r->own.row_count; i++) {
+        go_on_known(r, &r->own.rows[i]);
+    }
+    r->under_way = false;
+    tell_later(r, r->has_news ? SOON_US : AGAIN_US);
+}
+
+static void decided_here(struct metadata_change *change)
+{
+    ended(CONTAINER_OF(change, struct reassigning, own.change), change->err == OK);
+}
+
+static void answered(struct controller_call *call, struct bytes answer)
+{
+    struct reassigning *r = CONTAINER_OF(call, struct reassigning, call);
+    struct alter_partition_response rs;
+    bool good = controller_answer(&r->arena, API_ALTER_PARTITION, answer, &rs) &&
+                rs.topics.len == r->own.row_count;
+
+    for (int32_t i = 0; good && i < rs.topics.len; i++) {
+        const struct alter_partition_response_partitions *one = &rs.topics.at[i].partitions;
+
+        r->own.rows[i].newest_epoch = one->len == 1 ? one->at[0].partition_epoch : -1;
+    }
+    ended(r, good);
+}
+
+static bool is_done(const struct partition *p)
+{
+    return p->reassigning && p->reassigned && p->replica.role.serving;
+}
+
+static int32_t collect(struct reassigning *r, struct reassignment_complete_row *rows)
+{
+    int32_t count = 0;
+
+    map_for_each(&r->core->partitions, link)
+    {
+        struct partition *p = CONTAINER_OF(link, struct partition, link);
+        bool tells = is_done(p) || p->replica.wants_new_name;
+        bool asks = p->epoch_state == EPOCH_WANTED || p->epoch_state == EPOCH_ASKED;
+
+        if ((tells || asks) && count < ROWS_MAX) {
+            rows[count++] = (struct reassignment_complete_row){.topic = p->key.topic_id,
+                                                               .partition = p->key.partition,
+                                                               .epoch = tells ? p->image_epoch
+                                                                              : REASSIGNED_ASKS,
+                                                               .lost = p->replica.wants_new_name};
+            p->epoch_state = tells ? p->epoch_state : EPOCH_ASKED;
+        }
+    }
+    return count;
+}
+
+static struct bytes request_of(struct reassigning *r)
+{
+    struct alter_partition_request in;
+
+    alter_partition_request_init(&in);
+    in.broker_id = r->core->node->broker_id;
+    in.topics = alter_partition_request_topics_new(&r->arena, r->own.row_count);
+    for (int32_t i = 0; i < in.topics.len; i++) {
+        struct alter_partition_request_topic *topic = &in.topics.at[i];
+
+        topic->topic_id = r->own.rows[i].topic;
+        topic->partitions = alter_partition_request_partitions_new(&r->arena, 1);
+        if (topic->partitions.len > 0) {
+            const struct reassignment_complete_row *row = &r->own.rows[i];
+
+            topic->partitions.at[0].partition_index = row->partition;
+            topic->partitions.at[0].partition_epoch = row->lost ? REASSIGNED_LOST : row->epoch;
+            topic->partitions.at[0].leader_epoch = row->lost ? row->epoch : 0;
+        }
+    }
+    return controller_frame(&r->arena, API_ALTER_PARTITION, &in);
+}
+
+static void tell(struct timer *t)
+{
+    struct reassigning *r = CONTAINER_OF(t, struct reassigning, timer);
+
+    arena_reset(&r->arena);
+    r->has_news = false;
+    r->own = (struct reassignment_complete){.change.done = decided_here,
+                                            .node = r->core->node->broker_id};
+    r->own.rows = ARENA_ARRAY(&r->arena, struct reassignment_complete_row, ROWS_MAX);
+    r->own.row_count = r->own.rows == NULL ? 0 : collect(r, r->own.rows);
+    if (r->own.row_count == 0) {
+        return;
+    }
+    r->under_way = true;
+    if (!controller_is_elsewhere(r->core)) {
+        reassignment_complete_submit(r->core, &r->own);
+        return;
+    }
+    r->call = (struct controller_call){.frame = request_of(r), .done = answered};
+    if (r->call.frame.at == NULL) {
+        r->under_way = false;
+        tell_later(r, AGAIN_US);
+    } else {
+        controller_call_start(r->core, &r->call);
+    }
+}
+
+/* False: there is no memory, try with the next thing that happens to the partition. */
+static bool tell_soon(struct core *c)
+{
+    if (c->reassigning == NULL) {
+        c->reassigning = mem_zalloc(1, sizeof(*c->reassigning));
+        if (c->reassigning == NULL) {
+            return false;
+        }
+        c->reassigning->core = c;
+        arena_init(&c->reassigning->arena, ARENA_BYTES);
+    }
+    if (!c->reassigning->has_news) {
+        c->reassigning->has_news = true;
+        timer_wheel_cancel(&c->timers, &c->reassigning->timer);
+        tell_later(c->reassigning, SOON_US);
+    }
+    return true;
+}
+
+void reassignment_apply_free(struct core *c)
+{
+    struct reassigning *r = c->reassigning;
+
+    if (r == NULL) {
+        return;
+    }
+    if (r->call.core != NULL) {
+        controller_call_cancel(&r->call);
+    }
+    timer_wheel_cancel(&c->timers, &r->timer);
+    arena_deinit(&r->arena);
+    mem_free(r);
+    c->reassigning = NULL;
+}
+
+/* ---- changing ---- */
+
+static bool stays(const struct image_partition *now, int32_t at)
+{
+    return !image_replica_leaves(now, at) || image_replica_joins(now, at);
+}
+
+static bool are_members(const struct replica *r, const struct replica_member *wanted, int count)
+{
+    struct replica_member now[REPLICA_COUNT_MAX];
+    bool settled;
+    int found = 0, now_count = replica_members(r, now, &settled);
+
+    for (int i = 0; i < now_count; i++) {
+        for (int j = 0; j < count; j++) {
+            found += now[i].id == wanted[j].id && now[i].voter ? 1 : 0;
+        }
+    }
+    return settled && found == count && now_count == count;
+}
+
+static bool has_new(const struct image_partition *now)
+{
+    for (int32_t i = 0; i < now->replica_count; i++) {
+        if (image_replica_joins(now, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Those that stay, the first of them to lead. */
+static int wanted_of(const struct image_partition *now, struct replica_member *out)
+{
+    int count = 0;
+
+    for (int32_t i = 0; i < now->replica_count && count < REPLICA_COUNT_MAX; i++) {
+        if (stays(now, i)) {
+            out[count] = (struct replica_member){
+                .id = image_replica_id(now, i), .voter = true, .priority = count == 0 ? 2 : 1};
+            count++;
+        }
+    }
+    return count;
+}
+
+/* True: they are the members now. */
+static bool change(struct partition *p, const struct replica_member *wanted, int count)
+{
+    enum err e = replica_change(&p->replica, wanted, count);
+
+    if (e != OK && e != ERR_NOT_LEADER) {
+        log_warn("the replicas of a partition cannot change",
+                 "topic=%.*s partition=%d error=%s: %s", BYTES_ARG(p->topic), p->key.partition,
+                 err_name(e), err_crumb());
+    }
+    return e == OK && are_members(&p->replica, wanted, count);
+}
+
+/* It leads and is not among those that stay: when they have everything the first of them takes over, and goes on with the
+ * change. Clients wait less than for the end of a leader. False: it was tried, or cannot be. */
+static bool leadership_away(struct partition *p, struct replica_member *wanted, int count)
+{
+    for (int i = 0; i < count; i++) {
+        if (wanted[i].id == p->replica.id) {
+            return false;
+        }
+    }
+    if (p->lead_offered || count == REPLICA_COUNT_MAX) {
+        return replica_is_handing_over(&p->replica);
+    }
+    wanted[count] = (struct replica_member){.id = p->replica.id, .voter = true, .priority = 1};
+    if (change(p, wanted, count + 1)) {
+        p->lead_offered = true;
+        replica_transfer_leadership(&p->replica, wanted[0].id);
+    }
+    return true;
+}
+
+/* Its image is at least as new as the metadata were when it began to lead. If that is not known, the controller is asked. */
+static bool is_up_to_date(struct partition *p)
+{
+    if (p->epoch_state == EPOCH_UNKNOWN && tell_soon(p->core)) {
+        p->epoch_state = EPOCH_WANTED;
+    }
+    return p->epoch_state == EPOCH_KNOWN && p->image_epoch >= p->image_epoch_min;
+}
+
+static void confirm_and_tell(struct partition *p)
+{
+    if (!p->confirming) {
+        p->confirming = true;
+        p->confirm_mark = replica_confirm_mark(&p->replica);
+    }
+    if (!p->reassigned && replica_is_confirmed(&p->replica, p->confirm_mark)) {
+        p->reassigned = tell_soon(p->core);
+    }
+}
+
+static void go_on(struct partition *p, const struct image_partition *now)
+{
+    struct replica_member wanted[REPLICA_COUNT_MAX] = {0};
+    int count = wanted_of(now, wanted);
+
+    if (!are_members(&p->replica, wanted, count) && !is_up_to_date(p)) {
+        return;
+    }
+    if (leadership_away(p, wanted, count) || !change(p, wanted, count)) {
+        return;
+    }
+    if (count < now->replica_count || has_new(now)) {
+        confirm_and_tell(p);
+    } else {
+        p->reassigning = false;
+    }
+}
+
+void reassignment_apply_continue(struct partition *p)
+{
+    const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
+
+    if (p->replica.role.serving && topic != NULL && p->key.partition < topic->partition_count) {
+        go_on(p, &topic->partitions[p->key.partition]);
+    }
+}
+
+void reassignment_apply_role_changed(struct partition *p)
+{
+    if (p->replica.wants_new_name) {
+        (void)tell_soon(p->core);
+    }
+    p->epoch_state = EPOCH_UNKNOWN;
+    p->confirming = p->reassigned = false;
+    if (!p->replica.role.serving) {
+        return;
+    }
+    p->lead_offered = false;
+    p->reassigning = p->reassigning || p->replica.group != NULL;
+    if (p->reassigning) {
+        reassignment_apply_continue(p);
+    }
+}
+
+void reassignment_apply_follow(struct partition *p, const struct image_partition *now)
+{
+    leadership_follow(p, now);
+    if (p->image_epoch != now->epoch) {
+        p->confirming = p->reassigned = p->lead_offered = false;
+        p->reassigning = true;
+    }
+    p->image_epoch = now->epoch;
+    p->reassigning = p->reassigning || has_new(now);
+    if (p->reassigning && p->replica.role.serving) {
+        go_on(p, now);
+    }
+}

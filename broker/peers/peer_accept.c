@@ -1,0 +1,371 @@
+/* broker/peers/peer_accept.c: other nodes come in.
+ *
+ * WHY      Nodes come to the listener that clients come to: one port to open, and one address to tell. What they begin
+ *          with is no size of a request, so the connection is given away before a client is served on it.
+ * FLOW     the core that a client would have gone to (home) -> core 0 reads the greeting, and sees whether another node
+ *          with the same number is there -> the core with the number of the one that dialled, modulo how many there are.
+ *          When the connection has ended it goes the same way back, and home frees it.
+ * BEATS    A beat is answered after it has been on every core that may own a partition in common with the core that sent it:
+ *          those whose numbers are equal modulo the greatest common divisor of both counts. With as many cores on both
+ *          sides that is this one alone. On the connection for large messages a beat may wait behind them; there we say
+ *          with each tick that something came, or that we have no memory to read on.
+ * OWNER    The core that has it; a message takes it to the next.
+ * FAILURE  A node that may not come in is told why, and the log as well.
+ */
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/core/part.h"
+#include "broker/peers/peers_internal.h"
+#include "protocol/wire.h"
+
+static struct peer_inbound *guest_of(struct peer_link *l)
+{
+    return CONTAINER_OF(l, struct peer_inbound, link);
+}
+
+/* At the end of the turn: until then the caller may look at it. */
+static void go(struct peer_inbound *g, struct core *from, int to,
+               void (*run)(struct core *on, struct message *m))
+{
+    ASSERT(!list_linked(&g->here_link));
+    g->message.run = run;
+    g->to = to;
+    list_add_last(&from->peers->guests_going, &g->here_link);
+}
+
+void peer_guests_send(struct peers *p)
+{
+    struct list_link *link;
+
+    while ((link = list_take_first(&p->guests_going)) != NULL) {
+        struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, here_link);
+        mailbox_send(p->core, g->to, &g->message);
+    }
+}
+
+/* ---- the way back ---- */
+
+static void home_again(struct core *home, struct message *m)
+{
+    struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
+
+    list_remove(&home->peers->guests_made, &g->made_link);
+    mem_free(g);
+}
+
+static void out_again(struct core *zero, struct message *m)
+{
+    struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
+
+    if (list_linked(&g->in_link)) {
+        list_remove(&zero->peers->guests_in, &g->in_link);
+    }
+    go(g, zero, g->home, home_again);
+}
+
+static void ended(struct peer_link *l, const char *why)
+{
+    struct peer_inbound *g = guest_of(l);
+    struct core *c = l->core;
+
+    if (list_linked(&g->here_link)) {
+        list_remove(&c->peers->guests, &g->here_link);
+    }
+    if (c->node->closing) {
+        return; /* no messages any more: peer_guests_free() finds it */
+    }
+    if (peer_tale_news(&c->peers->tale, c->now_us, why)) {
+        log_info("connection of a node ended", "peer=%s:%u node=%d why=\"%s\"", g->from.host,
+                 (unsigned)g->from.port, g->node, why);
+    }
+    g->leaving = true;
+    if (!g->beating) {
+        go(g, c, 0, out_again);
+    }
+}
+
+/* Before this core has had anything to do with it. */
+static void turn_away(struct core *on, struct peer_inbound *g, int to,
+                      void (*run)(struct core *on, struct message *m))
+{
+    env_close_socket(on->env, g->link.socket.socket);
+    g->link.state = PEER_LINK_CLOSED;
+    g->message.run = run;
+    mailbox_send(on, to, &g->message);
+}
+
+/* ---- beats ---- */
+
+static int common_divisor(int a, int b)
+{
+    while (b != 0) {
+        int rest = a % b;
+        a = b;
+        b = rest;
+    }
+    ASSERT(a > 0);
+    return a;
+}
+
+static void beat_visits(struct core *on, struct message *m);
+
+/* To the next core, or back; `from` is where it is. */
+static void beat_on(struct core *from, struct peer_inbound *g)
+{
+    int cores = node_core_count(from->node);
+
+    ASSERT(cores > 0);
+    int step = common_divisor(g->core_count, cores), here = g->core % cores;
+
+    g->beat_at += step;
+    if (g->beat_at == here) {
+        g->beat_at += step;
+    }
+    mailbox_send(from, g->beat_at < cores ? g->beat_at : here, &g->beat);
+}
+
+static void beat_visits(struct core *on, struct message *m)
+{
+    struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, beat);
+
+    if (g->beat_at < node_core_count(on->node)) {
+        beat_on(on, g);
+        return;
+    }
+    g->beating = false;
+    if (g->leaving) {
+        go(g, on, 0, out_again);
+    } else {
+        peer_link_sign(&g->link, PEER_FRAME_ECHO);
+    }
+}
+
+static void sign(struct peer_link *l, enum peer_frame_kind kind)
+{
+    struct peer_inbound *g = guest_of(l);
+    int cores = node_core_count(l->core->node);
+    int step = common_divisor(g->core_count, cores);
+
+    if (kind != PEER_FRAME_BEAT || g->beating || l->lane == PEER_BULK) {
+        return;
+    }
+    if (step == cores) {
+        peer_link_sign(l, PEER_FRAME_ECHO);
+        return;
+    }
+    g->beating = true;
+    g->beat.run = beat_visits;
+    g->beat_at = g->core % step - step;
+    beat_on(l->core, g);
+}
+
+/* ---- in its core ---- */
+
+static bool messages(struct peer_link *l, struct bytes items, struct peer_load *load)
+{
+    struct peer_inbound *g = guest_of(l);
+
+    return peer_arrive(l->core,
+                       &(struct peer_arrival){.home = l->core->index,
+                                              .from = g->node,
+                                              .guest = g->id,
+                                              .only_asks = g->joining,
+                                              .items = items},
+                       load);
+}
+
+/* An earlier connection for the same, or of an earlier process, is dead, whether we have heard of it or not. One by an
+ * address alone may lead to a node that the other one also knows by its number: ending one for the other would never end. */
+static void end_earlier(const struct peers *p, const struct peer_inbound *g)
+{
+    list_for_each (&p->guests, link) {
+        struct peer_inbound *o = CONTAINER_OF(link, struct peer_inbound, here_link);
+        bool same =
+            !o->by_address && !g->by_address && o->core == g->core && o->link.lane == g->link.lane;
+        if (o->node == g->node && !o->joining && (same || o->incarnation != g->incarnation)) {
+            peer_link_end(&o->link, "the node has connected again");
+        }
+    }
+}
+
+static void moves_in(struct core *on, struct message *m)
+{
+    struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
+    struct peers *p = on->peers;
+
+    if (p == NULL) { /* it is in no cluster yet, unlike core 0 */
+        turn_away(on, g, 0, out_again);
+        return;
+    }
+    if (!g->joining) {
+        end_earlier(p, g);
+    }
+    list_add_last(&p->guests, &g->here_link);
+    g->link.out = (struct peer_output){.lane = (uint8_t)g->link.lane,
+                                       .bytes_max = p->bulk_bytes_max,
+                                       .sheet_bytes = PEER_CONTROL_SHEET_BYTES};
+    peer_link_open(on, &g->link);
+    struct peer_node *n = peers_find(p, g->node);
+    if (n != NULL) {
+        peer_node_seen(n);
+    }
+    peers_wake(p);
+}
+
+void peer_inbound_tick(struct peer_inbound *g)
+{
+    int most = g->link.state == PEER_LINK_OPEN ? PEER_INBOUND_SILENT_BEATS : PEER_GREETING_BEATS;
+    int silent = peer_link_tick(&g->link);
+
+    if (silent >= most) {
+        peer_link_end(&g->link, "nothing comes any more");
+    } else if (silent == 0 && g->link.lane == PEER_BULK) {
+        peer_link_sign(&g->link, PEER_FRAME_ECHO);
+    }
+}
+
+/* ---- at the door ---- */
+
+/* Is there another node with that number? */
+static enum err check_twin(const struct peers *p, const struct peer_hello *h)
+{
+    list_for_each (&p->guests_in, link) {
+        const struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, in_link);
+        if (g->node == h->node && !g->joining && !uuid_equal(g->directory_id, h->directory_id)) {
+            return fail(ERR_USAGE, "two nodes have node.id %d: the other one is at %s", h->node,
+                        g->from.host);
+        }
+    }
+    return OK;
+}
+
+static void greeted(struct peer_link *l, const struct peer_hello *theirs)
+{
+    struct peer_inbound *g = guest_of(l);
+    struct core *zero = l->core;
+    struct peers *p = zero->peers;
+    struct peer_hello h = p->hello;
+    char why[PEER_TALE_BYTES];
+
+    enum err e = peer_hello_check(&h, theirs, false);
+    e = e == OK && theirs->cluster_id.len > 0 ? check_twin(p, theirs) : e;
+    if (e == OK && theirs->lane >= PEER_LANES) {
+        e = fail(ERR_USAGE, "it wants a lane that this version does not have");
+    }
+    if (e != OK) {
+        (void)bytes_to_cstr(bytes_slice(bytes_of(err_reason()), 0, sizeof(why) - 1), why,
+                            sizeof(why));
+        h.refusal = bytes_of(why);
+        if (peer_link_say(l, &h) == OK) {
+            peer_link_end(l, why);
+        }
+        return;
+    }
+    if (peer_link_say(l, &h) != OK) {
+        return;
+    }
+    g->id = ++p->guest_id;
+    g->node = theirs->node;
+    g->core = theirs->core;
+    g->core_count = theirs->core_count;
+    g->incarnation = theirs->incarnation;
+    g->directory_id = theirs->directory_id;
+    g->joining = theirs->cluster_id.len == 0;
+    g->by_address = theirs->wanted == PEER_ANY_NODE;
+    l->lane = (enum peer_lane)theirs->lane;
+    l->frame_bytes_max = theirs->frame_bytes_max;
+    peer_link_leave(l);
+    list_remove(&p->guests, &g->here_link);
+    list_add_last(&p->guests_in, &g->in_link);
+    go(g, zero, g->core % node_core_count(zero->node), moves_in);
+}
+
+static const struct peer_link_user taken_in = {
+    .greeted = greeted, .messages = messages, .sign = sign, .ended = ended};
+
+static void at_the_door(struct core *zero, struct message *m)
+{
+    struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
+    struct peers *p = zero->peers;
+
+    if (p == NULL || p->guests_in.len >= PEER_INBOUND_COUNT_MAX) {
+        turn_away(zero, g, g->home, home_again);
+        return;
+    }
+    list_add_last(&p->guests, &g->here_link);
+    peers_wake(p);
+    peer_link_greet(zero, &g->link);
+}
+
+/* Where nodes come in. */
+static bool is_for_nodes(const struct core *c, struct bytes listener)
+{
+    struct bytes name = config_text(c->config, CONFIG_INTER_BROKER_LISTENER_NAME);
+    const struct endpoints *at = &c->node->endpoints;
+
+    for (int i = at->count; i < at->count + at->count_controllers; i++) {
+        if (bytes_equal(listener, at->listeners[i].name)) {
+            return true;
+        }
+    }
+    return bytes_equal(listener, name.len > 0 ? name : at->listeners[0].name);
+}
+
+bool peers_adopt(struct core *c, const struct core_handoff *s)
+{
+    struct peers *p = c->peers;
+
+    ASSERT_ON_CORE(c);
+    if (p == NULL || !is_for_nodes(c, s->listener) || s->received.len > PEER_HELLO_BYTES_MAX ||
+        s->received.len < sizeof(uint32_t) || wire_load_u32(s->received.at) != PEER_MAGIC) {
+        return false;
+    }
+    struct peer_inbound *g = mem_zalloc(1, sizeof(*g));
+    if (g == NULL) {
+        return false;
+    }
+    memcpy(g->link.hello, s->received.at, s->received.len);
+    g->link.hello_len = s->received.len;
+    g->link.socket.socket = s->socket;
+    g->link.state = PEER_LINK_GREETING;
+    g->link.user = &taken_in;
+    g->from = *s->peer;
+    g->node = PEER_ANY_NODE;
+    g->home = c->index;
+    list_add_last(&p->guests_made, &g->made_link);
+    go(g, c, 0, at_the_door);
+    return true;
+}
+
+struct peer_inbound *peer_inbound_find(const struct peers *p, uint64_t id)
+{
+    list_for_each (&p->guests, link) {
+        struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, here_link);
+        if (g->id == id && g->link.state == PEER_LINK_OPEN) {
+            return g;
+        }
+    }
+    return NULL;
+}
+
+/* ---- the end ---- */
+
+void peer_guests_let_go(struct peers *p)
+{
+    list_for_each (&p->guests, link) {
+        peer_link_end(&CONTAINER_OF(link, struct peer_inbound, here_link)->link, "the node stops");
+    }
+}
+
+void peer_guests_free(struct peers *p)
+{
+    struct list_link *link;
+
+    while ((link = list_take_first(&p->guests_made)) != NULL) {
+        struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, made_link);
+        if (g->link.state != PEER_LINK_CLOSED) { /* on its way to another core */
+            env_close_socket(p->core->env, g->link.socket.socket);
+        }
+        mem_free(g);
+    }
+}

@@ -1,0 +1,528 @@
+/* broker/replica/raft_group.c: the life of a replica among others, and its steps.
+ *
+ * STEPS      One event, all actions, and what these ask for in turn.
+ * NEWS       Whatever the user is to hear goes into a message to this core, so that it never comes inside a call.
+ * OWNER      The partition's core.
+ */
+#include "broker/replica/raft_group_internal.h"
+
+#include "base/mem.h"
+#include "broker/core/node.h"
+#include "broker/replica/replica_id.h"
+
+enum { AGAIN_US = 200 * 1000 }; /* a log that is not ready to begin with */
+
+/* ---- news ---- */
+
+static void group_destroy(struct raft_group *g)
+{
+    buf_deinit(&g->made_state);
+    mem_free(g->first);
+    mem_free(g->wish);
+    mem_free(g->raft);
+    mem_free(g);
+}
+
+static void news_due(struct core *on, struct message *m)
+{
+    struct raft_group *g = CONTAINER_OF(m, struct raft_group, notification);
+    bool moved = g->tell_moved, role = g->tell_role;
+    enum err e = g->tell_err;
+
+    (void)on;
+    g->news_waits = g->tell_moved = g->tell_role = false;
+    g->tell_err = OK;
+    if (g->freed) {
+        group_destroy(g);
+        return;
+    }
+    if (role) {
+        g->config.role_changed(g->config.context);
+    }
+    if (moved) {
+        g->config.moved(g->config.context, e);
+    }
+    raft_group_confirmed_tell(g); /* last: the group may be gone afterwards */
+}
+
+void raft_group_tell(struct raft_group *g)
+{
+    if (!g->news_waits && !g->freed) {
+        g->news_waits = true;
+        g->notification.run = news_due;
+        core_later(g->core, &g->notification);
+    }
+}
+
+void raft_group_tell_moved(struct raft_group *g, enum err e)
+{
+    g->tell_moved = true;
+    g->tell_err = g->tell_err == OK ? e : g->tell_err;
+    raft_group_tell(g);
+}
+
+void raft_group_tell_role(struct raft_group *g)
+{
+    g->tell_role = true;
+    raft_group_tell(g);
+}
+
+/* ---- what is committed ---- */
+
+uint64_t raft_group_committed_index(const struct raft_group *g)
+{
+    return MIN(g->config.remembers ? g->noted_commit : g->commit, plog_bound_last(g->log).index);
+}
+
+int64_t raft_group_committed(const struct raft_group *g)
+{
+    return plog_offset_at(g->log, raft_group_committed_index(g));
+}
+
+static bool may_answer(const struct raft_group *g)
+{
+    return g->serving && (!g->config.remembers || g->noted_commit >= g->serve_from);
+}
+
+/* What the user acts upon is noted first, and nothing is noted that this disk does not have. */
+static void note_commit(struct raft_group *g)
+{
+    uint64_t index = MIN(g->commit, plog_durable_index(g->log));
+
+    if (g->noting_commit != 0 && plog_is_durable(g->log, g->noting_ticket)) {
+        g->noted_commit = g->noting_commit;
+        g->noting_commit = 0;
+        raft_group_tell_moved(g, OK);
+        raft_group_tell_role(g);
+    }
+    if (g->noting_commit == 0 && index > g->noted_commit) {
+        g->noting_commit = index;
+        if (raft_group_save_hard_state(g, &g->noting_ticket) != OK) {
+            g->noting_commit = 0; /* with the next news of the log */
+        }
+    }
+}
+
+void raft_group_commit_moved(struct raft_group *g)
+{
+    if (g->config.remembers) {
+        note_commit(g);
+    } else {
+        raft_group_tell_moved(g, OK);
+    }
+}
+
+/* ---- time ---- */
+
+static void timer_fired(struct timer *t);
+
+/* A timer that fires too early is set anew then; that costs less than moving it with every message. */
+void raft_group_follow_deadline(struct raft_group *g)
+{
+    uint64_t due_ms = raft_deadline(g->raft), now = raft_group_now_ms(g);
+
+    due_ms = g->ask_at_ms > 0 ? MIN(due_ms, g->ask_at_ms) : due_ms;
+    if (due_ms == UINT64_MAX) {
+        return;
+    }
+    uint64_t due_us = (MAX(due_ms, now) + g->rested_ms) * US_PER_MS;
+    if (timer_pending(&g->timer)) {
+        if (g->timer.due_us <= due_us) {
+            return;
+        }
+        timer_wheel_cancel(&g->core->timers, &g->timer);
+    }
+    g->timer.fire = timer_fired;
+    core_timer(g->core, &g->timer, due_us > g->core->now_us ? due_us - g->core->now_us : 0);
+}
+
+static void timer_fired(struct timer *t)
+{
+    struct raft_group *g = CONTAINER_OF(t, struct raft_group, timer);
+
+    if (g->raft == NULL) {
+        raft_group_begin(g);
+    } else if (g->ask_at_ms > 0 && g->ask_at_ms <= raft_group_now_ms(g)) {
+        raft_group_ask_to_lead(g);
+    } else if (raft_deadline(g->raft) <= raft_group_now_ms(g)) {
+        raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_TIME});
+    } else {
+        raft_group_follow_deadline(g);
+    }
+}
+
+/* ---- steps ---- */
+
+static bool make_room(struct raft_group *g, const struct raft_in *in)
+{
+    uint32_t room = raft_room_for(g->raft, in);
+
+    if (room <= raft_member_max(g->raft) || room > RAFT_MEMBER_MAX) {
+        return true;
+    }
+    void *memory = mem_alloc(raft_size(room)), *old = g->raft;
+    if (memory == NULL) {
+        return false;
+    }
+    g->raft = raft_move(g->raft, memory, room);
+    mem_free(old);
+    return true;
+}
+
+static void step_once(struct raft_group *g, struct raft_in *in)
+{
+    struct raft_out out;
+
+    in->now_ms = raft_group_now_ms(g);
+    if (!make_room(g, in)) {
+        return; /* a message is lost; the next one comes */
+    }
+    raft_step(g->raft, in);
+    while (raft_next(g->raft, &out)) {
+        raft_group_execute(g, &out);
+    }
+}
+
+/* Retention has moved the beginning of the log. */
+static void see_start(struct raft_group *g)
+{
+    struct plog_bound first = plog_bound_first(g->log);
+
+    if (first.index != g->start_index) {
+        g->start_index = first.index;
+        step_once(g, &(struct raft_in){.kind = RAFT_IN_LOG_START,
+                                       .log_start.start = {first.index, (uint32_t)first.term}});
+    }
+}
+
+static void give_snapshot(struct raft_group *g, uint64_t to)
+{
+    struct raft_snapshot s = {0};
+    struct raft_in in = {.kind = RAFT_IN_SNAPSHOT, .snapshot.to = to};
+    struct plog_origin origin;
+
+    buf_reset(&g->made_state);
+    if (plog_origin_get(g->log, &g->made_state, &origin) == OK &&
+        raft_wire_read_configuration(origin.configuration, &s.configuration) == OK &&
+        origin.index <= g->commit) {
+        s.bound = (struct raft_bound){origin.index, (uint32_t)origin.term};
+        s.delta = origin.index - (uint64_t)origin.offset;
+        s.log_start = (uint64_t)origin.log_start;
+        s.configuration_index = origin.configuration_index;
+        in.snapshot.snapshot = &s;
+    }
+    step_once(g, &in);
+}
+
+static void read_ended(struct raft_group_read *r)
+{
+    struct raft_group *g = r->group;
+    struct raft_in in = {.kind = RAFT_IN_FETCHED, .fetched = {.to = r->to, .after = r->after}};
+
+    list_remove(&g->reading, &r->link);
+    if (g->raft != NULL) {
+        in.fetched.result = raft_group_span(r, &in.fetched.span);
+        g->throttled_bytes += r->is_throttled ? in.fetched.span.bytes : 0;
+        g->fetched = r;
+        raft_group_step(g, &in);
+        g->fetched = NULL;
+    }
+    raft_group_read_end(r);
+    mem_free(r);
+}
+
+static void read_done(struct plog_read *read)
+{
+    read_ended(CONTAINER_OF(read, struct raft_group_read, read));
+}
+
+void raft_group_read_start(struct raft_group *g, struct raft_group_read *r)
+{
+    r->read.done = read_done;
+    raft_group_read_begin(g, r, r->after, r->bytes_max);
+    list_add_last(&g->reading, &r->link);
+    if (plog_read_start(&r->read)) {
+        read_ended(r);
+    }
+}
+
+/* What followers need and memory does not have. */
+static void serve_asked(struct raft_group *g)
+{
+    struct list_link *link;
+
+    while ((link = list_take_first(&g->asked)) != NULL) {
+        struct raft_group_read *r = CONTAINER_OF(link, struct raft_group_read, link);
+
+        if (r->bytes_max == 0) {
+            give_snapshot(g, r->to);
+            mem_free(r);
+            continue;
+        }
+        if (!raft_group_throttle_read(g, r)) {
+            raft_group_read_start(g, r);
+        }
+    }
+}
+
+static void drop_reads(struct raft_group *g)
+{
+    struct list_link *link;
+
+    while ((link = list_take_first(&g->asked)) != NULL) {
+        mem_free(CONTAINER_OF(link, struct raft_group_read, link));
+    }
+    while ((link = list_take_first(&g->reading)) != NULL) {
+        struct raft_group_read *r = CONTAINER_OF(link, struct raft_group_read, link);
+
+        r->group = NULL; /* one that waits for its pace is freed when that lets it go */
+        if (r->open) {   /* a store that closes would never say that it is done */
+            raft_group_read_end(r);
+            mem_free(r);
+        }
+    }
+}
+
+/* The replica is silent, and its memory of the others is gone. */
+static void fall_silent(struct raft_group *g)
+{
+    raft_group_quiesce_leave(g);
+    mem_free(g->raft);
+    g->raft = NULL;
+    g->ticket_count = 0;
+    g->serving = g->broken = false;
+    g->note_due = true;
+    g->noting_commit = 0;
+    g->leader = 0;
+    raft_group_change_forget(g);
+    raft_group_outbox_drop(g);
+    drop_reads(g);
+    raft_group_read_end(&g->hot);
+    if (!g->core->node->closing) { /* else the requests that wait are freed already */
+        raft_group_confirmed(g, UINT64_MAX, false);
+    }
+    timer_wheel_cancel(&g->core->timers, &g->timer);
+    raft_group_tell_role(g);
+}
+
+void raft_group_begin_later(struct raft_group *g)
+{
+    if (!timer_pending(&g->timer)) {
+        g->timer.fire = timer_fired;
+        core_timer(g->core, &g->timer, AGAIN_US);
+    }
+}
+
+/* Such a message alone does not end a rest: it was on its way, or others are not at rest yet. */
+static bool is_about_appends(const struct raft_in *in)
+{
+    return in->kind == RAFT_IN_RECV &&
+           (in->recv.message->kind == RAFT_APPEND || in->recv.message->kind == RAFT_APPEND_REPLY);
+}
+
+void raft_group_step(struct raft_group *g, struct raft_in *in)
+{
+    bool rested = g->resting;
+
+    ASSERT(!g->stepping && g->raft != NULL);
+    raft_group_quiesce_end(g);
+    g->stepping = true;
+    see_start(g);
+    step_once(g, in);
+    while (g->apply && !g->broken) {
+        g->apply = false;
+        step_once(g, &(struct raft_in){.kind = RAFT_IN_APPLIED, .applied.index = g->commit});
+    }
+    g->stepping = false;
+    if (g->broken) {
+        fall_silent(g);
+        raft_group_begin_later(g);
+        return;
+    }
+    if (!list_empty(&g->asked)) {
+        serve_asked(g);
+    }
+    if (g->tell_start && g->fetched == NULL) {
+        g->tell_start = false;
+        raft_group_start_tell(g);
+    }
+    if (g->wish != NULL || g->hand_to != 0) {
+        raft_group_change_go_on(g);
+    }
+    if (g->raft == NULL || (rested && is_about_appends(in) && raft_group_quiesce_goes_on(g))) {
+        return;
+    }
+    if (in->kind == RAFT_IN_TIME && g->serving) {
+        raft_group_quiesce_look(g);
+    }
+    raft_group_follow_deadline(g);
+}
+
+/* ---- life ---- */
+
+static bool is_in(const uint64_t *members, int count, uint64_t id)
+{
+    for (int i = 0; i < count; i++) {
+        if (members[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum err keep_members(struct raft_group *g, const uint64_t *members, int count)
+{
+    if (!is_in(members, count, g->config.replica_id)) {
+        return OK; /* a leader will tell */
+    }
+    g->first = mem_zalloc(1, sizeof(*g->first));
+    if (g->first == NULL) {
+        return fail(ERR_NOMEM, "the names of replicas");
+    }
+    g->first->count = (uint32_t)count;
+    for (int i = 0; i < count; i++) {
+        g->first->members[i] = (struct raft_member){
+            .replica_id = members[i], .roles = RAFT_VOTER, .priority = i == 0 ? 2 : 1};
+    }
+    return OK;
+}
+
+enum err raft_group_new(const struct raft_group_config *config, struct raft_group **out)
+{
+    struct raft_group *g = mem_zalloc(1, sizeof(*g));
+
+    ASSERT(config->member_count <= RAFT_MEMBER_MAX);
+    if (g == NULL) {
+        return fail(ERR_NOMEM, "a replica");
+    }
+    g->config = *config;
+    g->core = config->core;
+    g->log = config->log;
+    buf_init(&g->made_state, RAFT_GROUP_SNAPSHOT_BYTES_MAX);
+    enum err e = plog_note(g->log).len > 0 ? raft_group_load_hard_state(g)
+                                           : keep_members(g, config->members, config->member_count);
+    if (e != OK) {
+        group_destroy(g);
+        return e;
+    }
+    g->config.members = NULL; /* the caller's */
+    if (config->was_alone) {
+        g->commit = g->noted_commit = plog_bound_last(g->log).index;
+    }
+    map_add(&g->core->groups, raft_group_hash(&g->config.key), &g->link);
+    g->timer.fire = timer_fired;
+    core_timer(g->core, &g->timer, 0);
+    *out = g;
+    return OK;
+}
+
+enum err raft_group_found(struct raft_group *g, const uint64_t *members, int count)
+{
+    struct plog_entry_note known[2];
+
+    ASSERT(count > 0 && count <= RAFT_MEMBER_MAX);
+    if (g->first != NULL || plog_configurations(g->log, known) > 0) {
+        return OK;
+    }
+    TRY(keep_members(g, members, count));
+    if (g->raft != NULL) {
+        fall_silent(g);
+    }
+    raft_group_begin_later(g);
+    return OK;
+}
+
+void raft_group_free(struct raft_group *g)
+{
+    if (g == NULL) {
+        return;
+    }
+    g->freed = true;
+    map_remove(&g->core->groups, &g->link);
+    raft_group_repair_stop(g);
+    fall_silent(g);
+    if (!g->news_waits) {
+        group_destroy(g);
+    } else if (g->core->node->closing) { /* the core's queue still leads over it */
+        list_add_last(&g->core->raft_groups_gone, &g->gone_link);
+    }
+}
+
+void replicas_free(struct core *c)
+{
+    struct list_link *link;
+
+    while ((link = list_take_first(&c->raft_groups_gone)) != NULL) {
+        group_destroy(CONTAINER_OF(link, struct raft_group, gone_link));
+    }
+    while ((link = list_take_first(&c->raft_groups_throttled)) != NULL) {
+        mem_free(CONTAINER_OF(link, struct raft_group_read, throttled_link));
+    }
+    map_deinit(&c->groups);
+}
+
+/* ---- events ---- */
+
+static uint64_t durable_ticket(struct raft_group *g)
+{
+    uint64_t index = plog_durable_index(g->log), ticket = 0;
+    int passed = 0;
+
+    while (passed < g->ticket_count && g->tickets[passed].index <= index &&
+           plog_is_durable(g->log, g->tickets[passed].written)) {
+        ticket = g->tickets[passed++].ticket;
+    }
+    g->ticket_count -= passed;
+    memmove(&g->tickets[0], &g->tickets[passed], (size_t)g->ticket_count * sizeof(g->tickets[0]));
+    return ticket;
+}
+
+void raft_group_log_moved(struct raft_group *g, enum err e)
+{
+    if (e != OK) {
+        if (g->raft != NULL) {
+            fall_silent(g);
+        }
+        raft_group_tell_moved(g, e);
+        raft_group_begin_later(g);
+        return;
+    }
+    if (g->raft == NULL) {
+        raft_group_begin(g);
+        return;
+    }
+    if (g->config.remembers) {
+        note_commit(g);
+    }
+    uint64_t ticket = durable_ticket(g);
+    if (ticket != 0) {
+        raft_group_outbox_open(g, ticket);
+        raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_DURABLE, .durable.ticket = ticket});
+    }
+}
+
+enum err raft_group_append(struct raft_group *g, struct bytes batches, struct plog_appended *out)
+{
+    if (!may_answer(g) || g->hand_to != 0) {
+        return fail(ERR_NOT_LEADER, "another replica leads, or is about to, or none does");
+    }
+    enum err e = plog_append(g->log, batches, (int32_t)g->term, g->core->wall_ms, out);
+    if (e == ERR_IO || e == ERR_NOSPACE) {
+        raft_groups_disk_refuses(g->core);
+    }
+    TRY(e);
+    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_PROPOSE,
+                                         .propose = {plog_bound_last(g->log).index,
+                                                     (uint32_t)batches.len, g->term}});
+    return OK;
+}
+
+/* ---- looking ---- */
+
+struct raft_group_role raft_group_role(const struct raft_group *g)
+{
+    return (struct raft_group_role){.leader = g->leader == 0 ? -1 : replica_node(g->leader),
+                                    .term = (int32_t)g->term,
+                                    .serving = may_answer(g),
+                                    .wants_new_name = g->wants_new_name};
+}

@@ -1,0 +1,306 @@
+/* broker/replica/raft_group_begin.c: a replica begins, with what its log holds.
+ *
+ * WHY        The core wants to be told only what is durable (raft/raft.h, H7). So a replica writes down what it is, waits
+ *            until its log has nothing on its way to the disk, and begins then. The same path leads out of every failure.
+ * DAMAGE     What a replica has called durable, others count on. When its disk has lost some of that and cannot tell how much, it
+ *            begins all the same, but neither votes nor leads before a leader has brought it up to date. What the damage hides
+ *            stays on the disk until there is a leader (group_take.c): it may be the only copy. Where the others are no majority
+ *            without it, the replica stays silent. So do all, when the ends of a majority are damaged at the same start: none can
+ *            tell what had been acknowledged.
+ * FORGOT     A replica that has lost its term and vote never speaks again. When it hears a leader, it wants to be replaced by one
+ *            of another name (broker/partition/reassignment_apply.h); until then its files may be the only copy. So does one that
+ *            lacks a segment: as a leader it would have the others delete theirs.
+ * FIRST      All first members of a new group write the same first entry, which names them: from then on the log knows who
+ *            is in, whatever metadata say later. The first of them is to lead. It asks the others at once, but they may hear
+ *            of the partition later, and what came before is lost. So it asks again, until one answers.
+ */
+#include "broker/replica/raft_group_internal.h"
+#include "broker/replica/replica_id.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/core/node.h"
+
+enum {
+    ELECTION_MS = 450, /* a leader that is cut off gives up within twice that: less than a second */
+    BEAT_MS = 100,
+    WINDOW_BYTES = 2 << 20,
+    WINDOW_MESSAGES = 64,
+    FIRST_TERM = 1,
+    ASK_AGAIN_MS = 5, /* then twice as long each time */
+    LIVES_BITS = 12,  /* of a boot number; the rest are starts of the node */
+};
+
+static const struct raft_options options = {.election_ms = ELECTION_MS,
+                                            .beat_ms = BEAT_MS,
+                                            .append_bytes_max = RAFT_GROUP_APPEND_BYTES,
+                                            .window_bytes = WINDOW_BYTES,
+                                            .window_messages = WINDOW_MESSAGES,
+                                            .commit_at_once = true};
+
+static uint32_t configurations_of(const struct raft_group *g, struct raft_configuration out[2],
+                                  uint64_t index[2])
+{
+    struct plog_entry_note notes[2];
+    int count = plog_configurations(g->log, notes);
+
+    for (int i = 0; i < count; i++) {
+        if (raft_wire_read_configuration(notes[i].payload, &out[i]) != OK) {
+            return (uint32_t)i;
+        }
+        index[i] = notes[i].index;
+    }
+    return (uint32_t)count;
+}
+
+/* What the log holds, and all that was remembered beside it, is on the disk. */
+static bool is_settled(const struct raft_group *g)
+{
+    return (plog_state(g->log) == OK || (g->damaged && plog_end_is_hidden(g->log))) &&
+           plog_durable_index(g->log) == plog_bound_last(g->log).index &&
+           plog_is_durable(g->log, g->note_ticket);
+}
+
+/* Groups of a partition need no more room than they have had; others are moved to more (broker/replica/raft_group.c). */
+static uint32_t room_of(const struct raft_configuration known[2])
+{
+    return MIN(MAX(known[0].count + known[1].count, PARTITION_REPLICA_COUNT_MAX), RAFT_MEMBER_MAX);
+}
+
+void raft_group_ask_to_lead(struct raft_group *g)
+{
+    g->ask_at_ms = raft_group_now_ms(g) + g->ask_pause_ms;
+    g->ask_pause_ms *= 2;
+    if (g->ask_pause_ms > ELECTION_MS) { /* time-outs do the rest */
+        g->ask_at_ms = g->ask_pause_ms = 0;
+    }
+    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CAMPAIGN});
+}
+
+static void start_raft(struct raft_group *g)
+{
+    struct plog_bound first = plog_bound_first(g->log), last = plog_bound_last(g->log);
+    struct raft_configuration known[2] = {0};
+    uint64_t index[2] = {0};
+    uint32_t count = configurations_of(g, known, index);
+    void *memory = mem_alloc(raft_size(room_of(known)));
+
+    if (memory == NULL) {
+        raft_group_begin_later(g);
+        return;
+    }
+    mem_free(g->first);
+    g->first = NULL;
+    g->first_given = false;
+    g->lives++;
+    g->start_index = first.index;
+    /* What a majority has may be more than what is left here. */
+    g->commit = MIN(MAX(MAX(g->commit, g->noted_commit), first.index), last.index);
+    plog_committed_set(g->log, g->commit);
+    g->raft = raft_init(
+        memory,
+        &(struct raft_start){.options = &options,
+                             .log = &raft_group_log_functions,
+                             .context = g,
+                             .replica_id = g->config.replica_id,
+                             .seed = env_random(g->core->env),
+                             .now_ms = raft_group_now_ms(g),
+                             .boot = (uint32_t)g->core->node->starts << LIVES_BITS | g->lives,
+                             .term = g->term,
+                             .vote = g->vote,
+                             .start = {first.index, (uint32_t)first.term},
+                             .last = {last.index, (uint32_t)last.term},
+                             .commit = g->commit,
+                             .damaged = g->damaged,
+                             .configuration = &known[0],
+                             .previous = count > 1 ? &known[1] : &known[0],
+                             .configuration_index = index[0],
+                             .previous_index = count > 1 ? index[1] : index[0],
+                             .member_max = room_of(known)});
+    if (g->config.remembers) {
+        raft_group_commit_moved(g); /* a note on its way was lost, and Raft tells of it once */
+    }
+    g->ask_at_ms = 0;
+    if (g->ask_pause_ms > 0) {
+        raft_group_ask_to_lead(g);
+    } else if (count > 0 && known[0].count == 1 &&
+               known[0].members[0].replica_id == g->config.replica_id) {
+        raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CAMPAIGN}); /* no other to wait for */
+    } else {
+        raft_group_follow_deadline(g);
+    }
+}
+
+/* What a cut needs to know of the log is in memory after this. */
+static void cut_read(struct plog_read *read)
+{
+    struct raft_group_read *r = CONTAINER_OF(read, struct raft_group_read, read);
+    struct raft_group *g = r->group;
+
+    raft_group_read_end(r);
+    g->cut_at = 0;
+    raft_group_begin(g);
+}
+
+static void read_for_cut(struct raft_group *g)
+{
+    if (g->hot.open) {
+        return; /* it is on its way */
+    }
+    g->hot.read.done = cut_read;
+    raft_group_read_begin(g, &g->hot, g->cut_at, 1);
+    if (plog_read_start(&g->hot.read)) {
+        cut_read(&g->hot.read);
+    }
+}
+
+/* The first entry of a new group; a log that has one was interrupted in the middle of this. */
+static enum err name_members(struct raft_group *g, int32_t term)
+{
+    uint8_t memory[RAFT_WIRE_BYTES_MAX];
+    struct plog_entry_note known[2];
+    struct plog_appended at;
+
+    if (g->first == NULL) {
+        return OK;
+    }
+    g->ask_pause_ms = g->first->members[0].replica_id == g->config.replica_id ? ASK_AGAIN_MS : 0;
+    if (plog_configurations(g->log, known) > 0) {
+        return OK;
+    }
+    /* The same bytes on all of them: without a time. */
+    const struct plog_internal entry = {
+        .kind = INTERNAL_CONFIGURATION,
+        .payload = {memory, raft_wire_write_configuration(g->first, memory)},
+        .term = term};
+
+    return plog_append_internal(g->log, &entry, &at);
+}
+
+/* A log without a note has never been a replica among others; one without members may have voted for others. Terms go on after
+ * the epochs that clients have seen. */
+static enum err become_replica(struct raft_group *g)
+{
+    int32_t newest = MAX(plog_bound_last(g->log).term, g->config.epoch);
+
+    TRY(name_members(g, newest == 0 ? FIRST_TERM : newest + 1));
+    g->term = MAX(g->term, (uint32_t)MAX(plog_bound_last(g->log).term, newest));
+    TRY(raft_group_save_hard_state(g, &g->note_ticket));
+    g->first_given = g->first != NULL;
+    g->note_due = false;
+    return OK;
+}
+
+static bool lacks_first(const struct raft_group *g)
+{
+    struct plog_entry_note known[2];
+
+    return g->first != NULL && (!g->first_given || plog_configurations(g->log, known) == 0);
+}
+
+/* ---- what the disk has lost ---- */
+
+/* Are the others a majority without this replica? Then it may forget what it had, and gets it from a leader that they elect. */
+static bool others_suffice(const struct raft_group *g)
+{
+    struct raft_configuration known[2] = {0};
+    uint64_t index[2];
+    int voters = 0;
+
+    if (configurations_of(g, known, index) == 0) {
+        return !g->config.remembers && g->config.node_count > 2;
+    }
+    for (uint32_t i = 0; i < known[0].count; i++) {
+        voters += (known[0].members[i].roles & RAFT_VOTER) != 0;
+    }
+    return !g->config.remembers && voters > 2;
+}
+
+static bool lacks_note(const struct raft_group *g)
+{
+    return plog_note_lost(g->log) ||
+           (plog_note_is_missing(g->log) && !g->config.was_alone && others_suffice(g));
+}
+
+static bool lacks_entries(const struct raft_group *g)
+{
+    return plog_end_is_hidden(g->log) || (g->lives == 0 && plog_end_was_lost(g->log));
+}
+
+/* That must be durable before the log takes entries again, for then its end looks like any other. */
+static enum err note_damage(struct raft_group *g)
+{
+    bool before = g->damaged;
+
+    g->damaged = true;
+    enum err e = raft_group_save_hard_state(g, &g->note_ticket);
+    g->damaged = before || e == OK;
+    return e;
+}
+
+/* A term is noted before anything of it is in the log. So a later one there is a bit that the disk has turned: the checksum of a
+ * batch does not cover its epoch. */
+static bool ends_in_unknown_term(const struct raft_group *g)
+{
+    return plog_bound_last(g->log).term > (int32_t)g->term && others_suffice(g);
+}
+
+static enum err give_up_unknown_term(struct raft_group *g)
+{
+    uint64_t from = plog_run_end(g->log, (int32_t)g->term).index;
+
+    TRY(note_damage(g));
+    enum err e = plog_truncate_index(g->log, from, &g->note_ticket);
+    if (e == ERR_AGAIN) {
+        g->cut_at = from;
+        read_for_cut(g);
+        e = OK;
+    }
+    return e;
+}
+
+/* ---- beginning ---- */
+
+void raft_group_begin(struct raft_group *g)
+{
+    enum err e = OK;
+
+    if (g->fatal) {
+        return;
+    }
+    if (lacks_note(g)) {
+        g->fatal = true; /* it may have voted, and would vote again */
+        g->forgot = plog_is_known(g->log) && others_suffice(g);
+        e = fail(ERR_CORRUPT, "the disk has lost what this replica promised");
+    } else if (g->lives == 0 && plog_file_was_lost(g->log) && others_suffice(g)) {
+        g->fatal = g->forgot = true;
+        e = fail(ERR_CORRUPT,
+                 "a segment is missing, and the other replicas will replace this one. If they lack "
+                 "it too, "
+                 "start again to go on without it");
+    } else if (plog_note(g->log).len == 0 || lacks_first(g)) {
+        e = become_replica(g);
+    } else if (!g->damaged && lacks_entries(g) && others_suffice(g)) {
+        e = note_damage(g);
+    } else if (g->note_due) {
+        e = raft_group_save_hard_state(g, &g->note_ticket);
+        g->note_due = e != OK;
+    } else if (is_settled(g)) {
+        e = raft_group_load_hard_state(g);
+        if (e == OK && g->cut_at != 0) {
+            read_for_cut(g);
+        } else if (e == OK && ends_in_unknown_term(g)) {
+            e = give_up_unknown_term(g);
+        } else if (e == OK) {
+            timer_wheel_cancel(&g->core->timers, &g->timer);
+            start_raft(g);
+        }
+    }
+    if (e != OK) {
+        log_error("a replica cannot begin", "topic=%s partition=%d error=%s: %s",
+                  plog_topic(g->log), g->config.key.partition, err_name(e), err_crumb());
+    }
+    if (g->raft == NULL) {
+        raft_group_begin_later(g);
+    }
+}

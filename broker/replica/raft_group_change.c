@@ -1,0 +1,275 @@
+/* broker/replica/raft_group_change.c: which replicas are members, and which of them leads, changed on request.
+ *
+ * WHY      The Raft core makes one change at a time, and forgets it with the lead or when a new member is too slow. So the
+ *          leader keeps what is wished for, and asks again after each step until the members are so.
+ * LEAD     A replica that hands over takes nothing new, and waits until all it has is committed: then no append that a client
+ *          waits for is left between two leaders. It is handing over until the next one serves.
+ * DISK     A replica whose disk is full or broken can lead, since others make a majority, but takes nothing new. So it hands
+ *          over, and tries again while no other can take it.
+ * OWNER    The partition's core.
+ */
+#include "broker/replica/raft_group_internal.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/core/node.h"
+#include "broker/replica/replica_id.h"
+
+enum {
+    HAND_OVER_MS = 500, /* until what is under way is committed, and then until one has the lead */
+    HAND_TRY_MS = 100,  /* before another one is to take it */
+    DISK_LOOK_US = 500 * 1000,
+};
+
+/* ---- members ---- */
+
+void raft_group_change_forget(struct raft_group *g)
+{
+    mem_free(g->wish);
+    g->wish = NULL;
+    g->hand_to = 0;
+}
+
+/* Members of now and later. */
+static uint32_t count_both(const struct raft_configuration *now,
+                           const struct raft_configuration *wanted)
+{
+    uint32_t count = now->count;
+
+    for (uint32_t i = 0; i < wanted->count; i++) {
+        bool is_in = false;
+        for (uint32_t j = 0; j < now->count; j++) {
+            is_in = is_in || now->members[j].replica_id == wanted->members[i].replica_id;
+        }
+        count += is_in ? 0 : 1;
+    }
+    return count;
+}
+
+enum err raft_group_change(struct raft_group *g, const struct raft_configuration *wanted)
+{
+    struct raft_configuration now;
+
+    if (!g->serving) {
+        return fail(ERR_NOT_LEADER, "only the leader changes the members");
+    }
+    if (!raft_configuration_valid(wanted) || raft_configuration_joint(wanted)) {
+        return fail(ERR_USAGE, "these cannot be the members of a partition");
+    }
+    raft_configuration_get(g->raft, &now);
+    if (raft_configuration_same(g->wish != NULL ? g->wish : &now, wanted)) {
+        return OK;
+    }
+    if (count_both(&now, wanted) > RAFT_MEMBER_MAX) {
+        return fail(ERR_LIMIT, "more than %d replicas, with those that leave", RAFT_MEMBER_MAX);
+    }
+    bool other = g->wish != NULL;
+    if (!other && (g->wish = mem_zalloc(1, sizeof(*g->wish))) == NULL) {
+        return fail(ERR_NOMEM, "the names of replicas");
+    }
+    *g->wish = *wanted;
+    if (other) {
+        raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CANCEL});
+    } else {
+        raft_group_change_go_on(g);
+    }
+    return OK;
+}
+
+void raft_group_wish(struct raft_group *g, struct raft_configuration *wanted)
+{
+    ASSERT(g->wish == NULL);
+    g->wish = wanted;
+}
+
+void raft_group_change_ended(struct raft_group *g, enum raft_reason reason)
+{
+    if (reason == RAFT_NOT_CAUGHT_UP) {
+        log_warn("a new replica does not catch up, it is tried again", "topic=%s partition=%d",
+                 plog_topic(g->log), g->config.key.partition);
+    }
+    raft_group_tell_moved(g, OK);
+}
+
+/* The next change, when the one before has ended. */
+static void change(struct raft_group *g)
+{
+    struct raft_configuration now;
+    struct raft_view v;
+
+    raft_view(g->raft, &v);
+    if (!g->serving || v.changing || v.joint || !v.configuration_committed || v.transferring) {
+        return;
+    }
+    raft_configuration_get(g->raft, &now);
+    if (raft_configuration_same(&now, g->wish)) {
+        mem_free(g->wish);
+        g->wish = NULL;
+        raft_group_tell_moved(g, OK);
+        return;
+    }
+    struct raft_configuration target = *g->wish; /* the wish may go during the step */
+    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CHANGE, .change.target = &target});
+}
+
+static void read_members(const struct raft_group *g, struct raft_configuration *out)
+{
+    struct plog_entry_note newest[2];
+
+    if (g->raft != NULL) {
+        raft_configuration_get(g->raft, out);
+    } else if (plog_configurations(g->log, newest) == 0 ||
+               raft_wire_read_configuration(newest[0].payload, out) != OK) {
+        out->count = 0;
+    }
+}
+
+void raft_group_members(const struct raft_group *g, struct raft_configuration *out, bool *settled)
+{
+    struct raft_view v = {.changing = true};
+
+    if (g->raft != NULL) {
+        raft_view(g->raft, &v);
+    }
+    read_members(g, out);
+    *settled = !v.changing && !v.joint && v.configuration_committed && g->wish == NULL;
+}
+
+/* ---- the lead ---- */
+
+static bool is_better(const struct raft_group *g, const struct raft_peer_view *a,
+                      const struct raft_peer_view *b)
+{
+    if (b->replica_id == 0 || b->replica_id == g->hand_missed) {
+        return true;
+    }
+    if (a->replica_id == g->hand_missed) {
+        return false;
+    }
+    return a->match != b->match ? a->match > b->match : a->heard_at_ms > b->heard_at_ms;
+}
+
+static uint64_t best_other(const struct raft_group *g)
+{
+    struct raft_peer_view p, best = {0};
+
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        if ((p.roles & RAFT_VOTER) != 0 && is_better(g, &p, &best) &&
+            peers_is_alive(g->core, replica_node(p.replica_id))) {
+            best = p;
+        }
+    }
+    return best.replica_id;
+}
+
+void raft_group_transfer_leadership(struct raft_group *g, uint64_t to)
+{
+    if (!g->serving || g->hand_to != 0 || to == g->config.replica_id) {
+        return;
+    }
+    g->hand_to_any = to == 0;
+    g->hand_missed = 0;
+    g->hand_to = to != 0 ? to : best_other(g);
+    g->hand_until_ms = raft_group_now_ms(g) + HAND_OVER_MS;
+    if (g->hand_to != 0) {
+        raft_group_change_go_on(g);
+    }
+}
+
+/* A leader serves when an entry of its term is committed. Until then it may need this replica for a majority. */
+static bool other_serves(const struct raft_group *g)
+{
+    return g->leader != 0 && plog_term_at(g->log, g->commit) == (int32_t)g->term;
+}
+
+bool raft_group_is_handing_over(const struct raft_group *g)
+{
+    return g->hand_to != 0 ||
+           (g->raft != NULL && !g->serving && !other_serves(g) && best_other(g) != 0);
+}
+
+bool raft_group_lead_is_open(const struct raft_group *g)
+{
+    bool is_unknown = g->raft != NULL && g->leader == 0 && best_other(g) != 0;
+
+    return g->hand_to != 0 || is_unknown ||
+           (g->leader == g->config.replica_id && !raft_group_role(g).serving);
+}
+
+void raft_group_transfer_leadership_ended(struct raft_group *g, enum raft_reason reason)
+{
+    if (reason == RAFT_NOT_CAUGHT_UP && g->hand_to_any && raft_group_now_ms(g) < g->hand_until_ms) {
+        g->hand_missed = g->hand_to;
+        return; /* after this step another one is to take it */
+    }
+    if (reason != RAFT_DONE && reason != RAFT_LOST) {
+        log_info("the lead stays where it is", "topic=%s partition=%d reason=%s",
+                 plog_topic(g->log), g->config.key.partition, raft_reason_name(reason));
+    }
+    g->hand_to = 0;
+    raft_group_tell_moved(g, OK);
+}
+
+static void hand_over(struct raft_group *g)
+{
+    struct raft_view v;
+
+    raft_view(g->raft, &v);
+    if (v.transferring) {
+        return;
+    }
+    if (v.commit == v.last.index) {
+        g->hand_to = g->hand_to_any ? best_other(g) : g->hand_to;
+        raft_group_step(g,
+                        &(struct raft_in){
+                            .kind = RAFT_IN_TRANSFER,
+                            .transfer = {g->hand_to, g->hand_to_any ? HAND_TRY_MS : HAND_OVER_MS}});
+    } else if (raft_group_now_ms(g) >= g->hand_until_ms) {
+        raft_group_transfer_leadership_ended(g, RAFT_NOT_CAUGHT_UP);
+    }
+}
+
+/* ---- a disk that takes nothing ---- */
+
+static void leave_disk(struct timer *t)
+{
+    struct core *c = CONTAINER_OF(t, struct core, raft_groups_timer);
+    bool leads = false;
+
+    map_for_each(&c->groups, link)
+    {
+        struct raft_group *g = CONTAINER_OF(link, struct raft_group, link);
+
+        if (g->serving && plog_state(g->log) != OK) {
+            leads = true;
+            raft_group_transfer_leadership(g, 0);
+        }
+    }
+    if (leads) {
+        core_timer(c, t, DISK_LOOK_US);
+    }
+}
+
+void raft_groups_disk_refuses(struct core *c)
+{
+    if (c->groups.len > 0 && !timer_pending(&c->raft_groups_timer)) {
+        c->raft_groups_timer.fire = leave_disk; /* not inside the append that was refused */
+        core_timer(c, &c->raft_groups_timer, 0);
+    }
+}
+
+/* ---- both ---- */
+
+void raft_group_change_go_on(struct raft_group *g)
+{
+    if (g->changing || g->fetched != NULL) {
+        return; /* at the end of a step that was made here, or that sends what was read for it */
+    }
+    g->changing = true;
+    if (g->hand_to != 0) {
+        hand_over(g);
+    } else if (g->wish != NULL) {
+        change(g);
+    }
+    g->changing = false;
+}

@@ -1,0 +1,135 @@
+/* broker/replica/raft_group_log.c: the log as the Raft core wants to see it.
+ *
+ * WHY      The core asks for the place of entries, and at once for a message with them: what was read for the question is
+ *          kept for the message.
+ * TERMS    A batch of before there were replicas has epoch 0, which counts as term 1 (storage/plog_raft.h).
+ */
+#include "broker/replica/raft_group_internal.h"
+
+static uint32_t term_at(const void *context, uint64_t index)
+{
+    const struct raft_group *g = context;
+
+    return (uint32_t)plog_term_at(g->log, index);
+}
+
+static struct raft_bound run_end(const void *context, uint32_t term_max)
+{
+    const struct raft_group *g = context;
+    struct plog_bound b = plog_run_end(g->log, (int32_t)term_max);
+
+    return (struct raft_bound){b.index, (uint32_t)b.term};
+}
+
+static uint64_t internal_index(const void *context)
+{
+    const struct raft_group *g = context;
+
+    return plog_bound_last(g->log).index + 1;
+}
+
+/* ---- walking ---- */
+
+enum err raft_group_walk_next(struct raft_group_walk *w)
+{
+    TRY(batch_next(&w->rest, &w->entry));
+    if (batch_is_internal(&w->entry.header)) {
+        w->delta++;
+    }
+    w->at.index = (uint64_t)(batch_next_offset(&w->entry.header) + w->delta);
+    w->at.term = (uint32_t)MAX(w->entry.header.leader_epoch, 1);
+    return OK;
+}
+
+/* ---- reading ---- */
+
+void raft_group_read_end(struct raft_group_read *r)
+{
+    if (r->open) {
+        plog_read_release(&r->read);
+        r->open = false;
+    }
+}
+
+void raft_group_read_begin(struct raft_group *g, struct raft_group_read *r, uint64_t after,
+                           uint32_t bytes_max)
+{
+    void (*done)(struct plog_read *) = r->read.done;
+
+    raft_group_read_end(r);
+    r->group = g;
+    r->after = after;
+    r->bytes_max = bytes_max;
+    r->read = (struct plog_read){.log = g->log,
+                                 .entries = true,
+                                 .after = after,
+                                 .bytes_max = bytes_max,
+                                 .first_whole = true,
+                                 .done = done};
+    r->open = true;
+}
+
+/* One more entry of the span; false: it must end before it. */
+static bool span_add(struct raft_span *s, struct raft_bound at, uint32_t bytes)
+{
+    if (s->run_count == 0 || s->runs[s->run_count - 1].term != at.term) {
+        if (s->run_count == RAFT_RUN_MAX) {
+            return false;
+        }
+        s->run_count++;
+    }
+    s->runs[s->run_count - 1] = at;
+    s->bytes += bytes;
+    return true;
+}
+
+enum raft_read raft_group_span(struct raft_group_read *r, struct raft_span *out)
+{
+    const struct plog *log = r->read.log;
+    struct raft_group_walk w = {.delta = (int64_t)r->after - plog_offset_at(log, r->after)};
+    int configurations = 0;
+
+    *out = (struct raft_span){0};
+    if (r->read.err != OK) {
+        return r->read.err == ERR_NOT_FOUND ? RAFT_READ_GONE : RAFT_READ_NONE;
+    }
+    for (int i = 0; i < r->read.range_count; i++) {
+        w.rest = r->read.ranges[i].at;
+        while (raft_group_walk_next(&w) == OK) {
+            configurations += batch_is_internal(&w.entry.header) ? 1 : 0;
+            if (configurations > RAFT_GROUP_CONFIGURATIONS ||
+                !span_add(out, w.at, (uint32_t)w.entry.bytes.len)) {
+                return RAFT_READ_READY;
+            }
+        }
+    }
+    return out->run_count == 0 ? RAFT_READ_NONE : RAFT_READ_READY;
+}
+
+static enum raft_read after(const void *context, uint64_t prev, uint32_t bytes_max,
+                            struct raft_span *out)
+{
+    struct raft_group *g = (struct raft_group *)(uintptr_t)context; /* what is read is kept there */
+
+    if (g->broken) {
+        return RAFT_READ_COLD; /* the log lacks what the core has decided: nothing is read or sent any more */
+    }
+    if (prev < plog_bound_first(g->log).index) {
+        return RAFT_READ_GONE;
+    }
+    if (raft_group_throttle_is_at(g, prev)) {
+        return RAFT_READ_COLD; /* so it is asked for by name */
+    }
+    if (!g->hot.open || g->hot.after != prev) {
+        raft_group_read_begin(g, &g->hot, prev, bytes_max);
+        g->hot.read.at_once = true;
+        (void)plog_read_start(&g->hot.read);
+        if (g->hot.read.err != OK && g->hot.read.err != ERR_NOT_FOUND) {
+            raft_group_read_end(&g->hot); /* there is no memory now, or only the disk knows */
+            return RAFT_READ_COLD;
+        }
+    }
+    return raft_group_span(&g->hot, out);
+}
+
+const struct raft_log raft_group_log_functions = {term_at, run_end, internal_index, after};

@@ -1,0 +1,448 @@
+/* broker/replica/raft_group_out.c: what the Raft core wants done.
+ *
+ * TICKETS  The core waits for numbers, the log knows ends and the store tickets of its own; a table of RAFT_GROUP_TICKETS rows
+ *          leads from one to the other. What a cut takes away is not waited for any more.
+ * FAILURE  An action cannot fail softly: the core has decided already. So when the log does not take it, nothing of the step
+ *          leaves any more, and the replica begins anew (raft_group_begin()).
+ */
+#include "broker/replica/raft_group_internal.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/core/node.h"
+#include "broker/replica/replica_id.h"
+#include "protocol/wire.h"
+
+enum {
+    NOTE_VERSION = 1,
+    NOTE_VERSION_DAMAGED = 2, /* the same fields; a build that does not know it stays silent */
+    NOTE_BYTES = 29,
+    HEAVY_BYTES =
+        32
+        << 10, /* a message with so much makes its group's appends go by the lane of large ones ... */
+    CHOKES = 32,
+    HEAVY_MS = 1000, /* ... for so long: one lane would overtake the other */
+};
+
+/* ---- what must be durable ---- */
+
+static void broken(struct raft_group *g, const char *what, enum err e)
+{
+    if (!g->broken && g->cut_at == 0) {
+        log_error("a replica cannot do what was decided",
+                  "topic=%s partition=%d what=\"%s\" error=%s: %s", plog_topic(g->log),
+                  g->config.key.partition, what, err_name(e), err_text(e));
+    }
+    g->broken = true;
+}
+
+/* Up to `index` of the log, and what the store gave `written` for. */
+static void give_ticket(struct raft_group *g, uint64_t index, uint64_t written)
+{
+    struct raft_group_ticket *t;
+
+    if (g->ticket_count == RAFT_GROUP_TICKETS) {
+        t = &g->tickets[RAFT_GROUP_TICKETS - 1];
+    } else {
+        t = &g->tickets[g->ticket_count++];
+        *t = (struct raft_group_ticket){0};
+    }
+    t->ticket = ++g->ticket;
+    t->index = MAX(t->index, index);
+    t->written = MAX(t->written, written);
+    raft_ticket(g->raft, t->ticket);
+}
+
+static void cut_tickets(struct raft_group *g, uint64_t from)
+{
+    for (int i = 0; i < g->ticket_count; i++) {
+        g->tickets[i].index = MIN(g->tickets[i].index, from);
+    }
+}
+
+enum err raft_group_save_hard_state(struct raft_group *g, uint64_t *ticket)
+{
+    uint8_t memory[NOTE_BYTES];
+    struct wire_writer w = wire_writer_of(memory, sizeof(memory));
+
+    wire_put_u8(&w, g->damaged ? NOTE_VERSION_DAMAGED : NOTE_VERSION);
+    wire_put_u64(&w, g->config.replica_id);
+    wire_put_u32(&w, g->term);
+    wire_put_u64(&w, g->vote);
+    wire_put_u64(&w, MAX(g->noted_commit, g->noting_commit));
+    return plog_note_set(g->log, (struct bytes){memory, sizeof(memory)}, ticket);
+}
+
+enum err raft_group_load_hard_state(struct raft_group *g)
+{
+    struct wire_reader r = wire_reader_of(plog_note(g->log));
+    uint8_t version = wire_u8(&r);
+    uint64_t id = wire_u64(&r);
+
+    g->term = wire_u32(&r);
+    g->vote = wire_u64(&r);
+    g->noted_commit = wire_u64(&r);
+    g->damaged = version == NOTE_VERSION_DAMAGED;
+    if (r.err != OK || (version != NOTE_VERSION && !g->damaged) || id != g->config.replica_id) {
+        return fail(ERR_CORRUPT, "the log of partition %d is another replica's",
+                    g->config.key.partition);
+    }
+    return OK;
+}
+
+static void hard_state(struct raft_group *g, const struct raft_out *out)
+{
+    uint64_t written = 0;
+
+    g->term = out->hard_state.term;
+    g->vote = out->hard_state.vote;
+    g->ask_at_ms = g->ask_pause_ms = 0; /* enough of the others are there */
+    enum err e = raft_group_save_hard_state(g, &written);
+    if (e != OK) {
+        broken(g, "remember its vote", e);
+    }
+    give_ticket(g, 0, written);
+}
+
+/* The part of the message's entries that follows the boundary `from`. */
+static enum err part_after(const struct raft_group *g, uint64_t from, struct bytes *out)
+{
+    struct raft_group_walk w = {.rest = g->body, .delta = g->body_delta};
+
+    *out = g->body;
+    if (g->body_prev == from) {
+        return OK;
+    }
+    while (raft_group_walk_next(&w) == OK) {
+        *out = w.rest;
+        if (w.at.index >= from) {
+            return w.at.index == from && w.rest.len > 0
+                       ? OK
+                       : fail(ERR_MALFORMED, "no entry ends at %" PRIu64, from);
+        }
+    }
+    return fail(ERR_MALFORMED, "its entries end before %" PRIu64, from);
+}
+
+static enum err append_entries(struct raft_group *g, const struct raft_out *out)
+{
+    int64_t now_ms = g->core->wall_ms;
+    struct plog_appended at;
+    struct bytes entries;
+
+    if (out->append.source == RAFT_ENTRY_MESSAGE) {
+        TRY(part_after(g, out->append.from, &entries));
+        return plog_append_copy(g->log, entries, now_ms, &at);
+    }
+
+    uint8_t memory[RAFT_WIRE_BYTES_MAX];
+    struct plog_internal entry = {.kind = INTERNAL_TERM_START,
+                                  .payload = {memory, 0},
+                                  .term = (int32_t)out->append.last.term,
+                                  .wall_ms = now_ms};
+
+    if (out->append.source == RAFT_ENTRY_CONFIGURATION) {
+        entry.kind = INTERNAL_CONFIGURATION;
+        entry.payload.len = raft_wire_write_configuration(out->append.configuration, memory);
+    }
+    return plog_append_internal(g->log, &entry, &at);
+}
+
+static void append(struct raft_group *g, const struct raft_out *out)
+{
+    uint64_t written = 0;
+    enum err e = OK;
+
+    raft_group_read_end(&g->hot);
+    if (out->append.truncate) {
+        e = plog_truncate_index(g->log, out->append.from, &written);
+        g->cut_at = e == ERR_AGAIN ? out->append.from : 0;
+        cut_tickets(g, out->append.from);
+    }
+    if (e == OK && out->append.source != RAFT_ENTRY_PROPOSAL) { /* that one is in the log already */
+        e = append_entries(g, out);
+    }
+    if (e != OK) {
+        broken(g, "append", e);
+    } else {
+        ASSERT(plog_bound_last(g->log).index == out->append.last.index);
+    }
+    give_ticket(g, out->append.last.index, written);
+}
+
+static void install(struct raft_group *g, const struct raft_snapshot *s)
+{
+    uint8_t memory[RAFT_WIRE_BYTES_MAX];
+    size_t len = raft_wire_write_configuration(&s->configuration, memory);
+    uint64_t written = 0;
+    const struct plog_origin origin = {.offset = (int64_t)(s->bound.index - s->delta),
+                                       .index = s->bound.index,
+                                       .term = (int32_t)s->bound.term,
+                                       .log_start = (int64_t)s->log_start,
+                                       .configuration = {memory, len},
+                                       .configuration_index = s->configuration_index,
+                                       .producers = g->body};
+
+    raft_group_read_end(&g->hot);
+    enum err e = plog_reset(g->log, &origin, &written);
+    cut_tickets(g, 0);
+    if (e != OK) {
+        broken(g, "take a leader's snapshot", e);
+    }
+    give_ticket(g, 0, written);
+}
+
+/* ---- messages ---- */
+
+void raft_group_outbox_drop(struct raft_group *g)
+{
+    struct list_link *link;
+
+    while ((link = list_take_first(&g->outbox)) != NULL) {
+        mem_free(CONTAINER_OF(link, struct raft_group_letter, link));
+    }
+}
+
+static struct peer_message addressed(const struct raft_group *g, int32_t node, struct bytes head)
+{
+    return (struct peer_message){.node = node,
+                                 .kind = PEER_RAFT,
+                                 .group = g->config.key.topic_id,
+                                 .partition = g->config.key.partition,
+                                 .head = head};
+}
+
+void raft_group_outbox_open(struct raft_group *g, uint64_t ticket)
+{
+    struct list_link *link;
+
+    while ((link = list_first(&g->outbox)) != NULL) {
+        struct raft_group_letter *l = CONTAINER_OF(link, struct raft_group_letter, link);
+        struct peer_message m = addressed(g, l->node, (struct bytes){l->head, l->len});
+
+        if (l->ticket > ticket) {
+            return;
+        }
+        (void)peers_send(g->core, PEER_CONTROL, &m); /* lost, as messages may be */
+        list_remove(&g->outbox, link);
+        mem_free(l);
+    }
+}
+
+/* What waits has no entries: appends are never gated once their term is durable, and lost before. */
+static void keep(struct raft_group *g, const struct peer_message *m, uint64_t ticket)
+{
+    struct raft_group_letter *l = mem_zalloc(1, sizeof(*l) + m->head.len);
+
+    if (l == NULL || m->body_count > 0) {
+        mem_free(l);
+        return;
+    }
+    l->ticket = ticket;
+    l->node = m->node;
+    l->len = m->head.len;
+    memcpy(l->head, m->head.at, m->head.len);
+    if (g->outbox.len == RAFT_GROUP_OUTBOX_MAX) {
+        mem_free(CONTAINER_OF(list_take_first(&g->outbox), struct raft_group_letter, link));
+    }
+    list_add_last(&g->outbox, &l->link);
+}
+
+/* The entries that a message announces: what was shown to the core last, or what it had fetched. */
+static int entries_of(struct raft_group *g, const struct raft_message_append *a,
+                      struct bytes body[PLOG_READ_RANGES], int64_t *delta)
+{
+    const struct raft_group_read *r =
+        g->fetched != NULL && g->fetched->after == a->prev.index ? g->fetched : &g->hot;
+    uint32_t left = a->span.bytes;
+    int count = 0;
+
+    *delta = (int64_t)a->prev.index - plog_offset_at(g->log, a->prev.index);
+    if (left == 0) {
+        return 0;
+    }
+    ASSERT(r->open && r->after == a->prev.index);
+    for (int i = 0; i < r->read.range_count && left > 0; i++) {
+        body[count] = bytes_slice(r->read.ranges[i].at, 0, left);
+        left -= (uint32_t)body[count].len;
+        count++;
+    }
+    ASSERT(left == 0);
+    return count;
+}
+
+static enum peer_lane lane_of(struct raft_group *g, const struct raft_message *m, size_t bytes)
+{
+    uint64_t now_ms = g->core->now_us / 1000;
+
+    if (m->kind == RAFT_SNAPSHOT) {
+        return PEER_BULK;
+    }
+    if (bytes >= HEAVY_BYTES) {
+        g->heavy_ms = now_ms + HEAVY_MS;
+    }
+    return m->kind == RAFT_APPEND && now_ms < g->heavy_ms ? PEER_BULK : PEER_CONTROL;
+}
+
+static uint32_t choke_of(const struct raft_message *m)
+{
+    return 1U << (uint32_t)replica_node(m->to) % CHOKES;
+}
+
+/* Entries whose predecessors found no room on the way would be refused one by one, each with a new beginning: none is sent
+ * until the core asks that follower again where it is. */
+static void send_now(struct raft_group *g, const struct raft_message *message, enum peer_lane lane,
+                     const struct peer_message *m)
+{
+    if (m->body_count == 0) {
+        g->choked &= ~choke_of(message);
+    } else if ((g->choked & choke_of(message)) != 0) {
+        return;
+    }
+    if (peers_send(g->core, lane, m) != OK && m->body_count > 0) {
+        g->choked |= choke_of(message);
+    }
+}
+
+static void deliver(struct raft_group *g, const struct raft_out *out)
+{
+    const struct raft_message *message = &out->send.message;
+    uint8_t head[RAFT_WIRE_BYTES_MAX];
+    struct bytes body[PLOG_READ_RANGES];
+    struct raft_wire_note note = {0};
+    struct peer_message m = addressed(g, replica_node(message->to), BYTES_NULL);
+    size_t bytes = 0;
+
+    if (message->kind == RAFT_APPEND) {
+        m.body_count = entries_of(g, &message->append, body, &note.delta);
+        bytes = message->append.span.bytes;
+    } else if (message->kind == RAFT_SNAPSHOT) {
+        body[0] = buf_view(&g->made_state);
+        m.body_count = body[0].len > 0 ? 1 : 0;
+    }
+    m.body = body;
+    m.head = (struct bytes){head, raft_wire_write(message, &note, head)};
+    if (out->send.after_ticket != 0) {
+        keep(g, &m, out->send.after_ticket);
+    } else {
+        send_now(g, message, lane_of(g, message, bytes), &m);
+    }
+}
+
+/* ---- the rest ---- */
+
+static void role(struct raft_group *g, const struct raft_out *out)
+{
+    g->term = MAX(g->term, out->role.term);
+    g->leader = out->role.leader;
+    g->serving = false;
+    if (out->role.role == RAFT_FOLLOWER || out->role.role == RAFT_HALTED) {
+        raft_group_change_forget(g);
+    }
+    g->core->stats.elections += out->role.role == RAFT_CANDIDATE;
+    g->core->stats.elections_won += out->role.role == RAFT_LEADER;
+    raft_group_tell_role(g);
+}
+
+/* It has all again that it may have promised. If the note cannot be written now, it catches up once more after its next start. */
+static void unfenced(struct raft_group *g)
+{
+    uint64_t written;
+
+    g->damaged = false;
+    (void)raft_group_save_hard_state(g, &written);
+}
+
+/* Answered after the step; after 0 bytes: with a snapshot. */
+static void ask(struct raft_group *g, uint64_t to, uint64_t after, uint32_t bytes_max)
+{
+    struct raft_group_read *r = mem_zalloc(1, sizeof(*r));
+
+    if (r == NULL) {
+        broken(g, "read for a follower", ERR_NOMEM); /* who asks waits for an answer */
+        return;
+    }
+    r->to = to;
+    r->after = after;
+    r->bytes_max = bytes_max;
+    list_add_last(&g->asked, &r->link);
+}
+
+/* The log is not what the core takes it for: nothing of this step counts any more. */
+static void ignore(struct raft_group *g, const struct raft_out *out)
+{
+    if (out->kind == RAFT_OUT_HARD_STATE || out->kind == RAFT_OUT_APPEND ||
+        out->kind == RAFT_OUT_INSTALL) {
+        give_ticket(g, 0, 0);
+    }
+}
+
+void raft_group_execute(struct raft_group *g, const struct raft_out *out)
+{
+    if (g->broken) {
+        ignore(g, out);
+        return;
+    }
+    switch (out->kind) {
+    case RAFT_OUT_ROLE:
+        role(g, out);
+        break;
+    case RAFT_OUT_HARD_STATE:
+        hard_state(g, out);
+        break;
+    case RAFT_OUT_APPEND:
+        append(g, out);
+        break;
+    case RAFT_OUT_INSTALL:
+        install(g, out->install.snapshot);
+        break;
+    case RAFT_OUT_SEND:
+        deliver(g, out);
+        break;
+    case RAFT_OUT_FETCH:
+        ask(g, out->fetch.to, out->fetch.after, out->fetch.bytes_max);
+        break;
+    case RAFT_OUT_SNAPSHOT:
+        ask(g, out->snapshot.to, 0, 0);
+        break;
+    case RAFT_OUT_COMMIT:
+        g->commit = out->commit.index;
+        plog_committed_set(g->log, g->commit);
+        g->apply = !g->serving;
+        raft_group_commit_moved(g);
+        break;
+    case RAFT_OUT_BARRIER:
+        raft_group_confirmed(g, out->barrier.ticket, out->barrier.ok);
+        break;
+    case RAFT_OUT_SERVE:
+        g->serving = g->tell_start = true;
+        g->serve_from = g->commit;
+        raft_group_tell_role(g);
+        break;
+    case RAFT_OUT_SUSPECT:
+        log_error("a replica has lost what it had called durable", "topic=%s partition=%d node=%d",
+                  plog_topic(g->log), g->config.key.partition,
+                  replica_node(out->suspect.replica_id));
+        break;
+    case RAFT_OUT_FATAL:
+        log_error("replicas contradict each other: this one is silent from now on",
+                  "topic=%s partition=%d reason=\"%s\"", plog_topic(g->log),
+                  g->config.key.partition, out->fatal.why);
+        g->fatal = true;
+        break;
+    case RAFT_OUT_CONFIGURATION:
+        raft_group_tell_moved(g, OK);
+        break;
+    case RAFT_OUT_CHANGE:
+        raft_group_change_ended(g, out->change.reason);
+        break;
+    case RAFT_OUT_TRANSFER:
+        raft_group_transfer_leadership_ended(g, out->transfer.reason);
+        break;
+    case RAFT_OUT_UNFENCED:
+        unfenced(g);
+        break;
+    case RAFT_OUT_REFUSED:
+        break;
+    }
+}

@@ -1,0 +1,221 @@
+/* broker/replica/raft_group_quiesce.c: replicas in which nothing happens cost nothing.
+ *
+ * WHY       A leader must be heard all the time, or the others elect a new one; with thousands of idle partitions that is most
+ *           of what a node does. But nodes hear each other anyway (broker/peers/peers.h).
+ * HOW       When all that are there have everything, durable and committed, the leader asks them to rest; when all have said
+ *           that they do, it rests as well. Then none sends, and none misses the leader: as long as its node is alive.
+ * CLOCK     For a resting replica time stands still. So when it goes on, it heard of the others a moment ago, and nobody
+ *           campaigns for the silence.
+ * ENDS      With anything that happens to the replica: an append, a vote, a node that comes or goes (a follower looks at its
+ *           leader's alone). Should a message be lost or a leader fall silent on a live node, the leader asks again after
+ *           AGAIN_US, and a follower that hears nothing campaigns after PATIENCE_US. Safety never depends on any of it.
+ * NOT       The metadata log: it is one, and operators look at its beats.
+ * BYTES     u8 enum rest_word, u32 term, u64 index
+ */
+#include "broker/replica/raft_group_internal.h"
+
+#include "broker/core/node.h"
+#include "broker/replica/replica_id.h"
+#include "protocol/wire.h"
+
+enum {
+    IDLE_MS = 2000, /* without an append, before a leader asks */
+    AGAIN_US = 60 * 1000 * 1000,
+    PATIENCE_US = 180 * 1000 * 1000,
+    TOGETHER_US = 4 * 1000 * 1000, /* rests end at multiples of it, so that many share a frame */
+    WORD_BYTES = 13,
+};
+
+enum rest_word { REST = 1, RESTING = 2, GO_ON = 3 };
+
+static void say(const struct raft_group *g, int32_t node, enum rest_word word,
+                const struct raft_view *v)
+{
+    uint8_t head[WORD_BYTES];
+    struct wire_writer w = wire_writer_of(head, sizeof(head));
+
+    wire_put_u8(&w, (uint8_t)word);
+    wire_put_u32(&w, v->term);
+    wire_put_u64(&w, v->last.index);
+    /* One that is lost is said again, or missed by nobody. */
+    (void)peers_send(g->core, PEER_CONTROL,
+                     &(struct peer_message){.node = node,
+                                            .kind = PEER_REST,
+                                            .group = g->config.key.topic_id,
+                                            .partition = g->config.key.partition,
+                                            .head = {head, sizeof(head)}});
+}
+
+/* ---- who may ---- */
+
+static bool is_settled(const struct raft_group *g, const struct raft_view *v)
+{
+    return !g->config.remembers && v->commit == v->last.index && v->durable == v->last.index &&
+           !v->fenced && list_empty(&g->outbox) && list_empty(&g->reading) &&
+           plog_state(g->log) == OK;
+}
+
+static bool follower_may(const struct raft_group *g, const struct raft_view *v, int32_t leader)
+{
+    return v->role == RAFT_FOLLOWER && v->leader != 0 && replica_node(v->leader) == leader &&
+           is_settled(g, v) && peers_is_alive(g->core, leader);
+}
+
+/* `all`: the members that must rest with it, one bit for each. */
+static bool leader_may(const struct raft_group *g, const struct raft_view *v, uint32_t *all)
+{
+    struct raft_peer_view p;
+    int voters = 1, there = 1;
+
+    *all = 0;
+    if (v->role != RAFT_LEADER || !v->serving || v->changing || v->joint || v->transferring ||
+        !v->configuration_committed || g->wish != NULL || g->hand_to != 0 || !is_settled(g, v)) {
+        return false;
+    }
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        bool alive = peers_is_alive(g->core, replica_node(p.replica_id));
+
+        if (p.roles == 0 || (alive && (p.state != RAFT_REPLICATE || p.match != v->last.index ||
+                                       p.durable != v->last.index))) {
+            return false;
+        }
+        voters += (p.roles & RAFT_VOTER) != 0;
+        there += (p.roles & RAFT_VOTER) != 0 && alive;
+        *all |= alive ? 1U << i : 0;
+    }
+    return there * 2 > voters;
+}
+
+/* ---- resting ---- */
+
+static void time_came(struct timer *t)
+{
+    struct raft_group *g = CONTAINER_OF(t, struct raft_group, timer);
+
+    raft_group_quiesce_end(g);
+    if (g->serving) {
+        raft_group_quiesce_look(g); /* now, with the others, and not at its next beat */
+    }
+    raft_group_follow_deadline(g);
+}
+
+static void rest(struct raft_group *g, uint64_t wait_us)
+{
+    g->resting = true;
+    g->rest_from_ms = g->core->now_us / US_PER_MS;
+    timer_wheel_cancel(&g->core->timers, &g->timer);
+    g->timer.fire = time_came;
+    wait_us += env_random(g->core->env) % (wait_us / 2);
+    core_timer(g->core, &g->timer, wait_us - (g->core->now_us + wait_us) % TOGETHER_US);
+}
+
+void raft_group_quiesce_end(struct raft_group *g)
+{
+    if (g->resting) {
+        g->resting = false;
+        g->rested_ms += g->core->now_us / US_PER_MS - g->rest_from_ms;
+        timer_wheel_cancel(&g->core->timers, &g->timer);
+        if (g->serving) {
+            raft_group_tell_moved(g, OK); /* followers may fall behind again */
+        }
+    }
+}
+
+bool raft_group_quiesce_goes_on(struct raft_group *g)
+{
+    struct raft_view v;
+    uint32_t all;
+
+    raft_view(g->raft, &v);
+    if (v.role == RAFT_LEADER
+            ? leader_may(g, &v, &all) && (all & ~g->rest_said) == 0 && v.last.index == g->rest_index
+            : follower_may(g, &v, replica_node(v.leader))) {
+        rest(g, v.role == RAFT_LEADER ? AGAIN_US : PATIENCE_US);
+        return true;
+    }
+    return false;
+}
+
+/* ---- a leader asks ---- */
+
+void raft_group_quiesce_look(struct raft_group *g)
+{
+    struct raft_peer_view p;
+    struct raft_view v;
+    uint64_t now = raft_group_now_ms(g);
+    uint32_t all;
+
+    raft_view(g->raft, &v);
+    if (v.last.index != g->rest_index) {
+        g->rest_index = v.last.index;
+        g->idle_from_ms = now;
+    }
+    g->rest_said = 0;
+    if (now - g->idle_from_ms < IDLE_MS || !leader_may(g, &v, &all)) {
+        return;
+    }
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        if ((all >> i & 1) != 0) {
+            say(g, replica_node(p.replica_id), REST, &v);
+        }
+    }
+}
+
+/* The others would wait for a leader that is silent. */
+void raft_group_quiesce_leave(struct raft_group *g)
+{
+    struct raft_peer_view p;
+    struct raft_view v;
+
+    raft_group_quiesce_end(g);
+    if (g->raft == NULL || g->core->node->closing) {
+        return;
+    }
+    raft_view(g->raft, &v);
+    for (uint32_t i = 0; v.role == RAFT_LEADER && raft_peer_get(g->raft, i, &p); i++) {
+        say(g, replica_node(p.replica_id), GO_ON, &v);
+    }
+}
+
+/* ---- what is said ---- */
+
+static void heard_resting(struct raft_group *g, const struct raft_view *v, int32_t node)
+{
+    struct raft_peer_view p;
+    uint32_t all;
+
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        g->rest_said |= replica_node(p.replica_id) == node ? 1U << i : 0;
+    }
+    if (leader_may(g, v, &all) && (all & ~g->rest_said) == 0) {
+        rest(g, AGAIN_US);
+    }
+}
+
+void raft_groups_quiesce_take(struct core *on, const struct peer_message *m)
+{
+    struct raft_group *g = raft_group_of_key(on, &(struct plog_key){m->group, m->partition});
+    struct wire_reader r = wire_reader_of(m->head);
+    enum rest_word word = wire_u8(&r);
+    uint32_t term = wire_u32(&r);
+    uint64_t index = wire_u64(&r);
+    struct raft_view v;
+
+    if (g == NULL || g->raft == NULL || r.err != OK) {
+        return;
+    }
+    raft_view(g->raft, &v);
+    if (v.term != term) {
+        return;
+    }
+    if (word == GO_ON) {
+        raft_group_quiesce_end(g);
+        raft_group_follow_deadline(g);
+    } else if (word == REST && index == v.last.index && follower_may(g, &v, m->node)) {
+        raft_group_quiesce_end(g);
+        rest(g, PATIENCE_US);
+        say(g, m->node, RESTING, &v);
+    } else if (word == RESTING && index == v.last.index && !g->resting) {
+        heard_resting(g, &v, m->node);
+    }
+}

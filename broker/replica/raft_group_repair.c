@@ -1,0 +1,228 @@
+/* broker/replica/raft_group_repair.c: bytes that this disk has lost come from another replica.
+ *
+ * WHY        What is committed has the same bytes on all replicas, so any of them may give them, the leader or not. The log
+ *            finds the damage, and puts them in place (storage/plog_raft.h, plog_repair()).
+ * MEANWHILE  The replica goes on. Readers of that place are sent away, to ask again soon.
+ * FAILURE    A replica that cannot help (away, too far behind, compacted otherwise) is followed by the next one; after all of
+ *            them there is a pause of AGAIN_US.
+ * OWNER      The partition's core, on both sides.
+ */
+#include "broker/replica/raft_group_internal.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/core/node.h"
+#include "broker/replica/replica_id.h"
+#include "protocol/wire.h"
+
+enum {
+    ANSWER_US = 10 * 1000 * 1000,
+    AGAIN_US = 30 * 1000 * 1000,
+    GIVEN_BYTES = 256 << 10, /* no read after so much */
+    GIVEN_BYTES_MAX = 16 << 20,
+};
+
+/* ---- the replica that has lost bytes ---- */
+
+static void ask_next(struct raft_group *g);
+
+static void time_came(struct timer *t)
+{
+    struct raft_group *g = CONTAINER_OF(t, struct raft_group, repair_timer);
+
+    g->repair_asked = 0;
+    ask_next(g);
+}
+
+static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes answer)
+{
+    struct raft_group *g = CONTAINER_OF(call, struct raft_group, repair_call);
+
+    (void)on;
+    g->repairing = false;
+    e = e == OK && answer.len == 0 ? ERR_NOT_FOUND : e;
+    e = e == OK ? plog_repair(g->log, answer) : e;
+    if (e != OK && e != ERR_AGAIN) {
+        ask_next(g);
+    }
+}
+
+/* The next other member, in the configuration's order. A node that mends its metadata may not know where the members are, and
+ * asks every address that it has. False: all have been asked. */
+static bool next_to_ask(struct raft_group *g, int32_t *node)
+{
+    int32_t known[PEER_NODE_COUNT_MAX];
+    struct raft_configuration c = {0};
+
+    if (g->core->node->repairs) {
+        bool any = g->repair_asked < peers_known(g->core, known);
+
+        *node = any ? known[g->repair_asked++] : -1;
+        return any;
+    }
+    if (g->raft != NULL) {
+        raft_configuration_get(g->raft, &c);
+    }
+    while (g->repair_asked < c.count) {
+        uint64_t id = c.members[g->repair_asked++].replica_id;
+
+        *node = replica_node(id);
+        if (id != g->config.replica_id && peers_is_alive(g->core, *node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void ask_next(struct raft_group *g)
+{
+    uint8_t head[sizeof(uint64_t)];
+    struct wire_writer w = wire_writer_of(head, sizeof(head));
+    uint64_t index;
+    int32_t node;
+
+    if (g->repairing || !plog_damage(g->log, &index)) {
+        return;
+    }
+    if (!next_to_ask(g, &node)) {
+        timer_wheel_cancel(&g->core->timers, &g->repair_timer);
+        g->repair_timer.fire = time_came;
+        core_timer(g->core, &g->repair_timer, AGAIN_US);
+        return;
+    }
+    wire_put_u64(&w, index);
+    g->repairing = true;
+    g->repair_call = (struct peer_call){.done = answered};
+    peers_call(g->core, &g->repair_call,
+               &(struct peer_message){.node = node,
+                                      .kind = PEER_REPAIR,
+                                      .group = g->config.key.topic_id,
+                                      .partition = g->config.key.partition,
+                                      .head = {head, sizeof(head)}},
+               ANSWER_US);
+}
+
+void raft_group_log_damaged(struct raft_group *g, enum err e)
+{
+    if (e == ERR_CORRUPT && !g->repairing) { /* else a silent node would be asked for ever */
+        timer_wheel_cancel(&g->core->timers, &g->repair_timer);
+        g->repair_asked = 0;
+    }
+    if (e != OK) {
+        ask_next(g);
+    }
+}
+
+/* ---- the one that has them ---- */
+
+struct giving {
+    struct list_link link; /* group->giving */
+    struct plog_read read;
+    struct raft_group *group;
+    struct peer_request *question;
+    uint64_t after, commit; /* only what is committed is the same everywhere */
+    struct buf entries;
+};
+
+static void giving_free(struct giving *v)
+{
+    plog_read_release(&v->read);
+    buf_deinit(&v->entries);
+    mem_free(v);
+}
+
+/* Takes what a read has brought. False: that is all. */
+static bool take_entries(struct giving *v)
+{
+    struct raft_group_walk w = {.delta = (int64_t)v->after - plog_offset_at(v->read.log, v->after)};
+    uint64_t before = v->after;
+
+    for (int i = 0; v->read.err == OK && i < v->read.range_count; i++) {
+        w.rest = v->read.ranges[i].at;
+        while (raft_group_walk_next(&w) == OK) {
+            if (w.at.index > v->commit || buf_add(&v->entries, w.entry.bytes) != OK) {
+                return false;
+            }
+            v->after = w.at.index;
+        }
+    }
+    return v->after > before && v->after < v->commit && v->entries.len < GIVEN_BYTES;
+}
+
+static void give(struct giving *v)
+{
+    peers_answer(v->group->core, v->question, buf_view(&v->entries));
+    list_remove(&v->group->giving, &v->link);
+    giving_free(v);
+}
+
+static void read_done(struct plog_read *read);
+
+/* The other side must see what follows the lost bytes: so it gets more than one piece of the cache. */
+static void read_on(struct giving *v)
+{
+    do {
+        plog_read_release(&v->read);
+        v->read = (struct plog_read){.log = v->group->log,
+                                     .entries = true,
+                                     .after = v->after,
+                                     .bytes_max = GIVEN_BYTES,
+                                     .first_whole = true,
+                                     .done = read_done};
+        if (!plog_read_start(&v->read)) {
+            return;
+        }
+    } while (take_entries(v));
+    give(v);
+}
+
+static void read_done(struct plog_read *read)
+{
+    struct giving *v = CONTAINER_OF(read, struct giving, read);
+
+    if (take_entries(v)) {
+        read_on(v);
+    } else {
+        give(v);
+    }
+}
+
+void raft_groups_asked(struct core *on, const struct peer_message *m, struct peer_request *q)
+{
+    struct wire_reader r = wire_reader_of(m->head);
+    uint64_t after = wire_u64(&r);
+    struct raft_group *g = raft_group_of_key(on, &(struct plog_key){m->group, m->partition});
+    struct giving *v =
+        g == NULL || r.err != OK || after >= g->commit ? NULL : mem_zalloc(1, sizeof(*v));
+
+    if (v == NULL) {
+        peers_answer(on, q, BYTES_NULL);
+        return;
+    }
+    v->group = g;
+    v->question = q;
+    v->after = after;
+    v->commit = g->commit;
+    buf_init(&v->entries, GIVEN_BYTES_MAX);
+    list_add_last(&g->giving, &v->link);
+    read_on(v);
+}
+
+void raft_group_repair_stop(struct raft_group *g)
+{
+    struct list_link *link;
+
+    timer_wheel_cancel(&g->core->timers, &g->repair_timer);
+    if (g->repairing) {
+        peers_call_cancel(g->core, &g->repair_call);
+        g->repairing = false;
+    }
+    while ((link = list_take_first(&g->giving)) != NULL) {
+        struct giving *v = CONTAINER_OF(link, struct giving, link);
+
+        if (!g->core->node->closing) {
+            peers_answer(g->core, v->question, BYTES_NULL);
+        }
+        giving_free(v);
+    }
+}

@@ -1,0 +1,143 @@
+/* broker/replica/raft_group_take.c: what other replicas say, on its way to the core.
+ *
+ * WHY        The core never sees entries. That they are what the message says of them is looked at here, before it decides
+ *            anything; their checksums when they are appended.
+ * FAILURE    What makes no sense is dropped with a line in the log: the sender will come again.
+ */
+#include "broker/replica/raft_group_internal.h"
+
+#include "base/log.h"
+#include "broker/replica/replica_id.h"
+
+uint64_t raft_group_hash(const struct plog_key *key)
+{
+    return bytes_hash((struct bytes){key->topic_id.at, sizeof(key->topic_id.at)},
+                      (uint64_t)key->partition);
+}
+
+static bool is_group(const struct map_link *link, const void *key)
+{
+    const struct raft_group *g = CONTAINER_OF(link, const struct raft_group, link);
+    const struct plog_key *wanted = key;
+
+    return g->config.key.partition == wanted->partition &&
+           uuid_equal(g->config.key.topic_id, wanted->topic_id);
+}
+
+/* Do the entries make up what the message says of them? Collects the configurations among them. */
+static enum err look_through(const struct raft_message_append *a, struct bytes body, int64_t delta,
+                             struct raft_configuration_entry *found, uint32_t *count)
+{
+    struct raft_group_walk w = {.rest = body, .delta = delta};
+    uint32_t run = 0;
+    enum err e;
+
+    while ((e = raft_group_walk_next(&w)) == OK) {
+        const struct raft_bound *end = run < a->span.run_count ? &a->span.runs[run] : NULL;
+        struct internal_batch b;
+
+        if (end == NULL || w.at.term != end->term || w.at.index > end->index) {
+            return fail(ERR_MALFORMED, "entries that were not announced");
+        }
+        run += w.at.index == end->index ? 1 : 0;
+        if (!batch_is_internal(&w.entry.header)) {
+            continue;
+        }
+        TRY(internal_batch_parse(w.entry.bytes, &b));
+        if (b.kind == INTERNAL_CONFIGURATION) {
+            if (*count == RAFT_GROUP_CONFIGURATIONS) {
+                return fail(ERR_MALFORMED, "too many configurations in one message");
+            }
+            found[*count].index = w.at.index;
+            TRY(raft_wire_read_configuration(b.payload, &found[(*count)++].configuration));
+        }
+    }
+    return e == ERR_NOT_FOUND && run == a->span.run_count
+               ? OK
+               : fail(ERR_MALFORMED, "entries that end too early");
+}
+
+/* There is a leader, elected without this replica: what is committed is in its log, and comes from there. Until now the bytes
+ * behind the damage may have been the only copy. */
+static void give_up_hidden(struct raft_group *g, const struct raft_message *m)
+{
+    uint64_t ticket;
+
+    if (plog_end_is_hidden(g->log) && m->term >= g->term &&
+        plog_truncate_index(g->log, plog_bound_last(g->log).index, &ticket) != OK) {
+        log_debug("a damaged end cannot be given up", "partition=%d: %s", g->config.key.partition,
+                  err_crumb());
+    }
+}
+
+static enum err receive(struct raft_group *g, const struct peer_message *m)
+{
+    struct raft_configuration_entry configurations[RAFT_GROUP_CONFIGURATIONS];
+    struct raft_message message;
+    struct raft_snapshot snapshot;
+    struct raft_wire_note note;
+    struct raft_in in = {.kind = RAFT_IN_RECV,
+                         .recv = {.message = &message, .configurations = configurations}};
+
+    TRY(raft_wire_read(m->head, &message, &note, &snapshot));
+    if (message.to != g->config.replica_id || replica_node(message.from) != m->node) {
+        return OK; /* for a replica that was here before */
+    }
+    if (g->forgot) {
+        g->wants_new_name = g->wants_new_name || message.kind == RAFT_APPEND;
+        raft_group_tell_role(g);
+        return OK;
+    }
+    g->body = m->body_count > 0 ? m->body[0] : (struct bytes){m->head.at, 0};
+    if (message.kind == RAFT_APPEND) {
+        TRY(look_through(&message.append, g->body, note.delta, configurations,
+                         &in.recv.configuration_count));
+        g->body_prev = message.append.prev.index;
+        g->body_delta = note.delta;
+        give_up_hidden(g, &message);
+        in.recv.busy = plog_state(g->log) != OK || !plog_has_room(g->log, g->body.len);
+    }
+    if (message.kind == RAFT_SNAPSHOT && snapshot.bound.index > g->commit &&
+        !g->config.may_begin(g->config.context, (int64_t)snapshot.log_start, m->node)) {
+        return OK;
+    }
+    raft_group_step(g, &in);
+    return OK;
+}
+
+struct raft_group *raft_group_of_key(struct core *on, const struct plog_key *key)
+{
+    struct map_link *link = map_find(&on->groups, raft_group_hash(key), is_group, key);
+
+    return link == NULL ? NULL : CONTAINER_OF(link, struct raft_group, link);
+}
+
+void raft_groups_take(struct core *on, const struct peer_message *m)
+{
+    struct raft_group *g = raft_group_of_key(on, &(struct plog_key){m->group, m->partition});
+
+    if (g != NULL && (g->raft != NULL || g->forgot) && receive(g, m) != OK) {
+        log_warn("a message of another replica makes no sense", "topic=%s partition=%d node=%d: %s",
+                 plog_topic(g->log), m->partition, m->node, err_crumb());
+    }
+}
+
+void raft_groups_peer_changed(struct core *on, int32_t node, bool alive)
+{
+    map_for_each(&on->groups, link)
+    {
+        struct raft_group *g = CONTAINER_OF(link, struct raft_group, link);
+        struct raft_configuration c = {0};
+
+        /* A follower at rest looks at its leader's node alone. */
+        if (g->raft != NULL && (!g->resting || g->serving || replica_node(g->leader) == node)) {
+            raft_configuration_get(g->raft, &c);
+        }
+        for (uint32_t i = 0; i < c.count && g->raft != NULL; i++) {
+            if (replica_node(c.members[i].replica_id) == node) {
+                raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_PEER,
+                                                     .peer = {c.members[i].replica_id, alive}});
+            }
+        }
+    }
+}

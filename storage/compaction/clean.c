@@ -1,0 +1,697 @@
+/* storage/compaction/clean.c: which records stay, and the files that they go to.
+ *
+ * PASS     1 the map takes the newest offset of every key from dirty_from on, until it is full: there clean_to is
+ *          2 all segments before clean_to are written anew, oldest first, without what the map knows better. When keys
+ *          are more than fit, the next pass goes on at clean_to; so any number of keys needs a map of one size.
+ * STAYS    A record that no younger one of its key follows, at its offset, in a batch of its first and last offset and
+ *          sequence. A record without value (tombstone) stays until delete.retention.ms after the pass that first met it;
+ *          that moment stands in the batch, as in Kafka, but counts store_age_ms(). Records without key go. The last record
+ *          that consumers can see stays until there is a younger one, or they would never come to the end.
+ * HOLES    Batches that lost all records leave one without any: so offsets go on without a gap, a missing batch is
+ *          damage as ever, and consumers pass over it. One of a remembered producer keeps its sequences.
+ * TRANSACTIONS  What is aborted goes, and so do markers in time: clean_transactions.h.
+ * ORDER    Older segments first: when a tombstone goes, nothing older of its key is left in any file.
+ * CRASH    The file is written under another name, synced, renamed, and its name synced. From then on it stands for all
+ *          that it was made of (segment_name). Before that it is removed by the next start.
+ * PACE     What was written is synced soon, a little at a time: a whole segment at once would keep the disk from the syncs
+ *          that producers wait for.
+ * CACHE    Large files are read and written past the page cache. Filling it costs more processor time than all the rest, and
+ *          pushes out what consumers read.
+ * LIMITS   A batch that unpacks to more than UNPACKED_BYTES_MAX stays as it is.
+ */
+#include "storage/compaction/clean.h"
+
+#include "base/mem.h"
+#include "protocol/compression.h"
+#include "protocol/record.h"
+#include "storage/direct.h"
+
+#include <stdio.h>
+
+enum {
+    BLOCK_BYTES = 4096,
+    DIRECT_SYNC_BYTES = 8 << 20,
+    OUT_BYTES_MAX = INT32_MAX,
+    UNPACKED_BYTES_MAX = 32 << 20,
+};
+
+void clean_init(struct cleaning *c)
+{
+    *c = (struct cleaning){.out_file = -1, .scan = {.file = -1}};
+    clean_transactions_init(&c->transactions);
+    buf_init(&c->remembered, SIZE_MAX / 2);
+    buf_init(&c->out, OUT_BYTES_MAX);
+    buf_init(&c->plain, UNPACKED_BYTES_MAX);
+    buf_init(&c->records, UNPACKED_BYTES_MAX * 2);
+    buf_init(&c->rebased, UNPACKED_BYTES_MAX * 2);
+}
+
+static void unfinished_path(const struct cleaning *c, char out[ENV_PATH_BYTES])
+{
+    segment_path(c->dir, &c->group.name, SEGMENT_UNFINISHED, out);
+}
+
+void clean_deinit(struct cleaning *c)
+{
+    char path[ENV_PATH_BYTES];
+
+    if (c->scanning) {
+        segment_scan_close(&c->scan);
+    }
+    if (c->writing) {
+        unfinished_path(c, path);
+        (void)env_close(c->env, c->out_file);
+        (void)env_unlink(c->env, path);
+    }
+    key_map_deinit(&c->map);
+    compression_free(c->compression);
+    clean_transactions_deinit(&c->transactions);
+    buf_deinit(&c->remembered);
+    buf_deinit(&c->out);
+    buf_deinit(&c->plain);
+    buf_deinit(&c->records);
+    buf_deinit(&c->rebased);
+    mem_free(c->sources);
+    *c = (struct cleaning){.out_file = -1};
+}
+
+/* -- records -- */
+
+/* ERR_LIMIT: too large to look into. */
+static enum err unpack(struct cleaning *c, const struct batch *b, struct bytes *out)
+{
+    int codec = batch_codec(&b->header);
+
+    *out = batch_records(b->bytes);
+    if (codec == CODEC_NONE) {
+        return OK;
+    }
+    if (!codec_known(codec)) {
+        return fail(ERR_CORRUPT, "a batch of codec %d", codec);
+    }
+    if (c->compression == NULL) {
+        TRY(compression_new(&c->compression));
+    }
+    buf_reset(&c->plain);
+    TRY(compression_unpack(c->compression, (enum codec)codec, *out, &c->plain));
+    *out = buf_view(&c->plain);
+    return OK;
+}
+
+/* Some records at a time, so that the map's slots for their keys come from memory together. */
+enum { LOOKED_MAX = 32 };
+
+struct looked {
+    struct record record;
+    struct bytes raw; /* with the length in front */
+    struct key_place place;
+    bool has_place;
+};
+
+/* *count is 0 behind the last. Without a map they get no places. */
+static enum err look_at_next(const struct key_map *map, struct record_reader *reader,
+                             struct looked out[LOOKED_MAX], int *count)
+{
+    enum err e = OK;
+
+    for (*count = 0; *count < LOOKED_MAX; ++*count) {
+        struct looked *l = &out[*count];
+        const uint8_t *from = reader->at;
+
+        e = record_next(reader, &l->record);
+        if (e != OK) {
+            break;
+        }
+        l->raw = (struct bytes){from, (size_t)(reader->at - from)};
+        l->has_place = map != NULL && l->record.key.at != NULL;
+        if (l->has_place) {
+            l->place = key_map_place(map, l->record.key);
+        }
+    }
+    for (int i = 0; i < *count; i++) {
+        if (out[i].has_place) {
+            key_map_fetch(map, &out[i].place);
+        }
+    }
+    return e == OK || e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "records do not parse");
+}
+
+/* -- the map -- */
+
+static enum err map_batch(struct cleaning *c, const struct batch *b, bool *full)
+{
+    struct looked looked[LOOKED_MAX];
+    struct record_reader reader;
+    struct bytes records;
+    int count = 1;
+
+    *full = false;
+    if (batch_is_control(&b->header) || b->header.record_count == 0 ||
+        clean_is_aborted(&c->transactions, &b->header)) {
+        return OK;
+    }
+    enum err e = unpack(c, b, &records);
+    if (e != OK) {
+        return e == ERR_LIMIT ? OK : e;
+    }
+    record_reader_init(&reader, records, b->header.record_count);
+    while (count > 0) {
+        TRY(look_at_next(&c->map, &reader, looked, &count));
+        for (int i = 0; i < count; i++) {
+            const struct record *r = &looked[i].record;
+
+            if (r->key.at != NULL &&
+                !key_map_put(&c->map, &looked[i].place, b->header.base_offset + r->offset_delta)) {
+                *full = true;
+                return OK;
+            }
+        }
+    }
+    return OK;
+}
+
+static enum err open_source(struct cleaning *c)
+{
+    char path[ENV_PATH_BYTES];
+
+    segment_path(c->dir, &c->sources[c->at].name, ".log", path);
+    TRY(c->sources[c->at].bytes < c->direct_bytes
+            ? segment_scan_open(&c->scan, c->env, path, 0)
+            : segment_scan_open_direct(&c->scan, c->env, path));
+    c->scanning = true;
+    return OK;
+}
+
+/* The next batch of the source. ERR_NOT_FOUND: it was the last, and the source is closed. */
+static enum err next_batch(struct cleaning *c, struct batch *b)
+{
+    if (!c->scanning) {
+        TRY(open_source(c));
+    }
+    if (c->scan.position >=
+        c->sources[c->at].bytes) { /* the file may be longer: cut, and not shortened yet */
+        segment_scan_close(&c->scan);
+        c->scanning = false;
+        c->at++;
+        return ERR_NOT_FOUND;
+    }
+    c->scan.read_bytes = c->piece_bytes;
+    enum err e = segment_scan_next(&c->scan, b);
+    return e == ERR_NOT_FOUND ? fail(ERR_CORRUPT, "a segment ends early") : e;
+}
+
+static void map_ends(struct cleaning *c, int64_t at)
+{
+    if (c->scanning) {
+        segment_scan_close(&c->scan);
+        c->scanning = false;
+    }
+    c->clean_to = at;
+    c->mapped = true;
+    c->at = 0;
+}
+
+/* The first batch alone has more keys than the map takes: without all of them there is no way on. */
+static enum err grow(struct cleaning *c)
+{
+    bool starved = c->map.starved;
+
+    c->map_bytes_max = MAX(c->map_bytes_max, c->map.bytes) * 2;
+    key_map_deinit(&c->map);
+    segment_scan_close(&c->scan);
+    c->scanning = false;
+    return starved ? fail(ERR_NOMEM, "the keys of a batch")
+                   : key_map_init(&c->map, UINT64_MAX / 2, c->map_bytes_max, c->secret);
+}
+
+static enum err map_some(struct cleaning *c)
+{
+    uint64_t bytes = 0;
+    struct batch b;
+    bool full;
+
+    if (c->map.bytes == 0) {
+        uint64_t offsets = (uint64_t)(c->sources[c->count - 1].end - c->dirty_from);
+
+        TRY(key_map_init(&c->map, offsets, c->map_bytes_max, c->secret));
+        while (c->sources[c->at].end <= c->dirty_from) {
+            c->at++;
+        }
+    }
+    while (bytes < c->piece_bytes) {
+        if (c->at == c->count) {
+            map_ends(c, c->sources[c->count - 1].end);
+            return OK;
+        }
+        enum err e = next_batch(c, &b);
+        if (e == ERR_NOT_FOUND) {
+            continue;
+        }
+        TRY(e);
+        bytes += b.bytes.len;
+        c->step_bytes += b.bytes.len;
+        if (batch_next_offset(&b.header) <= c->dirty_from) {
+            continue;
+        }
+        TRY(map_batch(c, &b, &full));
+        if (full && b.header.base_offset > c->dirty_from) {
+            map_ends(c, b.header.base_offset);
+            return OK;
+        }
+        if (full) {
+            return grow(c);
+        }
+    }
+    return OK;
+}
+
+/* -- writing -- */
+
+static enum err write_piece(struct cleaning *c, struct env_slice piece)
+{
+    bool direct = c->out_direct;
+    char path[ENV_PATH_BYTES];
+
+    unfinished_path(c, path);
+    TRY(direct ? direct_write(c->env, path, c->out_file, &piece, 1, c->group.bytes)
+               : env_write(c->env, c->out_file, &piece, 1, c->group.bytes));
+    c->group.bytes += piece.len;
+    c->step_bytes += piece.len;
+    c->unsynced += piece.len;
+    if (c->unsynced < (direct ? (size_t)DIRECT_SYNC_BYTES : c->piece_bytes)) {
+        return OK;
+    }
+    c->unsynced = 0;
+    return sync_once(env_sync(c->env, c->out_file));
+}
+
+/* The first bytes of c->out. */
+static enum err write_out(struct cleaning *c, size_t len)
+{
+    if (len == 0) {
+        return OK;
+    }
+    for (size_t at = 0; at < len; at += c->piece_bytes) {
+        TRY(write_piece(c, (struct env_slice){c->out.at + at, MIN(len - at, c->piece_bytes)}));
+    }
+    c->out.len -= len;
+    memmove(c->out.at, c->out.at + len, c->out.len);
+    return OK;
+}
+
+/* A batch of this header was added to c->out. */
+static enum err emitted(struct cleaning *c, const struct batch_header *h)
+{
+    if (!batch_is_internal(h) && h->max_timestamp > c->group.max_timestamp) {
+        c->group.max_timestamp = h->max_timestamp;
+        c->group.max_timestamp_offset = h->base_offset;
+    }
+    TRY(clean_kept(&c->transactions, h));
+    return c->out.len < c->piece_bytes / 2 ? OK
+                                           : write_out(c, c->out.len - c->out.len % BLOCK_BYTES);
+}
+
+static enum err emit(struct cleaning *c, const struct batch_header *h, struct bytes batch)
+{
+    ASSERT(c->group.bytes + c->out.len > 0 || batch_is_internal(h));
+    TRY(buf_add(&c->out, batch));
+    return emitted(c, h);
+}
+
+/* A batch without records that has this header. */
+static enum err emit_empty(struct cleaning *c, struct batch_header h)
+{
+    uint8_t at[BATCH_HEADER_BYTES];
+
+    h.length = BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES;
+    h.attributes = (uint16_t)(h.attributes & (BATCH_LOG_APPEND_TIME | BATCH_TRANSACTIONAL));
+    h.base_timestamp = BATCH_NO_TIMESTAMP;
+    h.record_count = 0;
+    batch_header_write(at, &h);
+    h.crc = batch_crc((struct bytes){at, sizeof(at)});
+    batch_header_write(at, &h);
+    return emit(c, &h, (struct bytes){at, sizeof(at)});
+}
+
+static enum err close_hole(struct cleaning *c)
+{
+    int64_t base = c->hole.base, next = c->hole.next;
+
+    c->hole.base = next;
+    return base == next ? OK
+                        : emit_empty(c, (struct batch_header){.base_offset = base,
+                                                              .leader_epoch = c->hole.epoch,
+                                                              .magic = BATCH_MAGIC,
+                                                              .last_offset_delta =
+                                                                  (int32_t)(next - base - 1),
+                                                              .max_timestamp = BATCH_NO_TIMESTAMP,
+                                                              .producer_id = BATCH_NO_PRODUCER_ID,
+                                                              .producer_epoch = -1,
+                                                              .base_sequence = BATCH_NO_SEQUENCE});
+}
+
+static enum err leave_hole(struct cleaning *c, const struct batch_header *h)
+{
+    int64_t next = batch_next_offset(h);
+
+    if (c->hole.base == c->hole.next || c->hole.epoch != h->leader_epoch ||
+        next - c->hole.base > INT32_MAX) {
+        TRY(close_hole(c));
+        c->hole.base = h->base_offset;
+        c->hole.epoch = h->leader_epoch;
+    }
+    c->hole.next = next;
+    return OK;
+}
+
+static enum err emit_whole(struct cleaning *c, const struct batch *b)
+{
+    TRY(close_hole(c));
+    return emit(c, &b->header, b->bytes);
+}
+
+static bool is_remembered(const struct cleaning *c, const struct batch_header *h)
+{
+    size_t low = 0, high = c->remembered.len / sizeof(int64_t);
+    int64_t wanted = batch_last_offset(h), found = -1;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        memcpy(&found, c->remembered.at + middle * sizeof(found), sizeof(found));
+        if (found < wanted) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    if (low == c->remembered.len / sizeof(int64_t)) {
+        return false;
+    }
+    memcpy(&found, c->remembered.at + low * sizeof(found), sizeof(found));
+    return found == wanted && batch_has_producer(h);
+}
+
+/* -- which records stay -- */
+
+/* When the tombstones of a batch may go. One that is not ours, or of a longer delay than today's, is set anew. */
+static int64_t horizon_of(const struct cleaning *c, const struct batch_header *h, bool *set)
+{
+    int64_t latest = c->now_ms > INT64_MAX - c->delete_retention_ms
+                         ? INT64_MAX
+                         : c->now_ms + c->delete_retention_ms;
+
+    *set = (h->attributes & BATCH_DELETE_HORIZON) != 0 && h->base_timestamp >= 0 &&
+           h->base_timestamp <= latest;
+    return *set ? h->base_timestamp : latest;
+}
+
+struct verdict {
+    int32_t kept;
+    bool tombstones; /* among them */
+    int64_t max_timestamp;
+};
+
+static bool stays(const struct cleaning *c, const struct looked *l, int64_t offset, bool expired)
+{
+    const struct record *r = &l->record;
+
+    if (offset == c->limit - 1) {
+        return true;
+    }
+    if (r->key.at == NULL || (r->value.at == NULL && expired && !c->keeps_old)) {
+        return false;
+    }
+    return l->has_place ? key_map_get(&c->map, &l->place) <= offset
+                        : !key_map_is_outdated(&c->map, offset);
+}
+
+static int64_t time_of(const struct batch_header *h, const struct record *r)
+{
+    return (int64_t)((uint64_t)h->base_timestamp + (uint64_t)r->timestamp_delta);
+}
+
+/* What lies between the records that go is copied to c->records as it is. When none goes, nothing is. */
+static enum err filter(struct cleaning *c, const struct batch_header *h, struct bytes records,
+                       struct verdict *v)
+{
+    struct looked looked[LOOKED_MAX];
+    const uint8_t *from = records.at; /* not copied yet */
+    struct record_reader reader;
+    int count = 1;
+    bool set;
+    int64_t horizon = horizon_of(c, h, &set);
+    bool marked = key_map_has_mark(&c->map, h->base_offset) &&
+                  key_map_has_mark(&c->map, batch_last_offset(h));
+
+    *v = (struct verdict){.max_timestamp = BATCH_NO_TIMESTAMP};
+    buf_reset(&c->records);
+    record_reader_init(&reader, records, h->record_count);
+    while (count > 0) {
+        TRY(look_at_next(marked ? NULL : &c->map, &reader, looked, &count));
+        for (int i = 0; i < count; i++) {
+            const struct looked *l = &looked[i];
+
+            if (stays(c, l, h->base_offset + l->record.offset_delta, set && horizon <= c->now_ms)) {
+                v->kept++;
+                v->tombstones = v->tombstones || l->record.value.at == NULL;
+                v->max_timestamp = MAX(v->max_timestamp, time_of(h, &l->record));
+            } else {
+                TRY(buf_add(&c->records, (struct bytes){from, (size_t)(l->raw.at - from)}));
+                from = l->raw.at + l->raw.len;
+            }
+        }
+    }
+    return v->kept == h->record_count
+               ? OK
+               : buf_add(&c->records, (struct bytes){from, (size_t)(reader.end - from)});
+}
+
+/* The same records with times that count from another moment, in c->rebased. */
+static enum err rebase(struct cleaning *c, const struct batch_header *h, int64_t base_timestamp,
+                       struct bytes records, int32_t count)
+{
+    struct record_reader reader;
+    struct record r;
+    enum err e;
+
+    buf_reset(&c->rebased);
+    record_reader_init(&reader, records, count);
+    while ((e = record_next(&reader, &r)) == OK) {
+        r.timestamp_delta = (int64_t)((uint64_t)time_of(h, &r) - (uint64_t)base_timestamp);
+        TRY(record_write(&c->rebased, &r));
+    }
+    ASSERT(e == ERR_NOT_FOUND);
+    return OK;
+}
+
+/* Puts header and records behind c->out, packed as the header says. */
+static enum err build(struct cleaning *c, struct batch_header *h, struct bytes records)
+{
+    enum codec codec = (enum codec)batch_codec(h);
+    size_t from = c->out.len;
+
+    TRY(buf_reserve(&c->out, BATCH_HEADER_BYTES + records.len));
+    c->out.len += BATCH_HEADER_BYTES;
+    if (codec == CODEC_NONE) {
+        TRY(buf_add(&c->out, records));
+    } else {
+        TRY(compression_pack(c->compression, codec, codec_level_default(codec), records, &c->out));
+    }
+    h->length = (int32_t)(c->out.len - from - BATCH_OVERHEAD_BYTES);
+    batch_header_write(c->out.at + from, h);
+    h->crc = batch_crc((struct bytes){c->out.at + from, c->out.len - from});
+    batch_header_write(c->out.at + from, h);
+    return OK;
+}
+
+/* The batch with the records that stay: `records`, with times as they were. */
+static enum err emit_rest(struct cleaning *c, const struct batch *b, const struct verdict *v,
+                          struct bytes records)
+{
+    struct batch_header h = b->header;
+    bool set;
+
+    h.attributes = (uint16_t)(h.attributes & ~BATCH_DELETE_HORIZON);
+    if (v->tombstones) {
+        h.attributes |= BATCH_DELETE_HORIZON;
+        h.base_timestamp = horizon_of(c, &b->header, &set);
+    }
+    h.record_count = v->kept;
+    if ((h.attributes & BATCH_LOG_APPEND_TIME) == 0) {
+        h.max_timestamp = v->max_timestamp;
+    }
+    if (h.base_timestamp != b->header.base_timestamp) {
+        TRY(rebase(c, &b->header, h.base_timestamp, records, v->kept));
+        records = buf_view(&c->rebased);
+    }
+    TRY(close_hole(c));
+
+    size_t before = c->out.len;
+    enum err e = build(c, &h, records);
+    if (e != OK) {
+        c->out.len = before;
+        return e;
+    }
+    return emitted(c, &h);
+}
+
+/* It may hold values that a tombstone above it deletes. */
+static enum err keep_old(struct cleaning *c, const struct batch *b)
+{
+    c->keeps_old = true;
+    return emit_whole(c, b);
+}
+
+static enum err clean_records(struct cleaning *c, const struct batch *b)
+{
+    const struct batch_header *h = &b->header;
+    struct bytes records = BYTES_NULL;
+    struct verdict v = {0};
+    bool set;
+
+    if (clean_is_aborted(&c->transactions, h)) {
+        if (batch_next_offset(h) == c->limit) {
+            return emit_whole(c, b);
+        }
+    } else if (h->record_count > 0) {
+        enum err e = unpack(c, b, &records);
+        if (e != OK) {
+            return e == ERR_LIMIT ? keep_old(c, b) : e;
+        }
+        TRY(filter(c, h, records, &v));
+    }
+    if (v.kept == 0) {
+        if (!is_remembered(c, h)) {
+            return leave_hole(c, h);
+        }
+        TRY(close_hole(c));
+        return emit_empty(c, *h);
+    }
+    (void)horizon_of(c, h, &set);
+    if (v.kept == h->record_count && (!v.tombstones || set)) {
+        return emit_whole(c, b);
+    }
+    enum err e = emit_rest(c, b, &v, v.kept == h->record_count ? records : buf_view(&c->records));
+    return e == ERR_LIMIT ? keep_old(c, b) : e;
+}
+
+/* Markers have one record, and go like tombstones. That of a remembered producer has its epoch. */
+static enum err clean_control(struct cleaning *c, const struct batch *b)
+{
+    const struct batch_header *h = &b->header;
+    struct verdict v = {.kept = 1, .tombstones = true, .max_timestamp = h->max_timestamp};
+    bool needed, set;
+
+    if (batch_is_internal(h) || !batch_is_transactional(h) || h->record_count != 1) {
+        return emit_whole(c, b);
+    }
+    TRY(clean_marker(&c->transactions, h, &needed));
+    if (needed || is_remembered(c, h) || h->base_offset == c->limit - 1) {
+        return emit_whole(c, b);
+    }
+    int64_t horizon = horizon_of(c, h, &set);
+    if (set) {
+        return horizon <= c->now_ms ? leave_hole(c, h) : emit_whole(c, b);
+    }
+    return emit_rest(c, b, &v, batch_records(b->bytes));
+}
+
+static enum err clean_batch(struct cleaning *c, const struct batch *b)
+{
+    if (batch_is_internal(&b->header) && c->scan.position == b->bytes.len) { /* opens its segment */
+        return c->at == c->group.first ? emit_whole(c, b) : OK;
+    }
+    if (b->header.base_offset >= c->clean_to) {
+        return emit_whole(c, b);
+    }
+    return batch_is_control(&b->header) ? clean_control(c, b) : clean_records(c, b);
+}
+
+/* -- groups -- */
+
+/* As many segments as make one of ordinary size. */
+static enum err begin_group(struct cleaning *c)
+{
+    struct clean_group *g = &c->group;
+    uint64_t bytes = c->sources[c->at].bytes;
+    char path[ENV_PATH_BYTES];
+
+    *g =
+        (struct clean_group){.first = c->at, .end = c->at + 1, .max_timestamp = BATCH_NO_TIMESTAMP};
+    while (g->end < c->count && c->sources[g->end].name.base < c->clean_to &&
+           bytes + c->sources[g->end].bytes <= c->group_bytes_max) {
+        bytes += c->sources[g->end++].bytes;
+    }
+    g->name = (struct segment_name){.base = c->sources[g->first].name.base,
+                                    .end = c->sources[g->end - 1].end};
+    for (uint32_t i = g->first; i < g->end; i++) {
+        g->name.generation = MAX(g->name.generation, c->sources[i].name.generation);
+    }
+    g->name.generation++;
+    g->name.part = c->clean_to < g->name.end;
+    c->hole.base = c->hole.next = 0;
+    c->unsynced = 0;
+    c->out_direct = bytes >= c->direct_bytes;
+    buf_reset(&c->out);
+    if (bytes >= MEM_HUGE_PAGE_BYTES &&
+        c->out.cap < MEM_HUGE_PAGE_BYTES) { /* written without a copy */
+        mem_free(c->out.at);
+        c->out.at = mem_table(MEM_HUGE_PAGE_BYTES);
+        c->out.cap = c->out.at == NULL ? 0 : MEM_HUGE_PAGE_BYTES;
+    }
+    unfinished_path(c, path);
+    TRY(env_open(c->env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &c->out_file));
+    c->writing = true;
+    return env_truncate(c->env, c->out_file, 0);
+}
+
+static enum err end_group(struct cleaning *c)
+{
+    char from[ENV_PATH_BYTES], to[ENV_PATH_BYTES];
+
+    TRY(close_hole(c));
+    TRY(write_out(c, c->out.len));
+    TRY(sync_once(env_sync(c->env, c->out_file)));
+    c->writing = false;
+    enum err e = env_close(c->env, c->out_file);
+    unfinished_path(c, from);
+    segment_path(c->dir, &c->group.name, ".log", to);
+    e = e == OK ? env_rename(c->env, from, to) : e;
+    return e == OK ? sync_once(env_sync_dir(c->env, c->dir)) : e;
+}
+
+static enum err write_some(struct cleaning *c, enum clean_next *next)
+{
+    uint64_t bytes = 0;
+    struct batch b;
+
+    if (!c->writing) {
+        if (c->at == c->count || c->sources[c->at].name.base >= c->clean_to) {
+            *next = CLEAN_DONE;
+            return OK;
+        }
+        TRY(begin_group(c));
+    }
+    while (bytes < c->piece_bytes) {
+        if (c->at == c->group.end) {
+            *next = CLEAN_REPLACED;
+            return end_group(c);
+        }
+        enum err e = next_batch(c, &b);
+        if (e != ERR_NOT_FOUND) {
+            TRY(e);
+            TRY(clean_batch(c, &b));
+            bytes += b.bytes.len;
+            c->step_bytes += b.bytes.len;
+        }
+    }
+    return OK;
+}
+
+enum err clean_step(struct cleaning *c, enum clean_next *next)
+{
+    *next = CLEAN_MORE;
+    c->step_bytes = 0;
+    return c->mapped ? write_some(c, next) : map_some(c);
+}

@@ -1,0 +1,94 @@
+/* storage/compaction/clean_transactions.c: a pass of compaction reads the log from its beginning, so what was kept of a transaction is
+ * known when its marker comes. At any time there are as many to remember as transactions were open there.
+ */
+#include "storage/compaction/clean_transactions.h"
+
+#include "base/mem.h"
+
+enum { ABORTED_BYTES_MAX = 1 << 30 };
+
+struct left_producer {
+    struct map_link link;
+    int64_t id;
+};
+
+void clean_transactions_init(struct clean_transactions *x)
+{
+    *x = (struct clean_transactions){0};
+    buf_init(&x->aborted, ABORTED_BYTES_MAX);
+    buf_init(&x->gone, ABORTED_BYTES_MAX);
+}
+
+void clean_transactions_deinit(struct clean_transactions *x)
+{
+    map_for_each(&x->left, link)
+    {
+        mem_free(CONTAINER_OF(link, struct left_producer, link));
+    }
+    map_deinit(&x->left);
+    buf_deinit(&x->aborted);
+    buf_deinit(&x->gone);
+}
+
+bool clean_is_aborted(const struct clean_transactions *x, const struct batch_header *h)
+{
+    if (!batch_is_transactional(h) || batch_is_control(h)) {
+        return false;
+    }
+    for (size_t i = aborted_find(&x->aborted, h->base_offset); i < aborted_count(&x->aborted);
+         i++) {
+        struct aborted_transaction a = aborted_at(&x->aborted, i);
+
+        if (a.producer_id == h->producer_id && a.first_offset <= h->base_offset) {
+            return true;
+        }
+        if (a.next_first > h->base_offset) {
+            return false;
+        }
+    }
+    return false;
+}
+
+static bool has_id(const struct map_link *link, const void *id)
+{
+    return CONTAINER_OF(link, const struct left_producer, link)->id == *(const int64_t *)id;
+}
+
+/* Ids are those that the log took, so many as it knows: no seed is needed. */
+static uint64_t hash_of(int64_t id)
+{
+    return map_hash_u64((uint64_t)id, 0);
+}
+
+enum err clean_kept(struct clean_transactions *x, const struct batch_header *h)
+{
+    if (!batch_is_transactional(h) || batch_is_control(h) ||
+        map_find(&x->left, hash_of(h->producer_id), has_id, &h->producer_id) != NULL) {
+        return OK;
+    }
+    struct left_producer *one = mem_zalloc(1, sizeof(*one));
+    if (one == NULL) {
+        return fail(ERR_NOMEM, "a transaction that is compacted");
+    }
+    one->id = h->producer_id;
+    map_add(&x->left, hash_of(one->id), &one->link);
+    return OK;
+}
+
+enum err clean_marker(struct clean_transactions *x, const struct batch_header *h, bool *needed)
+{
+    struct map_link *link = map_find(&x->left, hash_of(h->producer_id), has_id, &h->producer_id);
+    size_t i = aborted_find(&x->aborted, h->base_offset);
+    bool aborted =
+        i < aborted_count(&x->aborted) && aborted_at(&x->aborted, i).last_offset == h->base_offset;
+
+    *needed = link != NULL || aborted || x->keeps_markers;
+    if (link != NULL) {
+        map_remove(&x->left, link);
+        mem_free(CONTAINER_OF(link, struct left_producer, link));
+        return OK;
+    }
+    return aborted ? buf_add(&x->gone, (struct bytes){(const uint8_t *)&h->base_offset,
+                                                      sizeof(h->base_offset)})
+                   : OK;
+}

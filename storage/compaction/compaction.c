@@ -1,0 +1,466 @@
+/* storage/compaction/compaction.c: a log is compacted while it works: when, from which segments, and how new files take their place.
+ *
+ * WHEN     Enough of it is dirty (not compacted yet), or the oldest dirty segment is older than allowed. One log of a core
+ *          at a time; a step of clean.c is a job.
+ * PACE     Unless it is told to hurry, steps are small, because a sync may have to wait for one, and
+ *          after each the core waits REST times as long as it took. Otherwise they are large and follow at once, which costs
+ *          less processor time.
+ * MEMORY   The map of keys takes from what chunks may have, so that the store as a whole stays within its bound. Each
+ *          pass reads and writes the log again, so one compaction at a time may get a larger map from the caller.
+ * SWAP     The new file is durable when the core hears of it. Its segment takes the place of the old ones in memory, and
+ *          their files go. Readers that hold an old one go on with it; a load under way starts over.
+ * PLACES   `at` of what lies before the swapped segments moves, so that the log has no gap there. All of it is in files, and
+ *          only the cache in memory is lost.
+ * GUARDS   While a pass runs the log keeps its old segments, and never is cut below what was compacted: only committed
+ *          offsets are. When replicas have to agree on that, `limit` says how far.
+ * START    Names tell what is compacted (segment_name). A checkpoint from before a swap is put right at a start, which
+ *          needs one that ends behind the segments: so that is written first. The next segment, too, must be one that a start
+ *          finds: where the journals say that the log ends in a file which is gone, they say nothing of the new one.
+ */
+#include "base/log.h"
+#include "base/mem.h"
+#include "storage/compaction/clean.h"
+#include "storage/plog.h"
+
+enum {
+    MAP_MEMORY_PART = 2,
+    US_PER_SECOND = 1000000,
+    PIECE_BYTES = 2 << 20,
+    GENTLE_PIECE_BYTES = 256 << 10,
+    TRIM_EVERY_BYTES = 8 << 20,
+    REST = 3,
+    REST_US_MIN = 200,
+    FAILED_WAIT_MS = 10 * 60 * 1000,
+    PAUSE_US_MAX = 60 * 1000 * 1000
+};
+
+struct compaction {
+    struct store_job job;
+    struct plog *log;
+    struct cleaning cleaning;
+    enum clean_next next;
+    uint64_t due_us;  /* of the next step */
+    uint64_t took_us; /* the last one */
+    double io_bytes_per_second;
+    bool running, hurries;
+    size_t large_map_bytes; /* 0: it needs none, or has asked */
+    bool *large_map_taken;
+    bool has_large_map;
+    uint64_t bytes_before, bytes_after;
+};
+
+static struct segment *segment_after(const struct plog *l, const struct segment *g)
+{
+    struct list_link *next = list_next(&l->segments, &g->link);
+
+    return next == NULL ? NULL : CONTAINER_OF(next, struct segment, link);
+}
+
+int64_t compaction_clean_to(const struct plog *l)
+{
+    int64_t to = l->start;
+
+    list_for_each (&l->segments, link) {
+        const struct segment *g = CONTAINER_OF(link, const struct segment, link);
+
+        if (g->name.end == 0 || g->name.part) {
+            return MAX(to, g->summary.base_offset);
+        }
+        to = MAX(to, g->name.end);
+    }
+    return to;
+}
+
+/* -- is there enough to do? -- */
+
+struct survey {
+    uint32_t count; /* segments that may be compacted */
+    int64_t end;    /* of them */
+    int64_t limit;  /* up to where they might have been */
+    uint64_t clean_bytes, dirty_bytes;
+    int64_t oldest_ms; /* age at which the first dirty one was begun */
+};
+
+static void look(const struct plog *l, const struct plog_compaction *c, int64_t limit,
+                 struct survey *v)
+{
+    int64_t now_ms = store_age_ms(l->store);
+
+    *v = (struct survey){.end = l->start, .limit = limit, .oldest_ms = INT64_MAX};
+    list_for_each (&l->segments, link) {
+        const struct segment *g = CONTAINER_OF(link, const struct segment, link);
+        const struct segment *next = segment_after(l, g);
+        bool dirty = next != NULL && next->summary.base_offset > l->clean_to;
+
+        if (next == NULL || next->summary.base_offset > limit || !plog_is_found(l, next) ||
+            !plog_is_committed(l, next) || segment_end(g) > l->flushed_at ||
+            (dirty && now_ms - g->summary.append_age_ms < c->min_lag_ms)) {
+            return;
+        }
+        v->count++;
+        v->end = next->summary.base_offset;
+        *(dirty ? &v->dirty_bytes : &v->clean_bytes) += g->summary.bytes;
+        if (dirty) {
+            v->oldest_ms = MIN(v->oldest_ms, g->summary.created_age_ms);
+        }
+    }
+}
+
+static bool is_older(const struct plog *l, int64_t since_ms, int64_t than_ms)
+{
+    return since_ms != INT64_MAX && store_age_ms(l->store) - since_ms > than_ms;
+}
+
+static bool is_enough(const struct plog *l, const struct plog_compaction *c, const struct survey *v)
+{
+    return v->dirty_bytes > 0 &&
+           (is_older(l, v->oldest_ms, c->max_lag_ms) ||
+            (double)v->dirty_bytes > c->dirty_ratio * (double)(v->dirty_bytes + v->clean_bytes));
+}
+
+/* -- life of a pass -- */
+
+static void release(struct compaction *x)
+{
+    struct store *s = x->log->store;
+
+    if (s != NULL && s->compaction == x) {
+        s->compaction = NULL;
+        store_memory_lend(s, 0);
+    }
+    x->log->compacting = x->log->compact_stop = false;
+    if (!x->log->gone && s != NULL) {
+        plog_drop_old(x->log);
+        flush_durable(x->log); /* a cut may have waited for this */
+    }
+    plog_unuse(x->log);
+    mem_free(x);
+}
+
+static void drop(struct store_job *j)
+{
+    struct compaction *x = CONTAINER_OF(j, struct compaction, job);
+
+    clean_deinit(&x->cleaning);
+    release(x);
+}
+
+static void end_work(struct store_job *j)
+{
+    struct compaction *x = CONTAINER_OF(j, struct compaction, job);
+
+    clean_deinit(&x->cleaning);
+    if (x->has_large_map) {
+        *x->large_map_taken = false;
+    }
+}
+
+static void end_done(struct store *s, struct store_job *j)
+{
+    (void)s;
+    release(CONTAINER_OF(j, struct compaction, job));
+}
+
+static struct env_lane *lane_of(const struct store *s)
+{
+    return s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane;
+}
+
+/* Files are closed and memory is given back by a helper. */
+static void finish(struct compaction *x)
+{
+    struct store *s = x->log->store;
+
+    x->running = true;
+    x->job = (struct store_job){.work = end_work, .done = end_done, .drop = drop, .store = s};
+    if (s->flush_lane == NULL) { /* the store is being closed */
+        drop(&x->job);
+        return;
+    }
+    store_submit(s, lane_of(s), &x->job);
+}
+
+/* -- the swap -- */
+
+/* Everything before `next` moves up to it. A stream's goal there is set anew. */
+static void close_ranks(struct plog *l, const struct segment *next)
+{
+    uint64_t at = next->at;
+
+    ASSERT(l->stable.at >= at && l->journaled.at >= at && l->flushed_at >= at);
+    l->stream.has_goal = l->stream.has_goal && l->stream.goal.at >= at;
+
+    list_for_each (&l->chunks, link) {
+        struct chunk *c = CONTAINER_OF(link, struct chunk, in_log);
+
+        if (c->log_at < at) {
+            ASSERT(!c->dirty);
+            chunk_uncache(c);
+        }
+    }
+    for (struct list_link *link = next->link.prev; link != &l->segments.head; link = link->prev) {
+        struct segment *g = CONTAINER_OF(link, struct segment, link);
+
+        ASSERT(at >= g->summary.bytes);
+        at -= g->summary.bytes;
+        g->at = at;
+    }
+}
+
+static enum err swap(struct plog *l, struct compaction *x)
+{
+    const struct clean_group *group = &x->cleaning.group;
+    struct segment *old = plog_segment_of(l, group->name.base), *next = old, *made;
+    struct segment_summary summary = old->summary;
+
+    for (uint32_t i = group->first; i < group->end; i++) {
+        ASSERT(next != NULL && next->summary.base_offset == x->cleaning.sources[i].name.base);
+        x->bytes_before += next->summary.bytes;
+        summary.append_age_ms = MAX(summary.append_age_ms, next->summary.append_age_ms);
+        next = segment_after(l, next);
+    }
+    ASSERT(next != NULL);
+    summary.bytes = group->bytes;
+    summary.max_timestamp = group->max_timestamp;
+    summary.max_timestamp_offset = group->max_timestamp_offset;
+    TRY(segment_new(l, &summary, next->at, &made));
+    made->name = group->name;
+    made->delta = old->delta;
+    made->sealed = made->created = true;
+    while (old != next) {
+        struct segment *after = segment_after(l, old);
+
+        (void)removal_add(l, old, 0); /* else the next start removes it */
+        segment_drop(old);
+        old = after;
+    }
+    list_remove(&l->segments, &made->link);
+    list_insert_before_(&l->segments, &next->link, &made->link);
+    close_ranks(l, next);
+    x->bytes_after += group->bytes;
+    transactions_forget_aborted(producers_transactions(l->producers),
+                                buf_view(&x->cleaning.transactions.gone));
+    buf_reset(&x->cleaning.transactions.gone);
+    l->clean_to = MAX(l->clean_to, MIN(group->name.end, x->cleaning.clean_to));
+    l->must_checkpoint = true;
+    l->taken_covers = false;
+    flush_want(l);
+    return OK;
+}
+
+/* -- steps -- */
+
+void store_compaction_hurry(struct store *s, bool hurry)
+{
+    if (s->compaction != NULL) {
+        s->compaction->hurries = hurry;
+    }
+}
+
+/* On the lane, before the first step. */
+static void ask_for_large_map(struct compaction *x)
+{
+    if (x->large_map_bytes > x->cleaning.map_bytes_max && !*x->large_map_taken) {
+        *x->large_map_taken = x->has_large_map = true;
+        x->cleaning.map_bytes_max = x->large_map_bytes;
+    }
+    x->large_map_bytes = 0;
+}
+
+static void step_work(struct store_job *j)
+{
+    struct compaction *x = CONTAINER_OF(j, struct compaction, job);
+    uint64_t begin_us = env_now_us(j->env);
+    size_t before = x->cleaning.map.bytes;
+
+    ask_for_large_map(x);
+    j->err = clean_step(&x->cleaning, &x->next);
+    if (x->cleaning.map.bytes / TRIM_EVERY_BYTES > before / TRIM_EVERY_BYTES) {
+        mem_trim(); /* the allocator keeps what chunks and smaller slots have given up */
+    }
+    x->took_us = env_now_us(j->env) - begin_us;
+}
+
+/* Between the begin of the last step and that of the next. */
+static uint64_t pause_us(const struct compaction *x)
+{
+    double io_us = x->io_bytes_per_second <= 0
+                       ? 0
+                       : (double)x->cleaning.step_bytes * US_PER_SECOND / x->io_bytes_per_second;
+
+    uint64_t rest_us = x->hurries ? 0 : REST * x->took_us + REST_US_MIN;
+
+    return MAX(rest_us, (uint64_t)MIN(io_us, (double)PAUSE_US_MAX));
+}
+
+/* As much as the map may have after the next step. */
+static void lend(struct store *s, const struct compaction *x)
+{
+    size_t grown = MAX(x->cleaning.map.bytes, key_map_bytes(0)) * KEY_MAP_GROWTH_MAX;
+
+    store_memory_lend(s, x->has_large_map ? grown : MIN(x->cleaning.map_bytes_max, grown));
+}
+
+static void step_done(struct store *s, struct store_job *j)
+{
+    struct compaction *x = CONTAINER_OF(j, struct compaction, job);
+    struct plog *l = x->log;
+
+    lend(s, x);
+    x->running = false;
+    x->due_us = pause_us(x) == 0 ? 0 : env_now_us(s->env) + pause_us(x);
+    if (l->gone || l->failure != OK || l->compact_stop) {
+        finish(x);
+        return;
+    }
+    enum err e = j->err;
+    if (e == OK && x->next == CLEAN_REPLACED) {
+        e = swap(l, x);
+    }
+    if (e != OK) {
+        l->compact_from_ms = store_age_ms(s) + FAILED_WAIT_MS;
+        log_warn("a log is not compacted now", "log=%s-%" PRId32 " error=%s cause=\"%s\"", l->topic,
+                 l->key.partition, err_name(e), j->why);
+        finish(x);
+    } else if (x->next == CLEAN_DONE) {
+        log_info("compacted",
+                 "log=%s-%" PRId32 " to=%" PRId64 " bytes_before=%" PRIu64 " bytes_after=%" PRIu64,
+                 l->topic, l->key.partition, l->clean_to, x->bytes_before, x->bytes_after);
+        finish(x);
+    }
+}
+
+void compaction_run(struct store *s)
+{
+    struct compaction *x = s->compaction;
+
+    if (x == NULL || x->running || s->now_us < x->due_us) {
+        return;
+    }
+    if (x->log->gone || x->log->failure != OK || x->log->compact_stop) {
+        finish(x);
+        return;
+    }
+    x->running = true;
+    x->cleaning.piece_bytes = x->hurries ? PIECE_BYTES : GENTLE_PIECE_BYTES;
+    x->job = (struct store_job){.work = step_work, .done = step_done, .drop = drop, .store = s};
+    store_submit(s, lane_of(s), &x->job);
+}
+
+uint64_t compaction_deadline_us(const struct store *s)
+{
+    return s->compaction == NULL || s->compaction->running ? UINT64_MAX : s->compaction->due_us;
+}
+
+void compaction_end(struct store *s)
+{
+    if (s->compaction != NULL && !s->compaction->running) {
+        drop(&s->compaction->job);
+    }
+}
+
+/* -- the start of a pass -- */
+
+static enum err fill(struct plog *l, const struct plog_compaction *c, const struct survey *v,
+                     struct cleaning *to)
+{
+    struct env *env = l->store->env;
+
+    plog_dir(l, to->dir);
+    to->env = env;
+    to->dirty_from = l->clean_to;
+    to->limit = v->limit;
+    to->now_ms = store_age_ms(l->store);
+    to->delete_retention_ms = c->delete_retention_ms;
+    to->map_bytes_max = l->store->config.memory_bytes_max / MAP_MEMORY_PART;
+    if (c->map_bytes != 0) {
+        to->map_bytes_max = MIN(to->map_bytes_max, c->map_bytes);
+    }
+    to->group_bytes_max = (uint64_t)MAX(l->settings.segment_bytes, 0);
+    to->direct_bytes = stream_large_file_bytes(l->store);
+    to->secret[0] = env_random(env);
+    to->secret[1] = env_random(env);
+    TRY(producers_remembered(l->producers, &to->remembered));
+    to->transactions.keeps_markers = l->must_checkpoint || c->keeps_ends;
+    to->keeps_old = c->keeps_ends;
+    TRY(transactions_aborted(producers_transactions(l->producers), 0, v->end,
+                             &to->transactions.aborted));
+    to->sources = mem_zalloc(v->count, sizeof(*to->sources));
+    if (to->sources == NULL) {
+        return fail(ERR_NOMEM, "segments to compact");
+    }
+    list_for_each (&l->segments, link) {
+        const struct segment *g = CONTAINER_OF(link, const struct segment, link);
+        const struct segment *next = segment_after(l, g);
+
+        if (to->count == v->count || next == NULL) { /* the survey took none that is the last */
+            break;
+        }
+        to->sources[to->count++] = (struct clean_source){
+            .name = g->name, .bytes = g->summary.bytes, .end = next->summary.base_offset};
+    }
+    return OK;
+}
+
+static enum err begin(struct plog *l, const struct plog_compaction *c, const struct survey *v)
+{
+    struct store *s = l->store;
+    struct compaction *x = mem_zalloc(1, sizeof(*x));
+
+    if (x == NULL) {
+        return fail(ERR_NOMEM, "a compaction");
+    }
+    clean_init(&x->cleaning);
+    enum err e = fill(l, c, v, &x->cleaning);
+    if (e != OK) {
+        clean_deinit(&x->cleaning);
+        mem_free(x);
+        return e;
+    }
+    x->log = l;
+    l->users++;
+    l->compacting = true;
+    l->compact_end = v->end;
+    x->io_bytes_per_second = c->io_bytes_per_second;
+    x->large_map_bytes = MIN(c->large_map_bytes, key_map_bytes((uint64_t)(v->end - l->clean_to)));
+    x->large_map_taken = c->large_map_taken;
+    s->compaction = x;
+    lend(s, x);
+    return OK;
+}
+
+enum err plog_compact(struct plog *l, const struct plog_compaction *c, int64_t limit)
+{
+    struct store *s = l->store;
+    struct survey v;
+
+    if (s == NULL || s->compaction != NULL || l->damage != OK || l->failure != OK ||
+        store_refusal(s) != OK || list_empty(&l->segments) ||
+        store_age_ms(s) < l->compact_from_ms) {
+        return OK;
+    }
+    const struct segment *last = plog_last_segment(l);
+    if (last->summary.base_offset < l->end.offset &&
+        is_older(l, last->summary.created_age_ms, c->max_lag_ms)) {
+        TRY(plog_roll(l)); /* only then it may be compacted */
+    }
+    if (last->at > l->flushed_at) {
+        flush_want(l); /* whole segments are in memory alone: for the next call */
+    }
+    look(l, c, MIN(limit, plog_durable_end(l)), &v);
+    if (!is_enough(l, c, &v)) {
+        return OK;
+    }
+    if (l->checkpoint_end < v.end) {
+        l->must_checkpoint = true;
+        l->taken_covers = false;
+        flush_want(l);
+        return OK; /* with the next call */
+    }
+    return begin(l, c, &v);
+}
+
+bool store_is_compacting(const struct store *s)
+{
+    return s->compaction != NULL;
+}

@@ -1,0 +1,245 @@
+/* storage/journal/commit.c: the group commit of a core: what was appended becomes durable, or is taken back.
+ *
+ * WHY      One write and one sync for everything of a turn. The group that flies and the one that collects are
+ *          lists of logs; marks in each log (storage_internal.h) say how far it is safe.
+ * WRITTEN  Once write() has returned, the kernel has the bytes and the death of the process loses none of them.
+ *          A log that wants to hear of that (plog_want_written) is told before the sync. The helper goes on to the
+ *          sync without waiting, and a group in which no log wants it is one job as ever.
+ * FAILURE  What was not durable goes back to the last durable mark, and the logs hear of it. But what a log was told
+ *          to be written stays: readers may have it. After ERR_NOSPACE the journal tries a new file once a
+ *          second. First comes the group that was called written, if there is one, then what every log is that lost
+ *          entries: some may be on disk. Appends are taken after that. After ERR_IO nothing is tried before the next start.
+ */
+#include "storage/storage_internal.h"
+
+/* The log's end goes back to what it holds whatever becomes of the group. Its files are cut when the journal has its state. */
+static void take_back(struct store *s, struct plog *l)
+{
+    if (!list_linked(&l->failed_link)) {
+        list_add_last(&s->failed_logs, &l->failed_link);
+    }
+    if (!list_linked(&l->told_link)) {
+        list_add_last(&s->told_logs, &l->told_link);
+    }
+    l->wants_written = false;
+    plog_take_back(l, &l->flying);
+    if (l->cut.pending) {
+        l->cut.ticket = UINT64_MAX;
+    }
+}
+
+/* No callback before everything is in order. A group that is kept will fly again with all its logs. */
+static void take_back_all(struct store *s, bool kept)
+{
+    while (!kept && !list_empty(&s->flying_logs)) {
+        struct plog *l = CONTAINER_OF(list_take_first(&s->flying_logs), struct plog, flying_link);
+
+        if (!s->told_written || !l->flying_wants_written) {
+            l->flying = l->stable;
+        }
+        take_back(s, l);
+    }
+    while (!list_empty(&s->open_logs)) {
+        take_back(s, CONTAINER_OF(list_take_first(&s->open_logs), struct plog, open_link));
+    }
+    list_for_each (&s->streams, link) {
+        struct plog *l = CONTAINER_OF(link, struct plog, stream.link);
+
+        l->stream.named_next = 0;
+        if (l->end.at > l->flying.at && l->stream.way != STREAM_LOST) {
+            take_back(s, l);
+        }
+    }
+}
+
+void store_journal_failed(struct store *s, enum err e)
+{
+    /* They have heard of it, and since then nothing came; but of a group that was kept they think that it flies. */
+    bool known = s->trying && !s->told_written;
+
+    s->trying = false;
+    s->journal_err = store_refusal_of(e);
+    s->retry_us = s->now_us + RETRY_US;
+    if (e == ERR_NOSPACE) {
+        reserve_lend(s);
+    }
+
+    bool keep = s->told_written && s->journal_err == ERR_NOSPACE;
+
+    journal_fail(&s->journal, keep);
+    take_back_all(s, keep);
+    s->told_written = keep;
+    store_state_changed(s, "journal");
+    while (!list_empty(&s->told_logs)) {
+        struct plog *l = CONTAINER_OF(list_take_first(&s->told_logs), struct plog, told_link);
+
+        if (reset_is_pending(l) && !(keep && l->raft->reset_ticket <= s->ticket_flying)) {
+            reset_lose(l, s->journal_err);
+        }
+        if (!known) {
+            plog_tell(l, s->journal_err);
+        }
+    }
+}
+
+static void write_work(struct store_job *j)
+{
+    j->err = journal_write(&j->store->journal.write);
+}
+
+static void sync_work(struct store_job *j)
+{
+    if (j->store->journal.write.err == OK) { /* else the write has reported it */
+        j->err = journal_sync(&j->store->journal.write);
+    }
+}
+
+static void write_and_sync_work(struct store_job *j)
+{
+    write_work(j);
+    sync_work(j);
+}
+
+static void journal_drop(struct store_job *j)
+{
+    (void)j; /* it is a part of the store */
+}
+
+static void accept_again(struct store *s)
+{
+    s->trying = false;
+    s->journal_err = OK;
+    while (!list_empty(&s->failed_logs)) {
+        (void)list_take_first(&s->failed_logs);
+    }
+    store_state_changed(s, "journal");
+}
+
+/* Before the sync. A failure is dealt with when the sync's job comes back. */
+static void write_done(struct store *s, struct store_job *j)
+{
+    if (j->err != OK) {
+        return;
+    }
+    s->told_written = true;
+    list_for_each (&s->flying_logs, link) {
+        struct plog *l = CONTAINER_OF(link, struct plog, flying_link);
+
+        if (l->flying_wants_written && !list_linked(&l->told_link)) {
+            l->written_end = l->flying.offset;
+            list_add_last(&s->told_logs, &l->told_link);
+        }
+    }
+    while (!list_empty(&s->told_logs)) {
+        plog_tell(CONTAINER_OF(list_take_first(&s->told_logs), struct plog, told_link), OK);
+    }
+}
+
+static void journal_done(struct store *s, struct store_job *j)
+{
+    bool kept = s->trying && s->told_written; /* the group had failed before */
+
+    (void)j;
+    if (s->journal.write.err != OK) {
+        store_journal_failed(s, s->journal.write.err);
+        return;
+    }
+    s->told_written = false;
+    s->group_ended = true;
+    s->stats.groups++;
+    s->stats.group_bytes += s->journal.write.len;
+    journal_end(&s->journal);
+    if (s->journal.write.was_full) {
+        reserve_lend(s);
+        store_state_changed(s, "journal");
+    }
+    s->ticket_durable = s->ticket_flying;
+    if (kept && !list_empty(&s->failed_logs)) {
+        s->trying = false; /* their state comes next, at once */
+        s->retry_us = s->now_us;
+    } else if (s->trying) {
+        accept_again(s);
+    }
+    for (size_t n = s->flying_logs.len; n > 0; n--) {
+        struct list_link *link = list_take_first(&s->flying_logs);
+
+        if (link == NULL) {
+            break;
+        }
+        struct plog *l = CONTAINER_OF(link, struct plog, flying_link);
+        l->stable = l->flying;
+        flush_durable(l);
+        stream_durable(l);
+        plog_tell(l, OK);
+    }
+}
+
+/* The open group's logs fly. True: one of them wants to hear when it is written. */
+static bool logs_take_off(struct store *s)
+{
+    bool wanted = false;
+
+    while (!list_empty(&s->open_logs)) {
+        struct plog *l = CONTAINER_OF(list_take_first(&s->open_logs), struct plog, open_link);
+
+        stream_note_group(l, l->journaled.at - MIN(l->flying.at, l->journaled.at));
+        l->flying = l->journaled;
+        l->flying_wants_written = l->wants_written;
+        l->wants_written = l->wants_written && l->end.at > l->flying.at;
+        wanted = wanted || l->flying_wants_written;
+        list_add_last(&s->flying_logs, &l->flying_link);
+    }
+    return wanted;
+}
+
+void commit_start(struct store *s)
+{
+    bool begun;
+
+    if ((s->journal_err != OK && !s->trying) || s->journal.busy) {
+        return;
+    }
+    if (journal_begin(&s->journal, &begun) != OK || !begun) {
+        return; /* no memory, or no free file: with a later turn */
+    }
+    s->ticket_flying = s->ticket_next;
+
+    bool wanted = logs_take_off(s);
+
+    s->write_job = (struct store_job){.work = write_work, .done = write_done, .drop = journal_drop};
+    s->journal_job = (struct store_job){.work = wanted ? sync_work : write_and_sync_work,
+                                        .done = journal_done,
+                                        .drop = journal_drop};
+    if (wanted) {
+        store_submit(s, s->journal_lane, &s->write_job);
+    }
+    store_submit(s, s->journal_lane, &s->journal_job);
+}
+
+/* A new file, whose first groups say what the logs are. */
+void commit_try_again(struct store *s)
+{
+    if (s->journal_err != ERR_NOSPACE || s->now_us < s->retry_us) {
+        return;
+    }
+    s->retry_us = s->now_us + RETRY_US;
+    if (s->trying) {
+        return; /* for memory or a file */
+    }
+    if (s->journal.kept) {
+        s->trying = true;
+        return;
+    }
+    if (list_empty(&s->failed_logs)) {
+        accept_again(s);
+        return;
+    }
+    list_for_each (&s->failed_logs, link) {
+        if (plog_journal_state(CONTAINER_OF(link, struct plog, failed_link)) != OK) {
+            store_journal_failed(s, ERR_NOSPACE);
+            return;
+        }
+    }
+    (void)store_ticket(s);
+    s->trying = true;
+}

@@ -1,0 +1,608 @@
+/* storage/journal/journal_scan.c: what journal files hold: where each log's entries lie, in the order in which they count.
+ *
+ * WHY      A start reads all journals of earlier starts; when a log fails, its core reads its own (failure.c).
+ *          Only the places of the entries are remembered, not their bytes.
+ * ORDER    Within an incarnation a log has one core, so its entries are in one journal; the incarnations
+ *          follow each other. Cores may be as many as they like this time.
+ * DAMAGE   Groups are synced one by one. So a bad group before a good one of the same use, a file that ends
+ *          before what its successor's header calls durable, and a header that does not verify before good
+ *          groups are damage. The good groups are used; the file is kept as .damaged; the logs notice gaps
+ *          by their positions. What only the bad group named cannot be known: the report says so.
+ * TWICE    A payload is read again when it is redone, and may be another then: after a failed sync the kernel shows
+ *          bytes that the disk never got, until it needs their memory. So each is compared with the checksum that it had.
+ */
+#include "base/crc32c.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "storage/storage_internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { NAMES_BYTES_MAX = 256 << 20, ENTRIES_FIRST = 8, LAST_TRIES_MAX = 8 };
+
+static const char journal_suffix[] = ".journal";
+
+/* -- maps of logs -- */
+
+static bool key_matches(const struct map_link *link, const void *key)
+{
+    return plog_key_equal(&CONTAINER_OF(link, struct recovered_log, link)->key, key);
+}
+
+static struct recovered_log *log_find(const struct map *m, const struct plog_key *key)
+{
+    struct map_link *link = map_find(m, plog_key_hash(key), key_matches, key);
+
+    return link == NULL ? NULL : CONTAINER_OF(link, struct recovered_log, link);
+}
+
+static struct recovered_log *log_get(struct map *m, const struct plog_key *key)
+{
+    struct recovered_log *l = log_find(m, key);
+
+    if (l == NULL && (l = mem_zalloc(1, sizeof(*l))) != NULL) {
+        l->key = *key;
+        map_add(m, plog_key_hash(key), &l->link);
+    }
+    return l;
+}
+
+static void map_free(struct map *m)
+{
+    map_for_each(m, link)
+    {
+        struct recovered_log *l = CONTAINER_OF(link, struct recovered_log, link);
+
+        map_remove(m, link);
+        mem_free(l->entries);
+        mem_free(l);
+    }
+    map_deinit(m);
+}
+
+void recovery_maps_free(struct store_recovery *r)
+{
+    map_free(&r->logs);
+    map_free(&r->known);
+    mem_free(r->files);
+}
+
+struct recovered_log *recovery_log(const struct store_recovery *r, const struct plog_key *key)
+{
+    return log_find(&r->logs, key);
+}
+
+enum err recovery_known(struct store_recovery *r, const struct plog_key *key)
+{
+    return log_get(&r->known, key) == NULL ? fail(ERR_NOMEM, "a log's key") : OK;
+}
+
+void recovery_forget(struct store_recovery *r, const struct plog *l)
+{
+    struct recovered_log *found = r == NULL ? NULL : log_find(&r->logs, &l->key);
+
+    if (found != NULL && found->log == l) {
+        found->log = NULL;
+    }
+}
+
+bool recovery_is_known(const struct store_recovery *r, const struct plog_key *key)
+{
+    return log_find(&r->known, key) != NULL;
+}
+
+enum err recovery_want(struct store_recovery *r, const struct plog_key *key)
+{
+    struct recovered_log *l = log_get(&r->logs, key);
+
+    if (l == NULL) {
+        return fail(ERR_NOMEM, "a log's key");
+    }
+    l->failed = r->choosy = true;
+    return OK;
+}
+
+/* -- reading journals -- */
+
+/* "<incarnation>-<core>-<n>.journal" */
+static bool parse_name(const char *name, uint64_t *incarnation)
+{
+    const char *dash = strchr(name, '-');
+    size_t len = strlen(name);
+    int64_t n;
+
+    if (dash == NULL || len >= sizeof(((struct recovered_file *)0)->name) ||
+        len < sizeof(journal_suffix) ||
+        strcmp(name + len - (sizeof(journal_suffix) - 1), journal_suffix) != 0 ||
+        bytes_to_i64((struct bytes){(const uint8_t *)name, (size_t)(dash - name)}, &n) != OK ||
+        n < 0) {
+        return false;
+    }
+    *incarnation = (uint64_t)n;
+    return true;
+}
+
+static enum err file_add(struct store_recovery *r, const struct recovered_file *f)
+{
+    if (r->file_count == r->file_cap) {
+        uint32_t cap = MAX(r->file_cap * 2, 16U);
+        struct recovered_file *at = mem_realloc(r->files, cap * sizeof(*at));
+
+        if (at == NULL) {
+            return fail(ERR_NOMEM, "journal files");
+        }
+        r->files = at;
+        r->file_cap = cap;
+    }
+    r->files[r->file_count++] = *f;
+    return OK;
+}
+
+static enum err entry_add(struct store_recovery *r, const struct recovered_entry *entry,
+                          const struct plog_key *key)
+{
+    struct recovered_log *l = r->choosy ? log_find(&r->logs, key) : log_get(&r->logs, key);
+
+    if (l == NULL && r->choosy) {
+        return OK;
+    }
+    if (l != NULL && l->count == l->cap) {
+        size_t cap = MAX(l->cap * 2, (size_t)ENTRIES_FIRST);
+        struct recovered_entry *at = mem_realloc(l->entries, cap * sizeof(*at));
+
+        if (at != NULL) {
+            l->entries = at;
+            l->cap = cap;
+        }
+    }
+    if (l == NULL || l->count == l->cap) {
+        return fail(ERR_NOMEM, "journal entries");
+    }
+    l->entries[l->count++] = *entry;
+    return OK;
+}
+
+struct journal_scan {
+    struct store_recovery *r;
+    struct recovered_file *file;
+    uint32_t index; /* of file */
+    int handle;
+    uint64_t size, position, generation, expected;
+    struct buf piece;
+};
+
+/* All entries of a good group. `from`: where its entries lie in the file. */
+static enum err take_group(struct journal_scan *c, const struct journal_group *g)
+{
+    struct bytes rest = g->entries;
+    struct journal_entry e;
+    enum err err;
+
+    while ((err = journal_entry_next(&rest, &e)) == OK) {
+        uint64_t after = (uint64_t)(rest.at - g->entries.at);
+        struct recovered_entry entry = {.kind = e.kind,
+                                        .file = c->index,
+                                        .len = (uint32_t)e.payload.len,
+                                        .crc = crc32c(0, e.payload),
+                                        .at = c->position + JOURNAL_GROUP_HEADER_BYTES +
+                                              (rest.len == 0 ? g->entries.len : after) -
+                                              e.payload.len,
+                                        .segment_base = e.segment_base,
+                                        .offset = e.offset,
+                                        .position = e.position};
+
+        TRY(entry_add(c->r, &entry, &(struct plog_key){e.topic_id, e.partition}));
+    }
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* The group at c->position, read whole. ERR_CORRUPT: none. */
+static enum err read_group(struct journal_scan *c, struct journal_group *out)
+{
+    size_t want = JOURNAL_BLOCK_BYTES, got;
+    enum err e = ERR_AGAIN;
+
+    while (e == ERR_AGAIN) {
+        if (want > c->size - c->position) {
+            return ERR_CORRUPT;
+        }
+        buf_reset(&c->piece);
+        TRY(buf_reserve(&c->piece, want));
+        TRY(env_read(c->r->env, c->handle, c->piece.at, want, c->position, &got));
+        e = got < want ? ERR_CORRUPT : journal_group_read((struct bytes){c->piece.at, got}, out);
+        if (e == ERR_AGAIN && out->bytes <= want) {
+            return ERR_CORRUPT;
+        }
+        want = e == ERR_AGAIN ? journal_padded(out->bytes) : want;
+    }
+    return e;
+}
+
+static bool is_of_use(const struct journal_scan *c, const struct journal_group *g)
+{
+    return g->salt == c->file->salt && g->core == c->file->core && g->generation == c->generation &&
+           g->sequence >= c->expected;
+}
+
+/* Every good group of this use. One after a bad one shows that the bad one was acknowledged. */
+static enum err scan_groups(struct journal_scan *c)
+{
+    struct journal_group g;
+    bool gap = false;
+
+    c->position = JOURNAL_BLOCK_BYTES;
+    while (c->position + JOURNAL_BLOCK_BYTES <= c->size) {
+        enum err e = read_group(c, &g);
+
+        if (e != OK && e != ERR_CORRUPT) {
+            return e;
+        }
+        if (e != OK || !is_of_use(c, &g)) {
+            gap = true;
+            c->position += JOURNAL_BLOCK_BYTES;
+            continue;
+        }
+        c->file->damaged = c->file->damaged || gap || g.sequence != c->expected;
+        e = take_group(c, &g);
+        if (e == ERR_CORRUPT) {
+            c->file->damaged = true;
+        } else if (e != OK) {
+            return e;
+        }
+        c->file->last_sequence = g.sequence;
+        c->file->last_group_at = c->position;
+        c->expected = g.sequence + 1;
+        c->position += journal_padded(g.bytes);
+    }
+    return OK;
+}
+
+static enum err open_journal(struct journal_scan *c, const char *name)
+{
+    char path[ENV_PATH_BYTES];
+
+    (void)snprintf(path, sizeof(path), "%.900s/%.100s", c->r->journal_dir, name);
+    TRY(env_open(c->r->env, path, ENV_OPEN_READ, &c->handle));
+    enum err e = env_size(c->r->env, c->handle, &c->size);
+    if (e != OK) {
+        (void)env_close(c->r->env, c->handle);
+    }
+    return e;
+}
+
+static enum err read_header(struct journal_scan *c, struct journal_file_header *h)
+{
+    size_t got;
+
+    TRY(buf_reserve(&c->piece, JOURNAL_BLOCK_BYTES));
+    TRY(env_read(c->r->env, c->handle, c->piece.at, JOURNAL_BLOCK_BYTES, 0, &got));
+    return journal_file_header_read((struct bytes){c->piece.at, got}, h);
+}
+
+static void take_header(struct recovered_file *f, const char *name,
+                        const struct journal_file_header *h)
+{
+    *f = (struct recovered_file){.incarnation = h->incarnation,
+                                 .core = h->core,
+                                 .first_sequence = h->first_sequence,
+                                 .durable_before = h->durable_before,
+                                 .last_sequence = h->first_sequence - 1,
+                                 .generation = h->generation,
+                                 .salt = h->salt,
+                                 .live_from = h->live_from};
+    (void)snprintf(f->name, sizeof(f->name), "%s", name);
+}
+
+/* Notes a file by its header. One that was never written is empty; a damaged header is reported. */
+static enum err note_file(struct store_recovery *r, const char *name, uint64_t incarnation)
+{
+    struct journal_scan c = {.r = r};
+    struct journal_file_header h = {0};
+    struct recovered_file f = {.incarnation = incarnation};
+
+    (void)snprintf(f.name, sizeof(f.name), "%s", name);
+    buf_init(&c.piece, SIZE_MAX / 2);
+    TRY(open_journal(&c, name));
+    enum err e = read_header(&c, &h);
+    enum err closed = env_close(r->env, c.handle);
+    buf_deinit(&c.piece);
+    if (e == ERR_CORRUPT) {
+        f.damaged = true;
+    } else if (e == OK) {
+        take_header(&f, name, &h);
+    } else if (e != ERR_NOT_FOUND) {
+        return e;
+    }
+    TRY(closed);
+    r->incarnation = MAX(r->incarnation, MAX(incarnation, f.incarnation) + 1);
+    return file_add(r, &f);
+}
+
+enum err recovery_add_file(struct store_recovery *r, const char *name,
+                           const struct journal_file_header *h, struct recovered_file **out)
+{
+    struct recovered_file f;
+
+    take_header(&f, name, h);
+    f.generation = 0;
+    TRY(file_add(r, &f));
+    *out = &r->files[r->file_count - 1];
+    return OK;
+}
+
+/* The page cache alone may have the newest groups, and forget them between two reads. Then something older stands there, perhaps a
+ * good group of an earlier use of the file. */
+static enum err read_last_group(struct journal_scan *c, struct journal_group *out)
+{
+    const uint64_t first = c->expected;
+
+    for (int tries = 0; tries < LAST_TRIES_MAX; tries++) {
+        c->file->last_group_at = 0;
+        c->expected = first;
+        TRY(scan_groups(c));
+        if (c->file->last_group_at == 0) {
+            return ERR_NOT_FOUND;
+        }
+        c->position = c->file->last_group_at;
+        c->expected = c->file->last_sequence;
+        enum err e = read_group(c, out);
+        if (e != ERR_CORRUPT && (e != OK || is_of_use(c, out))) {
+            return e;
+        }
+    }
+    return fail(ERR_CORRUPT, "%s changes while it is read", c->file->name);
+}
+
+enum err recovery_last_group(const struct store_recovery *r, uint32_t file, struct buf *bytes,
+                             struct journal_group *out)
+{
+    struct store_recovery nothing = {.env = r->env, .choosy = true}; /* no entry is wanted */
+    struct recovered_file f = r->files[file];
+    struct journal_scan c = {
+        .r = &nothing, .file = &f, .generation = f.generation, .expected = f.first_sequence};
+
+    if (f.generation == 0) {
+        return ERR_NOT_FOUND;
+    }
+    (void)snprintf(nothing.journal_dir, sizeof(nothing.journal_dir), "%s", r->journal_dir);
+    buf_init(&c.piece, SIZE_MAX / 2);
+    TRY(open_journal(&c, f.name));
+    enum err e = read_last_group(&c, out);
+    enum err closed = env_close(r->env, c.handle);
+    buf_deinit(bytes);
+    *bytes = c.piece;
+    return e != OK ? e : closed;
+}
+
+/* Up to position `end` in the file. */
+static enum err scan_file(struct store_recovery *r, uint32_t index, uint64_t end)
+{
+    struct recovered_file *f = &r->files[index];
+    struct journal_scan c = {.r = r,
+                             .file = f,
+                             .index = index,
+                             .generation = f->generation,
+                             .expected = f->first_sequence};
+
+    if (f->generation == 0) {
+        return OK; /* never used, not needed any more, or its header is damaged */
+    }
+    buf_init(&c.piece, SIZE_MAX / 2);
+    TRY(open_journal(&c, f->name));
+    c.size = MIN(c.size, end);
+    enum err e = scan_groups(&c);
+    enum err closed = env_close(r->env, c.handle);
+    buf_deinit(&c.piece);
+    return e != OK ? e : closed;
+}
+
+static int compare_files(const void *a, const void *b)
+{
+    const struct recovered_file *x = a, *y = b;
+
+    if (x->incarnation != y->incarnation) {
+        return x->incarnation < y->incarnation ? -1 : 1;
+    }
+    if (x->core != y->core) {
+        return x->core < y->core ? -1 : 1;
+    }
+    return x->first_sequence == y->first_sequence
+               ? strcmp(x->name, y->name)
+               : (x->first_sequence < y->first_sequence ? -1 : 1);
+}
+
+/* A successor knows how far its predecessor was durable. */
+static void check_ends(struct store_recovery *r)
+{
+    struct recovered_file *before = NULL;
+
+    for (uint32_t i = 0; i < r->file_count; i++) {
+        struct recovered_file *f = &r->files[i];
+
+        if (f->generation == 0) {
+            continue;
+        }
+        if (before != NULL && before->incarnation == f->incarnation && before->core == f->core) {
+            before->damaged = before->damaged || before->last_sequence < f->durable_before;
+            before->last_durable = before->last_sequence <= f->durable_before;
+        }
+        before = f;
+    }
+    for (uint32_t i = 0; i < r->file_count; i++) {
+        if (r->files[i].damaged) {
+            r->damaged_count++;
+            log_error(
+                "a journal file is damaged; its good entries are used, and records that only its "
+                "bad "
+                "ones held are lost",
+                "file=%s/%s", r->journal_dir, r->files[i].name);
+        }
+    }
+}
+
+/* What the newest header of a journal says is no longer needed is not read. */
+static void skip_obsolete(struct store_recovery *r)
+{
+    uint64_t live_from = 0;
+
+    for (uint32_t i = r->file_count; i > 0; i--) {
+        struct recovered_file *f = &r->files[i - 1];
+        const struct recovered_file *after = i == r->file_count ? f : &r->files[i];
+
+        if (after->incarnation != f->incarnation || after->core != f->core) {
+            live_from = 0;
+        }
+        live_from = MAX(live_from, f->live_from);
+        f->generation = f->generation < live_from ? 0 : f->generation;
+    }
+}
+
+static void sort_files(struct store_recovery *r)
+{
+    if (r->file_count > 0) {
+        qsort(r->files, r->file_count, sizeof(*r->files), compare_files);
+    }
+    skip_obsolete(r);
+}
+
+/* What was written for a new file and never got its name. */
+static void remove_unfinished(struct store_recovery *r, const char *name)
+{
+    char path[ENV_PATH_BYTES];
+    size_t len = strlen(name), end = sizeof(JOURNAL_UNFINISHED) - 1;
+
+    if (len > end && strcmp(name + len - end, JOURNAL_UNFINISHED) == 0) {
+        (void)snprintf(path, sizeof(path), "%.900s/%.100s", r->journal_dir, name);
+        (void)env_unlink(r->env, path);
+    }
+}
+
+static enum err note_files(struct store_recovery *r)
+{
+    struct buf names;
+
+    buf_init(&names, NAMES_BYTES_MAX);
+    enum err e = env_list(r->env, r->journal_dir, &names);
+    for (size_t at = 0; e == OK && at < names.len; at += strlen((const char *)names.at + at) + 1) {
+        const char *name = (const char *)names.at + at;
+        uint64_t incarnation;
+
+        if (parse_name(name, &incarnation)) {
+            e = note_file(r, name, incarnation);
+        } else {
+            remove_unfinished(r, name);
+        }
+    }
+    buf_deinit(&names);
+    sort_files(r);
+    return e;
+}
+
+enum err recovery_scan(struct store_recovery *r)
+{
+    TRY(note_files(r));
+
+    enum err saved = recovery_save_last(r);
+
+    if (saved == ERR_NOMEM) {
+        return saved;
+    }
+    if (saved != OK) {
+        r->last_unsaved = true;
+        (void)snprintf(r->unsaved_why, sizeof(r->unsaved_why), "%s", err_crumb());
+    }
+    sort_files(r);
+    for (uint32_t i = 0; i < r->file_count; i++) {
+        TRY(scan_file(r, i, UINT64_MAX));
+    }
+    check_ends(r);
+    return OK;
+}
+
+enum err recovery_scan_file(struct store_recovery *r, const char *name, uint64_t end)
+{
+    uint64_t incarnation;
+
+    if (!parse_name(name, &incarnation)) {
+        return fail(ERR_USAGE, "%s is no journal", name);
+    }
+    TRY(note_file(r, name, incarnation));
+    TRY(scan_file(r, r->file_count - 1, end));
+    r->files[r->file_count - 1].last_durable = true;
+    return r->files[r->file_count - 1].damaged ? fail(ERR_IO, "%s is damaged", name) : OK;
+}
+
+static enum err read_payload(struct store_recovery *r, const struct recovered_entry *entry,
+                             struct buf *out)
+{
+    struct journal_scan c = {.r = r};
+    size_t got;
+
+    if (r->open_file < 0 || r->open_index != entry->file) {
+        if (r->open_file >= 0) {
+            (void)env_close(r->env, r->open_file);
+            r->open_file = -1;
+        }
+        TRY(open_journal(&c, r->files[entry->file].name));
+        r->open_file = c.handle;
+        r->open_index = entry->file;
+    }
+    TRY(buf_reserve(out, entry->len));
+    TRY(env_read(r->env, r->open_file, out->at + out->len, entry->len, entry->at, &got));
+    if (got < entry->len) {
+        return fail(ERR_IO, "a journal became shorter");
+    }
+    return OK;
+}
+
+/* The log ends before this entry; what is behind it in the file was in the same group. */
+static void end_before(struct recovered_log *l, size_t entry)
+{
+    const struct recovered_entry first = l->entries[entry];
+
+    for (size_t i = entry; i < l->count; i++) {
+        struct recovered_entry *e = &l->entries[i];
+
+        if (e->file == first.file && (e->kind == JOURNAL_APPEND || e->kind == JOURNAL_RESET)) {
+            *e = first;
+            e->kind = JOURNAL_TRUNCATE;
+            e->len = e->crc = 0;
+        }
+    }
+}
+
+void recovery_skip(struct recovered_log *log, size_t count)
+{
+    ASSERT(count <= log->count);
+    log->count -= count;
+    if (count > 0) {
+        memmove(log->entries, log->entries + count, log->count * sizeof(*log->entries));
+    }
+}
+
+enum err recovery_payload(struct store_recovery *r, struct recovered_log *log, size_t entry,
+                          struct buf *out)
+{
+    const struct recovered_entry *e = &log->entries[entry];
+    struct recovered_file *f = &r->files[e->file];
+
+    TRY(read_payload(r, e, out));
+    if (crc32c(0, (struct bytes){out->at + out->len, e->len}) == e->crc) {
+        out->len += e->len;
+        return OK;
+    }
+    if (e->at > f->last_group_at && !f->last_durable) {
+        if (e->kind != JOURNAL_NOTE) {
+            end_before(log, entry);
+        } else { /* the note before it holds: an entry that says nothing */
+            log->entries[entry] =
+                (struct recovered_entry){.kind = JOURNAL_LOGSTART, .file = e->file};
+        }
+        return ERR_NOT_FOUND;
+    }
+    f->damaged = true;
+    log_error("a journal file changed while it was read; records are lost",
+              "file=%s/%s position=%" PRIu64, r->journal_dir, f->name, e->at);
+    return fail(ERR_CORRUPT, "%s changed while it was read", f->name);
+}

@@ -1,0 +1,146 @@
+/* storage/journal/last_group.c: the last group of each journal that an earlier start left is made durable.
+ *
+ * WHY      Every group but the last one was synced before the next one was written. The last one may stand in the page cache
+ *          alone, where the death of the process left it. This start redoes it, and clients are told that its records are
+ *          there. Should the old journals stay, because the disk refuses to remove them, a power cut would take the group,
+ *          and what is left of the journal would cut its records off again.
+ * COPY     To write it where it stands would prove nothing: a block whose write-back failed may stay marked as never
+ *          written (plog_redo.c). So it goes into a journal file of its own, of a core that does not exist (CORE_LAST and
+ *          the real one's number): any start, also that of an earlier release, reads it behind the journal of the core.
+ * TWICE    Where both are found, the group is redone twice. For each of its logs it holds the last entries, and all of them
+ *          since the group before, so the second time ends where the first one did.
+ * NAME     The copy has another name until it is synced: one that is found is whole.
+ */
+#include "base/crc32c.h"
+#include "storage/storage_internal.h"
+
+#include <stdio.h>
+
+enum { TRIES_MAX = 3 }; /* each with a new file */
+
+static enum err write_copy(const struct store_recovery *r, int file,
+                           const struct journal_file_header *h, const struct journal_group *g)
+{
+    uint8_t header[JOURNAL_BLOCK_BYTES], group[JOURNAL_GROUP_HEADER_BYTES];
+    static const uint8_t zeroes[JOURNAL_BLOCK_BYTES];
+
+    journal_file_header_write(header, h);
+    journal_group_seal(group,
+                       &(struct journal_group){.salt = h->salt,
+                                               .generation = h->generation,
+                                               .sequence = h->first_sequence,
+                                               .core = h->core,
+                                               .entry_count = g->entry_count,
+                                               .bytes = g->bytes},
+                       crc32c(0, g->entries));
+    const struct env_slice slices[] = {
+        {header, sizeof(header)},
+        {group, sizeof(group)},
+        {(uint8_t *)(uintptr_t)g->entries.at, g->entries.len},
+        {(uint8_t *)(uintptr_t)zeroes, journal_padded(g->bytes) - g->bytes}};
+    TRY(env_write(r->env, file, slices, COUNT_OF(slices), 0));
+    return env_sync(r->env, file);
+}
+
+static enum err write_file(const struct store_recovery *r, const char *path,
+                           const struct journal_file_header *h, const struct journal_group *g)
+{
+    int file;
+
+    TRY(env_open(r->env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_EXCLUSIVE, &file));
+    enum err e = write_copy(r, file, h, g);
+    enum err closed = env_close(r->env, file);
+    e = e == OK ? closed : e;
+    if (e != OK) {
+        (void)env_unlink(r->env, path);
+    }
+    return e;
+}
+
+/* It is known before it is there: what a failure leaves of it must go with the other journals. */
+static enum err copy_group(struct store_recovery *r, const struct recovered_file *of,
+                           const struct journal_group *g)
+{
+    char path[ENV_PATH_BYTES], unfinished[ENV_PATH_BYTES];
+    const struct journal_file_header h = {.incarnation = of->incarnation,
+                                          .core = CORE_LAST | of->core,
+                                          .number = 1,
+                                          .generation = 1,
+                                          .first_sequence = 1,
+                                          .live_from = 1,
+                                          .salt = env_random(r->env)};
+    struct recovered_file *copy;
+    enum err e = ERR_IO;
+
+    (void)snprintf(unfinished, sizeof(unfinished),
+                   "%.900s/%" PRIu64 "-%" PRIu32 "-%" PRIu64 JOURNAL_UNFINISHED, r->journal_dir,
+                   h.incarnation, h.core, h.number);
+    (void)snprintf(path, sizeof(path), "%.*s",
+                   (int)(strlen(unfinished) - strlen(JOURNAL_UNFINISHED) + strlen(".journal")),
+                   unfinished);
+    TRY(recovery_add_file(r, strrchr(path, '/') + 1, &h, &copy));
+    for (int tries = 0; e != OK && tries < TRIES_MAX; tries++) {
+        e = write_file(r, unfinished, &h, g);
+    }
+    TRY(e);
+    TRY(env_rename(r->env, unfinished, path));
+    TRY(env_sync_dir(r->env, r->journal_dir));
+    copy->generation = h.generation;
+    return OK;
+}
+
+static bool has_copy(const struct store_recovery *r, const struct recovered_file *of)
+{
+    for (uint32_t i = 0; i < r->file_count; i++) {
+        if (r->files[i].incarnation == of->incarnation &&
+            r->files[i].core == (CORE_LAST | of->core)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The newest group of the journal whose last file is this one. */
+static enum err save_last(struct store_recovery *r, uint32_t last)
+{
+    const struct recovered_file of = r->files[last];
+    enum err e = ERR_NOT_FOUND;
+    struct journal_group g;
+    struct buf bytes;
+
+    buf_init(&bytes, SIZE_MAX / 2);
+    for (uint32_t i = last + 1; e == ERR_NOT_FOUND && i > 0; i--) {
+        const struct recovered_file *f = &r->files[i - 1];
+
+        if (f->incarnation != of.incarnation || f->core != of.core) {
+            break;
+        }
+        e = recovery_last_group(r, i - 1, &bytes, &g);
+    }
+    if (e == OK) {
+        e = copy_group(r, &of, &g);
+    }
+    buf_deinit(&bytes);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+enum err recovery_save_last(struct store_recovery *r)
+{
+    uint32_t count = r->file_count; /* copies are added behind them */
+    enum err first = OK;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct recovered_file *f = &r->files[i], *after = i + 1 == count ? NULL : f + 1;
+
+        if (f->core >= CORE_ASIDE || has_copy(r, f) ||
+            (after != NULL && after->incarnation == f->incarnation && after->core == f->core)) {
+            continue;
+        }
+        enum err e = save_last(r, i);
+        if (e == ERR_NOMEM) {
+            return e;
+        }
+        first = first == OK ? e : first;
+    }
+    return first;
+}

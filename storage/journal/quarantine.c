@@ -1,0 +1,216 @@
+/* storage/journal/quarantine.c: a journal file with the entries of failed logs alone.
+ *
+ * FORMAT   An ordinary journal file, of a core that does not exist (CORE_ASIDE and the real one's number): any start,
+ *          also that of an earlier release, reads it behind the journal of the core and redoes it like all others.
+ * TWICE    Until the originals go both are there, and entries are redone twice: the second time in full, so the result
+ *          is the same. Half a copy would not do, for a cut could come last: the file has another name until all of it
+ *          is synced.
+ */
+#include "storage/journal/quarantine.h"
+
+#include "base/mem.h"
+#include "storage/storage_internal.h"
+
+#include <stdio.h>
+
+enum { GROUP_BYTES = 1 << 20, NAMES_BYTES_MAX = 1 << 20, KEYS_FIRST = 8 };
+
+/* -- the order -- */
+
+void quarantine_order_init(struct quarantine_order *o, const char *journal_dir)
+{
+    *o = (struct quarantine_order){0};
+    (void)snprintf(o->journal_dir, sizeof(o->journal_dir), "%s", journal_dir);
+    buf_init(&o->files, NAMES_BYTES_MAX);
+}
+
+void quarantine_order_deinit(struct quarantine_order *o)
+{
+    mem_free(o->keys);
+    buf_deinit(&o->files);
+}
+
+enum err quarantine_order_key(struct quarantine_order *o, const struct plog_key *key)
+{
+    if (o->key_count == o->key_cap) {
+        size_t cap = MAX(o->key_cap * 2, (size_t)KEYS_FIRST);
+        struct plog_key *at = mem_realloc(o->keys, cap * sizeof(*at));
+
+        if (at == NULL) {
+            return fail(ERR_NOMEM, "keys of failed logs");
+        }
+        o->keys = at;
+        o->key_cap = cap;
+    }
+    o->keys[o->key_count++] = *key;
+    return OK;
+}
+
+enum err quarantine_order_file(struct quarantine_order *o, const struct journal *j, uint64_t number)
+{
+    char path[ENV_PATH_BYTES];
+
+    journal_path(j, number, path);
+    const char *name = strrchr(path, '/') + 1;
+    return buf_add(&o->files, (struct bytes){(const uint8_t *)name, strlen(name) + 1});
+}
+
+/* -- writing -- */
+
+struct writer {
+    struct env *env;
+    const struct quarantine_order *order;
+    int file;
+    uint64_t position, salt, sequence;
+    struct buf group, payload;
+    uint32_t entries_crc, entry_count;
+};
+
+static enum err write_header(struct writer *w)
+{
+    uint8_t block[JOURNAL_BLOCK_BYTES];
+
+    journal_file_header_write(block,
+                              &(struct journal_file_header){.incarnation = w->order->incarnation,
+                                                            .core = CORE_ASIDE | w->order->core,
+                                                            .number = w->order->number,
+                                                            .generation = w->order->number,
+                                                            .first_sequence = 1,
+                                                            .live_from = 1,
+                                                            .salt = w->salt});
+    w->position = sizeof(block);
+    return env_write(w->env, w->file, &(struct env_slice){block, sizeof(block)}, 1, 0);
+}
+
+static enum err write_group(struct writer *w)
+{
+    size_t len = w->group.len, padded = journal_padded(len);
+
+    if (w->entry_count == 0) {
+        return OK;
+    }
+    if (w->position + padded > w->order->bytes_max) {
+        return fail(ERR_IO, "failed logs have more in the journal than may be set aside");
+    }
+    TRY(buf_reserve(&w->group, padded - len));
+    memset(w->group.at + len, 0, padded - len);
+    journal_group_seal(w->group.at,
+                       &(struct journal_group){.salt = w->salt,
+                                               .generation = w->order->number,
+                                               .sequence = ++w->sequence,
+                                               .core = CORE_ASIDE | w->order->core,
+                                               .entry_count = w->entry_count,
+                                               .bytes = (uint32_t)len},
+                       w->entries_crc);
+    TRY(env_write(w->env, w->file, &(struct env_slice){w->group.at, padded}, 1, w->position));
+    w->position += padded;
+    w->entry_count = w->entries_crc = 0;
+    buf_reset(&w->group);
+    return OK;
+}
+
+static enum err write_entry(struct writer *w, struct store_recovery *r, struct recovered_log *log,
+                            size_t entry)
+{
+    const struct recovered_entry *e = &log->entries[entry];
+
+    buf_reset(&w->payload);
+    enum err there = recovery_payload(r, log, entry, &w->payload);
+    if (there == ERR_CORRUPT && !r->choosy) {
+        return OK; /* reported, and its file is kept, at a start */
+    }
+    TRY(there == ERR_NOT_FOUND ? OK : there);
+    size_t bytes = journal_entry_bytes(e->len);
+    if (w->group.len + bytes > GROUP_BYTES) {
+        TRY(write_group(w));
+    }
+    if (w->entry_count == 0) {
+        TRY(buf_reserve(&w->group, JOURNAL_GROUP_HEADER_BYTES));
+        w->group.len = JOURNAL_GROUP_HEADER_BYTES;
+    }
+    TRY(buf_reserve(&w->group, bytes));
+    w->entries_crc = journal_entry_write(w->group.at + w->group.len,
+                                         &(struct journal_entry){.kind = e->kind,
+                                                                 .topic_id = log->key.topic_id,
+                                                                 .partition = log->key.partition,
+                                                                 .segment_base = e->segment_base,
+                                                                 .position = e->position,
+                                                                 .offset = e->offset,
+                                                                 .payload = buf_view(&w->payload)},
+                                         w->entries_crc);
+    w->group.len += bytes;
+    w->entry_count++;
+    return OK;
+}
+
+static enum err write_logs(struct writer *w, struct store_recovery *r)
+{
+    TRY(write_header(w));
+    map_for_each(&r->logs, link)
+    {
+        struct recovered_log *l = CONTAINER_OF(link, struct recovered_log, link);
+
+        for (size_t i = 0; l->failed && i < l->count; i++) {
+            if (l->entries[i].done && l->entries[i].kind == JOURNAL_APPEND) {
+                continue;
+            }
+            TRY(write_entry(w, r, l, i));
+        }
+    }
+    TRY(write_group(w));
+    return env_sync(w->env, w->file);
+}
+
+enum err quarantine_write(struct store_recovery *r, struct quarantine_order *o)
+{
+    char path[ENV_PATH_BYTES], unfinished[ENV_PATH_BYTES];
+    struct writer w = {.env = r->env, .order = o, .salt = env_random(r->env)};
+
+    (void)snprintf(path, sizeof(path), "%.900s/%" PRIu64 "-%" PRIu32 "-%" PRIu32 ".journal",
+                   o->journal_dir, o->incarnation, CORE_ASIDE | o->core, o->number);
+    (void)snprintf(unfinished, sizeof(unfinished), "%.*s" JOURNAL_UNFINISHED,
+                   (int)(strlen(path) - strlen(".journal")), path);
+    TRY(env_open(r->env, unfinished, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_EXCLUSIVE,
+                 &w.file));
+    buf_init(&w.group, SIZE_MAX / 2);
+    buf_init(&w.payload, SIZE_MAX / 2);
+    enum err e = write_logs(&w, r);
+    enum err closed = env_close(r->env, w.file);
+    buf_deinit(&w.group);
+    buf_deinit(&w.payload);
+    e = e == OK ? closed : e;
+    if (e == OK) {
+        e = env_rename(r->env, unfinished, path);
+    }
+    if (e != OK) {
+        (void)env_unlink(r->env, unfinished);
+        return e;
+    }
+    o->bytes = w.position;
+    return env_sync_dir(r->env, o->journal_dir);
+}
+
+enum err quarantine_copy(struct env *env, struct quarantine_order *o)
+{
+    struct store_recovery r = {.env = env, .open_file = -1, .lock = -1};
+    enum err e = OK;
+
+    (void)snprintf(r.journal_dir, sizeof(r.journal_dir), "%s", o->journal_dir);
+    for (size_t i = 0; e == OK && i < o->key_count; i++) {
+        e = recovery_want(&r, &o->keys[i]);
+    }
+    for (size_t at = 0, next; e == OK && at < o->files.len; at = next) {
+        const char *name = (const char *)o->files.at + at;
+
+        next = at + strlen(name) + 1;
+        e = recovery_scan_file(&r, name, next == o->files.len ? o->last_end : UINT64_MAX);
+    }
+    if (e == OK) {
+        e = quarantine_write(&r, o);
+    }
+    if (r.open_file >= 0) {
+        (void)env_close(env, r.open_file);
+    }
+    recovery_maps_free(&r);
+    return e;
+}

@@ -1,0 +1,191 @@
+/* storage/journal/sync.c: when written segments are synced, and when journal files may be used again.
+ *
+ * WHY      A journal file is free when everything it covers stands in synced segment files. So now and then,
+ *          when half of the journal is used, the logs with the oldest entries are flushed, the segments
+ *          written since the last time are synced, and what lies behind is recycled.
+ * NEEDED   A generation of the journal is needed by a log with an unflushed entry in it, by a segment that was
+ *          written with one and is not synced yet, and by a log that failed until its entries are set aside.
+ * ROUND    1 want a flush of every log with an unflushed entry in a file to be freed; wait until none is left.
+ *          2 one sync job for all segments that were written. 3 recycle what is not needed any more.
+ *          Descriptors run out before the journal when very many logs are written to: then step 2 comes alone.
+ * ORDER    Flush jobs and sync jobs share one lane of width 1, so a sync covers every flush job submitted before
+ *          it, and events come back in that order.
+ * FAILURE  A failed sync is never repeated: the log of that file takes nothing until the next start, which redoes from
+ *          the journal what may be missing (failure.c). Other logs go on.
+ */
+#include "base/mem.h"
+#include "storage/journal/sync_set.h"
+#include "storage/storage_internal.h"
+
+/* -- a sync of all that was written -- */
+
+struct sync_job {
+    struct store_job job;
+    struct sync_set set; /* its owners are segments */
+    bool streams;        /* those of streams alone */
+};
+
+static void sync_work(struct store_job *j)
+{
+    sync_set_run(&CONTAINER_OF(j, struct sync_job, job)->set, j->env);
+}
+
+static void sync_drop(struct store_job *j)
+{
+    struct sync_job *y = CONTAINER_OF(j, struct sync_job, job);
+
+    for (uint32_t i = 0; i < y->set.count; i++) {
+        segment_unuse(y->set.files[i].owner, j->store);
+    }
+    sync_set_deinit(&y->set);
+    mem_free(y);
+}
+
+static void sync_done(struct store *s, struct store_job *j)
+{
+    const struct sync_set *y = &CONTAINER_OF(j, struct sync_job, job)->set;
+
+    bool streams = CONTAINER_OF(j, struct sync_job, job)->streams;
+
+    s->sync_busy = false;
+    s->files_wanted = s->files_wanted && streams;
+    s->stats.syncs++;
+    for (uint32_t i = 0; i < y->count; i++) {
+        struct segment *g = y->files[i].owner;
+
+        if (g->log == NULL) {
+            continue; /* deleted or cut off meanwhile, its directory perhaps as well */
+        }
+        if (y->files[i].err != OK) {
+            plog_fail(g->log, y->files[i].why);
+            continue;
+        }
+        g->log->dir_synced = g->log->dir_synced || g->names_unsynced;
+        g->names_unsynced = false;
+        segment_settled(g, s);
+    }
+    sync_drop(j);
+    if (streams) {
+        stream_synced(s);
+    }
+}
+
+/* What does not fit into memory waits for the next time. */
+static void sync_fill(struct store *s, struct sync_set *y, bool streams)
+{
+    char dir[ENV_PATH_BYTES];
+
+    list_for_each (&s->unsynced_segments, link) {
+        struct segment *g = CONTAINER_OF(link, struct segment, unsynced_link);
+
+        if (streams && !g->log->stream.waits) {
+            continue;
+        }
+        plog_dir(g->log, dir);
+        if (sync_set_add(y, g->file, g, g->names_unsynced ? dir : NULL, !g->log->dir_synced) !=
+            OK) {
+            return;
+        }
+        segment_use(g);
+    }
+}
+
+static void start(struct store *s, bool streams)
+{
+    struct sync_job *y = list_empty(&s->unsynced_segments) ? NULL : mem_zalloc(1, sizeof(*y));
+
+    if (y == NULL) {
+        return; /* no memory: with the next turn */
+    }
+    y->job =
+        (struct store_job){.work = sync_work, .done = sync_done, .drop = sync_drop, .store = s};
+    y->streams = streams;
+    sync_set_init(&y->set);
+    sync_fill(s, &y->set, streams);
+    if (y->set.count == 0) {
+        sync_drop(&y->job);
+        return;
+    }
+    s->sync_busy = true;
+    store_submit(s, s->flush_lane, &y->job);
+}
+
+void sync_start(struct store *s)
+{
+    start(s, false);
+}
+
+void sync_start_streams(struct store *s)
+{
+    start(s, true);
+}
+
+/* -- recycling -- */
+
+uint64_t sync_oldest_needed(const struct store *s)
+{
+    uint64_t oldest = s->kept_from == 0 ? UINT64_MAX : s->kept_from;
+
+    list_for_each (&s->dirty_logs, link) {
+        oldest = MIN(oldest, CONTAINER_OF(link, struct plog, dirty_link)->unflushed_from);
+    }
+    list_for_each (&s->unsynced_segments, link) {
+        oldest = MIN(oldest, CONTAINER_OF(link, struct segment, unsynced_link)->needed_from);
+    }
+    list_for_each (&s->stranded, link) {
+        oldest = MIN(oldest, CONTAINER_OF(link, struct plog, stranded_link)->stranded_from);
+    }
+    list_for_each (&s->streams, link) {
+        uint64_t named = CONTAINER_OF(link, struct plog, stream.link)->stream.named_from;
+
+        oldest = named == 0 ? oldest : MIN(oldest, named);
+    }
+    return oldest;
+}
+
+static bool want_older(struct store *s, uint64_t below)
+{
+    bool any = false;
+
+    list_for_each (&s->dirty_logs, link) {
+        struct plog *l = CONTAINER_OF(link, struct plog, dirty_link);
+
+        if (l->unflushed_from < below) {
+            flush_want(l);
+            any = true;
+        }
+    }
+    return any;
+}
+
+void sync_run(struct store *s)
+{
+    struct journal *j = &s->journal;
+
+    if (s->sync_busy || s->flush_err == ERR_IO || s->journal_err == ERR_IO) {
+        return;
+    }
+    if (!list_empty(&s->unsynced_segments) &&
+        (s->files_wanted || s->unsynced_segments.len > s->files_max / 2)) {
+        sync_start(s);
+        return;
+    }
+    if (!j->wanted && journal_used(j) <= j->bytes_max / 2 &&
+        j->used.len <= j->bytes_max / j->file_bytes / 2) { /* small files are many */
+        return;
+    }
+    /* An append that no file beside the current one can take needs that one as well. */
+    bool all = j->used.len <= 1 && (j->wanted || journal_used(j) >= j->bytes_max);
+    uint64_t below = all || j->current == NULL ? UINT64_MAX : j->current->generation;
+    if (want_older(s, below)) {
+        return;
+    }
+    stream_rest(s, below);
+    uint64_t oldest = sync_oldest_needed(s);
+    if (oldest >= below) {
+        journal_recycle(j, oldest, all);
+        trash_journals(s);
+    } else {
+        sync_start(s);
+    }
+}

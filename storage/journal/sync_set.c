@@ -1,0 +1,237 @@
+/* storage/journal/sync_set.c: many written files become durable, and each says for itself whether it did.
+ *
+ * WHY      The kernel writes in the background, and what it fails to write it reports once to each descriptor that
+ *          was open then, at that descriptor's next fdatasync(2). A later descriptor may hear nothing, and
+ *          syncfs(2) hears only of what failed after its own descriptor was opened, on some file systems not even
+ *          that. So the one proof is a sync of every file by the descriptor that wrote it.
+ * QUICK    Hundreds of files would wait for a commit of the file system each, one after the other. One syncfs() before
+ *          them does nearly all of the work at once; its answer counts for nothing. Then many wait at the same time, so
+ *          that they share what the disk is asked for.
+ * NAMES    A file is there after a power loss if the directories on its way were synced. Each is synced once, however
+ *          many of the files it holds; if that fails, all of them failed.
+ */
+#include "storage/journal/sync_set.h"
+
+#include "base/mem.h"
+
+#include <stdlib.h>
+
+enum { TOGETHER_MIN = 16, PATHS_BYTES_MAX = 256 << 20, FIRST = 16, LEVELS = 3 };
+
+void sync_set_init(struct sync_set *y)
+{
+    *y = (struct sync_set){0};
+    buf_init(&y->paths, PATHS_BYTES_MAX);
+}
+
+void sync_set_reset(struct sync_set *y)
+{
+    for (uint32_t i = 0; i < y->count; i++) {
+        mem_free(y->files[i].why);
+    }
+    y->count = y->name_count = 0;
+    buf_reset(&y->paths);
+}
+
+void sync_set_deinit(struct sync_set *y)
+{
+    sync_set_reset(y);
+    mem_free(y->files);
+    mem_free(y->names);
+    buf_deinit(&y->paths);
+    *y = (struct sync_set){0};
+}
+
+static enum err reserve(struct sync_set *y)
+{
+    if (y->count == y->cap) {
+        uint32_t cap = MAX(y->cap * 2, (uint32_t)FIRST);
+        struct sync_file *at = mem_realloc(y->files, cap * sizeof(*at));
+
+        if (at == NULL) {
+            return fail(ERR_NOMEM, "files to sync");
+        }
+        y->files = at;
+        y->cap = cap;
+    }
+    if (y->name_count + LEVELS > y->name_cap) {
+        uint32_t cap = MAX(y->name_cap * 2, (uint32_t)FIRST * LEVELS);
+        struct sync_name *at = mem_realloc(y->names, cap * sizeof(*at));
+
+        if (at == NULL) {
+            return fail(ERR_NOMEM, "directories to sync");
+        }
+        y->names = at;
+        y->name_cap = cap;
+    }
+    return OK;
+}
+
+/* The log's directory, the topic's, that of all topics. */
+static enum err names_add(struct sync_set *y, const char *dir, int levels)
+{
+    size_t at = y->paths.len, len = strlen(dir);
+
+    TRY(buf_add(&y->paths, (struct bytes){(const uint8_t *)dir, len}));
+    for (int i = 0; i < levels; i++) {
+        y->names[y->name_count++] = (struct sync_name){at, len, y->count};
+        while (len > 0 && dir[len - 1] != '/') {
+            len--;
+        }
+        ASSERT(len > 1);
+        len--;
+    }
+    return OK;
+}
+
+enum err sync_set_add(struct sync_set *y, int file, void *owner, const char *dir, bool dir_is_new)
+{
+    ASSERT(file >= 0 || dir != NULL);
+    TRY(reserve(y));
+    if (dir != NULL) {
+        TRY(names_add(y, dir, dir_is_new ? LEVELS : 1));
+    }
+    y->files[y->count++] = (struct sync_file){.file = file, .owner = owner};
+    return OK;
+}
+
+static char *copy(const char *text)
+{
+    size_t len = strlen(text) + 1;
+    char *at = mem_alloc(len);
+
+    return at == NULL ? NULL : memcpy(at, text, len);
+}
+
+/* The first error of a file is the one that counts. */
+static void note(struct sync_file *f, enum err e, const char *why)
+{
+    if (e != OK && f->err == OK) {
+        f->err = e;
+        f->why = why == NULL ? NULL : copy(why);
+    }
+}
+
+static void note_name(struct sync_file *f, enum err e, const char *why)
+{
+    f->name_failed = f->name_failed || e != OK;
+    note(f, e, why);
+}
+
+/* -- files -- */
+
+struct run {
+    struct sync_set *set;
+    struct env *env;
+    struct sorted_name *names;
+};
+
+static void sync_file(void *context, uint32_t i)
+{
+    const struct run *r = context;
+    struct sync_file *f = &r->set->files[i];
+
+    if (f->file >= 0) {
+        enum err e = env_sync(r->env, f->file);
+
+        note(f, e, e == OK ? NULL : err_crumb());
+    }
+}
+
+static void hurry(const struct sync_set *y, struct env *env)
+{
+    for (uint32_t i = 0; y->count > TOGETHER_MIN && i < y->count; i++) {
+        if (y->files[i].file >= 0) {
+            (void)env_sync_all(env, y->files[i].file);
+            return;
+        }
+    }
+}
+
+/* -- names -- */
+
+struct sorted_name {
+    struct bytes path;
+    uint32_t file;
+    enum err err; /* of the first of equal ones */
+    char *why;
+};
+
+static int by_path(const void *a, const void *b)
+{
+    return bytes_compare(((const struct sorted_name *)a)->path,
+                         ((const struct sorted_name *)b)->path);
+}
+
+static bool repeats(const struct sorted_name *names, uint32_t i)
+{
+    return i > 0 && bytes_equal(names[i].path, names[i - 1].path);
+}
+
+static enum err sync_dir(struct env *env, struct bytes path)
+{
+    char dir[ENV_PATH_BYTES];
+
+    TRY(bytes_to_cstr(path, dir, sizeof(dir)));
+    return env_sync_dir(env, dir);
+}
+
+static void sync_name(void *context, uint32_t i)
+{
+    const struct run *r = context;
+    struct sorted_name *n = &r->names[i];
+
+    if (!repeats(r->names, i)) {
+        n->err = sync_dir(r->env, n->path);
+        n->why = n->err == OK ? NULL : copy(err_crumb());
+    }
+}
+
+/* What a directory said goes to every file that has its name there. */
+static void tell(struct run *r, uint32_t count)
+{
+    const struct sorted_name *first = r->names;
+
+    for (uint32_t i = 0; i < count; i++) {
+        first = repeats(r->names, i) ? first : &r->names[i];
+        note_name(&r->set->files[r->names[i].file], first->err, first->why);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        mem_free(r->names[i].why);
+    }
+}
+
+static void sync_names(struct run *r)
+{
+    struct sync_set *y = r->set;
+
+    r->names = mem_zalloc(y->name_count, sizeof(*r->names));
+    for (uint32_t i = 0; i < y->name_count; i++) {
+        const struct sync_name *n = &y->names[i];
+        struct bytes path = bytes_slice(buf_view(&y->paths), n->at, n->len);
+
+        if (r->names != NULL) {
+            r->names[i] = (struct sorted_name){.path = path, .file = n->file};
+            continue;
+        } /* no memory to bring equal ones together: some are synced more than once */
+        enum err e = sync_dir(r->env, path);
+        note_name(&y->files[n->file], e, e == OK ? NULL : err_crumb());
+    }
+    if (r->names != NULL) {
+        qsort(r->names, y->name_count, sizeof(*r->names), by_path);
+        env_each(r->env, y->name_count, sync_name, r);
+        tell(r, y->name_count);
+        mem_free(r->names);
+    }
+}
+
+void sync_set_run(struct sync_set *y, struct env *env)
+{
+    struct run r = {.set = y, .env = env};
+
+    hurry(y, env);
+    env_each(env, y->count, sync_file, &r);
+    if (y->name_count > 0) {
+        sync_names(&r);
+    }
+}

@@ -1,0 +1,33 @@
+/* storage/producers/aborted.c: markers are written in the order of their offsets, so the list is sorted by itself and a search halves
+ * it. Elements are copied out: a buf's bytes need not lie where a struct may.
+ */
+#include "storage/producers/aborted.h"
+
+size_t aborted_count(const struct buf *list)
+{
+    return list->len / sizeof(struct aborted_transaction);
+}
+
+struct aborted_transaction aborted_at(const struct buf *list, size_t i)
+{
+    struct aborted_transaction a;
+
+    memcpy(&a, list->at + i * sizeof(a), sizeof(a));
+    return a;
+}
+
+size_t aborted_find(const struct buf *list, int64_t offset)
+{
+    size_t low = 0, high = aborted_count(list);
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (aborted_at(list, middle).last_offset < offset) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}

@@ -1,0 +1,700 @@
+/* storage/producers/producers.c: the last batches of each idempotent producer of a partition.
+ *
+ * WHY      A producer that did not hear an answer sends the batch again. Five batches may be in flight
+ *          (Kafka's max.in.flight.requests.per.connection of an idempotent producer), so whatever is sent again is among
+ *          the last five. Five more are kept for when the last five are cut off (producers.h).
+ * RULES    In this order, as Kafka 4.4 (KIP-98, KIP-360):
+ *              no producer id, or an id not known here      append
+ *              same epoch and the sequences of a kept batch duplicate
+ *              epoch below the known one                    fenced
+ *              epoch above the known one                    append from sequence 0, else out of order
+ *              first sequence follows the last one          append (2147483647 is followed by 0)
+ *              anything else                                out of order
+ *          The marker of a transaction may bring a new epoch: then it stands among the batches, as one whose last sequence
+ *          is -1, so that 0 follows. That of an unknown producer says nothing of its sequences: -2, any may follow.
+ * SHAPE    A hash map of ids, and a list of the same entries with the one idle longest first. An entry
+ *          keeps its batches oldest first, each with its own epoch: the rules look only at those of the
+ *          newest epoch, and cutting the log's end back finds the older epoch again.
+ *          `whole` says that nothing fell off the front, hence that an entry whose batches are all cut
+ *          off had not been there before them.
+ *
+ * SNAPSHOT Numbers big-endian; producers in order of idleness, longest first.
+ *
+ *          | at    | size | field                                                    |
+ *          | 0     | 4    | magic "WPRD"                                             |
+ *          | 4     | 2    | version: 2 with transactions or markers, else 1          |
+ *          | 6     | 2    | zero                                                     |
+ *          | 8     | 4    | producers that follow                                    |
+ *          | 12    | 4    | CRC-32C of bytes 0..11 and of all from 16 on             |
+ *          | 16    |      | producers, each:                                         |
+ *          | +0    | 8    | producer id, >= 0                                        |
+ *          | +8    | 8    | broker's clock at its last append, ms                    |
+ *          | +16   | 1    | batches kept, 1..10                                      |
+ *          | +17   | 1    | 1: these are all it ever had here (`whole`), else 0      |
+ *          | +18   |      | batches, oldest first, each:                             |
+ *          | ++0   | 2    | epoch, >= 0, not below the one before                    |
+ *          | ++2   | 4    | last sequence, >= 0; version 2: -1, -2 of a marker       |
+ *          | ++6   | 4    | last offset - base offset, >= 0                          |
+ *          | ++10  | 8    | last offset, above the one before                        |
+ *          | ++18  | 8    | its largest timestamp                                    |
+ *          |       |      | version 2:                                               |
+ *          | ...   | 4    | each producer again: newest coordinator epoch, -1: none  |
+ *          | ...   |      | transactions (transactions.c)                            |
+ *
+ *          Valid if and only if magic, version and CRC match, every field is as said, ids are unique and
+ *          the bytes end there.
+ */
+#include "storage/producers/producers.h"
+
+#include "base/crc32c.h"
+#include "base/hash_map.h"
+#include "base/list.h"
+#include "base/mem.h"
+#include "protocol/wire.h"
+
+#include <stdlib.h>
+
+enum {
+    SNAPSHOT_VERSION = 1,
+    SNAPSHOT_VERSION_TRANSACTIONS = 2,
+    SNAPSHOT_HEADER_BYTES = 16,
+    SNAPSHOT_CRC_AT = 12,
+    SNAPSHOT_PRODUCER_BYTES = 18,
+    SNAPSHOT_BATCH_BYTES = 26,
+};
+
+/* The last sequence of a marker, when it is not known whether its epoch is new. */
+enum { ANY_FOLLOWS = -2 };
+
+static const uint8_t snapshot_magic[4] = {'W', 'P', 'R', 'D'};
+
+struct kept_batch {
+    int64_t last_offset, timestamp;
+    int32_t last_sequence, offset_delta;
+};
+
+struct producer_entry {
+    struct map_link by_id;
+    struct list_link by_age;
+    int64_t id;
+    int64_t append_time_ms;
+    int32_t coordinator_epoch;                        /* of its markers; -1: none */
+    int64_t last_end;                                 /* offset of the newest one; -1 */
+    int64_t last_timestamp;                           /* of the newest batch or marker */
+    struct kept_batch batches[PRODUCER_BATCHES_KEPT]; /* oldest first */
+    int16_t epochs[PRODUCER_BATCHES_KEPT];            /* of the batches; never falls */
+    uint8_t count;                                    /* 1..PRODUCER_BATCHES_KEPT */
+    bool whole;
+};
+
+struct producers {
+    struct map by_id;
+    struct list by_age; /* idle longest first */
+    struct transactions *transactions;
+    size_t count_max;
+    uint64_t seed;
+};
+
+enum err producers_new(size_t count_max, uint64_t seed, struct producers **out)
+{
+    ASSERT(count_max > 0);
+
+    struct producers *p = mem_zalloc(1, sizeof(*p));
+
+    if (p == NULL) {
+        return fail(ERR_NOMEM, "state of a partition's producers");
+    }
+    enum err e = transactions_new(seed, &p->transactions);
+    if (e != OK) {
+        mem_free(p);
+        return e;
+    }
+    list_init(&p->by_age);
+    p->count_max = count_max;
+    p->seed = seed;
+    *out = p;
+    return OK;
+}
+
+void producers_free(struct producers *p)
+{
+    if (p == NULL) {
+        return;
+    }
+    producers_clear(p);
+    transactions_free(p->transactions);
+    map_deinit(&p->by_id);
+    mem_free(p);
+}
+
+static bool has_id(const struct map_link *link, const void *id)
+{
+    return CONTAINER_OF(link, const struct producer_entry, by_id)->id == *(const int64_t *)id;
+}
+
+static struct producer_entry *find(const struct producers *p, int64_t id)
+{
+    struct map_link *link = map_find(&p->by_id, map_hash_u64((uint64_t)id, p->seed), has_id, &id);
+
+    return link == NULL ? NULL : CONTAINER_OF(link, struct producer_entry, by_id);
+}
+
+static void forget(struct producers *p, struct producer_entry *one)
+{
+    map_remove(&p->by_id, &one->by_id);
+    list_remove(&p->by_age, &one->by_age);
+    mem_free(one);
+}
+
+/* Of those that may be forgotten; NULL: there is none. */
+static struct producer_entry *oldest(const struct producers *p)
+{
+    list_for_each (&p->by_age, link) {
+        struct producer_entry *one = CONTAINER_OF(link, struct producer_entry, by_age);
+
+        if (transactions_begun_at(p->transactions, one->id) < 0) {
+            return one;
+        }
+    }
+    return NULL;
+}
+
+/* A new entry, the youngest; the oldest makes room for it past the ceiling. NULL: out of memory. */
+static struct producer_entry *remember(struct producers *p, int64_t id)
+{
+    struct producer_entry *one = mem_zalloc(1, sizeof(*one));
+    struct producer_entry *goes = p->by_age.len < p->count_max ? NULL : oldest(p);
+
+    if (one == NULL) {
+        return NULL;
+    }
+    if (goes != NULL) {
+        forget(p, goes);
+    }
+    one->id = id;
+    one->coordinator_epoch = -1;
+    one->last_end = -1;
+    one->whole = true;
+    map_add(&p->by_id, map_hash_u64((uint64_t)id, p->seed), &one->by_id);
+    list_add_last(&p->by_age, &one->by_age);
+    return one;
+}
+
+/* Index of the kept batch with these sequences in the newest epoch, -1 when there is none. */
+static int find_duplicate(const struct producer_entry *one, const struct batch_header *header)
+{
+    int newest = one->count - 1;
+    int32_t last_sequence = batch_last_sequence(header);
+
+    if (header->producer_epoch != one->epochs[newest]) {
+        return -1;
+    }
+    int first = MAX(0, one->count - PRODUCER_BATCHES_SENT);
+
+    for (int i = newest; i >= first && one->epochs[i] == one->epochs[newest]; i--) {
+        if (one->batches[i].last_sequence == last_sequence &&
+            one->batches[i].offset_delta == header->last_offset_delta) {
+            return i;
+        }
+    }
+    return -1;
+}
+
+bool producers_know(const struct producers *p, int64_t producer_id)
+{
+    return find(p, producer_id) != NULL;
+}
+
+enum producer_verdict producers_check(const struct producers *p, const struct batch_header *header,
+                                      struct producer_duplicate *duplicate)
+{
+    const struct producer_entry *one =
+        batch_has_producer(header) ? find(p, header->producer_id) : NULL;
+
+    if (one == NULL) {
+        return PRODUCER_APPEND;
+    }
+
+    int found = find_duplicate(one, header);
+
+    if (found >= 0) {
+        const struct kept_batch *b = &one->batches[found];
+
+        *duplicate = (struct producer_duplicate){
+            .base_offset = b->last_offset - b->offset_delta,
+            .last_offset = b->last_offset,
+            .timestamp = b->timestamp,
+        };
+        return PRODUCER_DUPLICATE;
+    }
+
+    int16_t epoch = one->epochs[one->count - 1];
+    int32_t expected = 0; /* of a new epoch */
+
+    if (header->producer_epoch < epoch) {
+        return PRODUCER_FENCED;
+    }
+    if (header->producer_epoch == epoch) {
+        if (one->batches[one->count - 1].last_sequence == ANY_FOLLOWS) {
+            return PRODUCER_APPEND;
+        }
+        expected = batch_sequence_add(one->batches[one->count - 1].last_sequence, 1);
+    }
+    return header->base_sequence == expected ? PRODUCER_APPEND : PRODUCER_OUT_OF_ORDER;
+}
+
+/* Behind the others; the oldest falls off when there is no room. */
+static void keep_batch(struct producer_entry *one, const struct kept_batch *b, int16_t epoch)
+{
+    if (one->count == PRODUCER_BATCHES_KEPT) {
+        memmove(&one->batches[0], &one->batches[1], sizeof(one->batches) - sizeof(one->batches[0]));
+        memmove(&one->epochs[0], &one->epochs[1], sizeof(one->epochs) - sizeof(one->epochs[0]));
+        one->count--;
+        one->whole = false;
+    }
+    one->batches[one->count] = *b;
+    one->epochs[one->count] = epoch;
+    one->count++;
+}
+
+/* Of what has no sequence: markers, and what coordinators write for a producer. It stands among the batches if its epoch is new. */
+static void keep_epoch(struct producer_entry *one, const struct batch_header *header)
+{
+    if (one->count == 0 || header->producer_epoch > one->epochs[one->count - 1]) {
+        keep_batch(one,
+                   &(struct kept_batch){.last_offset = batch_last_offset(header),
+                                        .timestamp = header->max_timestamp,
+                                        .last_sequence =
+                                            one->count == 0 ? ANY_FOLLOWS : BATCH_NO_SEQUENCE},
+                   header->producer_epoch);
+    }
+}
+
+/* The producer's entry, now the youngest, for what stands in the log at this header. NULL: there was no memory, or (*known)
+ * it is not new. */
+static struct producer_entry *touch(struct producers *p, const struct batch_header *header,
+                                    int64_t append_time_ms, bool *known)
+{
+    struct producer_entry *one = find(p, header->producer_id);
+
+    *known = one != NULL && batch_last_offset(header) <= one->batches[one->count - 1].last_offset;
+    if (*known) {
+        return NULL; /* from the snapshot */
+    }
+    if (one == NULL) {
+        one = remember(p, header->producer_id);
+    } else {
+        list_remove(&p->by_age, &one->by_age);
+        list_add_last(&p->by_age, &one->by_age);
+    }
+    if (one != NULL) {
+        one->append_time_ms = append_time_ms;
+        one->last_timestamp = header->max_timestamp;
+    }
+    return one;
+}
+
+enum err producers_add(struct producers *p, const struct batch_header *header,
+                       int64_t append_time_ms)
+{
+    bool known;
+
+    if (!batch_has_producer(header) || batch_is_control(header)) {
+        return OK;
+    }
+    if (batch_is_transactional(header)) {
+        TRY(transactions_add(p->transactions, header));
+    }
+    if (header->base_sequence < 0 && !batch_is_transactional(header)) {
+        return OK; /* a coordinator's, which sends nothing twice */
+    }
+    struct producer_entry *one = touch(p, header, append_time_ms, &known);
+    if (one == NULL) {
+        return known ? OK : fail(ERR_NOMEM, "producer id %" PRId64, header->producer_id);
+    }
+    if (header->base_sequence < 0) {
+        keep_epoch(one, header);
+        return OK;
+    }
+    if (one->count > 0 && header->producer_epoch < one->epochs[one->count - 1]) {
+        /* Only a damaged log holds that; what comes last counts. */
+        one->count = 0;
+        one->whole = false;
+    }
+    keep_batch(one,
+               &(struct kept_batch){
+                   .last_offset = batch_last_offset(header),
+                   .timestamp = header->max_timestamp,
+                   .last_sequence = batch_last_sequence(header),
+                   .offset_delta = header->last_offset_delta,
+               },
+               header->producer_epoch);
+    return OK;
+}
+
+enum err producers_end(struct producers *p, const struct batch_header *header,
+                       const struct batch_end_transaction *marker, int64_t append_time_ms)
+{
+    bool known;
+
+    if (!batch_has_producer(header)) {
+        return OK;
+    }
+    TRY(transactions_end(p->transactions, header, marker->commit));
+    struct producer_entry *one = touch(p, header, append_time_ms, &known);
+    if (one == NULL) {
+        return known ? OK : fail(ERR_NOMEM, "producer id %" PRId64, header->producer_id);
+    }
+    one->coordinator_epoch = MAX(one->coordinator_epoch, marker->coordinator_epoch);
+    one->last_end = header->base_offset;
+    keep_epoch(one, header);
+    return OK;
+}
+
+enum err producers_note(struct producers *p, const struct batch *b, int64_t append_time_ms)
+{
+    struct batch_end_transaction marker;
+
+    if (!batch_is_control(&b->header)) {
+        return producers_add(p, &b->header, append_time_ms);
+    }
+    enum err e = batch_end_transaction_parse(b, &marker);
+    TRY(e == ERR_NOT_FOUND ? OK : e);
+    return e == OK ? producers_end(p, &b->header, &marker, append_time_ms) : OK;
+}
+
+enum producer_verdict producers_check_end(const struct producers *p,
+                                          const struct batch_end_transaction *marker)
+{
+    const struct producer_entry *one = find(p, marker->producer_id);
+
+    return one != NULL && marker->producer_epoch < one->epochs[one->count - 1] ? PRODUCER_FENCED
+                                                                               : PRODUCER_APPEND;
+}
+
+int32_t producers_coordinator_epoch(const struct producers *p, int64_t producer_id)
+{
+    const struct producer_entry *one = find(p, producer_id);
+
+    return one == NULL ? -1 : one->coordinator_epoch;
+}
+
+int64_t producers_last_end(const struct producers *p, int64_t producer_id)
+{
+    const struct producer_entry *one = find(p, producer_id);
+
+    return one == NULL ? -1 : one->last_end;
+}
+
+int16_t producers_epoch(const struct producers *p, int64_t producer_id)
+{
+    const struct producer_entry *one = find(p, producer_id);
+
+    return one == NULL ? -1 : one->epochs[one->count - 1];
+}
+
+void producers_visit(const struct producers *p,
+                     void (*each)(void *context, const struct producer_view *one), void *context)
+{
+    list_for_each (&p->by_age, link) {
+        const struct producer_entry *one = CONTAINER_OF(link, const struct producer_entry, by_age);
+        const struct kept_batch *last = &one->batches[one->count - 1];
+
+        each(context, &(struct producer_view){
+                          .producer_id = one->id,
+                          .epoch = one->epochs[one->count - 1],
+                          .last_sequence = MAX(last->last_sequence, BATCH_NO_SEQUENCE),
+                          .last_timestamp = one->last_timestamp,
+                          .coordinator_epoch = one->coordinator_epoch,
+                          .begun_at = transactions_begun_at(p->transactions, one->id),
+                      });
+    }
+}
+
+int64_t producers_open_since_ms(const struct producers *p)
+{
+    int64_t oldest = transactions_oldest(p->transactions);
+    const struct producer_entry *one = oldest < 0 ? NULL : find(p, oldest);
+
+    return one == NULL ? INT64_MAX : one->append_time_ms;
+}
+
+struct transactions *producers_transactions(const struct producers *p)
+{
+    return p->transactions;
+}
+
+bool producers_truncate(struct producers *p, int64_t end)
+{
+    bool known = true;
+
+    transactions_truncate(p->transactions, end);
+    list_for_each (&p->by_age, link) {
+        struct producer_entry *one = CONTAINER_OF(link, struct producer_entry, by_age);
+
+        while (one->count > 0 && one->batches[one->count - 1].last_offset >= end) {
+            one->count--;
+        }
+        /* The next marker may stand where the lost one stood, and is another. */
+        one->last_end = one->last_end >= end ? -1 : one->last_end;
+        if (one->count == 0) {
+            known = known && one->whole;
+            forget(p, one);
+        }
+    }
+    return known;
+}
+
+void producers_expire(struct producers *p, int64_t before_ms, int max)
+{
+    for (int i = 0; i < max; i++) {
+        struct producer_entry *one = oldest(p);
+
+        if (one == NULL || one->append_time_ms >= before_ms) {
+            return;
+        }
+        forget(p, one);
+    }
+}
+
+void producers_clear(struct producers *p)
+{
+    transactions_clear(p->transactions);
+    list_for_each (&p->by_age, link) {
+        forget(p, CONTAINER_OF(link, struct producer_entry, by_age));
+    }
+}
+
+size_t producers_count(const struct producers *p)
+{
+    return p->by_age.len;
+}
+
+size_t producers_bytes(const struct producers *p)
+{
+    return p->by_age.len * (sizeof(struct producer_entry) + sizeof(struct map_link *)) +
+           transactions_bytes(p->transactions);
+}
+
+static uint32_t snapshot_crc(struct bytes snapshot)
+{
+    uint32_t crc = crc32c(0, bytes_slice(snapshot, 0, SNAPSHOT_CRC_AT));
+
+    return crc32c(crc, bytes_slice(snapshot, SNAPSHOT_HEADER_BYTES, snapshot.len));
+}
+
+static uint8_t *write_producer(uint8_t *to, const struct producer_entry *one)
+{
+    wire_store_u64(to, (uint64_t)one->id);
+    wire_store_u64(to + 8, (uint64_t)one->append_time_ms);
+    to[16] = one->count;
+    to[17] = one->whole ? 1 : 0;
+    to += SNAPSHOT_PRODUCER_BYTES;
+    for (int i = 0; i < one->count; i++) {
+        wire_store_u16(to, (uint16_t)one->epochs[i]);
+        wire_store_u32(to + 2, (uint32_t)one->batches[i].last_sequence);
+        wire_store_u32(to + 6, (uint32_t)one->batches[i].offset_delta);
+        wire_store_u64(to + 10, (uint64_t)one->batches[i].last_offset);
+        wire_store_u64(to + 18, (uint64_t)one->batches[i].timestamp);
+        to += SNAPSHOT_BATCH_BYTES;
+    }
+    return to;
+}
+
+static int by_offset(const void *a, const void *b)
+{
+    int64_t x, y;
+
+    memcpy(&x, a, sizeof(x));
+    memcpy(&y, b, sizeof(y));
+    return x < y ? -1 : x > y;
+}
+
+enum err producers_remembered(const struct producers *p, struct buf *out)
+{
+    size_t from = out->len;
+
+    list_for_each (&p->by_age, link) {
+        const struct producer_entry *one = CONTAINER_OF(link, const struct producer_entry, by_age);
+
+        for (int i = 0; i < one->count; i++) {
+            TRY(buf_add(out, (struct bytes){(const uint8_t *)&one->batches[i].last_offset,
+                                            sizeof(one->batches[i].last_offset)}));
+        }
+    }
+    if (out->len > from) {
+        qsort(out->at + from, (out->len - from) / sizeof(int64_t), sizeof(int64_t), by_offset);
+    }
+    return OK;
+}
+
+/* Builds from before there were transactions read the snapshots of logs without any. */
+static bool has_markers(const struct producers *p)
+{
+    list_for_each (&p->by_age, link) {
+        if (CONTAINER_OF(link, const struct producer_entry, by_age)->coordinator_epoch >= 0) {
+            return true;
+        }
+    }
+    return !transactions_is_empty(p->transactions);
+}
+
+static enum err write_transactions(const struct producers *p, struct buf *out)
+{
+    list_for_each (&p->by_age, link) {
+        const struct producer_entry *one = CONTAINER_OF(link, const struct producer_entry, by_age);
+        uint8_t epoch[sizeof(uint32_t)];
+
+        wire_store_u32(epoch, (uint32_t)one->coordinator_epoch);
+        TRY(buf_add(out, (struct bytes){epoch, sizeof(epoch)}));
+    }
+    return transactions_write(p->transactions, out);
+}
+
+enum err producers_snapshot(const struct producers *p, struct buf *out)
+{
+    size_t bytes = SNAPSHOT_HEADER_BYTES, from = out->len;
+    bool markers = has_markers(p);
+
+    list_for_each (&p->by_age, link) {
+        const struct producer_entry *one = CONTAINER_OF(link, const struct producer_entry, by_age);
+
+        bytes += SNAPSHOT_PRODUCER_BYTES + (size_t)one->count * SNAPSHOT_BATCH_BYTES;
+    }
+    TRY(buf_reserve(out, bytes));
+
+    uint8_t *begin = out->at + out->len;
+    uint8_t *to = begin + SNAPSHOT_HEADER_BYTES;
+
+    memcpy(begin, snapshot_magic, sizeof(snapshot_magic));
+    wire_store_u16(begin + 4, markers ? SNAPSHOT_VERSION_TRANSACTIONS : SNAPSHOT_VERSION);
+    wire_store_u16(begin + 6, 0);
+    wire_store_u32(begin + 8, (uint32_t)p->by_age.len);
+    list_for_each (&p->by_age, link) {
+        to = write_producer(to, CONTAINER_OF(link, const struct producer_entry, by_age));
+    }
+    ASSERT(to == begin + bytes);
+    out->len += bytes;
+    enum err e = markers ? write_transactions(p, out) : OK;
+    if (e != OK) {
+        out->len = from;
+        return e;
+    }
+    struct bytes all = bytes_slice(buf_view(out), from, SIZE_MAX);
+    wire_store_u32(out->at + from + SNAPSHOT_CRC_AT, snapshot_crc(all));
+    return OK;
+}
+
+/* One batch into `one`, whose earlier ones are there; false: it cannot be true. */
+static bool read_batch(struct producer_entry *one, const uint8_t *at, int32_t sequence_min)
+{
+    int i = one->count;
+    int16_t epoch = (int16_t)wire_load_u16(at);
+    struct kept_batch b = {
+        .last_sequence = (int32_t)wire_load_u32(at + 2),
+        .offset_delta = (int32_t)wire_load_u32(at + 6),
+        .last_offset = (int64_t)wire_load_u64(at + 10),
+        .timestamp = (int64_t)wire_load_u64(at + 18),
+    };
+    bool fits = epoch >= 0 && b.last_sequence >= sequence_min && b.offset_delta >= 0 &&
+                b.last_offset >= b.offset_delta;
+
+    if (fits && i > 0) {
+        fits = epoch >= one->epochs[i - 1] && b.last_offset > one->batches[i - 1].last_offset;
+    }
+    if (fits) {
+        keep_batch(one, &b, epoch);
+    }
+    return fits;
+}
+
+/* The next producer of the snapshot. */
+static enum err read_producer(struct producers *p, struct bytes *rest, int32_t sequence_min)
+{
+    if (rest->len < SNAPSHOT_PRODUCER_BYTES) {
+        return fail(ERR_CORRUPT, "producer snapshot ends early");
+    }
+
+    const uint8_t *at = rest->at;
+    int64_t id = (int64_t)wire_load_u64(at);
+    size_t count = at[16];
+    size_t bytes = SNAPSHOT_PRODUCER_BYTES + count * SNAPSHOT_BATCH_BYTES;
+
+    if (count < 1 || count > PRODUCER_BATCHES_KEPT || at[17] > 1 || rest->len < bytes || id < 0 ||
+        find(p, id) != NULL) {
+        return fail(ERR_CORRUPT, "producer snapshot: entry of producer id %" PRId64, id);
+    }
+
+    struct producer_entry *one = remember(p, id);
+
+    if (one == NULL) {
+        return fail(ERR_NOMEM, "producer id %" PRId64, id);
+    }
+    one->append_time_ms = (int64_t)wire_load_u64(at + 8);
+    for (size_t i = 0; i < count; i++) {
+        if (!read_batch(one, at + SNAPSHOT_PRODUCER_BYTES + i * SNAPSHOT_BATCH_BYTES,
+                        sequence_min)) {
+            return fail(ERR_CORRUPT, "producer snapshot: batch of producer id %" PRId64, id);
+        }
+    }
+    one->whole = at[17] == 1;
+    one->last_timestamp = one->batches[one->count - 1].timestamp;
+    *rest = bytes_slice(*rest, bytes, rest->len);
+    return OK;
+}
+
+/* `count` producers stand before it: the newest of them are remembered. */
+static enum err read_transactions(struct producers *p, struct bytes rest, uint32_t count)
+{
+    size_t epochs = (size_t)count * sizeof(uint32_t);
+    size_t from = epochs - p->by_age.len * sizeof(uint32_t);
+
+    if (rest.len < epochs) {
+        return fail(ERR_CORRUPT, "producer snapshot ends early");
+    }
+    list_for_each (&p->by_age, link) {
+        struct producer_entry *one = CONTAINER_OF(link, struct producer_entry, by_age);
+
+        one->coordinator_epoch = (int32_t)wire_load_u32(rest.at + from);
+        from += sizeof(uint32_t);
+    }
+    return transactions_read(p->transactions, bytes_slice(rest, epochs, SIZE_MAX));
+}
+
+static enum err read_snapshot(struct producers *p, struct bytes snapshot)
+{
+    if (snapshot.len < SNAPSHOT_HEADER_BYTES ||
+        memcmp(snapshot.at, snapshot_magic, sizeof(snapshot_magic)) != 0) {
+        return fail(ERR_CORRUPT, "not a producer snapshot");
+    }
+    if (wire_load_u32(snapshot.at + SNAPSHOT_CRC_AT) != snapshot_crc(snapshot)) {
+        return fail(ERR_CORRUPT, "producer snapshot does not match its checksum");
+    }
+    int version = wire_load_u16(snapshot.at + 4);
+    if (version != SNAPSHOT_VERSION && version != SNAPSHOT_VERSION_TRANSACTIONS) {
+        return fail(ERR_UNSUPPORTED, "producer snapshot of version %d", version);
+    }
+
+    uint32_t count = wire_load_u32(snapshot.at + 8);
+    struct bytes rest = bytes_slice(snapshot, SNAPSHOT_HEADER_BYTES, snapshot.len);
+
+    for (uint32_t i = 0; i < count; i++) {
+        TRY(read_producer(p, &rest, version == SNAPSHOT_VERSION ? 0 : ANY_FOLLOWS));
+    }
+    if (version == SNAPSHOT_VERSION_TRANSACTIONS) {
+        return read_transactions(p, rest, count);
+    }
+    return rest.len == 0 ? OK : fail(ERR_CORRUPT, "producer snapshot has bytes left over");
+}
+
+enum err producers_restore(struct producers *p, struct bytes snapshot)
+{
+    producers_clear(p);
+
+    enum err e = read_snapshot(p, snapshot);
+
+    if (e != OK) {
+        producers_clear(p);
+    }
+    return e;
+}

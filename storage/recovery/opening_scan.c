@@ -1,0 +1,268 @@
+/* storage/recovery/opening_scan.c: what the files of a log hold past its checkpoint, at a start.
+ *
+ * FLOOR    Up to the end of the last APPEND of the journals every byte must be good (all of the file, when no
+ *          journal says where the log ends). A bad batch there is damage: in a segment that is not the last, or
+ *          before an entry whose place the journal knows, the scan goes on behind it, and reading it says
+ *          ERR_CORRUPT. Else the log's end is unknown: it opens with ERR_CORRUPT, readable up to there.
+ *          Past the floor a bad batch is a torn tail and is cut off.
+ */
+#include "base/log.h"
+#include "storage/recovery/opening.h"
+
+void opening_report(struct opening *o, int64_t base, uint64_t position, const char *what)
+{
+    o->log->store->stats.corrupt_ranges++;
+    log_error("damage in a log; it is kept and not served",
+              "file=%s/%020" PRId64 ".log position=%" PRIu64 ": %s", o->dir, base, position, what);
+}
+
+static enum err check_header(struct opening *o, struct segment *g, struct bytes batch)
+{
+    struct internal_batch b;
+    struct segment_header h;
+    struct plog *l = o->log;
+
+    if (internal_batch_parse(batch, &b) != OK || b.kind != INTERNAL_SEGMENT_HEADER ||
+        segment_header_parse(b.payload, &h) != OK) {
+        return fail(ERR_CORRUPT, "no segment header");
+    }
+    if (!uuid_equal(h.topic_id, l->key.topic_id) || h.partition != l->key.partition) {
+        return fail(ERR_CORRUPT, "a segment of another log");
+    }
+    g->summary.created_age_ms = store_age_ms(l->store);
+    o->start = MAX(o->start, MIN(h.log_start_offset, g->summary.base_offset));
+    if (list_first(&l->segments) == &g->link) {
+        TRY(h.delta < 0 || h.delta > INTERNAL_ENTRIES_MAX ? fail(ERR_CORRUPT, "delta") : OK);
+        raft_begin(l, h.delta, (int32_t)h.base_term);
+    }
+    g->delta = (uint32_t)h.delta;
+    TRY(raft_skip_to(l, h.delta));
+    return h.configuration.len == 0
+               ? OK
+               : raft_configuration_add(l, h.configuration_index, h.configuration);
+}
+
+enum err opening_take(struct opening *o, struct segment *g, const struct batch *b)
+{
+    struct plog *l = o->log;
+    const struct batch_header *h = &b->header;
+    bool opens = g->summary.bytes == 0;
+
+    if (h->base_offset != l->end.offset || (h->last_offset_delta < 0 && !batch_is_internal(h)) ||
+        h->leader_epoch < plog_epoch(l)) {
+        return fail(ERR_CORRUPT, "offset %" PRId64 " or epoch %" PRId32 " out of order",
+                    h->base_offset, h->leader_epoch);
+    }
+    if (opens != (batch_is_internal(h) && opens)) {
+        return fail(ERR_CORRUPT, "no segment header");
+    }
+    if (opens) {
+        TRY(check_header(o, g, b->bytes));
+    }
+    if (!opens && batch_is_internal(h)) {
+        TRY(raft_skip_to(l, batch_internal_ordinal(h) - 1));
+    }
+    enum err e = plog_note_batch(l, g, b, o->scanned_at);
+    return e == ERR_MALFORMED ? ERR_CORRUPT : e;
+}
+
+/* An entry of the journal that begins at or past the position, in the same segment. */
+static const struct recovered_entry *entry_behind(const struct opening *o, int64_t base,
+                                                  uint64_t position)
+{
+    const struct recovered_entry *best = NULL;
+
+    for (size_t i = 0; o->entries != NULL && i < o->entries->count; i++) {
+        const struct recovered_entry *e = &o->entries->entries[i];
+
+        if ((e->kind == JOURNAL_APPEND || e->kind == JOURNAL_SYNCED) && !e->done &&
+            e->segment_base == base && e->position > position &&
+            (best == NULL || e->position < best->position)) {
+            best = e;
+        }
+    }
+    return best;
+}
+
+static void skip_to(struct opening *o, struct segment *g, uint64_t position, int64_t offset)
+{
+    struct plog *l = o->log;
+
+    l->end.at += position - g->summary.bytes;
+    l->end.offset = offset;
+    g->summary.bytes = position;
+    if (position > 0) {
+        index_add_always(&g->index,
+                         &(struct index_sample){offset, position, g->summary.max_timestamp});
+    }
+}
+
+static bool below_floor(const struct opening *o, int64_t base, uint64_t position)
+{
+    return !o->floor.known || base < o->floor.base ||
+           (base == o->floor.base && position < o->floor.position);
+}
+
+/* The journal says nothing of what follows, but the damaged batch may: a good one stands where it ends. Only for records of the
+ * same epoch, whose loss leaves nothing unknown. */
+static bool is_followed(const struct opening *o, const struct segment *g,
+                        struct recovered_entry *out)
+{
+    char path[ENV_PATH_BYTES];
+    uint8_t header[BATCH_HEADER_BYTES];
+    struct batch_header h;
+    struct segment_scan c;
+    struct batch next;
+    size_t got = 0;
+
+    segment_path(o->dir, &g->name, ".log", path);
+    if (g->summary.bytes == 0 || segment_scan_open(&c, o->env, path, g->summary.bytes) != OK) {
+        return false;
+    }
+    bool follows = env_read(o->env, c.file, header, sizeof(header), c.position, &got) == OK &&
+                   batch_header_read((struct bytes){header, got}, &h) == OK &&
+                   !batch_is_control(&h) && h.base_offset == o->log->end.offset &&
+                   h.leader_epoch == plog_epoch(o->log) && batch_size(&h) < c.size - c.position;
+    if (follows) {
+        *out = (struct recovered_entry){.position = c.position + batch_size(&h),
+                                        .offset = batch_next_offset(&h)};
+        segment_scan_seek(&c, out->position);
+        follows = segment_scan_next(&c, &next) == OK && next.header.base_offset == out->offset;
+    }
+    segment_scan_close(&c);
+    return follows;
+}
+
+/* All that it says is known, unless it is the first one of a log that does not begin at 0. */
+static bool repair_header(struct opening *o, struct segment *g, uint64_t size)
+{
+    struct plog *l = o->log;
+    struct segment_header_anew h;
+    char path[ENV_PATH_BYTES];
+
+    if (g->summary.bytes > 0 || o->headed == g ||
+        (list_first(&l->segments) == &g->link && g->summary.base_offset > 0)) {
+        return false;
+    }
+    g->delta = (uint32_t)l->end.delta;
+    segment_path(o->dir, &g->name, ".log", path);
+    enum err e = header_anew(l, g, o->start, &h);
+    if (e == OK) {
+        e = header_write_anew(o->env, path, size, &h);
+    }
+    header_anew_deinit(&h);
+    if (e == OK) {
+        o->headed = g;
+        l->store->stats.mended_ranges++;
+        log_warn("a damaged header of a segment was written anew", "file=%s", path);
+    }
+    return e == OK;
+}
+
+/* No good batch at the end of what was taken. True: go on behind it. */
+static enum err bad_batch(struct opening *o, struct segment *g, struct segment_scan *c,
+                          int64_t next_base, bool *go_on)
+{
+    struct plog *l = o->log;
+    uint64_t position = g->summary.bytes;
+    char path[ENV_PATH_BYTES];
+    bool cleaned = g->name.end != 0; /* the journals know nothing of its positions */
+    struct recovered_entry after;
+    const struct recovered_entry *behind =
+        cleaned ? NULL : entry_behind(o, g->summary.base_offset, position);
+
+    *go_on = false;
+    if (o->entries != NULL) { /* was it written a moment ago, and the kernel lost it? */
+        TRY(recovery_proved(o->recovery, o->entries));
+    }
+    if (next_base < 0 && !cleaned && !below_floor(o, g->summary.base_offset, position)) {
+        TRY(segment_remove_index(o->env, o->dir, g->summary.base_offset));
+        segment_path(o->dir, &g->name, ".log", path);
+        return segment_file_cut(o->env, path, position); /* a torn tail */
+    }
+    if (repair_header(o, g, c->size)) {
+        segment_scan_seek(c, 0);
+        *go_on = true;
+        return OK;
+    }
+    opening_report(o, g->summary.base_offset, position,
+                   c->position >= c->size ? "the file ends" : err_crumb());
+    if (behind == NULL && is_followed(o, g, &after)) {
+        behind = &after;
+    }
+    if (behind != NULL && behind->offset >= l->end.offset) {
+        skip_to(o, g, behind->position, behind->offset);
+        segment_scan_seek(c, behind->position);
+        *go_on = true;
+    } else if (next_base >= l->end.offset) {
+        skip_to(o, g, c->size, next_base);
+    } else {
+        l->damage = ERR_CORRUPT;
+        l->damage_end = l->end.offset + 1;
+    }
+    return OK;
+}
+
+static enum err scan_segment(struct opening *o, struct segment *g, int64_t next_base)
+{
+    struct segment_scan c;
+    struct batch b;
+    bool go_on = true;
+    char path[ENV_PATH_BYTES];
+
+    segment_path(o->dir, &g->name, ".log", path);
+    TRY(segment_scan_open(&c, o->env, path, g->summary.bytes));
+    enum err e = OK;
+    while (e == OK && go_on) {
+        e = segment_scan_next(&c, &b);
+        if (e == OK) {
+            e = opening_take(o, g, &b);
+        }
+        if (e == ERR_NOT_FOUND &&
+            (next_base < 0
+                 ? !o->floor.known || !below_floor(o, g->summary.base_offset, g->summary.bytes)
+                 : next_base == o->log->end.offset)) {
+            break; /* the end, where it must be */
+        }
+        if (e == ERR_CORRUPT || e == ERR_NOT_FOUND) {
+            e = bad_batch(o, g, &c, next_base, &go_on);
+        }
+    }
+    segment_scan_close(&c);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+enum err opening_scan(struct opening *o)
+{
+    struct plog *l = o->log;
+    struct segment *g = plog_last_segment(l);
+
+    for (size_t i = 0; i < opening_name_count(o) && l->damage == OK; i++) {
+        int64_t base = opening_name(o, i)->base;
+        int64_t next = i + 1 < opening_name_count(o)  ? opening_name(o, i + 1)->base
+                       : opening_name(o, i)->end != 0 ? opening_name(o, i)->end
+                                                      : -1;
+
+        if (g != NULL && base < g->summary.base_offset) {
+            continue; /* known from the checkpoint */
+        }
+        if (g == NULL || base > g->summary.base_offset) {
+            struct segment_summary summary = {.base_offset = base,
+                                              .max_timestamp = BATCH_NO_TIMESTAMP};
+
+            if (g == NULL) {
+                l->end.offset = base;
+            } else {
+                g->sealed = true;
+            }
+            TRY(segment_new(l, &summary, l->end.at, &g));
+            g->name = *opening_name(o, i);
+            g->created = g->index_loaded = true;
+            g->index.interval_bytes = (uint64_t)MAX(l->settings.index_interval_bytes, 0);
+            l->end.max_timestamp = BATCH_NO_TIMESTAMP;
+        }
+        TRY(scan_segment(o, g, next));
+        g->sealed = g->name.end != 0; /* nothing is appended to what compaction made */
+    }
+    return OK;
+}

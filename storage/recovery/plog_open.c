@@ -1,0 +1,665 @@
+/* storage/recovery/plog_open.c: one log at start-up: the journals' entries are redone, then what is new is scanned.
+ *
+ * STEPS    1 redo every entry of the journals in order (plog_redo.c)  2 believe the checkpoint, if it verifies and no
+ *          TRUNCATE in a journal goes below it  3 make the segments: sealed ones from the checkpoint, unread
+ *          4 scan from the checkpoint to the end, with all checks (opening_scan.c)  5 where a cut or a log start stands in
+ *          the old journals, or the checkpoint was not believed, write a new one, because those journals go.
+ */
+#include "base/log.h"
+#include "base/mem.h"
+#include "storage/recovery/opening.h"
+#include "storage/recovery/witness.h"
+
+#include <stdio.h>
+
+enum { NAMES_BYTES_MAX = 64 << 20 };
+
+/* -- names -- */
+
+/* NULL: no file begins there. */
+static const struct segment_name *name_of(const struct opening *o, int64_t base)
+{
+    for (size_t i = 0; i < opening_name_count(o); i++) {
+        if (opening_name(o, i)->base == base) {
+            return opening_name(o, i);
+        }
+    }
+    return NULL;
+}
+
+/* Is there a file that compaction made of the segment that began there, and of earlier ones? */
+static bool is_merged(const struct opening *o, int64_t base)
+{
+    for (size_t i = 0; i < opening_name_count(o); i++) {
+        if (opening_name(o, i)->base < base && base < opening_name(o, i)->end) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Is there a later file that begins at or before the start? Then this one goes. (What a redo made again of
+ * a removed segment goes with it.) */
+static bool is_old(const struct opening *o, int64_t base)
+{
+    for (size_t i = 0; i < opening_name_count(o); i++) {
+        if (opening_name(o, i)->base > base && opening_name(o, i)->base <= o->start) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum err list_names(struct opening *o)
+{
+    enum err e = segment_list(o->env, o->dir, &o->names);
+
+    o->log->dir_made = e == OK;
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+/* -- checkpoint -- */
+
+static enum err load_checkpoint(struct opening *o)
+{
+    char path[ENV_PATH_BYTES];
+
+    (void)snprintf(path, sizeof(path), "%.1000s/checkpoint.new", o->dir);
+    (void)env_unlink(o->env, path);
+    (void)snprintf(path, sizeof(path), "%.1000s/checkpoint", o->dir);
+    enum err e = file_read_whole(o->env, path, &o->checkpoint_bytes);
+    if (e == OK) {
+        e = checkpoint_read(buf_view(&o->checkpoint_bytes), &o->checkpoint);
+    }
+    if (e == ERR_NOMEM || e == ERR_IO) {
+        return e;
+    }
+    if (e != OK && e != ERR_NOT_FOUND) {
+        log_warn("a checkpoint is not usable; all of the log is scanned", "dir=%s: %s", o->dir,
+                 err_crumb());
+    }
+    o->there = e != ERR_NOT_FOUND;
+    o->believed = e == OK;
+    o->log->note_lost = o->there && e != OK;
+    o->start = e == OK ? o->checkpoint.start_offset : 0;
+    return OK;
+}
+
+/* Does the checkpoint speak of what a cut took away? Internal entries take no offset, so the place in the files tells. */
+static bool is_cut(const struct checkpoint *c, const struct recovered_entry *cut)
+{
+    const struct segment_summary *last =
+        c->segment_count == 0 ? NULL : &c->segments[c->segment_count - 1];
+
+    return c->next_offset > cut->offset ||
+           (c->delta > 0 && c->next_offset == cut->offset && last != NULL &&
+            (last->base_offset > cut->segment_base ||
+             (last->base_offset == cut->segment_base && last->bytes > cut->position)));
+}
+
+static enum err take_reset(struct opening *o)
+{
+    bool anew = false;
+
+    if (o->entries != NULL) {
+        TRY(reset_recover(o->log, o->entries, &o->checkpoint, &o->checkpoint_bytes, &anew));
+    }
+    if (anew) {
+        o->there = o->believed = true;
+        o->start = o->checkpoint.start_offset;
+        o->log->note_lost = false;
+    }
+    return OK;
+}
+
+static void note_control(struct opening *o)
+{
+    for (size_t i = 0; o->entries != NULL && i < o->entries->count; i++) {
+        const struct recovered_entry *e = &o->entries->entries[i];
+
+        if (e->kind == JOURNAL_LOGSTART) {
+            o->start = MAX(o->start, e->offset);
+        } else if (e->kind == JOURNAL_TRUNCATE) {
+            o->believed = o->believed && !is_cut(&o->checkpoint, e);
+        }
+        o->control = o->control || e->kind != JOURNAL_APPEND;
+    }
+}
+
+/* -- segments -- */
+
+/* The header of a segment file, without what it only views. ERR_CORRUPT: it has none. */
+static enum err read_header(const struct opening *o, const struct segment_name *name,
+                            struct segment_header *out)
+{
+    char path[ENV_PATH_BYTES];
+    struct internal_batch in;
+    struct segment_scan c;
+    struct batch b;
+
+    segment_path(o->dir, name, ".log", path);
+    TRY(segment_scan_open(&c, o->env, path, 0));
+    enum err e = segment_scan_next(&c, &b);
+    if (e == OK &&
+        (internal_batch_parse(b.bytes, &in) != OK || segment_header_parse(in.payload, out) != OK)) {
+        e = ERR_CORRUPT;
+    }
+    segment_scan_close(&c);
+    out->configuration = BYTES_NULL;
+    return e == ERR_NOT_FOUND ? ERR_CORRUPT : e;
+}
+
+/* Does the file go on to the log start without a fault, with so many internal entries? */
+static enum err reaches_start(const struct opening *o, const struct segment_name *name,
+                              int64_t internal, bool *out)
+{
+    char path[ENV_PATH_BYTES];
+    struct segment_scan c;
+    struct batch b;
+    int64_t end = name->base, found = -1; /* the header is none */
+    enum err e;
+
+    segment_path(o->dir, name, ".log", path);
+    TRY(segment_scan_open(&c, o->env, path, 0));
+    while ((e = segment_scan_next(&c, &b)) == OK) {
+        found += batch_is_internal(&b.header) ? 1 : 0;
+        end = batch_next_offset(&b.header);
+    }
+    segment_scan_close(&c);
+    *out = end == o->start && found == internal;
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+/* The start has passed the records of this file, and the next one begins just there. Internal entries behind its last record may
+ * still be cut off, and only Raft knows. What a redo made again of a removed file has no header, and the checkpoint does not
+ * know it. A file that the log had given up may be back after a power loss, without its last bytes or without its successor. */
+static enum err may_be_cut(const struct opening *o, size_t i, bool *out)
+{
+    const struct checkpoint *c = &o->checkpoint;
+    struct segment_header h, next;
+
+    *out = false;
+    if (i + 1 >= opening_name_count(o) || opening_name(o, i + 1)->base != o->start ||
+        (o->believed && c->segment_count > 0 &&
+         c->segments[0].base_offset > opening_name(o, i)->base)) {
+        return OK;
+    }
+    enum err e = read_header(o, opening_name(o, i), &h);
+    if (e == OK) {
+        e = read_header(o, opening_name(o, i + 1), &next);
+    }
+    if (e == OK && next.delta > h.delta) {
+        e = reaches_start(o, opening_name(o, i), next.delta - h.delta, out);
+    }
+    return e == ERR_CORRUPT ? OK : e;
+}
+
+static enum err remove_old(struct opening *o)
+{
+    bool removed = false, stays;
+
+    for (size_t i = 0; i < opening_name_count(o); i++) {
+        if (!is_old(o, opening_name(o, i)->base)) {
+            continue;
+        }
+        TRY(may_be_cut(o, i, &stays));
+        if (!stays) {
+            TRY(segment_remove(o->env, o->dir, opening_name(o, i)));
+            removed = true;
+        }
+    }
+    return removed ? list_names(o) : OK;
+}
+
+static enum err file_size(const struct opening *o, const struct segment_name *name, uint64_t *out)
+{
+    char path[ENV_PATH_BYTES];
+    int file;
+
+    segment_path(o->dir, name, ".log", path);
+    TRY(env_open(o->env, path, ENV_OPEN_READ, &file));
+    enum err e = env_size(o->env, file, out);
+    enum err closed = env_close(o->env, file);
+    return e != OK ? e : closed;
+}
+
+/* The checkpoint is older than the compaction: what it says of the segment is found out anew. */
+static enum err measure(const struct opening *o, const struct segment_name *name, uint64_t size,
+                        struct segment_summary *g)
+{
+    char path[ENV_PATH_BYTES];
+    struct segment_scan c;
+    struct batch b;
+    enum err e;
+
+    segment_path(o->dir, name, ".log", path);
+    TRY(segment_scan_open(&c, o->env, path, 0));
+    g->bytes = size;
+    g->max_timestamp = BATCH_NO_TIMESTAMP;
+    while ((e = segment_scan_next(&c, &b)) == OK) {
+        if (!batch_is_internal(&b.header) && b.header.max_timestamp > g->max_timestamp) {
+            g->max_timestamp = b.header.max_timestamp;
+            g->max_timestamp_offset = b.header.base_offset;
+        }
+    }
+    segment_scan_close(&c);
+    return e == ERR_NOT_FOUND || e == ERR_CORRUPT ? OK : e; /* a reader will tell */
+}
+
+/* Does the file agree with what the checkpoint says of segment `i`? */
+static enum err check_file(struct opening *o, uint32_t i, const struct segment_name *name)
+{
+    const struct checkpoint *c = &o->checkpoint;
+    struct segment_summary *g = &c->segments[i];
+    bool last = i + 1 == c->segment_count;
+    int64_t end = last ? c->next_offset : c->segments[i + 1].base_offset;
+    uint64_t size;
+
+    TRY(file_size(o, name, &size));
+    if (name->end == 0) {
+        if (size < g->bytes) {
+            opening_report(o, g->base_offset, size, "the file is too short");
+            o->believed = !last;
+        }
+        return OK;
+    }
+    if (last) {
+        o->believed = name_of(o, c->next_offset) != NULL;
+    }
+    return size == g->bytes && name->end == end ? OK : measure(o, name, size, g);
+}
+
+/* Do the files agree with the checkpoint? */
+static enum err check_files(struct opening *o)
+{
+    const struct checkpoint *c = &o->checkpoint;
+
+    for (uint32_t i = 0; o->believed && i < c->segment_count; i++) {
+        const struct segment_summary *g = &c->segments[i];
+        const struct segment_name *name = name_of(o, g->base_offset);
+
+        if (name != NULL) {
+            TRY(check_file(o, i, name));
+        } else if (!is_old(o, g->base_offset) && !is_merged(o, g->base_offset)) {
+            opening_report(o, g->base_offset, 0, "the file is missing");
+            o->log->file_lost = opening_name(o, opening_name_count(o) - 1)->base > g->base_offset;
+            o->believed = false;
+        } else if (i + 1 == c->segment_count) { /* the scan must begin exactly where it ended */
+            o->believed = name_of(o, c->next_offset) != NULL;
+        }
+    }
+    for (size_t i = 0; o->believed && i < opening_name_count(o) && c->segment_count > 0; i++) {
+        bool known = opening_name(o, i)->base > c->segments[c->segment_count - 1].base_offset;
+
+        for (uint32_t k = 0; !known && k < c->segment_count; k++) {
+            known = c->segments[k].base_offset == opening_name(o, i)->base;
+        }
+        o->believed = known;
+    }
+    /* Without segments it may still say where the log begins. */
+    o->believed = o->believed && (c->segment_count > 0 ||
+                                  (c->raft.len > 0 && opening_name(o, 0)->base == c->next_offset));
+    return OK;
+}
+
+static enum err take_segments(struct opening *o)
+{
+    const struct checkpoint *c = &o->checkpoint;
+    struct plog *l = o->log;
+    int64_t now_ms = store_age_ms(l->store);
+    struct segment *g = NULL;
+
+    for (uint32_t i = 0; i < c->segment_count; i++) {
+        const struct segment_name *name = name_of(o, c->segments[i].base_offset);
+
+        if (name == NULL) {
+            continue;
+        }
+        if (g != NULL) {
+            g->sealed = true;
+        }
+        TRY(segment_new(l, &c->segments[i], l->end.at, &g));
+        g->name = *name;
+        g->delta = raft_read_delta(c, i);
+        g->summary.created_age_ms = MIN(g->summary.created_age_ms, now_ms);
+        g->summary.append_age_ms = MIN(g->summary.append_age_ms, now_ms);
+        g->created = true;
+        l->end.at += g->summary.bytes;
+    }
+    if (g == NULL) {
+        return OK; /* all that it knew has been removed */
+    }
+    l->end.max_timestamp = g->summary.max_timestamp;
+    l->end.max_timestamp_offset = g->summary.max_timestamp_offset;
+    if (g->name.end != 0) {
+        return OK; /* the samples are of what it was before */
+    }
+    g->index_loaded = true;
+    g->index.interval_bytes = c->interval_bytes;
+    return index_copy(&g->index, c->samples, c->sample_count);
+}
+
+/* The checkpoint's state; its position is where the scan begins. */
+static enum err take_checkpoint(struct opening *o)
+{
+    struct checkpoint *c = &o->checkpoint;
+    struct plog *l = o->log;
+
+    enum err e = raft_read(l, c);
+    if (e == OK) {
+        e = producers_restore(l->producers, c->producers);
+    }
+    if (e != OK) {
+        raft_forget(l);
+        o->believed = false;
+        return e == ERR_NOMEM ? e : OK;
+    }
+    for (uint32_t i = 0; i < c->epoch_count; i++) {
+        TRY(plog_epoch_add(l, &c->epochs[i]));
+    }
+    l->end.offset = c->next_offset;
+    l->end.delta = c->delta;
+    TRY(take_segments(o));
+    l->checkpoint_at = l->end.at;
+    return OK;
+}
+
+/* -- steps -- */
+
+/* What lies before the first segment: its header says it, unless the epochs do. */
+static enum err find_first_term(const struct opening *o)
+{
+    struct plog *l = o->log;
+    struct segment_header h;
+
+    raft_first_moved(l);
+    if (l->first_term >= 0 || plog_bound_first(l).index == 0 || list_empty(&l->segments)) {
+        return OK;
+    }
+    enum err e =
+        read_header(o, &CONTAINER_OF(list_first(&l->segments), struct segment, link)->name, &h);
+    if (e == OK) {
+        l->first_term = (int32_t)h.base_term;
+    }
+    return e == ERR_CORRUPT ? OK : e; /* a reader will tell */
+}
+
+/* Samples of sealed segments need not stay in memory. */
+static void indexes_may_go(struct plog *l)
+{
+    list_for_each (&l->segments, link) {
+        struct segment *g = CONTAINER_OF(link, struct segment, link);
+
+        if (g->sealed && g->index_loaded) {
+            segment_index_loaded(g, l->store, NULL);
+        }
+    }
+}
+
+/* An empty last segment is one that was created and never synced. */
+static void drop_empty_last(struct opening *o)
+{
+    struct segment *g = plog_last_segment(o->log);
+    char path[ENV_PATH_BYTES];
+
+    if (g != NULL && g->summary.bytes == 0 && o->log->damage == OK) {
+        segment_path(o->dir, &g->name, ".log", path);
+        (void)env_unlink(o->env, path);
+        segment_drop(g);
+    }
+}
+
+/* A log whose end is damaged is left as it was found, but the journals with its note go. */
+static bool has_note_to_keep(const struct plog *l)
+{
+    return plog_note(l).len > 0 && plog_end_is_hidden(l);
+}
+
+/* No node starts without a part of its metadata, and the next attempt must find that they are missing, too. */
+static bool lacks_metadata(const struct plog *l)
+{
+    return l->role == PLOG_METADATA && (l->end_lost || l->folder_lost);
+}
+
+/* Cuts and log starts of the journals stand in a new checkpoint before the journals go. It is synced with all that was
+ * written at this start, so that thousands of logs do not wait for that one by one; only where the old one may hold
+ * a log start or a note that stands nowhere else, the new one must be durable before it takes its place. */
+static enum err replace_checkpoint(struct opening *o)
+{
+    struct plog *l = o->log;
+    int file;
+
+    if ((l->damage != OK && !has_note_to_keep(l)) || lacks_metadata(l) ||
+        (list_empty(&l->segments) && l->raft == NULL) ||
+        (!o->control && (o->believed || !o->there))) {
+        return OK;
+    }
+    TRY(l->dir_made ? OK : log_dirs_make(o->env, o->dir));
+    l->dir_made = true;
+    TRY(checkpoint_take(l));
+    enum err e = checkpoint_prepare(o->env, o->dir, buf_view(&l->checkpoint), &file);
+    buf_reset(&l->checkpoint);
+    TRY(e);
+    if ((o->there && l->start > 0) || l->raft != NULL) {
+        e = sync_once(env_sync(o->env, file));
+    }
+    if (e == OK) {
+        e = checkpoint_publish(o->env, o->dir);
+    }
+    if (e != OK || o->entries == NULL) {
+        (void)env_close(o->env, file);
+        return e;
+    }
+    return recovery_redone(o->recovery, o->entries, file, o->dir, l->store->files_max);
+}
+
+/* It never had records, or lost all of them before they were acknowledged. */
+static enum err open_empty(struct opening *o)
+{
+    struct plog *l = o->log;
+
+    if (o->believed && o->checkpoint.raft.len > 0 && o->checkpoint.segment_count == 0) {
+        TRY(take_checkpoint(o));
+    }
+    l->start = l->end.offset;
+    l->stable = l->flying = l->journaled = l->end;
+    return replace_checkpoint(o);
+}
+
+static enum err open_steps(struct opening *o)
+{
+    struct plog *l = o->log;
+
+    TRY(list_names(o));
+    if (l->dir_made) {
+        TRY(load_checkpoint(o));
+    }
+    TRY(take_reset(o));
+    l->folder_lost = !o->there && opening_name_count(o) == 0 && witness_is_there(o->env, o->dir);
+    note_control(o);
+    if (o->entries != NULL) {
+        TRY(plog_redo(l, o->entries, o->dir, &o->floor));
+        /* A start that did not end may have made it of a group that the kernel has forgotten since. */
+        o->believed =
+            o->believed &&
+            (!o->floor.ends || opening_is_within(&o->checkpoint, o->floor.base, o->floor.position));
+        TRY(list_names(o));
+    }
+    TRY(remove_old(o));
+    if (o->control && l->dir_made) { /* what was removed stays so */
+        TRY(recovery_redone(o->recovery, o->entries, -1, o->dir, l->store->files_max));
+    }
+    TRY(raft_recover_note(l, &o->checkpoint, o->entries));
+    const struct checkpoint *c = &o->checkpoint;
+    int64_t durable_end = o->believed && c->segment_count > 0 ? c->next_offset + c->delta : 0;
+    if (opening_name_count(o) == 0) {
+        l->end_lost = durable_end > 0;
+        return open_empty(o);
+    }
+    TRY(check_files(o));
+    if (o->believed) {
+        TRY(take_checkpoint(o));
+    }
+    TRY(opening_scan(o));
+    drop_empty_last(o);
+    l->end_lost = l->end.offset + l->end.delta < durable_end;
+    int64_t first =
+        list_empty(&l->segments)
+            ? l->end.offset
+            : CONTAINER_OF(list_first(&l->segments), struct segment, link)->summary.base_offset;
+    l->start = MIN(MAX(MAX(o->start, l->start_said), first), l->end.offset);
+    TRY(find_first_term(o));
+    l->clean_to = l->compact_end = compaction_clean_to(l);
+    l->checkpoint_end = o->believed ? o->checkpoint.next_offset : 0;
+    l->stable = l->flying = l->journaled = l->end;
+    l->flushed_at = l->end.at;
+    indexes_may_go(l);
+    return replace_checkpoint(o);
+}
+
+static enum err open_log(struct store *s, struct plog *l)
+{
+    struct store_recovery *r = s->recovery;
+    struct opening o = {.log = l, .recovery = r, .env = s->env};
+
+    TRY(recovery_known(r, &l->key));
+    o.entries = recovery_log(r, &l->key);
+    o.control = o.entries != NULL && o.entries->anew;
+    o.scanned_at = env_wall_ms(s->env);
+    plog_dir(l, o.dir);
+    buf_init(&o.names, NAMES_BYTES_MAX);
+    buf_init(&o.checkpoint_bytes, CHECKPOINT_BYTES_MAX);
+    enum err e = open_steps(&o);
+    checkpoint_deinit(&o.checkpoint);
+    buf_deinit(&o.checkpoint_bytes);
+    buf_deinit(&o.names);
+    r->metadata_seen = r->metadata_seen || (uuid_is_zero(l->key.topic_id) && l->end.offset > 0);
+    return e;
+}
+
+/* Nothing is known of it, so it says ERR_IO to everything; its files and its entries in the journals stay. */
+static enum err open_blind(struct store *s, const struct plog_config *config, struct plog **out)
+{
+    struct recovered_log *entries = recovery_log(s->recovery, &config->key);
+
+    TRY(plog_make(s, config, out));
+    (*out)->blind = (*out)->dir_made = (*out)->note_lost = true;
+    if (entries != NULL) {
+        entries->failed = true;
+    }
+    return OK;
+}
+
+enum { WHY_BYTES = 160 };
+
+static enum err open_new(struct store *s, const struct plog_config *config, char why[WHY_BYTES],
+                         struct plog **out)
+{
+    TRY(plog_make(s, config, out));
+    enum err e = open_log(s, *out);
+    if (e != OK) {
+        (void)snprintf(why, WHY_BYTES, "%s", err_crumb());
+        plog_free(*out);
+    }
+    return e;
+}
+
+/* A second log struct goes through all steps of an opening and is dropped: what it leaves is the files. */
+enum err plog_renew(struct plog *l)
+{
+    struct plog_config config = {
+        .key = l->key, .topic = bytes_of(l->topic), .settings = l->settings};
+    char why[WHY_BYTES];
+    struct plog *again;
+
+    ASSERT(l->users == 0);
+    enum err e = open_new(l->store, &config, why, &again);
+    if (e != OK) {
+        return fail(e, "%s", why);
+    }
+    int64_t end = again->end.offset;
+    plog_free(again);
+    return end == l->stable.offset
+               ? OK
+               : fail(ERR_IO, "written anew, it ends at %" PRId64 " and not at %" PRId64, end,
+                      l->stable.offset);
+}
+
+enum err plog_open(struct store *s, const struct plog_config *config, struct plog **out)
+{
+    char why[WHY_BYTES] = "";
+    struct plog *l;
+
+    ASSERT(s->recovery != NULL);
+    struct recovered_log *entries = recovery_log(s->recovery, &config->key);
+    enum err e = open_new(s, config, why, &l);
+    if (e == ERR_IO && recovery_again(s->recovery, entries)) {
+        e = open_new(s, config, why, &l);
+    }
+    if (e == ERR_IO) {
+        TRY(open_blind(s, config, &l));
+        plog_fail(l, why);
+    } else {
+        TRY(e);
+        recovery_opened(s->recovery, l);
+        plog_count_state(l);
+    }
+    *out = l;
+    return OK;
+}
+
+/* -- replaying a log -- */
+
+static enum err scan_to(struct plog *l, const struct segment *g, int64_t offset,
+                        enum err (*fn)(void *context, struct bytes batch), void *context)
+{
+    const struct index_sample *sample =
+        g->index_loaded ? index_find_offset(&g->index, offset) : NULL;
+    char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
+    struct segment_scan c;
+    struct batch b;
+
+    plog_dir(l, dir);
+    segment_path(dir, &g->name, ".log", path);
+    TRY(segment_scan_open(&c, l->store->env, path, sample == NULL ? 0 : sample->position));
+    int64_t expect = sample == NULL ? g->summary.base_offset : sample->offset;
+    enum err e = OK;
+    while (e == OK && c.position < g->summary.bytes) {
+        struct damage_place place = {.position = c.position, .offset = expect};
+
+        e = segment_scan_next(&c, &b);
+        if (e == OK && b.header.base_offset != expect) {
+            e = fail(ERR_CORRUPT, "offset %" PRId64 " where %" PRId64 " must be",
+                     b.header.base_offset, expect);
+        }
+        if (e == ERR_CORRUPT || e == ERR_IO) {
+            l->met = (struct damage_met){.scanned = true, .segment = g->name, .place = place};
+        }
+        expect = e == OK ? batch_next_offset(&b.header) : expect;
+        if (e == OK && !batch_is_internal(&b.header) && expect > offset) {
+            e = fn(context, b.bytes);
+        }
+    }
+    segment_scan_close(&c);
+    return e == ERR_NOT_FOUND ? ERR_CORRUPT : e;
+}
+
+enum err plog_scan(struct plog *l, int64_t offset,
+                   enum err (*fn)(void *context, struct bytes batch), void *context)
+{
+    const struct segment *from = plog_segment_of(l, offset);
+
+    if (l->blind) {
+        return fail(ERR_IO, "%s-%" PRId32 " could not be opened", l->topic, l->key.partition);
+    }
+    ASSERT(l->flushed_at == l->end.at);
+    list_for_each (&l->segments, link) {
+        const struct segment *g = CONTAINER_OF(link, struct segment, link);
+
+        if (offset < l->end.offset &&
+            (from == NULL || g->summary.base_offset >= from->summary.base_offset)) {
+            TRY(scan_to(l, g, offset, fn, context));
+        }
+    }
+    return l->damage;
+}

@@ -1,0 +1,342 @@
+/* storage/recovery/plog_redo.c: what the journals hold of one log goes into its files, at a start.
+ *
+ * WHY ALWAYS  Every entry is written, also where the file reads the same already. After a failed sync the kernel calls
+ *          pages clean that never reached the disk, and a process that is started again is shown them; only a
+ *          new write makes them go there. Nothing is believed that was written by another process.
+ * CUT FIRST  On ext4 that is not enough. Blocks whose write-back failed stay marked as never written; writing the same
+ *          pages again puts the bytes there and leaves the mark, the sync says yes, and with the page cache they are gone.
+ *          So what the journals hold up to the end of a file is cut off first, and gets blocks anew.
+ * SYNC     The files stay open and are synced in portions by the descriptors that wrote them (recovery.c), before the
+ *          journals go.
+ * SYNCED   What a log's newest SYNCED entry covers is in its files for good and not written again. The files may hold
+ *          more than that and the entries behind it, which was never acknowledged and is cut off.
+ * CUTS     A TRUNCATE removes later segments and shortens its own, and the directory is synced even if no file was
+ *          written: what was removed must not come back when its entry has gone.
+ */
+#include "storage/storage_internal.h"
+
+#include <stdio.h>
+
+enum { NAMES_BYTES_MAX = 64 << 20 };
+
+struct redo {
+    struct plog *log;
+    struct store_recovery *recovery;
+    struct recovered_log *entries;
+    struct env *env;
+    const char *dir;
+    struct buf payload;
+    int file; /* of `base`; -1: none */
+    int64_t base;
+    struct redo_floor *floor;
+    bool exact; /* the journals know where the log ends */
+};
+
+/* Was `b` made of this file, among others? */
+static bool is_replaced_by(const struct segment_name *a, const struct segment_name *b)
+{
+    if (b->end == 0 || a->base < b->base || a->base >= b->end) {
+        return false;
+    }
+    return a->end == 0 || b->end > a->end || b->base < a->base || b->generation > a->generation;
+}
+
+static enum err remove_replaced(struct env *env, const char *dir, struct buf *names)
+{
+    struct segment_name *all = (struct segment_name *)(void *)names->at;
+    size_t count = names->len / sizeof(*all), kept = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        bool replaced = false;
+
+        for (size_t k = 0; k < count && all[k].base <= all[i].base && !replaced; k++) {
+            replaced = k != i && is_replaced_by(&all[i], &all[k]);
+        }
+        if (replaced) {
+            TRY(segment_remove(env, dir, &all[i]));
+        } else {
+            all[kept++] = all[i]; /* replaced ones replaced nothing else */
+        }
+    }
+    names->len = kept * sizeof(*all);
+    return OK;
+}
+
+enum err segment_list(struct env *env, const char *dir, struct buf *names)
+{
+    char path[ENV_PATH_BYTES];
+    struct buf files;
+    struct segment_name name;
+    bool cleaned = false;
+
+    buf_init(&files, NAMES_BYTES_MAX);
+    buf_reset(names);
+    enum err e = env_list(env, dir, &files);
+    for (size_t at = 0; e == OK && at < files.len; at += strlen((const char *)files.at + at) + 1) {
+        const char *file = (const char *)files.at + at;
+
+        if (segment_parse_name(file, ".log", &name) == OK) {
+            cleaned = cleaned || name.end != 0;
+            e = buf_add(names, (struct bytes){(const uint8_t *)&name, sizeof(name)});
+        } else if (segment_parse_name(file, SEGMENT_UNFINISHED, &name) == OK) {
+            (void)snprintf(path, sizeof(path), "%.700s/%.300s", dir, file);
+            (void)env_unlink(env, path);
+        }
+    }
+    buf_deinit(&files);
+    return e == OK && cleaned ? remove_replaced(env, dir, names) : e;
+}
+
+enum err segment_remove(struct env *env, const char *dir, const struct segment_name *name)
+{
+    char path[ENV_PATH_BYTES];
+
+    segment_path(dir, name, ".idx", path);
+    enum err e = env_unlink(env, path);
+    if (e == OK || e == ERR_NOT_FOUND) {
+        segment_path(dir, name, ".log", path);
+        e = env_unlink(env, path);
+    }
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+enum err segment_remove_index(struct env *env, const char *dir, int64_t base)
+{
+    char path[ENV_PATH_BYTES];
+
+    segment_path(dir, &(struct segment_name){.base = base}, ".idx", path);
+    enum err e = env_unlink(env, path);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+/* The recovery syncs it with others. */
+static enum err leave_file(struct redo *o)
+{
+    int file = o->file;
+
+    o->file = -1;
+    return file < 0
+               ? OK
+               : recovery_redone(o->recovery, o->entries, file, o->dir, o->log->store->files_max);
+}
+
+static enum err take_file(struct redo *o, int64_t base)
+{
+    char path[ENV_PATH_BYTES];
+
+    if (o->file >= 0 && o->base == base) {
+        return OK;
+    }
+    TRY(leave_file(o));
+    if (!o->log->dir_made) {
+        TRY(log_dirs_make(o->env, o->dir));
+        o->log->dir_made = true;
+    }
+    segment_path(o->dir, &(struct segment_name){.base = base}, ".log", path);
+    TRY(env_open(o->env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &o->file));
+    o->base = base;
+    return OK;
+}
+
+/* How far the entries from this one on reach in its segment, without a gap. */
+static uint64_t reach(const struct redo *o, const struct recovered_entry *e)
+{
+    const struct recovered_entry *end = o->entries->entries + o->entries->count;
+    int64_t base = e->segment_base;
+    uint64_t at = e->position, most = at;
+
+    for (; e < end && (e->segment_base != base || e->position <= at); e++) {
+        if (e->segment_base == base && (e->kind == JOURNAL_APPEND || e->kind == JOURNAL_TRUNCATE ||
+                                        e->kind == JOURNAL_SYNCED)) {
+            at = e->kind == JOURNAL_TRUNCATE ? e->position : MAX(at, e->position + e->len);
+            most = MAX(most, at);
+        }
+    }
+    return most;
+}
+
+/* Bytes past all entries are in no journal (one is damaged): then the file stays as it is. */
+static enum err cut_first(struct redo *o, const struct recovered_entry *e)
+{
+    uint64_t size;
+
+    TRY(env_size(o->env, o->file, &size));
+    return size > e->position && (o->exact || size <= reach(o, e))
+               ? env_truncate(o->env, o->file, e->position)
+               : OK;
+}
+
+static enum err redo_append(struct redo *o, const struct recovered_entry *e)
+{
+    bool follows = o->file >= 0 && o->base == e->segment_base && o->floor->position == e->position;
+
+    TRY(take_file(o, e->segment_base));
+    if (!follows) {
+        TRY(cut_first(o, e));
+    }
+    TRY(env_write(o->env, o->file, &(struct env_slice){o->payload.at, o->payload.len}, 1,
+                  e->position));
+    *o->floor = (struct redo_floor){
+        .known = true, .base = e->segment_base, .position = e->position + e->len};
+    return OK;
+}
+
+/* What compaction made stays: it looks only at what is committed, so the cut is older. */
+static enum err remove_later(struct redo *o, int64_t than)
+{
+    struct buf names;
+    struct segment_name name;
+
+    buf_init(&names, NAMES_BYTES_MAX);
+    enum err e = segment_list(o->env, o->dir, &names);
+    for (size_t at = names.len; e == OK && at > 0; at -= sizeof(name)) {
+        memcpy(&name, names.at + at - sizeof(name), sizeof(name));
+        if (name.base <= than) {
+            break;
+        }
+        if (name.end == 0) {
+            e = segment_remove(o->env, o->dir, &name);
+        }
+    }
+    buf_deinit(&names);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+/* Like one that was written, the file is synced with others. A segment that ends where it begins is made, empty: it shows
+ * where the one before it must end. */
+static enum err redo_cut(struct redo *o, const struct recovered_entry *e)
+{
+    char path[ENV_PATH_BYTES];
+    uint64_t size;
+    int file;
+
+    if (e->position == 0 && e->segment_base > 0) {
+        TRY(take_file(o, e->segment_base));
+    }
+    TRY(leave_file(o));
+    TRY(remove_later(o, e->segment_base));
+    TRY(segment_remove_index(o->env, o->dir, e->segment_base));
+    segment_path(o->dir, &(struct segment_name){.base = e->segment_base}, ".log", path);
+    enum err found = env_open(o->env, path, ENV_OPEN_WRITE, &file);
+    if (found == OK) {
+        o->file = file;
+        o->base = e->segment_base;
+        TRY(env_size(o->env, file, &size));
+        TRY(size < e->position ? OK : env_truncate(o->env, file, e->position));
+    } else if (found != ERR_NOT_FOUND) {
+        return found;
+    }
+    *o->floor =
+        (struct redo_floor){.known = true, .base = e->segment_base, .position = e->position};
+    return OK;
+}
+
+/* Nothing of the log before it stays. */
+static enum err redo_reset(struct redo *o)
+{
+    struct buf names;
+
+    TRY(leave_file(o));
+    buf_init(&names, NAMES_BYTES_MAX);
+    enum err e = segment_list(o->env, o->dir, &names);
+    for (size_t at = 0; e == OK && at < names.len; at += sizeof(struct segment_name)) {
+        e = segment_remove(o->env, o->dir,
+                           (const struct segment_name *)(const void *)(names.at + at));
+    }
+    buf_deinit(&names);
+    *o->floor = (struct redo_floor){.known = true};
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+static bool is_before(const struct recovered_entry *a, const struct recovered_entry *b)
+{
+    return a->segment_base < b->segment_base ||
+           (a->segment_base == b->segment_base && a->position < b->position);
+}
+
+/* Does the newest SYNCED entry speak of the log as this one left it? It may name a place from before a cut behind that place. */
+static bool is_cut_covered(const struct recovered_entry *cut, const struct recovered_entry *synced)
+{
+    return cut->kind == JOURNAL_RESET || (cut->kind == JOURNAL_TRUNCATE && !is_before(synced, cut));
+}
+
+/* The newest SYNCED entry: what it covers is done, with the cuts before it. NULL: none. */
+static const struct recovered_entry *mark_done(struct recovered_log *l)
+{
+    size_t synced = l->count, cut;
+
+    while (synced > 0 && l->entries[synced - 1].kind != JOURNAL_SYNCED) {
+        synced--;
+    }
+    if (synced == 0) {
+        return NULL;
+    }
+    const struct recovered_entry *newest = &l->entries[synced - 1];
+    for (cut = synced - 1; cut > 0 && !is_cut_covered(&l->entries[cut - 1], newest); cut--) {
+    }
+    for (size_t i = 0; i + 1 < synced; i++) {
+        struct recovered_entry *e = &l->entries[i];
+
+        e->done = i < cut || e->kind == JOURNAL_SYNCED || is_before(e, newest);
+    }
+    return newest;
+}
+
+static enum err redo_all(struct redo *o)
+{
+    const struct recovered_entry *synced = mark_done(o->entries);
+
+    if (synced != NULL) {
+        *o->floor = (struct redo_floor){
+            .known = true, .base = synced->segment_base, .position = synced->position};
+        o->exact = o->recovery->damaged_count == 0;
+    }
+    for (size_t i = 0; i < o->entries->count; i++) {
+        const struct recovered_entry *entry = &o->entries->entries[i];
+
+        if (entry->done) {
+            continue;
+        }
+        if (entry->kind == JOURNAL_APPEND) {
+            buf_reset(&o->payload);
+            enum err there = recovery_payload(o->recovery, o->entries, i, &o->payload);
+            if (there == ERR_CORRUPT) {
+                continue; /* reported; the scan finds the gap */
+            }
+            TRY(there == ERR_NOT_FOUND ? OK : there);
+        }
+        if (entry->kind == JOURNAL_APPEND) {
+            TRY(redo_append(o, entry));
+        } else if (entry->kind == JOURNAL_TRUNCATE) {
+            TRY(redo_cut(o, entry));
+        } else if (entry->kind == JOURNAL_RESET) {
+            TRY(redo_reset(o));
+        }
+    }
+    if (o->exact) {
+        TRY(redo_cut(o, &(struct recovered_entry){.segment_base = o->floor->base,
+                                                  .position = o->floor->position}));
+        o->floor->ends = true;
+    }
+    return leave_file(o);
+}
+
+enum err plog_redo(struct plog *l, struct recovered_log *entries, const char *dir,
+                   struct redo_floor *floor)
+{
+    struct redo o = {.log = l,
+                     .recovery = l->store->recovery,
+                     .entries = entries,
+                     .env = l->store->env,
+                     .dir = dir,
+                     .file = -1,
+                     .floor = floor};
+
+    buf_init(&o.payload, SIZE_MAX / 2);
+    enum err e = redo_all(&o);
+    if (o.file >= 0) {
+        (void)env_close(o.env, o.file);
+    }
+    buf_deinit(&o.payload);
+    return e;
+}

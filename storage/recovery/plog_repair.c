@@ -1,0 +1,350 @@
+/* storage/recovery/plog_repair.c: a damaged part of a file gets its bytes back from another replica.
+ *
+ * WHY      A byte that the disk has lost is met by a read (plog_read.c) and never served. Other replicas have the same
+ *          entries, and an entry has the same bytes on all of them: so they are written where they stood, and nothing of the
+ *          log moves.
+ * FOUND    A read goes by the lengths in headers and may stumble far behind the damage. So a job looks at each checksum
+ *          from the last good place on.
+ * FITS     What follows the new bytes in the file must be what follows them in the log, or the end of the file. A file that
+ *          compaction has put together from other parts than the peer's does not fit; then the damage stays.
+ * CRASH    Half of it on disk is damage as before.
+ * HEADER   That of a segment is this log's own, and is written anew (header_repair.c), also where there is no other replica. In a
+ *          sector that cannot be read it must be written with the entries there.
+ * LIMITS   One place of a log at a time.
+ */
+#include "base/log.h"
+#include "base/mem.h"
+#include "storage/storage_internal.h"
+
+enum { READ_BYTES_MAX = 1 << 20 };
+
+struct repairing {
+    struct store_job job;
+    struct plog *log;
+    struct segment *segment;
+    char path[ENV_PATH_BYTES];
+    struct damage_place place;
+    int64_t target;       /* looking ends past it, and past what one read takes */
+    uint64_t limit;       /* the file has so much of the log */
+    uint64_t limit_index; /* the boundary there; 0: not known */
+    int64_t delta;        /* internal entries before `entries` */
+    struct segment_header_anew header;
+    bool headed;          /* it was written */
+    struct bytes entries; /* allocated; null: the damage is looked for */
+};
+
+/* ---- on a helper ---- */
+
+/* A piece cannot be read because of one bad sector somewhere in it: so batch after batch. */
+static void pass_readable(struct repairing *m, struct segment_scan *scan)
+{
+    uint8_t header[BATCH_HEADER_BYTES];
+    struct batch_header h;
+    size_t got = 0;
+    bool good = true;
+
+    while (good &&
+           env_read(scan->env, scan->file, header, sizeof(header), m->place.position, &got) == OK &&
+           batch_header_read((struct bytes){header, got}, &h) == OK &&
+           batch_size(&h) <= m->limit - m->place.position) {
+        uint8_t *memory = mem_alloc(batch_size(&h));
+        good = memory != NULL && env_read(scan->env, scan->file, memory, batch_size(&h),
+                                          m->place.position, &got) == OK;
+        mem_free(memory);
+        if (good) {
+            m->place.position += batch_size(&h);
+            m->place.offset = batch_next_offset(&h);
+        }
+    }
+}
+
+static bool is_suspect(const struct repairing *m, uint64_t begin)
+{
+    return m->place.position < m->limit &&
+           (m->place.offset <= m->target || m->place.position - begin < READ_BYTES_MAX);
+}
+
+/* OK: place is that of the first bad batch. ERR_NOT_FOUND: there is none. */
+static enum err look_for_damage(struct repairing *m)
+{
+    struct segment_scan scan;
+    struct batch b;
+
+    uint64_t begin = m->place.position;
+
+    TRY(segment_scan_open(&scan, m->job.env, m->path, begin));
+    enum err e = OK;
+    while (is_suspect(m, begin) && (e = segment_scan_next(&scan, &b)) == OK &&
+           b.header.base_offset == m->place.offset) {
+        m->place.position = scan.position;
+        m->place.offset = batch_next_offset(&b.header);
+    }
+    if (e == ERR_IO) {
+        pass_readable(m, &scan);
+    }
+    segment_scan_close(&scan);
+    m->place.exact = is_suspect(m, begin);
+    return e == ERR_NOMEM ? e : m->place.exact ? OK : ERR_NOT_FOUND;
+}
+
+/* Does the file go on with this entry? Its checksum stands in its header. */
+static bool goes_on(const struct repairing *m, int file, uint64_t position, const struct batch *b)
+{
+    uint8_t header[BATCH_HEADER_BYTES];
+    size_t got = 0;
+
+    return env_read(m->job.env, file, header, sizeof(header), position, &got) == OK &&
+           got == sizeof(header) && memcmp(header, b->bytes.at, sizeof(header)) == 0;
+}
+
+/* Does a batch with this offset begin there? */
+static bool goes_on_at(const struct repairing *m, int file, uint64_t position, int64_t offset)
+{
+    uint8_t header[BATCH_HEADER_BYTES];
+    struct batch_header h;
+    size_t got = 0;
+
+    return env_read(m->job.env, file, header, sizeof(header), position, &got) == OK &&
+           batch_header_read((struct bytes){header, got}, &h) == OK && h.base_offset == offset;
+}
+
+/* What is lost with the first entries. */
+static struct bytes header_before(const struct repairing *m)
+{
+    return m->place.position == 0 ? header_believed(&m->header) : BYTES_NULL;
+}
+
+/* The most of the entries that fits between the damage and what follows it. Null: nothing does. */
+static struct bytes part_that_fits(const struct repairing *m, int file, struct bytes entries,
+                                   int64_t delta)
+{
+    struct bytes rest = entries;
+    uint64_t at = m->place.position + header_before(m).len;
+    size_t fits = 0;
+    bool records_only =
+        true; /* internal entries share offsets, so an offset would not say enough */
+    struct batch b;
+
+    while (at < m->limit && batch_next(&rest, &b) == OK && batch_crc_ok(b.bytes)) {
+        size_t before = (size_t)(b.bytes.at - entries.at);
+
+        fits = before > 0 && goes_on(m, file, at, &b) ? before : fits;
+        at += b.bytes.len;
+        delta += batch_is_internal(&b.header) ? 1 : 0;
+        if (at == m->limit && (uint64_t)(batch_next_offset(&b.header) + delta) == m->limit_index) {
+            fits = before + b.bytes.len;
+        }
+        records_only = records_only && !batch_is_internal(&b.header);
+        if (fits == 0 && rest.len == 0 && records_only && at < m->limit &&
+            goes_on_at(m, file, at, batch_next_offset(&b.header))) {
+            fits = entries.len; /* the peer's next entry may be damaged, too */
+        }
+    }
+    return fits == 0 ? BYTES_NULL : (struct bytes){entries.at, fits};
+}
+
+/* Internal entries at the offset of the damage may stand before it: then fewer of the peer's are wanted. */
+static struct bytes choose(const struct repairing *m, int file)
+{
+    struct bytes rest = m->entries, found = part_that_fits(m, file, rest, m->delta);
+    int64_t delta = m->delta;
+    struct batch b;
+
+    while (found.len == 0 && batch_next(&rest, &b) == OK && batch_is_internal(&b.header)) {
+        found = part_that_fits(m, file, rest, ++delta);
+    }
+    return found;
+}
+
+static enum err write_over(struct repairing *m, int file)
+{
+    struct bytes part = choose(m, file), header = header_before(m);
+    const struct env_slice slices[] = {{(uint8_t *)(uintptr_t)header.at, header.len},
+                                       {(uint8_t *)(uintptr_t)part.at, part.len}};
+    int first = header.len == 0 ? 1 : 0;
+
+    if (part.len == 0 || (m->place.position == 0 && header.len == 0)) {
+        return fail(ERR_NOT_FOUND, "%s: other bytes are needed at position %" PRIu64, m->path,
+                    m->place.position);
+    }
+    TRY(env_write(m->job.env, file, &slices[first], 2 - first, m->place.position));
+    return env_sync(m->job.env, file);
+}
+
+static void repair_work(struct store_job *j)
+{
+    struct repairing *m = CONTAINER_OF(j, struct repairing, job);
+    int file = -1;
+
+    if (m->entries.at == NULL) {
+        j->err = look_for_damage(m);
+        if (j->err == OK && m->place.position == 0 &&
+            header_write_anew(j->env, m->path, m->limit, &m->header) == OK) {
+            m->place = (struct damage_place){.offset = m->header.base};
+            j->err = look_for_damage(m);
+            m->headed = j->err != OK || m->place.position > 0;
+        }
+        return;
+    }
+    j->err = env_open(j->env, m->path, ENV_OPEN_WRITE, &file);
+    if (j->err == OK) {
+        j->err = write_over(m, file);
+        (void)env_close(j->env, file);
+    }
+}
+
+/* ---- on the core ---- */
+
+static void repair_release(struct repairing *m)
+{
+    segment_unuse(m->segment, m->job.store);
+    plog_unuse(m->log);
+    header_anew_deinit(&m->header);
+    mem_free((void *)(uintptr_t)m->entries.at);
+    mem_free(m);
+}
+
+static void repair_drop(struct store_job *j)
+{
+    repair_release(CONTAINER_OF(j, struct repairing, job));
+}
+
+static void repair_done(struct store *s, struct store_job *j)
+{
+    struct repairing *m = CONTAINER_OF(j, struct repairing, job);
+    struct plog *l = m->log;
+    enum err e = j->err;
+
+    l->met.busy = false;
+    if (m->headed) {
+        s->stats.mended_ranges++;
+        log_info("a damaged header of a segment was written anew", "file=%s", m->path);
+    }
+    if (m->entries.at == NULL) {
+        l->met.known = e == OK;
+        l->met.place = m->place;
+        m->segment->reported = m->segment->reported && e == OK;
+        e = e == OK ? ERR_CORRUPT : OK;
+    } else if (e == OK) {
+        l->met.known = m->segment->reported = false;
+        s->stats.mended_ranges++;
+        log_info("damaged bytes were replaced by those of another node",
+                 "offset=%" PRId64 " file=%s position=%" PRIu64, m->place.offset, m->path,
+                 m->place.position);
+    }
+    if (!l->gone && l->on_damage != NULL) {
+        l->on_damage(l->context, e);
+    }
+    repair_release(m);
+}
+
+/* The boundary at which this segment's file ends, if all of it is there. */
+static uint64_t index_behind(const struct plog *l, const struct segment *g)
+{
+    struct list_link *next = list_next(&l->segments, &g->link);
+
+    if (segment_end(g) > l->flushed_at) {
+        return 0;
+    }
+    return next == NULL ? mark_index(&l->end)
+                        : segment_index(CONTAINER_OF(next, struct segment, link));
+}
+
+static enum err repair_start(struct plog *l, struct segment *g, const struct damage_place *place,
+                             int64_t target, struct bytes entries)
+{
+    struct repairing *m = mem_zalloc(1, sizeof(*m));
+    char dir[ENV_PATH_BYTES];
+
+    if (m == NULL) {
+        return fail(ERR_NOMEM, "mending a log");
+    }
+    *m = (struct repairing){
+        .job = {.work = repair_work, .done = repair_done, .drop = repair_drop, .store = l->store},
+        .log = l,
+        .segment = g,
+        .place = *place,
+        .target = target,
+        .limit = MIN(segment_end(g), l->flushed_at) - g->at,
+        .limit_index = index_behind(l, g),
+        .delta = (int64_t)plog_index_of(l, place->offset) - place->offset,
+        .entries = entries};
+    enum err e = header_anew(l, g, l->start, &m->header);
+    if (e != OK) {
+        header_anew_deinit(&m->header);
+        mem_free(m);
+        return e;
+    }
+    plog_dir(l, dir);
+    segment_path(dir, &g->name, ".log", m->path);
+    l->users++;
+    segment_use(g);
+    l->met.busy = true;
+    store_submit(l->store, l->store->flush_lane, &m->job);
+    return OK;
+}
+
+void plog_damage_met(struct plog *l, struct segment *g, const struct damage_place *from,
+                     int64_t target)
+{
+    if (l->met.busy || (l->on_damage == NULL && (from->exact || from->position > 0))) {
+        return;
+    }
+    l->met = (struct damage_met){.segment = g->name, .known = from->exact, .place = *from};
+    if (from->exact) {
+        l->on_damage(l->context, ERR_CORRUPT);
+    } else {
+        (void)repair_start(l, g, from, target, BYTES_NULL); /* else the next read will */
+    }
+}
+
+bool plog_damage(const struct plog *l, uint64_t *index)
+{
+    *index = l->met.known ? plog_index_of(l, l->met.place.offset) : 0;
+    return l->met.known;
+}
+
+/* NULL: the file is not what it was, and a read will tell whether it still has damage. */
+static struct segment *damaged_segment(const struct plog *l)
+{
+    struct segment *g = plog_segment_of(l, l->met.segment.base);
+
+    return g != NULL && g->name.base == l->met.segment.base && g->name.end == l->met.segment.end &&
+                   g->name.generation == l->met.segment.generation
+               ? g
+               : NULL;
+}
+
+bool plog_scan_met_damage(const struct plog *l)
+{
+    return l->met.scanned && l->damage == OK;
+}
+
+void plog_look_for_damage(struct plog *l)
+{
+    struct segment *g = l->met.scanned && !l->met.busy ? damaged_segment(l) : NULL;
+
+    if (g != NULL) {
+        (void)repair_start(l, g, &l->met.place, l->met.place.offset, BYTES_NULL);
+    }
+}
+
+enum err plog_repair(struct plog *l, struct bytes entries)
+{
+    struct segment *g = l->met.known && !l->met.busy ? damaged_segment(l) : NULL;
+
+    if (g == NULL || l->failure != OK) {
+        l->met.known = l->met.known && l->met.busy;
+        return fail(ERR_AGAIN, "the log has changed since the damage was met");
+    }
+    uint8_t *copy = mem_alloc(MAX(entries.len, 1));
+    if (copy == NULL) {
+        return fail(ERR_NOMEM, "%zu bytes to mend a log with", entries.len);
+    }
+    memcpy(copy, entries.at, entries.len);
+    enum err e = repair_start(l, g, &l->met.place, 0, (struct bytes){copy, entries.len});
+    if (e != OK) {
+        mem_free(copy);
+    }
+    return e;
+}

@@ -1,0 +1,493 @@
+/* storage/recovery/recovery.c: a node's start: the journals of all earlier starts, and what goes when all logs are open.
+ *
+ * STEPS    1 lock the directory  2 read all journals (journal_scan.c)  3 plog_open() redoes each log; the files it
+ *          writes stay open and are synced in portions, each by that descriptor  4 sync the last portion, remove the
+ *          old journals oldest first  5 in the background: remove stray directories. A crash before the end of 4
+ *          finds the old journals again.
+ * AGAIN    The first sync of a file may tell what the kernel lost for an earlier process, which died before it heard.
+ *          So a log whose sync fails is opened once more, which writes all its entries anew, and is synced by new
+ *          descriptors. The old news is spent then: what that sync says is of this start's own writes, and final.
+ *          A directory's failure is final at once: nothing here writes its names anew.
+ * FAILURE  A log whose file fails, at its opening or at that second sync, takes nothing until the next start. Its
+ *          entries are set aside (quarantine.c), so that the old journals can go all the same: an old entry of another
+ *          log, redone after that log has gone on, would write over what is newer. When they cannot go, no core takes
+ *          anything.
+ */
+#include "storage/store.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "storage/journal/quarantine.h"
+#include "storage/recovery/witness.h"
+#include "storage/storage_internal.h"
+
+#include <stdio.h>
+
+enum { NAMES_BYTES_MAX = 256 << 20 };
+
+/* -- begin -- */
+
+/* The directory that holds the data directory: a name is durable when its directory is synced, and that goes for
+ * the data directory's own name, too. */
+static void parent_of(const char *path, char out[ENV_PATH_BYTES])
+{
+    size_t len = strlen(path);
+
+    while (len > 1 && path[len - 1] == '/') {
+        len--;
+    }
+    while (len > 0 && path[len - 1] != '/') {
+        len--;
+    }
+    while (len > 1 && path[len - 1] == '/') {
+        len--;
+    }
+    (void)snprintf(out, ENV_PATH_BYTES, "%.*s", len == 0 ? 1 : (int)len, len == 0 ? "." : path);
+}
+
+/* A data directory whose parents are missing: all of them, each durable in its own. */
+static enum err make_path(struct env *env, const char *path)
+{
+    char part[ENV_PATH_BYTES], parent[ENV_PATH_BYTES];
+
+    for (size_t at = 1; path[at - 1] != 0; at++) {
+        if (path[at] != '/' && path[at] != 0) {
+            continue;
+        }
+        (void)snprintf(part, sizeof(part), "%.*s", (int)at, path);
+        parent_of(part, parent);
+        TRY(env_mkdir(env, part));
+        TRY(env_sync_dir(env, parent));
+    }
+    return OK;
+}
+
+static enum err make_dirs(struct store_recovery *r)
+{
+    char topics[ENV_PATH_BYTES], parent[ENV_PATH_BYTES];
+
+    (void)snprintf(topics, sizeof(topics), "%.900s/topics", r->data_dir);
+    parent_of(r->data_dir, parent);
+    enum err made = env_mkdir(r->env, r->data_dir);
+    TRY(made == ERR_NOT_FOUND ? make_path(r->env, r->data_dir) : made);
+    TRY(env_sync_dir(r->env, parent));
+    char lock[ENV_PATH_BYTES];
+    (void)snprintf(lock, sizeof(lock), "%.900s/lock", r->data_dir);
+    TRY(env_lock(r->env, lock, &r->lock));
+    TRY(reserve_remove_all(r->env, r->data_dir));
+    TRY(env_mkdir(r->env, r->journal_dir));
+    TRY(env_mkdir(r->env, topics));
+    return env_sync_dir(r->env, r->data_dir);
+}
+
+enum err store_recover(struct env *env, const char *data_dir, struct store_recovery **out)
+{
+    struct store_recovery *r = mem_zalloc(1, sizeof(*r));
+
+    if (r == NULL) {
+        return fail(ERR_NOMEM, "the state of a start");
+    }
+    r->env = env;
+    r->lock = r->open_file = -1;
+    r->incarnation = 1;
+    sync_set_init(&r->redone);
+    enum err e = strlen(data_dir) < ENV_PATH_BYTES / 2
+                     ? OK
+                     : fail(ERR_USAGE, "a data directory's name is too long");
+    if (e == OK) {
+        (void)snprintf(r->data_dir, sizeof(r->data_dir), "%s", data_dir);
+        (void)snprintf(r->journal_dir, sizeof(r->journal_dir), "%.900s/journal", data_dir);
+        e = make_dirs(r);
+    }
+    if (e == OK) {
+        e = recovery_scan(r);
+    }
+    if (e != OK) {
+        store_recover_free(r);
+        return e;
+    }
+    *out = r;
+    return OK;
+}
+
+bool store_recover_unclean(const struct store_recovery *r)
+{
+    return r->file_count > 0;
+}
+
+enum err recovery_join(struct store_recovery *r, struct store *s)
+{
+    if (r->store_count == RECOVERY_STORES_MAX) {
+        return fail(ERR_LIMIT, "more than %d cores", RECOVERY_STORES_MAX);
+    }
+    if (r->store_count == 0) {
+        s->lock = r->lock;
+        r->lock = -1;
+    }
+    r->stores[r->store_count++] = s;
+    return OK;
+}
+
+void recovery_leave(struct store_recovery *r, struct store *s)
+{
+    for (int i = 0; r != NULL && i < r->store_count; i++) {
+        if (r->stores[i] == s) {
+            r->stores[i] = r->stores[--r->store_count];
+        }
+    }
+}
+
+static void close_redone(const struct store_recovery *r, const struct sync_file *f)
+{
+    if (f->file >= 0) {
+        (void)env_close(r->env, f->file);
+    }
+}
+
+void store_recover_free(struct store_recovery *r)
+{
+    if (r == NULL) {
+        return;
+    }
+    for (int i = 0; i < r->store_count; i++) {
+        ASSERT(r->stores[i] != NULL);
+        r->stores[i]->recovery = NULL;
+    }
+    if (r->open_file >= 0) {
+        (void)env_close(r->env, r->open_file);
+    }
+    if (r->lock >= 0) {
+        (void)env_close(r->env, r->lock);
+    }
+    for (uint32_t i = 0; i < r->redone.count; i++) {
+        close_redone(r, &r->redone.files[i]);
+    }
+    sync_set_deinit(&r->redone);
+    recovery_maps_free(r);
+    mem_free(r);
+}
+
+/* -- what was written from the journals -- */
+
+static void give_up(struct recovered_log *l, const char *why)
+{
+    l->failed = true;
+    if (l->log != NULL) {
+        plog_fail(l->log, why);
+    } else { /* it is being opened, and hears of it then */
+        log_error("what was written from a journal is not on disk", "cause=\"%s\"",
+                  why == NULL ? "" : why);
+    }
+}
+
+static void redo_failed(struct recovered_log *l, const struct sync_file *f)
+{
+    if (l->anew || f->name_failed) {
+        give_up(l, f->why);
+    } else if (!l->unproved) {
+        l->unproved = true;
+        log_warn("a sync failed, perhaps for an earlier process; the log is written once more",
+                 "cause=\"%s\"", f->why == NULL ? "" : f->why);
+    }
+}
+
+static void sync_redone(struct store_recovery *r)
+{
+    struct sync_set *y = &r->redone;
+
+    sync_set_run(y, r->env);
+    for (uint32_t i = 0; i < y->count; i++) {
+        struct recovered_log *l = y->files[i].owner;
+
+        close_redone(r, &y->files[i]);
+        if (y->files[i].err != OK) {
+            redo_failed(l, &y->files[i]);
+        } else if (l->log != NULL) {
+            l->log->dir_synced = true;
+        }
+    }
+    sync_set_reset(y);
+}
+
+void recovery_opened(const struct store_recovery *r, struct plog *l)
+{
+    struct recovered_log *found = recovery_log(r, &l->key);
+
+    if (found != NULL) {
+        found->log = l;
+        if (found->failed) {
+            plog_fail(l, "what was written from a journal is not on disk");
+        }
+    }
+}
+
+enum err recovery_proved(struct store_recovery *r, const struct recovered_log *log)
+{
+    sync_redone(r);
+    return log->failed || log->unproved ? ERR_IO : OK;
+}
+
+bool recovery_again(struct store_recovery *r, struct recovered_log *log)
+{
+    if (log == NULL || !log->unproved) {
+        return false;
+    }
+    sync_redone(r); /* descriptors of the first time must not speak for the second */
+    log->unproved = false;
+    log->anew = true;
+    return !log->failed;
+}
+
+enum err recovery_redone(struct store_recovery *r, struct recovered_log *log, int file,
+                         const char *dir, size_t files_max)
+{
+    enum err e = sync_set_add(&r->redone, file, log, dir, true);
+
+    if (e != OK) {
+        close_redone(r, &(struct sync_file){.file = file});
+        return e;
+    }
+    if (r->redone.count + FILES_BESIDE_MAX >= files_max) {
+        sync_redone(r);
+    }
+    return OK;
+}
+
+/* -- end -- */
+
+static enum err name_add(struct buf *b, const char *name)
+{
+    return buf_add(b, (struct bytes){(const uint8_t *)name, strlen(name) + 1});
+}
+
+/* "<topic id>-<partition>" */
+static bool parse_dir(const char *name, struct plog_key *key)
+{
+    struct bytes n = bytes_of(name);
+    int64_t partition;
+
+    if (n.len < UUID_TEXT_BYTES + 2 || name[UUID_TEXT_BYTES] != '-' ||
+        uuid_parse(bytes_slice(n, 0, UUID_TEXT_BYTES), &key->topic_id) != OK ||
+        bytes_to_i64(bytes_slice(n, UUID_TEXT_BYTES + 1, SIZE_MAX), &partition) != OK ||
+        partition < 0 || partition > INT32_MAX) {
+        return false;
+    }
+    key->partition = (int32_t)partition;
+    return true;
+}
+
+static enum err find_strays_of(const struct store_recovery *r, const char *topic,
+                               struct buf *strays)
+{
+    char path[ENV_PATH_BYTES];
+    struct plog_key key;
+    struct buf names;
+
+    buf_init(&names, NAMES_BYTES_MAX);
+    (void)snprintf(path, sizeof(path), "%.600s/topics/%.300s", r->data_dir, topic);
+    enum err e = env_list(r->env, path, &names);
+    for (size_t at = 0; e == OK && at < names.len; at += strlen((const char *)names.at + at) + 1) {
+        const char *name = (const char *)names.at + at;
+
+        if (parse_dir(name, &key) && !recovery_is_known(r, &key)) {
+            (void)snprintf(path, sizeof(path), "%.600s/topics/%.250s/%.100s", r->data_dir, topic,
+                           name);
+            e = name_add(strays, path);
+        }
+    }
+    buf_deinit(&names);
+    return e;
+}
+
+static enum err find_strays(const struct store_recovery *r, struct buf *strays)
+{
+    char path[ENV_PATH_BYTES];
+    struct buf topics;
+
+    buf_init(&topics, NAMES_BYTES_MAX);
+    (void)snprintf(path, sizeof(path), "%.900s/topics", r->data_dir);
+    enum err e = env_list(r->env, path, &topics);
+    for (size_t at = 0; e == OK && at < topics.len;
+         at += strlen((const char *)topics.at + at) + 1) {
+        e = find_strays_of(r, (const char *)topics.at + at, strays);
+    }
+    buf_deinit(&topics);
+    return e;
+}
+
+static enum err journals_go(const struct store_recovery *r)
+{
+    char path[ENV_PATH_BYTES], kept[ENV_PATH_BYTES];
+
+    for (uint32_t i = 0; i < r->file_count; i++) {
+        (void)snprintf(path, sizeof(path), "%.900s/%.100s", r->journal_dir, r->files[i].name);
+        if (r->files[i].damaged) {
+            (void)snprintf(kept, sizeof(kept), "%.1000s.damaged", path);
+            TRY(env_rename(r->env, path, kept));
+            TRY(sync_once(env_sync_dir(r->env, r->journal_dir)));
+        } else {
+            TRY(journal_remove(r->env, r->journal_dir, path));
+        }
+    }
+    return OK;
+}
+
+static bool any_failed(const struct store_recovery *r)
+{
+    map_for_each(&r->logs, link)
+    {
+        if (CONTAINER_OF(link, struct recovered_log, link)->failed) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void write_anew(struct store_recovery *r)
+{
+    map_for_each(&r->logs, link)
+    {
+        struct recovered_log *l = CONTAINER_OF(link, struct recovered_log, link);
+
+        if (recovery_again(r, l)) {
+            enum err e =
+                l->log == NULL ? fail(ERR_IO, "it was closed meanwhile") : plog_renew(l->log);
+            if (e != OK) {
+                give_up(l, err_crumb());
+            }
+        }
+    }
+    sync_redone(r);
+}
+
+/* The journals are gone, so each note stands in a durable checkpoint. */
+static void witnesses_make(const struct store *s)
+{
+    char dir[ENV_PATH_BYTES];
+
+    list_for_each (&s->logs, link) {
+        const struct plog *l = CONTAINER_OF(link, const struct plog, link);
+
+        if (plog_note(l).len > 0 && l->failure == OK) {
+            plog_dir(l, dir);
+            witness_make(s->env, dir);
+        }
+    }
+}
+
+/* Everything stands in synced files, or in a journal file of this start. */
+static enum err settle(struct store_recovery *r, struct store *home)
+{
+    struct quarantine_order order;
+
+    sync_redone(r);
+    write_anew(r);
+    if (r->file_count == 0) {
+        return OK;
+    }
+    if (any_failed(r)) {
+        quarantine_order_init(&order, r->journal_dir);
+        order.incarnation = r->incarnation;
+        order.core = home->journal.core;
+        order.number = ++home->quarantine_count;
+        order.bytes_max = UINT64_MAX; /* no more than there was */
+        enum err e = quarantine_write(r, &order);
+        quarantine_order_deinit(&order);
+        TRY(e);
+    }
+    return journals_go(r);
+}
+
+struct strays_job {
+    struct store_job job;
+    struct buf dirs; /* each with a NUL */
+};
+
+static void strays_work(struct store_job *j)
+{
+    const struct buf *dirs = &CONTAINER_OF(j, struct strays_job, job)->dirs;
+
+    for (size_t at = 0; at < dirs->len; at += strlen((const char *)dirs->at + at) + 1) {
+        (void)remove_dir(j->env, (const char *)dirs->at + at,
+                         true); /* found again by the next start */
+    }
+}
+
+static void strays_drop(struct store_job *j)
+{
+    struct strays_job *x = CONTAINER_OF(j, struct strays_job, job);
+
+    buf_deinit(&x->dirs);
+    mem_free(x);
+}
+
+static void strays_done(struct store *s, struct store_job *j)
+{
+    (void)s;
+    strays_drop(j);
+}
+
+static enum err strays_go(const struct store_recovery *r, struct store *home)
+{
+    if (!r->metadata_seen) {
+        log_debug("no metadata: stray directories stay", "dir=%s", r->data_dir);
+        return OK;
+    }
+    struct strays_job *x = mem_zalloc(1, sizeof(*x));
+    if (x == NULL) {
+        return fail(ERR_NOMEM, "the end of a start");
+    }
+    x->job = (struct store_job){.work = strays_work, .done = strays_done, .drop = strays_drop};
+    buf_init(&x->dirs, NAMES_BYTES_MAX);
+    enum err e = find_strays(r, &x->dirs);
+    if (e != OK || x->dirs.len == 0) {
+        strays_drop(&x->job);
+        return e;
+    }
+    store_submit(home, home->flush_lane, &x->job);
+    return OK;
+}
+
+void store_recover_keep_others(struct store_recovery *r)
+{
+    r->metadata_seen = false;
+    map_for_each(&r->logs, link)
+    {
+        struct recovered_log *l = CONTAINER_OF(link, struct recovered_log, link);
+
+        l->failed = l->failed || l->log == NULL;
+    }
+}
+
+enum err store_recover_end(struct store_recovery *r)
+{
+    struct store *home = r->store_count == 0 ? NULL : r->stores[0];
+    enum err e = OK;
+
+    for (int i = 0; i < r->store_count; i++) {
+        r->stores[i]->reserve.cores = (uint32_t)r->store_count;
+    }
+    if (home != NULL) {
+        e = settle(r, home);
+        for (int i = 0; e == OK && i < r->store_count; i++) {
+            witnesses_make(r->stores[i]);
+        }
+        if (e != OK && r->last_unsaved) {
+            e = fail(e,
+                     "the journals of earlier starts can neither be removed nor made durable: %s",
+                     r->unsaved_why);
+        } else if (e != OK && e != ERR_NOMEM) {
+            char why[sizeof(home->cause)];
+
+            (void)snprintf(why, sizeof(why), "%s", err_crumb());
+            for (int i = 0; i < r->store_count; i++) {
+                (void)snprintf(r->stores[i]->cause, sizeof(why), "%s", why);
+                store_flush_failed(r->stores[i], ERR_IO, "journals of earlier starts");
+            }
+            e = OK; /* what there is can be read */
+        }
+        e = e == OK ? strays_go(r, home) : e;
+    }
+    store_recover_free(r);
+    return e;
+}

@@ -1,0 +1,48 @@
+/* tools/admin/cluster.h: questions that several commands ask: topics, partitions, offsets. */
+#pragma once
+
+#include "schema/list_offsets.h"
+#include "tools/cli/cli.h"
+
+/* Metadata of these topics (names NULL: all), asked again while it says that a leader is being found. What is
+ * wrong with a single topic stands in its error_code. Prints why it cannot be had and returns the code. */
+int cluster_topics(struct cli *c, struct arena *arena, const struct bytes *names, int32_t count,
+                   struct metadata_response *out);
+/* One topic that must be there; prints what to do if it is not. Partitions are in order of their numbers. */
+int cluster_topic(struct cli *c, struct arena *arena, struct bytes name,
+                  struct metadata_response_topic *out);
+/* The same for a topic to write to: where the broker allows it, the question makes it. */
+int cluster_topic_or_new(struct cli *c, struct arena *arena, struct bytes name,
+                         struct metadata_response_topic *out);
+/* By the command's arguments, which are globs; without any all are. */
+bool cluster_topic_is_named(struct cli *c, struct bytes topic);
+/* "retention.ms=7d" of a command line: what has a unit becomes the number that a broker wants. Prints what is wrong. */
+int topic_setting(struct cli *c, struct bytes text, struct bytes *name, struct bytes *value);
+/* Smallest and largest count of replicas are hardly ever different: that of the first partition. */
+int32_t cluster_replicas(const struct metadata_response_topic *t);
+
+/* Special timestamps of ListOffsets. */
+enum { CLUSTER_OFFSET_END = -1, CLUSTER_OFFSET_START = -2 };
+enum { CLUSTER_READ_ALL = 0, CLUSTER_READ_COMMITTED = 1 };
+
+struct cluster_offset {
+    struct bytes topic;
+    int32_t partition, leader;
+    int64_t at;             /* milliseconds since 1970, or a special one */
+    enum kafka_error error; /* out */
+    int64_t offset;         /* out; -1: there is none */
+    int64_t timestamp;      /* out; -1 for special ones */
+};
+
+/* One question for each partition of a topic. */
+struct cluster_offset *cluster_offsets_of(struct arena *arena,
+                                          const struct metadata_response_topic *t, int64_t at);
+/* Asks each leader; no question may stand there twice. Quick when those of a topic stand together. While leaders change it
+ * asks again (client_settle()). One that does not answer gives its questions LEADER_NOT_AVAILABLE; the first such error
+ * comes back. */
+enum err cluster_offsets(struct client *c, struct arena *arena, struct cluster_offset *questions,
+                         int32_t count, int8_t isolation);
+/* Says in one line which partitions have no leader (LEADER_NOT_AVAILABLE), and what to do; returns how many. All are of one
+ * topic. */
+int cluster_tell_leaderless(const struct cli *c, const struct cluster_offset *answers,
+                            int32_t count);

@@ -1,0 +1,180 @@
+/* tools/admin/cluster_sizes.c: DescribeLogDirs of every broker, put together.
+ *
+ * WHY      Only the broker that has a replica knows its size, so each is asked, once. The answers are sorted, so that a
+ *          list of many topics finds its sizes quickly.
+ */
+#include "tools/admin/cluster_sizes.h"
+
+#include "schema/describe_log_dirs.h"
+
+#include <stdlib.h>
+
+static int by_topic(const void *a, const void *b)
+{
+    const struct cluster_size *x = a, *y = b;
+
+    return bytes_compare(x->topic, y->topic);
+}
+
+static int32_t count_of(const struct describe_log_dirs_response *rs)
+{
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < rs->results.len; i++) {
+        for (int32_t j = 0; j < rs->results.at[i].topics.len; j++) {
+            count += rs->results.at[i].topics.at[j].partitions.len;
+        }
+    }
+    return count;
+}
+
+static bool add(struct cli *c, struct cluster_sizes *s, const struct describe_log_dirs_response *rs)
+{
+    struct cluster_size *all = ARENA_ARRAY(c->arena, struct cluster_size, s->count + count_of(rs));
+
+    if (all == NULL) {
+        return false;
+    }
+    if (s->count > 0) {
+        memcpy(all, s->at, (size_t)s->count * sizeof(*all));
+    }
+    s->at = all;
+    for (int32_t i = 0; i < rs->results.len; i++) {
+        const struct describe_log_dirs_response_result *dir = &rs->results.at[i];
+
+        for (int32_t j = 0; j < dir->topics.len; j++) {
+            for (int32_t k = 0; k < dir->topics.at[j].partitions.len; k++) {
+                const struct describe_log_dirs_response_partition *p =
+                    &dir->topics.at[j].partitions.at[k];
+                all[s->count++] =
+                    (struct cluster_size){.topic = dir->topics.at[j].name,
+                                          .partition = p->partition_index,
+                                          .bytes = p->partition_size,
+                                          .next_deletion_ms = p->weir_next_deletion_ms,
+                                          .next_deletion_by = p->weir_next_deletion_by};
+            }
+        }
+    }
+    return true;
+}
+
+static bool ask_for_led(struct cli *c, int32_t broker, const struct metadata_response_topic *topic,
+                        struct describe_log_dirs_request_topic *out)
+{
+    int32_t count = 0;
+
+    out->topic = topic->name;
+    out->partitions = int32_array_new(c->arena, topic->partitions.len);
+    for (int32_t i = 0; i < out->partitions.len; i++) {
+        if (topic->partitions.at[i].leader_id == broker) {
+            out->partitions.at[count++] = topic->partitions.at[i].partition_index;
+        }
+    }
+    out->partitions.len = count;
+    return count > 0;
+}
+
+/* `topic` NULL: about all. */
+static bool ask(struct cli *c, int32_t broker, const struct metadata_response_topic *topic,
+                struct cluster_sizes *s)
+{
+    struct describe_log_dirs_request rq;
+    struct describe_log_dirs_response rs;
+    struct client_call call = {
+        .broker = broker, .api = API_DESCRIBE_LOG_DIRS, .request = &rq, .response = &rs};
+
+    describe_log_dirs_request_init(&rq);
+    rq.weir_next_deletion = true;
+    rq.topics.len = -1;
+    if (topic != NULL) {
+        rq.topics = describe_log_dirs_request_topics_new(c->arena, 1);
+        if (rq.topics.len == 0 || !ask_for_led(c, broker, topic, &rq.topics.at[0])) {
+            return false;
+        }
+    }
+    return client_do(c->client, &call, c->arena) == OK && rs.error_code == KAFKA_NONE &&
+           add(c, s, &rs);
+}
+
+struct cluster_sizes cluster_sizes(struct cli *c, const struct metadata_response *m)
+{
+    struct cluster_sizes s = {.known = m->brokers.len > 0};
+
+    for (int32_t i = 0; s.known && i < m->brokers.len; i++) {
+        s.known = ask(c, m->brokers.at[i].node_id, NULL, &s);
+    }
+    if (s.count > 0) {
+        qsort(s.at, (size_t)s.count, sizeof(*s.at), by_topic);
+    }
+    return s;
+}
+
+struct cluster_sizes cluster_sizes_of_topic(struct cli *c, const struct metadata_response_topic *t)
+{
+    struct cluster_sizes s = {.known = true};
+
+    for (int32_t i = 0; i < t->partitions.len; i++) {
+        int32_t leader = t->partitions.at[i].leader_id;
+        bool asked = leader < 0;
+
+        for (int32_t j = 0; j < i && !asked; j++) {
+            asked = t->partitions.at[j].leader_id == leader;
+        }
+        s.known = (asked || ask(c, leader, t, &s)) && s.known;
+    }
+    return s;
+}
+
+/* Where the topic's begin. */
+static int32_t first_of(const struct cluster_sizes *s, struct bytes topic)
+{
+    int32_t low = 0, high = s->count;
+
+    while (low < high) {
+        int32_t middle = low + (high - low) / 2;
+
+        if (bytes_compare(s->at[middle].topic, topic) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+int64_t cluster_sizes_of(const struct cluster_sizes *s, struct bytes topic)
+{
+    int64_t sum = 0;
+
+    for (int32_t i = first_of(s, topic); i < s->count && bytes_equal(s->at[i].topic, topic); i++) {
+        sum += s->at[i].bytes;
+    }
+    return s->known ? sum : -1;
+}
+
+const struct cluster_size *cluster_next_deletion(const struct cluster_sizes *s, struct bytes topic,
+                                                 int32_t partition)
+{
+    const struct cluster_size *next = NULL;
+
+    for (int32_t i = first_of(s, topic); i < s->count && bytes_equal(s->at[i].topic, topic); i++) {
+        const struct cluster_size *one = &s->at[i];
+
+        if ((partition < 0 || one->partition == partition) && one->next_deletion_by.at != NULL &&
+            (next == NULL || one->next_deletion_ms < next->next_deletion_ms)) {
+            next = one;
+        }
+    }
+    return next;
+}
+
+void cluster_next_deletion_cells(struct cli_table *t, const struct cluster_size *next)
+{
+    if (next == NULL) {
+        cli_cell_none(t);
+        cli_cell_none(t);
+    } else {
+        cli_cell_number(t, next->next_deletion_ms);
+        cli_cell(t, next->next_deletion_by);
+    }
+}

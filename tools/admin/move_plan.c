@@ -1,0 +1,224 @@
+/* tools/admin/move_plan.c: one replica after the other goes from the fullest node to the emptiest that may have it.
+ *
+ * WHY      Each step makes the nodes more alike, so it ends, and nothing moves that need not. Who leads is settled last:
+ *          another order of the same replicas costs no copy.
+ * OWNER    No state; everything lies in the arena given.
+ */
+#include "tools/admin/move_plan.h"
+
+static struct plan_node *node_of(const struct plan_world *w, int32_t id)
+{
+    for (int32_t i = 0; i < w->node_count; i++) {
+        if (w->nodes[i].id == id) {
+            return &w->nodes[i];
+        }
+    }
+    return NULL;
+}
+
+static bool has(const struct int32_array *replicas, int32_t node)
+{
+    for (int32_t i = 0; i < replicas->len; i++) {
+        if (replicas->at[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool may_get(const struct plan_world *w, const struct plan_node *n)
+{
+    return n->takes && (w->only == NULL || w->only == n);
+}
+
+/* Is another replica than number `but` in this rack? */
+static bool has_rack(const struct plan_world *w, const struct int32_array *replicas, int32_t but,
+                     struct bytes rack)
+{
+    for (int32_t i = 0; i < replicas->len; i++) {
+        const struct plan_node *n = node_of(w, replicas->at[i]);
+        if (i != but && n != NULL && bytes_equal(n->rack, rack)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The emptiest node that may take replica number `at`; those in a rack of their own first. NULL: there is none. */
+static struct plan_node *place_for(const struct plan_world *w, const struct int32_array *replicas,
+                                   int32_t at)
+{
+    const struct plan_node *now = node_of(w, replicas->at[at]);
+    bool alone = now != NULL && !has_rack(w, replicas, at, now->rack);
+    struct plan_node *best = NULL;
+    bool best_alone = false;
+
+    for (int32_t i = 0; i < w->node_count; i++) {
+        struct plan_node *n = &w->nodes[i];
+        if (!may_get(w, n) || has(replicas, n->id)) {
+            continue;
+        }
+        bool own = !has_rack(w, replicas, at, n->rack);
+        if (best == NULL || own > best_alone ||
+            (own == best_alone && n->replicas < best->replicas)) {
+            best = n;
+            best_alone = own;
+        }
+    }
+    return best != NULL && now != NULL && now->takes && alone && !best_alone ? NULL : best;
+}
+
+/* ---- one partition after the other ---- */
+
+/* A move that changes nothing yet; its replicas are counted. */
+static struct move move_of(struct plan_world *w, struct bytes topic,
+                           const struct metadata_response_partition *p)
+{
+    struct int32_array to = int32_array_new(w->arena, p->replica_nodes.len);
+
+    for (int32_t r = 0; r < to.len; r++) {
+        struct plan_node *n = node_of(w, p->replica_nodes.at[r]);
+        to.at[r] = p->replica_nodes.at[r];
+        if (n != NULL) {
+            n->replicas++;
+            n->firsts += r == 0;
+        }
+    }
+    return (struct move){topic, p->partition_index, p->replica_nodes, to};
+}
+
+static struct move *moves_of_all(struct plan_world *w, int32_t *count)
+{
+    int32_t all = 0;
+
+    for (int32_t i = 0; i < w->topics->len; i++) {
+        all += w->topics->at[i].partitions.len;
+    }
+    struct move *moves = ARENA_ARRAY(w->arena, struct move, all);
+    *count = 0;
+    for (int32_t i = 0; moves != NULL && i < w->topics->len; i++) {
+        const struct metadata_response_topic *t = &w->topics->at[i];
+        for (int32_t k = 0; k < t->partitions.len; k++) {
+            moves[(*count)++] = move_of(w, t->name, &t->partitions.at[k]);
+        }
+    }
+    return moves;
+}
+
+static void replace(const struct plan_world *w, struct move *m, int32_t at, struct plan_node *to)
+{
+    struct plan_node *from = node_of(w, m->to.at[at]);
+
+    if (from != NULL) {
+        from->replicas--;
+        from->firsts -= at == 0;
+    }
+    to->replicas++;
+    to->firsts += at == 0;
+    m->to.at[at] = to->id;
+}
+
+static int32_t leave_nodes(const struct plan_world *w, struct move *m)
+{
+    int32_t stuck = 0;
+
+    for (int32_t r = 0; r < m->to.len; r++) {
+        const struct plan_node *n = node_of(w, m->to.at[r]);
+        if (n != NULL && n->takes) {
+            continue;
+        }
+        struct plan_node *to = place_for(w, &m->to, r);
+        if (to == NULL) {
+            stuck++;
+        } else {
+            replace(w, m, r, to);
+        }
+    }
+    return stuck;
+}
+
+static bool even_out(const struct plan_world *w, struct move *m)
+{
+    bool moved = false;
+
+    for (int32_t r = 0; r < m->to.len; r++) {
+        const struct plan_node *n = node_of(w, m->to.at[r]);
+        struct plan_node *to = place_for(w, &m->to, r);
+        if (n != NULL && to != NULL && to->replicas + 1 < n->replicas) {
+            replace(w, m, r, to);
+            moved = true;
+        }
+    }
+    return moved;
+}
+
+/* Another of its replicas is to lead, on a node that has fewer to lead. */
+static bool change_first(const struct plan_world *w, struct move *m)
+{
+    struct plan_node *first = m->to.len == 0 ? NULL : node_of(w, m->to.at[0]);
+
+    for (int32_t r = 1; first != NULL && r < m->to.len; r++) {
+        struct plan_node *other = node_of(w, m->to.at[r]);
+        if (other != NULL && other->takes && other->firsts + 1 < first->firsts) {
+            first->firsts--;
+            other->firsts++;
+            m->to.at[r] = first->id;
+            m->to.at[0] = other->id;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Those that change something, moved to the front. */
+static int32_t keep_changed(struct move *moves, int32_t count)
+{
+    int32_t kept = 0;
+
+    for (int32_t i = 0; i < count; i++) {
+        const struct move *m = &moves[i];
+        if (m->to.len > 0 &&
+            memcmp(m->from.at, m->to.at, (size_t)m->to.len * sizeof(m->to.at[0])) != 0) {
+            moves[kept++] = *m;
+        }
+    }
+    return kept;
+}
+
+/* ---- plans ---- */
+
+struct move_plan plan_drain(struct plan_world *w)
+{
+    struct move_plan plan = {0};
+    int32_t count;
+
+    plan.at = moves_of_all(w, &count);
+    for (int32_t i = 0; i < count; i++) {
+        plan.stuck += leave_nodes(w, &plan.at[i]);
+    }
+    plan.count = keep_changed(plan.at, count);
+    return plan;
+}
+
+struct move_plan plan_balance(struct plan_world *w)
+{
+    struct move_plan plan = {0};
+    int32_t count;
+    bool moved = true;
+
+    plan.at = moves_of_all(w, &count);
+    while (moved) {
+        moved = false;
+        for (int32_t i = 0; i < count; i++) {
+            moved = even_out(w, &plan.at[i]) || moved;
+        }
+    }
+    for (moved = true; moved;) {
+        moved = false;
+        for (int32_t i = 0; i < count; i++) {
+            moved = change_first(w, &plan.at[i]) || moved;
+        }
+    }
+    plan.count = keep_changed(plan.at, count);
+    return plan;
+}

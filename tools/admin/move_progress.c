@@ -1,0 +1,163 @@
+/* tools/admin/move_progress.c: sizes of the new replicas beside that of their leader's.
+ *
+ * WHY      Kafka tells that a partition moves, not how far it is. What DescribeLogDirs says of each broker is enough for that, so
+ *          it works with Apache Kafka, too.
+ * FAILURE  A broker that does not answer counts as one that has nothing yet.
+ */
+#include "tools/admin/move_progress.h"
+
+#include "schema/describe_log_dirs.h"
+#include "schema/dispatch.h"
+
+enum { LOOK_AGAIN_MS = 1000, PERCENT = 100 };
+
+/* ---- what moves ---- */
+
+static int32_t leader_of(const struct metadata_response *m, struct bytes topic, int32_t partition)
+{
+    for (int32_t i = 0; i < m->topics.len; i++) {
+        const struct metadata_response_topic *t = &m->topics.at[i];
+        for (int32_t k = 0; bytes_equal(t->name, topic) && k < t->partitions.len; k++) {
+            if (t->partitions.at[k].partition_index == partition) {
+                return t->partitions.at[k].leader_id;
+            }
+        }
+    }
+    return -1;
+}
+
+static struct moves_progress
+list_moves(struct cli *c, const struct metadata_response *m,
+           const struct list_partition_reassignments_response_topics *now)
+{
+    struct moves_progress p = {0};
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < now->len; i++) {
+        count += now->at[i].partitions.len;
+    }
+    p.at = ARENA_ARRAY(c->arena, struct move_progress, count);
+    for (int32_t i = 0; p.at != NULL && i < now->len; i++) {
+        for (int32_t k = 0; k < now->at[i].partitions.len; k++) {
+            const struct list_partition_reassignments_response_partition *one =
+                &now->at[i].partitions.at[k];
+            p.at[p.count++] = (struct move_progress){
+                .topic = now->at[i].name,
+                .partition = one->partition_index,
+                .leader = leader_of(m, now->at[i].name, one->partition_index),
+                .adding = &one->adding_replicas};
+        }
+    }
+    return p;
+}
+
+static bool has(const struct int32_array *all, int32_t one)
+{
+    for (int32_t i = 0; i < all->len; i++) {
+        if (all->at[i] == one) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- sizes ---- */
+
+static void take_sizes(struct moves_progress *p, int32_t broker,
+                       const struct describe_log_dirs_response_topic *topic)
+{
+    for (int32_t k = 0; k < topic->partitions.len; k++) {
+        const struct describe_log_dirs_response_partition *one = &topic->partitions.at[k];
+        for (int32_t i = 0; i < p->count; i++) {
+            struct move_progress *m = &p->at[i];
+            if (m->partition != one->partition_index || !bytes_equal(m->topic, topic->name)) {
+                continue;
+            }
+            m->all += m->leader == broker ? one->partition_size * m->adding->len : 0;
+            m->copied += has(m->adding, broker) ? one->partition_size : 0;
+        }
+    }
+}
+
+static void ask(struct cli *c, int32_t broker, struct moves_progress *p)
+{
+    struct describe_log_dirs_request rq;
+    struct describe_log_dirs_response rs;
+    struct client_call call = {
+        .broker = broker, .api = API_DESCRIBE_LOG_DIRS, .request = &rq, .response = &rs};
+
+    describe_log_dirs_request_init(&rq);
+    rq.topics = describe_log_dirs_request_topics_new(c->arena, p->count);
+    for (int32_t i = 0; i < rq.topics.len; i++) {
+        rq.topics.at[i].topic = p->at[i].topic;
+        rq.topics.at[i].partitions = int32_array_new(c->arena, 1);
+        if (rq.topics.at[i].partitions.len > 0) {
+            rq.topics.at[i].partitions.at[0] = p->at[i].partition;
+        }
+    }
+    if (client_do(c->client, &call, c->arena) != OK || rs.error_code != KAFKA_NONE) {
+        return;
+    }
+    for (int32_t i = 0; i < rs.results.len; i++) {
+        for (int32_t k = 0; k < rs.results.at[i].topics.len; k++) {
+            take_sizes(p, broker, &rs.results.at[i].topics.at[k]);
+        }
+    }
+}
+
+static void look(struct cli *c, const struct metadata_response *m, struct moves_progress *p)
+{
+    for (int32_t i = 0; i < p->count; i++) {
+        p->at[i].before = p->at[i].copied;
+        p->at[i].copied = p->at[i].all = 0;
+    }
+    for (int32_t i = 0; i < m->brokers.len; i++) {
+        ask(c, m->brokers.at[i].node_id, p);
+    }
+    for (int32_t i = 0; i < p->count; i++) { /* segments are cut at other places */
+        p->at[i].copied = MIN(p->at[i].copied, p->at[i].all);
+    }
+}
+
+struct moves_progress moves_progress(struct cli *c, const struct metadata_response *m,
+                                     const struct list_partition_reassignments_response_topics *now)
+{
+    struct moves_progress p = list_moves(c, m, now);
+
+    if (p.count == 0) {
+        return p;
+    }
+    int64_t began_ms = env_wall_ms(c->env);
+    look(c, m, &p);
+    if (client_wait(c->client, LOOK_AGAIN_MS)) {
+        look(c, m, &p);
+        p.looked_ms = env_wall_ms(c->env) - began_ms;
+    }
+    return p;
+}
+
+/* ---- asking ---- */
+
+const struct move_progress *move_progress_find(const struct moves_progress *p, struct bytes topic,
+                                               int32_t partition)
+{
+    for (int32_t i = 0; i < p->count; i++) {
+        if (p->at[i].partition == partition && bytes_equal(p->at[i].topic, topic)) {
+            return &p->at[i];
+        }
+    }
+    return NULL;
+}
+
+int64_t move_percent(int64_t copied, int64_t all)
+{
+    return all == 0 ? 0 : (int64_t)((double)copied * PERCENT / (double)all);
+}
+
+int64_t move_left_ms(const struct moves_progress *p, int64_t before, int64_t copied, int64_t all)
+{
+    return copied <= before || p->looked_ms <= 0
+               ? -1
+               : (int64_t)((double)(all - copied) * (double)p->looked_ms /
+                           (double)(copied - before));
+}

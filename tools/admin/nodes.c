@@ -1,0 +1,264 @@
+/* tools/admin/nodes.c: three questions to the cluster, and one to each node.
+ *
+ * WHY      Metadata leaves out the nodes that are away, and says nothing of who can be reached from here. So: DescribeCluster
+ *          for all nodes, a connection to each, DescribeQuorum for since when one is missing.
+ * FAILURE  Clusters that lack one of these (Apache Kafka before 4.0) show what they have.
+ */
+#include "tools/admin/nodes.h"
+
+#include "schema/describe_cluster.h"
+#include "schema/describe_log_dirs.h"
+
+#include <stdlib.h>
+
+enum { FENCED_FROM = 2 };
+
+struct bytes numbers_text(struct arena *arena, const struct int32_array *numbers)
+{
+    struct bytes text = BYTES("");
+
+    for (int32_t i = 0; i < numbers->len; i++) {
+        text = arena_format(arena, "%.*s%s%d", BYTES_ARG(text), i == 0 ? "" : ",", numbers->at[i]);
+    }
+    return text;
+}
+
+int cluster_nodes_connect(struct cli *c)
+{
+    return cli_has(c, CLI_OPT_TIMEOUT) ? cli_connect(c)
+                                       : cli_connect_within(c, NODES_TIMEOUT_MS, 0);
+}
+
+struct cluster_node *cluster_node_find(const struct cluster_nodes *n, int32_t id)
+{
+    for (int32_t i = 0; i < n->count; i++) {
+        if (n->at[i].id == id) {
+            return &n->at[i];
+        }
+    }
+    return NULL;
+}
+
+/* ---- who is there ---- */
+
+static struct cluster_node *add_node(struct cluster_nodes *n, int32_t id, struct bytes host,
+                                     int32_t port)
+{
+    struct cluster_node *to = &n->at[n->count++];
+
+    *to = (struct cluster_node){.id = id,
+                                .host = host,
+                                .port = port,
+                                .rack = BYTES_NULL,
+                                .why = "",
+                                .bytes = -1,
+                                .disk = -1,
+                                .disk_free = -1,
+                                .heard_ms = -1};
+    return to;
+}
+
+/* False: the cluster does not know the question. */
+static bool ask_cluster(struct cli *c, struct cluster_nodes *n)
+{
+    struct describe_cluster_request rq;
+    struct describe_cluster_response rs;
+    struct client_call call = {
+        .broker = CLIENT_ANY_BROKER, .api = API_DESCRIBE_CLUSTER, .request = &rq, .response = &rs};
+
+    describe_cluster_request_init(&rq);
+    rq.include_fenced_brokers =
+        client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_CLUSTER) >= FENCED_FROM;
+    if (client_do(c->client, &call, c->arena) != OK || rs.error_code != KAFKA_NONE) {
+        return false;
+    }
+    n->at = ARENA_ARRAY(c->arena, struct cluster_node, rs.brokers.len);
+    for (int32_t i = 0; n->at != NULL && i < rs.brokers.len; i++) {
+        const struct describe_cluster_response_broker *b = &rs.brokers.at[i];
+        struct cluster_node *to = add_node(n, b->broker_id, b->host, b->port);
+        to->rack = b->rack;
+        to->state = b->is_fenced ? NODE_AWAY : NODE_UP;
+    }
+    return n->at != NULL;
+}
+
+static void take_brokers(struct cli *c, struct cluster_nodes *n)
+{
+    n->at = ARENA_ARRAY(c->arena, struct cluster_node, n->metadata.brokers.len);
+    for (int32_t i = 0; n->at != NULL && i < n->metadata.brokers.len; i++) {
+        const struct metadata_response_broker *b = &n->metadata.brokers.at[i];
+        add_node(n, b->node_id, b->host, b->port)->rack = b->rack;
+    }
+}
+
+static int by_id(const void *a, const void *b)
+{
+    const struct cluster_node *x = a, *y = b;
+
+    return (x->id > y->id) - (x->id < y->id);
+}
+
+static int by_topic(const void *a, const void *b)
+{
+    const struct metadata_response_topic *x = a, *y = b;
+
+    return bytes_compare(x->name, y->name);
+}
+
+/* ---- what each has ---- */
+
+static bool has(const struct int32_array *numbers, int32_t number)
+{
+    for (int32_t i = 0; i < numbers->len; i++) {
+        if (numbers->at[i] == number) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void count_partition(struct cluster_nodes *n, const struct metadata_response_partition *p)
+{
+    for (int32_t i = 0; i < p->replica_nodes.len; i++) {
+        struct cluster_node *node = cluster_node_find(n, p->replica_nodes.at[i]);
+        if (node != NULL) {
+            node->replicas++;
+            node->leads += node->id == p->leader_id;
+            node->behind += !has(&p->isr_nodes, node->id);
+        }
+    }
+}
+
+static void ask_disk(struct cli *c, struct cluster_node *n)
+{
+    struct describe_log_dirs_request rq;
+    struct describe_log_dirs_response rs;
+    struct client_call call = {
+        .broker = n->id, .api = API_DESCRIBE_LOG_DIRS, .request = &rq, .response = &rs};
+
+    describe_log_dirs_request_init(&rq);
+    rq.topics.len = -1;
+    if (client_do(c->client, &call, c->arena) != OK || rs.error_code != KAFKA_NONE) {
+        return;
+    }
+    n->bytes = 0;
+    for (int32_t i = 0; i < rs.results.len; i++) {
+        const struct describe_log_dirs_response_result *dir = &rs.results.at[i];
+        if (dir->total_bytes > 0) {
+            n->disk = MAX(n->disk, 0) + dir->total_bytes;
+            n->disk_free = MAX(n->disk_free, 0) + dir->usable_bytes;
+        }
+        for (int32_t j = 0; j < dir->topics.len; j++) {
+            for (int32_t k = 0; k < dir->topics.at[j].partitions.len; k++) {
+                n->bytes += dir->topics.at[j].partitions.at[k].partition_size;
+            }
+        }
+    }
+}
+
+static void ask_node(struct cli *c, struct cluster_node *n)
+{
+    if (n->state == NODE_UP && client_version(c->client, n->id, API_METADATA) < 0) {
+        struct bytes why = arena_format(c->arena, "%s%c", err_reason(), 0);
+        n->state = NODE_SILENT;
+        n->why = why.at == NULL ? "" : (const char *)why.at;
+    }
+    if (n->state == NODE_UP) {
+        ask_disk(c, n);
+    }
+}
+
+/* ---- the metadata log ---- */
+
+bool cluster_quorum(const struct cli *c, struct describe_quorum_response_partition *out)
+{
+    struct describe_quorum_request rq;
+    struct describe_quorum_response rs;
+    struct client_call call = {
+        .broker = CLIENT_ANY_BROKER, .api = API_DESCRIBE_QUORUM, .request = &rq, .response = &rs};
+
+    describe_quorum_request_init(&rq);
+    rq.topics = describe_quorum_request_topics_new(c->arena, 1);
+    if (rq.topics.len == 0) {
+        return false;
+    }
+    rq.topics.at[0].topic_name = BYTES("__cluster_metadata");
+    rq.topics.at[0].partitions = describe_quorum_request_partitions_new(c->arena, 1);
+    if (client_do(c->client, &call, c->arena) != OK || rs.error_code != KAFKA_NONE ||
+        rs.topics.len != 1 || rs.topics.at[0].partitions.len != 1 ||
+        rs.topics.at[0].partitions.at[0].error_code != KAFKA_NONE) {
+        return false;
+    }
+    *out = rs.topics.at[0].partitions.at[0];
+    return true;
+}
+
+static void take_times(struct cluster_nodes *n,
+                       const struct describe_quorum_response_replica_states *replicas)
+{
+    for (int32_t i = 0; i < replicas->len; i++) {
+        struct cluster_node *node = cluster_node_find(n, replicas->at[i].replica_id);
+        if (node != NULL) {
+            node->heard_ms = replicas->at[i].last_fetch_timestamp;
+        }
+    }
+}
+
+void leaders_check(struct cli *c, const struct metadata_response *m)
+{
+    for (int32_t b = 0; b < m->brokers.len; b++) {
+        int32_t node = m->brokers.at[b].node_id;
+        bool answers = client_version(c->client, node, API_METADATA) >= 0;
+
+        for (int32_t i = 0; !answers && i < m->topics.len; i++) {
+            const struct metadata_response_topic *t = &m->topics.at[i];
+            for (int32_t k = 0; k < t->partitions.len; k++) {
+                struct metadata_response_partition *p = &t->partitions.at[k];
+                p->leader_id = p->leader_id == node ? -1 : p->leader_id;
+            }
+        }
+    }
+}
+
+int cluster_nodes_load(struct cli *c, struct cluster_nodes *out)
+{
+    int exit = cluster_nodes_connect(c);
+
+    *out = (struct cluster_nodes){0};
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    enum err e = client_metadata(c->client, c->arena, NULL, 0, &out->metadata);
+    if (e != OK) {
+        return cli_fail_err(c, e, "metadata");
+    }
+    leaders_check(c, &out->metadata);
+    if (!ask_cluster(c, out)) {
+        take_brokers(c, out);
+    }
+    if (out->count == 0) {
+        return cli_fail(c, CLI_REFUSED, "the cluster names no nodes");
+    }
+    qsort(out->at, (size_t)out->count, sizeof(*out->at), by_id);
+    if (out->metadata.topics.len > 0) {
+        qsort(out->metadata.topics.at, (size_t)out->metadata.topics.len,
+              sizeof(*out->metadata.topics.at), by_topic);
+    }
+    for (int32_t i = 0; i < out->metadata.topics.len; i++) {
+        const struct metadata_response_topic *t = &out->metadata.topics.at[i];
+        for (int32_t k = 0; k < t->partitions.len; k++) {
+            count_partition(out, &t->partitions.at[k]);
+        }
+    }
+    for (int32_t i = 0; i < out->count; i++) {
+        ask_node(c, &out->at[i]);
+    }
+    bool tells = client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) >= 0;
+    out->has_quorum = out->metadata.controller_id >= 0 && tells && cluster_quorum(c, &out->quorum);
+    out->decides = out->metadata.controller_id >= 0 && (!tells || out->has_quorum);
+    if (out->has_quorum) {
+        take_times(out, &out->quorum.current_voters);
+        take_times(out, &out->quorum.observers);
+    }
+    return CLI_OK;
+}

@@ -1,0 +1,271 @@
+/* tools/cli/complete.c: what may come next on a command line, for the shells.
+ *
+ * WHY      The scripts that `weir completion` prints hold no list: they ask the program at each press of the key, so
+ *          completion knows the commands of this build, and the topics and groups of the broker.
+ * FORMAT   weir __complete -- WORD...: the words behind "weir", the last one as far as it was typed. One answer a line;
+ *          none: the shell offers files.
+ * FAILURE  Silence. A broker that does not answer within NAMES_WAIT_MS gives no names.
+ */
+#include "protocol/message.h"
+#include "tools/admin/group_view.h"
+#include "tools/admin/txn_view.h"
+#include "tools/cli/cli_internal.h"
+
+#include <stdio.h>
+
+enum { NAMES_WAIT_MS = 300 };
+
+static const char bash_script[] =
+    "_weir() {\n"
+    "    local word=${COMP_WORDS[COMP_CWORD]}\n"
+    "    mapfile -t COMPREPLY < <(weir __complete -- \"${COMP_WORDS[@]:1:COMP_CWORD}\" "
+    "2>/dev/null)\n"
+    "    [[ ${#COMPREPLY[@]} -eq 1 && ${COMPREPLY[0]} == *= ]] && compopt -o nospace\n"
+    "    [[ $word == *=* ]] && COMPREPLY=()\n"
+    "}\n"
+    "complete -o default -F _weir weir\n";
+
+static const char zsh_script[] =
+    "#compdef weir\n"
+    "_weir() {\n"
+    "    local -a found\n"
+    "    found=(${(f)\"$(weir __complete -- \"${(@)words[2,CURRENT]}\" 2>/dev/null)\"})\n"
+    "    if (( ${#found} )); then compadd -- $found; else _files; fi\n"
+    "}\n"
+    "compdef _weir weir\n";
+
+static const char fish_script[] =
+    "function __weir_complete\n"
+    "    set -l words (commandline -opc) (commandline -ct)\n"
+    "    weir __complete -- $words[2..-1] 2>/dev/null\n"
+    "end\n"
+    "complete -c weir -a '(__weir_complete)'\n";
+
+int command_completion(struct cli *c)
+{
+    static const struct {
+        const char *shell, *script;
+    } scripts[] = {{"bash", bash_script}, {"zsh", zsh_script}, {"fish", fish_script}};
+
+    for (size_t i = 0; i < COUNT_OF(scripts); i++) {
+        if (bytes_equal(c->arguments[0], bytes_of(scripts[i].shell))) {
+            (void)fputs(scripts[i].script, stdout);
+            return CLI_OK;
+        }
+    }
+    return cli_fail(c, CLI_USAGE, "weir completion %.*s: use bash, zsh or fish",
+                    BYTES_ARG(c->arguments[0]));
+}
+
+/* -- what was typed -- */
+
+struct line {
+    struct bytes words[CLI_ARGUMENTS_MAX];
+    int count;
+    struct bytes noun, verb; /* BYTES_NULL: not yet */
+    int arguments;           /* whole ones behind noun and verb */
+    enum cli_option waiting; /* the option whose value is being typed, or CLI_OPT_COUNT_OF */
+    struct bytes typed;      /* the last word */
+};
+
+static bool noun_has_verbs(struct bytes noun)
+{
+    return cli_command_find(noun, BYTES("")) == NULL;
+}
+
+static void read_line(struct cli *c, struct line *l)
+{
+    l->waiting = CLI_OPT_COUNT_OF;
+    l->typed = l->words[l->count - 1];
+    for (int i = 0; i + 1 < l->count; i++) {
+        struct bytes word = l->words[i];
+
+        if (l->waiting != CLI_OPT_COUNT_OF) {
+            if (l->waiting == CLI_OPT_BOOTSTRAP) {
+                c->values[c->value_count++] =
+                    (struct cli_value){CLI_OPT_BOOTSTRAP, BYTES("-b"), word};
+            }
+            l->waiting = CLI_OPT_COUNT_OF;
+        } else if (word.len > 1 && word.at[0] == '-') {
+            enum cli_option o = cli_option_find(word);
+
+            l->waiting = o != CLI_OPT_COUNT_OF && cli_options[o].value != NULL &&
+                                 cli_options[o].value[0] != '['
+                             ? o
+                             : CLI_OPT_COUNT_OF;
+        } else if (l->noun.at == NULL) {
+            l->noun = word;
+        } else if (l->verb.at == NULL && noun_has_verbs(l->noun)) {
+            l->verb = word;
+        } else {
+            l->arguments++;
+        }
+    }
+}
+
+static void offer(const struct line *l, const char *text)
+{
+    if (bytes_starts_with(bytes_of(text), l->typed)) {
+        (void)printf("%s\n", text);
+    }
+}
+
+/* A name that a line cannot hold, or that a terminal would obey, is not offered. */
+static void offer_name(const struct line *l, struct bytes name)
+{
+    for (size_t i = 0; i < name.len; i++) {
+        if (name.at[i] < ' ' || name.at[i] == 0x7f) {
+            return;
+        }
+    }
+    if (bytes_starts_with(name, l->typed)) {
+        (void)printf("%.*s\n", BYTES_ARG(name));
+    }
+}
+
+/* -- what there is -- */
+
+static void offer_topics(struct cli *c, const struct line *l)
+{
+    struct metadata_response m;
+
+    if (cli_connect_within(c, NAMES_WAIT_MS, 0) != CLI_OK ||
+        client_metadata(c->client, c->arena, NULL, 0, &m) != OK) {
+        return;
+    }
+    for (int32_t i = 0; i < m.topics.len; i++) {
+        if (!m.topics.at[i].is_internal) {
+            offer_name(l, m.topics.at[i].name);
+        }
+    }
+}
+
+static void offer_groups(struct cli *c, const struct line *l)
+{
+    struct group_view v;
+
+    if (cli_connect_within(c, NAMES_WAIT_MS, 0) != CLI_OK ||
+        group_view_load(c, GROUP_VIEW_QUIET, &v) != CLI_OK) {
+        return;
+    }
+    for (int32_t i = 0; i < v.count; i++) {
+        offer_name(l, v.groups[i].name);
+    }
+}
+
+static void offer_transactions(struct cli *c, const struct line *l)
+{
+    struct txn_view v;
+
+    if (cli_connect_within(c, NAMES_WAIT_MS, 0) != CLI_OK || txn_view_ids(c, &v) != CLI_OK) {
+        return;
+    }
+    for (int32_t i = 0; i < v.count; i++) {
+        offer_name(l, v.at[i].id);
+    }
+}
+
+static void offer_nouns(const struct line *l)
+{
+    for (int i = 0; i < cli_command_count; i++) {
+        bool again = i > 0 && strcmp(cli_commands[i].noun, cli_commands[i - 1].noun) == 0;
+
+        if (cli_is_listed(&cli_commands[i]) && !again) {
+            offer(l, cli_commands[i].noun);
+        }
+    }
+}
+
+static void offer_verbs(const struct line *l)
+{
+    for (int i = 0; i < cli_command_count; i++) {
+        if (cli_command_find(l->noun, bytes_of(cli_commands[i].verb)) == &cli_commands[i]) {
+            offer(l, cli_commands[i].verb);
+        }
+    }
+}
+
+/* The long name of each option, which says what it is. */
+static void offer_options(const struct line *l, const struct cli_command *command)
+{
+    for (int o = 0; o < CLI_OPT_COUNT_OF; o++) {
+        const char *const *names = cli_options[o].names;
+
+        if (command == NULL || (command->options & (UINT64_C(1) << o)) != 0) {
+            offer(l, names[1] != NULL ? names[1] : names[0]);
+        }
+    }
+}
+
+static void offer_value(struct cli *c, const struct line *l)
+{
+    static const struct {
+        enum cli_option option;
+        const char *values[6];
+    } fixed[] = {{CLI_OPT_OUTPUT, {"table", "json", "jsonl", "csv", "name"}},
+                 {CLI_OPT_CODEC, {"none", "gzip", "snappy", "lz4", "zstd"}},
+                 {CLI_OPT_ACKS, {"all", "1", "0"}},
+                 {CLI_OPT_INPUT, {"lines", "jsonl"}},
+                 {CLI_OPT_FROM, {"start", "end"}},
+                 {CLI_OPT_TO, {"start", "end"}}};
+
+    for (size_t i = 0; i < COUNT_OF(fixed); i++) {
+        for (int n = 0; fixed[i].option == l->waiting && fixed[i].values[n] != NULL; n++) {
+            offer(l, fixed[i].values[n]);
+        }
+    }
+    if (l->waiting == CLI_OPT_TOPIC) {
+        offer_topics(c, l);
+    } else if (l->waiting == CLI_OPT_GROUP) {
+        offer_groups(c, l);
+    }
+}
+
+static void offer_argument(struct cli *c, const struct line *l, const struct cli_command *command)
+{
+    const char *takes = command->arguments;
+
+    if (l->arguments > 0 && (strstr(takes, "...") == NULL || strchr(takes, ' ') != NULL)) {
+        return; /* only the first is a name */
+    }
+    if (bytes_equal(l->noun, BYTES("txn"))) {
+        offer_transactions(c, l);
+    } else if (strstr(takes, "GROUP") != NULL || bytes_equal(l->noun, BYTES("group"))) {
+        offer_groups(c, l);
+    } else if (strstr(takes, "TOPIC") != NULL || bytes_equal(l->noun, BYTES("topic"))) {
+        offer_topics(c, l);
+    } else if (strstr(takes, "SHELL") != NULL) {
+        offer(l, "bash");
+        offer(l, "zsh");
+        offer(l, "fish");
+    }
+}
+
+int command_complete(struct cli *c)
+{
+    struct line *l = ARENA_ARRAY(c->arena, struct line, 1);
+
+    if (l == NULL || c->argument_count == 0) {
+        return CLI_OK;
+    }
+    memcpy(l->words, c->arguments, sizeof(l->words));
+    l->count = c->argument_count;
+    c->argument_count = 0; /* they are no patterns of groups */
+    read_line(c, l);
+    const struct cli_command *command =
+        l->noun.at == NULL ? NULL
+                           : cli_command_find(l->noun, l->verb.at == NULL ? BYTES("") : l->verb);
+
+    if (l->waiting != CLI_OPT_COUNT_OF) {
+        offer_value(c, l);
+    } else if (l->typed.len > 0 && l->typed.at[0] == '-') {
+        offer_options(l, command);
+    } else if (l->noun.at == NULL) {
+        offer_nouns(l);
+    } else if (command == NULL && l->verb.at == NULL) {
+        offer_verbs(l);
+    } else if (command != NULL) {
+        offer_argument(c, l, command);
+    }
+    return CLI_OK;
+}

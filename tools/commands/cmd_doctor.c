@@ -1,0 +1,237 @@
+/* tools/commands/cmd_doctor.c: `weir doctor`: why clients do not get through, or soon will not, and the setting that helps.
+ *
+ * WHY      A client connects to the address that it was given, is told others, and goes on there. When these lead nowhere
+ *          it hangs, and says nothing of use. So: the same steps one by one.
+ * FORMAT   Ends with 7 when something is wrong. Its checks: connect, address, controller, copies, min_isr.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "base/env_linux.h"
+#include "tools/admin/cluster.h"
+#include "tools/admin/min_isr.h"
+#include "tools/admin/nodes.h"
+#include "tools/cli/findings.h"
+
+enum { COPIES_MIN = 3 };
+
+struct doctor {
+    struct cli *cli;
+    struct findings findings;
+    struct bytes working; /* the first address that answered */
+    int given;            /* addresses */
+    struct metadata_response metadata;
+};
+
+/* ---- the addresses given ---- */
+
+static void check_given(struct doctor *d, struct bytes address)
+{
+    struct cli *c = d->cli;
+    struct client *client = NULL;
+    struct client_options options = {.env = c->env,
+                                     .bootstrap = address,
+                                     .client_id = BYTES("weir-cli"),
+                                     .timeout_ms = NODES_TIMEOUT_MS,
+                                     .is_stopped = env_linux_stop_asked};
+    enum err e = client_new(&options, &client);
+    struct finding one = {.check = "connect", .wrong = e != OK, .advice = BYTES_NULL};
+
+    d->given++;
+    if (e == OK) {
+        client_free(client);
+        one.what = arena_format(c->arena, "%.*s answers", BYTES_ARG(address));
+        d->working = d->working.at == NULL ? address : d->working;
+    } else {
+        one.what =
+            arena_format(c->arena, "%.*s does not answer: %s", BYTES_ARG(address), err_reason());
+        one.advice = BYTES(
+            "is the broker running, and is this its port? A container's port must be "
+            "published (-p 9092:9092)");
+    }
+    finding_add(&d->findings, &one);
+}
+
+static void check_all_given(struct doctor *d)
+{
+    struct bytes rest = cli_bootstrap(d->cli);
+
+    while (rest.len > 0) {
+        ptrdiff_t comma = bytes_find(rest, ',');
+        size_t len = comma < 0 ? rest.len : (size_t)comma;
+
+        check_given(d, bytes_trim(bytes_slice(rest, 0, len)));
+        rest = bytes_slice(rest, len + 1, rest.len);
+    }
+}
+
+/* ---- the addresses that clients are told ---- */
+
+static const struct metadata_response_broker *same_address(const struct metadata_response *m,
+                                                           int32_t at)
+{
+    const struct metadata_response_broker *b = &m->brokers.at[at];
+
+    for (int32_t i = 0; i < at; i++) {
+        if (m->brokers.at[i].port == b->port && bytes_equal(m->brokers.at[i].host, b->host)) {
+            return &m->brokers.at[i];
+        }
+    }
+    return NULL;
+}
+
+/* Alone, the node is found at the address that was given. */
+static struct bytes advice_for(const struct doctor *d, const struct metadata_response_broker *b)
+{
+    struct arena *arena = d->cli->arena;
+    struct bytes right = d->metadata.brokers.len == 1 && d->given == 1
+                             ? d->working
+                             : arena_format(arena, "NAME-OF-NODE-%d:%d", b->node_id, b->port);
+
+    return arena_format(arena,
+                        "set advertised.listeners=PLAINTEXT://%.*s on node %d (in a container "
+                        "KAFKA_ADVERTISED_LISTENERS), or leave that setting out",
+                        BYTES_ARG(right), b->node_id);
+}
+
+/* What this very node says of the cluster, without its topics. */
+static enum err ask_node(struct cli *c, int32_t node, struct metadata_response *out)
+{
+    struct metadata_request rq;
+    struct client_call call = {
+        .broker = node, .api = API_METADATA, .request = &rq, .response = out};
+
+    metadata_request_init(&rq);
+    return client_do(c->client, &call, c->arena);
+}
+
+static void check_told(struct doctor *d, int32_t at)
+{
+    struct cli *c = d->cli;
+    const struct metadata_response_broker *b = &d->metadata.brokers.at[at];
+    const struct metadata_response_broker *other = same_address(&d->metadata, at);
+    struct metadata_response theirs;
+    struct finding one = {.check = "address", .wrong = true};
+    struct bytes told = arena_format(c->arena, "node %d: clients are told %.*s:%d", b->node_id,
+                                     BYTES_ARG(b->host), b->port);
+
+    if (other != NULL) {
+        one.what = arena_format(c->arena, "%.*s, and so they are for node %d", BYTES_ARG(told),
+                                other->node_id);
+    } else if (ask_node(c, b->node_id, &theirs) != OK) {
+        one.what = arena_format(c->arena, "%.*s, which does not answer from here: %s",
+                                BYTES_ARG(told), err_reason());
+    } else if (!bytes_equal(theirs.cluster_id, d->metadata.cluster_id)) {
+        one.what = arena_format(c->arena, "%.*s, where another cluster answers (%.*s)",
+                                BYTES_ARG(told), BYTES_ARG(theirs.cluster_id));
+    } else {
+        one.wrong = false;
+        one.what = arena_format(c->arena, "%.*s, which answers", BYTES_ARG(told));
+    }
+    one.advice = one.wrong ? advice_for(d, b) : BYTES_NULL;
+    finding_add(&d->findings, &one);
+}
+
+/* ---- the cluster ---- */
+
+static void check_controller(struct doctor *d)
+{
+    struct describe_quorum_response_partition log = {.leader_id = d->metadata.controller_id};
+    bool tells = client_version(d->cli->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) >= 0;
+    bool wrong = tells && !cluster_quorum(d->cli, &log);
+
+    finding_add(
+        &d->findings,
+        &(struct finding){
+            .check = "controller",
+            .wrong = wrong,
+            .what = wrong ? BYTES("the cluster has no controller")
+                          : arena_format(d->cli->arena, "node %d is the controller", log.leader_id),
+            .advice =
+                wrong ? BYTES("'weir cluster health' says which nodes are missing") : BYTES_NULL});
+}
+
+/* Topics that the death of one node takes away, although there are nodes enough. */
+static void check_copies(struct doctor *d)
+{
+    struct cli *c = d->cli;
+
+    for (int32_t i = 0; d->metadata.brokers.len >= COPIES_MIN && i < d->metadata.topics.len; i++) {
+        const struct metadata_response_topic *t = &d->metadata.topics.at[i];
+
+        if (t->is_internal && cluster_replicas(t) == 1) {
+            finding_add(&d->findings,
+                        &(struct finding){
+                            .check = "copies",
+                            .wrong = true,
+                            .what = arena_format(c->arena,
+                                                 "%.*s has one replica: when its node goes, "
+                                                 "consumer groups stand still",
+                                                 BYTES_ARG(t->name)),
+                            .advice = BYTES("give it three with kafka-reassign-partitions; it was "
+                                            "made with offsets.topic.replication.factor=1")});
+        }
+    }
+}
+
+static void check_min_isr(struct doctor *d)
+{
+    struct cli *c = d->cli;
+    struct min_isr minimums = min_isr_ask(c, &d->metadata.topics, false);
+
+    for (int32_t i = 0; i < d->metadata.topics.len; i++) {
+        const struct metadata_response_topic *t = &d->metadata.topics.at[i];
+        int64_t minimum = min_isr_of(&minimums, t->name);
+        int32_t replicas = cluster_replicas(t);
+
+        if (minimum > replicas && replicas > 0) {
+            finding_add(&d->findings,
+                        &(struct finding){
+                            .check = "min_isr",
+                            .wrong = true,
+                            .what = arena_format(
+                                c->arena,
+                                "%.*s refuses every producer with acks=all: "
+                                "min.insync.replicas=%" PRId64 ", and it has %d replica%s",
+                                BYTES_ARG(t->name), minimum, replicas, replicas == 1 ? "" : "s"),
+                            .advice = arena_format(
+                                c->arena, "weir topic alter %.*s -c min.insync.replicas=%d",
+                                BYTES_ARG(cli_quoted(c->arena, t->name)), MAX(replicas - 1, 1))});
+        }
+    }
+}
+
+static void check_cluster(struct doctor *d)
+{
+    struct cli *c = d->cli;
+
+    if (cluster_nodes_connect(c) != CLI_OK ||
+        client_metadata(c->client, c->arena, NULL, 0, &d->metadata) != OK) {
+        finding_add(&d->findings,
+                    &(struct finding){.check = "address",
+                                      .wrong = true,
+                                      .what = arena_format(c->arena,
+                                                           "%.*s does not tell of its "
+                                                           "cluster: %s",
+                                                           BYTES_ARG(d->working), err_reason()),
+                                      .advice = BYTES_NULL});
+        return;
+    }
+    for (int32_t i = 0; i < d->metadata.brokers.len; i++) {
+        check_told(d, i);
+    }
+    check_controller(d);
+    check_copies(d);
+    check_min_isr(d);
+}
+
+int command_doctor(struct cli *c)
+{
+    struct doctor d = {.cli = c, .working = BYTES_NULL};
+
+    findings_begin(c, &d.findings);
+    check_all_given(&d);
+    if (d.working.at != NULL) {
+        check_cluster(&d);
+    }
+    return findings_end(&d.findings);
+}

@@ -1,0 +1,57 @@
+/* tools/commands/cmd_health.c: `weir health` says whether a broker answers, for health checks of containers and scripts.
+ *
+ * WHY      A port that accepts connections is no proof: the broker has to answer a request. The first address is all
+ *          it needs, so the check works where the addresses that clients are told cannot be reached. A listener of
+ *          controllers answers as well: containers of controllers are checked in the same way.
+ */
+#include "schema/describe_cluster.h"
+#include "tools/cli/cli_internal.h"
+
+enum { CONTROLLERS = 2 };
+
+/* The controllers, or else the brokers: how many, and the one that decides. */
+static enum err ask(struct cli *c, int32_t *count, int32_t *controller)
+{
+    struct describe_cluster_request in;
+    struct describe_cluster_response out;
+    struct client_call call = {
+        .broker = CLIENT_ANY_BROKER, .api = API_DESCRIBE_CLUSTER, .request = &in, .response = &out};
+    struct metadata_response m;
+    struct bytes none = BYTES_NULL;
+
+    if (client_version(c->client, CLIENT_ANY_BROKER, API_METADATA) >= 0 ||
+        client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_CLUSTER) < 1) {
+        TRY(client_metadata(c->client, c->arena, &none, 0, &m));
+        *count = m.brokers.len;
+        *controller = m.controller_id;
+        return OK;
+    }
+    describe_cluster_request_init(&in);
+    in.endpoint_type = CONTROLLERS;
+    TRY(client_do(c->client, &call, c->arena));
+    *count = out.brokers.len;
+    *controller = out.controller_id;
+    return OK;
+}
+
+int command_health(struct cli *c)
+{
+    static const struct cli_column columns[] = {{"BROKER", "broker", CLI_TEXT},
+                                                {"BROKERS", "brokers", CLI_NUMBER},
+                                                {"CONTROLLER", "controller", CLI_NUMBER}};
+    int32_t count = 0, controller = -1;
+    int exit = cli_connect(c);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    enum err e = ask(c, &count, &controller);
+    if (e != OK) {
+        return cli_fail_err(c, e, "the broker does not answer");
+    }
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+    cli_cell(t, BYTES("answers"));
+    cli_cell_number(t, count);
+    cli_cell_number(t, controller);
+    return cli_table_end(t);
+}

@@ -1,0 +1,105 @@
+/* tools/commands/cmd_topic_alter.c: `weir topic alter`: settings of topics that are there.
+ *
+ * WHY      One request changes all topics named; settings that are not named stay as they are.
+ * FAILURE  Each topic fails for itself with a line on standard error; the exit code tells whether all or some did.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "schema/incremental_alter_configs.h"
+#include "tools/admin/cluster.h"
+
+#include <stdio.h>
+
+/* The protocol's numbers. */
+enum { CONFIG_RESOURCE_TOPIC = 2, OPERATION_SET = 0, OPERATION_DELETE = 1 };
+
+static int count_of(const struct cli *c, enum cli_option option)
+{
+    struct bytes text;
+    int count = 0;
+
+    while (cli_value_at(c, option, count, &text)) {
+        count++;
+    }
+    return count;
+}
+
+/* -c KEY=VALUE and --unset KEY. */
+static int take_changes(struct cli *c, struct incremental_alter_configs_request_configs *out)
+{
+    int sets = count_of(c, CLI_OPT_CONFIG), unsets = count_of(c, CLI_OPT_UNSET);
+
+    if (sets + unsets == 0) {
+        return cli_fail(c, CLI_USAGE, "nothing to change: say -c KEY=VALUE or --unset KEY");
+    }
+    *out = incremental_alter_configs_request_configs_new(c->arena, sets + unsets);
+    for (int32_t i = 0; i < out->len; i++) {
+        struct bytes text;
+        if (i >= sets) {
+            (void)cli_value_at(c, CLI_OPT_UNSET, i - sets, &text);
+            out->at[i].name = text;
+            out->at[i].config_operation = OPERATION_DELETE;
+            continue;
+        }
+        (void)cli_value_at(c, CLI_OPT_CONFIG, i, &text);
+        int exit = topic_setting(c, text, &out->at[i].name, &out->at[i].value);
+        if (exit != CLI_OK) {
+            return exit;
+        }
+        out->at[i].config_operation = OPERATION_SET;
+    }
+    return CLI_OK;
+}
+
+static int make_request(struct cli *c, struct incremental_alter_configs_request *rq)
+{
+    struct incremental_alter_configs_request_configs changes;
+    int exit = take_changes(c, &changes);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    incremental_alter_configs_request_init(rq);
+    rq->validate_only = cli_has(c, CLI_OPT_DRY_RUN);
+    rq->resources = incremental_alter_configs_request_resources_new(c->arena, c->argument_count);
+    for (int32_t i = 0; i < rq->resources.len; i++) {
+        rq->resources.at[i].resource_type = CONFIG_RESOURCE_TOPIC;
+        rq->resources.at[i].resource_name = c->arguments[i];
+        rq->resources.at[i].configs = changes;
+    }
+    return CLI_OK;
+}
+
+int command_topic_alter(struct cli *c)
+{
+    static const struct cli_column columns[] = {{"TOPIC", "topic", CLI_TEXT},
+                                                {"RESULT", "result", CLI_TEXT}};
+    struct incremental_alter_configs_request rq;
+    struct incremental_alter_configs_response rs;
+    struct client_call call = {.broker = CLIENT_ANY_BROKER,
+                               .api = API_INCREMENTAL_ALTER_CONFIGS,
+                               .request = &rq,
+                               .response = &rs};
+    int exit = make_request(c, &rq), failed = 0;
+
+    exit = exit == CLI_OK ? cli_connect(c) : exit;
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    enum err e = client_do(c->client, &call, c->arena);
+    if (e != OK) {
+        return cli_fail_err(c, e, "alter");
+    }
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+    for (int32_t i = 0; i < rs.responses.len; i++) {
+        const struct incremental_alter_configs_response_resource *r = &rs.responses.at[i];
+        if (r->error_code != KAFKA_NONE) {
+            exit = cli_fail_kafka(c, r->resource_name, r->error_code, r->error_message);
+            failed++;
+            continue;
+        }
+        cli_cell(t, r->resource_name);
+        cli_cell(t, rq.validate_only ? BYTES("would be altered") : BYTES("altered"));
+    }
+    return cli_table_end_partly(t, rs.responses.len - failed, failed, exit);
+}

@@ -1,0 +1,257 @@
+/* tools/commands/cmd_topic_trim.c: `weir topic trim`: deletes the first records of topics.
+ *
+ * WHY      Records that nobody may have any more, or a disk that is full: they go at once, and not with the retention.
+ * FORMAT   START is where the partition begins now, DELETED how many offsets lie between the old start and the new one.
+ *          A position outside of the log becomes its start or end.
+ * FAILURE  Each partition fails for itself with a line on standard error; the exit code tells whether all or some did.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "schema/delete_records.h"
+#include "tools/admin/cluster.h"
+#include "tools/cli/cli_position.h"
+#include "tools/cli/partition_list.h"
+
+#include <stdio.h>
+
+struct cut {
+    struct bytes topic;
+    int32_t partition, leader;
+    int64_t start, to;
+    enum kafka_error error;
+};
+
+struct trimming {
+    struct cli *cli;
+    struct cli_position to;
+    struct partition_list partitions;
+    struct cut *cuts; /* those of a topic stand together */
+    int32_t count;
+};
+
+/* ---- the plan ---- */
+
+static int ask(struct cli *c, const struct metadata_response_topic *topic, int64_t at,
+               struct cluster_offset **out)
+{
+    *out = cluster_offsets_of(c->arena, topic, at);
+    enum err e = *out == NULL ? fail(ERR_NOMEM, "no memory for offsets")
+                              : cluster_offsets(c->client, c->arena, *out, topic->partitions.len,
+                                                CLUSTER_READ_ALL);
+
+    return e == OK ? CLI_OK : cli_fail_err(c, e, "offsets");
+}
+
+static int fail_partition(struct cli *c, struct bytes topic, int32_t partition,
+                          enum kafka_error error)
+{
+    return cli_fail_kafka(c, arena_format(c->arena, "%.*s[%d]", BYTES_ARG(topic), partition), error,
+                          BYTES_NULL);
+}
+
+static int plan_topic(struct trimming *t, const struct metadata_response_topic *topic)
+{
+    struct cluster_offset *starts = NULL, *ends = NULL, *times = NULL;
+    int exit = ask(t->cli, topic, CLUSTER_OFFSET_START, &starts);
+
+    exit = exit == CLI_OK ? ask(t->cli, topic, CLUSTER_OFFSET_END, &ends) : exit;
+    if (exit == CLI_OK && t->to.kind == CLI_POSITION_TIME) {
+        exit = ask(t->cli, topic, t->to.value, &times);
+    } else if (exit == CLI_OK) {
+        times = ends;
+    }
+    for (int32_t i = 0; exit == CLI_OK && i < topic->partitions.len; i++) {
+        if (!partition_list_has(&t->partitions, starts[i].partition)) {
+            continue;
+        }
+        if (ends[i].error != KAFKA_NONE || starts[i].error != KAFKA_NONE) {
+            return fail_partition(t->cli, topic->name, starts[i].partition,
+                                  ends[i].error != KAFKA_NONE ? ends[i].error : starts[i].error);
+        }
+        t->cuts[t->count++] = (struct cut){
+            .topic = topic->name,
+            .partition = starts[i].partition,
+            .leader = starts[i].leader,
+            .start = starts[i].offset,
+            .to = position_resolve(&t->to, starts[i].offset, ends[i].offset, times[i].offset),
+            .error = KAFKA_UNKNOWN_SERVER_ERROR}; /* unless an answer says otherwise */
+    }
+    return exit;
+}
+
+static int plan(struct trimming *t)
+{
+    struct cli *c = t->cli;
+    struct metadata_response_topic *topics =
+        ARENA_ARRAY(c->arena, struct metadata_response_topic, c->argument_count);
+    int32_t count = 0;
+
+    for (int i = 0; topics != NULL && i < c->argument_count; i++) {
+        int exit = cluster_topic(c, c->arena, c->arguments[i], &topics[i]);
+        if (exit != CLI_OK) {
+            return exit;
+        }
+        count += topics[i].partitions.len;
+    }
+    t->cuts = ARENA_ARRAY(c->arena, struct cut, count);
+    if (topics == NULL || t->cuts == NULL) {
+        return cli_fail(c, CLI_REFUSED, "no memory for the plan");
+    }
+    for (int i = 0; i < c->argument_count; i++) {
+        int exit = plan_topic(t, &topics[i]);
+        if (exit != CLI_OK) {
+            return exit;
+        }
+    }
+    return t->count > 0 ? CLI_OK : cli_fail(c, CLI_NOT_FOUND, "there are no such partitions");
+}
+
+static int confirm(const struct trimming *t)
+{
+    char question[128];
+    int64_t records = 0;
+
+    for (int32_t i = 0; i < t->count; i++) {
+        records += t->cuts[i].to - t->cuts[i].start;
+    }
+    (void)snprintf(question, sizeof(question), "Delete up to %" PRId64 " record%s for good",
+                   records, records == 1 ? "" : "s");
+    return cli_confirm(t->cli, question);
+}
+
+/* ---- doing ---- */
+
+static struct delete_records_request_topics topics_of(const struct trimming *t, int32_t leader)
+{
+    struct arena *arena = t->cli->arena;
+    struct delete_records_request_topics topics =
+        delete_records_request_topics_new(arena, t->count);
+    int32_t len = 0;
+
+    for (int32_t i = 0; i < t->count && topics.len > 0; i++) {
+        const struct cut *cut = &t->cuts[i];
+        if (cut->leader != leader) {
+            continue;
+        }
+        struct delete_records_request_topic *last = len == 0 ? NULL : &topics.at[len - 1];
+        if (last == NULL || !bytes_equal(last->name, cut->topic)) {
+            last = &topics.at[len++];
+            last->name = cut->topic;
+            last->partitions = delete_records_request_partitions_new(arena, t->count - i);
+            if (last->partitions.len == 0) {
+                break;
+            }
+            last->partitions.len = 0;
+        }
+        last->partitions.at[last->partitions.len++] = (struct delete_records_request_partition){
+            .partition_index = cut->partition, .offset = cut->to};
+    }
+    topics.len = len;
+    return topics;
+}
+
+static void note(struct trimming *t, struct bytes topic,
+                 const struct delete_records_response_partition *p)
+{
+    for (int32_t i = 0; i < t->count; i++) {
+        struct cut *cut = &t->cuts[i];
+        if (cut->partition == p->partition_index && bytes_equal(cut->topic, topic)) {
+            cut->error = p->error_code;
+            cut->to = p->error_code == KAFKA_NONE ? p->low_watermark : cut->to;
+        }
+    }
+}
+
+static enum err ask_leader(struct trimming *t, int32_t leader)
+{
+    struct client *client = t->cli->client;
+    struct delete_records_request rq;
+    struct delete_records_response rs;
+    struct client_call call = {
+        .broker = leader, .api = API_DELETE_RECORDS, .request = &rq, .response = &rs};
+
+    delete_records_request_init(&rq);
+    rq.timeout_ms = (int32_t)MIN(client_timeout_ms(client), INT32_MAX);
+    rq.topics = topics_of(t, leader);
+    TRY(client_do(client, &call, t->cli->arena));
+    for (int32_t i = 0; i < rs.topics.len; i++) {
+        for (int32_t j = 0; j < rs.topics.at[i].partitions.len; j++) {
+            note(t, rs.topics.at[i].name, &rs.topics.at[i].partitions.at[j]);
+        }
+    }
+    return OK;
+}
+
+static bool was_asked(const struct trimming *t, int32_t at)
+{
+    for (int32_t i = 0; i < at; i++) {
+        if (t->cuts[i].leader == t->cuts[at].leader) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int print(struct trimming *t, bool done)
+{
+    static const struct cli_column columns[] = {{"TOPIC", "topic", CLI_TEXT},
+                                                {"PARTITION", "partition", CLI_NUMBER},
+                                                {"START", "start", CLI_NUMBER},
+                                                {"DELETED", "deleted", CLI_NUMBER}};
+    struct cli_table *table = cli_table_begin(t->cli, columns, COUNT_OF(columns));
+    int failed = 0, exit = CLI_OK;
+
+    for (int32_t i = 0; i < t->count; i++) {
+        const struct cut *cut = &t->cuts[i];
+        if (done && cut->error != KAFKA_NONE) {
+            exit = fail_partition(t->cli, cut->topic, cut->partition, cut->error);
+            failed++;
+            continue;
+        }
+        cli_cell(table, cut->topic);
+        cli_cell_number(table, cut->partition);
+        cli_cell_number(table, cut->to);
+        cli_cell_number(table, cut->to - cut->start);
+    }
+    return cli_table_end_partly(table, t->count - failed, failed, exit);
+}
+
+static int take_options(struct trimming *t)
+{
+    struct cli *c = t->cli;
+    struct bytes text = cli_value(c, CLI_OPT_TO);
+
+    if (text.at == NULL) {
+        return cli_fail(c, CLI_USAGE,
+                        "up to where? --to POSITION names the first record to stay\n"
+                        "  for example: %s",
+                        c->command->example);
+    }
+    if (!cli_position(c, text, &t->to)) {
+        return CLI_USAGE;
+    }
+    for (int n = 0; cli_value_at(c, CLI_OPT_PARTITIONS, n, &text); n++) {
+        if (partition_list_add(&t->partitions, text) != OK) {
+            return cli_fail(c, CLI_USAGE, "-p %.*s: %s", BYTES_ARG(text), err_reason());
+        }
+    }
+    return CLI_OK;
+}
+
+int command_topic_trim(struct cli *c)
+{
+    struct trimming t = {.cli = c};
+    int exit = take_options(&t);
+
+    exit = exit == CLI_OK ? cli_connect(c) : exit;
+    exit = exit == CLI_OK ? plan(&t) : exit;
+    if (exit == CLI_OK && cli_has(c, CLI_OPT_DRY_RUN)) {
+        return print(&t, false);
+    }
+    exit = exit == CLI_OK ? confirm(&t) : exit;
+    for (int32_t i = 0; exit == CLI_OK && i < t.count; i++) {
+        enum err e = was_asked(&t, i) ? OK : ask_leader(&t, t.cuts[i].leader);
+        exit = e == OK ? CLI_OK : cli_fail_err(c, e, "trim");
+    }
+    return exit == CLI_OK ? print(&t, true) : exit;
+}

@@ -1,0 +1,184 @@
+/* tools/commands/cmd_txn.c: `weir txn list` and `weir txn describe`: which transactions are open, and what waits for them.
+ *
+ * FORMAT   STATE is the coordinator's word; Forgotten: open in a partition, and unknown to any coordinator.
+ *          SINCE: when the transaction began; of a forgotten one, when its producer wrote last.
+ *          BLOCKS: records from the first of the transaction on, which consumers of committed records do not get yet.
+ *          describe, for eyes: a line for each transaction and its partitions; for programs: a row for each partition.
+ * HANGING  Open for longer than was asked for, and either forgotten or past its own time-out.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "tools/admin/group_text.h"
+#include "tools/admin/txn_view.h"
+#include "tools/cli/cli_position.h"
+
+#include <stdio.h>
+
+static bool is_hanging(struct cli *c, const struct txn_view_one *one, int64_t limit_ms)
+{
+    int64_t open_ms = env_wall_ms(c->env) - one->since_ms;
+
+    return one->since_ms >= 0 && open_ms >= limit_ms && open_ms > one->timeout_ms;
+}
+
+/* Those that the command names; `exit` when something is missing. */
+static int load(struct cli *c, struct txn_view *v)
+{
+    int exit = cli_connect(c);
+
+    exit = exit == CLI_OK ? txn_view_load(c, v) : exit;
+    if (exit == CLI_OK) {
+        int32_t kept = 0;
+
+        for (int32_t i = 0; i < v->count; i++) {
+            if (txn_is_named(c, &v->at[i])) {
+                v->at[kept++] = v->at[i];
+            }
+        }
+        v->count = kept;
+    }
+    return exit;
+}
+
+int command_txn_list(struct cli *c)
+{
+    static const struct cli_column columns[] = {{"TXN-ID", "transactional_id", CLI_TEXT},
+                                                {"PRODUCER", "producer_id", CLI_NUMBER},
+                                                {"EPOCH", "producer_epoch", CLI_NUMBER},
+                                                {"STATE", "state", CLI_TEXT},
+                                                {"SINCE", "since", CLI_TIME},
+                                                {"PARTITIONS", "partitions", CLI_NUMBER},
+                                                {"BLOCKS", "blocks", CLI_NUMBER}};
+    struct txn_view v;
+    int64_t hanging_ms;
+
+    if (!cli_duration(c, CLI_OPT_HANGING, 0, &hanging_ms)) {
+        return CLI_USAGE;
+    }
+    int exit = load(c, &v);
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+    int shown = 0;
+    for (int32_t i = 0; i < v.count; i++) {
+        const struct txn_view_one *one = &v.at[i];
+
+        if (cli_has(c, CLI_OPT_HANGING) && !is_hanging(c, one, hanging_ms)) {
+            continue;
+        }
+        cli_cell(t, one->id);
+        cli_cell_number(t, one->producer_id);
+        group_cell(t, one->producer_epoch);
+        cli_cell(t, one->state);
+        group_cell(t, one->since_ms);
+        cli_cell_number(t, one->place_count);
+        cli_cell_number(t, one->waiting);
+        shown++;
+    }
+    return cli_table_end_partly(t, shown, v.unknown, CLI_PARTLY);
+}
+
+/* ---- describe ---- */
+
+static const struct cli_column place_columns[] = {{"TXN-ID", "transactional_id", CLI_TEXT},
+                                                  {"PRODUCER", "producer_id", CLI_NUMBER},
+                                                  {"EPOCH", "producer_epoch", CLI_NUMBER},
+                                                  {"STATE", "state", CLI_TEXT},
+                                                  {"SINCE", "since", CLI_TIME},
+                                                  {"TIMEOUT", "timeout_ms", CLI_DURATION},
+                                                  {"TOPIC", "topic", CLI_TEXT},
+                                                  {"PARTITION", "partition", CLI_NUMBER},
+                                                  {"FIRST", "first_offset", CLI_NUMBER},
+                                                  {"LAST-WRITE", "last_write", CLI_TIME},
+                                                  {"BLOCKS", "blocks", CLI_NUMBER}};
+
+enum { COLUMNS_OF_TRANSACTION = 6 };
+
+static void add_place(struct cli_table *t, const struct txn_place *p)
+{
+    cli_cell(t, p->topic);
+    cli_cell_number(t, p->partition);
+    group_cell(t, p->first_offset);
+    group_cell(t, p->written_ms);
+    cli_cell_number(t, p->waiting);
+}
+
+static void add_transaction(struct cli_table *t, const struct txn_view_one *one)
+{
+    cli_cell(t, one->id);
+    cli_cell_number(t, one->producer_id);
+    group_cell(t, one->producer_epoch);
+    cli_cell(t, one->state);
+    group_cell(t, one->since_ms);
+    group_cell(t, one->timeout_ms);
+}
+
+static int print_for_programs(struct cli *c, const struct txn_view *v)
+{
+    struct cli_table *t = cli_table_begin(c, place_columns, COUNT_OF(place_columns));
+
+    for (int32_t i = 0; i < v->count; i++) {
+        for (int32_t k = 0; k < v->at[i].place_count; k++) {
+            add_transaction(t, &v->at[i]);
+            add_place(t, &v->at[i].places[k]);
+        }
+        if (v->at[i].place_count == 0) {
+            add_transaction(t, &v->at[i]);
+            for (size_t k = COLUMNS_OF_TRANSACTION; k < COUNT_OF(place_columns); k++) {
+                cli_cell_none(t);
+            }
+        }
+    }
+    return cli_table_end_partly(t, v->count, v->unknown, CLI_PARTLY);
+}
+
+static int print_for_eyes(struct cli *c, const struct txn_view_one *one)
+{
+    char since[MOMENT_TEXT_BYTES], timeout[DURATION_TEXT_BYTES];
+
+    (void)printf("%.*s: %.*s", BYTES_ARG(txn_name(c, one)),
+                 BYTES_ARG(cli_plain(c->arena, one->state)));
+    if (one->since_ms >= 0) {
+        moment_text(one->since_ms, since);
+        (void)printf(" since %s", since);
+    }
+    if (one->id.at != NULL) {
+        (void)printf(", producer %" PRId64 " epoch %d", one->producer_id, one->producer_epoch);
+    }
+    if (one->timeout_ms >= 0) {
+        duration_text(one->timeout_ms, timeout);
+        (void)printf(", time-out %s", timeout);
+    }
+    (void)printf("\n");
+    if (one->place_count == 0) {
+        return CLI_OK;
+    }
+    struct cli_table *t = cli_table_begin(c, place_columns + COLUMNS_OF_TRANSACTION,
+                                          (int)COUNT_OF(place_columns) - COLUMNS_OF_TRANSACTION);
+    for (int32_t i = 0; i < one->place_count; i++) {
+        add_place(t, &one->places[i]);
+    }
+    return cli_table_end(t);
+}
+
+int command_txn_describe(struct cli *c)
+{
+    struct txn_view v;
+    int exit = load(c, &v);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    if (v.count == 0 && (c->argument_count > 0 || cli_has(c, CLI_OPT_PRODUCER))) {
+        return txn_not_found(c);
+    }
+    if (c->format != CLI_TABLE) {
+        return print_for_programs(c, &v);
+    }
+    for (int32_t i = 0; i < v.count && exit == CLI_OK; i++) {
+        (void)fputs(i == 0 ? "" : "\n", stdout);
+        exit = print_for_eyes(c, &v.at[i]);
+    }
+    return exit == CLI_OK && v.unknown > 0 ? CLI_PARTLY : exit;
+}

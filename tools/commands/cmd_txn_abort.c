@@ -1,0 +1,209 @@
+/* tools/commands/cmd_txn_abort.c: `weir txn abort`: open transactions end, and what they wrote is never seen.
+ *
+ * KNOWN    Its coordinator aborts it for another producer that asks for the same transactional id. The first one is shut out by
+ *          that.
+ * FORGOTTEN  No coordinator would ever end it: the end is written to each partition.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "schema/init_producer_id.h"
+#include "schema/write_txn_markers.h"
+#include "tools/admin/txn_view.h"
+
+#include <stdio.h>
+
+enum { TIMEOUT_MS = 60000 }; /* of the transaction that this producer never begins */
+
+static bool is_forgotten(const struct txn_view_one *one)
+{
+    return one->id.at == NULL;
+}
+
+static bool is_ongoing(const struct txn_view_one *one)
+{
+    return is_forgotten(one) || bytes_equal(one->state, BYTES("Ongoing"));
+}
+
+/* ---- by the coordinator ---- */
+
+static bool passes(enum kafka_error e)
+{
+    return e == KAFKA_CONCURRENT_TRANSACTIONS || e == KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+}
+
+static int abort_known(struct cli *c, const struct txn_view_one *one)
+{
+    struct init_producer_id_request rq;
+    struct init_producer_id_response rs;
+    struct client_call call = {
+        .broker = one->coordinator, .api = API_INIT_PRODUCER_ID, .request = &rq, .response = &rs};
+    struct client_retry retry = {0};
+    enum err e;
+
+    init_producer_id_request_init(&rq);
+    rq.transactional_id = one->id;
+    rq.transaction_timeout_ms = one->timeout_ms > 0 ? one->timeout_ms : TIMEOUT_MS;
+    do {
+        e = client_do(c->client, &call, c->arena);
+    } while (e == OK && passes(rs.error_code) && client_retry(c->client, &retry));
+    if (e != OK) {
+        return cli_fail_err(c, e, "abort");
+    }
+    return rs.error_code == KAFKA_NONE
+               ? CLI_OK
+               : cli_fail_kafka(c, txn_name(c, one), rs.error_code, BYTES_NULL);
+}
+
+/* ---- by hand ---- */
+
+static enum kafka_error error_in(const struct write_txn_markers_response *rs)
+{
+    return rs->markers.len == 1 && rs->markers.at[0].topics.len == 1 &&
+                   rs->markers.at[0].topics.at[0].partitions.len == 1
+               ? rs->markers.at[0].topics.at[0].partitions.at[0].error_code
+               : KAFKA_UNKNOWN_SERVER_ERROR;
+}
+
+static int write_end(struct cli *c, const struct txn_place *p)
+{
+    struct write_txn_markers_request rq;
+    struct write_txn_markers_response rs;
+    struct client_call call = {
+        .broker = p->leader, .api = API_WRITE_TXN_MARKERS, .request = &rq, .response = &rs};
+
+    write_txn_markers_request_init(&rq);
+    rq.markers = write_txn_markers_request_markers_new(c->arena, 1);
+    if (rq.markers.len == 0) {
+        return CLI_REFUSED;
+    }
+    struct write_txn_markers_request_marker *marker = &rq.markers.at[0];
+    marker->producer_id = p->producer_id;
+    marker->producer_epoch = p->producer_epoch;
+    marker->coordinator_epoch = MAX(p->coordinator_epoch, 0);
+    marker->topics = write_txn_markers_request_topics_new(c->arena, 1);
+    if (marker->topics.len == 0) {
+        return CLI_REFUSED;
+    }
+    marker->topics.at[0].name = p->topic;
+    marker->topics.at[0].partition_indexes = int32_array_new(c->arena, 1);
+    if (marker->topics.at[0].partition_indexes.len == 0) {
+        return CLI_REFUSED;
+    }
+    marker->topics.at[0].partition_indexes.at[0] = p->partition;
+    enum err e = client_do(c->client, &call, c->arena);
+    if (e != OK) {
+        return cli_fail_err(c, e, "abort");
+    }
+    return error_in(&rs) == KAFKA_NONE
+               ? CLI_OK
+               : cli_fail_kafka(
+                     c, arena_format(c->arena, "%.*s[%d]", BYTES_ARG(p->topic), p->partition),
+                     error_in(&rs), BYTES_NULL);
+}
+
+static int abort_forgotten(struct cli *c, const struct txn_view_one *one)
+{
+    int exit = CLI_OK;
+
+    for (int32_t i = 0; i < one->place_count; i++) {
+        int this = write_end(c, &one->places[i]);
+
+        exit = exit == CLI_OK ? this : exit;
+    }
+    return exit;
+}
+
+/* ---- the command ---- */
+
+static void print_plan(struct cli *c, const struct txn_view *v, FILE *to)
+{
+    for (int32_t i = 0; i < v->count; i++) {
+        const struct txn_view_one *one = &v->at[i];
+
+        (void)fprintf(to, "%.*s: %.*s, %d partition%s, %" PRId64 " records wait for its end\n",
+                      BYTES_ARG(txn_name(c, one)), BYTES_ARG(cli_plain(c->arena, one->state)),
+                      one->place_count, one->place_count == 1 ? "" : "s", one->waiting);
+    }
+}
+
+/* Keeps those that can be aborted, says why the others cannot; returns how many these are. */
+static int keep_open(struct cli *c, struct txn_view *v)
+{
+    int32_t kept = 0;
+    int refused = 0;
+
+    for (int32_t i = 0; i < v->count; i++) {
+        const struct txn_view_one *one = &v->at[i];
+
+        if (!txn_is_named(c, one)) {
+            continue;
+        }
+        if (is_ongoing(one)) {
+            v->at[kept++] = *one;
+        } else {
+            (void)cli_fail(
+                c, CLI_REFUSED,
+                one->since_ms >= 0
+                    ? "%.*s: it is decided already, and ends when all its partitions have heard"
+                    : "%.*s: it has no open transaction",
+                BYTES_ARG(txn_name(c, one)));
+            refused++;
+        }
+    }
+    v->count = kept;
+    return refused;
+}
+
+static int abort_all(struct cli *c, const struct txn_view *v, int failed)
+{
+    static const struct cli_column columns[] = {{"TXN-ID", "transactional_id", CLI_TEXT},
+                                                {"PRODUCER", "producer_id", CLI_NUMBER},
+                                                {"RESULT", "result", CLI_TEXT}};
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+    int exit = CLI_REFUSED, done = 0;
+
+    for (int32_t i = 0; i < v->count; i++) {
+        const struct txn_view_one *one = &v->at[i];
+        int this = is_forgotten(one) ? abort_forgotten(c, one) : abort_known(c, one);
+
+        if (this != CLI_OK) {
+            exit = this;
+            failed++;
+            continue;
+        }
+        cli_cell(t, one->id);
+        cli_cell_number(t, one->producer_id);
+        cli_cell(t, BYTES("aborted"));
+        done++;
+    }
+    return cli_table_end_partly(t, done, failed, exit);
+}
+
+int command_txn_abort(struct cli *c)
+{
+    struct txn_view v;
+
+    if (c->argument_count == 0 && !cli_has(c, CLI_OPT_PRODUCER)) {
+        return cli_fail(c, CLI_USAGE,
+                        "say which one: weir txn abort TXN-ID, or --producer ID\n"
+                        "  'weir txn list' shows those there are");
+    }
+    int exit = cli_connect(c);
+    exit = exit == CLI_OK ? txn_view_load(c, &v) : exit;
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    int refused = keep_open(c, &v);
+    if (v.count == 0) {
+        return refused > 0 ? CLI_REFUSED : txn_not_found(c);
+    }
+    if (cli_has(c, CLI_OPT_DRY_RUN)) {
+        print_plan(c, &v, stdout);
+        return refused > 0 ? CLI_PARTLY : CLI_OK;
+    }
+    if (!cli_has(c, CLI_OPT_YES) && c->terminal_in) {
+        print_plan(c, &v, stderr);
+    }
+    exit = cli_confirm(c, "Abort what is open, and shut out its producers");
+    return exit == CLI_OK ? abort_all(c, &v, refused) : exit;
+}

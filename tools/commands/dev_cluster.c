@@ -1,0 +1,360 @@
+/* tools/commands/dev_cluster.c: the nodes of a cluster, started, watched and stopped.
+ *
+ * WHY      What a cluster is for shows when one of its nodes is killed. So the text that says how to begin also names a
+ *          process to kill.
+ * PORTS    Clients and other nodes come to the same one: PORT, PORT + 1 ... All are looked at before anything starts.
+ * DATA     A folder per number of nodes, since a cluster keeps the nodes that it began with. Each node's log is beside it.
+ * OWNER    The main thread. It sleeps until a node ends, a signal comes, or a node is due to start again.
+ * FAILURE  A node that does not start ends the command, and the end of its log is shown.
+ */
+#include "tools/commands/dev_cluster.h"
+
+#include "base/env_linux.h"
+#include "base/env_linux_child.h"
+#include "tools/cli/cli_internal.h"
+#include "tools/cli/data_folder.h"
+
+#include <stdio.h>
+
+enum {
+    PORT_DEFAULT = 9092,
+    AGAIN_US = 10 * 1000 * 1000, /* until a node that ended starts again */
+    FORMED_MS = 30 * 1000,
+    LINE_BYTES = 1024,
+    LOG_END_BYTES = 2000,
+    ARGUMENTS_MAX = 2 * CLI_VALUES_MAX + 32,
+};
+
+struct dev_node {
+    struct env_child child;
+    const char *arguments[ARGUMENTS_MAX];
+    const char *log;
+    uint64_t again_us; /* when it starts again; 0: it runs */
+};
+
+struct dev_nodes {
+    struct cli *cli;
+    struct env_poller *poller;
+    struct bytes data;
+    int count;
+    uint16_t ports[DEV_NODES_MAX];
+    struct dev_node at[DEV_NODES_MAX];
+};
+
+/* ---- where ---- */
+
+static int choose_ports(struct dev_nodes *d)
+{
+    struct cli *c = d->cli;
+    int sockets[DEV_NODES_MAX], taken = 0;
+    int64_t first;
+    enum err e = OK;
+
+    if (!cli_number(c, CLI_OPT_PORT, PORT_DEFAULT, &first)) {
+        return CLI_USAGE;
+    }
+    if (first < 0 || first > UINT16_MAX - d->count) {
+        return cli_fail(c, CLI_USAGE, "--port %" PRId64 ": 0 to %d", first, UINT16_MAX - d->count);
+    }
+    for (; taken < d->count && e == OK; taken += e == OK) {
+        struct env_endpoint at = {.host = "localhost",
+                                  .port = (uint16_t)(first == 0 ? 0 : first + taken)};
+        e = env_listen(c->env, &at, &sockets[taken], &d->ports[taken]);
+    }
+    int missing = taken;
+    while (taken > 0) {
+        env_close_socket(c->env, sockets[--taken]);
+    }
+    return e == OK ? CLI_OK
+                   : cli_fail(c, CLI_USAGE,
+                              "port %" PRId64
+                              " is not free (%s): --port N takes N to N+%d, "
+                              "--port 0 any that are free",
+                              first + missing, err_reason(), d->count - 1);
+}
+
+static int choose_data(struct dev_nodes *d)
+{
+    struct cli *c = d->cli;
+    char name[16];
+
+    (void)snprintf(name, sizeof(name), "dev-%d", d->count);
+    d->data = cli_value(c, CLI_OPT_DATA);
+    d->data = d->data.at == NULL ? home_folder(c, name) : d->data;
+    if (d->data.at == NULL) {
+        return cli_fail(c, CLI_USAGE, "there is no home folder: say where with --data FOLDER");
+    }
+    return make_folders(c, d->data);
+}
+
+/* ---- what each node is told ---- */
+
+struct arguments {
+    struct cli *cli;
+    struct dev_node *node;
+    int count;
+};
+
+static void add(struct arguments *a, const char *argument)
+{
+    ASSERT(a->count < ARGUMENTS_MAX - 1);
+    a->node->arguments[a->count++] = argument;
+}
+
+static void add_set(struct arguments *a, struct bytes assignment)
+{
+    add(a, "--set");
+    add(a, (const char *)arena_format(a->cli->arena, "%.*s%c", BYTES_ARG(assignment), 0).at);
+}
+
+static void add_number(struct arguments *a, const char *key, int64_t value)
+{
+    add_set(a, arena_format(a->cli->arena, "%s=%" PRId64, key, value));
+}
+
+static struct bytes list_of(const struct dev_nodes *d, const char *separator, bool with_ids)
+{
+    struct arena *arena = d->cli->arena;
+    struct bytes list = BYTES("");
+
+    for (int i = 0; i < d->count; i++) {
+        list = with_ids ? arena_format(arena, "%.*s%s%d@localhost:%u", BYTES_ARG(list),
+                                       i == 0 ? "" : separator, i + 1, (unsigned)d->ports[i])
+                        : arena_format(arena, "%.*s%slocalhost:%u", BYTES_ARG(list),
+                                       i == 0 ? "" : separator, (unsigned)d->ports[i]);
+    }
+    return list;
+}
+
+/* What the user set goes before what is only fit for trying things out, and behind it comes what makes the cluster. */
+static void tell_node(const struct dev_nodes *d, struct dev_node *n, int number)
+{
+    struct cli *c = d->cli;
+    struct arguments a = {.cli = c, .node = n};
+    struct bytes value = cli_value(c, CLI_OPT_CONFIG);
+
+    add(&a, c->program);
+    add(&a, "broker");
+    if (value.at != NULL) {
+        add(&a, "-c");
+        add(&a, (const char *)arena_format(c->arena, "%.*s%c", BYTES_ARG(value), 0).at);
+    }
+    add_number(&a, "group.initial.rebalance.delay.ms", 0);
+    add_number(&a, "default.replication.factor", MIN(d->count, 3));
+    add_number(&a, "weir.memory.limit.bytes",
+               (int64_t)(env_linux_memory_bytes() / (uint64_t)d->count));
+    for (int i = 0; cli_value_at(c, CLI_OPT_SET, i, &value); i++) {
+        add_set(&a, value);
+    }
+    if (cli_value(c, CLI_OPT_CORES).at != NULL) {
+        add_set(&a,
+                arena_format(c->arena, "weir.cores=%.*s", BYTES_ARG(cli_value(c, CLI_OPT_CORES))));
+    }
+    add_number(&a, "node.id", number);
+    add_set(&a, arena_format(c->arena, "controller.quorum.voters=%.*s",
+                             BYTES_ARG(list_of(d, ",", true))));
+    add_set(&a, arena_format(c->arena, "listeners=PLAINTEXT://localhost:%u",
+                             (unsigned)d->ports[number - 1]));
+    add_set(&a, arena_format(c->arena, "log.dirs=%.*s/%d", BYTES_ARG(d->data), number));
+    n->log =
+        (const char *)arena_format(c->arena, "%.*s/%d.log%c", BYTES_ARG(d->data), number, 0).at;
+}
+
+/* ---- lives ---- */
+
+/* The node ended, and why stands at the end of its log. */
+static void show_log(const struct dev_nodes *d, const struct dev_node *n)
+{
+    struct env *env = d->cli->env;
+    uint8_t end[LOG_END_BYTES];
+    uint64_t bytes = 0;
+    size_t got = 0;
+    int file;
+
+    if (env_open(env, n->log, ENV_OPEN_READ, &file) != OK) {
+        return;
+    }
+    if (env_size(env, file, &bytes) == OK) {
+        (void)env_read(env, file, end, sizeof(end), bytes - MIN(bytes, sizeof(end)), &got);
+    }
+    (void)env_close(env, file);
+    (void)fprintf(stderr, "%.*s", (int)got, (const char *)end);
+}
+
+/* Waits for its first line, which says that it is ready. */
+static int start(struct dev_nodes *d, int at)
+{
+    struct dev_node *n = &d->at[at];
+    char line[LINE_BYTES];
+    size_t got = 0;
+    enum err e = env_linux_child_start(n->arguments, n->log, &n->child);
+
+    n->again_us = 0;
+    e = e == OK ? env_linux_child_read(&n->child, line, sizeof(line), &got) : e;
+    e = e == OK && got > 0 ? env_watch(d->cli->env, d->poller, n->child.output, ENV_READABLE, n)
+                           : e;
+    if (e != OK) {
+        return cli_fail_err(d->cli, e, "a node cannot be started");
+    }
+    if (got > 0) {
+        return CLI_OK;
+    }
+    int status = env_linux_child_wait(&n->child);
+    show_log(d, n);
+    return cli_fail(d->cli, status == CLI_USAGE ? CLI_USAGE : CLI_REFUSED,
+                    "node %d does not start: see %s", at + 1, n->log);
+}
+
+static void stop_all(struct dev_nodes *d)
+{
+    for (int i = 0; i < d->count; i++) {
+        env_linux_child_stop(&d->at[i].child);
+    }
+    for (int i = 0; i < d->count; i++) {
+        if (d->at[i].child.process > 0) {
+            (void)env_linux_child_wait(&d->at[i].child);
+        }
+    }
+}
+
+static void ended(struct dev_nodes *d, struct dev_node *n)
+{
+    char line[LINE_BYTES];
+    size_t got = 0;
+
+    if (env_linux_child_read(&n->child, line, sizeof(line), &got) == OK && got > 0) {
+        return;
+    }
+    env_unwatch(d->cli->env, d->poller, n->child.output);
+    int status = env_linux_child_wait(&n->child);
+    n->again_us = env_now_us(d->cli->env) + AGAIN_US;
+    (void)printf("node %d ended with status %d; it starts again in %d s\n", (int)(n - d->at) + 1,
+                 status, AGAIN_US / (1000 * US_PER_MS));
+    (void)fflush(stdout);
+}
+
+/* How long until a node starts again; -1: all run. */
+static int64_t start_due(struct dev_nodes *d)
+{
+    int64_t wait_us = -1;
+
+    for (int i = 0; i < d->count; i++) {
+        uint64_t now_us = env_now_us(d->cli->env), due_us = d->at[i].again_us;
+        if (due_us != 0 && due_us <= now_us) {
+            bool up = start(d, i) == CLI_OK;
+            if (up) {
+                (void)printf("node %d is back, as process %d\n", i + 1,
+                             (int)d->at[i].child.process);
+            } else {
+                (void)printf("node %d does not come back\n", i + 1);
+            }
+            (void)fflush(stdout);
+        } else if (due_us != 0 && (wait_us < 0 || (int64_t)(due_us - now_us) < wait_us)) {
+            wait_us = (int64_t)(due_us - now_us);
+        }
+    }
+    return wait_us;
+}
+
+static void watch(struct dev_nodes *d)
+{
+    struct env_event events[DEV_NODES_MAX];
+
+    while (!env_linux_stop_asked()) {
+        int64_t wait_us = start_due(d);
+        int count = env_poll(d->cli->env, d->poller, events, (int)COUNT_OF(events), wait_us);
+        for (int i = 0; i < count; i++) {
+            ended(d, events[i].tag);
+        }
+    }
+}
+
+/* ---- beginning ---- */
+
+/* All brokers have registered with a controller. */
+static bool wait_formed(struct dev_nodes *d)
+{
+    struct client_options options = {.env = d->cli->env,
+                                     .bootstrap = list_of(d, ",", false),
+                                     .client_id = BYTES("weir-dev"),
+                                     .timeout_ms = FORMED_MS,
+                                     .is_stopped = env_linux_stop_asked};
+    struct client_retry retry = {0};
+    struct metadata_response m = {0};
+    struct bytes none = BYTES_NULL;
+    struct client *client = NULL;
+    bool formed = false;
+
+    if (client_new(&options, &client) != OK) {
+        return false;
+    }
+    do {
+        formed = client_metadata(client, d->cli->arena, &none, 0, &m) == OK &&
+                 m.brokers.len == d->count && m.controller_id >= 0;
+    } while (!formed && client_retry(client, &retry));
+    client_free(client);
+    return formed;
+}
+
+static void print_ready(const struct dev_nodes *d, uint64_t took_us)
+{
+    const char *program = d->cli->program;
+    char at[32] = "";
+
+    if (d->ports[0] != PORT_DEFAULT) {
+        (void)snprintf(at, sizeof(at), " -b localhost:%u", (unsigned)d->ports[0]);
+    }
+    (void)printf("ready in %" PRIu64
+                 " ms  kafka %.*s  data %.*s\n"
+                 "try   %s produce hello \"first record\"%s\n"
+                 "      %s consume hello -e%s\n"
+                 "      kill -9 %d    node %d dies, and the others go on\n"
+                 "stop  Ctrl-C\n",
+                 took_us / US_PER_MS, BYTES_ARG(list_of(d, ",", false)), BYTES_ARG(d->data),
+                 program, at, program, at, d->at[d->count - 1].child.process, d->count);
+    (void)fflush(stdout);
+}
+
+static int run(struct dev_nodes *d)
+{
+    uint64_t began_us = env_now_us(d->cli->env);
+    int exit = CLI_OK;
+
+    for (int i = 0; i < d->count && exit == CLI_OK; i++) {
+        tell_node(d, &d->at[i], i + 1);
+        exit = start(d, i);
+    }
+    if (exit == CLI_OK && !wait_formed(d) && !env_linux_stop_asked()) {
+        show_log(d, &d->at[0]);
+        exit =
+            cli_fail(d->cli, CLI_REFUSED, "the nodes do not form a cluster: see %s", d->at[0].log);
+    }
+    if (exit == CLI_OK && !env_linux_stop_asked()) {
+        print_ready(d, env_now_us(d->cli->env) - began_us);
+        watch(d);
+    }
+    stop_all(d);
+    return exit;
+}
+
+int dev_cluster(struct cli *c, int nodes)
+{
+    struct dev_nodes *d = arena_alloc(c->arena, sizeof(*d));
+
+    if (d == NULL) {
+        return cli_fail_err(c, ERR_NOMEM, "a cluster");
+    }
+    *d = (struct dev_nodes){.cli = c, .count = nodes};
+    int exit = choose_ports(d);
+    exit = exit == CLI_OK ? choose_data(d) : exit;
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    enum err e = env_poller_new(c->env, &d->poller);
+    e = e == OK ? env_linux_on_stop(c->env, d->poller) : e;
+    exit = e == OK ? run(d) : cli_fail_err(c, e, "a cluster");
+    if (d->poller != NULL) {
+        env_poller_free(c->env, d->poller);
+    }
+    return exit;
+}

@@ -1,0 +1,13 @@
+/* tools/commands/dev_cluster.h: `weir dev --nodes N`: a cluster on this machine, for trying things out.
+ *
+ * Each node is a process, so that it can be killed as a real one dies; it is started again after a while. All of them end
+ * with this command.
+ */
+#pragma once
+
+#include "tools/cli/cli.h"
+
+enum { DEV_NODES_MAX = 7 };
+
+/* Runs until SIGTERM or SIGINT; 2 <= nodes <= DEV_NODES_MAX. Returns the exit code. */
+int dev_cluster(struct cli *c, int nodes);
