@@ -9,6 +9,7 @@ set(WEIR_SANITIZE "" CACHE STRING "address,undefined or thread; empty for none")
 option(WEIR_TEST_HOOKS "slow assertions and fault hooks" OFF)
 option(WEIR_FUZZ "build the libFuzzer targets (clang only)" OFF)
 option(WEIR_TESTS "build the tests" ON)
+option(WEIR_WERROR "treat warnings as errors; off in a release build, which a newer compiler must not break" ${WEIR_TESTS})
 option(WEIR_STATIC "link weir without shared libraries, for containers" OFF)
 
 if(NOT CMAKE_BUILD_TYPE)
@@ -21,7 +22,7 @@ set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g") # CMake's default adds -DNDEBUG
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
 add_compile_options(
-  -Wall -Wextra -Werror -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes
+  -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes
   -Wold-style-definition -Wpointer-arith -Wwrite-strings -Wcast-qual -Wvla -Walloca -Wformat=2 -Wundef
   -Wimplicit-fallthrough -Wswitch-enum -Wnull-dereference -Wframe-larger-than=16384
   -Wno-format-zero-length # log_info("started", "")
@@ -30,12 +31,16 @@ add_compile_options(
 add_compile_options(
   "$<$<C_COMPILER_ID:GNU>:-Wlogical-op;-Wduplicated-cond;-Wduplicated-branches;-Wcast-align=strict>"
   "$<$<C_COMPILER_ID:Clang>:-Wcomma;-Wassign-enum;-Wconditional-uninitialized>")
+if(WEIR_WERROR)
+  add_compile_options(-Werror)
+endif()
 add_compile_definitions(_GNU_SOURCE)
 if(WEIR_SANITIZE)
   add_compile_options(-fsanitize=${WEIR_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${WEIR_SANITIZE})
 else()
-  add_compile_options(-D_FORTIFY_SOURCE=2 -fstack-clash-protection)
+  # Some compilers predefine _FORTIFY_SOURCE, and redefining it is a warning.
+  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fstack-clash-protection)
   add_link_options(-Wl,-z,relro,-z,now)
 endif()
 if(WEIR_TEST_HOOKS)
