@@ -26,80 +26,24 @@ enum {
 };
 
 const struct cli_option_info cli_options[CLI_OPT_COUNT_OF] = {
-    [CLI_OPT_BOOTSTRAP] = {{"-b", "--bootstrap", "--bootstrap-server"},
-                           "HOST:PORT",
-                           "broker to ask (localhost:9092)"},
-    [CLI_OPT_OUTPUT] = {{"-o", "--output"}, "FORMAT", "table, json, jsonl, csv or name"},
-    [CLI_OPT_HELP] = {{"-h", "--help"}, NULL, "this text"},
-    [CLI_OPT_TIMEOUT] = {{"--timeout"}, "SECONDS", "give up a request after so long (10)"},
-    [CLI_OPT_PARTITIONS] = {{"-p", "--partitions", "--partition"},
-                            "N",
-                            "partitions: how many; of records: which ones, as 0,2,5-7"},
-    [CLI_OPT_REPLICAS] = {{"-r", "--replicas"}, "N", "replicas of each partition"},
-    [CLI_OPT_CONFIG] = {{"-c", "--config"},
-                        "KEY=VALUE",
-                        "a setting (broker: the file of settings)"},
-    [CLI_OPT_SET] = {{"--set"}, "KEY=VALUE", "a setting of the broker, over file and environment"},
-    [CLI_OPT_KEY] = {{"-k", "--key"}, "KEY", "key of the records"},
-    [CLI_OPT_HEADER] = {{"-H", "--header"}, "NAME=VALUE", "a header of the records"},
-    [CLI_OPT_INPUT] = {{"--input"},
-                       "FORM",
-                       "lines, jsonl as `consume -o jsonl` prints it, or a pattern: '%k\\t%v'"},
-    [CLI_OPT_CODEC] = {{"-z", "--compression"}, "CODEC", "none, gzip, snappy, lz4 or zstd"},
-    [CLI_OPT_ACKS] = {{"--acks"}, "ACKS", "all, 1 or 0"},
-    [CLI_OPT_FROM] = {{"--from"},
-                      "POSITION",
-                      "start, end, 123, -100, +5, @2026-11-22T08:00Z, @-1h"},
-    [CLI_OPT_TO] = {{"--to"}, "POSITION", "stop before this position; of a group: go there"},
-    [CLI_OPT_COUNT] = {{"-n", "--count"}, "N", "stop after so many records"},
-    [CLI_OPT_END] = {{"-e", "--exit-at-end"}, NULL, "stop at the end"},
-    [CLI_OPT_AT] = {{"--at"}, "POSITION", "a time, as @2026-11-22T08:00Z or @-1h"},
-    [CLI_OPT_INTERNAL] = {{"--internal"}, NULL, "internal topics, too"},
-    [CLI_OPT_RECORDS] = {{"--records"}, NULL, "the records of each batch, too"},
-    [CLI_OPT_YES] = {{"--yes"}, NULL, "do not ask"},
-    [CLI_OPT_DRY_RUN] = {{"--dry-run"}, NULL, "say what would be done, and do nothing"},
-    [CLI_OPT_DATA] = {{"-d", "--data"}, "FOLDER", "data directory"},
-    [CLI_OPT_PORT] = {{"--port"}, "PORT", "port to listen on (9092); 0 takes a free one"},
-    [CLI_OPT_CORES] = {{"--cores"}, "N", "cores to use (all)"},
-    [CLI_OPT_SEED] = {{"--seed"}, "HOST:PORT", "join the cluster of this node, or of its cluster"},
-    [CLI_OPT_NODES] = {{"--nodes"},
-                       "N",
-                       "a cluster of so many nodes, on ports that follow each other"},
-    [CLI_OPT_REGEX] = {{"-r", "--regex"},
-                       "REGEX",
-                       "names in which this regular expression is found"},
-    [CLI_OPT_TOPIC] = {{"-t", "--topic"}, "TOPIC", "only this topic"},
-    [CLI_OPT_GROUP] = {{"-g", "--group"}, "GROUP", "what this group committed, too"},
-    [CLI_OPT_UNDO] = {{"--undo"}, "FILE", "put back what the file says"},
-    [CLI_OPT_WATCH] = {{"--watch"}, "[=TIME]", "show it again and again (every 2s)"},
-    [CLI_OPT_INTERVAL] = {{"--interval"}, "TIME", "between two looks, which make rate and trend"},
-    [CLI_OPT_FAIL_IF] = {{"--fail-if"},
-                         "CONDITION",
-                         "print what meets it and end with 7: lag>1000, lag_time>60s, rate<1"},
-    [CLI_OPT_ONTO] = {{"--onto"}, "NODES", "numbers of nodes, as 2,3,1; the first leads"},
-    [CLI_OPT_HANGING] =
-        {{"--hanging"},
-         "TIME",
-         "open for so long (5m), and past the time-out or unknown to a coordinator"},
-    [CLI_OPT_PRODUCER] = {{"--producer"}, "ID", "the transaction of this producer id"},
-    [CLI_OPT_UNHEALTHY] = {{"--unhealthy"},
-                           NULL,
-                           "only those without a leader, or with replicas that are behind"},
-    [CLI_OPT_UNSET] = {{"--unset"}, "KEY", "put a setting back to its default"},
-    [CLI_OPT_OLDER] = {{"--older-than"}, "TIME", "without a sign of life for so long (30d)"},
+#define OPTION_NAMES(id, takes, ...) [CLI_OPT_##id] = {CLI_TAKES_##takes, {__VA_ARGS__}},
+#include "tools/cli/options.def"
 };
 
 const struct cli_command cli_commands[] = {
-#define COMMAND(n, v, a, least, most, o, t, e, function) \
-    {.noun = (n),                                        \
-     .verb = (v),                                        \
-     .arguments = (a),                                   \
-     .argument_min = (least),                            \
-     .argument_max = (most),                             \
-     .options = (o),                                     \
-     .text = (t),                                        \
-     .example = (e),                                     \
-     .run = (function)},
+#define ANY (-1)
+#define OPTION(id, value, text)   \
+    {                             \
+        CLI_OPT_##id, value, text \
+    }
+#define COMMAND(function, n, v, a, least, most, ...) \
+    {.run = (function),                              \
+     .noun = (n),                                    \
+     .verb = (v),                                    \
+     .arguments = (a),                               \
+     .argument_min = (least),                        \
+     .argument_max = (most),                         \
+     __VA_ARGS__},
 #include "tools/commands.def"
 };
 
@@ -146,8 +90,8 @@ int cli_fail(const struct cli *c, int exit, const char *format, ...)
     va_start(args, format);
     int len = vsnprintf(text, sizeof(text), format, args);
     va_end(args);
-    for (char *at = text; *at != 0; at++) { /* a name in it may be anybody's: a terminal obeys it */
-        *at = (*at < 0 || *at >= ' ' || *at == '\n') && *at != 0x7f ? *at : '?';
+    for (char *at = text; *at != 0; at++) { /* names may contain terminal escapes */
+        *at = ((unsigned char)*at >= ' ' || *at == '\n') && *at != 0x7f ? *at : '?';
     }
     (void)fprintf(stderr, "weir: %s%s\n", text, len >= CLI_MESSAGE_BYTES ? "..." : "");
     return exit;
@@ -225,7 +169,7 @@ int cli_fail_kafka(const struct cli *c, struct bytes what, enum kafka_error erro
 
 static bool has_name(const struct cli_option_info *info, struct bytes name)
 {
-    for (int i = 0; i < 3 && info->names[i] != NULL; i++) {
+    for (int i = 0; info->names[i] != NULL; i++) {
         if (bytes_equal(bytes_of(info->names[i]), name)) {
             return true;
         }
@@ -241,6 +185,24 @@ enum cli_option cli_option_find(struct bytes name)
         }
     }
     return CLI_OPT_COUNT_OF;
+}
+
+const char *cli_option_name(enum cli_option o)
+{
+    const char *const *names = cli_options[o].names;
+
+    return names[0][1] == '-' ? names[0] : names[1];
+}
+
+const struct cli_option_use *cli_command_option(const struct cli_command *command,
+                                                struct bytes name)
+{
+    for (const struct cli_option_use *use = command->options; use->text != NULL; use++) {
+        if (has_name(&cli_options[use->option], name)) {
+            return use;
+        }
+    }
+    return NULL;
 }
 
 /* Takes one option at argv[*at], and its value. */
@@ -259,13 +221,12 @@ static int parse_option(struct cli *c, int argc, char **argv, int *at)
     if (len < text.len) {
         value = bytes_slice(text, equals >= 0 ? len + 1 : len, text.len);
     }
-    if (cli_options[o].value == NULL && value.at != NULL) {
+    if (cli_options[o].kind == CLI_TAKES_FLAG && value.at != NULL) {
         return cli_fail(c, CLI_USAGE, "%.*s takes no value", BYTES_ARG(name));
     }
-    if (cli_options[o].value != NULL && value.at == NULL && cli_options[o].value[0] != '[') {
+    if (cli_options[o].kind == CLI_TAKES_VALUE && value.at == NULL) {
         if (*at + 1 == argc) {
-            return cli_fail(c, CLI_USAGE, "%.*s needs a value: %.*s %s", BYTES_ARG(name),
-                            BYTES_ARG(name), cli_options[o].value);
+            return cli_fail(c, CLI_USAGE, "%.*s needs a value", BYTES_ARG(name));
         }
         value = bytes_of(argv[++*at]);
     }
@@ -350,38 +311,25 @@ static int choose_command(struct cli *c)
     return cli_fail_unknown(c, noun);
 }
 
-static bool takes(const struct cli *c, enum cli_option o)
-{
-    return o == CLI_OPT_HELP || (c->command->options & (UINT64_C(1) << o)) != 0;
-}
-
-/* A name that several options share means the one that this command takes. */
-static void settle_option(const struct cli *c, struct cli_value *v)
-{
-    for (int o = 0; o < CLI_OPT_COUNT_OF && !takes(c, v->option); o++) {
-        if (takes(c, (enum cli_option)o) && has_name(&cli_options[o], v->name)) {
-            v->option = (enum cli_option)o;
-        }
-    }
-}
-
 static int check_options(struct cli *c)
 {
     const char *space = c->command->verb[0] == 0 ? "" : " ";
 
     for (int i = 0; i < c->value_count; i++) {
-        settle_option(c, &c->values[i]);
-        enum cli_option o = c->values[i].option;
-        if (!takes(c, o)) {
+        struct cli_value *v = &c->values[i];
+        const struct cli_option_use *use = cli_command_option(c->command, v->name);
+        if (use == NULL) {
             return cli_fail(c, CLI_USAGE, "'weir %s%s%s' does not take %s; see 'weir help %s%s%s'",
-                            c->command->noun, space, c->command->verb, cli_options[o].names[0],
-                            c->command->noun, space, c->command->verb);
+                            c->command->noun, space, c->command->verb,
+                            cli_options[v->option].names[0], c->command->noun, space,
+                            c->command->verb);
         }
+        v->option = use->option; /* "-r" means different options to different commands */
     }
     if (c->argument_count < c->command->argument_min ||
         (c->command->argument_max >= 0 && c->argument_count > c->command->argument_max)) {
         return cli_fail(c, CLI_USAGE, "usage: weir %s%s%s %s\n  for example: %s", c->command->noun,
-                        space, c->command->verb, c->command->arguments, c->command->example);
+                        space, c->command->verb, c->command->arguments, c->command->examples[0]);
     }
     return CLI_OK;
 }

@@ -30,52 +30,19 @@ enum cli_exit {
 
 enum cli_format { CLI_TABLE, CLI_JSON, CLI_JSONL, CLI_CSV, CLI_NAME, CLI_PATTERN };
 
-/* Any command may use any of these; each command's row says which it takes. */
+/* All options. Each row of tools/commands.def lists the ones that its command accepts. */
 enum cli_option {
-    CLI_OPT_BOOTSTRAP,  /* -b, --bootstrap */
-    CLI_OPT_OUTPUT,     /* -o, --output */
-    CLI_OPT_HELP,       /* -h, --help */
-    CLI_OPT_TIMEOUT,    /* --timeout */
-    CLI_OPT_PARTITIONS, /* -p, --partitions, --partition */
-    CLI_OPT_REPLICAS,   /* -r, --replicas */
-    CLI_OPT_CONFIG,     /* -c, --config */
-    CLI_OPT_SET,        /* --set */
-    CLI_OPT_KEY,        /* -k, --key */
-    CLI_OPT_HEADER,     /* -H, --header */
-    CLI_OPT_INPUT,      /* --input */
-    CLI_OPT_CODEC,      /* -z, --compression */
-    CLI_OPT_ACKS,       /* --acks */
-    CLI_OPT_FROM,       /* --from */
-    CLI_OPT_TO,         /* --to */
-    CLI_OPT_COUNT,      /* -n, --count */
-    CLI_OPT_END,        /* -e, --exit-at-end */
-    CLI_OPT_AT,         /* --at */
-    CLI_OPT_INTERNAL,   /* --internal */
-    CLI_OPT_RECORDS,    /* --records */
-    CLI_OPT_YES,        /* --yes */
-    CLI_OPT_DRY_RUN,    /* --dry-run */
-    CLI_OPT_DATA,       /* --data */
-    CLI_OPT_PORT,       /* --port */
-    CLI_OPT_CORES,      /* --cores */
-    CLI_OPT_NODES,      /* --nodes */
-    CLI_OPT_SEED,       /* --seed */
-    CLI_OPT_REGEX,      /* -r, --regex */
-    CLI_OPT_TOPIC,      /* -t, --topic */
-    CLI_OPT_GROUP,      /* -g, --group */
-    CLI_OPT_UNDO,       /* --undo */
-    CLI_OPT_WATCH,      /* --watch */
-    CLI_OPT_INTERVAL,   /* --interval */
-    CLI_OPT_FAIL_IF,    /* --fail-if */
-    CLI_OPT_OLDER,      /* --older-than */
-    CLI_OPT_UNSET,      /* --unset */
-    CLI_OPT_UNHEALTHY,  /* --unhealthy */
-    CLI_OPT_ONTO,       /* --onto */
-    CLI_OPT_HANGING,    /* --hanging */
-    CLI_OPT_PRODUCER,   /* --producer */
+#define OPTION_NAMES(id, ...) CLI_OPT_##id,
+#include "tools/cli/options.def"
     CLI_OPT_COUNT_OF
 };
 
-enum { CLI_ARGUMENTS_MAX = 256, CLI_VALUES_MAX = 256 };
+enum {
+    CLI_ARGUMENTS_MAX = 256,
+    CLI_VALUES_MAX = 256,
+    CLI_COMMAND_OPTIONS_MAX = 20,
+    CLI_EXAMPLES_MAX = 4,
+};
 
 struct cli_value {
     enum cli_option option;
@@ -98,13 +65,22 @@ struct cli {
     struct client *client; /* cli_connect() */
 };
 
+/* An option as one command documents it. */
+struct cli_option_use {
+    enum cli_option option;
+    const char *value; /* the name of its value in the help: "N"; "" for a flag */
+    const char *text;
+};
+
 struct cli_command {
     const char *noun, *verb;        /* verb "": the noun alone */
     const char *arguments;          /* as the help shows them: "TOPIC..." */
-    int argument_min, argument_max; /* -1: as many as fit */
-    uint64_t options;               /* bits of enum cli_option that it takes */
+    int argument_min, argument_max; /* -1: no upper limit */
     const char *text;               /* one sentence */
-    const char *example;            /* a whole line to copy */
+    const char *details;            /* more sentences for the command's own help; may be NULL */
+    struct cli_option_use options[CLI_COMMAND_OPTIONS_MAX + 1]; /* ends at the first without text */
+    const char
+        *examples[CLI_EXAMPLES_MAX + 1]; /* complete command lines; at least one, then NULL */
     int (*run)(struct cli *c);
 };
 

@@ -1,12 +1,41 @@
-/* tools/cli/cli_help.c: what the commands do, told from their table.
+/* tools/cli/cli_help.c: help texts, printed from the table of commands.
  *
- * WHY      Help that stands beside the code tells lies sooner or later; this is printed from the rows that
- *          the parser uses.
+ * WHY      The parser uses the same rows, so the help cannot list an option that a command does not accept.
  */
 #include "tools/cli/cli_internal.h"
 #include "tools/records/record_pattern.h"
 
 #include <stdio.h>
+
+enum { LINE_COLUMNS = 100, OPTION_TEXT_COLUMN = 32 };
+
+const char *const cli_position_forms[] = {
+    "start, end            the first record; just after the last record",
+    "123                   this offset",
+    "-100, +5              100 records before the end; 5 records after the start",
+    "@2026-11-22T08:00Z    the first record at or after this time (UTC)",
+    "@-1h, @1763800000000  the same for one hour ago; for milliseconds since 1970",
+    NULL,
+};
+
+/* Prints text from column `indent` on, where the cursor already is, and breaks lines between words. */
+static void print_wrapped(const char *text, int indent)
+{
+    size_t room = (size_t)(LINE_COLUMNS - indent);
+
+    while (strlen(text) > room) {
+        size_t len = room;
+        while (len > 0 && text[len] != ' ') {
+            len--;
+        }
+        if (len == 0) {
+            break;
+        }
+        (void)printf("%.*s\n%*s", (int)len, text, indent, "");
+        text += len + 1;
+    }
+    (void)printf("%s\n", text);
+}
 
 static void print_usage_name(const struct cli_command *command)
 {
@@ -24,46 +53,55 @@ void cli_help_all(const struct cli *c)
             (void)printf("  %-10s %-15s %s\n", command->noun, command->verb, command->text);
         }
     }
-    (void)printf("\n'weir help NOUN VERB' or --help shows options and an example.\n");
+    (void)printf("\nRun 'weir help NOUN VERB', or add --help, for options and examples.\n");
 }
 
-/* Records have forms of their own. */
-static bool is_of_records(const struct cli_command *command)
+static void print_option(const struct cli_option_use *use)
 {
-    return command->run == command_consume || command->run == command_produce;
+    const struct cli_option_info *info = &cli_options[use->option];
+    const char *name = cli_option_name(use->option);
+    int column = name == info->names[0] ? printf("      ") : printf("  %s, ", info->names[0]);
+
+    column += printf("%s%s%s", name, info->kind == CLI_TAKES_VALUE ? " " : "", use->value);
+    if (column + 2 > OPTION_TEXT_COLUMN) {
+        (void)putchar('\n');
+        column = 0;
+    }
+    (void)printf("%*s", OPTION_TEXT_COLUMN - column, "");
+    print_wrapped(use->text, OPTION_TEXT_COLUMN);
 }
 
-static const char *text_of(const struct cli_command *command, int option)
+static void print_section(const char *title, const char *const *lines)
 {
-    return command->run == command_consume && option == CLI_OPT_OUTPUT
-               ? "json, jsonl, csv or a pattern of the letters below"
-               : cli_options[option].text;
+    (void)printf("\n%s:\n", title);
+    for (; *lines != NULL; lines++) {
+        (void)printf("  %s\n", *lines);
+    }
 }
 
 void cli_help_command(const struct cli *c, const struct cli_command *command)
 {
+    bool takes_position = false;
+
     (void)c;
     (void)printf("usage: ");
     print_usage_name(command);
-    (void)printf("\n\n%s\n\n", command->text);
-    for (int o = 0; o < CLI_OPT_COUNT_OF; o++) {
-        if ((command->options & (UINT64_C(1) << o)) == 0) {
-            continue;
-        }
-        char names[64] = "";
-        size_t len = 0;
-        for (int i = 0; i < 3 && cli_options[o].names[i] != NULL; i++) {
-            len += (size_t)snprintf(names + len, sizeof(names) - len, "%s%s", i == 0 ? "" : ", ",
-                                    cli_options[o].names[i]);
-        }
-        const char *value = cli_options[o].value == NULL ? "" : cli_options[o].value;
-        (void)printf("  %-32s %-11s %s\n", names, value, text_of(command, o));
+    (void)printf("\n\n%s\n", command->text);
+    if (command->details != NULL) {
+        print_wrapped(command->details, 0);
     }
-    for (int i = 0; is_of_records(command) && record_pattern_letters[i] != NULL; i++) {
-        (void)printf("%s  %s\n", i == 0 ? "\nletters of a pattern:\n" : "",
-                     record_pattern_letters[i]);
+    for (const struct cli_option_use *use = command->options; use->text != NULL; use++) {
+        (void)fputs(use == command->options ? "\noptions:\n" : "", stdout);
+        print_option(use);
+        takes_position = takes_position || strcmp(use->value, "POSITION") == 0;
     }
-    (void)printf("\nexample:\n  %s\n", command->example);
+    if (takes_position) {
+        print_section("positions", cli_position_forms);
+    }
+    if (command->run == command_consume || command->run == command_produce) {
+        print_section("patterns", record_pattern_letters);
+    }
+    print_section("example", command->examples);
 }
 
 bool cli_help_noun(struct bytes noun)

@@ -3,17 +3,14 @@
 
 #include "tools/cli/cli.h"
 
-#define OPTION(name) (UINT64_C(1) << CLI_OPT_##name)
-#define OF_CLIENT    (OPTION(BOOTSTRAP) | OPTION(OUTPUT) | OPTION(TIMEOUT))
+enum cli_option_kind { CLI_TAKES_FLAG, CLI_TAKES_VALUE, CLI_TAKES_OPTIONAL };
+
+enum { CLI_OPTION_NAMES_MAX = 3 };
 
 struct cli_option_info {
-    const char *names[3]; /* "-p", "--partitions", ...; NULL at the end */
-    const char
-        *value; /* what the help calls its value; NULL: takes none; "[...]": only behind "=" */
-    const char *text;
+    enum cli_option_kind kind;
+    const char *names[CLI_OPTION_NAMES_MAX + 1]; /* "-p", "--partitions", ..., then NULL */
 };
-
-static_assert(CLI_OPT_COUNT_OF <= 64, "a command's options are bits of one number");
 
 /* By enum cli_option. */
 extern const struct cli_option_info cli_options[CLI_OPT_COUNT_OF];
@@ -24,6 +21,11 @@ extern const int cli_command_count;
 bool cli_is_listed(const struct cli_command *command);
 /* "-b" or "--bootstrap"; CLI_OPT_COUNT_OF when there is none. */
 enum cli_option cli_option_find(struct bytes name);
+/* "--bootstrap": the first long name. */
+const char *cli_option_name(enum cli_option o);
+/* How the command documents the option that is spelled `name`; NULL if it does not accept it. */
+const struct cli_option_use *cli_command_option(const struct cli_command *command,
+                                                struct bytes name);
 /* NULL when there is none. */
 const struct cli_command *cli_command_find(struct bytes noun, struct bytes verb);
 /* Says which verbs the noun has, or that there is no such noun; returns CLI_USAGE. */
@@ -33,6 +35,8 @@ void cli_help_all(const struct cli *c);
 bool cli_help_noun(struct bytes noun);
 void cli_help_command(const struct cli *c, const struct cli_command *command);
 
-#define COMMAND(noun, verb, arguments, least, most, options, text, example, function) \
-    int function(struct cli *c);
+/* Reference texts that the help and the man page share: one line each, then NULL. */
+extern const char *const cli_position_forms[];
+
+#define COMMAND(function, ...) int function(struct cli *c);
 #include "tools/commands.def"

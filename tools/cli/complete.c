@@ -89,8 +89,7 @@ static void read_line(struct cli *c, struct line *l)
         } else if (word.len > 1 && word.at[0] == '-') {
             enum cli_option o = cli_option_find(word);
 
-            l->waiting = o != CLI_OPT_COUNT_OF && cli_options[o].value != NULL &&
-                                 cli_options[o].value[0] != '['
+            l->waiting = o != CLI_OPT_COUNT_OF && cli_options[o].kind == CLI_TAKES_VALUE
                              ? o
                              : CLI_OPT_COUNT_OF;
         } else if (l->noun.at == NULL) {
@@ -189,10 +188,10 @@ static void offer_verbs(const struct line *l)
 static void offer_options(const struct line *l, const struct cli_command *command)
 {
     for (int o = 0; o < CLI_OPT_COUNT_OF; o++) {
-        const char *const *names = cli_options[o].names;
+        const char *name = cli_option_name((enum cli_option)o);
 
-        if (command == NULL || (command->options & (UINT64_C(1) << o)) != 0) {
-            offer(l, names[1] != NULL ? names[1] : names[0]);
+        if (command == NULL || cli_command_option(command, bytes_of(name)) != NULL) {
+            offer(l, name);
         }
     }
 }

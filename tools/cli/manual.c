@@ -35,91 +35,97 @@ static void roff(const char *text)
     }
 }
 
+static void roff_option(const struct cli_option_use *use)
+{
+    const struct cli_option_info *info = &cli_options[use->option];
+
+    (void)printf(".TP\n\\fB");
+    for (int i = 0; info->names[i] != NULL; i++) {
+        (void)fputs(i == 0 ? "" : ", ", stdout);
+        roff(info->names[i]);
+    }
+    (void)printf("\\fR%s", info->kind == CLI_TAKES_VALUE ? " " : "");
+    roff(use->value);
+    (void)printf("\n");
+    roff(use->text);
+    (void)printf("\n");
+}
+
+/* Indented lines that are not filled. */
+static void roff_lines(const char *const *lines)
+{
+    (void)printf(".PP\n.RS\n.nf\n");
+    for (; *lines != NULL; lines++) {
+        roff(*lines);
+        (void)printf("\n");
+    }
+    (void)printf(".fi\n.RE\n");
+}
+
 static void roff_command(const struct cli_command *command)
 {
-    (void)printf(".SS ");
-    (void)printf("\"weir %s%s%s\"\n", command->noun, command->verb[0] == 0 ? "" : " ",
-                 command->verb);
-    (void)printf(".B weir %s %s\n", command->noun, command->verb);
+    const char *space = command->verb[0] == 0 ? "" : " ";
+
+    (void)printf(".SS \"weir %s%s%s\"\n", command->noun, space, command->verb);
+    (void)printf(".B weir %s%s%s\n", command->noun, space, command->verb);
     if (command->arguments[0] != 0) {
         roff(command->arguments);
         (void)printf("\n");
     }
     (void)printf(".PP\n");
     roff(command->text);
-    (void)printf("\n.PP\nOptions:");
-    for (int o = 0; o < CLI_OPT_COUNT_OF; o++) {
-        if ((command->options & (UINT64_C(1) << o)) != 0) {
-            (void)printf(" ");
-            roff(cli_options[o].names[0]);
-        }
-    }
-    (void)printf(" \\-h\n.PP\n.RS\n.nf\n");
-    roff(command->example);
-    (void)printf("\n.fi\n.RE\n");
-}
-
-static void roff_options(void)
-{
-    (void)printf(".SH OPTIONS\n");
-    for (int o = 0; o < CLI_OPT_COUNT_OF; o++) {
-        (void)printf(".TP\n.B ");
-        for (int i = 0; i < 3 && cli_options[o].names[i] != NULL; i++) {
-            (void)printf(i == 0 ? "" : ", ");
-            roff(cli_options[o].names[i]);
-        }
-        (void)printf(" ");
-        roff(cli_options[o].value == NULL ? "" : cli_options[o].value);
-        (void)printf("\n");
-        roff(cli_options[o].text);
+    (void)printf("\n");
+    if (command->details != NULL) {
+        roff(command->details);
         (void)printf("\n");
     }
+    for (const struct cli_option_use *use = command->options; use->text != NULL; use++) {
+        roff_option(use);
+    }
+    roff_lines(command->examples);
 }
 
 static void man(void)
 {
     (void)printf(".TH WEIR 1 \"\" \"weir %s\" \"User Commands\"\n", WEIR_VERSION);
-    (void)printf(
-        ".SH NAME\nweir \\- streaming server for clients of Apache Kafka, and its "
-        "command line\n");
+    (void)printf(".SH NAME\nweir \\- Kafka-compatible streaming server and command line\n");
     (void)printf(
         ".SH SYNOPSIS\n.B weir\n.I NOUN\n[\\fIVERB\\fR] [\\fIARGUMENTS\\fR] "
         "[\\fIOPTIONS\\fR]\n");
     (void)printf(
-        ".SH DESCRIPTION\nA broker that speaks the protocol of Apache Kafka, and the "
-        "commands to look at one and to change it.\n"
-        "They work against Apache Kafka as well.\n.SH COMMANDS\n");
+        ".SH DESCRIPTION\nRuns a broker that implements the Apache Kafka protocol, and inspects "
+        "and administers clusters.\n"
+        "The client commands also work against Apache Kafka.\n.SH COMMANDS\n");
     for (int i = 0; i < cli_command_count; i++) {
         if (cli_is_listed(&cli_commands[i])) {
             roff_command(&cli_commands[i]);
         }
     }
-    roff_options();
+    (void)printf(".SH POSITIONS\nThe values of \\-\\-from and \\-\\-to:\n");
+    roff_lines(cli_position_forms);
     (void)printf(".SH PATTERNS\nFor \\-o of consume and \\-\\-input of produce:\n");
-    for (int i = 0; record_pattern_letters[i] != NULL; i++) {
-        (void)printf(".PP\n");
-        roff(record_pattern_letters[i]);
-        (void)printf("\n");
-    }
+    roff_lines(record_pattern_letters);
     (void)printf(
-        ".SH EXIT STATUS\n0 done, 1 the server refused, 2 wrong command line, 3 no "
-        "broker, 4 not found,\n5 not allowed, 6 partly done, 7 a check failed, 130 "
+        ".SH EXIT STATUS\n0 success, 1 the server refused the request, 2 invalid command line, 3 "
+        "no "
+        "broker reachable,\n4 not found, 5 not authorized, 6 partial success, 7 a check failed, "
+        "130 "
         "interrupted.\n");
     (void)printf(
-        ".SH ENVIRONMENT\n.TP\n.B WEIR_BOOTSTRAP\nThe broker to ask, where \\-b does not "
-        "name one.\n.TP\n.B KAFKA_*\nSettings of the broker, as in the images of Apache "
-        "Kafka: KAFKA_LOG_DIRS is log.dirs.\n");
+        ".SH ENVIRONMENT\n.TP\n.B WEIR_BOOTSTRAP\nBrokers to connect to when \\-b is not given.\n"
+        ".TP\n.B KAFKA_*\nBroker settings, named as in the Apache Kafka image: KAFKA_LOG_DIRS "
+        "is log.dirs.\n");
     (void)printf(".SH SEE ALSO\n.BR weir.properties (5)\n");
 }
 
 static void man_settings(void)
 {
     (void)printf(".TH WEIR.PROPERTIES 5 \"\" \"weir %s\" \"File Formats\"\n", WEIR_VERSION);
-    (void)printf(".SH NAME\nweir.properties \\- settings of the broker of weir(1)\n");
+    (void)printf(".SH NAME\nweir.properties \\- broker settings for weir(1)\n");
     (void)printf(
-        ".SH DESCRIPTION\nOne setting a line, as in the server.properties of Apache "
+        ".SH DESCRIPTION\nOne setting per line, as in the server.properties of Apache "
         "Kafka:\n.PP\n.RS\nlog.dirs=/var/lib/weir\n.RE\n.PP\nSettings of Apache Kafka "
-        "that are not listed here are taken without effect.\n.SH SETTINGS\n");
+        "that are not listed here are accepted but have no effect.\n.SH SETTINGS\n");
     for (int k = 0; k < CONFIG_KEY_COUNT; k++) {
         const struct config_info *info = config_info((enum config_key)k);
 
@@ -158,7 +164,7 @@ static void commands(void)
                          command->verb);
             cell(command->text);
             (void)printf(" | `");
-            cell(command->example);
+            cell(command->examples[0]);
             (void)printf("` |\n");
         }
     }
@@ -224,8 +230,7 @@ static void sample(void)
     };
 
     (void)printf(
-        "# Settings of the broker: man 5 weir.properties. A server.properties of Apache "
-        "Kafka works, too.\n");
+        "# Broker settings: see man 5 weir.properties. A Kafka server.properties also works.\n");
     for (size_t i = 0; i < COUNT_OF(shown); i++) {
         const struct config_info *info = config_info(shown[i].key);
         const char *otherwise = info->default_text == NULL ? "" : info->default_text;

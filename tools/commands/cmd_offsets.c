@@ -227,7 +227,7 @@ int command_offsets(struct cli *c)
 
     if (c->argument_count == 0 && !cli_has(c, CLI_OPT_GROUP)) {
         return cli_fail(c, CLI_USAGE, "usage: weir offsets TOPIC...\n  for example: %s",
-                        c->command->example);
+                        c->command->examples[0]);
     }
     if (text.at != NULL && cli_has(c, CLI_OPT_GROUP)) {
         return cli_fail(c, CLI_USAGE, "--at and --group: one of them at a time");

@@ -225,7 +225,7 @@ static int take_options(struct trimming *t)
         return cli_fail(c, CLI_USAGE,
                         "up to where? --to POSITION names the first record to stay\n"
                         "  for example: %s",
-                        c->command->example);
+                        c->command->examples[0]);
     }
     if (!cli_position(c, text, &t->to)) {
         return CLI_USAGE;

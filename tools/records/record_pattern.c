@@ -90,9 +90,12 @@ enum err record_pattern_next(struct bytes *rest, struct record_piece *out)
 }
 
 const char *const record_pattern_letters[] = {
-    "%k key, %v value, %h headers as a=b,c=d; also %k{hex}, %v{base64}",
-    "%T timestamp in ms, or %T{iso}; %t topic, %p partition, %o offset",
-    "%s and %S bytes of value and key (-1: null), %% a percent sign, \\n \\t \\0 \\xHH",
+    "%k, %v        key and value; also %k{hex}, %v{base64}",
+    "%h            headers, as a=b,c=d",
+    "%t, %p, %o    topic, partition and offset",
+    "%T, %T{iso}   timestamp in milliseconds, or in ISO 8601",
+    "%S, %s        size of key and value in bytes; -1 for null",
+    "%%, \\n, \\t    percent sign, newline and tab; also \\r, \\0 and \\xHH",
     NULL,
 };
 
