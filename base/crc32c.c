@@ -14,15 +14,19 @@
  * AWAY     A store into a cache line that another processor has read, as the disk's driver or a hypervisor does with a buffer
  *          that is used again and again, waits until that processor has given the line up. Streaming stores do not. They
  *          want whole lines, and a fence before another thread may be told of the bytes.
+ * ARM      The same three streams with the crc32c instructions of ARMv8. They are joined with a multiplication in plain C,
+ *          because some processors with these instructions (Raspberry Pi 4) have no pmull.
  * PORTABLE Eight bytes a step through eight tables: table[n][c] is the checksum of byte c followed by n
  *          zeros. It is linear in c, so 64 powers of x make the tables, at compile time: SPAN8 lists
  *          all sums of its eight arguments.
- * OWNER    No state. __builtin_cpu_supports() reads a word that the C runtime filled before main().
+ * OWNER    No state. __builtin_cpu_supports() and getauxval() read a word that the C runtime filled before main().
  */
 #include "base/crc32c.h"
 
 #if defined(__x86_64__)
 #include <immintrin.h>
+#elif defined(__aarch64__)
+#include <sys/auxv.h>
 #endif
 
 static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "words are loaded as they lie");
@@ -96,6 +100,69 @@ uint32_t crc32c_portable(uint32_t crc, struct bytes data)
 
 #define TARGET_CRC __attribute__((target("sse4.2,pclmul")))
 
+bool crc32c_has_fast(void)
+{
+    return __builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul");
+}
+
+TARGET_CRC static inline uint64_t add_word(uint64_t c, uint64_t word)
+{
+    return _mm_crc32_u64(c, word);
+}
+
+TARGET_CRC static inline uint32_t add_byte(uint32_t c, uint8_t byte)
+{
+    return _mm_crc32_u8(c, byte);
+}
+
+TARGET_CRC static uint64_t carryless_product(uint32_t a, uint32_t b)
+{
+    return (uint64_t)_mm_cvtsi128_si64(
+        _mm_clmulepi64_si128(_mm_cvtsi64_si128((int64_t)a), _mm_cvtsi64_si128((int64_t)b), 0));
+}
+
+#elif defined(__aarch64__)
+
+/* clang 14 declares the intrinsics of <arm_acle.h> only if the whole file is built for them. */
+#if defined(__clang__)
+#define TARGET_CRC  __attribute__((target("crc")))
+#define CRC32C_WORD __builtin_arm_crc32cd
+#define CRC32C_BYTE __builtin_arm_crc32cb
+#else
+#define TARGET_CRC  __attribute__((target("+crc")))
+#define CRC32C_WORD __builtin_aarch64_crc32cx
+#define CRC32C_BYTE __builtin_aarch64_crc32cb
+#endif
+
+bool crc32c_has_fast(void)
+{
+    return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
+}
+
+TARGET_CRC static inline uint64_t add_word(uint64_t c, uint64_t word)
+{
+    return CRC32C_WORD((uint32_t)c, word);
+}
+
+TARGET_CRC static inline uint32_t add_byte(uint32_t c, uint8_t byte)
+{
+    return CRC32C_BYTE(c, byte);
+}
+
+static uint64_t carryless_product(uint32_t a, uint32_t b)
+{
+    uint64_t product = 0;
+
+    for (; b != 0; b &= b - 1) {
+        product ^= (uint64_t)a << __builtin_ctz(b);
+    }
+    return product;
+}
+
+#endif
+
+#if defined(TARGET_CRC)
+
 enum { STRIPE_LONG_BYTES = 2048, STRIPE_SHORT_BYTES = 256, STREAMS = 3 };
 
 /* How to move a checksum past one stripe and past two. */
@@ -107,17 +174,9 @@ struct stripe {
 static const struct stripe stripe_long = {STRIPE_LONG_BYTES, 0xa51b6135u, 0x82f89c77u};
 static const struct stripe stripe_short = {STRIPE_SHORT_BYTES, 0xb9e02b86u, 0xdd7e3b0cu};
 
-bool crc32c_has_fast(void)
-{
-    return __builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul");
-}
-
 TARGET_CRC static uint32_t move_past(uint32_t c, uint32_t factor)
 {
-    __m128i product =
-        _mm_clmulepi64_si128(_mm_cvtsi64_si128((int64_t)c), _mm_cvtsi64_si128((int64_t)factor), 0);
-
-    return (uint32_t)_mm_crc32_u64(0, (uint64_t)_mm_cvtsi128_si64(product));
+    return (uint32_t)add_word(0, carryless_product(c, factor));
 }
 
 /* One block of STREAMS stripes. */
@@ -126,9 +185,9 @@ TARGET_CRC static uint32_t block(uint32_t crc, const uint8_t *at, const struct s
     uint64_t a = crc, b = 0, c = 0;
 
     for (const uint8_t *end = at + s->bytes; at < end; at += 8) {
-        a = _mm_crc32_u64(a, load_u64(at));
-        b = _mm_crc32_u64(b, load_u64(at + s->bytes));
-        c = _mm_crc32_u64(c, load_u64(at + 2 * s->bytes));
+        a = add_word(a, load_u64(at));
+        b = add_word(b, load_u64(at + s->bytes));
+        c = add_word(c, load_u64(at + 2 * s->bytes));
     }
     return move_past((uint32_t)a, s->past_two) ^ move_past((uint32_t)b, s->past_one) ^ (uint32_t)c;
 }
@@ -150,13 +209,31 @@ TARGET_CRC uint32_t crc32c_fast(uint32_t crc, struct bytes data)
     c = blocks(c, &data, &stripe_long);
     c = blocks(c, &data, &stripe_short);
     for (; data.len >= 8; data.at += 8, data.len -= 8) {
-        c = (uint32_t)_mm_crc32_u64(c, load_u64(data.at));
+        c = (uint32_t)add_word(c, load_u64(data.at));
     }
     for (; data.len > 0; data.at++, data.len--) {
-        c = _mm_crc32_u8(c, data.at[0]);
+        c = add_byte(c, data.at[0]);
     }
     return ~c;
 }
+
+#else
+
+bool crc32c_has_fast(void)
+{
+    return false;
+}
+
+uint32_t crc32c_fast(uint32_t crc, struct bytes data)
+{
+    (void)crc;
+    (void)data;
+    UNREACHABLE();
+}
+
+#endif
+
+#if defined(__x86_64__)
 
 #define TARGET_WIDE __attribute__((target("sse4.2,avx512f,vpclmulqdq")))
 
@@ -241,18 +318,6 @@ static size_t wide(const uint32_t *crc, struct bytes data, struct copy copy)
     (void)data;
     (void)copy;
     return 0;
-}
-
-bool crc32c_has_fast(void)
-{
-    return false;
-}
-
-uint32_t crc32c_fast(uint32_t crc, struct bytes data)
-{
-    (void)crc;
-    (void)data;
-    UNREACHABLE();
 }
 
 #endif

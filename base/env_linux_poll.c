@@ -29,10 +29,16 @@
 #include <limits.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
 enum { EVENTS_MAX = 256 };
+
+/* glibc wraps epoll_pwait2(2) only from 2.35 on. Its number is the same on x86-64 and aarch64. */
+#ifndef SYS_epoll_pwait2
+#define SYS_epoll_pwait2 441
+#endif
 
 struct env_poller {
     int epoll, eventfd;
@@ -155,7 +161,7 @@ static int wait_events(struct env_poller *p, struct epoll_event *events, int max
 {
     if (!p->coarse && timeout_us > 0) {
         struct timespec t = {timeout_us / US_PER_S, timeout_us % US_PER_S * 1000};
-        int n = epoll_pwait2(p->epoll, events, max, &t, NULL);
+        int n = (int)syscall(SYS_epoll_pwait2, p->epoll, events, max, &t, NULL, (size_t)0);
         if (n >= 0 || (errno != ENOSYS && errno != EPERM)) {
             return n;
         }
