@@ -14,6 +14,7 @@
 #include "broker/cluster/identity.h"
 #include "broker/core/collect.h"
 #include "broker/core/node.h"
+#include "broker/image/peer_addresses.h"
 #include "broker/partition/leadership.h"
 #include "broker/peers/peer_hello.h"
 #include "broker/peers/peers.h"
@@ -39,12 +40,7 @@ static void joined(struct core_round *r)
 
 static void join(struct core *on, struct core_round *r)
 {
-    const struct node *n = on->node;
-    const struct peer_cluster cluster = {.cluster_id = bytes_of(n->cluster_id),
-                                         .directory_id = n->directory_id,
-                                         .incarnation = n->incarnation};
-
-    if (peers_join(on, &cluster) == OK) {
+    if (peer_addresses_join(on) == OK) {
         (void)leadership_open(on);
         core_image_set(on, on->image); /* all modules look at it with other eyes now */
     } else {

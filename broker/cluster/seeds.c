@@ -12,6 +12,7 @@
 #include "broker/cluster/identity.h"
 #include "broker/config/config.h"
 #include "broker/core/part.h"
+#include "broker/image/features.h"
 #include "broker/node_life.h"
 #include "broker/peers/peers.h"
 
@@ -101,8 +102,11 @@ static void ask_again(struct asking *a)
 static enum err begin(struct asking *a, const struct env_endpoint *seeds)
 {
     struct env *env = a->core->env;
-    const struct peer_cluster none = {
-        .cluster_id = BYTES(""), .directory_id = a->directory, .incarnation = env_random(env)};
+    const struct peer_cluster none = {.cluster_id = BYTES(""),
+                                      .directory_id = a->directory,
+                                      .incarnation = env_random(env),
+                                      .feature_level =
+                                          (uint32_t)feature_level_supported(a->core->config)};
 
     TRY(peers_join(a->core, &none));
     for (int i = 0; i < a->seed_count; i++) {

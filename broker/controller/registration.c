@@ -2,6 +2,8 @@
  *
  * WHEN     The image says whether this process is registered. So each new image is looked at, and nothing has to be
  *          remembered or repeated by the clock.
+ * LEVEL    A node of level 0 drops the feature level from the registrations that it records or puts into a snapshot. So while the
+ *          cluster is below this node's level, the registration is repeated to each new controller.
  * LOST     A replica on a disk that is gone may have voted and acknowledged; in its old name the empty one would do so again
  *          and contradict itself. It gets a new name, and joins. Where it was the only replica nothing can be contradicted,
  *          and it stays what it is: empty.
@@ -87,8 +89,16 @@ static void decide_registration(struct metadata *m, struct metadata_change *chan
         r->error = KAFKA_INVALID_REGISTRATION;
         return;
     }
+    if (r->broker.feature_level < image_feature_level(draft)) {
+        r->error = KAFKA_UNSUPPORTED_VERSION;
+        return;
+    }
     if (old != NULL && old->epoch >= 0 && uuid_equal(old->incarnation, r->broker.incarnation)) {
-        r->broker.epoch = old->epoch; /* the answer to the first time was lost */
+        struct image_broker again = *old; /* a repeated request */
+
+        again.feature_level = r->broker.feature_level;
+        r->broker.epoch =
+            again.feature_level == old->feature_level ? old->epoch : metadata_put_broker(m, &again);
         return;
     }
     bool lost = old != NULL && old->epoch >= 0 && !uuid_equal(old->directory, r->broker.directory);
@@ -116,6 +126,8 @@ struct registering {
     struct timer retry;
     bool under_way;
     int failures; /* since it was registered last */
+    /* The controller that is being asked, and the last one that accepted: the epochs of their own registrations. */
+    int64_t asked_controller, told_controller;
     struct image_endpoint endpoints[OWN_ENDPOINTS_MAX];
 };
 
@@ -142,13 +154,15 @@ static void describe_self(struct registering *r, const struct peer_cluster *clus
                                           .incarnation = incarnation_of(cluster),
                                           .directory = cluster->directory_id,
                                           .only_controls = !n->is_broker,
-                                          .never_controls = !n->is_controller};
+                                          .never_controls = !n->is_controller,
+                                          .feature_level = (int16_t)cluster->feature_level};
 }
 
 static struct bytes request_of(struct registering *r)
 {
     const struct image_broker *b = &r->own.broker;
     struct broker_registration_request in;
+    struct broker_feature features[BROKER_FEATURES_MAX];
 
     broker_registration_request_init(&in);
     in.broker_id = b->id;
@@ -161,13 +175,11 @@ static struct bytes request_of(struct registering *r)
         in.listeners.at[i].host = b->endpoints[i].host;
         in.listeners.at[i].port = b->endpoints[i].port;
     }
-    if (broker_roles_level(b) != 0) {
-        in.features = broker_registration_request_features_new(&r->arena, 1);
-    }
+    in.features = broker_registration_request_features_new(&r->arena, broker_features(b, features));
     for (int32_t i = 0; i < in.features.len; i++) {
-        in.features.at[i].name = BROKER_ROLES;
-        in.features.at[i].min_supported_version = broker_roles_level(b);
-        in.features.at[i].max_supported_version = broker_roles_level(b);
+        in.features.at[i].name = features[i].name;
+        in.features.at[i].min_supported_version = features[i].lowest;
+        in.features.at[i].max_supported_version = features[i].highest;
     }
     in.log_dirs = uuid_array_new(&r->arena, 1);
     if (in.log_dirs.len > 0) {
@@ -187,6 +199,7 @@ static void retry_fired(struct timer *t)
 static void ended(struct registering *r, const char *why)
 {
     r->under_way = false;
+    r->told_controller = why == NULL ? r->asked_controller : r->told_controller;
     r->failures = why == NULL ? 0 : r->failures + 1;
     if (r->failures % TOLD_EVERY == TOLD_FIRST) {
         log_warn("this broker is not registered yet", "reason=\"%s\"", why);
@@ -243,6 +256,22 @@ bool registration_stands(const struct core *c)
     return registration_is_known(c) && !image_broker_find(c->image, c->node->broker_id)->fenced;
 }
 
+static int64_t controller_epoch(const struct image *image)
+{
+    const struct image_broker *b = image_broker_find(image, image_controller_id(image));
+
+    return b == NULL ? -1 : b->epoch;
+}
+
+/* See LEVEL. */
+static bool is_level_told(const struct registering *r, const struct peer_cluster *cluster)
+{
+    const struct image *image = r->core->image;
+
+    return image_feature_level(image) >= (int16_t)cluster->feature_level ||
+           r->told_controller == controller_epoch(image);
+}
+
 /* Registers this process unless that is done or under way. */
 static void look(struct registering *r)
 {
@@ -250,9 +279,10 @@ static void look(struct registering *r)
     struct peer_cluster cluster;
 
     if (r->under_way || image_controller_id(c->image) < 0 || !peers_cluster(c, &cluster) ||
-        is_registered(c, &cluster)) {
+        (is_registered(c, &cluster) && is_level_told(r, &cluster))) {
         return;
     }
+    r->asked_controller = controller_epoch(c->image);
     timer_wheel_cancel(&c->timers, &r->retry);
     arena_reset(&r->arena);
     describe_self(r, &cluster);

@@ -52,8 +52,8 @@ void handle_broker_registration(struct request *rq, const struct broker_registra
                                     .directory = in->log_dirs.len > 0 ? in->log_dirs.at[0]
                                                                       : (struct uuid){{0}}}}};
     for (int32_t i = 0; i < in->features.len; i++) {
-        broker_roles_take(&a->registration.broker, in->features.at[i].name,
-                          in->features.at[i].max_supported_version);
+        broker_feature_take(&a->registration.broker, in->features.at[i].name,
+                            in->features.at[i].max_supported_version);
     }
     request_hold(rq);
     registration_submit(rq->core, &a->registration);

@@ -36,6 +36,11 @@ static struct bytes why_not(const struct request *rq, const struct image *now,
         return arena_format(rq->arena, "level %d cannot be had: it is served at levels %d to %d",
                             u->max_version_level, f->lowest, f->highest);
     }
+    if (bytes_equal(f->name, WEIR_FEATURE_LEVEL) && u->max_version_level != feature_level(f, now)) {
+        return BYTES(
+            "it rises by itself when all nodes support the next level and none has "
+            "weir.feature.level.max set; it cannot be lowered");
+    }
     bool lower = u->max_version_level < feature_level(f, now);
     bool may_lower = rq->version >= TYPES_FROM ? !upgrade : u->allow_downgrade;
     return lower && !may_lower ? BYTES("it is at a higher level, and this is no downgrade")

@@ -4,6 +4,7 @@
  */
 #include "broker/image/features.h"
 
+#include "broker/config/config.h"
 #include "schema/apis.h"
 #include "schema/dispatch.h"
 
@@ -13,6 +14,7 @@ static const struct feature features[] = {
     {BYTES("group.version"), 0, 1, 1, API_CONSUMER_GROUP_HEARTBEAT},
     {BYTES("metadata.version"), KAFKA_3_3, KAFKA_4_4, KAFKA_4_4, API_UPDATE_FEATURES},
     {TRANSACTION_VERSION, 0, 0, 2, API_END_TXN},
+    {WEIR_FEATURE_LEVEL, 0, 0, FEATURE_LEVEL_LATEST, API_UPDATE_FEATURES},
 };
 
 const struct feature *feature_next(int *at)
@@ -39,8 +41,18 @@ const struct feature *feature_find(struct bytes name)
     return NULL;
 }
 
+int16_t feature_level_supported(const struct config *config)
+{
+    int64_t limit = config_i64(config, CONFIG_WEIR_FEATURE_LEVEL_MAX);
+
+    return (int16_t)(limit < 0 ? FEATURE_LEVEL_LATEST : MIN(limit, (int64_t)FEATURE_LEVEL_LATEST));
+}
+
 int16_t feature_level(const struct feature *f, const struct image *image)
 {
+    if (bytes_equal(f->name, WEIR_FEATURE_LEVEL)) {
+        return image == NULL ? f->lowest : image_feature_level(image);
+    }
     int16_t set = image != NULL && bytes_equal(f->name, TRANSACTION_VERSION)
                       ? image_transaction_version(image)
                       : -1;

@@ -12,6 +12,11 @@
  * (KIP-890). */
 #define TRANSACTION_VERSION BYTES("transaction.version")
 
+/* enum feature_level under the name that records, registrations and ApiVersions use. The controller raises it by itself. */
+#define WEIR_FEATURE_LEVEL BYTES("weir.feature.level")
+
+struct config;
+
 struct feature {
     struct bytes name;
     int16_t told_from;       /* the lowest level of Kafka's range, which clients are told */
@@ -23,5 +28,7 @@ struct feature {
 const struct feature *feature_next(int *at);
 /* NULL: it is not known here. */
 const struct feature *feature_find(struct bytes name);
+/* The highest enum feature_level that this node accepts: that of its build, unless weir.feature.level.max is lower. */
+int16_t feature_level_supported(const struct config *config);
 /* The level that is in force. image NULL: from the beginning. */
 int16_t feature_level(const struct feature *f, const struct image *image);

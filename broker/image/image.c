@@ -41,7 +41,7 @@ struct image {
     int64_t version;
     struct bytes cluster_id;
     int32_t controller_id;
-    int16_t transaction_version;
+    int16_t transaction_version, feature_level;
     struct image_tree *brokers; /* by id */
     struct image_tree *by_name, *by_id;
     struct image_tree *by_metric; /* topics with '.' or '_' in their names only */
@@ -367,6 +367,11 @@ int16_t image_transaction_version(const struct image *i)
     return i->transaction_version;
 }
 
+int16_t image_feature_level(const struct image *i)
+{
+    return i->feature_level;
+}
+
 int32_t image_broker_count(const struct image *i)
 {
     return image_tree_count(i->brokers);
@@ -524,6 +529,7 @@ enum err image_edit_new(const struct image *base, struct image_edit **out)
     e->image->transaction_version = -1;
     if (base != NULL) {
         e->image->transaction_version = base->transaction_version;
+        e->image->feature_level = base->feature_level;
         e->image->by_name = image_tree_ref(base->by_name);
         e->image->by_id = image_tree_ref(base->by_id);
         e->image->by_metric = image_tree_ref(base->by_metric);
@@ -674,6 +680,11 @@ void image_edit_cluster(struct image_edit *e, struct bytes cluster_id, int32_t c
 void image_edit_transaction_version(struct image_edit *e, int16_t level)
 {
     e->image->transaction_version = level;
+}
+
+void image_edit_feature_level(struct image_edit *e, int16_t level)
+{
+    e->image->feature_level = MAX(e->image->feature_level, level);
 }
 
 enum err image_edit_finish(struct image_edit *e, int64_t version, const struct image **out)

@@ -99,7 +99,21 @@ struct image_broker {
     /* process.roles: it has no replicas of partitions, and no clients but those of controllers; or it has no vote about
      * metadata. Neither: it is both. */
     bool only_controls, never_controls;
+    int16_t feature_level; /* the highest that it supports, as it has registered */
 };
+
+/* What nodes of several versions may write and send to each other. A new metadata record, log entry kind or peer message belongs
+ * to a new level, and is produced only if image_allows() it. A receiver accepts it whatever its own image says, because that
+ * image may lag. broker/metadata/metadata_level.h says when the level rises. */
+enum feature_level {
+    FEATURE_LEVEL_0, /* the first release with clusters */
+    FEATURE_LEVEL_1,
+    FEATURE_LEVEL_LATEST = FEATURE_LEVEL_1,
+};
+
+/* For the message that refuses a feature which image_allows() does not allow yet. */
+#define FEATURE_LEVEL_ADVICE \
+    "the cluster's feature level is too low: upgrade all nodes and unset weir.feature.level.max"
 
 struct image;
 
@@ -112,6 +126,13 @@ struct bytes image_cluster_id(const struct image *i);
 int32_t image_controller_id(const struct image *i);
 /* Level of the feature transaction.version as an operator has set it; -1: as it is from the beginning (features.h). */
 int16_t image_transaction_version(const struct image *i);
+/* The cluster's level (enum feature_level). It never falls. */
+int16_t image_feature_level(const struct image *i);
+/* May what belongs to this level be written and sent? `i` NULL: no. */
+static inline bool image_allows(const struct image *i, enum feature_level level)
+{
+    return i != NULL && image_feature_level(i) >= (int16_t)level;
+}
 /* In order of id; nodes that are controllers only are among them. */
 int32_t image_broker_count(const struct image *i);
 /* Those that can have replicas. */

@@ -32,6 +32,8 @@ void image_edit_broker_put(struct image_edit *e, const struct image_broker *brok
 void image_edit_broker_remove(struct image_edit *e, int32_t id);
 void image_edit_cluster(struct image_edit *e, struct bytes cluster_id, int32_t controller_id);
 void image_edit_transaction_version(struct image_edit *e, int16_t level);
+/* A lower level than the image has changes nothing. */
+void image_edit_feature_level(struct image_edit *e, int16_t level);
 
 /* Frees the edit in any case. `version`: metadata offset after the last record in it. */
 enum err image_edit_finish(struct image_edit *e, int64_t version, const struct image **out);

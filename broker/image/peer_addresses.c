@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "broker/config/config.h"
 #include "broker/core/node.h"
+#include "broker/image/features.h"
 #include "broker/image/image.h"
 #include "broker/image/own_endpoints.h"
 #include "broker/peers/peers.h"
@@ -33,17 +34,27 @@ bool neighbour_address(const struct core *c, const struct image_broker *b, struc
     return true;
 }
 
+enum err peer_addresses_join(struct core *c)
+{
+    const struct node *n = c->node;
+    const struct peer_cluster cluster = {
+        .cluster_id = bytes_of(n->cluster_id),
+        .directory_id = n->directory_id,
+        .incarnation = n->incarnation,
+        .feature_level = (uint32_t)feature_level_supported(c->config),
+        .features_in_use = (uint32_t)image_feature_level(c->image)};
+
+    return peers_join(c, &cluster);
+}
+
 enum err peer_addresses_open(struct core *c)
 {
     const struct node *n = c->node;
-    const struct peer_cluster cluster = {.cluster_id = bytes_of(n->cluster_id),
-                                         .directory_id = n->directory_id,
-                                         .incarnation = n->incarnation};
 
     if (!n->options.clustered) {
         return OK;
     }
-    TRY(peers_join(c, &cluster));
+    TRY(peer_addresses_join(c));
     for (int i = 0; i < n->options.voter_count; i++) {
         TRY(peers_know(c, n->options.voters[i].node, &n->options.voters[i].at));
     }
@@ -107,6 +118,7 @@ void peer_addresses_image_changed(struct core *c, const struct image *old)
     if (c->peers == NULL) {
         return;
     }
+    peers_require_level(c, (uint32_t)image_feature_level(c->image));
     for (int32_t i = 0; i < image_broker_count(c->image); i++) {
         const struct image_broker *b = image_broker_at(c->image, i);
 

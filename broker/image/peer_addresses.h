@@ -14,6 +14,8 @@ struct image_broker;
 /* Where this node reaches that one; false: it says no address that holds anywhere else. */
 bool neighbour_address(const struct core *c, const struct image_broker *b,
                        struct env_endpoint *out);
+/* peers_join() with what this node says about itself to others. */
+enum err peer_addresses_join(struct core *c);
 enum err peer_addresses_open(struct core *c);
 void peer_addresses_image_changed(struct core *c, const struct image *old);
 

@@ -6,26 +6,44 @@
  */
 #include "broker/metadata/broker_record.h"
 
+#include "broker/image/features.h"
+
 enum { CHANGE_NONE = 0, CHANGE_ON = 1, CHANGE_OFF = -1 };
 
 enum { ROLE_BROKER = 1, ROLE_CONTROLLER = 2 };
 
-int16_t broker_roles_level(const struct image_broker *b)
+#define BROKER_ROLES BYTES("process.roles")
+
+int32_t broker_features(const struct image_broker *b,
+                        struct broker_feature out[BROKER_FEATURES_MAX])
 {
-    return b->only_controls ? ROLE_CONTROLLER : b->never_controls ? ROLE_BROKER : 0;
+    int16_t role = b->only_controls ? ROLE_CONTROLLER : ROLE_BROKER;
+    int32_t count = 0;
+
+    if (b->only_controls || b->never_controls) {
+        out[count++] = (struct broker_feature){BROKER_ROLES, role, role};
+    }
+    if (b->feature_level > 0) {
+        out[count++] = (struct broker_feature){WEIR_FEATURE_LEVEL, 0, b->feature_level};
+    }
+    return count;
 }
 
-void broker_roles_take(struct image_broker *b, struct bytes feature, int16_t level)
+void broker_feature_take(struct image_broker *b, struct bytes name, int16_t highest)
 {
-    if (bytes_equal(feature, BROKER_ROLES)) {
-        b->only_controls = level == ROLE_CONTROLLER;
-        b->never_controls = level == ROLE_BROKER;
+    if (bytes_equal(name, BROKER_ROLES)) {
+        b->only_controls = highest == ROLE_CONTROLLER;
+        b->never_controls = highest == ROLE_BROKER;
+    } else if (bytes_equal(name, WEIR_FEATURE_LEVEL)) {
+        b->feature_level = MAX(highest, (int16_t)0);
     }
 }
 
 void broker_to_record(struct register_broker_record *r, const struct image_broker *b,
                       struct arena *arena)
 {
+    struct broker_feature features[BROKER_FEATURES_MAX];
+
     message_init(&register_broker_record_message, r);
     r->broker_id = b->id;
     r->incarnation_id = b->incarnation;
@@ -39,13 +57,11 @@ void broker_to_record(struct register_broker_record *r, const struct image_broke
         r->end_points.at[i].host = b->endpoints[i].host;
         r->end_points.at[i].port = b->endpoints[i].port;
     }
-    if (broker_roles_level(b) != 0) {
-        r->features = register_broker_record_features_new(arena, 1);
-    }
+    r->features = register_broker_record_features_new(arena, broker_features(b, features));
     for (int32_t i = 0; i < r->features.len; i++) {
-        r->features.at[i].name = BROKER_ROLES;
-        r->features.at[i].min_supported_version = broker_roles_level(b);
-        r->features.at[i].max_supported_version = broker_roles_level(b);
+        r->features.at[i].name = features[i].name;
+        r->features.at[i].min_supported_version = features[i].lowest;
+        r->features.at[i].max_supported_version = features[i].highest;
     }
     r->log_dirs = uuid_array_new(arena, 1);
     if (r->log_dirs.len > 0) {
@@ -94,7 +110,7 @@ enum err broker_record_apply(struct image_edit *edit, const struct register_brok
         .stopping = r->in_controlled_shutdown,
     };
     for (int32_t i = 0; i < r->features.len; i++) {
-        broker_roles_take(&b, r->features.at[i].name, r->features.at[i].max_supported_version);
+        broker_feature_take(&b, r->features.at[i].name, r->features.at[i].max_supported_version);
     }
     image_edit_broker_put(edit, &b);
     return OK;

@@ -13,12 +13,18 @@ void broker_to_record(struct register_broker_record *r, const struct image_broke
 void broker_to_change(struct broker_registration_change_record *r, const struct image_broker *old,
                       const struct image_broker *now);
 
-/* process.roles as a feature of the node, the only form in which Kafka's records and requests have room for it. */
-#define BROKER_ROLES BYTES("process.roles")
-/* 0: it has both roles, and the feature is left out. */
-int16_t broker_roles_level(const struct image_broker *b);
-/* Another name than BROKER_ROLES says nothing. */
-void broker_roles_take(struct image_broker *b, struct bytes feature, int16_t level);
+/* What a node registers as its features: the feature level that it supports, and process.roles, for which Kafka's records and
+ * requests have no other room. */
+struct broker_feature {
+    struct bytes name;
+    int16_t lowest, highest;
+};
+enum { BROKER_FEATURES_MAX = 2 };
+/* Returns how many there are. */
+int32_t broker_features(const struct image_broker *b,
+                        struct broker_feature out[BROKER_FEATURES_MAX]);
+/* The reverse, for one of them. An unknown name is ignored. */
+void broker_feature_take(struct image_broker *b, struct bytes name, int16_t highest);
 
 /* These say OK, ERR_NOMEM, or ERR_CORRUPT: the broker is not there, or has registered anew since. */
 enum err broker_record_apply(struct image_edit *edit, const struct register_broker_record *r,

@@ -18,8 +18,10 @@
 #include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "broker/core/request.h"
+#include "broker/image/features.h"
 #include "broker/image/own_endpoints.h"
 #include "broker/metadata/metadata_fetch.h"
+#include "broker/metadata/metadata_level.h"
 #include "broker/metadata/metadata_members.h"
 #include "broker/replica/replica_id.h"
 #include "storage/plog_raft.h"
@@ -80,6 +82,7 @@ static void delivered(struct core_round *r)
     m->publishing = NULL;
     changes_answer(m);
     metadata_deliver(m);
+    metadata_level_review(m);
 }
 
 static void deliver(struct core *on, struct core_round *r)
@@ -162,6 +165,7 @@ static void log_moved(void *context, enum err err)
         pending_done(m, replica_promised(&m->replica));
         metadata_follow(m);
         changes_answer(m); /* those that waited to be confirmed */
+        metadata_level_review(m);
     } else {
         pending_failed(m, err);
     }
@@ -332,7 +336,7 @@ void metadata_remove_broker(struct metadata *m, const struct image_broker *broke
 
 void metadata_put_transaction_version(struct metadata *m, int16_t level)
 {
-    metadata_write_transaction_version(&m->writer, level);
+    metadata_write_feature(&m->writer, TRANSACTION_VERSION, level);
 }
 
 int64_t metadata_producer_id(struct metadata *m)
@@ -418,6 +422,9 @@ static enum err load(struct metadata *m, struct bytes cluster_id)
         m->core->node->repairs = metadata_snapshots_lack(m->snapshots);
         metadata_put_own(m, metadata_writer_edit(&m->writer), cluster_id);
         m->producer_id_next = metadata_writer_next_producer_id(&m->writer);
+        e = metadata_level_open(m, metadata_writer_edit(&m->writer));
+    }
+    if (e == OK) {
         e = metadata_writer_replayed(
             &m->writer, MAX(log.end, metadata_snapshots_last(m->snapshots)), &m->durable);
     }
@@ -480,6 +487,7 @@ void metadata_close(struct core *c)
     metadata_snapshots_close(m->snapshots);
     metadata_fetch_close(m);
     metadata_follow_stop(m);
+    metadata_level_close(m);
     image_unref(m->publishing);
     image_unref(m->published);
     image_unref(m->draft);

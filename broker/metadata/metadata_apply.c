@@ -131,8 +131,9 @@ static bool open_topic(struct metadata_applier *a, struct uuid id)
     return true;
 }
 
-static void apply_topic(struct metadata_applier *a, const struct topic_record *r)
+static enum err apply_topic(struct metadata_applier *a, const void *record)
 {
+    const struct topic_record *r = record;
     struct open_topic *now = &a->now;
 
     close_topic(a);
@@ -142,6 +143,7 @@ static void apply_topic(struct metadata_applier *a, const struct topic_record *r
         .name = arena_copy(a->arena, r->name),
         .internal = topic_name_is_internal(r->name),
     };
+    return a->arena->exhausted ? fail(ERR_NOMEM, "no memory for metadata") : OK;
 }
 
 /* The partition, as far as the record goes, with replicas of its own. */
@@ -151,8 +153,9 @@ static enum err take_replicas(struct metadata_applier *a, struct image_partition
     return a->arena->exhausted ? fail(ERR_NOMEM, "no memory for metadata") : OK;
 }
 
-static enum err apply_partition(struct metadata_applier *a, const struct partition_record *r)
+static enum err apply_partition(struct metadata_applier *a, const void *record)
 {
+    const struct partition_record *r = record;
     struct open_topic *now = &a->now;
     struct image_partition p;
 
@@ -170,9 +173,9 @@ static enum err apply_partition(struct metadata_applier *a, const struct partiti
     return OK;
 }
 
-static enum err apply_partition_change(struct metadata_applier *a,
-                                       const struct partition_change_record *r)
+static enum err apply_partition_change(struct metadata_applier *a, const void *record)
 {
+    const struct partition_change_record *r = record;
     struct open_topic *now = &a->now;
 
     if (!open_topic(a, r->topic_id) || r->partition_id < 0 ||
@@ -304,8 +307,10 @@ static enum err apply_resource_config(struct metadata_applier *a, const struct c
     return OK;
 }
 
-static enum err apply_config(struct metadata_applier *a, const struct config_record *r)
+static enum err apply_config(struct metadata_applier *a, const void *record)
 {
+    const struct config_record *r = record;
+
     switch (r->resource_type) {
     case RESOURCE_TOPIC:
         return apply_topic_config(a, r);
@@ -317,8 +322,10 @@ static enum err apply_config(struct metadata_applier *a, const struct config_rec
     }
 }
 
-static enum err apply_remove(struct metadata_applier *a, const struct remove_topic_record *r)
+static enum err apply_remove(struct metadata_applier *a, const void *record)
 {
+    const struct remove_topic_record *r = record;
+
     close_topic(a);
     if (image_edit_topic(a->edit, r->topic_id) == NULL) {
         return fail(ERR_CORRUPT, "metadata: an unknown topic is removed");
@@ -327,79 +334,100 @@ static enum err apply_remove(struct metadata_applier *a, const struct remove_top
     return OK;
 }
 
-/* Others have one level, whatever the record says. */
-static enum err apply_feature(struct metadata_applier *a, const struct feature_level_record *r)
+/* ---- the cluster ---- */
+
+/* Features that are not named here have one level, whatever the record says. */
+static enum err apply_feature(struct metadata_applier *a, const void *record)
 {
+    const struct feature_level_record *r = record;
+
     if (bytes_equal(r->name, TRANSACTION_VERSION)) {
         image_edit_transaction_version(a->edit, r->feature_level);
+    } else if (bytes_equal(r->name, WEIR_FEATURE_LEVEL)) {
+        if (r->feature_level > FEATURE_LEVEL_LATEST) {
+            return fail(ERR_UNSUPPORTED,
+                        "the metadata was written by a newer version of Weir (feature level %d, "
+                        "this build supports %d): run that version on this node",
+                        r->feature_level, FEATURE_LEVEL_LATEST);
+        }
+        image_edit_feature_level(a->edit, r->feature_level);
     }
     return OK;
 }
 
+static enum err apply_producer_ids(struct metadata_applier *a, const void *record)
+{
+    a->next_producer_id = ((const struct producer_ids_record *)record)->next_producer_id;
+    return OK;
+}
+
+static enum err apply_broker(struct metadata_applier *a, const void *record)
+{
+    return broker_record_apply(a->edit, record, a->arena);
+}
+
+static enum err apply_broker_change(struct metadata_applier *a, const void *record)
+{
+    return broker_change_apply(a->edit, record);
+}
+
+static enum err apply_broker_removal(struct metadata_applier *a, const void *record)
+{
+    return broker_removal_apply(a->edit, record);
+}
+
 /* ---- all of them ---- */
 
-static const struct message_info *const known[] = {&topic_record_message,
-                                                   &partition_record_message,
-                                                   &partition_change_record_message,
-                                                   &config_record_message,
-                                                   &remove_topic_record_message,
-                                                   &producer_ids_record_message,
-                                                   &register_broker_record_message,
-                                                   &broker_registration_change_record_message,
-                                                   &unregister_broker_record_message,
-                                                   &feature_level_record_message};
+/* A new kind of record needs a row here, and its place in a snapshot (broker/metadata/metadata_snapshot_file.c). */
+static const struct metadata_kind {
+    const struct message_info *record;
+    enum feature_level level; /* from which it may be written */
+    enum err (*apply)(struct metadata_applier *a, const void *record);
+} kinds[] = {
+    {&topic_record_message, FEATURE_LEVEL_0, apply_topic},
+    {&partition_record_message, FEATURE_LEVEL_0, apply_partition},
+    {&partition_change_record_message, FEATURE_LEVEL_0, apply_partition_change},
+    {&config_record_message, FEATURE_LEVEL_0, apply_config},
+    {&remove_topic_record_message, FEATURE_LEVEL_0, apply_remove},
+    {&producer_ids_record_message, FEATURE_LEVEL_0, apply_producer_ids},
+    {&register_broker_record_message, FEATURE_LEVEL_0, apply_broker},
+    {&broker_registration_change_record_message, FEATURE_LEVEL_0, apply_broker_change},
+    {&unregister_broker_record_message, FEATURE_LEVEL_0, apply_broker_removal},
+    {&feature_level_record_message, FEATURE_LEVEL_0, apply_feature},
+};
 
-const struct message_info *metadata_record_type(uint32_t key)
+static const struct metadata_kind *kind_of(int64_t key)
 {
-    for (size_t i = 0; i < COUNT_OF(known); i++) {
-        if (known[i]->key == (int16_t)key) {
-            return known[i];
+    for (size_t i = 0; i < COUNT_OF(kinds); i++) {
+        if (kinds[i].record->key == key) {
+            return &kinds[i];
         }
     }
     return NULL;
 }
 
-static enum err apply_one(struct metadata_applier *a, const struct message_info *m,
-                          const void *record)
+const struct message_info *metadata_record_type(uint32_t key)
 {
-    if (m == &topic_record_message) {
-        apply_topic(a, record);
-        return a->arena->exhausted ? fail(ERR_NOMEM, "no memory for metadata") : OK;
-    }
-    if (m == &partition_record_message) {
-        return apply_partition(a, record);
-    }
-    if (m == &partition_change_record_message) {
-        return apply_partition_change(a, record);
-    }
-    if (m == &config_record_message) {
-        return apply_config(a, record);
-    }
-    if (m == &remove_topic_record_message) {
-        return apply_remove(a, record);
-    }
-    if (m == &register_broker_record_message) {
-        return broker_record_apply(a->edit, record, a->arena);
-    }
-    if (m == &broker_registration_change_record_message) {
-        return broker_change_apply(a->edit, record);
-    }
-    if (m == &unregister_broker_record_message) {
-        return broker_removal_apply(a->edit, record);
-    }
-    if (m == &feature_level_record_message) {
-        return apply_feature(a, record);
-    }
-    ASSERT(m == &producer_ids_record_message);
-    a->next_producer_id = ((const struct producer_ids_record *)record)->next_producer_id;
-    return OK;
+    const struct metadata_kind *kind = kind_of(key);
+
+    return kind == NULL ? NULL : kind->record;
+}
+
+bool metadata_record_is_allowed(const struct metadata_applier *a, const struct message_info *m)
+{
+    const struct metadata_kind *kind = kind_of(m->key);
+
+    return kind != NULL && image_allows(image_edit_image(a->edit), kind->level);
 }
 
 enum err metadata_apply(struct metadata_applier *a, const struct message_info *m,
                         const void *record)
 {
+    const struct metadata_kind *kind = kind_of(m->key);
+
+    ASSERT(kind != NULL);
     if (a->err == OK) {
-        a->err = apply_one(a, m, record);
+        a->err = kind->apply(a, record);
     }
     if (a->err == ERR_CORRUPT && image_edit_failed(a->edit)) {
         a->err = fail(ERR_NOMEM, "no memory for metadata"); /* what it belongs to is missing here */

@@ -19,7 +19,9 @@ void metadata_applier_free(struct metadata_applier *a); /* NULL is allowed */
 
 /* NULL: a type that is not known here. */
 const struct message_info *metadata_record_type(uint32_t key);
-/* ERR_CORRUPT: it does not fit what came before. */
+/* Does the cluster's feature level allow writing a record of this type? */
+bool metadata_record_is_allowed(const struct metadata_applier *a, const struct message_info *m);
+/* ERR_CORRUPT: it does not fit what came before. ERR_UNSUPPORTED: it sets a feature level that this build does not have. */
 enum err metadata_apply(struct metadata_applier *a, const struct message_info *m,
                         const void *record);
 /* All so far is in the image; the arena may be reset. */

@@ -7,8 +7,6 @@
  */
 #include "broker/metadata/metadata_encode.h"
 
-#include "broker/image/features.h"
-
 void metadata_fill_topic(struct topic_record *r, struct uuid id, struct bytes name)
 {
     message_init(&topic_record_message, r);
@@ -34,10 +32,10 @@ void metadata_fill_producer_ids(struct producer_ids_record *r, int32_t broker_id
     r->next_producer_id = next_producer_id;
 }
 
-void metadata_fill_transaction_version(struct feature_level_record *r, int16_t level)
+void metadata_fill_feature(struct feature_level_record *r, struct bytes name, int16_t level)
 {
     message_init(&feature_level_record_message, r);
-    r->name = TRANSACTION_VERSION;
+    r->name = name;
     r->feature_level = level;
 }
 

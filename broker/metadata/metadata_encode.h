@@ -22,7 +22,7 @@ void metadata_fill_config(struct config_record *r, int8_t resource_type, struct 
                           const struct image_config *config);
 void metadata_fill_producer_ids(struct producer_ids_record *r, int32_t broker_id,
                                 int64_t next_producer_id);
-void metadata_fill_transaction_version(struct feature_level_record *r, int16_t level);
+void metadata_fill_feature(struct feature_level_record *r, struct bytes name, int16_t level);
 
 /* Adds the record to the batch; the arena keeps its bytes as well. ERR_LIMIT, ERR_NOMEM: it was not added. */
 enum err metadata_encode(struct arena *arena, const struct message_info *m, const void *record,

@@ -61,6 +61,12 @@ struct metadata {
         uint64_t progress; /* at the start */
         uint32_t looks;
     } repair; /* metadata_repair.c */
+    struct {
+        struct metadata_change change;
+        struct timer timer;
+        bool under_way;
+        bool unlogged; /* the image of a single node has a level that no record has yet */
+    } level;           /* metadata_level.c */
 };
 
 #define METADATA_LOST_ADVICE                                                                       \

@@ -62,6 +62,9 @@ static void write_record(struct metadata_writer *w, const struct message_info *m
                          const void *record)
 {
     w->err = metadata_writer_error(w);
+    if (w->err == OK && !metadata_record_is_allowed(w->applier, m)) {
+        w->err = fail(ERR_UNSUPPORTED, "cannot write a %s: " FEATURE_LEVEL_ADVICE, m->name);
+    }
     if (w->err == OK) {
         w->err = metadata_encode(&w->arena, m, record, &w->builder);
     }
@@ -154,11 +157,11 @@ void metadata_write_remove_broker(struct metadata_writer *w, const struct image_
     write_record(w, &unregister_broker_record_message, &r);
 }
 
-void metadata_write_transaction_version(struct metadata_writer *w, int16_t level)
+void metadata_write_feature(struct metadata_writer *w, struct bytes name, int16_t level)
 {
     struct feature_level_record r;
 
-    metadata_fill_transaction_version(&r, level);
+    metadata_fill_feature(&r, name, level);
     write_record(w, &feature_level_record_message, &r);
 }
 
@@ -188,8 +191,14 @@ static enum err replay_record(struct metadata_writer *w, struct bytes value)
     uint32_t frame = wire_uvarint(&r), key = wire_uvarint(&r), version = wire_uvarint(&r);
     const struct message_info *m = metadata_record_type(key);
 
-    if (r.err != OK || frame != METADATA_FRAME_VERSION || m == NULL || version > INT16_MAX) {
-        return fail(ERR_CORRUPT, "metadata: a record of type %u is not known", key);
+    if (r.err != OK || frame < METADATA_FRAME_VERSION || key > INT16_MAX || version > INT16_MAX) {
+        return fail(ERR_CORRUPT, "metadata: the header of a record does not parse");
+    }
+    if (frame > METADATA_FRAME_VERSION || m == NULL || (int16_t)version > m->last) {
+        return fail(ERR_UNSUPPORTED,
+                    "the metadata was written by a newer version of Weir (record type %u, version "
+                    "%u): run that version on this node",
+                    key, version);
     }
     void *record = arena_alloc(&w->arena, m->body->bytes);
     if (record == NULL) {

@@ -48,13 +48,14 @@ void metadata_write_broker(struct metadata_writer *w, const struct image_broker 
 void metadata_write_broker_change(struct metadata_writer *w, const struct image_broker *old,
                                   const struct image_broker *now);
 void metadata_write_remove_broker(struct metadata_writer *w, const struct image_broker *broker);
-void metadata_write_transaction_version(struct metadata_writer *w, int16_t level);
+void metadata_write_feature(struct metadata_writer *w, struct bytes name, int16_t level);
 
 /* The batch (valid until drop) and the image after it, whose version is base_offset + records. */
 enum err metadata_writer_finish(struct metadata_writer *w, int64_t now_ms, int64_t base_offset,
                                 struct bytes *batch, const struct image **image);
 
-/* Applies a batch from the log. ERR_CORRUPT: not metadata, or it does not fit what came before. */
+/* Applies a batch from the log. ERR_CORRUPT: not metadata, or it does not fit what came before. ERR_UNSUPPORTED: a newer
+ * version wrote it. */
 enum err metadata_writer_replay(struct metadata_writer *w, struct bytes batch);
 enum err metadata_writer_replayed(struct metadata_writer *w, int64_t version,
                                   const struct image **image);

@@ -13,6 +13,7 @@
 #include "broker/metadata/metadata_snapshot_file.h"
 
 #include "base/mem.h"
+#include "broker/image/features.h"
 #include "broker/metadata/broker_record.h"
 #include "broker/metadata/metadata_encode.h"
 #include "broker/metadata/partition_record.h"
@@ -173,8 +174,12 @@ static void output_all(struct output *o, const struct metadata_snapshot *s)
     message_init(&snapshot_header_record_message, &header);
     header.last_contained_log_timestamp = s->now_ms;
     output_control(o, CONTROL_SNAPSHOT_HEADER, &snapshot_header_record_message, &header);
+    if (image_feature_level(s->image) > 0) {
+        metadata_fill_feature(&feature, WEIR_FEATURE_LEVEL, image_feature_level(s->image));
+        output_record(o, &feature_level_record_message, &feature);
+    }
     if (image_transaction_version(s->image) >= 0) {
-        metadata_fill_transaction_version(&feature, image_transaction_version(s->image));
+        metadata_fill_feature(&feature, TRANSACTION_VERSION, image_transaction_version(s->image));
         output_record(o, &feature_level_record_message, &feature);
     }
     output_registrations(o, s->image);

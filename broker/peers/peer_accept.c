@@ -274,6 +274,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     g->by_address = theirs->wanted == PEER_ANY_NODE;
     l->lane = (enum peer_lane)theirs->lane;
     l->frame_bytes_max = theirs->frame_bytes_max;
+    l->feature_level = theirs->feature_level;
     peer_link_leave(l);
     list_remove(&p->guests, &g->here_link);
     list_add_last(&p->guests_in, &g->in_link);

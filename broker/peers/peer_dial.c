@@ -53,6 +53,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
         return;
     }
     l->frame_bytes_max = theirs->frame_bytes_max;
+    l->feature_level = theirs->feature_level;
     peer_link_open(l->core, l);
     peer_link_sign(l, PEER_FRAME_BEAT);
 }

@@ -140,8 +140,9 @@ static enum err check_features(const struct peer_hello *of, const struct peer_he
 {
     if (of->feature_level < by->features_in_use) {
         return fail(ERR_USAGE,
-                    "node %d knows features up to level %" PRIu32
-                    ", the cluster uses level %" PRIu32 ": run a later version on it",
+                    "node %d supports feature level %" PRIu32
+                    ", but the cluster is at level %" PRIu32
+                    ": run a newer version on it, without weir.feature.level.max",
                     of->node, of->feature_level, by->features_in_use);
     }
     return OK;

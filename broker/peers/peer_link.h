@@ -67,6 +67,7 @@ struct peer_link {
     int silent;                  /* ticks in which it was silent */
     struct peer_output out;
     size_t frame_bytes_max; /* that the other node takes; 0: not known yet */
+    uint32_t feature_level; /* that the other node supports; valid while the link is open */
     struct peer_input {
         uint32_t sequence;
         uint8_t head[PEER_FRAME_HEAD_BYTES];

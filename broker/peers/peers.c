@@ -143,6 +143,31 @@ enum err peers_join(struct core *c, const struct peer_cluster *cluster)
     return OK;
 }
 
+static void end_if_too_old(struct peer_link *l, uint32_t level)
+{
+    if (l->state == PEER_LINK_OPEN && l->feature_level < level) {
+        peer_link_end(l, "the node does not support the cluster's feature level");
+    }
+}
+
+void peers_require_level(struct core *c, uint32_t level)
+{
+    struct peers *p = c->peers;
+
+    ASSERT_ON_CORE(c);
+    if (p == NULL || level <= p->hello.features_in_use) {
+        return;
+    }
+    p->hello.features_in_use = level;
+    list_for_each (&p->nodes, link) {
+        end_if_too_old(&CONTAINER_OF(link, struct peer_node, link)->lines[PEER_CONTROL].link,
+                       level);
+    }
+    list_for_each (&p->guests, link) {
+        end_if_too_old(&CONTAINER_OF(link, struct peer_inbound, here_link)->link, level);
+    }
+}
+
 bool peers_cluster(const struct core *c, struct peer_cluster *out)
 {
     if (c->peers == NULL) {

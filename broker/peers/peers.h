@@ -18,8 +18,8 @@
  *             says something new must get along without either.
  *           - New fields stand behind those there are. A reader leaves what follows its last field alone, and takes a field that
  *             is not there for one that says nothing new. What cannot grow, as a row of fixed size, gets a new kind.
- *           - What an older node would misunderstand is said only when all nodes know it: peer_cluster's feature_level and
- *             features_in_use keep others out. A record of the metadata log is such a thing.
+ *           - What an older node would misunderstand is said only when all nodes know it: image_allows() in
+ *             broker/image/image.h. From then on peers_require_level() keeps older nodes out.
  *           - PEER_VERSION rises with the frame alone, and the version before it is spoken as well.
  * OWNER     The core. All functions are for the core's own turn.
  */
@@ -91,6 +91,9 @@ struct peer_cluster {
 /* From now on this core has peers, or another cluster than before: then all connections are made anew. On every core.
  * ERR_NOMEM; ERR_USAGE: the cluster id is too long, or has characters that cannot be printed. */
 enum err peers_join(struct core *c, const struct peer_cluster *cluster);
+
+/* The cluster has reached this feature level. Nodes that do not support it are disconnected, and refused from now on. On every core. */
+void peers_require_level(struct core *c, uint32_t level);
 
 /* What was said last; false: nothing yet. The text lives until the next time. */
 bool peers_cluster(const struct core *c, struct peer_cluster *out);

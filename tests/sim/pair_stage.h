@@ -99,6 +99,9 @@ static inline void place_init(struct place *p, struct arena *arena)
         (void)snprintf(text, sizeof(text), "%d", id);
         CHECK_OK(config_set(n->config, BYTES("node.id"), bytes_of(text), CONFIG_FROM_SET));
         CHECK_OK(config_set(n->config, BYTES("cluster.id"), BYTES("c"), CONFIG_FROM_SET));
+        /* The two logs could not agree on a higher level. */
+        CHECK_OK(
+            config_set(n->config, BYTES("weir.feature.level.max"), BYTES("0"), CONFIG_FROM_SET));
         node_up(p, id);
     }
     for (int id = 1; id <= NODES; id++) {

@@ -162,7 +162,7 @@ static void use_first(const struct place *p, int count)
 TEST(all_new_topics_that_a_request_names_are_one_change)
 {
     struct place p = place_new(NULL, NULL);
-    uint64_t before = appends(&p);
+    uint64_t before = appends(&p) + 1; /* the feature level follows the first change */
 
     use_first(&p, AUTO_CREATE_PENDING_MAX + 100);
     CHECK_EQ(image_topic_count(node_core(p.node, 0)->image), AUTO_CREATE_PENDING_MAX);

@@ -2,6 +2,7 @@
 #include "broker/metadata/metadata_records.h"
 
 #include "base/mem.h"
+#include "broker/image/features.h"
 #include "tests/harness/test.h"
 
 static struct config *config_or_die(void)
@@ -71,9 +72,10 @@ TEST(a_replay_gives_the_image_that_the_writer_had)
     metadata_write_config(&w, RESOURCE_TOPIC, BYTES("orders"), &c);
     write_topic(&w, 2, BYTES("gone"), 2);
     metadata_write_producer_ids(&w, 1, 1000);
-    metadata_write_transaction_version(&w, 1);
+    metadata_write_feature(&w, TRANSACTION_VERSION, 1);
+    metadata_write_feature(&w, WEIR_FEATURE_LEVEL, 1);
     const struct image *one = finish(&w, arena, NULL, &first);
-    CHECK_EQ(image_version(one), 1 + 300 + 1 + 1 + 2 + 1 + 1);
+    CHECK_EQ(image_version(one), 1 + 300 + 1 + 1 + 2 + 1 + 2);
     CHECK_EQ(image_topic_by_name(one, BYTES("orders"))->settings.retention_ms, 123);
 
     CHECK_OK(metadata_writer_begin(&w, config, one));
@@ -92,6 +94,7 @@ TEST(a_replay_gives_the_image_that_the_writer_had)
     metadata_writer_drop(&w);
     same_topics(two, again);
     CHECK_EQ(image_transaction_version(again), 1);
+    CHECK(image_allows(again, FEATURE_LEVEL_1));
     image_unref(one);
     image_unref(two);
     image_unref(again);
@@ -198,6 +201,41 @@ TEST(records_that_do_not_fit_are_corrupt)
     image_unref(one);
     image_unref(two);
     config_free(config);
+}
+
+static enum err replay_value(struct bytes value)
+{
+    struct batch_builder_options options = batch_builder_options_default();
+    struct config *config = config_or_die();
+    struct batch_builder builder;
+    struct metadata_writer w;
+    struct buf batch;
+
+    batch_builder_init(&builder, 1000);
+    buf_init(&batch, 1000);
+    CHECK_OK(batch_builder_add(&builder, &(struct batch_builder_record){.value = value}));
+    CHECK_OK(batch_builder_finish(&builder, &options, &batch));
+    CHECK_OK(metadata_writer_begin(&w, config, NULL));
+    enum err e = metadata_writer_replay(&w, buf_view(&batch));
+    metadata_writer_drop(&w);
+    buf_deinit(&batch);
+    batch_builder_deinit(&builder);
+    config_free(config);
+    return e;
+}
+
+TEST(records_of_a_newer_version_are_not_called_corrupt)
+{
+    /* Frame version, record type, record version, fields. */
+    const struct bytes newer[] = {BYTES("\1\177\0\0"), BYTES("\1\2\77\0"), BYTES("\2\2\0\0"),
+                                  BYTES("\1\14\0\23weir.feature.level\0\77\0")};
+
+    for (size_t i = 0; i < COUNT_OF(newer); i++) {
+        CHECK_ERR(replay_value(newer[i]), ERR_UNSUPPORTED);
+        CHECK(strstr(err_reason(), "written by a newer version") != NULL);
+    }
+    CHECK_OK(replay_value(BYTES("\1\14\0\23weir.feature.level\0\1\0")));
+    CHECK_ERR(replay_value(BYTES("\1\2")), ERR_CORRUPT);
 }
 
 TEST(a_change_that_runs_out_of_memory_gives_no_image_and_leaks_nothing)

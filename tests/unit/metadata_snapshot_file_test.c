@@ -1,6 +1,7 @@
 /* tests/unit/metadata_snapshot_file_test.c: a snapshot gives back what went in, or says that it cannot. */
 #include "broker/metadata/metadata_snapshot_file.h"
 
+#include "broker/image/features.h"
 #include "broker/metadata/metadata_records.h"
 #include "tests/harness/test.h"
 #include "tests/sim/env_sim.h"
@@ -55,7 +56,8 @@ static struct bench bench_new(int32_t partitions)
     write_config(&w, RESOURCE_BROKER, BYTES(""), BYTES("message.max.bytes"), BYTES("5000"));
     write_config(&w, RESOURCE_GROUP, BYTES("g"), BYTES("consumer.session.timeout.ms"),
                  BYTES("50000"));
-    metadata_write_transaction_version(&w, 1);
+    metadata_write_feature(&w, TRANSACTION_VERSION, 1);
+    metadata_write_feature(&w, WEIR_FEATURE_LEVEL, 1);
     CHECK_OK(metadata_writer_finish(&w, 1000, 0, &batch, &b.image));
     metadata_writer_drop(&w);
     return b;

@@ -145,5 +145,5 @@ TEST(nodes_are_told_why_they_do_not_go_together)
     one.wanted = 2;
     other = two;
     other.features_in_use = 6;
-    check_both(&one, &other, "node 1 knows features up to level 5");
+    check_both(&one, &other, "node 1 supports feature level 5");
 }

@@ -1,0 +1,114 @@
+/* broker/metadata/metadata_level.c: raising the feature level.
+ *
+ * WHY      The level is computed from the image each time, so a new controller continues where the last one stopped.
+ * FAILURE  A record that cannot be written is tried again after RETRY_US.
+ */
+#include "broker/metadata/metadata_level.h"
+
+#include "base/log.h"
+#include "broker/core/node.h"
+#include "broker/image/features.h"
+#include "broker/metadata/metadata_internal.h"
+#include "broker/metadata/metadata_members.h"
+
+enum { RETRY_US = 1000 * 1000 };
+
+static int16_t supported_by(const struct core *c, const struct image *image, int32_t node)
+{
+    const struct image_broker *b = image_broker_find(image, node);
+
+    if (node == c->node->broker_id) {
+        return feature_level_supported(c->config);
+    }
+    return b == NULL ? 0 : b->feature_level;
+}
+
+static int16_t supported_by_all(const struct core *c, const struct image *image)
+{
+    uint64_t members[REPLICA_COUNT_MAX];
+    int count = metadata_members(c, members);
+    int16_t level = feature_level_supported(c->config);
+
+    for (int i = 0; i < count; i++) {
+        level = MIN(level, supported_by(c, image, replica_node(members[i])));
+    }
+    for (int32_t i = 0; i < image_broker_count(image); i++) {
+        level = MIN(level, supported_by(c, image, image_broker_at(image, i)->id));
+    }
+    return level;
+}
+
+static bool is_due(const struct metadata *m)
+{
+    if (m->level.unlogged) {
+        return image_version(m->draft) > 0;
+    }
+    return image_feature_level(m->draft) < feature_level_supported(m->core->config) &&
+           image_feature_level(m->draft) < supported_by_all(m->core, m->draft);
+}
+
+static void decide(struct metadata *m, struct metadata_change *change)
+{
+    (void)change;
+    if (is_due(m)) {
+        int16_t level = MAX(image_feature_level(m->draft), supported_by_all(m->core, m->draft));
+
+        metadata_write_feature(&m->writer, WEIR_FEATURE_LEVEL, level);
+    }
+}
+
+static void timer_fired(struct timer *t)
+{
+    metadata_level_review(CONTAINER_OF(t, struct metadata, level.timer));
+}
+
+static void decided(struct metadata_change *change)
+{
+    struct metadata *m = CONTAINER_OF(change, struct metadata, level.change);
+
+    m->level.under_way = false;
+    if (change->err != OK) {
+        core_timer(m->core, &m->level.timer, RETRY_US);
+        return;
+    }
+    if (!m->level.unlogged) {
+        log_info("feature level of the cluster", "level=%d", image_feature_level(m->durable));
+    }
+    m->level.unlogged = false;
+    metadata_level_review(m);
+}
+
+void metadata_level_review(struct metadata *m)
+{
+    if (!m->deciding || m->level.under_way || timer_pending(&m->level.timer) || !is_due(m)) {
+        return;
+    }
+    m->level.under_way = true;
+    m->level.change = (struct metadata_change){.decide = decide, .done = decided};
+    metadata_submit(m->core, &m->level.change);
+}
+
+enum err metadata_level_open(struct metadata *m, struct image_edit *edit)
+{
+    const struct image *image = image_edit_image(edit);
+    int16_t level = image_feature_level(image), own = feature_level_supported(m->core->config);
+
+    if (level > own) {
+        return fail(ERR_USAGE,
+                    "weir.feature.level.max is %d, but this data is at feature level %d already, "
+                    "and the level cannot be lowered: remove the setting or raise it",
+                    own, level);
+    }
+    m->level.timer.fire = timer_fired;
+    if (m->replica.group == NULL && level < supported_by_all(m->core, image)) {
+        image_edit_feature_level(edit, supported_by_all(m->core, image));
+        m->level.unlogged = true;
+        core_timer(m->core, &m->level.timer, 0);
+    }
+    return OK;
+}
+
+void metadata_level_close(struct metadata *m)
+{
+    timer_wheel_cancel(&m->core->timers, &m->level.timer);
+}

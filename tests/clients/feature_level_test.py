@@ -1,0 +1,124 @@
+#!/usr/bin/env python3
+"""The cluster's feature level rises when every node supports it, can be held back, and keeps older nodes out afterwards.
+
+    [WEIR_OLD=path/to/a/build/of/level/0] feature_level_test.py
+
+Without WEIR_OLD the rolling upgrade is skipped.
+"""
+import os
+import pathlib
+import signal
+import subprocess
+import tempfile
+
+from ask import Client
+from join_test import Joining, nodes_of, refusal, voters, wait_until
+from node import WAIT_S, WEIR, Tests, run
+
+OLD = os.path.abspath(os.environ["WEIR_OLD"]) if os.environ.get("WEIR_OLD") else None
+HOLD = ["--set", "weir.feature.level.max=0"]
+
+
+def level(node):
+    with Client(node.at) as client:
+        answer = client.call("api_versions", 4, client_software_name="test", client_software_version="1")
+    return next((f["max_version_level"] for f in answer["finalized_features"] if f["name"] == "weir.feature.level"), 0)
+
+
+def log_of(node):
+    return pathlib.Path(f"{node.folder}.log").read_text()
+
+
+def level_after_a_change(node, topic):
+    """The controller would have raised the level before it has created two topics in a row."""
+    for name in (topic, f"{topic}-2"):
+        wait_until(lambda name=name: subprocess.run([WEIR, "topic", "create", name, "-r", "1", "-b", node.at], capture_output=True,
+                                                    check=False, timeout=WAIT_S).returncode == 0, "no topic can be created")
+    return level(node)
+
+
+def restart(node, binary, *options):
+    assert node.end() == 0
+    node.command = [binary, *node.command[1:6], *options]
+    node.begin().wait()
+    wait_until(lambda: node.at in run(WEIR, "cluster", "status", "-b", node.at).decode(), "it does not come back")
+
+
+def three_nodes(folder, binary, *options_of_first):
+    nodes = []
+    for i in (1, 2, 3):
+        node = Joining(f"{folder}-{i}", *(("--seed", nodes[0].at) if nodes else options_of_first))
+        node.command[0] = binary
+        nodes.append(node.begin().wait())
+    return nodes
+
+
+def a_single_node_is_at_its_level_at_once(folder):
+    node = Joining(f"{folder}/single", *HOLD).begin().wait()
+    try:
+        assert level_after_a_change(node, "held") == 0
+        restart(node, WEIR)
+        assert level(node) == 1
+        assert level_after_a_change(node, "raised") == 1
+    finally:
+        assert node.end() == 0
+    node.command += HOLD
+    assert "at feature level 1 already" in refusal(node)
+
+
+def a_node_that_is_down_holds_the_level(folder):
+    nodes = three_nodes(f"{folder}/held", WEIR, *HOLD)
+    first, second, third = nodes
+    try:
+        wait_until(lambda: voters(first.at) == nodes_of(first.at) == [1, 2, 3], "not all nodes vote")
+        restart(third, WEIR, *HOLD)
+        wait_until(lambda: nodes_of(first.at) == [1, 2, 3], "node 3 does not come back")
+        third.end(signal.SIGKILL)
+        restart(first, WEIR)
+        assert level_after_a_change(first, "held") == 0
+        third.command = third.command[:6]
+        third.begin().wait()
+        wait_until(lambda: [level(node) for node in nodes] == [1, 1, 1], "the level does not rise")
+        nodes.append(Joining(f"{folder}/late", "--seed", second.at, *HOLD).begin())
+        wait_until(lambda: "supports feature level 0, but the cluster is at level 1" in log_of(nodes[3]), "it is not told why")
+    finally:
+        for node in nodes:
+            node.end()
+
+
+def an_upgrade_can_be_rolled_back_until_the_level_rises(folder):
+    nodes = three_nodes(f"{folder}/old", OLD)
+    try:
+        wait_until(lambda: voters(nodes[0].at) == nodes_of(nodes[0].at) == [1, 2, 3], "not all nodes vote")
+        run(WEIR, "topic", "create", "kept", "-r", "3", "-b", nodes[0].at)
+        run(WEIR, "produce", "kept", "one", "-b", nodes[0].at)
+        for step, (node, binary, options) in enumerate(((2, WEIR, HOLD), (1, WEIR, []), (0, WEIR, []), (1, OLD, []), (2, WEIR, []))):
+            restart(nodes[node], binary, *options)
+            assert level_after_a_change(nodes[2], f"step-{step}") == 0, step
+        restart(nodes[1], WEIR)
+        wait_until(lambda: [level(node) for node in nodes] == [1, 1, 1], "the level does not rise")
+        assert nodes[1].end() == 0
+        nodes[1].command[0] = OLD
+        nodes[1].begin()
+        wait_until(lambda: "the cluster uses level 1: run a later version" in log_of(nodes[1]), "the old build is not told why")
+        restart(nodes[1], WEIR)
+        assert run(WEIR, "consume", "kept", "-e", "-b", nodes[1].at) == b"one\n"
+    finally:
+        for node in nodes:
+            node.end()
+
+
+def main():
+    tests = Tests()
+    with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
+        tests.test(a_single_node_is_at_its_level_at_once, folder)
+        tests.test(a_node_that_is_down_holds_the_level, folder)
+        if OLD:
+            tests.test(an_upgrade_can_be_rolled_back_until_the_level_rises, folder)
+        else:
+            tests.skip("a rolling upgrade", "WEIR_OLD names no older build")
+    tests.end()
+
+
+if __name__ == "__main__":
+    main()
