@@ -6,7 +6,7 @@
  * FORMAT   Numbers big-endian. Varints carry 7 bits per byte, lowest first, bit 7 set on all but the last.
  * FAILURE  Sticky, see the header. A failed reader also gives up its rest (at = end), so a loop that asks
  *          "is there more?" ends.
- * LIMITS   5 bytes for a 32-bit varint, 10 for a 64-bit one.
+ * LIMITS   A varint has at most 5 bytes.
  */
 #include "protocol/wire.h"
 
@@ -47,15 +47,15 @@ struct uuid wire_uuid(struct wire_reader *r)
     return u;
 }
 
-/* Seven bits at a time, until a byte without the mark; `bits` is the width of the type. */
-static uint64_t uvarint_of(struct wire_reader *r, int bits)
+/* Seven bits at a time, until a byte without the continuation bit. */
+uint32_t wire_uvarint_long(struct wire_reader *r)
 {
-    uint64_t v = 0;
+    uint32_t v = 0;
 
-    for (int shift = 0; shift < bits; shift += VARINT_BITS) {
+    for (int shift = 0; shift < 32; shift += VARINT_BITS) {
         uint8_t b = wire_u8(r);
-        uint64_t part = b & VARINT_MASK;
-        if (bits - shift < VARINT_BITS && part >> (bits - shift) != 0) {
+        uint32_t part = b & VARINT_MASK;
+        if (32 - shift < VARINT_BITS && part >> (32 - shift) != 0) {
             break;
         }
         v |= part << shift;
@@ -65,17 +65,6 @@ static uint64_t uvarint_of(struct wire_reader *r, int bits)
     }
     wire_fail(r, ERR_MALFORMED);
     return 0;
-}
-
-uint32_t wire_uvarint_long(struct wire_reader *r)
-{
-    return (uint32_t)uvarint_of(r, 32);
-}
-
-int64_t wire_varlong(struct wire_reader *r)
-{
-    uint64_t v = uvarint_of(r, 64);
-    return (int64_t)((v >> 1) ^ (0 - (v & 1)));
 }
 
 void wire_put_f64(struct wire_writer *w, double v)
@@ -98,36 +87,11 @@ void wire_put_bytes(struct wire_writer *w, struct bytes b)
     }
 }
 
-static void put_uvarint(struct wire_writer *w, uint64_t v)
+void wire_put_uvarint(struct wire_writer *w, uint32_t v)
 {
     while (v >= VARINT_MORE) {
         wire_put_u8(w, (uint8_t)(v | VARINT_MORE));
         v >>= VARINT_BITS;
     }
     wire_put_u8(w, (uint8_t)v);
-}
-
-void wire_put_uvarint(struct wire_writer *w, uint32_t v)
-{
-    put_uvarint(w, v);
-}
-
-void wire_put_varint(struct wire_writer *w, int32_t v)
-{
-    put_uvarint(w, ((uint32_t)v << 1) ^ (uint32_t)(v >> 31));
-}
-
-static uint64_t zigzag(int64_t v)
-{
-    return ((uint64_t)v << 1) ^ (uint64_t)(v >> 63);
-}
-
-void wire_put_varlong(struct wire_writer *w, int64_t v)
-{
-    put_uvarint(w, zigzag(v));
-}
-
-size_t wire_varlong_bytes(int64_t v)
-{
-    return (size_t)(70 - __builtin_clzll(zigzag(v) | 1)) / VARINT_BITS;
 }

@@ -5,9 +5,8 @@
  *          `end`, whatever the bytes say.
  * WRITER   Writes into memory whose size the caller worked out before (message_size, wire_*_bytes): running
  *          over its end is a bug of ours and asserts.
- * NUMBERS  Big-endian, as Kafka sends them. `uvarint` is 7 bits per byte, low bits first; `varint` and
- *          `varlong` are the same over the zigzag form (0, -1, 1, -2 …), 32 and 64 bits wide. An encoding that
- *          is longer than its type can need, or whose value does not fit, is ERR_MALFORMED.
+ * NUMBERS  Big-endian, as Kafka sends them. `uvarint` is 7 bits per byte, low bits first. One that is longer than
+ *          5 bytes, or whose value does not fit into 32 bits, is ERR_MALFORMED.
  */
 #pragma once
 
@@ -145,9 +144,8 @@ static inline int64_t wire_i64(struct wire_reader *r)
 double wire_f64(struct wire_reader *r);
 struct uuid wire_uuid(struct wire_reader *r);
 
-/* The parts of the three below for encodings of more than one byte. */
+/* The slow path of wire_uvarint(), for encodings of more than one byte. */
 uint32_t wire_uvarint_long(struct wire_reader *r);
-int64_t wire_varlong(struct wire_reader *r);
 
 static inline uint32_t wire_uvarint(struct wire_reader *r)
 {
@@ -155,12 +153,6 @@ static inline uint32_t wire_uvarint(struct wire_reader *r)
         return *r->at++;
     }
     return wire_uvarint_long(r);
-}
-
-static inline int32_t wire_varint(struct wire_reader *r)
-{
-    uint32_t v = wire_uvarint(r);
-    return (int32_t)((v >> 1) ^ (0U - (v & 1U)));
 }
 
 /* ---- writing ---- */
@@ -219,18 +211,9 @@ void wire_put_uuid(struct wire_writer *w, struct uuid v);
 /* The bytes themselves, without a length. Null writes nothing. */
 void wire_put_bytes(struct wire_writer *w, struct bytes b);
 void wire_put_uvarint(struct wire_writer *w, uint32_t v);
-void wire_put_varint(struct wire_writer *w, int32_t v);
-void wire_put_varlong(struct wire_writer *w, int64_t v);
 
-/* How many bytes those three take. */
+/* How many bytes wire_put_uvarint() writes. */
 static inline size_t wire_uvarint_bytes(uint32_t v)
 {
     return (size_t)(38 - __builtin_clz(v | 1)) / 7;
 }
-
-static inline size_t wire_varint_bytes(int32_t v)
-{
-    return wire_uvarint_bytes(((uint32_t)v << 1) ^ (uint32_t)(v >> 31));
-}
-
-size_t wire_varlong_bytes(int64_t v);

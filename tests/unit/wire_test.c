@@ -72,58 +72,16 @@ TEST(a_varint_has_the_published_bytes)
     }
 }
 
-static void check_signed(int64_t v)
-{
-    uint8_t at[ROOM];
-    struct wire_writer w = wire_writer_of(at, sizeof(at));
-
-    wire_put_varlong(&w, v);
-    size_t len = (size_t)(w.at - at);
-    CHECK_EQ(wire_varlong_bytes(v), len);
-    struct wire_reader r = wire_reader_of((struct bytes){at, len});
-    CHECK_EQ(wire_varlong(&r), v);
-    CHECK_EQ(wire_left(&r), 0);
-    if (v < INT32_MIN || v > INT32_MAX) {
-        return;
-    }
-    w = wire_writer_of(at, sizeof(at));
-    wire_put_varint(&w, (int32_t)v);
-    CHECK_EQ((size_t)(w.at - at), len);
-    CHECK_EQ(wire_varint_bytes((int32_t)v), len);
-    r = wire_reader_of((struct bytes){at, len});
-    CHECK_EQ(wire_varint(&r), v);
-}
-
-TEST(a_signed_varint_comes_back_around_every_power_of_two)
-{
-    for (int bit = 0; bit < 63; bit++) {
-        int64_t power = INT64_C(1) << bit;
-        for (int64_t near = -2; near <= 2; near++) {
-            check_signed(power + near);
-            check_signed(-power + near);
-        }
-    }
-    check_signed(INT64_MIN);
-    check_signed(INT64_MAX);
-    check_signed(INT32_MIN);
-    check_signed(INT32_MAX);
-}
-
 TEST(a_varint_that_does_not_fit_its_type_is_refused)
 {
     static const uint8_t too_big[] = {0xff, 0xff, 0xff, 0xff, 0x1f};
     static const uint8_t too_long[] = {0x80, 0x80, 0x80, 0x80, 0x80, 0x00};
-    static const uint8_t long_too_big[] = {0xff, 0xff, 0xff, 0xff, 0xff,
-                                           0xff, 0xff, 0xff, 0xff, 0x03};
     struct wire_reader r = wire_reader_of((struct bytes){too_big, sizeof(too_big)});
 
     CHECK_EQ(wire_uvarint(&r), 0);
     CHECK_ERR(r.err, ERR_MALFORMED);
     r = wire_reader_of((struct bytes){too_long, sizeof(too_long)});
-    CHECK_EQ(wire_varint(&r), 0);
-    CHECK_ERR(r.err, ERR_MALFORMED);
-    r = wire_reader_of((struct bytes){long_too_big, sizeof(long_too_big)});
-    CHECK_EQ(wire_varlong(&r), 0);
+    CHECK_EQ(wire_uvarint(&r), 0);
     CHECK_ERR(r.err, ERR_MALFORMED);
 }
 
