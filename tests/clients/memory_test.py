@@ -4,13 +4,12 @@ as many that read everything again and again. With less than it needs it does no
 that it could not hold are refused; it says what to set."""
 import os
 import pathlib
-import signal
 import sys
 import threading
 import time
 
 from ask import Client, Refused, patiently
-from node import WEIR, Node, Tests, run
+from node import RELEASE, WEIR, Node, Tests, run
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "oracle"))
 from batch import batch, record
@@ -19,7 +18,6 @@ MIB = 1 << 20
 LEAST_MIB = 48
 PARTITIONS, WRITERS, READERS = 8, 40, 20
 LOAD_S = 6
-SANITIZED_KB = 1 << 30  # a sanitizer reserves address space by the terabyte, and its memory says nothing of ours
 
 
 def status_of(process, key):
@@ -61,7 +59,7 @@ def hold(client, partitions):
 
 
 def load_stays_below(mib, cores, batch_bytes, held):
-    with Node(f"weir.memory.limit.bytes={mib * MIB}", f"weir.cores={cores}") as node:
+    with Node(f"weir.memory.limit.bytes={mib * MIB}", f"weir.cores={cores}", program=RELEASE) as node:
         with Client(node.at) as client:
             client.create("t", PARTITIONS)
             hold(client, held)
@@ -125,14 +123,8 @@ def main():
     tests.test(too_little_is_refused)
     tests.test(more_partitions_than_fit_are_refused)
     tests.test(more_groups_than_fit_are_refused)
-    with Node() as node:
-        sanitized = status_of(node.process, "VmSize") > SANITIZED_KB
-        node.end(signal.SIGTERM)
-    if sanitized:
-        tests.skip("load stays below", "a build with sanitizers; WEIR=build/release/weir tests it")
-    else:
-        for mib, cores, batch_bytes, held in (LEAST_MIB, 1, 15000, 0), (LEAST_MIB, 1, 900000, 700), (128, 2, 90000, 7000):
-            tests.test(load_stays_below, mib, cores, batch_bytes, held)
+    for mib, cores, batch_bytes, held in (LEAST_MIB, 1, 15000, 0), (LEAST_MIB, 1, 900000, 700), (128, 2, 90000, 7000):
+        tests.test(load_stays_below, mib, cores, batch_bytes, held)
     tests.end()
 
 

@@ -17,6 +17,8 @@ import sys
 import tempfile
 
 WEIR = os.path.abspath(os.environ.get("WEIR", "build/debug/weir"))
+# The build without sanitizers, for tests of memory use.
+RELEASE = os.path.abspath(os.path.join(os.environ.get("WEIR_BUILD", "build"), "release", "weir"))
 SETTINGS = tuple(os.environ.get("WEIR_TEST_SETTINGS", "").split())
 READY = re.compile(r"ready in (\d+) ms  kafka (\S+):(\d+)  data (.*)")
 WAIT_S = 60
@@ -36,10 +38,11 @@ def free_port():
 
 
 class Node:
-    def __init__(self, *settings, descriptors=None):
+    def __init__(self, *settings, descriptors=None, program=WEIR):
         """descriptors: how many the broker may have open, as `ulimit -n` says."""
         self.settings = SETTINGS + settings
         self.before = ["prlimit", f"--nofile={descriptors}:{descriptors}"] if descriptors else []
+        self.program = program
         self.data = tempfile.mkdtemp(prefix="weir-test-")
         self.port = free_port()
         self.at = f"127.0.0.1:{self.port}"
@@ -52,7 +55,7 @@ class Node:
         self.settings = (*(s for s in self.settings if not s.startswith(key)), setting)
 
     def start(self):
-        command = [*self.before, WEIR, "broker", "--set", f"listeners=PLAINTEXT://{self.at}",
+        command = [*self.before, self.program, "broker", "--set", f"listeners=PLAINTEXT://{self.at}",
                    "--set", f"log.dirs={self.data}/data"]
         for setting in self.settings:
             command += ["--set", setting]
