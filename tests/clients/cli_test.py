@@ -547,7 +547,7 @@ def positions_are_understood(node):
 
 def an_offset_that_is_not_there_says_what_is(node):
     err = weir(node, "consume", "places", "--from", "1000", "-p", "0", expect=REFUSED)[1]
-    assert "places[0]: offset 1000 is not there, the log goes from 0 to 10" in err and "--from 10" in err, err
+    assert "places[0]: offset 1000 is out of range: the log goes from 0 to 10" in err and "--from 10" in err, err
     assert "it has 0 to 1" in weir(node, "consume", "places", "-p", "2", "-e", expect=NOT_FOUND)[1]
 
 

@@ -77,7 +77,7 @@ static void pattern(struct bytes text)
     FILE *f = open_memstream(&shown, &len);
     ASSERT(f != NULL);
     arena_init(&arena, ARENA_BYTES);
-    enum err e = record_pattern_print(f, &arena, text, &r);
+    enum err e = record_pattern_print(f, &arena, text, &r, BYTES_NULL);
     ASSERT(e == OK);
     arena_deinit(&arena);
     (void)fclose(f);

@@ -23,7 +23,7 @@ static struct bytes printed(struct arena *arena, const char *pattern)
 
     CHECK(to != NULL && at != NULL);
     CHECK_OK(record_pattern_check(bytes_of(pattern)));
-    CHECK_OK(record_pattern_print(to, arena, bytes_of(pattern), &r));
+    CHECK_OK(record_pattern_print(to, arena, bytes_of(pattern), &r, BYTES_NULL));
     rewind(to);
     size_t len = fread(at, 1, TEXT_BYTES, to);
     (void)fclose(to);

@@ -7,11 +7,11 @@
  */
 #include "tools/admin/group_plan.h"
 
-#include "schema/find_coordinator.h"
 #include "schema/offset_commit.h"
 #include "schema/offset_delete.h"
+#include "tools/client/group_session.h"
 
-enum { OFFSET_COMMIT_LAST = 9, FIND_MANY_FIRST = 4, ROOM_FIRST = 64 };
+enum { OFFSET_COMMIT_LAST = 9, ROOM_FIRST = 64 };
 
 enum err group_plan_add(struct arena *arena, struct group_plan *p, const struct group_move *m)
 {
@@ -38,47 +38,9 @@ static bool passes(enum kafka_error e)
     return e != KAFKA_NONE && kafka_error_info(e)->retriable;
 }
 
-static enum err ask_coordinator(struct cli *c, struct bytes group, int32_t *out,
-                                enum kafka_error *error)
-{
-    struct find_coordinator_request rq;
-    struct find_coordinator_response rs;
-    struct client_call call = {
-        .broker = CLIENT_ANY_BROKER, .api = API_FIND_COORDINATOR, .request = &rq, .response = &rs};
-    bool many =
-        client_version(c->client, CLIENT_ANY_BROKER, API_FIND_COORDINATOR) >= FIND_MANY_FIRST;
-
-    find_coordinator_request_init(&rq);
-    if (many) {
-        rq.coordinator_keys = string_array_new(c->arena, 1);
-        if (rq.coordinator_keys.len == 1) {
-            rq.coordinator_keys.at[0] = group;
-        }
-    } else {
-        rq.key = group;
-    }
-    TRY(client_do(c->client, &call, c->arena));
-    if (many && rs.coordinators.len != 1) {
-        return fail(ERR_MALFORMED, "the answer names %d coordinators", rs.coordinators.len);
-    }
-    *error = many ? rs.coordinators.at[0].error_code : rs.error_code;
-    *out = many ? rs.coordinators.at[0].node_id : rs.node_id;
-    return OK;
-}
-
 enum err group_find_coordinator(struct cli *c, struct bytes group, int32_t *out)
 {
-    struct client_retry retry = {0};
-    enum kafka_error error = KAFKA_NONE;
-    enum err e;
-
-    do {
-        e = ask_coordinator(c, group, out, &error);
-    } while ((e == ERR_CLOSED || (e == OK && passes(error))) && client_retry(c->client, &retry));
-    if (e == OK && error != KAFKA_NONE) {
-        return fail(ERR_UNSUPPORTED, "no coordinator: %s", kafka_error_info(error)->name);
-    }
-    return e;
+    return group_coordinator(c->client, c->arena, group, out);
 }
 
 /* ---- committing ---- */

@@ -97,30 +97,18 @@ struct chosen {
     struct bytes one;                /* only this one; null: by arguments */
 };
 
-static const char *cstr(struct arena *arena, struct bytes text)
-{
-    struct bytes copy = arena_format(arena, "%.*s%c", BYTES_ARG(text), 0);
-
-    return copy.at == NULL ? "" : (const char *)copy.at;
-}
-
-static bool is_glob(struct bytes text)
-{
-    return bytes_find(text, '*') >= 0 || bytes_find(text, '?') >= 0 || bytes_find(text, '[') >= 0;
-}
-
 static bool is_chosen(struct cli *c, struct chosen *by, struct bytes group)
 {
     if (by->one.at != NULL) {
         return bytes_equal(by->one, group);
     }
     bool yes = c->argument_count == 0 && by->regex_count == 0;
-    const char *name = yes ? "" : cstr(c->arena, group);
+    const char *name = yes ? "" : cli_cstr(c->arena, group);
 
     for (int i = 0; i < c->argument_count; i++) {
         if (by->exact[i] ? bytes_equal(c->arguments[i], group)
-                         : is_glob(c->arguments[i]) &&
-                               fnmatch(cstr(c->arena, c->arguments[i]), name, 0) == 0) {
+                         : cli_is_glob(c->arguments[i]) &&
+                               fnmatch(cli_cstr(c->arena, c->arguments[i]), name, 0) == 0) {
             by->matched[i] = yes = true;
         }
     }
@@ -142,7 +130,7 @@ static int chosen_init(struct cli *c, struct bytes one, struct chosen *out)
     out->regexes = ARENA_ARRAY(c->arena, regex_t, count);
     for (int i = 0; i < count && out->regexes != NULL; i++) {
         (void)cli_value_at(c, CLI_OPT_REGEX, i, &text);
-        if (regcomp(&out->regexes[i], cstr(c->arena, text), REG_EXTENDED | REG_NOSUB) != 0) {
+        if (regcomp(&out->regexes[i], cli_cstr(c->arena, text), REG_EXTENDED | REG_NOSUB) != 0) {
             return cli_fail(c, CLI_USAGE, "-r %.*s: not a regular expression", BYTES_ARG(text));
         }
         out->regex_count++;
@@ -176,7 +164,7 @@ static int count_missing(struct cli *c, const struct chosen *by, const struct gr
         tell_missing(c, by->one, parts);
     }
     for (int i = 0; by->one.at == NULL && i < c->argument_count; i++) {
-        if (!by->matched[i] && !is_glob(c->arguments[i])) {
+        if (!by->matched[i] && !cli_is_glob(c->arguments[i])) {
             missing++;
             tell_missing(c, c->arguments[i], parts);
         }

@@ -11,6 +11,7 @@
 #include "base/env_linux.h"
 #include "tools/admin/nodes.h"
 #include "tools/cli/cli_position.h"
+#include "tools/cli/partition_list.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -411,6 +412,31 @@ bool cli_duration(const struct cli *c, enum cli_option o, int64_t otherwise, int
     (void)cli_fail(c, CLI_USAGE, "%s %.*s: a time is needed, as 500ms, 2s, 5m, 12h or 30d",
                    cli_options[o].names[0], BYTES_ARG(value));
     return false;
+}
+
+int cli_partitions(const struct cli *c, struct partition_list *out)
+{
+    struct bytes text;
+
+    *out = (struct partition_list){0};
+    for (int n = 0; cli_value_at(c, CLI_OPT_PARTITIONS, n, &text); n++) {
+        if (partition_list_add(out, text) != OK) {
+            return cli_fail(c, CLI_USAGE, "-p %.*s: %s", BYTES_ARG(text), err_reason());
+        }
+    }
+    return CLI_OK;
+}
+
+bool cli_is_glob(struct bytes text)
+{
+    return bytes_find(text, '*') >= 0 || bytes_find(text, '?') >= 0 || bytes_find(text, '[') >= 0;
+}
+
+const char *cli_cstr(struct arena *arena, struct bytes text)
+{
+    struct bytes copy = arena_format(arena, "%.*s%c", BYTES_ARG(text), 0);
+
+    return copy.at == NULL ? "" : (const char *)copy.at;
 }
 
 int cli_confirm(const struct cli *c, const char *what)

@@ -97,6 +97,14 @@ bool cli_number(const struct cli *c, enum cli_option o, int64_t otherwise, int64
 /* The same for a span of time, in milliseconds: "500ms", "2s", "30d"; a plain number is seconds. */
 bool cli_duration(const struct cli *c, enum cli_option o, int64_t otherwise, int64_t *out);
 
+struct partition_list;
+/* All -p options as one list, which is empty without any. Prints what is wrong and returns the exit code. */
+int cli_partitions(const struct cli *c, struct partition_list *out);
+/* Does an argument contain *, ? or [ ? */
+bool cli_is_glob(struct bytes text);
+/* A NUL-terminated copy; "" when the arena is exhausted. */
+const char *cli_cstr(struct arena *arena, struct bytes text);
+
 /* The addresses to begin with: -b, WEIR_BOOTSTRAP or localhost:9092. */
 struct bytes cli_bootstrap(const struct cli *c);
 /* Connects to one of them; on failure prints what to do and returns the code. */

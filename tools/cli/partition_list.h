@@ -3,7 +3,7 @@
 
 #include "base/bytes.h"
 
-enum { PARTITION_RANGES_MAX = 64 };
+enum { PARTITION_RANGES_MAX = 1024 };
 
 struct partition_list {
     struct {

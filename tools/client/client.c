@@ -141,7 +141,8 @@ static enum err receive_frame(struct client *c, struct client_connection *conn,
 static enum err exchange(struct client *c, struct client_connection *conn,
                          const struct api_info *api, struct client_call *call, struct arena *arena)
 {
-    uint64_t deadline_us = env_now_us(c->env) + (uint64_t)c->options.timeout_ms * US_PER_MS;
+    uint64_t deadline_us =
+        env_now_us(c->env) + (uint64_t)(c->options.timeout_ms + call->wait_ms) * US_PER_MS;
     struct frame_request rq = {.api = api,
                                .key = api->key,
                                .version = call->version,
@@ -285,6 +286,11 @@ struct env_poller *client_poller(struct client *c)
 int64_t client_timeout_ms(const struct client *c)
 {
     return c->options.timeout_ms;
+}
+
+void client_ignore_stop(struct client *c)
+{
+    c->options.is_stopped = NULL;
 }
 
 bool client_retry(struct client *c, struct client_retry *r)
@@ -491,6 +497,9 @@ static enum err parse_address(struct bytes text, struct env_endpoint *out)
     struct bytes host = bytes_slice(text, 0, colon);
     if (host.len >= 2 && host.at[0] == '[' && host.at[host.len - 1] == ']') {
         host = bytes_slice(host, 1, host.len - 2);
+    }
+    if (colon == 0 && text.len > 0) {
+        host = BYTES("localhost"); /* ":9092" */
     }
     if (host.len == 0 || port <= 0 || port > UINT16_MAX) {
         return fail(ERR_USAGE, "'%.*s' is not host:port", BYTES_ARG(text));

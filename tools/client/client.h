@@ -34,6 +34,9 @@ void client_free(struct client *c);
 struct env_poller *client_poller(struct client *c);
 int64_t client_timeout_ms(const struct client *c);
 
+/* From now on is_stopped no longer interrupts calls: for the last requests after Ctrl-C. */
+void client_ignore_stop(struct client *c);
+
 /* For doing again what failed in passing: zero it at the beginning and after each success. */
 struct client_retry {
     uint64_t deadline_us; /* of the first failure, and the time-out */
@@ -58,6 +61,7 @@ struct client_call {
     const void *request;
     void *response;   /* strings point into the arena */
     int16_t version;  /* out: what was spoken; fill fields by it only through `ignorable` rules */
+    int32_t wait_ms;  /* how long the broker may hold the request; added to the timeout */
     bool no_response; /* Produce with acks=0 */
 };
 

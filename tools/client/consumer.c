@@ -14,6 +14,7 @@
 #include "protocol/compression.h"
 #include "protocol/record_batch.h"
 #include "schema/fetch.h"
+#include "tools/client/aborted.h"
 
 enum {
     FETCH_BYTES_MAX = 16 << 20,
@@ -28,9 +29,11 @@ struct consumer {
     struct compression *compression;
     struct buf unpacked; /* of a batch */
     struct client_retry retry;
-    int32_t turn;   /* partition whose leader is asked next */
-    bool handed;    /* a record since the last fetch */
-    bool unsettled; /* a partition must be asked again after fresh metadata */
+    int32_t wait_ms; /* topic_reader_set_wait(); 0: not set */
+    int32_t leader;  /* that was asked last in this round; -1: none yet */
+    int32_t turn;    /* partition that comes first in the next request */
+    bool handed;     /* a record since the last fetch */
+    bool unsettled;  /* a partition must be asked again after fresh metadata */
     struct consumer_refusal refusal;
 
     /* the cursor */
@@ -38,6 +41,7 @@ struct consumer {
     int32_t topic_at, partition_at; /* next of the response */
     struct consumer_partition *now; /* whose batches are walked; NULL: none */
     struct bytes batches;           /* not yet walked */
+    struct aborted_filter aborted;
     bool in_batch;
     struct batch batch;
     struct record_reader records;
@@ -97,7 +101,8 @@ static enum err fetch(struct consumer *c, int32_t leader)
 
     arena_reset(&c->arena);
     fetch_request_init(&rq);
-    rq.max_wait_ms = c->options.wait_ms > 0 ? c->options.wait_ms : CONSUMER_WAIT_MS;
+    rq.max_wait_ms = c->wait_ms > 0 ? c->wait_ms : CONSUMER_WAIT_MS;
+    rq.isolation_level = c->options.read_committed;
     rq.min_bytes = 1;
     rq.max_bytes = FETCH_BYTES_MAX;
     rq.topics = topics_of(c, leader, has_id ? version : MIN(version, VERSION_WITH_ID - 1));
@@ -107,6 +112,14 @@ static enum err fetch(struct consumer *c, int32_t leader)
     return c->response.error_code == KAFKA_NONE
                ? OK
                : fail(ERR_UNSUPPORTED, "fetch: %s", kafka_error_info(c->response.error_code)->name);
+}
+
+static void drop_response(struct consumer *c)
+{
+    arena_reset(&c->arena);
+    fetch_response_init(&c->response);
+    c->topic_at = c->partition_at = 0;
+    c->now = NULL;
 }
 
 static void refresh(struct consumer *c)
@@ -119,9 +132,7 @@ static void refresh(struct consumer *c)
         struct consumer_partition *p = &c->options.partitions[i];
         p->leader = client_leader(&m, c->options.topic, p->index);
     }
-    fetch_response_init(&c->response);
-    c->topic_at = c->partition_at = 0;
-    c->now = NULL;
+    drop_response(c);
 }
 
 /* Waits and asks who leads. `e` when the time is over. */
@@ -145,12 +156,23 @@ static bool lacks_leader(const struct consumer *c)
     return false;
 }
 
-/* The next leader that has something to read. */
+/* The lowest leader id above `after` that has something to read; -1: none. */
+static int32_t next_leader(const struct consumer *c, int32_t after)
+{
+    int32_t found = -1;
+
+    for (int32_t i = 0; i < c->options.partition_count; i++) {
+        const struct consumer_partition *p = &c->options.partitions[i];
+        if (!is_done(p) && p->leader > after && (found < 0 || p->leader < found)) {
+            found = p->leader;
+        }
+    }
+    return found;
+}
+
+/* Fetches from the next leader. ERR_AGAIN: a round over all leaders has ended, or a retry is under way. */
 static enum err ask(struct consumer *c)
 {
-    int32_t count = c->options.partition_count;
-    bool waits = false;
-
     if (lacks_leader(c)) {
         refresh(c);
     }
@@ -158,17 +180,17 @@ static enum err ask(struct consumer *c)
         c->unsettled = false;
         return retry(c, refused(c));
     }
-    for (int32_t i = 0; i < count; i++) {
-        c->turn = (c->turn + 1) % count;
-        const struct consumer_partition *p = &c->options.partitions[c->turn];
-        waits = waits || !is_done(p);
-        if (is_done(p) || p->leader < 0) {
-            continue;
-        }
-        enum err e = fetch(c, p->leader);
-        return e == ERR_CLOSED || e == ERR_NOT_FOUND ? retry(c, e) : e;
+    if (next_leader(c, -1) < 0) {
+        return lacks_leader(c) ? retry(c, fail(ERR_CLOSED, "no partition has a leader"))
+                               : ERR_NOT_FOUND;
     }
-    return waits ? retry(c, fail(ERR_CLOSED, "no partition has a leader")) : ERR_NOT_FOUND;
+    c->leader = next_leader(c, c->leader);
+    if (c->leader < 0) {
+        c->turn = (c->turn + 1) % c->options.partition_count;
+        return ERR_AGAIN;
+    }
+    enum err e = fetch(c, c->leader);
+    return e == ERR_CLOSED || e == ERR_NOT_FOUND ? retry(c, e) : e;
 }
 
 /* ---- the answer of one partition ---- */
@@ -194,6 +216,7 @@ static enum err take_partition(struct consumer *c, const struct fetch_response_p
         c->retry = (struct client_retry){0};
         c->now = p;
         c->batches = rs->records;
+        aborted_filter_init(&c->aborted, rs->aborted_transactions);
         c->in_batch = false;
         return OK;
     }
@@ -253,20 +276,23 @@ static enum err open_batch(struct consumer *c)
 /* The next batch with records for clients. ERR_NOT_FOUND: the partition has no more of them here. */
 static enum err next_batch(struct consumer *c)
 {
-    for (;;) {
+    while (!is_done(c->now)) {
         enum err e = batch_next(&c->batches, &c->batch);
         if (e == ERR_AGAIN) {
-            return ERR_NOT_FOUND; /* cut off: it comes again */
+            break; /* incomplete: the next fetch returns it again */
         }
         TRY(e);
-        if (batch_next_offset(&c->batch.header) <= c->now->at) {
+        const struct batch_header *h = &c->batch.header;
+        bool aborted = c->options.read_committed && aborted_filter_drops(&c->aborted, h);
+        if (batch_next_offset(h) <= c->now->at) {
             continue;
         }
-        if (!batch_is_control(&c->batch.header)) {
+        if (!batch_is_control(h) && !aborted) {
             return open_batch(c);
         }
-        c->now->at = batch_next_offset(&c->batch.header);
+        c->now->at = batch_next_offset(h);
     }
+    return ERR_NOT_FOUND;
 }
 
 static void leave_batch(struct consumer *c)
@@ -316,8 +342,6 @@ static enum err next_record(struct consumer *c, struct consumed *out)
 
 enum err topic_reader_next(struct consumer *c, struct consumed *out)
 {
-    bool waited = false;
-
     for (;;) {
         enum err e = next_partition(c);
         if (e == OK) {
@@ -331,13 +355,19 @@ enum err topic_reader_next(struct consumer *c, struct consumed *out)
             c->now = NULL;
             continue;
         }
-        if (c->handed || (waited && c->options.wait_ms > 0)) {
+        drop_response(c);
+        if (c->handed) {
             c->handed = false;
             return ERR_AGAIN;
         }
         TRY(ask(c));
-        waited = true;
     }
+}
+
+void topic_reader_set_wait(struct consumer *c, int32_t ms)
+{
+    ASSERT(ms > 0);
+    c->wait_ms = ms;
 }
 
 const struct consumer_refusal *topic_reader_refused(const struct consumer *c)
@@ -356,6 +386,7 @@ enum err topic_reader_new(const struct consumer_options *options, struct consume
         return fail(ERR_NOMEM, "no memory for a consumer");
     }
     c->options = *options;
+    c->leader = -1;
     arena_init(&c->arena, 2 * CLIENT_RESPONSE_BYTES_MAX);
     buf_init(&c->unpacked, UNPACKED_BYTES_MAX);
     fetch_response_init(&c->response);

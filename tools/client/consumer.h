@@ -36,8 +36,7 @@ struct consumer_options {
     struct uuid topic_id; /* zero: unknown */
     struct consumer_partition *partitions;
     int32_t partition_count;
-    /* Where others are read meanwhile: ERR_AGAIN also when nothing came for so long. 0: wait until something does. */
-    int32_t wait_ms;
+    bool read_committed; /* skip aborted transactions, and do not read past an open one */
 };
 
 struct consumer;
@@ -46,9 +45,12 @@ struct consumer;
 enum err topic_reader_new(const struct consumer_options *options, struct consumer **out);
 void topic_reader_free(struct consumer *c);
 
-/* The views are valid until the next call. ERR_NOT_FOUND: every partition has reached its `to`. ERR_AGAIN: the
- * next call will wait; a good moment to write out what came so far. ERR_CLOSED and others as client_do(). ERR_CORRUPT: a batch that does not verify.
- * ERR_USAGE: the broker refused a partition: topic_reader_refused() tells. */
+/* How long each leader may wait for records from now on, instead of CONSUMER_WAIT_MS. More than 0. */
+void topic_reader_set_wait(struct consumer *c, int32_t ms);
+
+/* The views are valid until the next call. ERR_NOT_FOUND: every partition has reached its `to`. ERR_AGAIN: a response
+ * has been used up, or no leader had a record; a good moment to flush output. ERR_CORRUPT: a batch fails its checksum.
+ * ERR_USAGE: the broker refused a partition, see topic_reader_refused(). Others as client_do(). */
 enum err topic_reader_next(struct consumer *c, struct consumed *out);
 
 struct consumer_refusal {

@@ -40,6 +40,7 @@ struct produce {
     struct producer *producer;
     struct arena line; /* of the record at hand */
     bool json;
+    bool tombstones;          /* --tombstone: an empty value is null */
     struct record_form *form; /* --input '%k %v'; NULL: none */
     int32_t partition;        /* -1: not said */
     struct bytes key;
@@ -113,6 +114,7 @@ static int take_options(struct produce *p, struct producer_options *o)
 
     p->json = bytes_equal(input, BYTES("jsonl"));
     p->key = cli_value(p->cli, CLI_OPT_KEY);
+    p->tombstones = cli_has(p->cli, CLI_OPT_TOMBSTONE);
     if (bytes_find(input, '%') >= 0) {
         if (record_form_new(p->cli->arena, input, &p->form) != OK) {
             return cli_fail(p->cli, CLI_USAGE, "--input %.*s: %s", BYTES_ARG(input), err_reason());
@@ -125,6 +127,12 @@ static int take_options(struct produce *p, struct producer_options *o)
     if (codec.at != NULL && codec_of_name(codec, &o->codec) != OK) {
         return cli_fail(p->cli, CLI_USAGE, "-z %.*s: none, gzip, snappy, lz4 or zstd",
                         BYTES_ARG(codec));
+    }
+    for (int i = 1; p->tombstones && input.at == NULL && i < p->cli->argument_count; i++) {
+        if (p->cli->arguments[i].len > 0) {
+            return cli_fail(p->cli, CLI_USAGE,
+                            "a tombstone has no value: name its key with -k KEY");
+        }
     }
     int exit = take_acks(p->cli, &o->acks);
     exit = exit == CLI_OK ? take_partition(p) : exit;
@@ -171,7 +179,9 @@ static enum err add(struct produce *p, struct bytes text)
     struct record_json json = {.partition = -1,
                                .timestamp_ms = -1,
                                .key = p->key,
-                               .value = text,
+                               .value = p->tombstones && p->form != NULL
+                                            ? BYTES_NULL
+                                            : text, /* if the pattern has no %v */
                                .headers = p->headers,
                                .header_count = p->header_count};
 
@@ -186,13 +196,13 @@ static enum err add(struct produce *p, struct bytes text)
         }
         check_time(p, json.timestamp_ms);
     }
-    struct producer_record r = {.timestamp_ms = json.timestamp_ms >= 0 ? json.timestamp_ms
-                                                                       : env_wall_ms(p->cli->env),
-                                .key = json.key,
-                                .value = json.value,
-                                .headers = json.headers,
-                                .header_count = json.header_count,
-                                .partition = partition_of(p, &json)};
+    struct producer_record r = {
+        .timestamp_ms = json.timestamp_ms >= 0 ? json.timestamp_ms : env_wall_ms(p->cli->env),
+        .key = json.key,
+        .value = p->tombstones && json.value.len == 0 ? BYTES_NULL : json.value,
+        .headers = json.headers,
+        .header_count = json.header_count,
+        .partition = partition_of(p, &json)};
     enum err e = producer_add(p->producer, &r);
 
     if (e == ERR_USAGE && json.partition >= 0 && !cli_has(p->cli, CLI_OPT_PARTITIONS)) {
@@ -235,12 +245,19 @@ static void show_progress(struct produce *p)
     }
 }
 
+/* `-k KEY --tombstone` describes a whole record, so no input is needed. */
+static bool reads_input(const struct produce *p)
+{
+    return p->cli->argument_count == 1 &&
+           (!p->tombstones || p->key.at == NULL || cli_has(p->cli, CLI_OPT_INPUT));
+}
+
 static enum err flush(struct produce *p)
 {
     bool any = producer_has_pending(p->producer);
     enum err e = producer_flush(p->producer);
 
-    if (e == OK && any && p->cli->terminal_in && p->cli->argument_count == 1 &&
+    if (e == OK && any && p->cli->terminal_in && reads_input(p) &&
         producer_outcome(p->producer)->failed == 0) {
         print_newest(p);
     }
@@ -282,6 +299,10 @@ static enum err add_all(struct produce *p)
         }
         return e;
     }
+    if (!reads_input(p)) {
+        p->line_count++;
+        return add(p, BYTES_NULL);
+    }
     TRY(env_linux_on_stop(p->cli->env, client_poller(p->cli->client)));
     TRY(input_new(p->cli->env, client_poller(p->cli->client), &in));
     e = add_input(p, in);
@@ -322,7 +343,7 @@ static int print_table(struct produce *p)
 static int print_end(struct produce *p)
 {
     const struct producer_outcome *o = producer_outcome(p->producer);
-    bool typed = p->cli->terminal_in && p->cli->argument_count == 1; /* told line by line */
+    bool typed = p->cli->terminal_in && reads_input(p); /* told line by line */
 
     if (p->shown_us > 0) {
         (void)fputc('\r', stderr);

@@ -1,7 +1,7 @@
 /* tools/records/record_pattern.c: the little language of -o patterns.
  *
  * WHY      kcat and rpk made people used to it; letters are theirs where they agree.
- * FORMAT   tools/records/record_pattern.h. A null key or value prints nothing, and -1 as its size.
+ * FORMAT   tools/records/record_pattern.h. The size of a null key or value is -1.
  * OWNER    No state: a pattern is walked again for each record.
  */
 #include "tools/records/record_pattern.h"
@@ -202,13 +202,18 @@ static enum err print_letter(FILE *to, struct arena *arena, const struct record_
 }
 
 enum err record_pattern_print(FILE *to, struct arena *arena, struct bytes pattern,
-                              const struct record_json *r)
+                              const struct record_json *r, struct bytes null_text)
 {
     struct record_piece piece;
 
     for (struct bytes rest = pattern; rest.len > 0;) {
         TRY(record_pattern_next(&rest, &piece));
-        TRY(print_letter(to, arena, &piece, r));
+        if ((piece.letter == 'k' && r->key.at == NULL) ||
+            (piece.letter == 'v' && r->value.at == NULL)) {
+            print(to, null_text);
+        } else {
+            TRY(print_letter(to, arena, &piece, r));
+        }
     }
     return OK;
 }

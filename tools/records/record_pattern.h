@@ -23,6 +23,6 @@ struct record_piece {
 enum err record_pattern_next(struct bytes *rest, struct record_piece *out);
 /* ERR_USAGE: the crumb says what is wrong where. */
 enum err record_pattern_check(struct bytes pattern);
-/* A pattern that was checked. ERR_NOMEM. */
+/* The pattern must have been checked. A null key or value is printed as `null_text`. ERR_NOMEM. */
 enum err record_pattern_print(FILE *to, struct arena *arena, struct bytes pattern,
-                              const struct record_json *r);
+                              const struct record_json *r, struct bytes null_text);

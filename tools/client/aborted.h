@@ -1,0 +1,20 @@
+/* tools/client/aborted.h: finds the batches of aborted transactions in a read_committed fetch response.
+ *
+ * The broker sends aborted records like any others, together with a list of (producer id, first offset). A transaction
+ * on that list extends to its producer's next control batch.
+ */
+#pragma once
+
+#include "protocol/record_batch.h"
+#include "schema/fetch.h"
+
+struct aborted_filter {
+    struct fetch_response_aborted_transactions list;
+    int32_t open; /* list[0, open) have begun and not yet ended */
+    int32_t next; /* list[next, len) have not begun */
+};
+
+/* For one partition of one response. Borrows the list and reorders it. */
+void aborted_filter_init(struct aborted_filter *f, struct fetch_response_aborted_transactions list);
+/* Call it for every batch, control batches included, in offset order. True: the batch's records were aborted. */
+bool aborted_filter_drops(struct aborted_filter *f, const struct batch_header *h);

@@ -1,0 +1,49 @@
+/* tools/client/group_session.h: membership in a consumer group: join, heartbeat, commit, leave.
+ *
+ * Uses the classic protocol with eager rebalancing: the caller commits and stops reading before each join. Groups whose
+ * other members use the consumer protocol (KIP-848) accept such a member too.
+ *
+ * Every call follows the coordinator when it moves, until the client's timeout. Errors of all calls:
+ *   ERR_AGAIN   the group is rebalancing or has dropped this member: join again
+ *   ERR_USAGE   the coordinator refused for good; `error` has its code
+ *   others      as client_do()
+ */
+#pragma once
+
+#include "schema/consumer_protocol.h"
+#include "schema/offset_commit.h"
+#include "schema/offset_fetch.h"
+#include "tools/client/client.h"
+
+struct group_session {
+    struct client *client;
+    struct bytes group;     /* borrowed */
+    enum kafka_error error; /* of the last response */
+    /* The results of a join; valid until the next one. */
+    struct consumer_protocol_assignment assignment;
+    struct string_array led_topics; /* if this member leads: the topics of all members */
+    uint64_t led_layout; /* ... and their topics_layout() at the time of the assignment */
+    /* Private. */
+    int32_t coordinator, generation;
+    struct buf member_id;
+    struct arena joined, scratch;
+};
+
+void group_session_init(struct group_session *s, struct client *client, struct bytes group);
+void group_session_deinit(struct group_session *s);
+
+/* Subscribes to the topics and blocks until the rebalance is over, which can take minutes if other members are slow. */
+enum err group_session_join(struct group_session *s, struct string_array topics);
+enum err group_session_heartbeat(struct group_session *s);
+/* The committed offsets of the assigned partitions, in the caller's arena. Waits for pending transactional commits. */
+enum err group_session_offsets(struct group_session *s, struct arena *arena,
+                               struct offset_fetch_response_topics *out);
+/* Offsets of deleted topics are dropped without an error. */
+enum err group_session_commit(struct group_session *s, struct offset_commit_request_topics offsets);
+/* Best effort: otherwise the group notices after the session timeout. */
+void group_session_leave(struct group_session *s);
+
+/* The node id of a group's coordinator; the group need not exist. Retries until the client's timeout. */
+enum err group_coordinator(struct client *c, struct arena *arena, struct bytes group, int32_t *out);
+/* A hash of names, ids and partition counts, in any order. When it changes, the group needs a rebalance. */
+uint64_t topics_layout(const struct metadata_response_topics *topics);

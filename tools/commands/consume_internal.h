@@ -1,0 +1,85 @@
+/* tools/commands/consume_internal.h: the parts of `weir consume`.
+ *
+ *     cmd_consume.c       options and the read loop
+ *     consume_sources.c   which topics and partitions are read, and from which offset
+ *     consume_group.c     --group: rebalances and commits
+ *     consume_print.c     records on standard output
+ *
+ * Functions that return int print their errors and return an exit code.
+ */
+#pragma once
+
+#include "tools/cli/cli.h"
+#include "tools/client/consumer.h"
+#include "tools/client/group_session.h"
+
+#include <regex.h>
+
+/* Partitions of one topic with their reader. Partitions that appear later get a source of their own. */
+struct consume_source {
+    struct consume_source *next;
+    struct bytes topic;
+    struct uuid topic_id;
+    int32_t topic_partitions; /* how many the topic had when this source was opened */
+    struct consumer_partition *partitions;
+    int64_t *committed; /* by index in `partitions`; -1: nothing */
+    int32_t count;
+    struct consumer *reader; /* NULL: finished */
+};
+
+struct consume {
+    struct cli *cli;
+    /* Options. */
+    struct cli_position from, to;
+    bool has_to; /* --to or -e */
+    bool read_committed;
+    int64_t count_max, idle_ms; /* -1: no limit */
+    struct bytes null_text;     /* printed for a null key or value */
+    regex_t *regexes;
+    int regex_count;
+    /* What is read. */
+    struct consume_source *sources, *last_source;
+    struct arena source_arena; /* reset by consume_close_sources() */
+    struct arena scratch;      /* reset at each turn of the read loop */
+    /* --group. */
+    struct group_session *session; /* NULL: no group */
+    uint64_t layout;               /* topics_layout() of the subscription at the last join */
+    /* Output. */
+    struct arena record;
+    int64_t count; /* of records printed */
+    bool explained_null;
+};
+
+/* ---- consume_sources.c ---- */
+
+/* Do the arguments contain a glob, or is there a --regex? */
+bool consume_has_patterns(const struct consume *k);
+/* Current metadata of the selected topics, in k->scratch. With `strict`, topics named in full must exist. */
+int consume_topics(struct consume *k, bool strict, struct metadata_response_topics *out);
+/* Without a group: opens a source for each selected partition that has none, and finishes those of deleted topics.
+ * After the `first` call, new partitions are read from their start. */
+int consume_update_sources(struct consume *k, bool first);
+/* Opens a source for these partitions. `committed` has the offset to start at for each, or -1 for --from. */
+int consume_open_source(struct consume *k, const struct metadata_response_topic *topic,
+                        struct int32_array partitions, const int64_t *committed);
+void consume_finish_source(struct consume_source *s);
+void consume_close_sources(struct consume *k);
+/* After the source's reader returned ERR_USAGE. CLI_OK: the position was moved and reading can continue. */
+int consume_refused(struct consume *k, struct consume_source *s);
+
+/* ---- consume_group.c ---- */
+
+/* Replaces all sources by the partitions that the group assigns. */
+int consume_group_join(struct consume *k);
+/* Commits and sends a heartbeat. Joins again if the group rebalances or, with `check_topics`, if topics have changed;
+ * *rejoined says so. */
+int consume_group_maintain(struct consume *k, bool check_topics, bool *rejoined);
+/* Commits and leaves, also after Ctrl-C. */
+int consume_group_leave(struct consume *k);
+
+/* ---- consume_print.c ---- */
+
+void consume_print_begin(const struct consume *k);
+/* ERR_NOMEM. */
+enum err consume_print(struct consume *k, struct bytes topic, const struct consumed *record);
+void consume_print_end(const struct consume *k);

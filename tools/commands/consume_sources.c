@@ -1,0 +1,390 @@
+/* tools/commands/consume_sources.c: which partitions `weir consume` reads, and from and to which offset.
+ *
+ * FORMAT   When only committed records are read, the "end" of a partition is its last stable offset.
+ * FAILURE  A --from offset outside the log is an error that says what the log contains. Records that retention deletes
+ *          while we read, and a committed offset outside the log, give a warning, and reading continues.
+ */
+#include "tools/commands/consume_internal.h"
+
+#include "tools/admin/cluster.h"
+#include "tools/cli/cli_position.h"
+#include "tools/cli/partition_list.h"
+
+#include <fnmatch.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static int out_of_memory(const struct consume *k)
+{
+    return cli_fail(k->cli, CLI_REFUSED, "out of memory");
+}
+
+/* ---- topics ---- */
+
+bool consume_has_patterns(const struct consume *k)
+{
+    bool found = k->regex_count > 0;
+
+    for (int i = 0; i < k->cli->argument_count; i++) {
+        found = found || cli_is_glob(k->cli->arguments[i]);
+    }
+    return found;
+}
+
+/* Patterns never match internal topics, as in the Java consumer. */
+static bool is_selected(struct consume *k, const struct metadata_response_topic *t)
+{
+    const char *name = cli_cstr(&k->scratch, t->name);
+    bool selected = false;
+
+    for (int i = 0; i < k->cli->argument_count && !selected; i++) {
+        struct bytes argument = k->cli->arguments[i];
+        selected = bytes_equal(argument, t->name) ||
+                   (!t->is_internal && fnmatch(cli_cstr(&k->scratch, argument), name, 0) == 0);
+    }
+    for (int i = 0; i < k->regex_count && !selected && !t->is_internal; i++) {
+        selected = regexec(&k->regexes[i], name, 0, NULL, 0) == 0;
+    }
+    return selected;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    const struct metadata_response_topic *x = a, *y = b;
+
+    return bytes_compare(x->name, y->name);
+}
+
+static bool has_topic(const struct metadata_response_topics *topics, struct bytes name)
+{
+    for (int32_t i = 0; i < topics->len; i++) {
+        if (bytes_equal(topics->at[i].name, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int consume_topics(struct consume *k, bool strict, struct metadata_response_topics *out)
+{
+    struct cli *c = k->cli;
+    struct metadata_response m = {0};
+    int exit = consume_has_patterns(k) ? cluster_topics(c, &k->scratch, NULL, 0, &m)
+               : strict                ? CLI_OK
+                        : cluster_topics(c, &k->scratch, c->arguments, c->argument_count, &m);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    *out = metadata_response_topics_new(&k->scratch, m.topics.len + c->argument_count);
+    out->len = 0;
+    if (k->scratch.exhausted) {
+        return out_of_memory(k);
+    }
+    if (m.topics.len > 0) {
+        qsort(m.topics.at, (size_t)m.topics.len, sizeof(*m.topics.at), by_name);
+    }
+    for (int32_t i = 0; i < m.topics.len; i++) {
+        if (m.topics.at[i].partitions.len > 0 && is_selected(k, &m.topics.at[i])) {
+            out->at[out->len++] = m.topics.at[i];
+        }
+    }
+    for (int i = 0; strict && i < c->argument_count && exit == CLI_OK; i++) {
+        if (!cli_is_glob(c->arguments[i]) && !has_topic(out, c->arguments[i])) {
+            exit = cluster_topic(c, &k->scratch, c->arguments[i], &out->at[out->len++]);
+        }
+    }
+    return exit;
+}
+
+/* ---- offsets ---- */
+
+/* The leader of a new partition may learn of it later than the broker that sent the metadata. */
+static bool has_unknown(const struct cluster_offset *answers, int32_t count)
+{
+    for (int32_t i = 0; i < count; i++) {
+        if (answers[i].error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* One ListOffsets answer for each partition of the source, in k->scratch. */
+static int list_offsets(struct consume *k, struct consume_source *s, int64_t at, bool committed,
+                        struct cluster_offset **out)
+{
+    struct cluster_offset *q = ARENA_ARRAY(&k->scratch, struct cluster_offset, s->count);
+
+    *out = q;
+    if (q == NULL) {
+        return out_of_memory(k);
+    }
+    for (int32_t i = 0; i < s->count; i++) {
+        q[i] = (struct cluster_offset){.topic = s->topic,
+                                       .partition = s->partitions[i].index,
+                                       .leader = s->partitions[i].leader,
+                                       .at = at};
+    }
+    struct client_retry retry = {0};
+    enum err e;
+    do {
+        e = cluster_offsets(k->cli->client, &k->scratch, q, s->count,
+                            committed ? CLUSTER_READ_COMMITTED : CLUSTER_READ_ALL);
+    } while (has_unknown(q, s->count) && client_retry(k->cli->client, &retry));
+    if (cluster_tell_leaderless(k->cli, q, s->count) > 0) {
+        return CLI_REFUSED;
+    }
+    if (e != OK) {
+        return cli_fail_err(k->cli, e, "cannot list offsets");
+    }
+    for (int32_t i = 0; i < s->count; i++) {
+        if (q[i].error != KAFKA_NONE) {
+            return cli_fail_kafka(
+                k->cli, arena_format(&k->scratch, "%.*s[%d]", BYTES_ARG(s->topic), q[i].partition),
+                q[i].error, BYTES_NULL);
+        }
+        s->partitions[i].leader = q[i].leader;
+    }
+    return CLI_OK;
+}
+
+static int load_bounds(struct consume *k, struct consume_source *s)
+{
+    struct cluster_offset *starts = NULL, *ends = NULL;
+    int exit = list_offsets(k, s, CLUSTER_OFFSET_START, false, &starts);
+
+    exit = exit == CLI_OK ? list_offsets(k, s, CLUSTER_OFFSET_END, k->read_committed, &ends) : exit;
+    for (int32_t i = 0; exit == CLI_OK && starts != NULL && ends != NULL && i < s->count; i++) {
+        s->partitions[i].start = starts[i].offset;
+        s->partitions[i].end = ends[i].offset;
+    }
+    return exit;
+}
+
+/* An explicit offset is not moved into the log: the reader reports it if it is out of range. */
+static int64_t resolve(const struct cli_position *at, const struct consumer_partition *p,
+                       const struct cluster_offset *times, int32_t i)
+{
+    return at->kind == CLI_POSITION_OFFSET
+               ? at->value
+               : position_resolve(at, p->start, p->end, times == NULL ? -1 : times[i].offset);
+}
+
+/* Someone who copies a topic with -e must learn that the copy stops early. */
+static int warn_of_open_transactions(struct consume *k, struct consume_source *s)
+{
+    struct cluster_offset *stable = NULL, *ends = NULL;
+    int exit = list_offsets(k, s, CLUSTER_OFFSET_END, false, &ends);
+
+    /* Asked second: records that arrive between the two requests cannot look like an open transaction. */
+    exit = exit == CLI_OK ? list_offsets(k, s, CLUSTER_OFFSET_END, true, &stable) : exit;
+    for (int32_t i = 0; exit == CLI_OK && stable != NULL && ends != NULL && i < s->count; i++) {
+        if (stable[i].offset < ends[i].offset) {
+            (void)cli_fail(k->cli, CLI_OK,
+                           "%.*s[%d]: stopping at offset %" PRId64 " of %" PRId64
+                           " because a transaction is still open\n"
+                           "  'weir txn list' shows it; --isolation uncommitted reads past it",
+                           BYTES_ARG(s->topic), s->partitions[i].index, s->partitions[i].end,
+                           ends[i].offset);
+        }
+    }
+    return exit;
+}
+
+static int choose_offsets(struct consume *k, struct consume_source *s)
+{
+    struct cluster_offset *from = NULL, *to = NULL;
+    int exit = load_bounds(k, s);
+
+    if (exit == CLI_OK && k->from.kind == CLI_POSITION_TIME) {
+        exit = list_offsets(k, s, k->from.value, k->read_committed, &from);
+    }
+    if (exit == CLI_OK && k->has_to && k->to.kind == CLI_POSITION_TIME) {
+        exit = list_offsets(k, s, k->to.value, k->read_committed, &to);
+    }
+    if (exit == CLI_OK && k->has_to && k->to.kind == CLI_POSITION_END && k->read_committed) {
+        exit = warn_of_open_transactions(k, s);
+    }
+    for (int32_t i = 0; exit == CLI_OK && i < s->count; i++) {
+        struct consumer_partition *p = &s->partitions[i];
+        p->at = s->committed[i] >= 0 ? s->committed[i] : resolve(&k->from, p, from, i);
+        p->to = k->has_to ? resolve(&k->to, p, to, i) : INT64_MAX;
+    }
+    return exit;
+}
+
+int consume_refused(struct consume *k, struct consume_source *s)
+{
+    const struct consumer_refusal *r = topic_reader_refused(s->reader);
+    struct consumer_partition *p = &s->partitions[r->partition - s->partitions];
+    struct bytes what = arena_format(&k->scratch, "%.*s[%d]", BYTES_ARG(s->topic), p->index);
+    int64_t asked = p->at;
+
+    if (r->error != KAFKA_OFFSET_OUT_OF_RANGE) {
+        return cli_fail_kafka(k->cli, what, r->error, BYTES_NULL);
+    }
+    int exit = load_bounds(k, s);
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    if (asked < p->start &&
+        (k->count > 0 || k->session != NULL || k->from.kind != CLI_POSITION_OFFSET)) {
+        p->at = p->start;
+        return cli_fail(k->cli, CLI_OK,
+                        "%.*s: offsets %" PRId64 " to %" PRId64
+                        " have been deleted; continuing after them",
+                        BYTES_ARG(what), asked, p->start - 1);
+    }
+    if (k->session != NULL) {
+        p->at = position_resolve(&k->from, p->start, p->end, -1);
+        return cli_fail(k->cli, CLI_OK,
+                        "%.*s: offset %" PRId64
+                        " is past the end of the log; continuing at %" PRId64,
+                        BYTES_ARG(what), asked, p->at);
+    }
+    return cli_fail(k->cli, CLI_REFUSED,
+                    "%.*s: offset %" PRId64 " is out of range: the log goes from %" PRId64
+                    " to %" PRId64 "\n  use --from start, --from end or --from %" PRId64,
+                    BYTES_ARG(what), asked, p->start, p->end, asked < p->start ? p->start : p->end);
+}
+
+/* ---- sources ---- */
+
+static int32_t leader_of(const struct metadata_response_topic *t, int32_t partition)
+{
+    for (int32_t i = 0; partition >= 0 && i < t->partitions.len; i++) {
+        int32_t at = (int32_t)(((int64_t)i + partition) % t->partitions.len); /* usually in order */
+        if (t->partitions.at[at].partition_index == partition) {
+            return t->partitions.at[at].leader_id;
+        }
+    }
+    return CLIENT_ANY_BROKER;
+}
+
+int consume_open_source(struct consume *k, const struct metadata_response_topic *topic,
+                        struct int32_array partitions, const int64_t *committed)
+{
+    struct consume_source *s = ARENA_NEW(&k->source_arena, struct consume_source);
+
+    ASSERT(partitions.len > 0);
+    if (s == NULL) {
+        return out_of_memory(k);
+    }
+    *s = (struct consume_source){
+        .topic = arena_copy(&k->source_arena, topic->name),
+        .topic_id = topic->topic_id,
+        .topic_partitions = topic->partitions.len,
+        .partitions = ARENA_ARRAY(&k->source_arena, struct consumer_partition, partitions.len),
+        .committed = ARENA_ARRAY(&k->source_arena, int64_t, partitions.len),
+        .count = partitions.len};
+    if (s->partitions == NULL || s->committed == NULL) {
+        return out_of_memory(k);
+    }
+    for (int32_t i = 0; i < s->count; i++) {
+        s->partitions[i] = (struct consumer_partition){
+            .index = partitions.at[i], .leader = leader_of(topic, partitions.at[i])};
+        s->committed[i] = committed[i];
+    }
+    int exit = choose_offsets(k, s);
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    struct consumer_options o = {.client = k->cli->client,
+                                 .topic = s->topic,
+                                 .topic_id = s->topic_id,
+                                 .partitions = s->partitions,
+                                 .partition_count = s->count,
+                                 .read_committed = k->read_committed};
+    enum err e = topic_reader_new(&o, &s->reader);
+    if (e != OK) {
+        return cli_fail_err(k->cli, e, "consume");
+    }
+    *(k->sources == NULL ? &k->sources : &k->last_source->next) = s;
+    k->last_source = s;
+    return CLI_OK;
+}
+
+void consume_finish_source(struct consume_source *s)
+{
+    if (s->reader != NULL) {
+        topic_reader_free(s->reader);
+        s->reader = NULL;
+    }
+}
+
+void consume_close_sources(struct consume *k)
+{
+    for (struct consume_source *s = k->sources; s != NULL; s = s->next) {
+        consume_finish_source(s);
+    }
+    k->sources = k->last_source = NULL;
+    arena_reset(&k->source_arena);
+}
+
+static bool is_of_topic(const struct consume_source *s, const struct metadata_response_topic *t)
+{
+    return bytes_equal(s->topic, t->name) && uuid_equal(s->topic_id, t->topic_id);
+}
+
+/* One broker's metadata can be stale, so a missing topic counts as deleted only when the reader has lost it too. */
+static bool was_deleted(const struct consume_source *s,
+                        const struct metadata_response_topics *topics)
+{
+    for (int32_t i = 0; i < topics->len; i++) {
+        if (bytes_equal(s->topic, topics->at[i].name)) {
+            return !is_of_topic(s, &topics->at[i]);
+        }
+    }
+    return s->partitions[0].leader < 0;
+}
+
+/* Opens the partitions of the topic that are wanted and newer than its existing sources. */
+static int open_missing(struct consume *k, const struct metadata_response_topic *t,
+                        const struct partition_list *wanted, bool first)
+{
+    struct int32_array partitions = int32_array_new(&k->scratch, t->partitions.len);
+    int64_t *starts = ARENA_ARRAY(&k->scratch, int64_t, t->partitions.len);
+    int32_t known = 0;
+
+    if (starts == NULL) {
+        return out_of_memory(k);
+    }
+    for (int i = 0; first && !consume_has_patterns(k) && i < wanted->count; i++) {
+        if (wanted->ranges[i].last >= t->partitions.len) {
+            return cli_fail(k->cli, CLI_NOT_FOUND, "%.*s has no partition %d: it has 0 to %d",
+                            BYTES_ARG(t->name), MAX(wanted->ranges[i].first, t->partitions.len),
+                            t->partitions.len - 1);
+        }
+    }
+    for (const struct consume_source *s = k->sources; s != NULL; s = s->next) {
+        known = is_of_topic(s, t) ? MAX(known, s->topic_partitions) : known;
+    }
+    partitions.len = 0;
+    for (int32_t p = known; p < t->partitions.len; p++) {
+        if (partition_list_has(wanted, p)) {
+            starts[partitions.len] = first ? -1 : 0;
+            partitions.at[partitions.len++] = p;
+        }
+    }
+    return partitions.len == 0 ? CLI_OK : consume_open_source(k, t, partitions, starts);
+}
+
+int consume_update_sources(struct consume *k, bool first)
+{
+    struct metadata_response_topics topics = {0};
+    struct partition_list wanted;
+    int exit = cli_partitions(k->cli, &wanted);
+
+    exit = exit == CLI_OK ? consume_topics(k, first, &topics) : exit;
+    for (struct consume_source *s = k->sources; exit == CLI_OK && s != NULL; s = s->next) {
+        if (s->reader != NULL && consume_has_patterns(k) && was_deleted(s, &topics)) {
+            (void)cli_fail(k->cli, CLI_OK, "topic %.*s was deleted", BYTES_ARG(s->topic));
+            consume_finish_source(s);
+        }
+    }
+    for (int32_t i = 0; exit == CLI_OK && i < topics.len; i++) {
+        exit = open_missing(k, &topics.at[i], &wanted, first);
+    }
+    return exit;
+}
