@@ -1,6 +1,7 @@
 /* broker/handlers/describe_producers.c: DescribeProducers: which producers a partition remembers, and where their open transactions
  * begin. With it operators find what holds back the last stable offset.
  *
+ * WHO      Any replica answers, as in Kafka: operators compare a follower's state with the leader's.
  * ORDER    The request goes from core to core, because its arena does: each fills in the partitions that it owns.
  */
 #include "schema/describe_producers.h"
@@ -38,7 +39,7 @@ static void each(void *context, const struct producer_view *one)
 static int32_t describe(struct describing *d, struct partition *p,
                         struct describe_producers_response_partition *out)
 {
-    out->error_code = p == NULL ? KAFKA_NOT_LEADER_OR_FOLLOWER : partition_check_epoch(p, -1);
+    out->error_code = p == NULL ? KAFKA_NOT_LEADER_OR_FOLLOWER : partition_check_reader(p, -1);
     if (out->error_code != KAFKA_NONE) {
         return 0;
     }
@@ -115,8 +116,8 @@ static void begin_topic(struct request *rq, const struct image_topic *topic,
         } else if (topic == NULL || p->partition_index < 0 ||
                    p->partition_index >= topic->partition_count) {
             p->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-            p->error_message = topic == NULL ? BYTES("There is no topic of this name.")
-                                             : BYTES("The topic has no partition of this number.");
+            p->error_message = topic == NULL ? BYTES("The topic does not exist.")
+                                             : BYTES("The partition does not exist.");
         }
     }
 }

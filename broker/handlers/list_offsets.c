@@ -6,6 +6,8 @@
  *          which on it may be asked; unknown ones are UNSUPPORTED_VERSION.
  * TIME     Else the first visible record whose timestamp is not smaller. Nothing found is no error: time and
  *          offset are -1.
+ * LARGEST  As in Kafka, -3 looks at all records below the high watermark. If the one it finds is at or past the last stable
+ *          offset, a reader of committed records gets -1.
  * DOUBLES  A partition that is named twice is answered once, with INVALID_REQUEST.
  */
 #include "schema/list_offsets.h"
@@ -35,6 +37,7 @@ struct offset_search {
     struct plog_find find;
     struct core *core;
     struct offset_listing *listing;
+    int64_t visible_end; /* for this reader */
 };
 
 struct offset_listing {
@@ -55,13 +58,13 @@ static void found(struct offset_search *s)
     struct offset_listing *l = s->listing;
     const struct plog_find *f = &s->find;
 
-    if (f->err == OK) {
+    if (f->err == OK && f->offset < s->visible_end) {
         l->timestamp = f->timestamp;
         l->offset = f->offset;
         l->leader_epoch = f->leader_epoch;
     } else if (f->err == ERR_CORRUPT) {
         l->error = KAFKA_CORRUPT_MESSAGE;
-    } else if (f->err != ERR_NOT_FOUND) {
+    } else if (f->err != OK && f->err != ERR_NOT_FOUND) {
         l->error = KAFKA_STORAGE_ERROR;
     }
     mem_free(s);
@@ -95,11 +98,13 @@ static void find_by_time(struct offset_listing *l, struct partition *p)
     }
     s->core = p->core;
     s->listing = l;
+    s->visible_end = end_for(l, p);
     s->find = (struct plog_find){
         .log = p->log,
         .kind = l->in->timestamp == AT_MAX_TIMESTAMP ? PLOG_FIND_MAX_TIMESTAMP : PLOG_FIND_TIME,
         .timestamp_ms = l->in->timestamp,
-        .offset_end = end_for(l, p),
+        .offset_end =
+            l->in->timestamp == AT_MAX_TIMESTAMP ? partition_high_watermark(p) : s->visible_end,
         .done = find_done};
     if (plog_find_start(&s->find)) {
         found(s);

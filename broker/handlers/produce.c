@@ -150,10 +150,13 @@ static void appended(struct append *a)
         part->out->error_message = BYTES(
             "The disk of the broker is full. Delete records or a topic, or free space: then "
             "producers are served again by themselves.");
+    } else if (a->unverified && a->error == KAFKA_NOT_ENOUGH_REPLICAS) {
+        part->out->error_message =
+            BYTES("The transaction coordinator is not available yet. Retry the request.");
     } else if (a->error == KAFKA_POLICY_VIOLATION) {
         part->out->error_message = BYTES(
-            "The partition has as many aborted transactions as it can remember. Delete old records "
-            "or let it keep less (retention.ms): then transactions can begin again.");
+            "The partition has reached its limit of aborted transactions. Delete old records "
+            "or lower retention.ms, so that new transactions can begin.");
     }
     part->out->base_offset = a->base_offset;
     part->out->log_append_time_ms = a->log_append_time_ms;
@@ -238,7 +241,8 @@ static enum kafka_error refusal(const struct produce_part *part)
     if (part->topic->internal && !bytes_equal(rq->client_id, BYTES("__admin_client"))) {
         return KAFKA_INVALID_TOPIC_EXCEPTION;
     }
-    return part->check.error;
+    /* A batch that will be retried goes to its partition to be refused there (append.unverified). */
+    return part->check.error == KAFKA_NOT_ENOUGH_REPLICAS ? KAFKA_NONE : part->check.error;
 }
 
 /* What a bad batch is told. */
@@ -274,21 +278,13 @@ static enum err judge(struct produce_part *part, struct batch_verdict *v)
                           v);
 }
 
-/* Why a batch of a transaction is refused. */
-static struct bytes why_of(enum kafka_error error)
-{
-    return error == KAFKA_NOT_ENOUGH_REPLICAS
-               ? BYTES("The transaction's coordinator cannot answer yet: try again.")
-               : bytes_of(kafka_error_info(error)->text);
-}
-
 static void begin_part(struct produce_part *part)
 {
     struct batch_verdict v;
 
     part->out->error_code = refusal(part);
     if (part->check.error != KAFKA_NONE && part->out->error_code == part->check.error) {
-        part->out->error_message = why_of(part->check.error);
+        part->out->error_message = bytes_of(kafka_error_info(part->check.error)->text);
     }
     if (part->out->error_code != KAFKA_NONE) {
         return;
@@ -307,6 +303,8 @@ static void begin_part(struct produce_part *part)
     part->append.header = v.header;
     part->append.acks = part->all->in->acks;
     part->append.stand = part->check.look.stand;
+    part->append.unverified = part->check.error != KAFKA_NONE;
+    part->append.starts_at_zero = part->all->checks.adds && batch_is_transactional(&v.header);
     part->append.log_append_time_ms = v.log_append_time_ms;
     part->append.done = appended;
     part->submitted = true;

@@ -56,6 +56,9 @@ static void append_finish(struct append *a, enum kafka_error error)
         a->base_offset = -1;
         a->log_append_time_ms = -1;
     }
+    if (kafka_error_info(error)->retriable && a->op.at != NULL) {
+        producers_refused(plog_producers(a->op.at->log), &a->header, a->op.at->core->wall_ms);
+    }
     partition_op_finish(&a->op);
 }
 
@@ -119,7 +122,19 @@ static bool comes_too_early(const struct append *a, struct partition *p)
 {
     return p->replica.group != NULL && a->header.base_sequence > 0 &&
            p->core->now_us - p->serves_since_us < TAKEOVER_US &&
-           !producers_know(plog_producers(p->log), a->header.producer_id);
+           !producers_know_sequence(plog_producers(p->log), a->header.producer_id);
+}
+
+static enum producer_verdict check_sequence(const struct append *a, const struct partition *p,
+                                            struct producer_duplicate *old)
+{
+    const struct producers *producers = plog_producers(p->log);
+    enum producer_verdict verdict = producers_check(producers, &a->header, old);
+
+    return verdict == PRODUCER_APPEND && a->starts_at_zero && a->header.base_sequence != 0 &&
+                   !producers_know_sequence(producers, a->header.producer_id)
+               ? PRODUCER_OUT_OF_ORDER
+               : verdict;
 }
 
 static void append_at_owner(struct partition_op *op, struct partition *p);
@@ -178,7 +193,11 @@ static bool try_append(struct append *a, struct partition *p)
     struct producer_duplicate old;
     struct plog_appended at;
 
-    switch (producers_check(plog_producers(p->log), &a->header, &old)) {
+    if (a->unverified) {
+        append_finish(a, KAFKA_NOT_ENOUGH_REPLICAS);
+        return true;
+    }
+    switch (check_sequence(a, p, &old)) {
     case PRODUCER_APPEND:
         break;
     case PRODUCER_DUPLICATE:

@@ -25,6 +25,11 @@ struct append {
     int16_t acks;
     /* transactional: what transaction_look() said before the coordinator was asked */
     struct producer_fence stand;
+    /* Transactional, and the coordinator could not answer: NOT_ENOUGH_REPLICAS. The partition is told, so that the producer's next
+     * batch does not overtake this one. */
+    bool unverified;
+    /* Transaction version 2 (KIP-890): each transaction has its own epoch, so its first batch has sequence 0. */
+    bool starts_at_zero;
     void (*done)(struct append *a); /* on the request's core */
 
     /* The answer. log_append_time_ms is given; it becomes later where the partition has a later one. */

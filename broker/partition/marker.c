@@ -26,7 +26,8 @@ static bool is_late(const struct partition *p, struct marker *m)
     struct producer_fence named = m->stand;
 
     m->stand = partition_producer_fence(p, m->end.producer_id);
-    return m->only_at && !producer_fence_equal(named, m->stand);
+    return m->only_at && !producer_fence_equal(named, m->stand) &&
+           m->end.producer_epoch <= producers_epoch(plog_producers(p->log), m->end.producer_id);
 }
 
 static enum kafka_error refusal(const struct partition *p, struct marker *m)
@@ -40,6 +41,7 @@ static enum kafka_error refusal(const struct partition *p, struct marker *m)
         return KAFKA_STORAGE_ERROR;
     }
     if (producers_check_end(producers, &m->end) == PRODUCER_FENCED) {
+        m->unneeded = transactions_begun_at(partition_transactions(p), m->end.producer_id) < 0;
         return KAFKA_INVALID_PRODUCER_EPOCH;
     }
     if (producers_coordinator_epoch(producers, m->end.producer_id) > m->end.coordinator_epoch) {
@@ -114,6 +116,7 @@ void markers_advance(struct partition *p, enum err e)
 
 void marker_submit(struct core *from, struct marker *m)
 {
+    m->unneeded = false;
     m->op.run = at_owner;
     m->op.done = back_home;
     partition_op_submit(from, &m->op);

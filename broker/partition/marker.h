@@ -3,7 +3,8 @@
  * ANSWERED When the marker is as safe as acks=all promises: from then on no crash and no other leader takes it back.
  * AGAIN    A marker may come twice, from a coordinator that did not hear the answer. The second one changes nothing for readers.
  * LATE     One that came by the network may be older than the transaction that is open now, in the same epoch of the producer.
- *          So it names the producer's stand that its sender was told (`only_at`).
+ *          So it names the producer's stand that its sender was told (`only_at`). A marker that brings a new epoch cannot be
+ *          late, because the next transaction would have brought that epoch.
  * REFUSED  INVALID_PRODUCER_EPOCH: the producer has a newer epoch here. TRANSACTION_COORDINATOR_FENCED: another coordinator has
  *          written here since. CONCURRENT_TRANSACTIONS: the stand is another, `stand` says which.
  *          NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR: try again.
@@ -23,6 +24,8 @@ struct marker {
     struct producer_fence stand;
 
     enum kafka_error error;
+    /* INVALID_PRODUCER_EPOCH, and the producer has no open transaction here: there is nothing to end. */
+    bool unneeded;
 
     /* marker.c's own. */
     struct list_link link; /* partition.markers_waiting */

@@ -33,6 +33,11 @@ static struct producer_fence take_stand(struct wire_reader *r)
     return s;
 }
 
+static enum kafka_error error_for_coordinator(const struct marker *m)
+{
+    return m->unneeded ? KAFKA_NONE : m->error;
+}
+
 /* ---- the coordinator's node ---- */
 
 static void ask(struct marker_call *m);
@@ -84,6 +89,7 @@ static void written_here(struct marker *marker)
 {
     struct marker_call *m = CONTAINER_OF(marker, struct marker_call, marker);
 
+    marker->error = error_for_coordinator(marker);
     m->done(m);
 }
 
@@ -118,7 +124,7 @@ static void answer(struct core *on, struct peer_request *q, const struct marker 
     uint8_t bytes[ANSWER_BYTES];
     struct wire_writer w = wire_writer_of(bytes, sizeof(bytes));
 
-    wire_put_i16(&w, (int16_t)m->error);
+    wire_put_i16(&w, (int16_t)error_for_coordinator(m));
     put_stand(&w, m->stand);
     peers_answer(on, q, (struct bytes){bytes, sizeof(bytes)});
 }

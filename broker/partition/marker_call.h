@@ -1,6 +1,7 @@
 /* broker/partition/marker_call.h: a marker for a partition that any node of the cluster leads.
  *
- * ANSWERED As a marker of this node (broker/partition/marker.h): KAFKA_NONE when a majority has it.
+ * ANSWERED As a marker of this node (broker/partition/marker.h): KAFKA_NONE when a majority has it, or when it is
+ *          not needed.
  * UNKNOWN  Where no answer came it may have been written or not: the error is NOT_LEADER_OR_FOLLOWER, and the caller sends it again.
  *          The one whose answer got lost can't do harm later, to another transaction.
  */

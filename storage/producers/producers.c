@@ -4,7 +4,9 @@
  *          (Kafka's max.in.flight.requests.per.connection of an idempotent producer), so whatever is sent again is among
  *          the last five. Five more are kept for when the last five are cut off (producers.h).
  * RULES    In this order, as Kafka 4.4 (KIP-98, KIP-360):
- *              no producer id, or an id not known here      append
+ *              no producer id                               append
+ *              no sequence known, an earlier batch refused  out of order (refused.h)
+ *              an id not known here                         append
  *              same epoch and the sequences of a kept batch duplicate
  *              epoch below the known one                    fenced
  *              epoch above the known one                    append from sequence 0, else out of order
@@ -51,6 +53,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "protocol/wire.h"
+#include "storage/producers/refused.h"
 
 #include <stdlib.h>
 
@@ -91,6 +94,7 @@ struct producers {
     struct map by_id;
     struct list by_age; /* idle longest first */
     struct transactions *transactions;
+    struct refused refused;
     size_t count_max;
     uint64_t seed;
 };
@@ -200,9 +204,21 @@ static int find_duplicate(const struct producer_entry *one, const struct batch_h
     return -1;
 }
 
-bool producers_know(const struct producers *p, int64_t producer_id)
+static bool has_sequence(const struct producer_entry *one)
 {
-    return find(p, producer_id) != NULL;
+    return one != NULL && one->batches[one->count - 1].last_sequence != ANY_FOLLOWS;
+}
+
+bool producers_know_sequence(const struct producers *p, int64_t producer_id)
+{
+    return has_sequence(find(p, producer_id));
+}
+
+void producers_refused(struct producers *p, const struct batch_header *header, int64_t now_ms)
+{
+    if (batch_has_producer(header) && !producers_know_sequence(p, header->producer_id)) {
+        refused_add(&p->refused, header, now_ms);
+    }
 }
 
 enum producer_verdict producers_check(const struct producers *p, const struct batch_header *header,
@@ -211,6 +227,9 @@ enum producer_verdict producers_check(const struct producers *p, const struct ba
     const struct producer_entry *one =
         batch_has_producer(header) ? find(p, header->producer_id) : NULL;
 
+    if (!has_sequence(one) && refused_before(&p->refused, header)) {
+        return PRODUCER_OUT_OF_ORDER;
+    }
     if (one == NULL) {
         return PRODUCER_APPEND;
     }
@@ -316,6 +335,7 @@ enum err producers_add(struct producers *p, const struct batch_header *header,
         keep_epoch(one, header);
         return OK;
     }
+    refused_remove(&p->refused, header->producer_id);
     if (one->count > 0 && header->producer_epoch < one->epochs[one->count - 1]) {
         /* Only a damaged log holds that; what comes last counts. */
         one->count = 0;
@@ -447,6 +467,7 @@ bool producers_truncate(struct producers *p, int64_t end)
 
 void producers_expire(struct producers *p, int64_t before_ms, int max)
 {
+    refused_expire(&p->refused, before_ms);
     for (int i = 0; i < max; i++) {
         struct producer_entry *one = oldest(p);
 
@@ -460,6 +481,7 @@ void producers_expire(struct producers *p, int64_t before_ms, int max)
 void producers_clear(struct producers *p)
 {
     transactions_clear(p->transactions);
+    refused_clear(&p->refused);
     list_for_each (&p->by_age, link) {
         forget(p, CONTAINER_OF(link, struct producer_entry, by_age));
     }

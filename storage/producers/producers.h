@@ -42,8 +42,11 @@ void producers_free(struct producers *p);
  * only when its last offset is below the high watermark, as the first one. */
 enum producer_verdict producers_check(const struct producers *p, const struct batch_header *header,
                                       struct producer_duplicate *duplicate);
-/* False: its first batch here was never seen, or is forgotten. */
-bool producers_know(const struct producers *p, int64_t producer_id);
+/* False: no batch of it with a sequence number is remembered here; at most a marker. */
+bool producers_know_sequence(const struct producers *p, int64_t producer_id);
+/* The batch was refused with an error that its producer retries. If the producer's sequence is not known here, later batches of
+ * that epoch are PRODUCER_OUT_OF_ORDER until this one is in the log (storage/producers/refused.h). now_ms: for expiry. */
+void producers_refused(struct producers *p, const struct batch_header *header, int64_t now_ms);
 /* Any batch, as it stands in the log: producers_add(), producers_end(), or nothing. ERR_MALFORMED: a marker that is none;
  * ERR_NOMEM. */
 enum err producers_note(struct producers *p, const struct batch *b, int64_t append_time_ms);

@@ -133,11 +133,6 @@ bool transactions_is_empty(const struct transactions *t)
     return list_empty(&t->open) && list_empty(&t->ended) && t->aborted.len == 0;
 }
 
-size_t transactions_open_count(const struct transactions *t)
-{
-    return t->open.len;
-}
-
 static bool has_id(const struct map_link *link, const void *id)
 {
     return CONTAINER_OF(link, const struct transaction, by_id)->producer_id == *(const int64_t *)id;

@@ -45,7 +45,6 @@ void transactions_start_moved(struct transactions *t, int64_t start);
 
 /* Offset of the first record of the producer's open transaction; -1: it has none. */
 int64_t transactions_begun_at(const struct transactions *t, int64_t producer_id);
-size_t transactions_open_count(const struct transactions *t);
 /* The producer whose open transaction began first, which holds readers back; -1: none is open. */
 int64_t transactions_oldest(const struct transactions *t);
 

@@ -138,8 +138,8 @@ struct txn_given txn_init(struct txn_rig *r, const char *id)
     return txn_init_again(r, id, (struct txn_given){KAFKA_NONE, -1, -1});
 }
 
-static enum kafka_error ask(struct txn_rig *r, const char *id, struct txn_given p,
-                            struct add_partitions_to_txn_request_topic topic, bool verify)
+static struct fake_call *ask_call(struct txn_rig *r, const char *id, struct txn_given p,
+                                  struct add_partitions_to_txn_request_topic topic, bool verify)
 {
     struct add_partitions_to_txn_request_transaction one = {.transactional_id = bytes_of(id),
                                                             .producer_id = p.id,
@@ -150,17 +150,42 @@ static enum kafka_error ask(struct txn_rig *r, const char *id, struct txn_given 
 
     add_partitions_to_txn_request_init(&in);
     in.transactions = (struct add_partitions_to_txn_request_transactions){&one, 1};
-    const struct add_partitions_to_txn_response *out =
-        fake_answer(call(r, txn_add_partitions,
-                         &(struct fake_request){.request = &add_partitions_to_txn_request_message,
-                                                .response = &add_partitions_to_txn_response_message,
-                                                .version = r->end_version >= 5 ? 5 : 4,
-                                                .in = &in}));
+    return call(r, txn_add_partitions,
+                &(struct fake_request){.request = &add_partitions_to_txn_request_message,
+                                       .response = &add_partitions_to_txn_response_message,
+                                       .version = r->end_version >= 5 ? 5 : 4,
+                                       .in = &in});
+}
+
+enum kafka_error txn_add_error(const struct fake_call *c)
+{
+    const struct add_partitions_to_txn_response *out = fake_answer(c);
+
     CHECK_EQ(out->results_by_transaction.len, 1);
     return out->results_by_transaction.at[0]
         .topic_results.at[0]
         .results_by_partition.at[0]
         .partition_error_code;
+}
+
+static enum kafka_error ask(struct txn_rig *r, const char *id, struct txn_given p,
+                            struct add_partitions_to_txn_request_topic topic, bool verify)
+{
+    const struct fake_call *c = ask_call(r, id, p, topic, verify);
+
+    if (!fake_answered(c)) {
+        fake_wait(r->host, TXN_WAIT_MS + 1);
+    }
+    return txn_add_error(c);
+}
+
+struct fake_call *txn_add_call(struct txn_rig *r, const char *id, struct txn_given p,
+                               int32_t partition)
+{
+    return ask_call(r, id, p,
+                    (struct add_partitions_to_txn_request_topic){.name = BYTES("t"),
+                                                                 .partitions = {&partition, 1}},
+                    false);
 }
 
 enum kafka_error txn_add(struct txn_rig *r, const char *id, struct txn_given p, const char *topic,

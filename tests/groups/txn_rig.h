@@ -43,6 +43,11 @@ struct txn_given txn_init(struct txn_rig *r, const char *id);
 /* By a producer that recovers (KIP-360). */
 struct txn_given txn_init_again(struct txn_rig *r, const char *id, struct txn_given had);
 struct fake_call *txn_init_call(struct txn_rig *r, const char *id, struct txn_given had);
+/* The call may wait for markers. txn_add_error() reads its answer. */
+struct fake_call *txn_add_call(struct txn_rig *r, const char *id, struct txn_given p,
+                               int32_t partition);
+enum kafka_error txn_add_error(const struct fake_call *c);
+/* Lets time pass if the call waits. */
 enum kafka_error txn_add(struct txn_rig *r, const char *id, struct txn_given p, const char *topic,
                          int32_t partition);
 enum kafka_error txn_verify(struct txn_rig *r, const char *id, struct txn_given p,

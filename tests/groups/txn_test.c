@@ -126,8 +126,9 @@ TEST(a_transaction_that_takes_too_long_is_aborted)
     fake_wait(r->host, 2 * 1000);
     CHECK_EQ(r->marker_sender_count, 1);
     CHECK(!r->markings[0]->commit);
-    CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_PRODUCER_FENCED);
+    CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_CONCURRENT_TRANSACTIONS);
     txn_marked(r);
+    CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_INVALID_TXN_STATE);
     CHECK_EQ(txn_state_of(r, "id"), TXN_COMPLETE_ABORT);
     fake_wait(r->host, 100 * 1000);
     CHECK_EQ(r->marker_sender_count, 0);

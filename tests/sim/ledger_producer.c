@@ -263,7 +263,8 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
         transaction_end(p, LEDGER_ABORTED);
         return;
     }
-    switch (verdict_of(a.error)) {
+    bool timed_out = p->want == WANT_END && p->new_protocol && a.error == KAFKA_INVALID_TXN_STATE;
+    switch (timed_out ? FENCED : verdict_of(a.error)) {
     case GOOD:
         wait_up_to(p, p->options.pause_us_max);
         go_on(p, &a);

@@ -382,7 +382,7 @@ TEST(transactions_survive_every_failed_allocation)
         }
         if (e == OK) {
             e = transactions_end(t, &marker, false);
-            CHECK_EQ(transactions_open_count(t), e == OK ? 0 : 1);
+            CHECK_EQ(transactions_oldest(t), e == OK ? -1 : h.producer_id);
         }
         bool failed = mem_fail_nth(0) == 0;
         CHECK(e == OK || (e == ERR_NOMEM && failed));

@@ -6,7 +6,9 @@
  * GONE     A partition that metadata do not know was deleted with its records. Where another node is the controller,
  *          metadata here may only be late: there it must be unknown for UNKNOWN_US.
  * FENCED   A partition that heard of a newer coordinator refuses this one, which will find out soon that it is none any more:
- *          nothing is tried again, and nothing is called done. One that has a newer epoch of the producer needs no marker.
+ *          nothing is tried again, and nothing is called done.
+ * REFUSED  A marker that is refused for its producer epoch is not written: the transaction is still open there. It is retried
+ *          until an operator aborts that transaction.
  * OWNER    The coordinator's core.
  */
 #include "broker/coordinators/transactions/marker_sender.h"
@@ -23,7 +25,7 @@ struct marker_sender_part {
     struct marker_call call;
     struct marker_sender *all;
     struct bytes topic; /* of the txn_marking; not once that is forgotten */
-    bool done, away;
+    bool done, away, reported;
 };
 
 struct marker_sender {
@@ -34,6 +36,7 @@ struct marker_sender {
     struct timer timer; /* the next try, or the end */
     uint64_t begun_us;
     int32_t count, left, away;
+    bool sending; /* inside try_all() */
     struct marker_sender_part parts[];
 };
 
@@ -46,20 +49,25 @@ static void discard(struct marker_sender *w)
     mem_free(w);
 }
 
-static void due(struct timer *t)
+static void finish(struct marker_sender *w)
 {
-    struct marker_sender *w = CONTAINER_OF(t, struct marker_sender, timer);
-
-    if (w->left > 0) {
-        try_all(w);
-        return;
-    }
     struct txn_marking *m = w->of;
     struct marker_sender_order order = w->order;
 
     m->context = NULL;
     discard(w);
     order.done(order.context, m);
+}
+
+static void due(struct timer *t)
+{
+    struct marker_sender *w = CONTAINER_OF(t, struct marker_sender, timer);
+
+    if (w->left > 0) {
+        try_all(w);
+    } else {
+        finish(w);
+    }
 }
 
 static void due_in(struct marker_sender *w, uint64_t us)
@@ -78,7 +86,7 @@ static void came_back(struct marker_call *call)
 
     part->away = false;
     w->away--;
-    if (marker->error == KAFKA_NONE || marker->error == KAFKA_INVALID_PRODUCER_EPOCH) {
+    if (marker->error == KAFKA_NONE) {
         part->done = true;
         w->left--;
     }
@@ -88,13 +96,23 @@ static void came_back(struct marker_call *call)
         }
         return;
     }
+    if (marker->error == KAFKA_INVALID_PRODUCER_EPOCH && !part->reported) {
+        part->reported = true;
+        log_warn(
+            "transaction marker refused, retrying: the partition has an open transaction "
+            "with a newer producer epoch (see weir txn abort)",
+            "transactional_id=%.*s topic=%.*s partition=%d", BYTES_ARG(w->of->transactional_id),
+            BYTES_ARG(part->topic), marker->op.partition);
+    }
     if (marker->error == KAFKA_TRANSACTION_COORDINATOR_FENCED) {
-        log_warn("another coordinator ends this transaction",
+        log_warn("transaction marker refused: this coordinator was replaced",
                  "transactional_id=%.*s topic=%.*s partition=%d",
                  BYTES_ARG(w->of->transactional_id), BYTES_ARG(part->topic), marker->op.partition);
         part->away = true; /* for ever */
-    } else if (w->left == 0 || marker->error != KAFKA_NONE) {
-        due_in(w, w->left == 0 ? 0 : RETRY_US);
+    } else if (marker->error != KAFKA_NONE) {
+        due_in(w, RETRY_US);
+    } else if (w->left == 0 && !w->sending) {
+        finish(w);
     }
 }
 
@@ -126,13 +144,15 @@ static void try_one(struct marker_sender *w, struct marker_sender_part *part)
 
 static void try_all(struct marker_sender *w)
 {
+    w->sending = true;
     for (int32_t i = 0; i < w->count; i++) {
         if (!w->parts[i].done && !w->parts[i].away) {
             try_one(w, &w->parts[i]);
         }
     }
+    w->sending = false;
     if (w->left == 0) {
-        due_in(w, 0);
+        due_in(w, 0); /* never inside marker_sender_start() */
     }
 }
 
@@ -173,7 +193,7 @@ bool marker_sender_start(struct core *c, struct txn_marking *m,
     m->context = w;
     list_add_last(&c->markings, &w->link);
     fill(w, m);
-    due_in(w, 0); /* never inside this call */
+    try_all(w);
     return true;
 }
 

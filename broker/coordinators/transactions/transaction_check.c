@@ -5,6 +5,9 @@
  *          when the batch comes to the log is for the append to see (struct producer_fence).
  * REPLACED A coordinator that was replaced without knowing still has what its successor has ended. Where that successor's marker has
  *          come, the partition knows the newer epoch, and the old one's word does not count.
+ * AGAIN    With transaction version 2 the first batch often arrives before the previous transaction's marker. The coordinator
+ *          answers after that marker, which has changed the fence. So the partitions are looked at again after the answer, and if
+ *          a fence has changed the coordinator is asked again, up to ASKS_MAX times. The client sees no retry.
  * ERRORS   What may pass is NOT_ENOUGH_REPLICAS, which producers repeat. That the partition is not in the transaction is
  *          TRANSACTION_ABORTABLE, or INVALID_TXN_STATE for clients that do not know that.
  */
@@ -17,6 +20,9 @@
 #include "broker/image/leaders.h"
 
 enum { VERIFIES = 4, ADDS = 5 }; /* versions of AddPartitionsToTxn */
+enum { ASKS_MAX = 3 };
+
+static void look_at_all(struct transaction_checks *all);
 
 /* The oldest one of this client; NULL: there is none. */
 static struct transaction_checks *first_of(const struct core *c, const struct env_address *client)
@@ -99,14 +105,18 @@ static void take_answer(struct transaction_checks *all, int32_t epoch,
     int32_t at = 0;
 
     for (struct transaction_check *one = all->first; one != NULL; one = one->next) {
-        if (!one->look.open) {
+        if (one->asks) {
             enum kafka_error error = answer_at(out, at++);
             bool replaced = error == KAFKA_NONE && epoch < one->look.coordinator_epoch;
 
             one->error = error_for(all, replaced ? KAFKA_NOT_COORDINATOR : error);
         }
     }
-    finish(all);
+    if (all->adds && all->asks < ASKS_MAX) {
+        look_at_all(all);
+    } else {
+        finish(all);
+    }
 }
 
 static void visited(struct group_visit *v)
@@ -142,7 +152,7 @@ static struct add_partitions_to_txn_request *question(const struct transaction_c
     t->topics = add_partitions_to_txn_request_topics_new(a, count);
     for (struct transaction_check *one = all->first; one != NULL && at < t->topics.len;
          one = one->next) {
-        if (!one->look.open) {
+        if (one->asks) {
             t->topics.at[at].name = one->topic->name;
             t->topics.at[at++].partitions = (struct int32_array){&one->partition, 1};
         }
@@ -216,13 +226,34 @@ static void looked(struct transaction_look *l)
     if (--all->away > 0) {
         return;
     }
-    for (const struct transaction_check *one = all->first; one != NULL; one = one->next) {
-        count += one->look.open ? 0 : 1;
+    for (struct transaction_check *one = all->first; one != NULL; one = one->next) {
+        one->asks = one->error == KAFKA_NONE && !one->look.open &&
+                    (all->asks == 0 || !producer_fence_equal(one->look.stand, one->asked_at));
+        one->asked_at = one->look.stand;
+        count += one->asks ? 1 : 0;
     }
     if (count == 0) {
         finish(all);
     } else {
+        all->asks++;
         ask(all, count);
+    }
+}
+
+static void look_at_all(struct transaction_checks *all)
+{
+    struct core *c = all->rq->core;
+
+    all->away = all->count; /* a look may come back within the call */
+    for (struct transaction_check *one = all->first, *next; one != NULL; one = next) {
+        next = one->next;
+        one->look = (struct transaction_look){
+            .op = {.topic_id = one->topic->id, .partition = one->partition},
+            .producer_id = one->producer_id,
+            .producer_epoch = one->producer_epoch,
+            .done = looked,
+            .context = all};
+        transaction_look(c, &one->look);
     }
 }
 
@@ -245,17 +276,7 @@ void transaction_checks_start(struct transaction_checks *all)
     list_add_last(&c->transaction_checks, &all->link);
     if (all->count == 0) {
         finish(all);
-        return;
-    }
-    all->away = all->count; /* a look may come back within the call */
-    for (struct transaction_check *one = all->first, *next; one != NULL; one = next) {
-        next = one->next;
-        one->look = (struct transaction_look){
-            .op = {.topic_id = one->topic->id, .partition = one->partition},
-            .producer_id = one->producer_id,
-            .producer_epoch = one->producer_epoch,
-            .done = looked,
-            .context = all};
-        transaction_look(c, &one->look);
+    } else {
+        look_at_all(all);
     }
 }

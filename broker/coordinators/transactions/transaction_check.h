@@ -27,6 +27,8 @@ struct transaction_check {
         error; /* the answer: as Produce says it; where another node leads now, the append says so */
     /* transaction_check.c's own, but for look.stand, which the append must be given. */
     struct transaction_look look;
+    bool asks;                      /* it is in the current request to the coordinator */
+    struct producer_fence asked_at; /* look.stand before that request */
     struct transaction_check *next;
 };
 
@@ -40,6 +42,7 @@ struct transaction_checks {
     /* transaction_check.c's own. */
     struct transaction_check *first, *last;
     int32_t count, away;
+    int32_t asks;          /* requests to the coordinator so far */
     bool ready;            /* all is known; earlier requests of the client may not be */
     struct list_link link; /* core->transaction_checks */
     struct transaction_call call;

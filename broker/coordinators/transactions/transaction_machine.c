@@ -33,8 +33,8 @@ static void mark(void *context, struct txn_marking *m)
         .coordinator_epoch = machine_epoch(context), .done = all_marked, .context = context};
 
     if (!marker_sender_start(machine_core(context), m, &order)) {
-        log_warn("no memory to end a transaction, trying again", "transactional_id=%.*s",
-                 BYTES_ARG(m->transactional_id));
+        log_warn("out of memory for transaction markers, reloading the coordinator",
+                 "transactional_id=%.*s", BYTES_ARG(m->transactional_id));
         machine_reload(context);
     }
 }

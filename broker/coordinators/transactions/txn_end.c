@@ -1,7 +1,11 @@
 /* broker/coordinators/transactions/txn_end.c: how transactions end: EndTxn, time-outs, and markers.
  *
  * FLOW     EndTxn -> PREPARE_* is durable -> answer, and markers to all partitions -> COMPLETE_*
- *          A time-out, or another producer with the same id, goes the same way with an abort and a higher epoch.
+ *          A timeout, or another producer with the same id, goes the same way with an abort and the next epoch.
+ * TIMEOUT  It is recorded as an abort that the producer requested with version 2, as in Kafka. So the producer recovers with an
+ *          abort, which looks like a retry, or with InitProducerId; a commit is INVALID_TXN_STATE.
+ * ROTATION No producer is given TXN_EPOCH_MAX. A timer has no fresh producer id, so after a timeout in the last epoch the id is
+ *          rotated by the request that recovers.
  * EPOCHS   With clients of transaction version 2 (KIP-890) every end gives the producer its next epoch, which the markers
  *          have already: so a late request of an ended transaction can't become part of the next one. A retry is known by the
  *          epoch before the current one.
@@ -17,34 +21,31 @@ bool txn_end_needs_id(int16_t version, int16_t producer_epoch)
     return version >= BUMPS_FROM && producer_epoch >= TXN_EPOCH_LAST;
 }
 
-static bool is_prepared(const struct txn *one)
-{
-    return one->value.transaction_status == TXN_PREPARE_COMMIT ||
-           one->value.transaction_status == TXN_PREPARE_ABORT;
-}
-
-/* ---- time-outs ---- */
+/* ---- timeouts ---- */
 
 static void timed_out(struct coordinator *c, struct coordinator_timer *timer)
 {
     c->host.stats->txn_timed_out++;
-    txn_fence(txns_of(c), CONTAINER_OF(timer, struct txn, timeout));
+    txn_abort(txns_of(c), CONTAINER_OF(timer, struct txn, timeout), true);
 }
 
-void txn_fence(struct txns *t, struct txn *one)
+/* Earlier builds could leave a transaction open in TXN_EPOCH_MAX. */
+static void bump(struct transaction_log_value *v)
+{
+    v->producer_epoch = (int16_t)MIN(v->producer_epoch + 1, (int)TXN_EPOCH_MAX);
+}
+
+void txn_abort(struct txns *t, struct txn *one, bool may_recover)
 {
     struct transaction_log_value v = txn_value(t, one);
-    /* One epoch further would look as if the producer had ended it itself. */
-    int step = v.client_transaction_version >= TXN_BUMPS_EPOCH ? 2 : 1;
 
     ASSERT(v.transaction_status == TXN_ONGOING);
-    v.producer_epoch = (int16_t)MIN(v.producer_epoch + step, (int)TXN_EPOCH_MAX);
+    one->last_epoch = may_recover ? v.producer_epoch : TXN_NO_EPOCH;
+    v.client_transaction_version = may_recover ? TXN_BUMPS_EPOCH : 0; /* see is_retry() */
+    bump(&v);
     v.transaction_status = TXN_PREPARE_ABORT;
     v.transaction_last_update_timestamp_ms = txns_wall_ms(t);
-    one = txns_put(t, one->id, &v);
-    if (one != NULL) {
-        one->last_epoch = TXN_NO_EPOCH;
-    }
+    (void)txns_put(t, one->id, &v);
 }
 
 /* ---- markers ---- */
@@ -63,7 +64,7 @@ void txn_changed(struct txns *t, struct txn *one)
         coordinator_timer_start(&t->base, &one->timeout,
                                 MIN(left_ms, (int64_t)v->transaction_timeout_ms), timed_out);
     }
-    if (is_prepared(one) && !one->marks && !list_linked(&one->decided)) {
+    if (txn_is_prepared(one) && !one->marks && !list_linked(&one->decided)) {
         one->marking = (struct txn_marking){.transactional_id = one->id,
                                             .producer_id = v->producer_id,
                                             .producer_epoch = v->producer_epoch,
@@ -78,7 +79,7 @@ void txns_marked(struct txns *t, struct txn_marking *m)
 {
     struct txn *one = CONTAINER_OF(m, struct txn, marking);
 
-    ASSERT(one->marks && is_prepared(one));
+    ASSERT(one->marks && txn_is_prepared(one));
     one->marks = false;
     if (t->base.state != COORDINATOR_ACTIVE) {
         return; /* the next coordinator of this log writes them again */
@@ -89,12 +90,10 @@ void txns_marked(struct txns *t, struct txn_marking *m)
     v.transaction_partitions = (struct transaction_log_value_transaction_partitions){0};
     v.transaction_last_update_timestamp_ms = txns_wall_ms(t);
     if (v.next_producer_id != -1) {
-        v.previous_producer_id = v.producer_id;
-        v.producer_id = v.next_producer_id;
-        v.producer_epoch = 0;
-        v.next_producer_id = -1;
+        txn_rotate(&v, v.next_producer_id);
     }
     (void)txns_put(t, one->id, &v);
+    txn_resume(t, one);
     coordinator_end(&t->base);
 }
 
@@ -125,11 +124,11 @@ static void answer(struct txns *t, const struct txn *one, struct coordinator_cal
 static void prepare(struct txns *t, struct txn *one, const struct ending *e)
 {
     struct transaction_log_value v = txn_value(t, one);
-    int16_t before = v.producer_epoch;
 
+    one->last_epoch = e->bumps ? v.producer_epoch : TXN_NO_EPOCH;
     if (e->bumps) {
         v.next_producer_id = v.producer_epoch >= TXN_EPOCH_LAST ? e->fresh_id : -1;
-        v.producer_epoch++;
+        bump(&v);
     }
     if (v.transaction_status != TXN_ONGOING) {
         v.transaction_start_timestamp_ms = txns_wall_ms(t);
@@ -137,10 +136,23 @@ static void prepare(struct txns *t, struct txn *one, const struct ending *e)
     v.client_transaction_version = e->bumps ? TXN_BUMPS_EPOCH : 0;
     v.transaction_status = e->commit ? TXN_PREPARE_COMMIT : TXN_PREPARE_ABORT;
     v.transaction_last_update_timestamp_ms = txns_wall_ms(t);
-    one = txns_put(t, one->id, &v);
-    if (one != NULL) {
-        one->last_epoch = e->bumps ? before : TXN_NO_EPOCH;
+    (void)txns_put(t, one->id, &v);
+}
+
+/* EndTxn for a transaction that is complete. */
+static enum kafka_error repeat(struct txns *t, struct txn *one, const struct ending *e)
+{
+    if (e->commit != (one->value.transaction_status == TXN_COMPLETE_COMMIT)) {
+        return KAFKA_INVALID_TXN_STATE;
     }
+    if (e->bumps && one->value.producer_epoch == TXN_EPOCH_MAX) {
+        struct transaction_log_value v = txn_value(t, one);
+
+        txn_rotate(&v, e->fresh_id);
+        v.transaction_last_update_timestamp_ms = txns_wall_ms(t);
+        (void)txns_put(t, one->id, &v);
+    }
+    return KAFKA_NONE;
 }
 
 /* Sent again, and the first one was carried out: it has the epoch before the current one. If the last end raised no
@@ -160,6 +172,9 @@ static enum kafka_error check(const struct txn *one, const struct ending *e, boo
 {
     const struct transaction_log_value *v = &one->value;
 
+    if (txn_is_next_producer(one, e->producer_id, e->producer_epoch)) {
+        return KAFKA_CONCURRENT_TRANSACTIONS;
+    }
     if (e->producer_id != v->producer_id && !retry) {
         return KAFKA_INVALID_PRODUCER_ID_MAPPING;
     }
@@ -188,9 +203,7 @@ static enum kafka_error end(struct txns *t, struct txn *one, const struct ending
     case TXN_COMPLETE_COMMIT:
     case TXN_COMPLETE_ABORT:
         if (retry || !e->bumps) {
-            return e->commit == (one->value.transaction_status == TXN_COMPLETE_COMMIT)
-                       ? KAFKA_NONE
-                       : KAFKA_INVALID_TXN_STATE;
+            return repeat(t, one, e);
         }
         break;
     case TXN_EMPTY:

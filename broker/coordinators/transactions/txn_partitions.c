@@ -4,6 +4,7 @@
  *          before the first batch goes there.
  * VERIFY   A partition that gets a batch of an old client asks whether it is part of the transaction: else a late batch would
  *          begin one that is never ended.
+ * EARLY    A request that adds partitions while the previous transaction is ending waits for its markers (txn_wait.c).
  * UNKNOWN  One topic or partition that does not exist, and none is added: the others are OPERATION_NOT_ATTEMPTED.
  */
 #include "broker/controller/topic_plan.h"
@@ -113,16 +114,16 @@ static void merge(struct txns *t, const struct adding *a,
 
 static enum kafka_error check(const struct txn *one, const struct adding *a)
 {
+    if (one != NULL && txn_is_next_producer(one, a->producer_id, a->producer_epoch)) {
+        return KAFKA_CONCURRENT_TRANSACTIONS;
+    }
     if (one == NULL || one->value.producer_id != a->producer_id) {
         return KAFKA_INVALID_PRODUCER_ID_MAPPING;
     }
     if (one->value.producer_epoch != a->producer_epoch) {
         return KAFKA_PRODUCER_FENCED;
     }
-    return one->value.transaction_status == TXN_PREPARE_COMMIT ||
-                   one->value.transaction_status == TXN_PREPARE_ABORT
-               ? KAFKA_CONCURRENT_TRANSACTIONS
-               : KAFKA_NONE;
+    return txn_is_prepared(one) ? KAFKA_CONCURRENT_TRANSACTIONS : KAFKA_NONE;
 }
 
 static enum kafka_error add(struct txns *t, struct txn *one, const struct adding *a)
@@ -145,6 +146,7 @@ static enum kafka_error add(struct txns *t, struct txn *one, const struct adding
     merge(t, a, &v.transaction_partitions);
     v.transaction_status = TXN_ONGOING;
     v.client_transaction_version = a->bumps ? TXN_BUMPS_EPOCH : 0;
+    one->last_epoch = TXN_NO_EPOCH; /* the producer knows the current one */
     (void)txns_put(t, one->id, &v);
     return KAFKA_NONE;
 }
@@ -233,7 +235,10 @@ void txn_add_partitions(struct txns *t, struct coordinator_call *c)
     struct txn *one = txn_find(t, a.id);
 
     a.error = all_exist(t, &a) ? add(t, one, &a) : KAFKA_OPERATION_NOT_ATTEMPTED;
-
+    if (a.error == KAFKA_CONCURRENT_TRANSACTIONS && !a.verify &&
+        txn_wait(t, one, c, txn_add_partitions)) {
+        return;
+    }
     if (a.error == KAFKA_PRODUCER_FENCED && c->version < FENCED_FROM) {
         a.error = KAFKA_INVALID_PRODUCER_EPOCH;
     }
@@ -271,6 +276,9 @@ void txn_add_offsets(struct txns *t, struct coordinator_call *c)
                                                .producer_id = in->producer_id,
                                                .producer_epoch = in->producer_epoch,
                                                .topics = &topics});
+    }
+    if (out->error_code == KAFKA_CONCURRENT_TRANSACTIONS && txn_wait(t, one, c, txn_add_offsets)) {
+        return;
     }
     if (out->error_code == KAFKA_PRODUCER_FENCED && c->version < FENCED_FROM) {
         out->error_code = KAFKA_INVALID_PRODUCER_EPOCH;

@@ -2,12 +2,11 @@
  *
  * FENCING  Each call gives the id a new epoch; what the producer before it still sends is refused by every partition. What it
  *          had begun is aborted first: the caller hears CONCURRENT_TRANSACTIONS until that is done, and comes again.
- * AGAIN    A producer that recovers from an error names the id and epoch it had. It gets the next epoch only if nobody else
- *          came in between; the same answer once more if its last call was answered and the answer got lost.
- * LATE     Once the producer has used its new epoch, the same call can only be a copy that was long on its way. It is refused, and
- *          neither aborts the open transaction nor makes the coordinator forget how the last one ended. The log does not keep
- *          the old epoch for an open transaction, so after a move of the coordinator such a copy aborts it, as a new producer would.
- * USED UP  With the last epoch the transactional id gets a fresh producer id.
+ * RECOVERY A producer that recovers from an error names the id and epoch it had. It gets the next epoch only if no other producer
+ *          came in between. If that epoch was bumped for it already (txn.last_epoch), it gets the current one.
+ * LATE     While a transaction is open, a request that names another epoch is from a fenced producer, or a delayed copy. It is
+ *          refused and changes nothing. Kafka aborts the open transaction in this case.
+ * ROTATION When the epochs are exhausted, the transactional id gets a fresh producer id.
  */
 #include "broker/coordinators/transactions/txns_internal.h"
 #include "schema/init_producer_id.h"
@@ -28,65 +27,47 @@ static void answer(struct txns *t, const struct txn *one, struct coordinator_cal
     coordinator_call_end(&t->base, one == NULL ? NULL : &one->subject, c);
 }
 
-/* Is the producer that calls the one that has the id, or had it until its epochs were used up? */
-static bool is_known(const struct transaction_log_value *v,
-                     const struct init_producer_id_request *in)
+/* The request names the producer id and epoch that are current. */
+static bool is_current(const struct txn *one, const struct init_producer_id_request *in)
 {
-    return v->producer_epoch == TXN_NO_EPOCH || in->producer_id == v->producer_id ||
-           (in->producer_id == v->previous_producer_id && in->producer_epoch >= TXN_EPOCH_LAST);
+    return (in->producer_id == one->value.producer_id &&
+            in->producer_epoch == one->value.producer_epoch) ||
+           txn_is_next_producer(one, in->producer_id, in->producer_epoch);
 }
 
-/* The next epoch for the caller. */
-static enum kafka_error next_epoch(const struct txn *one, const struct init_producer_id_request *in,
-                                   int64_t fresh_id, struct transaction_log_value *v)
+/* The request names what the producer had before the last bump, which may have rotated the id. */
+static bool is_previous(const struct txn *one, const struct init_producer_id_request *in)
 {
-    bool names = in->producer_epoch != TXN_NO_EPOCH;
+    const struct transaction_log_value *v = &one->value;
+    int64_t id = one->last_epoch > v->producer_epoch ? v->previous_producer_id : v->producer_id;
 
-    if (v->producer_epoch >= TXN_EPOCH_LAST &&
-        (!names || in->producer_epoch == v->producer_epoch)) {
-        v->previous_producer_id = v->producer_id;
-        v->producer_id = fresh_id;
-        v->producer_epoch = 0;
-    } else if (!names || v->producer_epoch == TXN_NO_EPOCH ||
-               in->producer_epoch == v->producer_epoch) {
-        v->producer_epoch++;
-    } else if (one == NULL || in->producer_epoch != one->last_epoch) {
-        return KAFKA_PRODUCER_FENCED;
-    }
-    return KAFKA_NONE;
+    return v->transaction_status != TXN_ONGOING && one->last_epoch != TXN_NO_EPOCH &&
+           in->producer_id == id && in->producer_epoch == one->last_epoch;
 }
 
-static bool is_late_copy(const struct txn *one, const struct init_producer_id_request *in)
-{
-    return one->value.transaction_status == TXN_ONGOING && in->producer_epoch != TXN_NO_EPOCH &&
-           in->producer_epoch == one->last_epoch;
-}
-
+/* `one` has no open transaction, or is NULL. */
 static void begin(struct txns *t, struct txn *one, struct coordinator_call *c)
 {
     const struct init_producer_id_request *in = c->in;
     int64_t fresh_id = ((const struct init_producer_id_response *)c->out)->producer_id;
     struct transaction_log_value v = txn_value(t, one);
-    int16_t before = v.producer_epoch;
+    int epoch = v.producer_epoch + (one != NULL && is_previous(one, in) ? 0 : 1);
 
     if (one == NULL) {
         v.producer_id = fresh_id;
+    } else {
+        one->last_epoch = in->producer_epoch; /* before the record, which has it */
     }
-    enum kafka_error error = next_epoch(one, in, fresh_id, &v);
-    if (error != KAFKA_NONE) {
-        answer(t, one, c, error);
-        return;
+    if (epoch > TXN_EPOCH_LAST) {
+        txn_rotate(&v, fresh_id);
+    } else {
+        v.producer_epoch = (int16_t)epoch;
     }
     v.transaction_status = TXN_EMPTY;
     v.transaction_partitions = (struct transaction_log_value_transaction_partitions){0};
     v.transaction_timeout_ms = in->transaction_timeout_ms;
     v.transaction_start_timestamp_ms = -1;
     v.transaction_last_update_timestamp_ms = txns_wall_ms(t);
-    if (one != NULL) { /* before the record, which has it */
-        int16_t last = v.producer_epoch == before ? one->last_epoch : before;
-
-        one->last_epoch = in->producer_epoch == TXN_NO_EPOCH ? TXN_NO_EPOCH : last;
-    }
     answer(t, txns_put(t, in->transactional_id, &v), c, KAFKA_NONE);
 }
 
@@ -112,7 +93,7 @@ void txn_init_producer(struct txns *t, struct coordinator_call *c)
         }
         return;
     }
-    if (in->producer_id != -1 && (!is_known(&one->value, in) || is_late_copy(one, in))) {
+    if (in->producer_id != -1 && !is_current(one, in) && !is_previous(one, in)) {
         answer(t, one, c, KAFKA_PRODUCER_FENCED);
         return;
     }
@@ -122,7 +103,7 @@ void txn_init_producer(struct txns *t, struct coordinator_call *c)
         answer(t, one, c, KAFKA_CONCURRENT_TRANSACTIONS);
         return;
     case TXN_ONGOING:
-        txn_fence(t, one);
+        txn_abort(t, one, in->producer_id != -1);
         answer(t, one, c, KAFKA_CONCURRENT_TRANSACTIONS);
         return;
     case TXN_EMPTY:

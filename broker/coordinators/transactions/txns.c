@@ -113,6 +113,7 @@ static void txn_free(struct txns *t, struct txn *one)
     }
     follow_open(t, one, false);
     coordinator_timer_stop(&t->base, &one->timeout);
+    coordinator_timer_stop(&t->base, &one->wait_timer);
     mem_counted_free(one->topics);
     mem_counted_free((void *)(uintptr_t)one->id.at);
     mem_counted_free(one);
@@ -237,8 +238,7 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
                          const struct transaction_log_value *value)
 {
     struct arena *a = &t->base.scratch;
-    bool renewed = one != NULL && value != NULL && value->transaction_status == TXN_EMPTY &&
-                   one->last_epoch != TXN_NO_EPOCH;
+    bool renewed = one != NULL && one->last_epoch != TXN_NO_EPOCH;
     struct record_header headers[] = {
         coordinator_age_header(&t->base, txns_age_ms(t)),
         {LAST_EPOCH_HEADER, renewed ? arena_format(a, "%d", one->last_epoch) : BYTES_NULL}};
@@ -330,6 +330,9 @@ static enum err load_record(struct txns *t, const struct record *r)
                                    number_of(r->value), &value));
     if (value.transaction_status < TXN_EMPTY || value.transaction_status > TXN_COMPLETE_ABORT) {
         return fail(ERR_CORRUPT, "a transaction in state %d", value.transaction_status);
+    }
+    if (value.producer_epoch == INT16_MIN) {
+        value.producer_epoch = TXN_EPOCH_MAX; /* earlier builds let the last epoch overflow */
     }
     TRY(apply(t, key.transactional_id, &value, &one));
     one->last_epoch = last_epoch_of(r->headers);

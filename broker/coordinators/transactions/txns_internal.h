@@ -37,14 +37,18 @@ struct txn {
     struct transaction_log_value value; /* its partitions are `topics` */
     struct txn_topic *topics;           /* owned, one block with names and numbers; NULL: none */
     int32_t topic_count;
-    /* Before the last InitProducerId that named it: a retry gets the same answer. */
+    /* The epoch that the producer had before the last bump, while it may not know the new one: its own InitProducerId or EndTxn
+     * bumped it, or a timeout. With it the producer can recover. TXN_NO_EPOCH: nobody may. */
     int16_t last_epoch;
     int64_t idle_age_ms;              /* host.age_ms() at the last change */
     struct coordinator_timer timeout; /* while ongoing */
     struct list_link open;            /* txns->open, until all partitions know how it ended */
     struct list_link decided;         /* txns->decided, until the decision is durable */
     struct txn_marking marking;
-    bool marks; /* the host has `marking` */
+    bool marks;          /* the host has `marking` */
+    bool resuming;       /* txn_resume() is running */
+    struct list waiting; /* calls that wait for the markers */
+    struct coordinator_timer wait_timer;
 };
 
 struct txns {
@@ -56,6 +60,28 @@ struct txns {
     struct list decided; /* struct txn, in the order of their records */
     struct coordinator_timer expiry;
 };
+
+static inline bool txn_is_prepared(const struct txn *one)
+{
+    return one->value.transaction_status == TXN_PREPARE_COMMIT ||
+           one->value.transaction_status == TXN_PREPARE_ABORT;
+}
+
+/* EndTxn has told the producer this id and epoch, which take effect when the markers are written. */
+static inline bool txn_is_next_producer(const struct txn *one, int64_t producer_id, int16_t epoch)
+{
+    return txn_is_prepared(one) && one->value.next_producer_id != -1 &&
+           one->value.next_producer_id == producer_id && epoch == 0;
+}
+
+/* Replaces a producer id whose epochs are exhausted. */
+static inline void txn_rotate(struct transaction_log_value *v, int64_t fresh_id)
+{
+    v->previous_producer_id = v->producer_id;
+    v->producer_id = fresh_id;
+    v->producer_epoch = 0;
+    v->next_producer_id = -1;
+}
 
 /* ---- txns.c ---- */
 
@@ -76,5 +102,20 @@ int64_t txns_wall_ms(const struct txns *t);
 
 /* Its record has just become the state: timers and markers follow. */
 void txn_changed(struct txns *t, struct txn *one);
-/* The producer loses its epoch, and what it has begun is aborted. */
-void txn_fence(struct txns *t, struct txn *one);
+/* Aborts the ongoing transaction with the next epoch. may_recover: its producer may continue with that epoch; otherwise it is fenced
+ * for good. */
+void txn_abort(struct txns *t, struct txn *one, bool may_recover);
+
+/* ---- txn_wait.c ---- */
+
+enum {
+    TXN_WAIT_MS = 5000,   /* well below the request timeouts of clients and of other nodes */
+    TXN_WAITING_MAX = 64, /* calls per transactional id */
+};
+
+/* The transaction is prepared. True: `operation` runs again with this call when the markers are written or the wait is over.
+ * False: the call cannot wait, and the operation must end it. */
+bool txn_wait(struct txns *t, struct txn *one, struct coordinator_call *c,
+              txn_operation *operation);
+/* Inside an operation: runs the waiting calls in their order. None of them waits again. */
+void txn_resume(struct txns *t, struct txn *one);

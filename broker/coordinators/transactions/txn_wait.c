@@ -1,0 +1,53 @@
+/* broker/coordinators/transactions/txn_wait.c: requests that begin a transaction wait for the markers of the previous one.
+ *
+ * WHY      EndTxn is answered before the markers are written, so a producer that runs transactions back to back usually arrives
+ *          too early. CONCURRENT_TRANSACTIONS would cost it a retry and a back-off of 20 to 100 ms.
+ * HOW      A waiting call is run again by the operation that writes the Complete record. That record and the first record of the
+ *          next transaction are one batch, and share one sync.
+ * FAILURE  When the coordinator is lost, its frame refuses all calls, these included. The list then points to freed memory and is
+ *          never read again.
+ * LIMITS   TXN_WAIT_MS and TXN_WAITING_MAX; past either, the answer is CONCURRENT_TRANSACTIONS.
+ */
+#include "broker/coordinators/transactions/txns_internal.h"
+
+/* In the arena of its call. */
+struct waiting_call {
+    struct list_link link; /* txn->waiting */
+    struct coordinator_call *call;
+    txn_operation *operation;
+};
+
+static void wait_is_over(struct coordinator *c, struct coordinator_timer *timer)
+{
+    txn_resume(txns_of(c), CONTAINER_OF(timer, struct txn, wait_timer));
+}
+
+bool txn_wait(struct txns *t, struct txn *one, struct coordinator_call *c, txn_operation *operation)
+{
+    ASSERT(txn_is_prepared(one));
+    if (one->resuming || one->waiting.len >= TXN_WAITING_MAX) {
+        return false;
+    }
+    struct waiting_call *w = ARENA_NEW(c->arena, struct waiting_call);
+    if (w == NULL) {
+        return false;
+    }
+    *w = (struct waiting_call){.call = c, .operation = operation};
+    if (list_empty(&one->waiting)) {
+        coordinator_timer_start(&t->base, &one->wait_timer, TXN_WAIT_MS, wait_is_over);
+    }
+    list_add_last(&one->waiting, &w->link);
+    return true;
+}
+
+void txn_resume(struct txns *t, struct txn *one)
+{
+    coordinator_timer_stop(&t->base, &one->wait_timer);
+    one->resuming = true;
+    while (!list_empty(&one->waiting) && !t->base.broken) {
+        struct waiting_call *w = CONTAINER_OF(list_take(&one->waiting), struct waiting_call, link);
+
+        w->operation(t, w->call);
+    }
+    one->resuming = false;
+}

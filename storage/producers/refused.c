@@ -1,0 +1,114 @@
+/* storage/producers/refused.c: a short array in the order of refusal.
+ *
+ * COST     It is searched linearly for each idempotent batch, but it is empty unless first batches are being refused.
+ */
+#include "storage/producers/refused.h"
+
+#include "base/mem.h"
+
+enum { CAPACITY_FIRST = 4 };
+
+struct refused_batch {
+    int64_t producer_id, time_ms;
+    int32_t sequence;
+    int16_t epoch;
+};
+
+static struct refused_batch *find(const struct refused *r, int64_t producer_id)
+{
+    for (size_t i = 0; i < r->count; i++) {
+        if (r->at[i].producer_id == producer_id) {
+            return &r->at[i];
+        }
+    }
+    return NULL;
+}
+
+/* Sequence numbers wrap around from INT32_MAX to 0. */
+static bool is_after(int32_t sequence, int32_t other)
+{
+    uint32_t distance = ((uint32_t)sequence - (uint32_t)other) & INT32_MAX;
+
+    return distance > 0 && distance <= INT32_MAX / 2;
+}
+
+static void remove_entry(struct refused *r, struct refused_batch *one)
+{
+    r->count--;
+    memmove(one, one + 1, (size_t)(r->at + r->count - one) * sizeof(*one));
+    if (r->count == 0) {
+        refused_clear(r);
+    }
+}
+
+/* False: there is no memory. */
+static bool make_room(struct refused *r)
+{
+    if (r->count == REFUSED_MAX) {
+        remove_entry(r, &r->at[0]);
+    }
+    if (r->count < r->capacity) {
+        return true;
+    }
+    uint16_t capacity = (uint16_t)MAX(2 * r->capacity, (int)CAPACITY_FIRST);
+    struct refused_batch *at = mem_zalloc(capacity, sizeof(*at));
+
+    if (at == NULL) {
+        return false;
+    }
+    if (r->count > 0) {
+        memcpy(at, r->at, r->count * sizeof(*at));
+    }
+    mem_free(r->at);
+    r->at = at;
+    r->capacity = capacity;
+    return true;
+}
+
+void refused_add(struct refused *r, const struct batch_header *header, int64_t now_ms)
+{
+    struct refused_batch *one = find(r, header->producer_id);
+
+    if (one != NULL && (header->producer_epoch < one->epoch || refused_before(r, header))) {
+        return;
+    }
+    if (one != NULL) {
+        remove_entry(r, one);
+    }
+    if (make_room(r)) {
+        r->at[r->count++] = (struct refused_batch){.producer_id = header->producer_id,
+                                                   .time_ms = now_ms,
+                                                   .sequence = header->base_sequence,
+                                                   .epoch = header->producer_epoch};
+    }
+}
+
+bool refused_before(const struct refused *r, const struct batch_header *header)
+{
+    const struct refused_batch *one = find(r, header->producer_id);
+
+    return one != NULL && one->epoch == header->producer_epoch &&
+           is_after(header->base_sequence, one->sequence);
+}
+
+void refused_remove(struct refused *r, int64_t producer_id)
+{
+    struct refused_batch *one = find(r, producer_id);
+
+    if (one != NULL) {
+        remove_entry(r, one);
+    }
+}
+
+void refused_expire(struct refused *r, int64_t before_ms)
+{
+    while (r->count > 0 && r->at[0].time_ms < before_ms) {
+        remove_entry(r, &r->at[0]);
+    }
+}
+
+void refused_clear(struct refused *r)
+{
+    mem_free(r->at);
+    *r = (struct refused){0};
+}

@@ -1,0 +1,29 @@
+/* storage/producers/refused.h: the lowest refused sequence number of each producer whose sequence a partition does not know yet.
+ *
+ * WHY      A producer without state may start at any sequence (KIP-360), and it sends up to five batches at once. If the first is
+ *          refused with a retriable error and the second is accepted, the retry of the first is out of order for ever. So a later
+ *          batch is not accepted before the refused one.
+ * LIFE     In memory only, and not replicated: a producer retries in order on a new connection. An entry is removed when the
+ *          producer's first batch reaches the log, or when it expires like producer state.
+ * LIMIT    REFUSED_MAX entries; the oldest makes room. Without memory nothing is remembered.
+ * OWNER    struct producers. Zeroed is empty, and holds no memory.
+ */
+#pragma once
+
+#include "protocol/record_batch.h"
+
+enum { REFUSED_MAX = 1024 };
+
+struct refused {
+    struct refused_batch *at; /* oldest first */
+    uint16_t count, capacity;
+};
+
+/* This batch was refused at `now_ms`, and its producer will send it again. */
+void refused_add(struct refused *r, const struct batch_header *header, int64_t now_ms);
+/* True if an earlier batch of the same producer and epoch was refused. */
+bool refused_before(const struct refused *r, const struct batch_header *header);
+void refused_remove(struct refused *r, int64_t producer_id);
+/* Removes entries that were added before `before_ms`. */
+void refused_expire(struct refused *r, int64_t before_ms);
+void refused_clear(struct refused *r);

@@ -1,0 +1,208 @@
+/* tests/groups/txn_recovery_test.c: the transaction coordinator between two transactions: waiting for markers, recovery from a
+ * timeout, and the last epoch of a producer id. */
+#include "tests/groups/txn_rig.h"
+
+enum { TIMED_OUT_MS = 61 * 1000 };
+
+/* A producer in this epoch with an open transaction. */
+static struct txn_given open_in(struct txn_rig *r, int16_t epoch)
+{
+    struct txn_given p = txn_init(r, "id");
+    struct txn *one = txn_find(r->txns, BYTES("id"));
+
+    one->value.producer_epoch = p.epoch = epoch; /* the next record has it */
+    CHECK_EQ(txn_add(r, "id", p, "t", 2), KAFKA_NONE);
+    return p;
+}
+
+static void check_commits(struct txn_rig *r, struct txn_given p)
+{
+    CHECK_EQ(p.error, KAFKA_NONE);
+    CHECK(p.epoch >= 0 && p.epoch <= TXN_EPOCH_LAST);
+    CHECK_EQ(txn_add(r, "id", p, "t", 1), KAFKA_NONE);
+    struct txn_given before = p;
+    CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE);
+    CHECK_EQ(r->marker_sender_count, 1);
+    CHECK(r->markings[0]->commit);
+    CHECK_EQ(r->markings[0]->producer_id, before.id);
+    CHECK_EQ(r->markings[0]->producer_epoch, before.epoch + (r->end_version >= 5 ? 1 : 0));
+    txn_marked(r);
+}
+
+static const int16_t epochs[] = {0, TXN_EPOCH_LAST - 1, TXN_EPOCH_LAST};
+
+TEST(the_next_transaction_waits_for_the_markers_and_shares_a_batch_with_the_complete_record)
+{
+    for (size_t i = 0; i < COUNT_OF(epochs); i++) {
+        struct txn_rig *r = txn_rig_new(arena);
+        struct txn_given p = open_in(r, epochs[i]);
+
+        CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE);
+        int32_t batches = r->host->batch_count;
+        struct fake_call *first = txn_add_call(r, "id", p, 0),
+                         *second = txn_add_call(r, "id", p, 1);
+        fake_wait(r->host, TXN_WAIT_MS / 2);
+        CHECK(!fake_answered(first) && !fake_answered(second));
+        r->host->slow = true;
+        txn_marked(r);
+        CHECK(!fake_answered(first)); /* not durable yet */
+        fake_sync(r->host);
+        CHECK_EQ(txn_add_error(first), KAFKA_NONE);
+        CHECK_EQ(txn_add_error(second), KAFKA_NONE);
+        CHECK_EQ(r->host->batch_count, batches + 1);
+        r->host->slow = false;
+        fake_restart(r->host);
+        CHECK_EQ(txn_verify(r, "id", p, "t", 0), KAFKA_NONE);
+        CHECK_EQ(txn_verify(r, "id", p, "t", 1), KAFKA_NONE);
+        CHECK_EQ(txn_verify(r, "id", p, "t", 2), KAFKA_TRANSACTION_ABORTABLE);
+        txn_rig_end(r);
+    }
+}
+
+TEST(waiting_for_markers_is_bounded_and_ends_with_the_coordinator)
+{
+    struct txn_rig *r = txn_rig_new(arena);
+    struct txn_given p = open_in(r, 0);
+    struct fake_call *last = NULL;
+
+    CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE);
+    for (int i = 0; i < TXN_WAITING_MAX; i++) {
+        last = txn_add_call(r, "id", p, 0);
+    }
+    CHECK_EQ(txn_add_error(txn_add_call(r, "id", p, 0)), KAFKA_CONCURRENT_TRANSACTIONS);
+    CHECK(!fake_answered(last));
+    fake_wait(r->host, TXN_WAIT_MS + 1);
+    CHECK_EQ(txn_add_error(last), KAFKA_CONCURRENT_TRANSACTIONS);
+    last = txn_add_call(r, "id", p, 0);
+    fake_restart(r->host);
+    CHECK_EQ(last->refused, KAFKA_NOT_COORDINATOR);
+    txn_marked(r);
+    check_commits(r, p);
+    txn_rig_end(r);
+}
+
+TEST(the_next_producer_id_is_known_before_the_markers_are_written)
+{
+    struct txn_rig *r = txn_rig_new(arena);
+    struct txn_given p = open_in(r, TXN_EPOCH_LAST);
+
+    CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE);
+    CHECK_EQ(p.epoch, 0);
+    for (int restart = 0; restart <= 1; restart++) {
+        CHECK_EQ(txn_add(r, "id", p, "t", 1), KAFKA_CONCURRENT_TRANSACTIONS);
+        CHECK_EQ(txn_verify(r, "id", p, "t", 1), KAFKA_CONCURRENT_TRANSACTIONS);
+        CHECK_EQ(txn_finish(r, "id", &p, false), KAFKA_CONCURRENT_TRANSACTIONS);
+        CHECK_EQ(txn_init_again(r, "id", p).error, KAFKA_CONCURRENT_TRANSACTIONS);
+        fake_restart(r->host);
+    }
+    txn_marked(r);
+    check_commits(r, p);
+    txn_rig_end(r);
+}
+
+TEST(a_producer_recovers_from_a_timeout_by_an_abort)
+{
+    for (size_t i = 0; i < 2 * COUNT_OF(epochs); i++) {
+        struct txn_rig *r = txn_rig_new(arena);
+        struct txn_given p = open_in(r, epochs[i / 2]), old = p;
+
+        fake_wait(r->host, TIMED_OUT_MS);
+        CHECK_EQ(r->markings[0]->producer_epoch, old.epoch + 1);
+        CHECK_EQ(txn_finish(r, "id", &p, false), KAFKA_CONCURRENT_TRANSACTIONS);
+        txn_marked(r);
+        if (i % 2 == 1) {
+            fake_restart(r->host);
+        }
+        CHECK_EQ(txn_add(r, "id", p, "t", 2), KAFKA_PRODUCER_FENCED);
+        CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_INVALID_TXN_STATE);
+        CHECK_EQ(txn_finish(r, "id", &p, false), KAFKA_NONE);
+        CHECK_EQ(p.id != old.id, old.epoch == TXN_EPOCH_LAST);
+        fake_restart(r->host);
+        CHECK_EQ(txn_finish(r, "id", &old, false), KAFKA_NONE); /* the answer was lost */
+        CHECK(old.id == p.id && old.epoch == p.epoch);
+        check_commits(r, p);
+        txn_rig_end(r);
+    }
+}
+
+/* With or without a timeout before; in the second case InitProducerId itself aborts the transaction. */
+TEST(a_producer_recovers_with_its_old_epoch)
+{
+    for (size_t i = 0; i < 4 * COUNT_OF(epochs); i++) {
+        struct txn_rig *r = txn_rig_new(arena);
+
+        r->end_version = i % 2 == 0 ? 4 : 5;
+        struct txn_given old = open_in(r, epochs[i / 4]);
+        fake_wait(r->host, i % 4 < 2 ? TIMED_OUT_MS : 0);
+        CHECK_EQ(txn_init_again(r, "id", old).error, KAFKA_CONCURRENT_TRANSACTIONS);
+        txn_marked(r);
+        fake_restart(r->host);
+        struct txn_given p = txn_init_again(r, "id", old), again = txn_init_again(r, "id", old);
+        CHECK_EQ(p.epoch, old.epoch == TXN_EPOCH_LAST ? 0 : old.epoch + 1);
+        CHECK(again.id == p.id && again.epoch == p.epoch);
+        check_commits(r, p);
+        txn_rig_end(r);
+    }
+}
+
+TEST(a_producer_that_another_one_fenced_never_recovers)
+{
+    for (size_t i = 0; i < 2 * COUNT_OF(epochs); i++) {
+        struct txn_rig *r = txn_rig_new(arena);
+        struct txn_given old = open_in(r, epochs[i / 2]);
+
+        if (i % 2 == 0) {
+            fake_wait(r->host, TIMED_OUT_MS);
+            txn_marked(r);
+        } else {
+            CHECK_EQ(txn_init(r, "id").error, KAFKA_CONCURRENT_TRANSACTIONS);
+            txn_marked(r);
+            fake_restart(r->host);
+            CHECK_EQ(txn_finish(r, "id", &old, false), KAFKA_PRODUCER_FENCED);
+            CHECK_EQ(txn_init_again(r, "id", old).error, KAFKA_PRODUCER_FENCED);
+        }
+        struct txn_given p = txn_init(r, "id");
+        CHECK(txn_finish(r, "id", &old, false) != KAFKA_NONE);
+        CHECK_EQ(txn_init_again(r, "id", old).error, KAFKA_PRODUCER_FENCED);
+        check_commits(r, p);
+        txn_rig_end(r);
+    }
+}
+
+TEST(a_late_recovery_leaves_the_open_transaction_alone_at_the_next_coordinator)
+{
+    struct txn_rig *r = txn_rig_new(arena);
+    struct txn_given first = txn_init(r, "id"), second = txn_init_again(r, "id", first);
+    struct txn_given p = txn_init_again(r, "id", second);
+
+    CHECK_EQ(txn_add(r, "id", p, "t", 0), KAFKA_NONE);
+    fake_restart(r->host);
+    CHECK_EQ(txn_init_again(r, "id", second).error, KAFKA_PRODUCER_FENCED);
+    CHECK_EQ(txn_init_again(r, "id", first).error, KAFKA_PRODUCER_FENCED);
+    check_commits(r, p);
+    txn_rig_end(r);
+}
+
+/* Earlier builds gave TXN_EPOCH_MAX to a producer, and its commit overflowed. */
+TEST(a_transaction_that_an_earlier_build_left_in_the_highest_epoch_gets_valid_markers)
+{
+    for (int overflowed = 0; overflowed <= 1; overflowed++) {
+        struct txn_rig *r = txn_rig_new(arena);
+        struct txn_given p = open_in(r, TXN_EPOCH_MAX);
+
+        CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE);
+        if (overflowed == 1) {
+            coordinator_begin(&r->txns->base);
+            struct transaction_log_value v = txn_value(r->txns, txn_find(r->txns, BYTES("id")));
+            v.producer_epoch = INT16_MIN;
+            CHECK(txns_put(r->txns, BYTES("id"), &v) != NULL);
+            coordinator_end(&r->txns->base);
+            fake_sync(r->host);
+            fake_restart(r->host);
+        }
+        CHECK_EQ(r->markings[0]->producer_epoch, TXN_EPOCH_MAX);
+        txn_marked(r);
+        check_commits(r, p);
+        txn_rig_end(r);
+    }
+}

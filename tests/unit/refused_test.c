@@ -1,0 +1,72 @@
+/* tests/unit/refused_test.c: a producer's first batch at a partition is not overtaken after it was refused. */
+#include "base/mem.h"
+#include "storage/producers/producers.h"
+#include "storage/producers/refused.h"
+#include "tests/harness/test.h"
+
+static struct batch_header sent(int64_t id, int16_t epoch, int32_t sequence)
+{
+    return (struct batch_header){
+        .producer_id = id, .producer_epoch = epoch, .base_sequence = sequence, .record_count = 1};
+}
+
+static bool is_accepted(const struct producers *p, struct batch_header h)
+{
+    struct producer_duplicate old;
+
+    return producers_check(p, &h, &old) == PRODUCER_APPEND;
+}
+
+static void refuse(struct producers *p, struct batch_header h)
+{
+    producers_refused(p, &h, 1000);
+}
+
+TEST(a_refused_first_batch_is_not_overtaken)
+{
+    for (int marked = 0; marked <= 1; marked++) {
+        struct batch_header first = sent(7, 3, 40), marker = sent(7, 3, -1);
+        struct producers *p;
+
+        CHECK_OK(producers_new(10, 1, &p));
+        if (marked == 1) {
+            CHECK_OK(producers_end(p, &marker, &(struct batch_end_transaction){0}, 1000));
+        }
+        CHECK(!producers_know_sequence(p, 7) && is_accepted(p, sent(7, 3, 41)));
+        refuse(p, sent(7, 3, 41));
+        refuse(p, first);
+        refuse(p, sent(7, 3, 42));
+        refuse(p, sent(7, 2, 0)); /* a late one of an older epoch */
+        CHECK(!is_accepted(p, sent(7, 3, 41)));
+        CHECK(is_accepted(p, first) && is_accepted(p, sent(7, 3, 39)));
+        CHECK(is_accepted(p, sent(7, 4, 0)) && is_accepted(p, sent(8, 3, 41)));
+        first.base_offset = 1;
+        CHECK_OK(producers_add(p, &first, 500));
+        CHECK(is_accepted(p, sent(7, 3, 41)));
+        producers_expire(p, 501, 1);
+        CHECK(is_accepted(p, sent(7, 3, 90))); /* nothing is left of the refusal */
+        producers_free(p);
+    }
+}
+
+TEST(refused_batches_wrap_around_expire_and_are_bounded)
+{
+    struct producers *p;
+
+    CHECK_OK(producers_new(10, 1, &p));
+    refuse(p, sent(0, 0, INT32_MAX));
+    CHECK(!is_accepted(p, sent(0, 0, 0)));
+    for (int64_t id = 1; id <= REFUSED_MAX; id++) {
+        refuse(p, sent(id, 0, 0));
+    }
+    CHECK(is_accepted(p, sent(0, 0, 0)) && !is_accepted(p, sent(1, 0, 1)));
+    producers_expire(p, 1000, 1);
+    CHECK(!is_accepted(p, sent(REFUSED_MAX, 0, 1)));
+    producers_expire(p, 1001, 1);
+    CHECK(is_accepted(p, sent(REFUSED_MAX, 0, 1)));
+    (void)mem_fail_nth(1);
+    refuse(p, sent(1, 0, 0));
+    CHECK_EQ(mem_fail_nth(0), 0);
+    CHECK(is_accepted(p, sent(1, 0, 1)));
+    producers_free(p);
+}
