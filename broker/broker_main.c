@@ -13,6 +13,7 @@
 #include "broker/cluster/seeds.h"
 #include "broker/config/config.h"
 #include "broker/config/memory_shares.h"
+#include "broker/controller/readiness.h"
 #include "broker/node_life.h"
 
 #include <stdio.h>
@@ -42,7 +43,7 @@ static int core_count(const struct config *config, uint64_t memory)
     int64_t most = MIN(memory_core_count_max(memory), (int)CORE_COUNT_MAX);
 
     if (wanted > most) {
-        log_warn("fewer cores than weir.cores says",
+        log_warn("using fewer cores than weir.cores requests",
                  "cores=%" PRId64 " weir.cores=%" PRId64 " memory_mib=%" PRIu64, most, wanted,
                  memory >> MEMORY_MIB_BITS);
     }
@@ -61,11 +62,12 @@ static uint64_t memory_bytes(const struct config *config)
 static enum err check_memory(uint64_t memory)
 {
     if (memory < MEMORY_LEAST_BYTES) {
-        return fail(ERR_USAGE,
-                    "this process may use %" PRIu64
-                    " MiB of memory, and a broker needs %d at "
-                    "least: raise the container's limit or weir.memory.limit.bytes",
-                    memory >> MEMORY_MIB_BITS, MEMORY_LEAST_BYTES >> MEMORY_MIB_BITS);
+        return fail(
+            ERR_USAGE,
+            "this process may use %" PRIu64
+            " MiB of memory, but a broker needs at least %d MiB: raise the container's limit or "
+            "weir.memory.limit.bytes",
+            memory >> MEMORY_MIB_BITS, MEMORY_LEAST_BYTES >> MEMORY_MIB_BITS);
     }
     if (memory <= MEMORY_SMALL_BYTES) {
         env_linux_memory_return_early();
@@ -78,15 +80,16 @@ static int64_t wall_ms(void *env)
     return env_wall_ms(env);
 }
 
-/* The address a person on this machine may try. */
+/* Scripts start the next node after this line, so it cannot wait until the cluster has formed. It says so instead. */
 static void print_ready(const struct node *n, const char *hint, uint64_t took_us)
 {
     struct bytes host = n->endpoints.listeners[0].host;
+    bool joining = node_core(n, 0)->readiness.started_in_cluster;
 
-    host = host_is_everywhere(host) ? BYTES("localhost") : host;
-    (void)printf("ready in %" PRIu64 " ms  %s %.*s:%u  data %s\n", took_us / US_PER_MS,
+    host = host_is_everywhere(host) ? BYTES("0.0.0.0") : host;
+    (void)printf("ready in %" PRIu64 " ms  %s %.*s:%u  data %s%s\n", took_us / US_PER_MS,
                  n->is_broker ? "kafka" : "controller", BYTES_ARG(host), (unsigned)node_port(n),
-                 n->data_dir);
+                 n->data_dir, joining ? "  (waiting for the cluster)" : "");
     if (hint != NULL && n->is_broker) {
         char at[32] = "";
 
@@ -100,8 +103,9 @@ static void print_ready(const struct node *n, const char *hint, uint64_t took_us
             hint, at, hint, at);
     }
     (void)fflush(stdout);
-    /* Testcontainers waits for these words of Kafka's. */
-    log_info("serving", "state=\"Transitioning from RECOVERY to RUNNING\"");
+    if (!joining) {
+        readiness_announce();
+    }
 }
 
 static int failed(const char *what, enum err e)
@@ -143,7 +147,7 @@ static enum err start(const struct node_options *options, struct node **n)
         *n = NULL;
         TRY(node_new(options, n));
     }
-    return fail(ERR_CORRUPT, "the metadata are still damaged after %d repairs: replace the disk",
+    return fail(ERR_CORRUPT, "the metadata is still corrupt after %d repairs: replace the disk",
                 NODE_REPAIRING_STARTS_MAX);
 }
 
@@ -176,8 +180,9 @@ static int live(const struct node_options *options, const char *hint, uint64_t b
     log_info("starting", "data=%s cores=%d memory_mib=%" PRIu64 " files=%" PRIu64, n->data_dir,
              n->core_count, options->memory_bytes >> MEMORY_MIB_BITS, options->files_max);
     if (n->descriptors.lacking > 0) {
-        log_warn("few descriptors", "files=%" PRIu64 " lacking=%" PRIu64 " setting=\"%s\"",
-                 options->files_max, n->descriptors.lacking, FILES_SETTING);
+        log_warn("the limit on open files is low",
+                 "files=%" PRIu64 " lacking=%" PRIu64 " setting=\"%s\"", options->files_max,
+                 n->descriptors.lacking, FILES_SETTING);
     }
     e = env_linux_on_stop(options->env, options->owner);
     e = e == OK ? start(options, &n) : e;
@@ -217,6 +222,9 @@ static int run_in(struct env *env, const struct broker_options *o)
     env_linux_network(&network);
     log_clock(wall_ms, env);
     log_priorities(env_linux_logs_to_journal());
+    if (config_warning(o->config) != NULL) {
+        log_warn("CHECK THE CONFIGURATION", "problem=\"%s\"", config_warning(o->config));
+    }
     options.core_count = core_count(o->config, memory);
     enum err e = check_memory(memory);
     e = e == OK ? settle(env, o, &bootstrap_config) : e;

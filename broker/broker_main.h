@@ -15,7 +15,7 @@ enum { BROKER_EXIT_OK = 0, BROKER_EXIT_FAILED = 1, BROKER_EXIT_USAGE = 2 };
 
 /* Runs until SIGTERM or SIGINT, then stops cleanly. Prints one line on standard output when it is ready:
  *
- *     ready in 14 ms  kafka localhost:9092  data /var/lib/weir
+ *     ready in 14 ms  kafka 0.0.0.0:9092  data /var/lib/weir
  *
  * Returns the exit code; why it failed stands in a log line. */
 int broker_main(const struct broker_options *options);

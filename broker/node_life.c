@@ -22,6 +22,7 @@
 #include "broker/config/config_value.h"
 #include "broker/controller/auto_create.h"
 #include "broker/controller/broker_watch.h"
+#include "broker/controller/readiness.h"
 #include "broker/controller/registration.h"
 #include "broker/coordinators/group_machine.h"
 #include "broker/coordinators/transactions/marker_sender.h"
@@ -63,7 +64,7 @@ enum {
 /* Every module that has a part in the life of a core. The order counts: requests give back what they borrowed from logs
  * (let_go) before these are closed, and partitions follow a new image before what lives on them hears of it. */
 static const struct core_part parts[] = {
-    {.stop_entry = listeners_stop},
+    {.image_changed = listeners_image_changed, .stop_entry = listeners_stop},
     {.stop_entry = metrics_door_stop},
     {.turn_end = leader_updates_send, /* before what it sends by */
      .image_changed = leader_updates_image_changed,
@@ -97,6 +98,7 @@ static const struct core_part parts[] = {
     {.let_go = fetch_data_drop},
     {.free = auto_creations_free},
     {.image_changed = registration_image_changed, .free = registration_free},
+    {.open = readiness_open, .image_changed = readiness_image_changed},
     {.image_changed = admission_image_changed}, /* once the rest of the core follows it */
     {.image_changed = broker_watch_image_changed,
      .stop = broker_watch_say_farewell,
@@ -376,18 +378,9 @@ static enum err listen(struct node *n)
     struct listener_limits limits = {
         .count_clients = at->count,
         .is_alone = !n->options.clustered,
-        .connections_max = (size_t)config_i64(n->config, CONFIG_MAX_CONNECTIONS),
-        .setting = "max.connections",
-        .connections_per_host_max = (size_t)config_i64(n->config, CONFIG_MAX_CONNECTIONS_PER_IP),
+        .descriptors = client_connections(n),
     };
 
-    if (!config_is_set(n->config, CONFIG_MAX_CONNECTIONS_PER_IP)) {
-        limits.connections_per_host_max = SIZE_MAX; /* not counted at all */
-    }
-    if (client_connections(n) < limits.connections_max) {
-        limits.connections_max = client_connections(n);
-        limits.setting = FILES_SETTING;
-    }
     TRY(listeners_open(n->cores[0], at->listeners, at->count + at->count_controllers, &limits));
     n->port = listeners_port(n->cores[0]);
     return metrics_door_open(n->cores[0], config_text(n->config, CONFIG_WEIR_METRICS_LISTENER));

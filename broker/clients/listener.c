@@ -1,4 +1,4 @@
-/* broker/clients/listener.c: the door.
+/* broker/clients/listener.c: accepts client connections and enforces their limits.
  *
  * WHY      One acceptor knows how many connections each core has and where they come from; a socket per core
  *          would leave the balance to the kernel's hash.
@@ -6,7 +6,7 @@
  *          and freed.
  * OWNER    Core 0.
  * FAILURE  Out of descriptors or memory: accepting pauses (broker/core/acceptor.h).
- * LIMITS   struct listener_limits, of which the log speaks once in FULL_LOG_US.
+ * LIMITS   broker/clients/listener_limits.h. Reaching max.connections is logged once in FULL_LOG_US.
  */
 #include "broker/clients/listener.h"
 
@@ -14,20 +14,24 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/clients/connection.h"
+#include "broker/clients/listener_limits.h"
 #include "broker/config/endpoints.h"
+#include "broker/config/ip_overrides.h"
 #include "broker/core/acceptor.h"
 #include "broker/core/node.h"
 
-enum { FULL_LOG_US = 60 * 1000 * 1000 };
+enum { FULL_LOG_US = 60 * 1000 * 1000, OVERRIDES_BYTES_MAX = 4 << 20 };
 
 struct listener {
     struct acceptor acceptor;
     struct listeners *all;
     struct bytes name;
     bool for_controllers;
+    size_t connections;
+    struct accept_rate rate;
 };
 
-/* Where connections come from; only kept when their number is limited. */
+/* An address that has open connections. */
 struct host {
     struct map_link link;
     char name[ENV_ADDRESS_BYTES];
@@ -40,6 +44,8 @@ struct guest {
     struct list_link link; /* listeners->guests */
     int core;
     struct host *host;
+    struct listener *listener;
+    bool over_limit; /* accepted only in case it is another node */
 };
 
 struct listeners {
@@ -48,7 +54,11 @@ struct listeners {
     struct listener at[LISTENER_COUNT_MAX];
     int count;
     struct list guests;
+    size_t over_limit; /* of the guests */
     struct map hosts;
+    struct buf overrides; /* of the startup configuration, with host names resolved */
+    struct accept_rate rate;
+    struct timer rate_timer; /* pending while a listener waits for a rate limit */
     uint64_t hash_seed;
     size_t loads[CORE_COUNT_MAX];
     int last_core;
@@ -60,30 +70,103 @@ static struct listener *listener_of(struct acceptor *a)
     return CONTAINER_OF(a, struct listener, acceptor);
 }
 
-/* With one that comes for each that goes, this happens all the time. */
-static void say_full(struct listeners *ls)
+/* ---- limits ---- */
+
+static struct config_view settings_of(const struct listeners *ls)
+{
+    return config_view_of(ls->core->config, ls->core->image);
+}
+
+/* The setting that leaves no room for another client on this listener; NULL if there is room. */
+static const char *limit_reached(const struct listener *l, const struct config_view *v)
+{
+    const struct listeners *ls = l->all;
+
+    if ((int64_t)ls->guests.len >= config_view_i64(v, CONFIG_MAX_CONNECTIONS)) {
+        return "max.connections";
+    }
+    if ((int64_t)l->connections >= listener_limit(v, l->name, CONFIG_MAX_CONNECTIONS)) {
+        return "max.connections of the listener";
+    }
+    return ls->guests.len >= ls->limits.descriptors ? FILES_SETTING : NULL;
+}
+
+static void log_full(struct listeners *ls, const char *setting)
 {
     uint64_t now_us = ls->core->now_us;
 
     if (ls->full_logged_us == 0 || now_us - ls->full_logged_us >= FULL_LOG_US) {
         ls->full_logged_us = now_us;
-        log_warn("no more connections", "connections=%zu setting=\"%s\" new=\"%s\"", ls->guests.len,
-                 ls->limits.setting,
-                 ls->core->peers == NULL ? "wait until one ends" : "are closed");
+        log_warn("connection limit reached", "connections=%zu setting=\"%s\" new_clients=\"%s\"",
+                 ls->guests.len, setting,
+                 ls->core->peers == NULL ? "wait until a connection closes" : "are disconnected");
     }
 }
 
-/* When not, no more connections until one ends. */
+/* The broker-wide rate does not apply to a listener that is reserved for other nodes. */
+static bool shares_broker_rate(const struct listener *l)
+{
+    const struct listeners *ls = l->all;
+
+    return !l->for_controllers &&
+           (ls->limits.count_clients == 1 ||
+            !bytes_equal(l->name,
+                         config_text(ls->core->config, CONFIG_INTER_BROKER_LISTENER_NAME)));
+}
+
+static uint64_t rate_wait_us(const struct listener *l, const struct config_view *v)
+{
+    const enum config_key key = CONFIG_MAX_CONNECTION_CREATION_RATE;
+    uint64_t now_us = l->all->core->now_us;
+    uint64_t own_us = accept_rate_wait_us(&l->rate, listener_limit(v, l->name, key), now_us);
+    uint64_t all_us = accept_rate_wait_us(&l->all->rate, config_view_i64(v, key), now_us);
+
+    return shares_broker_rate(l) ? MAX(own_us, all_us) : own_us;
+}
+
+static void rate_count(struct listener *l, const struct config_view *v)
+{
+    const enum config_key key = CONFIG_MAX_CONNECTION_CREATION_RATE;
+    uint64_t now_us = l->all->core->now_us;
+
+    accept_rate_count(&l->rate, listener_limit(v, l->name, key), now_us);
+    if (shares_broker_rate(l)) {
+        accept_rate_count(&l->all->rate, config_view_i64(v, key), now_us);
+    }
+}
+
+static void resume(struct listeners *ls)
+{
+    for (int i = 0; i < ls->count; i++) {
+        acceptor_go_on(&ls->at[i].acceptor);
+    }
+}
+
+static void rate_timer_fired(struct timer *t)
+{
+    resume(CONTAINER_OF(t, struct listeners, rate_timer));
+}
+
+/* False pauses the listener until resume(). */
 static bool has_room(struct acceptor *a)
 {
-    struct listeners *ls = listener_of(a)->all;
+    const struct listener *l = listener_of(a);
+    struct listeners *ls = l->all;
+    struct config_view v = settings_of(ls);
+    const char *setting = limit_reached(l, &v);
+    uint64_t wait_us = rate_wait_us(l, &v);
 
-    if (ls->guests.len < ls->limits.connections_max) {
+    if (wait_us > 0) {
+        if (!timer_pending(&ls->rate_timer)) {
+            core_timer(ls->core, &ls->rate_timer, wait_us);
+        }
+        return false;
+    }
+    if (setting == NULL) {
         return true;
     }
-    say_full(ls);
-    return ls->core->peers != NULL &&
-           ls->guests.len - ls->limits.connections_max < LISTENER_NODES_MAX;
+    log_full(ls, setting);
+    return ls->core->peers != NULL && ls->over_limit < LISTENER_NODES_MAX;
 }
 
 /* ---- guests ---- */
@@ -102,16 +185,16 @@ static void host_leave(struct listeners *ls, struct host *h)
 }
 
 /* The host with one more connection; NULL: at its limit, or no memory. */
-static struct host *host_enter(struct listeners *ls, const char *name)
+static struct host *host_enter(struct listeners *ls, const char *name, int64_t limit)
 {
     uint64_t hash = bytes_hash(bytes_of(name), ls->hash_seed);
     struct map_link *link = map_find(&ls->hosts, hash, is_host, name);
     struct host *h = link == NULL ? NULL : CONTAINER_OF(link, struct host, link);
 
-    if (h != NULL && h->count >= ls->limits.connections_per_host_max) {
+    if ((h == NULL ? 0 : (int64_t)h->count) >= limit) {
         return NULL;
     }
-    if (h == NULL && ls->limits.connections_per_host_max > 0) {
+    if (h == NULL) {
         h = mem_zalloc(1, sizeof(*h));
         if (h == NULL) {
             return NULL;
@@ -119,9 +202,7 @@ static struct host *host_enter(struct listeners *ls, const char *name)
         memcpy(h->name, name, MIN(strlen(name), sizeof(h->name) - 1));
         map_add(&ls->hosts, hash, &h->link);
     }
-    if (h != NULL) {
-        h->count++;
-    }
+    h->count++;
     return h;
 }
 
@@ -134,10 +215,10 @@ static void guest_gone(struct core *zero, struct connection *c)
     ls->loads[g->core]--;
     list_remove(&ls->guests, &g->link);
     host_leave(ls, g->host);
+    g->listener->connections--;
+    ls->over_limit -= g->over_limit;
     mem_free(g);
-    for (int i = 0; i < ls->count; i++) {
-        acceptor_go_on(&ls->at[i].acceptor);
-    }
+    resume(ls);
 }
 
 static int least_loaded(const struct listeners *ls)
@@ -157,11 +238,12 @@ static int least_loaded(const struct listeners *ls)
 static void admit(struct acceptor *a, int socket, const struct env_address *peer,
                   const struct env_address *local)
 {
-    const struct listener *by = listener_of(a);
+    struct listener *by = listener_of(a);
     struct listeners *ls = by->all;
-    bool counted = ls->limits.connections_per_host_max != SIZE_MAX;
-    struct host *h = counted ? host_enter(ls, peer->host) : NULL;
-    struct guest *g = counted && h == NULL ? NULL : mem_zalloc(1, sizeof(*g));
+    struct config_view v = settings_of(ls);
+    struct host *h =
+        host_enter(ls, peer->host, address_limit(&v, buf_view(&ls->overrides), peer->host));
+    struct guest *g = h == NULL ? NULL : mem_zalloc(1, sizeof(*g));
 
     if (g == NULL) {
         host_leave(ls, h);
@@ -169,17 +251,22 @@ static void admit(struct acceptor *a, int socket, const struct env_address *peer
         ls->core->stats.connections_refused++;
         return;
     }
+    rate_count(by, &v);
     g->host = h;
+    g->listener = by;
+    g->over_limit = limit_reached(by, &v) != NULL;
     g->core = ls->last_core = least_loaded(ls);
     g->connection.socket.socket = socket;
     g->connection.peer = *peer;
     g->connection.local = *local;
     g->connection.listener = by->name;
     g->connection.to_controller = by->for_controllers;
-    g->connection.only_node = ls->guests.len >= ls->limits.connections_max;
+    g->connection.only_node = g->over_limit;
     g->connection.home = ls->core->index;
     g->connection.ended = guest_gone;
     ls->loads[g->core]++;
+    ls->over_limit += g->over_limit;
+    by->connections++;
     list_add_last(&ls->guests, &g->link);
     connection_lend(ls->core, g->core, &g->connection);
 }
@@ -196,8 +283,9 @@ static enum err open_one(const struct listeners *ls, struct listener *l,
         ls->limits.count_clients == 0) {
         return e;
     }
-    log_warn("a listener of controllers is left out", "listener=%.*s port=%u reason=\"%s\"",
-             BYTES_ARG(l->name), (unsigned)at->port, err_crumb());
+    log_warn("cannot open a controller listener, continuing without it",
+             "listener=%.*s port=%u reason=\"%s\"", BYTES_ARG(l->name), (unsigned)at->port,
+             err_crumb());
     return OK;
 }
 
@@ -240,6 +328,11 @@ enum err listeners_open(struct core *zero, const struct listener_config *at, int
     ls->hash_seed = env_random(zero->env);
     ls->last_core = node_core_count(zero->node) - 1;
     ls->count = count;
+    ls->rate_timer.fire = rate_timer_fired;
+    buf_init(&ls->overrides, OVERRIDES_BYTES_MAX);
+    TRY(ip_overrides_resolve(zero->env,
+                             config_text(zero->config, CONFIG_MAX_CONNECTIONS_PER_IP_OVERRIDES),
+                             &ls->overrides));
     /* Those at one address first: one at all addresses then leaves out what they have (base/env_linux_net.c). */
     TRY(open_some(ls, at, false));
     return open_some(ls, at, true);
@@ -250,6 +343,14 @@ uint16_t listeners_port(const struct core *zero)
     return zero->listeners->at[0].acceptor.port;
 }
 
+void listeners_image_changed(struct core *c, const struct image *old)
+{
+    (void)old;
+    if (c->listeners != NULL) {
+        resume(c->listeners);
+    }
+}
+
 void listeners_stop(struct core *zero)
 {
     struct listeners *ls = zero->listeners;
@@ -257,6 +358,7 @@ void listeners_stop(struct core *zero)
     if (ls == NULL) {
         return;
     }
+    timer_wheel_cancel(&zero->timers, &ls->rate_timer);
     for (int i = 0; i < ls->count; i++) {
         acceptor_close(&ls->at[i].acceptor);
     }
@@ -280,6 +382,7 @@ void listeners_free(struct core *zero)
         mem_free(g);
     }
     map_deinit(&ls->hosts);
+    buf_deinit(&ls->overrides);
     mem_free(ls);
     zero->listeners = NULL;
 }

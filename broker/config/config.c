@@ -141,12 +141,30 @@ enum group_config_key group_config_find(struct bytes name)
     return (enum group_config_key)find(group_keys, GROUP_CONFIG_KEY_COUNT, name);
 }
 
+struct config_name config_name_of(struct bytes name)
+{
+    struct bytes prefix = BYTES("listener.name."), rest = bytes_slice(name, prefix.len, name.len);
+    ptrdiff_t dot = bytes_starts_with(name, prefix) ? bytes_find(rest, '.') : -1;
+
+    if (dot <= 0) {
+        return (struct config_name){.base = name, .key = config_find(name)};
+    }
+    struct bytes base = bytes_slice(rest, (size_t)dot + 1, rest.len);
+    return (struct config_name){base, config_find(base), true, bytes_slice(rest, 0, (size_t)dot)};
+}
+
+bool config_is_listener_limit(struct config_name name)
+{
+    return name.of_listener &&
+           (name.key == CONFIG_MAX_CONNECTIONS || name.key == CONFIG_MAX_CONNECTION_CREATION_RATE);
+}
+
 enum err config_new(struct config **out)
 {
     struct config *c = mem_zalloc(1, sizeof(*c));
 
     if (c == NULL) {
-        return fail(ERR_NOMEM, "no memory for the configuration");
+        return fail(ERR_NOMEM, "out of memory for the configuration");
     }
     for (size_t i = 0; i < CONFIG_KEY_COUNT; i++) {
         struct bytes text = bytes_of(broker_keys[i].default_text);
@@ -191,7 +209,7 @@ static enum err store(char **at, struct bytes text)
     char *copy = copy_of(text);
 
     if (copy == NULL) {
-        return fail(ERR_NOMEM, "no memory for a setting");
+        return fail(ERR_NOMEM, "out of memory for a setting");
     }
     mem_free(*at);
     *at = copy;
@@ -216,7 +234,7 @@ enum err config_note(struct config *c, struct bytes name, struct bytes value)
         at++;
     }
     if (at == CONFIG_EXTRA_MAX) {
-        return fail(ERR_LIMIT, "more than %d settings that are not known here", CONFIG_EXTRA_MAX);
+        return fail(ERR_LIMIT, "more than %d unknown settings", CONFIG_EXTRA_MAX);
     }
     TRY(store(&c->extra[at].value, value));
     if (at == c->extra_count) {
@@ -251,7 +269,7 @@ enum err config_set(struct config *c, struct bytes name, struct bytes value,
     struct arena arena;
 
     if (bytes_find(name, 0) >= 0 || bytes_find(value, 0) >= 0) {
-        return fail(ERR_USAGE, "%.*s: a setting cannot hold a zero byte", BYTES_ARG(name));
+        return fail(ERR_USAGE, "%.*s: a setting must not contain a zero byte", BYTES_ARG(name));
     }
     if (key == CONFIG_KEY_COUNT) {
         return set_unknown(c, name, value, from);

@@ -71,11 +71,23 @@ const struct config_info *group_config_info(enum group_config_key key);
 enum config_key config_find(struct bytes name);
 enum topic_config_key topic_config_find(struct bytes name);
 enum group_config_key group_config_find(struct bytes name);
+/* The parts of a broker setting's name. "listener.name.NAME.KEY" sets KEY for one listener. */
+struct config_name {
+    struct bytes base;   /* without that prefix */
+    enum config_key key; /* CONFIG_KEY_COUNT if base is not a known setting */
+    bool of_listener;
+    struct bytes listener; /* NAME, if of_listener */
+};
+struct config_name config_name_of(struct bytes name);
+/* Is it a per-listener setting that has an effect? Only the connection limits do. */
+bool config_is_listener_limit(struct config_name name);
 /* The known key most like a mistyped one, NULL when none is near. */
 const char *config_nearest(struct bytes name);
 /* The known key that this name is but for CONFIG_MISTYPED_LETTERS letters; NULL: none, so it is a name of its own. */
 enum { CONFIG_MISTYPED_LETTERS = 2 };
 const char *config_mistyped(struct bytes name);
+/* What replaces a setting that Kafka has removed; NULL for any other name. */
+const char *config_successor(struct bytes name);
 
 struct config;
 
@@ -91,14 +103,14 @@ enum err config_set(struct config *c, struct bytes name, struct bytes value,
 enum err config_note(struct config *c, struct bytes name, struct bytes value);
 /* server.properties, in the syntax of broker/config/properties.h. Of a key that stands twice the last value counts. */
 enum err config_parse_properties(struct config *c, struct bytes text);
-/* One variable of the environment, "KAFKA_LOG_DIRS=/data"; others are skipped. Kafka's rule:
- * _ is a dot, __ an underscore, ___ a dash. An unknown KAFKA_ name is not an error: images set many; one that
- * is nearly a known one is kept to be told (config_ignored). */
+/* One environment variable, such as "KAFKA_LOG_DIRS=/data": _ is a dot, __ an underscore, ___ a dash. Bitnami's KAFKA_CFG_
+ * prefix works too, and loses against KAFKA_. An unknown name is not an error, because images set many; if it looks like a
+ * setting, config_ignored() reports it. */
 enum err config_parse_environment(struct config *c, struct bytes assignment);
 /* Completes what follows from other settings (node.id from broker.id), and checks that all of them fit together and
  * describe a node that can run. The last step of a start. ERR_USAGE: the crumb says what to do; ERR_NOMEM. */
 enum err config_complete(struct config *c);
-/* The part of it that is about listeners. ERR_USAGE. */
+/* The part of config_complete() that checks listeners and protective settings (config_guard.h). ERR_USAGE. */
 enum err config_check(const struct config *c);
 /* A name that was set and is no setting here. */
 struct config_extra {
@@ -108,6 +120,8 @@ struct config_extra {
 const struct config_extra *config_extra(const struct config *c, int at);
 /* All that was set without effect, for a line to people; BYTES_NULL: nothing was. */
 struct bytes config_ignored(const struct config *c, struct arena *arena);
+/* A warning if the node will start, but probably not as the operator intends; else NULL. */
+const char *config_warning(const struct config *c);
 
 /* BYTES_NULL: no value. */
 struct bytes config_text(const struct config *c, enum config_key key);

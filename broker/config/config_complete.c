@@ -24,8 +24,7 @@ static enum err join_ids(struct config *c)
                            CONFIG_FROM_DEFAULT));
         } else if (old != id) {
             return fail(ERR_USAGE,
-                        "node.id=%" PRId64 " and broker.id=%" PRId64
-                        " name one thing: leave out broker.id",
+                        "node.id=%" PRId64 " and broker.id=%" PRId64 " conflict: remove broker.id",
                         id, old);
         }
     }
@@ -86,13 +85,14 @@ static enum err one_directory(struct config *c, enum config_key key)
     char path[ENV_PATH_BYTES];
 
     if (dirs.count > 1) {
-        return fail(ERR_USAGE, "%s names %d directories: give one", name, dirs.count);
+        return fail(ERR_USAGE, "%s lists %d directories, but only one is supported", name,
+                    dirs.count);
     }
     if (dirs.count == 0) {
         return OK;
     }
     if (bytes_to_cstr(dirs.first, path, sizeof(path)) != OK) {
-        return fail(ERR_USAGE, "%s: a path of %zu bytes", name, dirs.first.len);
+        return fail(ERR_USAGE, "%s: the path is too long (%zu bytes)", name, dirs.first.len);
     }
     return config_set(c, bytes_of(name), bytes_of(path), config_source(c, key));
 }
@@ -106,7 +106,7 @@ static enum err check_voters(const struct config *c)
     struct voters v;
 
     if (elements_of(config_text(c, CONFIG_PROCESS_ROLES)).count == 0) {
-        return fail(ERR_USAGE, "process.roles is empty: write broker, controller, or both");
+        return fail(ERR_USAGE, "process.roles is empty: set it to broker, controller, or both");
     }
     TRY(config_voters(c, &v));
     for (int i = 0; i < v.count; i++) {
@@ -116,16 +116,17 @@ static enum err check_voters(const struct config *c)
         return !is_named ? OK
                          : fail(ERR_USAGE,
                                 "controller.quorum.voters names node.id=%" PRId64
-                                ", and process.roles says that it is no controller: write "
-                                "broker,controller",
+                                ", but process.roles does not include controller: set "
+                                "process.roles=broker,controller",
                                 self);
     }
     return v.count == 0 || is_named
                ? OK
                : fail(ERR_USAGE,
                       "controller.quorum.voters does not name node.id=%" PRId64
-                      ": set the number that this node has there, leave the list out to run this "
-                      "node alone, or write process.roles=broker",
+                      ": use the id that this node has in the list, set process.roles=broker to "
+                      "join "
+                      "without a vote, or remove the list to run a single node",
                       self);
 }
 

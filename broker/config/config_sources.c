@@ -7,6 +7,8 @@
  */
 #include "broker/config/config_value.h"
 
+#include "broker/config/config_guard.h"
+#include "broker/config/ip_overrides.h"
 #include "broker/config/properties.h"
 
 enum { VARIABLE_BYTES_MAX = 64 << 10 };
@@ -82,12 +84,40 @@ static bool environment_key(struct bytes name, struct buf *out)
     return true;
 }
 
+/* Images set many KAFKA_ variables that are not settings, such as KAFKA_HEAP_OPTS. */
+static bool looks_like_setting(struct bytes name)
+{
+    return config_name_of(name).of_listener || config_successor(name) != NULL ||
+           config_mistyped(name) != NULL || bytes_equal(name, BYTES("zookeeper.connect"));
+}
+
+static enum err set_variable(struct config *c, struct bytes name, struct bytes value)
+{
+    struct bytes prefix = BYTES("cfg.");
+    bool bitnami = bytes_starts_with(name, prefix);
+
+    if (bitnami) {
+        name = bytes_slice(name, prefix.len, name.len);
+    } else if (bytes_equal(name, BYTES("kraft.cluster.id"))) {
+        name = BYTES("cluster.id");
+        bitnami = true;
+    }
+    enum config_key key = config_find(name);
+    if (key == CONFIG_KEY_COUNT) {
+        return bitnami || looks_like_setting(name) ? config_note(c, name, value) : OK;
+    }
+    /* Bitnami's image skips empty variables. */
+    if (bitnami && (value.len == 0 || config_source(c, key) == CONFIG_FROM_ENVIRONMENT)) {
+        return OK;
+    }
+    return config_set(c, name, value, CONFIG_FROM_ENVIRONMENT);
+}
+
 enum err config_parse_environment(struct config *c, struct bytes assignment)
 {
     struct bytes prefix = BYTES("KAFKA_"), cluster = BYTES("CLUSTER_ID=");
     ptrdiff_t equals = bytes_find(assignment, '=');
     struct buf key;
-    enum err e = OK;
 
     if (bytes_starts_with(assignment, cluster)) {
         return config_set(c, BYTES("cluster.id"),
@@ -100,12 +130,7 @@ enum err config_parse_environment(struct config *c, struct bytes assignment)
     buf_init(&key, VARIABLE_BYTES_MAX);
     struct bytes name = bytes_slice(assignment, prefix.len, (size_t)equals - prefix.len);
     struct bytes value = bytes_slice(assignment, (size_t)equals + 1, assignment.len);
-    if (environment_key(name, &key)) {
-        e = config_find(buf_view(&key)) != CONFIG_KEY_COUNT
-                ? config_set(c, buf_view(&key), value, CONFIG_FROM_ENVIRONMENT)
-            : config_mistyped(buf_view(&key)) != NULL ? config_note(c, buf_view(&key), value)
-                                                      : OK;
-    }
+    enum err e = environment_key(name, &key) ? set_variable(c, buf_view(&key), value) : OK;
     buf_deinit(&key);
     return e;
 }
@@ -117,7 +142,8 @@ static enum err parse_listener(struct bytes text, struct listener_config *out)
     int64_t port;
 
     if (colon <= 0 || !bytes_starts_with(bytes_slice(text, (size_t)colon, 3), BYTES("://"))) {
-        return fail(ERR_USAGE, "'%.*s' is not NAME://host:port", BYTES_ARG(all));
+        return fail(ERR_USAGE, "invalid listener '%.*s': expected NAME://host:port",
+                    BYTES_ARG(all));
     }
     out->name = bytes_slice(text, 0, (size_t)colon);
     text = bytes_slice(text, (size_t)colon + 3, text.len);
@@ -127,7 +153,8 @@ static enum err parse_listener(struct bytes text, struct listener_config *out)
     }
     if (at == 0 || bytes_to_i64(bytes_slice(text, at, text.len), &port) != OK || port < 0 ||
         port > UINT16_MAX) {
-        return fail(ERR_USAGE, "'%.*s' has no port", BYTES_ARG(all));
+        return fail(ERR_USAGE, "invalid listener '%.*s': expected a port from 0 to 65535",
+                    BYTES_ARG(all));
     }
     out->port = (uint16_t)port;
     out->host = bytes_slice(text, 0, at - 1);
@@ -170,23 +197,22 @@ enum err config_listeners(struct bytes text, struct listener_config out[LISTENER
     return l.err;
 }
 
-/* Is this listener one we can speak on? Named ones may be anything mapped to PLAINTEXT; those of controllers need no
- * map. */
-static bool is_plaintext(const struct config *c, struct bytes name)
+static enum err check_connection_limits(const struct config *c)
 {
-    char entry[128];
+    const struct config_extra *extra;
+    int64_t limit;
 
-    if (bytes_equal(name, BYTES("PLAINTEXT")) ||
-        (!config_is_set(c, CONFIG_LISTENER_SECURITY_PROTOCOL_MAP) &&
-         config_list_has(config_text(c, CONFIG_CONTROLLER_LISTENER_NAMES), name))) {
-        return true;
+    for (int i = 0; (extra = config_extra(c, i)) != NULL; i++) {
+        if (config_is_listener_limit(config_name_of(bytes_of(extra->name))) &&
+            (!config_number(CONFIG_INT, bytes_of(extra->value), &limit) || limit < 0)) {
+            return fail(ERR_USAGE, "%s=%s: expected a number from 0 to %d", extra->name,
+                        extra->value, INT32_MAX);
+        }
     }
-    if (name.len > 64) {
-        return false;
+    if (!ip_overrides_valid(config_text(c, CONFIG_MAX_CONNECTIONS_PER_IP_OVERRIDES), true)) {
+        return fail(ERR_USAGE, "max.connections.per.ip.overrides: expected host:count,host:count");
     }
-    (void)bytes_to_cstr(name, entry, sizeof(entry));
-    memcpy(entry + name.len, ":PLAINTEXT", sizeof(":PLAINTEXT"));
-    return config_list_has(config_text(c, CONFIG_LISTENER_SECURITY_PROTOCOL_MAP), bytes_of(entry));
+    return OK;
 }
 
 enum err config_check(const struct config *c)
@@ -196,17 +222,9 @@ enum err config_check(const struct config *c)
 
     TRY(config_listeners(config_text(c, CONFIG_LISTENERS), listeners, &count));
     if (count == 0) {
-        return fail(ERR_USAGE, "listeners is empty: nobody could connect");
-    }
-    for (int i = 0; i < count; i++) {
-        if (!is_plaintext(c, listeners[i].name)) {
-            return fail(
-                ERR_USAGE,
-                "listener %.*s is not mapped to PLAINTEXT in listener.security.protocol.map: "
-                "there is no other protocol yet",
-                BYTES_ARG(listeners[i].name));
-        }
+        return fail(ERR_USAGE, "listeners is empty: set at least one, such as PLAINTEXT://:9092");
     }
     TRY(config_listeners(config_text(c, CONFIG_ADVERTISED_LISTENERS), listeners, &count));
-    return OK;
+    TRY(check_connection_limits(c));
+    return config_guards_check(c);
 }

@@ -71,7 +71,7 @@ const char *config_nearest(struct bytes name)
     return nearest(name, name.len / 4 + 1);
 }
 
-static const char *successor(struct bytes name)
+const char *config_successor(struct bytes name)
 {
     for (size_t i = 0; i < COUNT_OF(old_keys); i++) {
         if (bytes_equal(name, bytes_of(old_keys[i].name))) {
@@ -83,7 +83,7 @@ static const char *successor(struct bytes name)
 
 const char *config_mistyped(struct bytes name)
 {
-    return successor(name) != NULL ? NULL : nearest(name, CONFIG_MISTYPED_LETTERS);
+    return config_successor(name) != NULL ? NULL : nearest(name, CONFIG_MISTYPED_LETTERS);
 }
 
 /* ---- the sentence ---- */
@@ -110,19 +110,24 @@ static enum err add_known(const struct config *c, struct buf *to)
 static enum err add_unknown(const struct config *c, struct buf *to)
 {
     const struct config_extra *extra;
+    bool any = false;
 
     for (int i = 0; (extra = config_extra(c, i)) != NULL; i++) {
         struct bytes name = bytes_of(extra->name);
-        const char *now = successor(name), *near = now == NULL ? config_mistyped(name) : NULL;
-        TRY(buf_add(to, bytes_of(i > 0 ? ", " : to->len > 0 ? "; " : "")));
+        if (config_is_listener_limit(config_name_of(name))) {
+            continue;
+        }
+        const char *now = config_successor(name), *near = config_mistyped(name);
+        TRY(buf_add(to, bytes_of(any ? ", " : to->len > 0 ? "; " : "")));
         TRY(buf_add(to, name));
+        any = true;
         if (now != NULL) {
             TRY(buf_add_format(to, " (now %s)", now));
         } else if (near != NULL) {
             TRY(buf_add_format(to, " (did you mean %s?)", near));
         }
     }
-    return config_extra(c, 0) == NULL ? OK : buf_add(to, BYTES(" (no settings of a broker)"));
+    return any ? buf_add(to, BYTES(" (unknown settings)")) : OK;
 }
 
 struct bytes config_ignored(const struct config *c, struct arena *arena)
@@ -138,4 +143,25 @@ struct bytes config_ignored(const struct config *c, struct arena *arena)
     }
     buf_deinit(&text);
     return out;
+}
+
+const char *config_warning(const struct config *c)
+{
+    const struct config_extra *extra;
+    bool zookeeper = false;
+
+    for (int i = 0; (extra = config_extra(c, i)) != NULL; i++) {
+        zookeeper = zookeeper || (strcmp(extra->name, "zookeeper.connect") == 0 && *extra->value);
+    }
+    if (!zookeeper || config_text(c, CONFIG_CONTROLLER_QUORUM_VOTERS).len > 0 ||
+        config_text(c, CONFIG_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS).len > 0 ||
+        config_text(c, CONFIG_WEIR_SEEDS).len > 0) {
+        return NULL;
+    }
+    /* The first broker of a cluster looks like a single one, so every broker gets the warning. */
+    return "zookeeper.connect is ignored, so this broker runs as A CLUSTER OF ITS OWN and shares "
+           "no "
+           "data with other brokers. To form one cluster, start every broker with an empty data "
+           "directory and the same controller.quorum.voters (KAFKA_CONTROLLER_QUORUM_VOTERS), "
+           "such as 1@kafka1:9092,2@kafka2:9092,3@kafka3:9092";
 }

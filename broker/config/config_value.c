@@ -266,7 +266,7 @@ static enum err check_replicas(const struct config_info *info, struct bytes valu
         !bytes_equal(bytes_trim(value), BYTES("*"))) {
         config_list_each(value, check_replica, &right);
     }
-    *why = right ? *why : BYTES("It must be * or partition:broker,partition:broker and so on");
+    *why = right ? *why : BYTES("Value must be * or a list of partition:broker pairs");
     return right ? OK : ERR_USAGE;
 }
 

@@ -79,8 +79,8 @@ static enum err tell_advertised(struct endpoints *e, const struct listener_confi
         }
         if (!found) {
             return fail(ERR_USAGE,
-                        "advertised.listeners names %.*s, and no listener for clients has that "
-                        "name: write the names that stand in listeners",
+                        "advertised.listeners names %.*s, but listeners has no client listener of "
+                        "that name",
                         BYTES_ARG(at[i].name));
         }
     }
@@ -107,9 +107,10 @@ enum err endpoints_of(const struct config *config, struct endpoints *out)
     *out = (struct endpoints){0};
     TRY(some_of(config, CONFIG_LISTENERS, true, out->listeners, &out->count));
     if (out->count == 0 && is_broker(config)) {
-        return fail(ERR_USAGE,
-                    "listeners has none for clients: controller.listener.names names all of them. "
-                    "Add one, or write process.roles=controller");
+        return fail(
+            ERR_USAGE,
+            "there is no listener for clients, because controller.listener.names includes all "
+            "of them: add a listener, or set process.roles=controller");
     }
     TRY(some_of(config, CONFIG_LISTENERS, false, &out->listeners[out->count],
                 &out->count_controllers));

@@ -135,7 +135,8 @@ static enum err add_unicode(struct properties *p, struct bytes *text)
     uint32_t character = (uint32_t)unit;
 
     if (unit < 0) {
-        return fail(ERR_USAGE, "\\u wants four hexadecimal digits; for a backslash, write \\\\");
+        return fail(ERR_USAGE,
+                    "\\u must be followed by four hexadecimal digits; write a backslash as \\\\");
     }
     *text = bytes_slice(*text, 4, text->len);
     if (is_between(unit, SURROGATE_HIGH, SURROGATE_END)) {

@@ -9,7 +9,9 @@
  */
 #include "broker/controller/alter_config.h"
 
+#include "broker/config/config_guard.h"
 #include "broker/config/config_value.h"
+#include "broker/config/ip_overrides.h"
 
 enum { OTHERS_MAX = 256, NAMES_BYTES_MAX = 1 << 20 };
 
@@ -88,8 +90,9 @@ static struct bytes wrong_about(const struct candidate *c, struct bytes value, s
         return BYTES_NULL;
     }
     if (!c->parts.of_listener && !config_is_dynamic(c->parts.key)) {
-        return arena_format(arena, "%s is read when the broker starts: set it there and restart.",
-                            c->info->name);
+        return arena_format(
+            arena, "%s is read only at startup: change it in the configuration and restart.",
+            c->info->name);
     }
     if (config_check_value(c->info, value, arena, &why) != OK) {
         return arena_format(arena, "Invalid value %.*s for configuration %s: %.*s",
@@ -112,7 +115,26 @@ struct bytes broker_configs_wrong(struct own_configs next, bool for_all, struct 
         others += config_find(c.name) == CONFIG_KEY_COUNT;
     }
     if (wrong.at == NULL && others > OTHERS_MAX) {
-        return arena_format(arena, "More than %d settings that are not known here.", OTHERS_MAX);
+        return arena_format(arena, "More than %d unknown settings.", OTHERS_MAX);
     }
     return wrong;
+}
+
+const char *broker_config_unenforceable(struct bytes name, struct bytes value)
+{
+    enum config_key key = config_name_of(name).key;
+
+    if (key == CONFIG_MAX_CONNECTIONS_PER_IP_OVERRIDES && !ip_overrides_valid(value, false)) {
+        return "Expected address:count,address:count. Host names are resolved only at startup";
+    }
+    return config_guard(key, value);
+}
+
+bool broker_configs_lock_out(const struct config_view *next)
+{
+    enum config_level from;
+
+    return config_view_i64(next, CONFIG_MAX_CONNECTIONS) == 0 ||
+           (config_view_i64(next, CONFIG_MAX_CONNECTIONS_PER_IP) == 0 &&
+            config_view_text(next, CONFIG_MAX_CONNECTIONS_PER_IP_OVERRIDES, &from).len == 0);
 }

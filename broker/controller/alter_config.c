@@ -44,7 +44,7 @@ static bool check_doubles(struct plan *p)
     if (count > ALTERS_MAX) {
         return refuse_alteration(
             p, KAFKA_INVALID_REQUEST,
-            arena_format(p->arena, "More than %d settings of one thing.", ALTERS_MAX));
+            arena_format(p->arena, "More than %d settings for one resource.", ALTERS_MAX));
     }
     struct name_at *names = ARENA_ARRAY(p->arena, struct name_at, count);
     if (names == NULL) {
@@ -58,7 +58,7 @@ static bool check_doubles(struct plan *p)
         if (names[i].twice) {
             return refuse_alteration(
                 p, KAFKA_INVALID_REQUEST,
-                arena_format(p->arena, "The key %.*s stands twice.", BYTES_ARG(names[i].name)));
+                arena_format(p->arena, "Duplicate setting %.*s.", BYTES_ARG(names[i].name)));
         }
     }
     return true;
@@ -70,9 +70,8 @@ static bool check_alters(struct plan *p)
         const struct config_alter *c = &p->a->alters[i];
 
         if (c->operation < ALTER_SET || c->operation > ALTER_SUBTRACT) {
-            return refuse_alteration(
-                p, KAFKA_INVALID_REQUEST,
-                arena_format(p->arena, "There is no operation %d.", c->operation));
+            return refuse_alteration(p, KAFKA_INVALID_REQUEST,
+                                     arena_format(p->arena, "Unknown operation %d.", c->operation));
         }
         if (c->operation != ALTER_DELETE && c->value.at == NULL) {
             return refuse_alteration(
@@ -115,10 +114,17 @@ static struct bytes default_of(struct plan *p, struct bytes key)
 /* Is the new value right by itself? Those of topics and brokers are looked at all together. */
 static bool check_value(struct plan *p, struct bytes key, struct bytes value)
 {
-    struct bytes why;
+    struct bytes why = BYTES_NULL;
+    bool valid = true;
 
-    if (p->a->type == RESOURCE_GROUP &&
-        group_config_check(&p->view, group_config_find(key), value, p->arena, &why) != OK) {
+    if (p->a->type == RESOURCE_GROUP) {
+        valid = group_config_check(&p->view, group_config_find(key), value, p->arena, &why) == OK;
+    } else if (p->a->type == RESOURCE_BROKER) {
+        /* Checked only when set: a value that an older version stored must not block other changes. */
+        why = bytes_of(broker_config_unenforceable(key, value));
+        valid = why.len == 0;
+    }
+    if (!valid) {
         return refuse_alteration(p, KAFKA_INVALID_CONFIG,
                                  arena_format(p->arena,
                                               "Invalid value %.*s for configuration %.*s: %.*s",
@@ -275,7 +281,7 @@ static bool plan_topic(struct plan *p, const struct image *image)
     struct bytes why = BYTES_NULL;
 
     if (p->a->name.len == 0) {
-        return refuse_alteration(p, KAFKA_INVALID_REQUEST, BYTES("A topic needs a name."));
+        return refuse_alteration(p, KAFKA_INVALID_REQUEST, BYTES("The topic name is empty."));
     }
     if (!topic_name_ok(p->a->name, p->arena, &why)) {
         return refuse_alteration(p, KAFKA_INVALID_TOPIC_EXCEPTION, why);
@@ -338,8 +344,16 @@ static bool plan_broker(struct plan *p, const struct image *image)
     if (!apply_all(p)) {
         return false;
     }
-    struct bytes wrong =
-        broker_configs_wrong((struct own_configs){p->at, p->count}, for_all, p->arena);
+    struct own_configs next = {p->at, p->count};
+    struct config_view view = {.config = p->config,
+                               .broker = for_all ? (struct own_configs){NULL, 0} : next,
+                               .cluster = for_all ? next : p->view.cluster};
+    struct bytes wrong = broker_configs_wrong(next, for_all, p->arena);
+    if (wrong.at == NULL && broker_configs_lock_out(&view)) {
+        wrong = BYTES(
+            "This would reject every connection: max.connections must not be 0, and "
+            "max.connections.per.ip=0 requires max.connections.per.ip.overrides.");
+    }
     return wrong.at == NULL || refuse_alteration(p, KAFKA_INVALID_REQUEST, wrong);
 }
 
@@ -349,7 +363,7 @@ static bool plan_loggers(struct plan *p)
     if (p->a->replace) {
         return refuse_alteration(
             p, KAFKA_INVALID_REQUEST,
-            BYTES("Levels of loggers are changed one by one: IncrementalAlterConfigs."));
+            BYTES("Log levels can only be changed with IncrementalAlterConfigs."));
     }
     if (!is_here(p)) {
         return false;
@@ -363,7 +377,7 @@ static bool plan_group(struct plan *p, const struct image *image)
     struct bytes why;
 
     if (p->a->name.len == 0) {
-        return refuse_alteration(p, KAFKA_INVALID_REQUEST, BYTES("A group needs a name."));
+        return refuse_alteration(p, KAFKA_INVALID_REQUEST, BYTES("The group id is empty."));
     }
     p->own.at = image_group_configs(image, p->a->name, &p->own.len);
     if (!apply_all(p)) {
@@ -390,10 +404,11 @@ static bool plan_thing(struct plan *p, const struct image *image)
     default:
         return refuse_alteration(
             p, KAFKA_INVALID_REQUEST,
-            arena_format(p->arena,
-                         "Settings of type %d cannot be changed here: only those of topics "
-                         "(2), brokers (4), loggers (8) and groups (32).",
-                         p->a->type));
+            arena_format(
+                p->arena,
+                "Resource type %d cannot be altered. Supported types are topic (2), broker (4), "
+                "broker logger (8) and group (32).",
+                p->a->type));
     }
 }
 

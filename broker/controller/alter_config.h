@@ -40,6 +40,11 @@ void alter_config_plan(struct config_alteration *a, const struct image *image,
 /* What is wrong with such settings of a broker, or of all brokers; BYTES_NULL: nothing. */
 struct bytes broker_configs_wrong(struct own_configs next, bool for_all, struct arena *arena);
 
+/* Why a broker setting cannot be given this value, although the type is right; NULL if it can. */
+const char *broker_config_unenforceable(struct bytes name, struct bytes value);
+/* Would these settings reject every connection, including the one needed to undo them? */
+bool broker_configs_lock_out(const struct config_view *next);
+
 struct config_alterations {
     struct request *rq;
     struct config_alteration *items;

@@ -39,7 +39,7 @@ static void alterations_decided(struct metadata_change *change)
         struct config_alteration *a = &all->items[i];
         if (a->error == KAFKA_NONE) {
             a->error = metadata_error_of(change->err);
-            a->message = BYTES("The metadata log did not take it.");
+            a->message = BYTES("The change could not be written to the metadata log.");
         }
     }
     all->done(all);
@@ -64,7 +64,7 @@ static bool refuse_doubles(struct config_alterations *all)
     for (int32_t i = 0; i < all->count; i++) {
         if (names[i].twice) {
             all->items[names[i].at].error = KAFKA_INVALID_REQUEST;
-            all->items[names[i].at].message = BYTES("The request names it twice.");
+            all->items[names[i].at].message = BYTES("Duplicate resource in the request.");
         }
     }
     return true;

@@ -84,6 +84,13 @@ struct admission {
     bool outside; /* others have a cluster that does not know this disk */
 };
 
+/* broker/controller/readiness.c's own. */
+struct readiness {
+    uint64_t opened_us;
+    bool started_in_cluster; /* fixed before the cores run, so any thread may read it */
+    bool announced;
+};
+
 struct core {
     int index;
     struct node *node;
@@ -130,6 +137,7 @@ struct core {
     struct fetch_sessions *fetch_sessions; /* partition/fetch_session.h */
     struct compression *compression;       /* handlers/produce.c; NULL until needed */
     struct admission admission;            /* clients/admission.h */
+    struct readiness readiness;            /* controller/readiness.h */
     struct connections *connections;       /* clients/connection.h */
     struct listeners *listeners;           /* core 0 only: clients/listener.h */
     struct metadata *metadata;             /* core 0 only: metadata/metadata.h */

@@ -9,6 +9,9 @@
 #include "broker/core/node.h"
 #include "storage/store.h"
 
+/* The least that queued.max.request.bytes leaves a core. A larger request is served on its own. */
+enum { REQUEST_BYTES_MIN = 1 << 20 };
+
 size_t memory_held(const struct core *c)
 {
     return c->partitions.len * MEMORY_PARTITION_BYTES + c->groups_memory.bytes +
@@ -17,7 +20,14 @@ size_t memory_held(const struct core *c)
 
 struct memory_shares memory_shares_beside(const struct node *n, size_t held_by_core)
 {
-    return memory_shares_of(n->options.memory_bytes,
-                            (uint64_t)config_i64(n->config, CONFIG_WEIR_MEMORY_BYTES),
-                            n->core_count, (uint64_t)n->core_count * held_by_core);
+    int64_t queued = config_i64(n->config, CONFIG_QUEUED_MAX_REQUEST_BYTES);
+    struct memory_shares s = memory_shares_of(
+        n->options.memory_bytes, (uint64_t)config_i64(n->config, CONFIG_WEIR_MEMORY_BYTES),
+        n->core_count, (uint64_t)n->core_count * held_by_core);
+
+    if (queued > 0) {
+        size_t share = (size_t)MAX(queued / n->core_count, (int64_t)REQUEST_BYTES_MIN);
+        s.request_bytes = MIN(s.request_bytes, share);
+    }
+    return s;
 }

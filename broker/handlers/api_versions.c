@@ -10,6 +10,7 @@
 #include "schema/api_versions.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/controller/readiness.h"
 #include "broker/core/node.h"
 #include "broker/image/features.h"
 #include "protocol/message.h"
@@ -110,5 +111,6 @@ void handle_api_versions(struct request *rq, const struct api_versions_request *
     }
     if (rq->version >= FEATURES_FROM && rq->image != NULL) {
         fill_features(rq, out);
+        readiness_report(rq, in, out);
     }
 }

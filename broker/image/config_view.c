@@ -46,6 +46,14 @@ static bool is_group_default(const char *name)
     return false;
 }
 
+/* broker/clients/listener_limits.h */
+static bool is_connection_limit(enum config_key key)
+{
+    return key == CONFIG_MAX_CONNECTIONS || key == CONFIG_MAX_CONNECTIONS_PER_IP ||
+           key == CONFIG_MAX_CONNECTIONS_PER_IP_OVERRIDES ||
+           key == CONFIG_MAX_CONNECTION_CREATION_RATE;
+}
+
 bool config_is_dynamic(enum config_key key)
 {
     const struct config_info *info = config_info(key);
@@ -54,21 +62,8 @@ bool config_is_dynamic(enum config_key key)
         return false;
     }
     return info->use == CONFIG_STORED || info->mode == CONFIG_DYNAMIC_ONLY ||
-           info->topic_key != NULL || is_group_default(info->name) || key == CONFIG_WEIR_FILL_RATE;
-}
-
-struct config_name config_name_of(struct bytes name)
-{
-    struct bytes prefix = BYTES("listener.name."), base = name;
-    bool of_listener = bytes_starts_with(name, prefix);
-
-    if (of_listener) {
-        base = bytes_slice(name, prefix.len, name.len);
-        ptrdiff_t dot = bytes_find(base, '.');
-        of_listener = dot > 0;
-        base = of_listener ? bytes_slice(base, (size_t)dot + 1, base.len) : name;
-    }
-    return (struct config_name){base, config_find(base), of_listener};
+           info->topic_key != NULL || is_group_default(info->name) || is_connection_limit(key) ||
+           key == CONFIG_WEIR_FILL_RATE;
 }
 
 struct bytes own_config(struct own_configs own, struct bytes key)

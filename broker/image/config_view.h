@@ -32,13 +32,6 @@ struct config_view {
 /* As long as the image; NULL: nothing was changed. */
 struct config_view config_view_of(const struct config *c, const struct image *i);
 
-/* The name of a broker's setting: "listener.name.NAME.KEY" is KEY for one listener. */
-struct config_name {
-    struct bytes base;   /* without that prefix */
-    enum config_key key; /* CONFIG_KEY_COUNT: base is no key */
-    bool of_listener;
-};
-struct config_name config_name_of(struct bytes name);
 /* May this key of brokers be changed while they run: what comes of it is asked for by a view, or nothing does. */
 bool config_is_dynamic(enum config_key key);
 /* What is said at one level; BYTES_NULL: nothing. */

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/config/config.h"
+#include "broker/controller/readiness.h"
 #include "broker/core/acceptor.h"
 #include "broker/metrics/metrics_http.h"
 #include "broker/metrics/metrics_page.h"
@@ -36,8 +37,9 @@ struct scraper {
     struct timer deadline;
     uint32_t interest; /* of the poller */
     size_t head_len;
-    enum http_ask ask;    /* HTTP_INCOMPLETE: it has not asked yet */
-    struct shared *share; /* the page it waits for or reads */
+    enum http_ask ask;     /* HTTP_INCOMPLETE: it has not asked yet */
+    struct shared *share;  /* the page it waits for or reads */
+    const char *readiness; /* the body for /readyz; else NULL */
     bool answering;
     size_t answer_len, sent; /* of the answer's head, and of all of it */
     uint8_t head[HTTP_HEAD_BYTES_MAX];
@@ -114,10 +116,16 @@ static bool scraper_watch(struct scraper *s, uint32_t want)
     return e == OK;
 }
 
+static struct bytes response_body(const struct scraper *s)
+{
+    return s->ask == HTTP_METRICS ? metrics_page_text(s->share->page)
+                                  : bytes_of(s->readiness == NULL ? "" : s->readiness);
+}
+
 /* Sends what the socket takes. False: it is over. */
 static bool send_some(struct scraper *s)
 {
-    struct bytes body = s->ask == HTTP_METRICS ? metrics_page_text(s->share->page) : BYTES("");
+    struct bytes body = response_body(s);
     struct bytes head = {(const uint8_t *)s->answer, s->answer_len};
     struct bytes parts[] = {
         bytes_slice(head, s->sent, head.len),
@@ -144,10 +152,14 @@ static bool send_some(struct scraper *s)
 /* Sending begins with the next turn: so nobody is ended in here. */
 static void answer(struct scraper *s)
 {
-    size_t body = s->ask == HTTP_METRICS ? metrics_page_text(s->share->page).len : 0;
+    if (s->ask == HTTP_READY) {
+        enum readiness_state state = readiness_of(s->door->core);
 
+        s->ask = state == READINESS_READY ? HTTP_READY : HTTP_NOT_READY;
+        s->readiness = readiness_text(state);
+    }
     s->answering = true;
-    s->answer_len = http_answer(s->ask, body, s->answer);
+    s->answer_len = http_answer(s->ask, response_body(s).len, s->answer);
     (void)scraper_watch(s, ENV_WRITABLE); /* if not, its deadline ends it */
 }
 
@@ -293,14 +305,13 @@ static enum err address_of(struct bytes text, struct env_endpoint *out)
     int count = 0;
 
     if (text.len > sizeof(named) - scheme.len) {
-        return fail(ERR_USAGE, "weir.metrics.listener: %zu bytes are too many", text.len);
+        return fail(ERR_USAGE, "weir.metrics.listener is too long (%zu bytes)", text.len);
     }
     memcpy(named, scheme.at, scheme.len);
     memcpy(named + scheme.len, text.at, text.len);
     enum err e = config_listeners((struct bytes){named, scheme.len + text.len}, found, &count);
     if (e != OK || count != 1 || bytes_to_cstr(found[0].host, out->host, sizeof(out->host)) != OK) {
-        return fail(ERR_USAGE, "weir.metrics.listener=%.*s: write it as host:port",
-                    BYTES_ARG(text));
+        return fail(ERR_USAGE, "weir.metrics.listener=%.*s: expected host:port", BYTES_ARG(text));
     }
     out->port = found[0].port;
     return OK;

@@ -85,7 +85,10 @@ enum http_ask http_read(struct bytes head)
     if (bytes_equal(path, BYTES("/metrics"))) {
         return HTTP_METRICS;
     }
-    return bytes_equal(path, BYTES("/healthz")) ? HTTP_HEALTH : HTTP_UNKNOWN_PATH;
+    if (bytes_equal(path, BYTES("/livez")) || bytes_equal(path, BYTES("/healthz"))) {
+        return HTTP_HEALTH;
+    }
+    return bytes_equal(path, BYTES("/readyz")) ? HTTP_READY : HTTP_UNKNOWN_PATH;
 }
 
 static const char *status_of(enum http_ask ask)
@@ -93,6 +96,7 @@ static const char *status_of(enum http_ask ask)
     switch (ask) {
     case HTTP_METRICS:
     case HTTP_HEALTH:
+    case HTTP_READY:
         return "200 OK";
     case HTTP_UNKNOWN_PATH:
         return "404 Not Found";
@@ -100,6 +104,7 @@ static const char *status_of(enum http_ask ask)
         return "405 Method Not Allowed";
     case HTTP_TOO_LONG:
         return "431 Request Header Fields Too Large";
+    case HTTP_NOT_READY:
     case HTTP_UNAVAILABLE:
         return "503 Service Unavailable";
     case HTTP_INCOMPLETE:
@@ -113,28 +118,30 @@ static const char *body_of(enum http_ask ask)
 {
     switch (ask) {
     case HTTP_METRICS:
+    case HTTP_READY:
+    case HTTP_NOT_READY:
         return "";
     case HTTP_HEALTH:
         return "ok\n";
     case HTTP_UNKNOWN_PATH:
-        return "there are /metrics and /healthz\n";
+        return "not found: try /metrics, /livez or /readyz\n";
     case HTTP_METHOD:
-        return "there is only GET\n";
+        return "only GET is supported\n";
     case HTTP_TOO_LONG:
-        return "the head of the request is too long\n";
+        return "the request headers are too long\n";
     case HTTP_UNAVAILABLE:
-        return "there is no memory for the answer\n";
+        return "out of memory\n";
     case HTTP_INCOMPLETE:
     case HTTP_MALFORMED:
         break;
     }
-    return "this is no request of HTTP/1\n";
+    return "not an HTTP/1 request\n";
 }
 
 size_t http_answer(enum http_ask ask, size_t body_bytes, char out[HTTP_ANSWER_BYTES_MAX])
 {
     const char *body = body_of(ask);
-    size_t len = ask == HTTP_METRICS ? body_bytes : strlen(body);
+    size_t len = body[0] == '\0' ? body_bytes : strlen(body);
     const char *type = ask == HTTP_METRICS ? "text/plain; version=0.0.4; charset=utf-8"
                                            : "text/plain; charset=utf-8";
     int n = snprintf(out, HTTP_ANSWER_BYTES_MAX,

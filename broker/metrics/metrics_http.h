@@ -1,6 +1,8 @@
 /* broker/metrics/metrics_http.h: as much of HTTP as asking for a page of metrics takes.
  *
- *     GET /metrics    the page        GET /healthz    "ok": the process turns
+ *     GET /metrics            the metrics page
+ *     GET /livez, /healthz    liveness: 200 whenever the process answers
+ *     GET /readyz             readiness: 200, or 503 with the reason (broker/controller/readiness.h)
  *
  * One request per connection, which ends with the answer.
  */
@@ -15,6 +17,8 @@ enum http_ask {
     HTTP_INCOMPLETE, /* read on */
     HTTP_METRICS,
     HTTP_HEALTH,
+    HTTP_READY,
+    HTTP_NOT_READY, /* never requested: the response to HTTP_READY on a node that is not */
     HTTP_MALFORMED,
     HTTP_UNKNOWN_PATH,
     HTTP_METHOD, /* something else than GET */
@@ -28,5 +32,6 @@ enum http_ask http_read(struct bytes head);
 /* Longest head of an answer, and of the text of those that say all by themselves. */
 enum { HTTP_ANSWER_BYTES_MAX = 512 };
 
-/* The answer's head for a body of so many bytes; of all but HTTP_METRICS with the whole body. Returns its length. */
+/* Writes the response and returns its length. For HTTP_METRICS, HTTP_READY and HTTP_NOT_READY it writes only the headers, and
+ * the caller sends a body of `body_bytes`. */
 size_t http_answer(enum http_ask ask, size_t body_bytes, char out[HTTP_ANSWER_BYTES_MAX]);

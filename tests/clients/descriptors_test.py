@@ -29,7 +29,7 @@ def connected_producers_go_on(node, crowd):
 
 def the_log_names_the_setting_once(node):
     log = pathlib.Path(node.data, "log").read_text(encoding="utf-8")
-    assert log.count("no more connections") == 1 and "ulimit -n" in log, log[-2000:]
+    assert log.count("connection limit reached") == 1 and "ulimit -n" in log, log[-2000:]
 
 
 def others_come_in_when_clients_leave(node, crowd):

@@ -71,7 +71,7 @@ def a_node_alone_does_without_the_listener_of_controllers():
     with socket.create_server(("127.0.0.1", node.controllers)), node:
         run("kcat", "-b", node.at, "-P", "-t", "lone", stdin=b"x\n")
         with open(f"{node.data}/log", encoding="utf-8") as log:
-            assert "a listener of controllers is left out" in log.read()
+            assert "cannot open a controller listener" in log.read()
 
 
 def known(host):

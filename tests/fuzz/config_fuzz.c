@@ -4,6 +4,7 @@
  * FORMAT   Byte 0 chooses the reader; the rest is the text. A file is read twice: the second reading changes nothing.
  */
 #include "broker/config/config.h"
+#include "broker/config/ip_overrides.h"
 
 enum { ARENA_BYTES = 16 << 20 };
 
@@ -55,6 +56,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case 1:
         listeners(text);
+        (void)ip_overrides_valid(text, false);
+        ASSERT(ip_overrides_find(text, "::1") >= -1);
         break;
     default:
         properties(c, text);

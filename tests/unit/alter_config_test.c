@@ -128,7 +128,6 @@ TEST(changes_are_refused_as_by_kafka)
         {{4, "", {{"message.max.bytes", "9000", 0}}, false}, KAFKA_NONE},
         {{4, "1", {{"log.dirs", "/x", 0}}, false}, KAFKA_INVALID_REQUEST},
         {{4, "", {{"num.partitions", "3", 0}}, false}, KAFKA_INVALID_REQUEST},
-        {{4, "1", {{"max.connections", "3", 0}}, false}, KAFKA_INVALID_REQUEST},
         {{4, "1", {{"ssl.key.password", "x", 0}}, false}, KAFKA_INVALID_REQUEST},
         {{4, "1", {{"background.threads", "0", 0}}, false}, KAFKA_INVALID_REQUEST},
         {{4, "1", {{"background.threads", "3", 2}}, false}, KAFKA_INVALID_CONFIG},
@@ -145,6 +144,36 @@ TEST(changes_are_refused_as_by_kafka)
         {{32, "g", {{"consumer.session.timeout.ms", "1", 2}}, false}, KAFKA_INVALID_CONFIG},
         {{32, "g", {{"no.such", "1", 0}}, false}, KAFKA_INVALID_CONFIG},
         {{32, "", {{"consumer.session.timeout.ms", "50000", 0}}, false}, KAFKA_INVALID_REQUEST},
+    };
+
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        CHECK_EQ(plan(arena, &cases[i].wish).error, cases[i].error);
+    }
+}
+
+TEST(a_protective_broker_setting_is_enforced_or_rejected)
+{
+    static const struct {
+        struct wish wish;
+        enum kafka_error error;
+    } cases[] = {
+        {{4, "1", {{"max.connections", "3", 0}}, false}, KAFKA_NONE},
+        {{4, "1", {{"max.connections", "0", 0}}, false}, KAFKA_INVALID_REQUEST},
+        {{4, "", {{"max.connections.per.ip", "0", 0}}, false}, KAFKA_INVALID_REQUEST},
+        {{4,
+          "",
+          {{"max.connections.per.ip", "0", 0}, {"max.connections.per.ip.overrides", "::1:5", 0}},
+          false},
+         KAFKA_NONE},
+        {{4, "", {{"max.connections.per.ip.overrides", "db:5", 0}}, false}, KAFKA_INVALID_CONFIG},
+        {{4, "", {{"max.connections.per.ip.overrides", "10.0.0.1", 0}}, false},
+         KAFKA_INVALID_CONFIG},
+        {{4, "1", {{"principal.builder.class", "a.B", 0}}, true}, KAFKA_INVALID_CONFIG},
+        {{4, "1", {{"listener.name.a.principal.builder.class", "a.B", 0}}, false},
+         KAFKA_INVALID_CONFIG},
+        {{4, "1", {{"authorizer.class.name", "a.B", 0}}, false}, KAFKA_INVALID_CONFIG},
+        {{4, "1", {{"listener.security.protocol.map", "PLAINTEXT:SSL", 0}}, false},
+         KAFKA_INVALID_REQUEST},
     };
 
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
@@ -171,8 +200,9 @@ TEST(what_is_refused_of_brokers_is_told_in_kafkas_words)
          "[listeners]"},
         {{4, "1", {{"listener.name.a.max.connections", "s", 0}}, false},
          "Invalid value s for configuration max.connections: Not a number of type INT"},
-        {{4, "1", {{"max.connections", "3", 0}}, false},
-         "max.connections is read when the broker starts: set it there and restart."},
+        {{4, "1", {{"log.cleaner.backoff.ms", "3", 0}}, false},
+         "log.cleaner.backoff.ms is read only at startup: change it in the configuration and "
+         "restart."},
         {{8, "1", {{"no.such", "INFO", 0}}, false}, "Logger no.such does not exist!"},
         {{8, "1", {{"root", "LOUD", 0}}, false},
          "Cannot set the log level of root to LOUD as it is not a supported log level. Valid log "

@@ -124,7 +124,7 @@ TEST(a_file_sets_keys_and_a_bad_line_is_told_by_its_number)
               ERR_NOT_FOUND);
     CHECK(strstr(err_crumb(), "line 3: there is no setting 'num.partitons': did you mean") != NULL);
     CHECK_ERR(config_parse_properties(c, BYTES("log.dirs=c:\\users\n")), ERR_USAGE);
-    CHECK(strstr(err_crumb(), "line 1: \\u wants four") != NULL);
+    CHECK(strstr(err_crumb(), "line 1: \\u must be followed by four") != NULL);
     CHECK_ERR(config_parse_properties(c, BYTES("log.dirs=/a\\u0000b\n")), ERR_USAGE);
     config_free(c);
 }
@@ -247,7 +247,7 @@ TEST(variables_of_the_environment_follow_the_image_rule)
     CHECK(config_ignored(c, arena).at == NULL);
     CHECK_OK(config_parse_environment(c, BYTES("KAFKA_NUM_PARTITONS=8")));
     CHECK_BYTES_EQ(config_ignored(c, arena),
-                   BYTES("num.partitons (did you mean num.partitions?) (no settings of a broker)"));
+                   BYTES("num.partitons (did you mean num.partitions?) (unknown settings)"));
     config_free(c);
 }
 
@@ -262,7 +262,7 @@ TEST(what_has_no_effect_is_named)
                                               "num.io.threads=8\nzookeeper.connect=z:2181\n")));
     CHECK_BYTES_EQ(config_ignored(c, arena),
                    BYTES("num.io.threads, num.network.threads (without effect here); port (now "
-                         "listeners), zookeeper.connect (no settings of a broker)"));
+                         "listeners), zookeeper.connect (unknown settings)"));
     CHECK_OK(config_set(c, BYTES("listener.name.sasl.plain.sasl.jaas.config"), BYTES("x"),
                         CONFIG_FROM_SET));
     CHECK_STR_EQ(config_extra(c, 2)->name, "listener.name.sasl.plain.sasl.jaas.config");
@@ -408,7 +408,7 @@ TEST(a_node_starts_alone_or_among_those_that_its_settings_name)
          NULL},
         {"process.roles=broker\nnode.id=2\ncontroller.quorum.voters=1@a:9093", NULL},
         {"process.roles=broker\nnode.id=2\ncontroller.quorum.voters=1@a:9093,2@b:9093",
-         "says that it is no controller"},
+         "does not include controller"},
         {"process.roles=broker\ncontroller.quorum.bootstrap.servers=localhost:9093", NULL},
         {"process.roles=", "process.roles"},
     };
@@ -543,7 +543,7 @@ TEST(what_is_changed_at_run_time_lies_above_what_was_set_at_the_start)
     CHECK(config_is_dynamic(CONFIG_GROUP_CONSUMER_ASSIGNMENT_INTERVAL_MS));
     CHECK(config_is_dynamic(CONFIG_MESSAGE_MAX_BYTES));
     CHECK(config_is_dynamic(CONFIG_BACKGROUND_THREADS));
-    CHECK(!config_is_dynamic(CONFIG_MAX_CONNECTIONS));
+    CHECK(config_is_dynamic(CONFIG_MAX_CONNECTIONS));
     CHECK(!config_is_dynamic(CONFIG_LOG_DIRS));
     CHECK(!config_is_dynamic(CONFIG_LISTENERS));
     image_unref(all);

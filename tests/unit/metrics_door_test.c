@@ -62,6 +62,8 @@ TEST(every_question_gets_one_answer_and_the_connection_ends)
 
     ask(&e, ASK, "HTTP/1.1 200 OK\r\n");
     ask(&e, BYTES("GET /healthz HTTP/1.1\r\n\r\n"), "HTTP/1.1 200 OK\r\n");
+    ask(&e, BYTES("GET /livez HTTP/1.1\r\n\r\n"), "HTTP/1.1 200 OK\r\n");
+    ask(&e, BYTES("GET /readyz HTTP/1.1\r\n\r\n"), "HTTP/1.1 200 OK\r\n");
     ask(&e, BYTES("GET /other HTTP/1.1\r\n\r\n"), "HTTP/1.1 404 ");
     ask(&e, BYTES("PUT /metrics HTTP/1.1\r\n\r\n"), "HTTP/1.1 405 ");
     ask(&e, BYTES("nonsense\r\n\r\n"), "HTTP/1.1 400 ");

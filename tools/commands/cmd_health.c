@@ -3,7 +3,10 @@
  * WHY      A port that accepts connections is no proof: the broker has to answer a request. The first address is all
  *          it needs, so the check works where the addresses that clients are told cannot be reached. A listener of
  *          controllers answers as well: containers of controllers are checked in the same way.
+ * PROBES   --live and --ready send only ApiVersions, which a node answers even before it has joined its cluster.
  */
+#include "protocol/readiness_state.h"
+#include "schema/api_versions.h"
 #include "schema/describe_cluster.h"
 #include "tools/cli/cli_internal.h"
 
@@ -34,6 +37,49 @@ static enum err ask(struct cli *c, int32_t *count, int32_t *controller)
     return OK;
 }
 
+/* *state is 0 if the broker does not report its readiness. */
+static enum err ask_readiness(struct cli *c, int *state)
+{
+    struct api_versions_request in;
+    struct api_versions_response out;
+    struct client_call call = {
+        .broker = CLIENT_ANY_BROKER, .api = API_API_VERSIONS, .request = &in, .response = &out};
+
+    api_versions_request_init(&in);
+    in.client_software_name = READINESS_CLIENT;
+    in.client_software_version = BYTES("1");
+    TRY(client_do(c->client, &call, c->arena));
+    *state = 0;
+    for (int32_t i = 0; i < out.supported_features.len; i++) {
+        if (bytes_equal(out.supported_features.at[i].name, READINESS_FEATURE)) {
+            *state = out.supported_features.at[i].max_version;
+        }
+    }
+    return OK;
+}
+
+static int probe(struct cli *c)
+{
+    static const struct cli_column columns[] = {{"STATE", "state", CLI_TEXT}};
+    bool readiness = cli_has(c, CLI_OPT_READY);
+    int state = 0;
+    enum err e = ask_readiness(c, &state);
+
+    if (e != OK) {
+        return cli_fail_err(c, e, "the broker does not answer");
+    }
+    if (readiness && state == 0) {
+        return cli_fail(c, CLI_REFUSED,
+                        "this broker does not report its readiness: use 'weir cluster health'");
+    }
+    if (readiness && state != READINESS_READY) {
+        return cli_fail(c, CLI_CHECK, "%s", readiness_text(state));
+    }
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+    cli_cell(t, readiness ? BYTES("ready") : BYTES("live"));
+    return cli_table_end(t);
+}
+
 int command_health(struct cli *c)
 {
     static const struct cli_column columns[] = {{"BROKER", "broker", CLI_TEXT},
@@ -44,6 +90,9 @@ int command_health(struct cli *c)
 
     if (exit != CLI_OK) {
         return exit;
+    }
+    if (cli_has(c, CLI_OPT_LIVE) || cli_has(c, CLI_OPT_READY)) {
+        return probe(c);
     }
     enum err e = ask(c, &count, &controller);
     if (e != OK) {

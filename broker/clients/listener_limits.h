@@ -1,0 +1,24 @@
+/* broker/clients/listener_limits.h: the connection limits in force: max.connections, max.connections.per.ip and its overrides,
+ * max.connection.creation.rate, and the "listener.name.NAME." forms of the first and the last.
+ *
+ * All of them can be changed at run time, so they are read again for every connection. A lower limit closes no open connection.
+ */
+#pragma once
+
+#include "broker/image/config_view.h"
+
+/* The value of `key` that is set for this listener alone; INT32_MAX if there is none. */
+int64_t listener_limit(const struct config_view *v, struct bytes listener, enum config_key key);
+
+/* The most connections from this address. `resolved`: the overrides of the startup configuration, without host names. */
+int64_t address_limit(const struct config_view *v, struct bytes resolved, const char *address);
+
+/* Spaces out connections. It allows a burst of one second's worth. Starts zeroed. */
+struct accept_rate {
+    uint64_t
+        paid_until_us; /* when the connections so far would have been accepted at an even rate */
+};
+
+/* Microseconds until the next connection may be accepted; 0: now. A rate of 0 counts as 1. */
+uint64_t accept_rate_wait_us(const struct accept_rate *r, int64_t per_second, uint64_t now_us);
+void accept_rate_count(struct accept_rate *r, int64_t per_second, uint64_t now_us);

@@ -1,0 +1,126 @@
+/* tests/unit/config_guard_test.c: protective settings are enforced or rejected, and harmless ones still start. */
+#include "broker/config/config_guard.h"
+
+#include "broker/config/ip_overrides.h"
+#include "tests/harness/test.h"
+
+#define MAP        "listener.security.protocol.map="
+#define AUTHORIZER "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
+
+/* `error` is a part of the expected message; NULL if the node must start. */
+static void check_start(const char *file, const char *error)
+{
+    struct config *c = NULL;
+
+    CHECK_OK(config_new(&c));
+    CHECK_OK(config_parse_properties(c, bytes_of(file)));
+    enum err e = config_complete(c);
+    CHECK_SAYS(e == (error == NULL ? OK : ERR_USAGE), "%s: %s", file, err_crumb());
+    CHECK_SAYS(error == NULL || strstr(err_crumb(), error) != NULL, "%s: %s", file, err_crumb());
+    config_free(c);
+}
+
+TEST(a_protection_that_cannot_be_enforced_stops_the_start)
+{
+    static const char *const cases[][2] = {
+        {MAP "PLAINTEXT:SASL_SSL", "PLAINTEXT uses the protocol SASL_SSL"},
+        {MAP "plaintext : ssl", "map it to PLAINTEXT to accept that"},
+        {MAP "A:PLAINTEXT,A:SSL\nlisteners=A://:1", "A uses the protocol SSL"},
+        {MAP "A:SSL,A:PLAINTEXT\nlisteners=A://:1", "A uses the protocol SSL"},
+        {MAP "A:PLAINTEXT\nlisteners=SSL://:1", "SSL uses the protocol SSL"},
+        {MAP "A:PLAINTEXT\nlisteners=B://:1", "add B:PLAINTEXT"},
+        {"listeners=PLAINTEXT://:1,SSL://:2\ncontroller.listener.names=SSL", "protocol SSL"},
+        {MAP "C:SSL\nprocess.roles=broker\ncontroller.listener.names=C", "controller.listener"},
+        {"advertised.listeners=SASL_PLAINTEXT://a:1", "advertised.listeners: listener"},
+        {"inter.broker.listener.name=SSL", "inter.broker.listener.name: listener"},
+        {"security.inter.broker.protocol=SSL", "security.inter.broker.protocol is not"},
+        {AUTHORIZER, "authorizer.class.name is not supported"},
+        {"authorizer.class.name=a.B\nallow.everyone.if.no.acl.found=true", "no authorization"},
+        {"create.topic.policy.class.name=a.B", "create.topic.policy.class.name is not"},
+        {"alter.config.policy.class.name=a.B", "alter.config.policy.class.name is not"},
+        {"client.quota.callback.class=a.B", "no client quotas"},
+        {"principal.builder.class=a.B", "no authentication"},
+        {"listener.name.plaintext.principal.builder.class=a.B", "no authentication"},
+        {"log.cleaner.threads=0", "log.cleaner.enable=false"},
+        {"config.providers=env\nlog.dirs=${env:DATA}", "log.dirs: config.providers"},
+        {"listener.name.plaintext.max.connections=many", "expected a number"},
+        {"max.connections.per.ip.overrides=10.0.0.1", "expected host:count"},
+        {"max.connections.per.ip.overrides=10.0.0.1:-1", "expected host:count"},
+    };
+
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        check_start(cases[i][0], cases[i][1]);
+    }
+}
+
+TEST(settings_that_protect_nothing_in_kafka_either_are_accepted)
+{
+    check_start(MAP "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL,UNUSED:SASL_PLAINTEXT", NULL);
+    check_start(MAP "SSL:PLAINTEXT\nlisteners=SSL://:1", NULL);
+    check_start("ssl.client.auth=required\nsasl.enabled.mechanisms=PLAIN\nsuper.users=User:a",
+                NULL);
+    check_start(AUTHORIZER "allow.everyone.if.no.acl.found=true", NULL);
+    check_start("authorizer.class.name=\ncreate.topic.policy.class.name=", NULL);
+    check_start("security.inter.broker.protocol=PLAINTEXT\nlog.cleaner.threads=2", NULL);
+    check_start("config.providers=file\nssl.key.password=${file:/a:b}", NULL);
+}
+
+static struct config *from_environment(const char *first, const char *second)
+{
+    struct config *c = NULL;
+
+    CHECK_OK(config_new(&c));
+    CHECK_OK(config_parse_environment(c, bytes_of(first)));
+    CHECK_OK(config_parse_environment(c, bytes_of(second)));
+    return c;
+}
+
+TEST(bitnami_variables_are_settings_and_lose_against_kafkas)
+{
+    struct config *c = from_environment("KAFKA_CFG_NUM_PARTITIONS=2", "KAFKA_KRAFT_CLUSTER_ID=a");
+
+    CHECK_EQ(config_i64(c, CONFIG_NUM_PARTITIONS), 2);
+    CHECK_BYTES_EQ(config_text(c, CONFIG_CLUSTER_ID), BYTES("a"));
+    CHECK_OK(config_parse_environment(c, BYTES("KAFKA_NUM_PARTITIONS=3")));
+    CHECK_OK(config_parse_environment(c, BYTES("KAFKA_CFG_NUM_PARTITIONS=4")));
+    CHECK_OK(config_parse_environment(c, BYTES("KAFKA_CFG_NODE_ID=")));
+    CHECK_OK(config_parse_environment(c, BYTES("KAFKA_CFG_OWN_IDEA=1")));
+    CHECK_EQ(config_i64(c, CONFIG_NUM_PARTITIONS), 3);
+    CHECK_BYTES_EQ(config_ignored(c, arena), BYTES("own.idea (unknown settings)"));
+    CHECK_OK(config_parse_environment(c, BYTES("KAFKA_CFG_AUTHORIZER_CLASS_NAME=a.B")));
+    CHECK_ERR(config_complete(c), ERR_USAGE);
+    config_free(c);
+}
+
+TEST(per_listener_variables_are_not_dropped)
+{
+    struct config *c = from_environment("KAFKA_LISTENER_NAME_A_MAX_CONNECTIONS=2",
+                                        "KAFKA_LISTENER_NAME_A_SSL_CLIENT_AUTH=required");
+
+    CHECK_STR_EQ(config_extra(c, 0)->name, "listener.name.a.max.connections");
+    CHECK_BYTES_EQ(config_ignored(c, arena),
+                   BYTES("listener.name.a.ssl.client.auth (unknown settings)"));
+    config_free(c);
+}
+
+TEST(a_zookeeper_broker_is_warned_that_it_runs_alone)
+{
+    struct config *c = from_environment("KAFKA_ZOOKEEPER_CONNECT=zoo:2181", "KAFKA_BROKER_ID=2");
+
+    CHECK(strstr(config_warning(c), "KAFKA_CONTROLLER_QUORUM_VOTERS") != NULL);
+    CHECK_OK(config_parse_environment(c, BYTES("KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1,2@b:1")));
+    CHECK(config_warning(c) == NULL);
+    config_free(c);
+}
+
+TEST(an_override_matches_every_spelling_of_its_address)
+{
+    struct bytes list = BYTES("10.0.0.1:5, [fd00:0::1]:6,junk,localhost:7,db:8,10.0.0.1:0");
+
+    CHECK_EQ(ip_overrides_find(list, "10.0.0.1"), 0);
+    CHECK_EQ(ip_overrides_find(list, "fd00::1"), 6);
+    CHECK_EQ(ip_overrides_find(list, "fd00::2"), -1);
+    CHECK_EQ(ip_overrides_find(list, "127.0.0.1"), 7);
+    CHECK_EQ(ip_overrides_find(list, "::1"), 7);
+    CHECK_EQ(ip_overrides_find(list, "10.0.0.11"), -1);
+}
