@@ -46,6 +46,7 @@
 #include "broker/partition/maintenance.h"
 #include "broker/partition/marker_call.h"
 #include "broker/partition/reassignment_apply.h"
+#include "broker/partition/takeover_watch.h"
 #include "broker/partition/throttle.h"
 #include "broker/peers/peers.h"
 #include "broker/replica/raft_group.h"
@@ -82,6 +83,7 @@ static const struct core_part parts[] = {
     {.free = throttle_free},
     {.open = leadership_open, .retired = leadership_transferred, .free = leadership_free},
     {.open = partitions_open, .image_changed = partitions_image_changed, .free = partitions_close},
+    {.image_changed = takeover_watch_image_changed, .free = takeover_watch_free},
     {.image_changed = machines_image_changed, .stop = machines_stop, .free = machines_close},
     {.free = markings_free},
     {.free = markers_asked_free},
@@ -131,6 +133,7 @@ static const struct peer_handler takers[] = {
     {.kind = PEER_FORMATION, .asked = formation_asked, .changed = formation_peer_changed},
     {.kind = PEER_REST, .take = raft_groups_quiesce_take},
     {.kind = PEER_REPAIR, .asked = raft_groups_asked},
+    {.kind = PEER_REPLICA_STATE, .asked = takeover_watch_asked},
     {.kind = PEER_MARKER, .asked = marker_asked},
     {.kind = PEER_TRANSACTION, .asked = transaction_asked},
     {.kind = PEER_LEADERS, .take = leader_updates_take, .changed = leader_updates_peer_changed},

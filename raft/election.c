@@ -83,6 +83,9 @@ void raft_election_succeed(struct raft *r, uint64_t gone)
 
 bool raft_promotable(const struct raft *r)
 {
+    if (r->takeover != TAKEOVER_NONE) {
+        return false; /* it waits for its disk, however long that takes */
+    }
     return raft_may_lead(r) && !r->fenced && r->term < RAFT_TERM_MAX;
 }
 
@@ -121,6 +124,7 @@ void raft_become_follower(struct raft *r, uint32_t term, uint64_t leader)
         raft_pend(r, PENDING_ROLE);
     }
     r->role = RAFT_FOLLOWER;
+    r->takeover = TAKEOVER_NONE;
     r->leader = leader;
 }
 
@@ -135,7 +139,11 @@ static void become_leader(struct raft *r)
     for (uint32_t i = 0; i < r->peer_count; i++) {
         raft_progress_reset(r, &r->peers[i]);
     }
-    raft_append_own(r, RAFT_ENTRY_TERM_START);
+    if (r->takeover == TAKEOVER_NONE) {
+        raft_append_own(r, RAFT_ENTRY_TERM_START);
+    } else {
+        raft_takeover_append(r);
+    }
     r->term_start = r->last.index;
     raft_pend(r, PENDING_ROLE);
 }
@@ -200,6 +208,12 @@ void raft_votes_count(struct raft *r)
 {
     struct raft_peer *self = raft_peer_find(r, r->replica_id);
 
+    if (r->takeover != TAKEOVER_NONE) {
+        if (r->hard_durable && !raft_pends(r, PENDING_HARD_STATE)) {
+            become_leader(r);
+        }
+        return;
+    }
     ASSERT(self); /* who campaigns is a member */
     if (r->role == RAFT_CANDIDATE && r->hard_durable && !raft_pends(r, PENDING_HARD_STATE)) {
         self->granted = true;

@@ -157,15 +157,6 @@ static void peer_heard(struct raft *r, uint64_t replica_id, bool alive)
     }
 }
 
-static void unfence(struct raft *r)
-{
-    if (r->fenced) {
-        raft_say(r, "unfenced by order");
-        r->fenced = false;
-        raft_pend(r, PENDING_UNFENCED);
-    }
-}
-
 static void halt(struct raft *r)
 {
     raft_say(r, "halt");
@@ -223,7 +214,10 @@ static void event(struct raft *r, const struct raft_in *in)
         peer_heard(r, in->peer.replica_id, in->peer.alive);
         break;
     case RAFT_IN_UNFENCE:
-        unfence(r);
+        raft_unfence(r);
+        break;
+    case RAFT_IN_TAKE_OVER:
+        raft_take_over(r);
         break;
     case RAFT_IN_HALT:
         halt(r);

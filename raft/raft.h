@@ -306,6 +306,15 @@ enum raft_in_kind {
      * that have more committed will halt (FATAL). */
     RAFT_IN_UNFENCE,
     RAFT_IN_HALT, /* the log has failed (H5): for ever silent */
+    /* Lead without an election, as the only voter (takeover.c). It may be repeated at any time. */
+    RAFT_IN_TAKE_OVER,
+};
+
+/* An order from an authority outside the group. That authority must never let two replicas hold usable orders. */
+struct raft_takeover {
+    uint32_t term; /* the order is ignored by a replica that has reached this term */
+    /* False: nothing is lost, and only an essential replica takes over. True: it leads with whatever it has. */
+    bool forced;
 };
 
 /* A configuration among the entries of a message. */
@@ -367,6 +376,7 @@ struct raft_in {
             uint64_t replica_id;
             bool alive; /* true: a leader counts it as heard; false: its followers campaign soon */
         } peer;
+        struct raft_takeover takeover;
     };
 };
 
@@ -504,6 +514,7 @@ struct raft_view {
     uint64_t commit, applied;
     bool serving, fenced, transferring, changing;
     bool joint, configuration_committed;
+    bool essential; /* it belongs to every majority, so it has every committed entry */
     uint64_t configuration_index;
 };
 

@@ -30,6 +30,8 @@ enum raft_pending {
     PENDING_REFUSED,
 };
 
+enum raft_takeover_state { TAKEOVER_NONE, TAKEOVER_SAFE, TAKEOVER_FORCED };
+
 enum { LATEST, PREVIOUS, CONFIGURATION_COUNT };
 
 /* A follower that got a snapshot and is silent about it for so many election time-outs is probed again. */
@@ -94,6 +96,7 @@ struct raft {
     uint8_t change_reason, transfer_reason, refused_reason; /* enum raft_reason */
     uint8_t give_up; /* why the change under way goes back; RAFT_DONE: it does not */
     uint8_t append_source;
+    uint8_t takeover;    /* enum raft_takeover_state: a candidate that needs only its own vote */
     uint8_t due;         /* enum raft_pending: what the ticket is for */
     bool ticket_due : 1; /* the host owes raft_ticket() */
     bool hard_durable : 1;
@@ -136,6 +139,9 @@ bool raft_pends(const struct raft *r, enum raft_pending what);
 
 /* Halts: nothing but FATAL comes out any more. */
 void raft_fatal(struct raft *r, const char *why);
+
+/* It votes and may lead again, on the host's order. */
+void raft_unfence(struct raft *r);
 
 /* Asserts what holds after every step. */
 void raft_check_state(const struct raft *r);
@@ -252,6 +258,13 @@ void raft_catch_up(struct raft *r, struct raft_peer *p);
 void raft_change_drive(struct raft *r);
 /* Leadership goes: the change's outcome is unknown. */
 void raft_change_lost(struct raft *r);
+
+/* -- takeover.c ---------------------------------------------------------------------------------------- */
+
+bool raft_is_essential(const struct raft *r);
+void raft_take_over(struct raft *r);
+/* The first entry of the term: the configuration in which this replica is the only voter. */
+void raft_takeover_append(struct raft *r);
 
 /* -- transfer.c, barrier.c ----------------------------------------------------------------------------- */
 

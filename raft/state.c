@@ -53,6 +53,15 @@ void raft_fatal(struct raft *r, const char *why)
     r->pending = 1u << PENDING_ROLE | 1u << PENDING_FATAL;
 }
 
+void raft_unfence(struct raft *r)
+{
+    if (r->fenced) {
+        raft_say(r, "unfenced by order");
+        r->fenced = false;
+        raft_pend(r, PENDING_UNFENCED);
+    }
+}
+
 /* -- what every step leaves true, whatever it was told ---------------------------------------------------- */
 
 static void check_peers(const struct raft *r)
@@ -74,6 +83,7 @@ void raft_check_state(const struct raft *r)
     ASSERT(r->configuration_index[PREVIOUS] <= r->configuration_index[LATEST]);
     ASSERT(r->configuration_index[LATEST] <= r->last.index);
     ASSERT((r->role == RAFT_LEADER) == (r->leader == r->replica_id));
+    ASSERT(r->takeover == TAKEOVER_NONE || r->role == RAFT_CANDIDATE);
     if (r->role == RAFT_LEADER) {
         ASSERT(!r->fenced && r->last.term == r->term && r->term_start <= r->last.index);
         ASSERT(!r->serving || (r->commit >= r->term_start && r->applied >= r->term_start));

@@ -25,6 +25,7 @@ void raft_view(const struct raft *r, struct raft_view *out)
         .transferring = r->transfer_to != 0,
         .changing = r->changing,
         .joint = raft_joint(r),
+        .essential = raft_is_essential(r),
         .configuration_committed = r->configuration_index[LATEST] <= r->commit,
         .configuration_index = r->configuration_index[LATEST],
     };

@@ -108,7 +108,7 @@ static void ask(struct controller_call *call)
 
 void controller_call_start(struct core *c, struct controller_call *call)
 {
-    ASSERT(call->done != NULL && controller_is_elsewhere(c));
+    ASSERT(call->done != NULL && c->peers != NULL); /* the controller may be this node */
     call->core = c;
     call->until_us = c->now_us + CONTROLLER_CALL_US;
     call->call = (struct peer_call){.done = answered};

@@ -20,6 +20,12 @@ static void take(struct metadata *m, const struct reassignment_complete *r,
         return;
     }
     row->newest_epoch = topic->partitions[row->partition].epoch;
+    if (row->takeover.replica_id != 0) {
+        if (image_allows(metadata_draft(m), FEATURE_LEVEL_1)) {
+            takeover_grant(m, topic, row->partition, &row->takeover);
+        }
+        return;
+    }
     if (row->newest_epoch != row->epoch) {
         return;
     }

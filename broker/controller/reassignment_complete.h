@@ -6,12 +6,15 @@
  */
 #pragma once
 
+#include "broker/controller/takeover.h"
 #include "broker/metadata/metadata.h"
 
 struct reassignment_complete_row {
     struct uuid topic;
     int32_t partition, epoch; /* image_partition.epoch */
     bool lost; /* nothing is done: the node's replica is to be replaced by one of another name */
+    struct takeover_request
+        takeover;         /* with a replica id: the row asks for this and nothing else */
     int32_t newest_epoch; /* the answer; -1: there is no such partition */
 };
 

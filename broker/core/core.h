@@ -120,6 +120,7 @@ struct core {
     struct list raft_groups_throttled;     /* what they are to read for new replicas, and not yet */
     struct leader_updates *leader_updates; /* partition/leader_updates.h; NULL until needed */
     struct reassigning *reassigning;       /* partition/reassign.c; NULL until needed */
+    struct takeover_watch *takeover_watch; /* partition/takeover_watch.h; likewise */
     struct throttle_state *throttle_state; /* core 0 only: partition/throttle.c; likewise */
     struct list machines;                  /* partition/machine.h */
     struct list markings;      /* coordinators/marking.h: ends of transactions under way */

@@ -1,5 +1,6 @@
 /* broker/handlers/alter_partition.c: AlterPartition (KIP-497): from other nodes, never from clients. A leader says that its
- * partition has the replicas that were wanted, or asks for its epoch; or a node says that its replica is lost:
+ * partition has the replicas that were wanted, or asks for its epoch; or a node says that its replica is lost, or asks
+ * for a takeover:
  * broker/controller/reassignment_complete.h.
  */
 #include "schema/alter_partition.h"
@@ -69,11 +70,13 @@ void handle_alter_partition(struct request *rq, const struct alter_partition_req
             const struct alter_partition_request_partition *p = &topic->partitions.at[j];
             bool lost = p->partition_epoch == REASSIGNED_LOST;
 
-            rows[count++] = (struct reassignment_complete_row){.topic = topic->topic_id,
-                                                               .partition = p->partition_index,
-                                                               .epoch = lost ? p->leader_epoch
-                                                                             : p->partition_epoch,
-                                                               .lost = lost};
+            rows[count++] = (struct reassignment_complete_row){
+                .topic = topic->topic_id,
+                .partition = p->partition_index,
+                .epoch = lost ? p->leader_epoch : p->partition_epoch,
+                .lost = lost,
+                .takeover = {(uint64_t)p->weir_takeover_replica, p->leader_epoch,
+                             p->weir_log_term}};
         }
     }
     *a = (struct asked_alteration){

@@ -1,17 +1,19 @@
-/* broker/handlers/elect_leaders.c: ElectLeaders (KIP-183, KIP-460): the first replica of a partition is to lead again.
+/* broker/handlers/elect_leaders.c: ElectLeaders (KIP-183, KIP-460).
  *
- * The metadata say who is to lead, and the one that leads hands over (broker/partition/leadership.h). It is answered when that has
- * happened, or did not in time. There are no unclean elections: replicas that have what was acknowledged elect a leader by
- * themselves, and others must not lead.
+ * In a preferred election the metadata name the partition's first replica, and the current leader transfers leadership to it
+ * (broker/partition/leadership.h). The request is answered when that has happened or has timed out. Unclean elections are in
+ * broker/controller/unclean_election.h.
  */
 #include "schema/elect_leaders.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/controller/election_type.h"
+#include "broker/controller/unclean_election.h"
 #include "broker/image/leaders.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/leadership.h"
 
-enum { PREFERRED = 0, UNCLEAN = 1, LOOK_US = 20 * 1000 };
+enum { LOOK_US = 20 * 1000 };
 
 struct election {
     struct metadata_change change;
@@ -34,26 +36,22 @@ static void elect_one(struct metadata *m, const struct election *e, const struct
 {
     if (topic == NULL || out->partition_id < 0 || out->partition_id >= topic->partition_count) {
         refuse_election(out, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
-                        BYTES("There is no such partition."));
+                        BYTES("The partition does not exist."));
         return;
     }
     struct image_partition now = topic->partitions[out->partition_id];
     int32_t leader = leader_of(topic, out->partition_id).broker;
     const struct image_broker *first = image_broker_find(metadata_draft(m), now.replicas[0]);
 
-    if (e->in->election_type != PREFERRED && e->in->election_type != UNCLEAN) {
+    if (e->in->election_type != ELECTION_PREFERRED) {
         e->out->error_code = KAFKA_INVALID_REQUEST;
-        refuse_election(out, KAFKA_INVALID_REQUEST, BYTES("There is no such kind of election."));
-    } else if (e->in->election_type == UNCLEAN) {
-        bool has = leader >= 0;
-        refuse_election(out, has ? KAFKA_ELECTION_NOT_NEEDED : KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
-                        has ? BYTES("It has a leader.")
-                            : BYTES("A majority of its replicas has to be alive."));
+        refuse_election(out, KAFKA_INVALID_REQUEST, BYTES("The election type is unknown."));
     } else if (leader == now.replicas[0]) {
-        refuse_election(out, KAFKA_ELECTION_NOT_NEEDED, BYTES("Its preferred replica leads."));
+        refuse_election(out, KAFKA_ELECTION_NOT_NEEDED,
+                        BYTES("The preferred replica is already the leader."));
     } else if (leader < 0 || first == NULL || !image_broker_is_live(first)) {
         refuse_election(out, KAFKA_PREFERRED_LEADER_NOT_AVAILABLE,
-                        BYTES("Its preferred replica is away, or it has no leader."));
+                        BYTES("The preferred replica is offline, or the partition has no leader."));
     } else {
         now.leader = now.replicas[0];
         now.leader_epoch++;
@@ -97,8 +95,8 @@ static int32_t count_waiting(const struct election *e, bool refuse)
             count++;
             if (refuse) {
                 refuse_election(p, KAFKA_PREFERRED_LEADER_NOT_AVAILABLE,
-                                BYTES("Its preferred replica has not taken over in time: it may "
-                                      "lack records."));
+                                BYTES("The preferred replica did not become leader in time. It may "
+                                      "be out of sync."));
             }
         }
     }
@@ -106,12 +104,13 @@ static int32_t count_waiting(const struct election *e, bool refuse)
 }
 
 /* A request for all partitions is answered with those that had to change (KIP-460). */
-static void answer_elections(struct election *e)
+static void leave_out_unchanged(const struct elect_leaders_request *in,
+                                struct elect_leaders_response *out)
 {
-    for (int32_t i = 0; e->in->topic_partitions.len < 0 && i < e->out->replica_election_results.len;
+    for (int32_t i = 0; in->topic_partitions.len < 0 && i < out->replica_election_results.len;
          i++) {
         struct elect_leaders_response_partitions *all =
-            &e->out->replica_election_results.at[i].partition_result;
+            &out->replica_election_results.at[i].partition_result;
         int32_t kept = 0;
 
         for (int32_t j = 0; j < all->len; j++) {
@@ -121,6 +120,11 @@ static void answer_elections(struct election *e)
         }
         all->len = kept;
     }
+}
+
+static void answer_elections(struct election *e)
+{
+    leave_out_unchanged(e->in, e->out);
     e->rq->sent = NULL;
     request_release(e->rq);
 }
@@ -210,6 +214,11 @@ void handle_elect_leaders(struct request *rq, const struct elect_leaders_request
         name_those(rq, in, out);
     }
     if (rq->arena->exhausted) {
+        return;
+    }
+    if (in->election_type == ELECTION_UNCLEAN || in->election_type == ELECTION_UNCLEAN_PLAN ||
+        in->election_type == ELECTION_UNCLEAN_IF_ENABLED) {
+        unclean_election(rq, in, out, leave_out_unchanged);
         return;
     }
     *e = (struct election){.change = {.decide = decide_elections, .done = elections_decided},

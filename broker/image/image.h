@@ -23,6 +23,7 @@ struct topic_settings {
     int32_t gzip_level, lz4_level, zstd_level;
     int32_t max_decompressed_bytes;
     bool log_append_time;
+    bool unclean_election; /* unclean.leader.election.enable */
     int64_t timestamp_before_max_ms, timestamp_after_max_ms;
     bool relaxed; /* weir.durability=relaxed */
 };
@@ -39,6 +40,13 @@ struct image_membership {
     bool joins, leaves;
 };
 
+/* The last takeover that the controller has granted (broker/controller/takeover.h). Zeroes: none. */
+struct image_takeover {
+    uint64_t replica_id;
+    int32_t term;
+    int32_t forced_term; /* of the last one that was a forced recovery */
+};
+
 struct image_partition {
     /* As its record has them; who leads it now: broker/image/leaders.h. */
     int32_t leader, leader_epoch;
@@ -47,6 +55,7 @@ struct image_partition {
     const struct image_membership *memberships;
     int32_t replica_count;
     int32_t epoch; /* changes of this partition so far */
+    struct image_takeover takeover;
 };
 /* broker/replica/replica_id.h */
 uint64_t image_replica_id(const struct image_partition *p, int32_t at);

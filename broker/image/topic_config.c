@@ -117,6 +117,13 @@ static int64_t resolve_i64(struct resolver *r, enum topic_config_key key)
     return number;
 }
 
+static bool resolve_bool(struct resolver *r, enum topic_config_key key)
+{
+    int64_t number = 0;
+
+    return config_number(CONFIG_BOOLEAN, resolve(r, key), &number) && number != 0;
+}
+
 static double resolve_double(struct resolver *r, enum topic_config_key key)
 {
     char text[64];
@@ -190,6 +197,7 @@ void topic_settings_resolve(const struct config_view *v, struct own_configs own,
                                        BYTES("LogAppendTime")),
         .timestamp_before_max_ms = resolve_i64(&r, TOPIC_CONFIG_MESSAGE_TIMESTAMP_BEFORE_MAX_MS),
         .timestamp_after_max_ms = resolve_i64(&r, TOPIC_CONFIG_MESSAGE_TIMESTAMP_AFTER_MAX_MS),
+        .unclean_election = resolve_bool(&r, TOPIC_CONFIG_UNCLEAN_LEADER_ELECTION_ENABLE),
         .relaxed =
             bytes_equal(bytes_trim(resolve(&r, TOPIC_CONFIG_WEIR_DURABILITY)), BYTES("relaxed")),
     };

@@ -4,6 +4,7 @@
  *          (broker/replica/replica_id.h). It is empty where all of them are the first that their nodes have had, as
  *          with every partition that has not been moved: so those cost nothing, and so records without it read. `isr`
  *          has all that are full members: which of them are in sync is known to their leader alone.
+ * TAKEOVER The last takeover (broker/controller/takeover.h) is in tagged fields of ours, which are absent until there is one.
  * OWNER    No state; any thread.
  */
 #include "broker/metadata/partition_record.h"
@@ -88,6 +89,9 @@ void partition_to_record(struct partition_record *r, struct uuid topic_id, int32
     r->leader = p->leader;
     r->leader_epoch = p->leader_epoch;
     r->partition_epoch = p->epoch;
+    r->weir_takeover_replica = (int64_t)p->takeover.replica_id;
+    r->weir_takeover_term = p->takeover.term;
+    r->weir_forced_term = p->takeover.forced_term;
 }
 
 static bool same_replicas(const struct image_partition *a, const struct image_partition *b)
@@ -117,6 +121,11 @@ void partition_to_change(struct partition_change_record *r, const struct image_p
     }
     if (old->leader != now->leader || old->leader_epoch != now->leader_epoch) {
         r->leader = now->leader;
+    }
+    if (old->takeover.term != now->takeover.term) {
+        r->weir_takeover_replica = all.weir_takeover_replica;
+        r->weir_takeover_term = all.weir_takeover_term;
+        r->weir_forced_term = all.weir_forced_term;
     }
 }
 
@@ -182,8 +191,14 @@ static enum err read_replicas(const struct partition_record *all, struct arena *
 enum err partition_from_record(const struct partition_record *r, struct arena *arena,
                                struct image_partition *out)
 {
-    *out = (struct image_partition){
-        .leader = r->leader, .leader_epoch = r->leader_epoch, .epoch = r->partition_epoch};
+    if (r->weir_takeover_term < 0) {
+        return fail(ERR_CORRUPT, "metadata: a takeover has a negative term");
+    }
+    *out = (struct image_partition){.leader = r->leader,
+                                    .leader_epoch = r->leader_epoch,
+                                    .epoch = r->partition_epoch,
+                                    .takeover = {(uint64_t)r->weir_takeover_replica,
+                                                 r->weir_takeover_term, r->weir_forced_term}};
     return read_replicas(r, arena, out);
 }
 
@@ -201,6 +216,10 @@ enum err partition_take_change(const struct partition_change_record *r, struct a
     if (r->leader != NO_LEADER_CHANGE) {
         p->leader = r->leader;
         p->leader_epoch = (int32_t)((uint32_t)p->leader_epoch + 1);
+    }
+    if (r->weir_takeover_term > 0) {
+        p->takeover = (struct image_takeover){(uint64_t)r->weir_takeover_replica,
+                                              r->weir_takeover_term, r->weir_forced_term};
     }
     p->epoch = (int32_t)((uint32_t)p->epoch + 1);
     return OK;

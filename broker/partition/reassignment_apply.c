@@ -6,6 +6,8 @@
  *          that. A leader tells that it is done only when a majority has confirmed its lead: one that was replaced knows old
  *          members. And it changes no member before it has asked the controller for the partition's epoch, once in each lead,
  *          and has an image with it: its own may still want what was called off.
+ * REJOIN   Replicas that a takeover has left out (broker/controller/takeover.h) become voters again the same way. Those whose
+ *          nodes are not alive stay learners, so that the others do not wait for them.
  * TOLD     All partitions of a core in one request, one request at a time: a node that is emptied moves thousands.
  * FAILURE  Told again until the image says that it was heard.
  */
@@ -20,6 +22,7 @@
 #include "broker/controller/reassignment_complete.h"
 #include "broker/core/node.h"
 #include "broker/partition/leadership.h"
+#include "broker/partition/takeover_watch.h"
 
 enum {
     ROWS_MAX = 1000, /* of one request */
@@ -283,6 +286,35 @@ static bool leadership_away(struct partition *p, struct replica_member *wanted, 
     return true;
 }
 
+static bool is_voter(const struct replica *r, uint64_t id)
+{
+    struct replica_member now[REPLICA_COUNT_MAX];
+    bool settled;
+    int count = replica_members(r, now, &settled);
+
+    for (int i = 0; i < count; i++) {
+        if (now[i].id == id) {
+            return now[i].voter;
+        }
+    }
+    return false;
+}
+
+/* Makes learners of the wanted replicas that are absent and do not vote yet. False: there are none. */
+static bool demote_absent(const struct partition *p, struct replica_member *wanted, int count)
+{
+    bool any = false;
+
+    for (int i = 0; i < count; i++) {
+        if (!peers_is_alive(p->core, replica_node(wanted[i].id)) &&
+            !is_voter(&p->replica, wanted[i].id)) {
+            wanted[i].voter = false;
+            any = true;
+        }
+    }
+    return any;
+}
+
 /* Its image is at least as new as the metadata were when it began to lead. If that is not known, the controller is asked. */
 static bool is_up_to_date(struct partition *p)
 {
@@ -311,6 +343,10 @@ static void go_on(struct partition *p, const struct image_partition *now)
     if (!are_members(&p->replica, wanted, count) && !is_up_to_date(p)) {
         return;
     }
+    if (now->takeover.term != 0 && count == now->replica_count && demote_absent(p, wanted, count)) {
+        (void)change(p, wanted, count);
+        return;
+    }
     if (leadership_away(p, wanted, count) || !change(p, wanted, count)) {
         return;
     }
@@ -332,6 +368,7 @@ void reassignment_apply_continue(struct partition *p)
 
 void reassignment_apply_role_changed(struct partition *p)
 {
+    takeover_watch_role_changed(p);
     if (p->replica.wants_new_name) {
         (void)tell_soon(p->core);
     }
@@ -349,6 +386,7 @@ void reassignment_apply_role_changed(struct partition *p)
 
 void reassignment_apply_follow(struct partition *p, const struct image_partition *now)
 {
+    takeover_watch_follow(p, now);
     leadership_follow(p, now);
     if (p->image_epoch != now->epoch) {
         p->confirming = p->reassigned = p->lead_offered = false;

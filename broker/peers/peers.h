@@ -48,6 +48,7 @@ enum peer_kind {
     PEER_TRANSACTION = 9,
     PEER_PRODUCE = 10,
     PEER_FAREWELL = 11,
+    PEER_REPLICA_STATE = 24,
     PEER_KIND_MAX = 63
 };
 

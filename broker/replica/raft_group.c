@@ -352,6 +352,9 @@ void raft_group_step(struct raft_group *g, struct raft_in *in)
     if (g->raft == NULL || (rested && is_about_appends(in) && raft_group_quiesce_goes_on(g))) {
         return;
     }
+    if (in->kind == RAFT_IN_TIME || in->kind == RAFT_IN_PEER) {
+        raft_group_stall_look(g);
+    }
     if (in->kind == RAFT_IN_TIME && g->serving) {
         raft_group_quiesce_look(g);
     }

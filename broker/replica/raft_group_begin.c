@@ -77,6 +77,18 @@ void raft_group_ask_to_lead(struct raft_group *g)
     raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CAMPAIGN});
 }
 
+static bool is_only_voter(const struct raft_group *g, const struct raft_configuration *c)
+{
+    for (uint32_t i = 0; i < c->count; i++) {
+        bool votes = (c->members[i].roles & (RAFT_VOTER | RAFT_OUTGOING)) != 0;
+
+        if (votes != (c->members[i].replica_id == g->config.replica_id)) {
+            return false;
+        }
+    }
+    return c->count > 0;
+}
+
 static void start_raft(struct raft_group *g)
 {
     struct plog_bound first = plog_bound_first(g->log), last = plog_bound_last(g->log);
@@ -123,12 +135,13 @@ static void start_raft(struct raft_group *g)
     g->ask_at_ms = 0;
     if (g->ask_pause_ms > 0) {
         raft_group_ask_to_lead(g);
-    } else if (count > 0 && known[0].count == 1 &&
-               known[0].members[0].replica_id == g->config.replica_id) {
+    } else if (is_only_voter(g, &known[0])) {
         raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CAMPAIGN}); /* no other to wait for */
     } else {
         raft_group_follow_deadline(g);
     }
+    (void)raft_group_orders_apply(g);
+    raft_group_stall_look(g);
 }
 
 /* What a cut needs to know of the log is in memory after this. */
@@ -200,20 +213,21 @@ static bool lacks_first(const struct raft_group *g)
 
 /* ---- what the disk has lost ---- */
 
-/* Are the others a majority without this replica? Then it may forget what it had, and gets it from a leader that they elect. */
+/* Can the others get a leader without this replica, by a majority or by a takeover? Then it may forget what it had, and gets
+ * it back from that leader. */
 static bool others_suffice(const struct raft_group *g)
 {
     struct raft_configuration known[2] = {0};
     uint64_t index[2];
-    int voters = 0;
+    int voters = 0, others_min = g->orders.enabled ? 1 : 2;
 
     if (configurations_of(g, known, index) == 0) {
-        return !g->config.remembers && g->config.node_count > 2;
+        return !g->config.remembers && g->config.node_count > others_min;
     }
     for (uint32_t i = 0; i < known[0].count; i++) {
         voters += (known[0].members[i].roles & RAFT_VOTER) != 0;
     }
-    return !g->config.remembers && voters > 2;
+    return !g->config.remembers && voters > others_min;
 }
 
 static bool lacks_note(const struct raft_group *g)

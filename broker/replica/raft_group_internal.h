@@ -4,6 +4,7 @@
 #include "broker/replica/raft_group.h"
 #include "broker/replica/raft_wire.h"
 #include "broker/replica/replica.h"
+#include "broker/replica/replica_takeover.h"
 #include "storage/plog_raft.h"
 
 enum {
@@ -79,6 +80,14 @@ struct raft_group {
     uint64_t hand_until_ms;
     bool changing;
 
+    /* broker/replica/replica_takeover.c */
+    struct replica_orders orders;
+    void *watcher_context;
+    struct raft_group_stall {
+        bool is_on;
+        uint64_t since_us, commit;
+    } stall;
+
     /* The step that is under way. */
     bool stepping, broken;
     struct bytes body; /* of the message received: entries, or a snapshot's producers */
@@ -148,6 +157,14 @@ void raft_group_change_ended(struct raft_group *g, enum raft_reason reason);
 void raft_group_transfer_leadership_ended(struct raft_group *g, enum raft_reason reason);
 /* It leads no more. */
 void raft_group_change_forget(struct raft_group *g);
+
+/* replica_takeover.c */
+/* Outside a step. True: the core has begun a takeover. */
+bool raft_group_orders_apply(struct raft_group *g);
+/* Was the sender replaced by a forced recovery? */
+bool raft_group_is_fenced_off(const struct raft_group *g, uint64_t sender);
+/* Tells the watcher if the group is stalled. */
+void raft_group_stall_look(struct raft_group *g);
 
 /* group_confirm.c */
 void raft_group_confirmed(struct raft_group *g, uint64_t ticket, bool leads);

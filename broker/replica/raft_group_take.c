@@ -83,6 +83,9 @@ static enum err receive(struct raft_group *g, const struct peer_message *m)
     if (message.to != g->config.replica_id || replica_node(message.from) != m->node) {
         return OK; /* for a replica that was here before */
     }
+    if (raft_group_is_fenced_off(g, message.from)) {
+        return OK;
+    }
     if (g->forgot) {
         g->wants_new_name = g->wants_new_name || message.kind == RAFT_APPEND;
         raft_group_tell_role(g);
@@ -122,6 +125,14 @@ void raft_groups_take(struct core *on, const struct peer_message *m)
     }
 }
 
+static void peer_changed(struct raft_group *g, const struct raft_member *m, bool alive)
+{
+    if (g->serving && (m->roles & RAFT_LEARNER) != 0) {
+        raft_group_tell_moved(g, OK); /* a learner is promoted only while its node is alive */
+    }
+    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_PEER, .peer = {m->replica_id, alive}});
+}
+
 void raft_groups_peer_changed(struct core *on, int32_t node, bool alive)
 {
     map_for_each(&on->groups, link)
@@ -135,8 +146,7 @@ void raft_groups_peer_changed(struct core *on, int32_t node, bool alive)
         }
         for (uint32_t i = 0; i < c.count && g->raft != NULL; i++) {
             if (replica_node(c.members[i].replica_id) == node) {
-                raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_PEER,
-                                                     .peer = {c.members[i].replica_id, alive}});
+                peer_changed(g, &c.members[i], alive);
             }
         }
     }

@@ -23,7 +23,8 @@ static const char *const in_names[] = {
     [RAFT_IN_CHANGE] = "change",       [RAFT_IN_CANCEL] = "cancel",
     [RAFT_IN_TRANSFER] = "transfer",   [RAFT_IN_BARRIER] = "barrier",
     [RAFT_IN_CAMPAIGN] = "campaign",   [RAFT_IN_PEER] = "peer",
-    [RAFT_IN_UNFENCE] = "unfence",     [RAFT_IN_HALT] = "halt"};
+    [RAFT_IN_UNFENCE] = "unfence",     [RAFT_IN_HALT] = "halt",
+    [RAFT_IN_TAKE_OVER] = "take_over"};
 
 static const char *const out_names[] = {[RAFT_OUT_ROLE] = "role",
                                         [RAFT_OUT_HARD_STATE] = "hard_state",

@@ -19,25 +19,16 @@ enum {
     SETTLED_US = 120 * 1000 * 1000,
 };
 
-static void down(void *context, struct sim_node *machine)
+/* Some seeds have two replicas of each partition, the others one on each broker. */
+static int replicas_of(const struct scenario_run *run)
 {
-    struct cluster_stage *s = context;
-
-    cluster_stage_down(s, cluster_stage_number(s, machine));
-}
-
-static void up(void *context, struct sim_node *machine)
-{
-    struct cluster_stage *s = context;
-
-    if (!cluster_stage_up(s, cluster_stage_number(s, machine))) {
-        sim_node_fall(machine);
-    }
+    return run->seed % 5 == 2 ? 2 : 0;
 }
 
 SCENARIO(clusters_serve_when_all_is_well, SIM_FEW_SEEDS)
 {
-    struct cluster_stage s = {.run = run, .count = run->seed % 4 == 0 ? 5 : 3};
+    struct cluster_stage s = {
+        .run = run, .count = run->seed % 4 == 0 ? 5 : 3, .replicas = replicas_of(run)};
 
     cluster_stage_set(&s);
     cluster_stage_check(&s);
@@ -89,23 +80,11 @@ static void move_again(void *context)
 
 SCENARIO(partitions_move_in_trouble, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
 {
-    struct cluster_stage s = {.run = run, .count = 4, .pause_us_max = PAUSE_US_MAX};
-    struct sim_node *machines[CLUSTER_BROKERS_MAX];
+    struct cluster_stage s = {
+        .run = run, .count = 4, .replicas = replicas_of(run), .pause_us_max = PAUSE_US_MAX};
 
     cluster_stage_set(&s);
-    for (int i = 0; i < s.count; i++) {
-        machines[i] = s.brokers[i].machine;
-    }
-    struct nemesis *m =
-        nemesis_new(run->sim, &(struct nemesis_config){.kinds = NEMESIS_ALL,
-                                                       .gap_us_max = GAP_US_MAX,
-                                                       .last_us_max = LAST_US_MAX,
-                                                       .victims = machines,
-                                                       .victim_count = (uint32_t)s.count,
-                                                       .down_max = (uint32_t)s.count,
-                                                       .down = down,
-                                                       .up = up,
-                                                       .context = &s});
+    struct nemesis *m = cluster_stage_nemesis(&s, GAP_US_MAX, LAST_US_MAX);
     move_again(&s);
     sim_run_for(run->sim, TROUBLE_US);
     nemesis_calm(m);
@@ -121,8 +100,11 @@ SCENARIO(partitions_move_in_trouble, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
 
 SCENARIO(clusters_fill_empty_disks_again, SIM_FEW_SEEDS)
 {
-    struct cluster_stage s = {
-        .run = run, .count = 3, .pause_us_max = PAUSE_US_MAX / 4, .value_bytes_max = 2000};
+    struct cluster_stage s = {.run = run,
+                              .count = 3,
+                              .replicas = replicas_of(run),
+                              .pause_us_max = PAUSE_US_MAX / 4,
+                              .value_bytes_max = 2000};
 
     cluster_stage_set(&s);
     cluster_stage_check(&s);
@@ -138,24 +120,13 @@ SCENARIO(clusters_fill_empty_disks_again, SIM_FEW_SEEDS)
 
 SCENARIO(clusters_lose_nothing_in_trouble, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
 {
-    struct cluster_stage s = {
-        .run = run, .count = run->seed % 4 == 0 ? 5 : 3, .pause_us_max = PAUSE_US_MAX};
-    struct sim_node *machines[CLUSTER_BROKERS_MAX];
+    struct cluster_stage s = {.run = run,
+                              .count = run->seed % 4 == 0 ? 5 : 3,
+                              .replicas = replicas_of(run),
+                              .pause_us_max = PAUSE_US_MAX};
 
     cluster_stage_set(&s);
-    for (int i = 0; i < s.count; i++) {
-        machines[i] = s.brokers[i].machine;
-    }
-    struct nemesis *m =
-        nemesis_new(run->sim, &(struct nemesis_config){.kinds = NEMESIS_ALL,
-                                                       .gap_us_max = GAP_US_MAX,
-                                                       .last_us_max = LAST_US_MAX,
-                                                       .victims = machines,
-                                                       .victim_count = (uint32_t)s.count,
-                                                       .down_max = (uint32_t)s.count,
-                                                       .down = down,
-                                                       .up = up,
-                                                       .context = &s});
+    struct nemesis *m = cluster_stage_nemesis(&s, GAP_US_MAX, LAST_US_MAX);
     sim_run_for(run->sim, TROUBLE_US);
     nemesis_calm(m);
     cluster_stage_blackout(&s);

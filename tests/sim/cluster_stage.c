@@ -12,6 +12,7 @@
 #include "broker/partition/partition.h"
 #include "broker/peers/peers.h"
 #include "tests/sim/ledger.h"
+#include "tests/sim/nemesis.h"
 #include "tests/sim/sim_mem.h"
 
 #include <stdio.h>
@@ -151,6 +152,23 @@ static bool stop_is_over(void *context)
     return node_stopped(x->stage->brokers[x->broker].node);
 }
 
+static bool has_stopped(void *node)
+{
+    return node_stopped(node);
+}
+
+void cluster_stage_stop_end(struct cluster_stage *s, int broker)
+{
+    struct cluster_broker *b = &s->brokers[broker];
+
+    SCENARIO_CHECK(node_stopped(b->node) ||
+                       sim_run_until(s->run->sim, has_stopped, b->node, STOP_US_MAX),
+                   "broker %d does not stop", broker);
+    SCENARIO_CHECK(node_stop(b->node) == OK, "node_stop: %s", err_crumb());
+    sim_node_kill(b->machine);
+    cluster_stage_down(s, broker);
+}
+
 void cluster_stage_stop(struct cluster_stage *s, int broker)
 {
     struct cluster_broker *b = &s->brokers[broker];
@@ -160,11 +178,44 @@ void cluster_stage_stop(struct cluster_stage *s, int broker)
     node_stop_begin(b->node);
     SCENARIO_CHECK(sim_run_until(s->run->sim, stop_is_over, &x, STOP_US_MAX),
                    "broker %d does not stop", broker);
-    SCENARIO_CHECK(node_stop(b->node) == OK, "node_stop: %s", err_crumb());
-    sim_node_kill(b->machine);
-    cluster_stage_down(s, broker);
+    cluster_stage_stop_end(s, broker);
     SCENARIO_CHECK(x.owed == 0, "broker %d is gone, and has not handed over partitions %#x", broker,
                    x.owed);
+}
+
+/* ---- trouble ---- */
+
+static void down(void *context, struct sim_node *machine)
+{
+    struct cluster_stage *s = context;
+
+    cluster_stage_down(s, cluster_stage_number(s, machine));
+}
+
+static void up(void *context, struct sim_node *machine)
+{
+    struct cluster_stage *s = context;
+
+    if (!cluster_stage_up(s, cluster_stage_number(s, machine))) {
+        sim_node_fall(machine);
+    }
+}
+
+struct nemesis *cluster_stage_nemesis(struct cluster_stage *s, uint64_t gap_us_max,
+                                      uint64_t last_us_max)
+{
+    for (int i = 0; i < s->count; i++) {
+        s->victims[i] = s->brokers[i].machine;
+    }
+    return nemesis_new(s->run->sim, &(struct nemesis_config){.kinds = NEMESIS_ALL,
+                                                             .gap_us_max = gap_us_max,
+                                                             .last_us_max = last_us_max,
+                                                             .victims = s->victims,
+                                                             .victim_count = (uint32_t)s->count,
+                                                             .down_max = (uint32_t)s->count,
+                                                             .down = down,
+                                                             .up = up,
+                                                             .context = s});
 }
 
 /* ---- moving ---- */
@@ -257,15 +308,23 @@ void cluster_stage_move(struct cluster_stage *s)
     (void)ask_controller(s, decide_move);
 }
 
-void cluster_stage_move_first(struct cluster_stage *s, const int32_t *brokers, int32_t count)
+bool cluster_stage_try_move_first(struct cluster_stage *s, const int32_t *brokers, int32_t count)
 {
     struct move *move = ask_controller(s, decide_first);
 
-    SCENARIO_CHECK(move != NULL, "there is no controller");
+    if (move == NULL) {
+        return false;
+    }
     move->count = count;
     for (int32_t i = 0; i < count; i++) {
         move->brokers[i] = brokers[i];
     }
+    return true;
+}
+
+void cluster_stage_move_first(struct cluster_stage *s, const int32_t *brokers, int32_t count)
+{
+    SCENARIO_CHECK(cluster_stage_try_move_first(s, brokers, count), "there is no controller");
 }
 
 void cluster_stage_empty(struct cluster_stage *s, int broker)
@@ -370,6 +429,9 @@ static void broker_add(struct cluster_stage *s, int at)
     set(b->config, "offsets.topic.num.partitions", "3");
     set(b->config, "transaction.state.log.num.partitions", "3");
     set(b->config, "metadata.log.max.record.bytes.between.snapshots", "500");
+    for (const char *const *more = s->settings; more != NULL && *more != NULL; more += 2) {
+        set(b->config, more[0], more[1]);
+    }
 }
 
 static void readers_add(struct cluster_stage *s)
@@ -404,7 +466,7 @@ static void clients_add(struct cluster_stage *s)
                             &(struct node_writer_options){.server = s->voters[0].at.host,
                                                           .port = PORT,
                                                           .server_count = s->count,
-                                                          .replicas = s->count,
+                                                          .replicas = s->replicas,
                                                           .id = i,
                                                           .partition = i,
                                                           .value_count = CLUSTER_VALUES_EACH,
@@ -418,6 +480,7 @@ static void clients_add(struct cluster_stage *s)
 void cluster_stage_set(struct cluster_stage *s)
 {
     s->random = sim_random(s->run->sim);
+    s->replicas = s->replicas == 0 ? s->count : s->replicas;
     s->promises = promises_new();
     for (int i = 0; i < s->count; i++) {
         s->voters[i].node = i;

@@ -26,7 +26,10 @@ enum {
 
 struct cluster_stage {
     struct scenario_run *run;
-    int count;               /* of brokers */
+    int count;    /* of brokers */
+    int replicas; /* of each partition; 0: one on each broker */
+    const char *const
+        *settings;           /* more of them for all brokers: name, value, ..., NULL; may be NULL */
     uint32_t pause_us_max;   /* of the writers, after each batch */
     int32_t value_bytes_max; /* 0: up to 50 */
 
@@ -41,7 +44,8 @@ struct cluster_stage {
         struct node *node; /* NULL: down */
         int disks;         /* that it has had */
     } brokers[CLUSTER_BROKERS_MAX];
-    struct move *moves[CLUSTER_BROKERS_MAX]; /* one at a time from each broker */
+    struct sim_node *victims[CLUSTER_BROKERS_MAX]; /* of a nemesis */
+    struct move *moves[CLUSTER_BROKERS_MAX];       /* one at a time from each broker */
     struct node_writer *writers[CLUSTER_WRITERS];
     struct sim_node *reading; /* the machine of the readers */
     struct node_reader *readers[CLUSTER_READERS];
@@ -58,10 +62,17 @@ void cluster_stage_power_cut(struct cluster_stage *s, int broker);
 void cluster_stage_blackout(struct cluster_stage *s);
 /* A clean end: others lead at once, without an election time-out. */
 void cluster_stage_stop(struct cluster_stage *s, int broker);
+/* The rest of a clean end after node_stop_begin(), without a check of who leads. */
+void cluster_stage_stop_end(struct cluster_stage *s, int broker);
+/* Makes trouble of all kinds for all brokers. The caller frees it. */
+struct nemesis *cluster_stage_nemesis(struct cluster_stage *s, uint64_t gap_us_max,
+                                      uint64_t last_us_max);
 /* Asks the controller, if there is one, to give every partition other brokers, of those drawn. */
 void cluster_stage_move(struct cluster_stage *s);
 /* The same for partition 0 alone, to these brokers; NULL: its move is called off. There is a controller. */
 void cluster_stage_move_first(struct cluster_stage *s, const int32_t *brokers, int32_t count);
+/* The same; false: no controller can be asked now. */
+bool cluster_stage_try_move_first(struct cluster_stage *s, const int32_t *brokers, int32_t count);
 /* It comes back with an empty disk. */
 void cluster_stage_empty(struct cluster_stage *s, int broker);
 /* All replicas of the metadata and of the topic are as metadata want them. */

@@ -16,7 +16,7 @@
 #include "tests/sim/scenario.h"
 #include "tests/sim/sim_mem.h"
 
-enum { NODES_MAX = 8, TAKERS_MAX = 16, PARTS_MAX = 48, TERMS_KEPT = 64 };
+enum { NODES_MAX = 8, TAKERS_MAX = 32, PARTS_MAX = 64, TERMS_KEPT = 64 };
 
 /* What one replica has said. */
 struct speaker {
@@ -45,6 +45,7 @@ struct reign {
         uint32_t term;
         uint64_t leader;
     } terms[TERMS_KEPT];
+    uint32_t forced_term; /* of the newest forced recovery that a replica knows */
     struct agreement agreement;
     struct shown shown;
     struct ballot ballots[NODES_MAX];
@@ -264,6 +265,24 @@ static const struct raft_group *group_of(const struct plog_key *key, int32_t nod
     return NULL;
 }
 
+/* A forced recovery gives up what was committed. Replicas that have not heard of it yet belong to the history before it. */
+static bool is_current(struct reign *r, const struct raft_group *g)
+{
+    if (g->orders.forced_term > r->forced_term) {
+        r->forced_term = g->orders.forced_term;
+        r->shown = (struct shown){0};
+        agreement_deinit(&r->agreement);
+    }
+    return g->orders.forced_term == r->forced_term;
+}
+
+static void look_at(struct reign *r, const struct raft_group *g)
+{
+    if (is_current(r, g)) {
+        agreement_look(&r->agreement, g, group_of);
+    }
+}
+
 static void take(struct core *on, const struct peer_message *m)
 {
     const struct plog_key key = {m->group, m->partition};
@@ -276,18 +295,17 @@ static void take(struct core *on, const struct peer_message *m)
                    "node %d says what makes no sense: %s", m->node, err_crumb());
     hear(listening, &key, &message);
     struct reign *reign = reign_of(listening, &key);
-    struct agreement *agreement = &reign->agreement;
     if (from != NULL) {
         ballot_check(ballot_of(reign, from->core->node), from, &message);
         compare(speaker_of(listening, &key, message.from), from);
-        agreement_look(agreement, from, group_of);
+        look_at(reign, from);
     }
     if (to != NULL) {
         compare(speaker_of(listening, &key, message.to), to);
     }
     raft_groups_take(on, m);
     if (to != NULL) {
-        agreement_look(agreement, to, group_of);
+        look_at(reign, to);
     }
 }
 
@@ -302,8 +320,10 @@ static bool turn_ended(struct core *c)
             led(r, g->term, g->config.replica_id);
         }
         ballot_follow(ballot_of(r, c->node), g);
-        agreement_look(&r->agreement, g, group_of);
-        invariants_of_replica(g, &r->shown);
+        look_at(r, g);
+        if (is_current(r, g)) {
+            invariants_of_replica(g, &r->shown);
+        }
     }
     if (c->store != NULL) {
         invariants_of_store(c->store);

@@ -1,0 +1,58 @@
+/* broker/controller/survey.h: asks the replicas of partitions for their state, and finds out which partitions need a forced
+ * recovery (takeover.h) and from which replica. A survey changes nothing.
+ *
+ * OWNER  The core that starts it. It must have peers.
+ */
+#pragma once
+
+#include "broker/image/image.h"
+#include "broker/peers/peers.h"
+#include "broker/replica/replica_takeover.h"
+
+enum { SURVEY_WINDOW = 8 }; /* partitions that are asked at the same time */
+
+enum survey_verdict {
+    SURVEY_HAS_LEADER,
+    SURVEY_ELECTS,      /* the replicas that answered get a leader by themselves, without loss */
+    SURVEY_NEEDS_FORCE, /* only a forced recovery from `survivor` helps */
+    SURVEY_NO_SURVIVOR, /* no usable replica answered */
+};
+
+struct survey_replica {
+    enum replica_condition condition;
+    int32_t last_term;  /* -1: unreachable */
+    int64_t end_offset; /* likewise */
+};
+
+struct survey_row {
+    const struct image_topic *topic; /* of an image that outlives the survey */
+    int32_t partition;
+    struct survey_replica *replicas; /* room for each replica, in the image's order */
+    /* The result. */
+    enum survey_verdict verdict;
+    int32_t survivor; /* position among the replicas; -1: none */
+    uint32_t term_seen;
+};
+
+/* Embedded in what waits for the result. About 50 KiB. */
+struct survey {
+    struct survey_row *rows; /* partitions with at most PARTITION_REPLICA_COUNT_MAX replicas */
+    int32_t row_count;
+    void (*done)(struct survey *s); /* once, never inside survey_start() */
+    /* Private. */
+    struct core *core;
+    int32_t first, waiting;
+    struct survey_question {
+        struct peer_call call;
+        struct survey *survey;
+        struct replica_state state;
+    } questions[SURVEY_WINDOW][PARTITION_REPLICA_COUNT_MAX];
+};
+
+/* There is at least one row. */
+void survey_start(struct core *c, struct survey *s);
+/* done() is not called any more. Also allowed before the start of a zeroed survey, and after its end. */
+void survey_cancel(struct survey *s);
+
+/* Sets the result of a row from the states of its replicas, in the image's order. No I/O. */
+void survey_judge(struct survey_row *row, const struct replica_state *const states[]);

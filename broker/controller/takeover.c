@@ -1,0 +1,86 @@
+/* broker/controller/takeover.c: decides takeovers and writes them to the metadata log.
+ *
+ * EPOCHS   Replicas that cannot be reached may have held elections of which the survivor knows nothing, and clients ignore a
+ *          leader whose epoch is lower than one they have seen. A forced recovery therefore skips FORCED_TERM_GAP terms. The
+ *          safety of the log does not depend on the gap.
+ */
+#include "broker/controller/takeover.h"
+
+#include "base/log.h"
+#include "broker/image/leaders.h"
+#include "broker/replica/replica_id.h"
+
+enum { FORCED_TERM_GAP = 1000 };
+
+bool takeover_is_assigned(const struct image_partition *p, uint64_t replica_id)
+{
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        if (image_replica_id(p, i) == replica_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool takeover_is_allowed(const struct image_partition *p, const struct takeover_request *r)
+{
+    return takeover_is_assigned(p, r->replica_id) &&
+           (p->takeover.replica_id == r->replica_id || r->log_term >= p->takeover.term);
+}
+
+void takeover_grant(struct metadata *m, const struct image_topic *topic, int32_t partition,
+                    const struct takeover_request *r)
+{
+    struct image_partition now = topic->partitions[partition];
+    bool has_grant = now.takeover.replica_id == r->replica_id && now.takeover.term > r->term;
+    int32_t newest = MAX(now.takeover.term, r->term);
+
+    if (!takeover_is_allowed(&now, r) || has_grant || newest == INT32_MAX) {
+        return;
+    }
+    now.takeover.replica_id = r->replica_id;
+    now.takeover.term = newest + 1;
+    metadata_put_partition_change(m, topic, partition, &now);
+}
+
+/* A new replica on the same node, with the part that the old one had in a reassignment. */
+static struct image_membership replacement(struct metadata *m, const struct image_partition *p,
+                                           int32_t at)
+{
+    bool joins = image_replica_joins(p, at), leaves = image_replica_leaves(p, at);
+    bool stays = joins || !leaves;
+
+    return (struct image_membership){.nonce = (uint32_t)env_random(metadata_core(m)->env) | 1,
+                                     .unfinished = !stays,
+                                     .joins = stays,
+                                     .leaves = leaves || !joins};
+}
+
+bool takeover_force(struct metadata *m, const struct image_topic *topic, int32_t partition,
+                    int32_t survivor, uint32_t term_seen)
+{
+    const struct image_partition *old = &topic->partitions[partition];
+    struct image_membership memberships[PARTITION_REPLICA_COUNT_MAX];
+    struct image_partition now = *old;
+    int32_t recorded = MAX(old->takeover.term, leader_of(topic, partition).epoch);
+    int64_t term = MAX((int64_t)term_seen, (int64_t)recorded) + FORCED_TERM_GAP;
+
+    ASSERT(old->replica_count <= PARTITION_REPLICA_COUNT_MAX && survivor < old->replica_count);
+    if (term >= INT32_MAX) {
+        return false;
+    }
+    for (int32_t i = 0; i < old->replica_count; i++) {
+        memberships[i] = replacement(m, old, i);
+    }
+    memberships[survivor] =
+        old->memberships != NULL ? old->memberships[survivor] : (struct image_membership){0};
+    now.memberships = memberships;
+    now.takeover = (struct image_takeover){.replica_id = image_replica_id(old, survivor),
+                                           .term = (int32_t)term,
+                                           .forced_term = (int32_t)term};
+    metadata_put_partition_change(m, topic, partition, &now);
+    log_warn("forcing an unclean leader election; records that only other replicas have are lost",
+             "topic=%.*s partition=%d leader=%d epoch=%d", BYTES_ARG(topic->name), partition,
+             old->replicas[survivor], now.takeover.term);
+    return true;
+}

@@ -1,0 +1,281 @@
+/* broker/controller/unclean_election.c: survey, decision, and the wait for the new leaders.
+ *
+ * STALE    A survey describes the replicas of the request's image. The recovery is recorded only if the partition has not changed
+ *          since, and only from the survivor that the operator has confirmed, if the request names one.
+ */
+#include "broker/controller/unclean_election.h"
+
+#include "broker/controller/election_type.h"
+#include "broker/controller/survey.h"
+#include "broker/controller/takeover.h"
+#include "broker/image/leaders.h"
+
+enum { LOOK_US = 20 * 1000, WAIT_MS_MAX = 10 * 1000 };
+
+/* Belongs to the survey's row of the same position. */
+struct unclean_row {
+    struct elect_leaders_response_partition *out;
+    int32_t confirmed; /* node that must be the survivor; -1: any */
+};
+
+struct unclean_election {
+    struct request *rq;
+    const struct elect_leaders_request *in;
+    struct elect_leaders_response *out;
+    void (*done)(const struct elect_leaders_request *in, struct elect_leaders_response *out);
+    struct unclean_row *rows;
+    struct survey survey;
+    struct metadata_change change;
+    struct timer timer;
+    uint64_t until_us;
+};
+
+static void refuse(struct elect_leaders_response_partition *out, enum kafka_error error,
+                   const char *message)
+{
+    out->error_code = error;
+    out->error_message = bytes_of(message);
+}
+
+static void finish(struct unclean_election *e)
+{
+    e->rq->sent = NULL;
+    e->done(e->in, e->out);
+    request_release(e->rq);
+}
+
+/* The node is taken apart. */
+static void drop(struct request *rq)
+{
+    struct unclean_election *e = rq->handler_state;
+
+    survey_cancel(&e->survey);
+    timer_wheel_cancel(&rq->core->timers, &e->timer);
+}
+
+/* ---- waiting for the leaders ---- */
+
+static bool all_have_leaders(const struct unclean_election *e)
+{
+    for (int32_t i = 0; i < e->survey.row_count; i++) {
+        const struct survey_row *row = &e->survey.rows[i];
+        const struct image_topic *topic = image_topic_by_id(e->rq->core->image, row->topic->id);
+
+        if (e->rows[i].out->error_code == KAFKA_NONE && topic != NULL &&
+            leader_of(topic, row->partition).epoch <
+                topic->partitions[row->partition].takeover.forced_term) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void look_for_leaders(struct timer *t)
+{
+    struct unclean_election *e = CONTAINER_OF(t, struct unclean_election, timer);
+
+    if (e->rq->core->now_us >= e->until_us || request_abandoned(e->rq) || all_have_leaders(e)) {
+        finish(e);
+    } else {
+        request_timer(e->rq, t, LOOK_US);
+    }
+}
+
+/* ---- deciding ---- */
+
+static void force(struct metadata *m, const struct unclean_election *e, int32_t at)
+{
+    const struct survey_row *row = &e->survey.rows[at];
+    const struct image_topic *topic = image_topic_by_id(metadata_draft(m), row->topic->id);
+    struct elect_leaders_response_partition *out = e->rows[at].out;
+
+    if (topic == NULL) {
+        refuse(out, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "The topic was deleted.");
+    } else if (topic->partitions[row->partition].epoch !=
+               row->topic->partitions[row->partition].epoch) {
+        refuse(out, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+               "The partition changed during the election. Try again.");
+    } else if (e->in->election_type == ELECTION_UNCLEAN_IF_ENABLED &&
+               !topic->settings.unclean_election) {
+        refuse(out, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+               "unclean.leader.election.enable is false for the topic.");
+    } else if (!takeover_force(m, topic, row->partition, row->survivor, row->term_seen)) {
+        refuse(out, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+               "The partition has used up its leader epochs.");
+    }
+}
+
+static void decide(struct metadata *m, struct metadata_change *change)
+{
+    const struct unclean_election *e = CONTAINER_OF(change, struct unclean_election, change);
+
+    for (int32_t i = 0; i < e->survey.row_count; i++) {
+        if (e->rows[i].out->error_code == KAFKA_NONE) {
+            force(m, e, i);
+        }
+    }
+}
+
+static void decided(struct metadata_change *change)
+{
+    struct unclean_election *e = CONTAINER_OF(change, struct unclean_election, change);
+
+    if (change->err != OK) {
+        e->out->error_code = metadata_error_of(change->err);
+        finish(e);
+        return;
+    }
+    e->until_us =
+        e->rq->core->now_us + (uint64_t)MIN(MAX(e->in->timeout_ms, 0), WAIT_MS_MAX) * US_PER_MS;
+    e->timer.fire = look_for_leaders;
+    look_for_leaders(&e->timer);
+}
+
+/* ---- the survey ---- */
+
+static void describe(struct arena *arena, const struct survey_row *row,
+                     struct elect_leaders_response_partition *out)
+{
+    static const char *const states[] = {[REPLICA_UNREACHABLE] = "unreachable",
+                                         [REPLICA_FAILED] = "failed",
+                                         [REPLICA_STARTING] = "starting",
+                                         [REPLICA_DAMAGED] = "damaged",
+                                         [REPLICA_READY] = "ready",
+                                         [REPLICA_LEADING] = "leading"};
+    const struct image_partition *p = &row->topic->partitions[row->partition];
+
+    out->weir_survivor = row->survivor < 0 ? -1 : p->replicas[row->survivor];
+    out->weir_replicas = elect_leaders_response_replicas_new(arena, p->replica_count);
+    for (int32_t i = 0; i < out->weir_replicas.len; i++) {
+        struct elect_leaders_response_replica *r = &out->weir_replicas.at[i];
+
+        r->broker_id = p->replicas[i];
+        r->state = bytes_of(states[row->replicas[i].condition]);
+        r->last_epoch = row->replicas[i].last_term;
+        r->end_offset = row->replicas[i].end_offset;
+    }
+}
+
+static void judge(const struct survey_row *row, const struct unclean_row *u)
+{
+    const struct image_partition *p = &row->topic->partitions[row->partition];
+
+    if (row->verdict == SURVEY_HAS_LEADER) {
+        refuse(u->out, KAFKA_ELECTION_NOT_NEEDED, "The partition has a leader.");
+    } else if (row->verdict == SURVEY_ELECTS) {
+        refuse(u->out, KAFKA_ELECTION_NOT_NEEDED,
+               "The replicas that are running can get a leader without losing records.");
+    } else if (row->verdict == SURVEY_NO_SURVIVOR) {
+        refuse(u->out, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+               "No usable replica is running. Start a node that has one.");
+    } else if (u->confirmed >= 0 && u->confirmed != p->replicas[row->survivor]) {
+        refuse(u->out, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+               "The most complete replica is no longer the one in the plan. Make a new plan.");
+    }
+}
+
+static void surveyed(struct survey *s)
+{
+    struct unclean_election *e = CONTAINER_OF(s, struct unclean_election, survey);
+    bool is_plan = e->in->election_type == ELECTION_UNCLEAN_PLAN, any = false;
+
+    for (int32_t i = 0; i < s->row_count; i++) {
+        const struct unclean_row *u = &e->rows[i];
+
+        judge(&s->rows[i], u);
+        any = any || u->out->error_code == KAFKA_NONE;
+        if (is_plan && s->rows[i].verdict != SURVEY_HAS_LEADER) {
+            describe(e->rq->arena, &s->rows[i], u->out);
+        }
+    }
+    if (is_plan || !any) {
+        finish(e);
+        return;
+    }
+    e->change = (struct metadata_change){.decide = decide, .done = decided};
+    metadata_submit(e->rq->core, &e->change);
+}
+
+/* False: the partition is answered without a survey. */
+static bool needs_survey(const struct request *rq, const struct image_topic *topic,
+                         struct elect_leaders_response_partition *out)
+{
+    if (topic == NULL || out->partition_id < 0 || out->partition_id >= topic->partition_count) {
+        refuse(out, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "The partition does not exist.");
+    } else if (rq->core->peers != NULL && image_allows(rq->image, FEATURE_LEVEL_1) &&
+               topic->partitions[out->partition_id].replica_count <= PARTITION_REPLICA_COUNT_MAX) {
+        return true;
+    } else if (leader_of(topic, out->partition_id).broker >= 0 &&
+               (rq->core->peers == NULL ||
+                peers_is_alive(rq->core, leader_of(topic, out->partition_id).broker))) {
+        refuse(out, KAFKA_ELECTION_NOT_NEEDED, "The partition has a leader.");
+    } else {
+        refuse(out, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+               "Unclean elections are not available because " FEATURE_LEVEL_ADVICE ".");
+    }
+    return false;
+}
+
+static void add_topic(struct unclean_election *e, int32_t at)
+{
+    struct elect_leaders_response_replica_election_result *result =
+        &e->out->replica_election_results.at[at];
+    const struct image_topic *topic = image_topic_by_name(e->rq->image, result->topic);
+    struct int32_array confirmed = {NULL, 0};
+
+    if (e->in->topic_partitions.len >= 0) {
+        confirmed = e->in->topic_partitions.at[at].weir_survivors;
+    }
+    for (int32_t i = 0; i < result->partition_result.len; i++) {
+        struct elect_leaders_response_partition *out = &result->partition_result.at[i];
+
+        if (!needs_survey(e->rq, topic, out)) {
+            continue;
+        }
+        e->rows[e->survey.row_count] =
+            (struct unclean_row){out, i < confirmed.len ? confirmed.at[i] : -1};
+        e->survey.rows[e->survey.row_count++] = (struct survey_row){
+            .topic = topic,
+            .partition = out->partition_id,
+            .replicas = ARENA_ARRAY(e->rq->arena, struct survey_replica,
+                                    topic->partitions[out->partition_id].replica_count)};
+    }
+}
+
+void unclean_election(struct request *rq, const struct elect_leaders_request *in,
+                      struct elect_leaders_response *out,
+                      void (*done)(const struct elect_leaders_request *in,
+                                   struct elect_leaders_response *out))
+{
+    struct unclean_election *e = ARENA_NEW(rq->arena, struct unclean_election);
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < out->replica_election_results.len; i++) {
+        count += out->replica_election_results.at[i].partition_result.len;
+    }
+    struct unclean_row *rows = ARENA_ARRAY(rq->arena, struct unclean_row, count);
+    struct survey_row *asked = ARENA_ARRAY(rq->arena, struct survey_row, count);
+    if (rq->arena->exhausted) {
+        return;
+    }
+    *e = (struct unclean_election){.rq = rq,
+                                   .in = in,
+                                   .out = out,
+                                   .done = done,
+                                   .rows = rows,
+                                   .survey = {.rows = asked, .done = surveyed}};
+    for (int32_t i = 0; i < out->replica_election_results.len; i++) {
+        add_topic(e, i);
+    }
+    if (rq->arena->exhausted) {
+        return;
+    }
+    if (e->survey.row_count == 0) {
+        done(in, out);
+        return;
+    }
+    request_hold(rq);
+    rq->handler_state = e;
+    rq->sent = drop;
+    survey_start(rq->core, &e->survey);
+}

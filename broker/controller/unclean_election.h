@@ -1,0 +1,18 @@
+/* broker/controller/unclean_election.h: ElectLeaders with one of the unclean types (election_type.h).
+ *
+ * The replicas are surveyed (survey.h), and a partition that cannot get a leader otherwise gets a forced recovery (takeover.h).
+ * The answer waits until the new leaders serve, or until the request's timeout.
+ *
+ * OWNER  The request's core, on the controller; core 0 decides.
+ */
+#pragma once
+
+#include "broker/core/request.h"
+#include "schema/elect_leaders.h"
+
+/* `out` names the partitions and gets their results. done() is called once, possibly inside this call, and not if the arena is
+ * exhausted or the node is taken apart. Holds the request meanwhile, and uses its `sent` and `handler_state`. */
+void unclean_election(struct request *rq, const struct elect_leaders_request *in,
+                      struct elect_leaders_response *out,
+                      void (*done)(const struct elect_leaders_request *in,
+                                   struct elect_leaders_response *out));

@@ -1,0 +1,119 @@
+/* broker/replica/replica_takeover.c: detects a stalled group, and passes the controller's order to the Raft core.
+ *
+ * STALLED  A replica that knows no leader is stalled. So is an essential leader whose other voter is absent or does not
+ *          acknowledge, for example because its disk is full. The time counts from the last commit that this replica saw.
+ * ORDERS   The group keeps the newest order and gives it to the core again after each start. The core ignores an order that
+ *          it has carried out or that has expired (raft/takeover.c).
+ * OWNER    The core of the replica.
+ */
+#include "broker/replica/replica_takeover.h"
+
+#include "base/log.h"
+#include "broker/replica/raft_group_internal.h"
+
+enum { NOTICE_US = 200 * 1000 }; /* a commit that takes less is not reported to the watcher */
+
+/* ---- orders ---- */
+
+bool raft_group_orders_apply(struct raft_group *g)
+{
+    const struct replica_orders *o = &g->orders;
+    bool forced = o->term == o->forced_term;
+    uint64_t ticket;
+
+    if (g->raft == NULL || g->term >= o->term) {
+        return false;
+    }
+    if (forced && plog_end_is_hidden(g->log) &&
+        plog_truncate_index(g->log, plog_bound_last(g->log).index, &ticket) != OK) {
+        log_error("cannot truncate the damaged end of a log for a forced recovery",
+                  "topic=%s partition=%d: %s", plog_topic(g->log), g->config.key.partition,
+                  err_crumb());
+    }
+    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_TAKE_OVER, .takeover = {o->term, forced}});
+    return g->term == o->term && g->vote == g->config.replica_id;
+}
+
+bool replica_orders_follow(struct replica *r, const struct replica_orders *orders)
+{
+    if (r->group == NULL) {
+        return false;
+    }
+    r->group->orders = *orders;
+    r->group->watcher_context = r->context;
+    raft_group_stall_look(r->group);
+    return raft_group_orders_apply(r->group);
+}
+
+static bool is_assigned(const struct raft_group *g, uint64_t replica_id)
+{
+    return g->orders.watcher == NULL ||
+           g->orders.watcher->is_assigned(g->watcher_context, replica_id);
+}
+
+bool raft_group_is_fenced_off(const struct raft_group *g, uint64_t sender)
+{
+    return g->orders.forced_term != 0 && !is_assigned(g, sender);
+}
+
+/* ---- stalls ---- */
+
+static void look_at_voters(const struct raft_group *g, struct replica_stall *out)
+{
+    struct raft_peer_view p;
+
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        if ((p.roles & (RAFT_VOTER | RAFT_OUTGOING)) != 0) {
+            out->may_take_over = plog_state(g->log) == OK;
+            out->voter_is_absent = out->voter_is_absent || !is_assigned(g, p.replica_id) ||
+                                   !peers_is_alive(g->core, replica_node(p.replica_id));
+        }
+    }
+}
+
+static bool is_stalled(const struct raft_group *g, struct replica_stall *out)
+{
+    struct raft_view v;
+
+    if (g->raft == NULL || g->fatal) {
+        return false;
+    }
+    raft_view(g->raft, &v);
+    *out = (struct replica_stall){
+        .has_leader = v.leader != 0, .led_last = v.vote == v.replica_id, .term = v.term};
+    if (v.essential) {
+        look_at_voters(g, out);
+    }
+    bool stalled = v.leader == 0 || (v.role == RAFT_LEADER && out->may_take_over &&
+                                     (out->voter_is_absent || v.commit < v.durable));
+    out->log_term = stalled ? (uint32_t)plog_term_at(g->log, v.durable) : 0;
+    return stalled;
+}
+
+static bool measure_stall(struct raft_group *g, struct replica_stall *out)
+{
+    if (!is_stalled(g, out)) {
+        g->stall.is_on = false;
+        return false;
+    }
+    if (!g->stall.is_on || g->stall.commit != g->commit) {
+        g->stall = (struct raft_group_stall){true, g->core->now_us, g->commit};
+    }
+    out->lasted_us = g->core->now_us - g->stall.since_us;
+    return true;
+}
+
+bool replica_stall(struct replica *r, struct replica_stall *out)
+{
+    return r->group != NULL && measure_stall(r->group, out);
+}
+
+void raft_group_stall_look(struct raft_group *g)
+{
+    struct replica_stall s;
+
+    if (g->orders.enabled && measure_stall(g, &s) &&
+        (!s.has_leader || s.voter_is_absent || s.lasted_us >= NOTICE_US)) {
+        g->orders.watcher->stalled(g->watcher_context);
+    }
+}

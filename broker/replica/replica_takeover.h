@@ -1,0 +1,81 @@
+/* broker/replica/replica_takeover.h: a replica's part in a takeover (broker/controller/takeover.h).
+ *
+ * The replica notices that its group is stalled, describes itself to the controller, and carries out the controller's order.
+ * All functions accept an unreplicated log, for which there is nothing to take over.
+ *
+ * OWNER  The core of the replica.
+ */
+#pragma once
+
+#include "broker/replica/replica.h"
+#include "raft/raft.h"
+
+/* Both get replica.context. They are called inside Raft steps and must not call the replica. */
+struct replica_watcher {
+    /* The replica has no leader, or leads and cannot commit: look at replica_stall() soon. */
+    void (*stalled)(void *context);
+    /* Do the metadata list this replica id for the partition? */
+    bool (*is_assigned)(void *context, uint64_t replica_id);
+};
+
+/* What the metadata say about takeovers of the partition. */
+struct replica_orders {
+    const struct replica_watcher *watcher; /* static */
+    bool enabled;                          /* the feature level allows takeovers */
+    uint32_t term;                         /* this replica is to take over in it; 0: it is not */
+    /* Of the last forced recovery, whichever replica it chose; 0: there was none. From then on messages of replicas that
+     * are not assigned are dropped. */
+    uint32_t forced_term;
+};
+
+/* Carries out an order now, or as soon as the replica has started. Idempotent: call it with each change of the metadata
+ * or the role. True: a takeover has begun with this call. */
+bool replica_orders_follow(struct replica *r, const struct replica_orders *orders);
+
+struct replica_stall {
+    uint64_t lasted_us;
+    bool has_leader; /* this replica leads, and cannot commit */
+    bool led_last;   /* it leads, or was the last to lead */
+    bool
+        may_take_over; /* it has every committed entry, its disk works, and there is another voter */
+    bool
+        voter_is_absent; /* another voter's node is not alive, or that replica is no longer assigned */
+    uint32_t term;
+    uint32_t log_term; /* of its last durable entry */
+};
+
+/* False: the group has a leader that commits, as far as this replica knows, or the replica is silent. */
+bool replica_stall(struct replica *r, struct replica_stall *out);
+
+/* A number keeps its meaning: it is sent to other nodes. */
+enum replica_condition {
+    REPLICA_UNREACHABLE = 0,
+    REPLICA_FAILED =
+        1, /* it takes no part: its disk has failed, or it has lost its term and vote */
+    REPLICA_STARTING = 2,
+    REPLICA_DAMAGED = 3, /* it has lost the end of its log, and does not vote */
+    REPLICA_READY = 4,
+    REPLICA_LEADING = 5,
+};
+
+/* What the controller needs to choose the survivor of a forced recovery. */
+struct replica_state {
+    enum replica_condition condition;
+    uint64_t id;
+    uint32_t term;
+    struct raft_bound last;
+    int64_t end_offset;
+    bool is_essential; /* raft_view.essential */
+    /* The voter sets of its newest configuration, and the outgoing one of a joint configuration. */
+    uint8_t voter_count[2];
+    uint64_t voters[2][PARTITION_REPLICA_COUNT_MAX];
+};
+
+void replica_state_get(const struct replica *r, struct replica_state *out);
+
+enum { REPLICA_STATE_BYTES_MAX = 36 + 2 * PARTITION_REPLICA_COUNT_MAX * sizeof(uint64_t) };
+
+/* Returns the number of bytes written. */
+size_t replica_state_write(const struct replica_state *s, uint8_t out[REPLICA_STATE_BYTES_MAX]);
+/* Decodes a peer's bytes. ERR_MALFORMED: *out is an unreachable replica. */
+enum err replica_state_read(struct bytes in, struct replica_state *out);

@@ -1,0 +1,86 @@
+/* raft/takeover.c: a replica becomes leader without an election, as the only voter.
+ *
+ * WHY      A group of two has no majority when one replica is away, and any group can lose its majority for good. An
+ *          authority outside the group then names one replica and a term. The core does not know that authority;
+ *          broker/controller/takeover.h describes it and gives the safety argument.
+ * HOW      The replica votes for itself in that term and waits until the vote, and with it the whole log, is durable. The
+ *          first entry of its term is the new configuration, so every log that has an entry of the term also knows who
+ *          was left out.
+ * ONCE     An order expires when the replica's term reaches the order's. A crash between the vote and the entry uses it up.
+ * SAFE     Without `forced` the replica must be essential: a member of every majority. It then has all committed entries,
+ *          and no other replica can be elected or commit without it. The other members become learners.
+ * FORCED   The replica may lack committed entries. The other members are dropped, and the host must keep their messages away.
+ * OWNER    The replica.
+ */
+#include "raft/raft_internal.h"
+
+enum { PAIR = 2 };
+
+/* Is this replica in every majority of the voter set? An empty set decides nothing. */
+static bool is_essential_in(const struct raft *r, enum raft_member_role set)
+{
+    uint32_t count = 0;
+    bool is_member = false;
+
+    for (uint32_t i = 0; i < r->peer_count; i++) {
+        if ((r->peers[i].roles[LATEST] & set) != 0) {
+            count++;
+            is_member = is_member || r->peers[i].replica_id == r->replica_id;
+        }
+    }
+    return count == 0 || (is_member && count <= PAIR);
+}
+
+bool raft_is_essential(const struct raft *r)
+{
+    return r->role != RAFT_HALTED && !r->fenced && raft_is_voter(r) &&
+           is_essential_in(r, RAFT_VOTER) && is_essential_in(r, RAFT_OUTGOING);
+}
+
+static void begin(struct raft *r, uint32_t term, enum raft_takeover_state state)
+{
+    ASSERT(term > r->term);
+    raft_become_follower(r, term, 0);
+    raft_say(r, "-> takes over in term %u", term);
+    r->role = RAFT_CANDIDATE;
+    r->vote = r->replica_id;
+    r->takeover = (uint8_t)state;
+}
+
+void raft_take_over(struct raft *r)
+{
+    const struct raft_takeover *order = &r->in->takeover;
+
+    ASSERT(order->term <= RAFT_TERM_MAX);
+    if (r->term >= order->term) {
+        raft_say(r, "takeover in term %u: expired", order->term);
+    } else if (order->forced) {
+        raft_unfence(r);
+        begin(r, order->term, TAKEOVER_FORCED);
+    } else if (raft_is_essential(r)) {
+        begin(r, order->term, TAKEOVER_SAFE);
+    } else {
+        /* The order must not stay usable, and the others need an entry of its term to get one themselves. */
+        raft_become_follower(r, order->term, 0);
+    }
+}
+
+void raft_takeover_append(struct raft *r)
+{
+    struct raft_configuration c = {.count = 1, .members[0].replica_id = r->replica_id};
+
+    ASSERT(r->role == RAFT_LEADER && r->takeover != TAKEOVER_NONE);
+    if (r->takeover == TAKEOVER_SAFE) {
+        raft_configuration_of(r, LATEST, &c);
+    }
+    for (uint32_t i = 0; i < c.count; i++) {
+        c.members[i].roles = c.members[i].replica_id == r->replica_id ? RAFT_VOTER : RAFT_LEARNER;
+    }
+    raft_append_own(r, RAFT_ENTRY_CONFIGURATION);
+    if (r->takeover == TAKEOVER_SAFE) {
+        raft_configuration_adopt(r, &c, r->last.index);
+    } else {
+        raft_configuration_reset(r, &c, r->last.index);
+    }
+    r->takeover = TAKEOVER_NONE;
+}

@@ -1,0 +1,345 @@
+/* tools/commands/cmd_partition_recover.c: `weir partition recover`: an unclean election, with a plan first.
+ *
+ * HOW      The controller makes the plan (ElectLeaders with Weir's plan type). The confirmed request names the survivor of each
+ *          partition, so the controller refuses if another replica has become the best choice meanwhile.
+ * FORMAT   One row for each partition without a leader. STATUS is one of:
+ *            planned       a forced recovery from SURVIVOR is needed
+ *            recovered     it was carried out
+ *            electing      the running replicas get a leader by themselves
+ *            no survivor   no usable replica is running
+ *            failed        the controller refused; standard error has the reason
+ *          A table is printed before the confirmation. Other formats are printed once, at the end.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "schema/elect_leaders.h"
+#include "tools/admin/nodes.h"
+#include "tools/cli/partition_list.h"
+
+#include <stdio.h>
+
+enum {
+    ELECTION_UNCLEAN = 1,
+    ELECTION_UNCLEAN_PLAN = 100,
+    LEADER_WAIT_MS = 5000,
+    QUESTION_BYTES = 128,
+};
+
+enum status { PLANNED, RECOVERED, ELECTING, NO_SURVIVOR, FAILED };
+
+struct recovery_row {
+    struct bytes topic;
+    const struct elect_leaders_response_partition *plan;
+    enum status status;
+};
+
+struct recovery {
+    struct cli *cli;
+    struct partition_list partitions;
+    struct recovery_row *rows;
+    int32_t room, count, planned, stuck;
+};
+
+static int elect(struct cli *c, const struct elect_leaders_request *rq,
+                 struct elect_leaders_response *rs)
+{
+    struct client_call call = {
+        .broker = CLIENT_ANY_BROKER, .api = API_ELECT_LEADERS, .request = rq, .response = rs};
+
+    if (c->arena->exhausted) {
+        return cli_fail(c, CLI_REFUSED, "out of memory; name fewer topics");
+    }
+    enum err e = client_do(c->client, &call, c->arena);
+    if (e != OK) {
+        int exit = cli_fail_err(c, e, "recover");
+
+        (void)fprintf(stderr,
+                      "  Recovery needs a controller. `weir raft status` shows whether "
+                      "the metadata quorum has a leader.\n");
+        return exit;
+    }
+    if (rs->error_code == KAFKA_INVALID_REQUEST) {
+        return cli_fail(c, CLI_REFUSED, "the cluster's controller does not support this command");
+    }
+    return rs->error_code == KAFKA_NONE
+               ? CLI_OK
+               : cli_fail_kafka(c, BYTES("recover"), rs->error_code, BYTES_NULL);
+}
+
+static int fail_partition(struct cli *c, struct bytes topic,
+                          const struct elect_leaders_response_partition *p)
+{
+    return cli_fail_kafka(
+        c, arena_format(c->arena, "%.*s partition %d", BYTES_ARG(topic), p->partition_id),
+        p->error_code, p->error_message);
+}
+
+/* ---- the plan ---- */
+
+static int name_partitions(struct recovery *r, struct elect_leaders_request *rq)
+{
+    struct cli *c = r->cli;
+    struct metadata_response m;
+    int32_t total = 0;
+    enum err e = client_metadata(c->client, c->arena, c->argument_count > 0 ? c->arguments : NULL,
+                                 c->argument_count, &m);
+
+    if (e != OK) {
+        return cli_fail_err(c, e, "metadata");
+    }
+    rq->topic_partitions = elect_leaders_request_topic_partitions_new(c->arena, m.topics.len);
+    for (int32_t i = 0; i < rq->topic_partitions.len; i++) {
+        const struct metadata_response_topic *topic = &m.topics.at[i];
+        struct int32_array numbers = int32_array_new(c->arena, topic->partitions.len);
+        int32_t count = 0;
+
+        if (topic->error_code != KAFKA_NONE) {
+            return cli_fail_kafka(c, topic->name, topic->error_code, BYTES_NULL);
+        }
+        for (int32_t k = 0; k < numbers.len; k++) {
+            if (partition_list_has(&r->partitions, k)) {
+                numbers.at[count++] = k;
+            }
+        }
+        rq->topic_partitions.at[i].topic = topic->name;
+        rq->topic_partitions.at[i].partitions = (struct int32_array){numbers.at, count};
+        total += count;
+    }
+    r->rows = ARENA_ARRAY(c->arena, struct recovery_row, total);
+    r->room = total;
+    return total > 0 || r->partitions.count == 0
+               ? CLI_OK
+               : cli_fail(c, CLI_NOT_FOUND, "no partition matches -p");
+}
+
+static int add_row(struct recovery *r, struct bytes topic,
+                   const struct elect_leaders_response_partition *p)
+{
+    bool not_needed = p->error_code == KAFKA_ELECTION_NOT_NEEDED;
+
+    if (p->weir_replicas.len <= 0 || r->count == r->room) {
+        return not_needed ? CLI_OK : fail_partition(r->cli, topic, p);
+    }
+    enum status status = not_needed ? ELECTING : NO_SURVIVOR;
+
+    status = p->error_code == KAFKA_NONE ? PLANNED : status;
+    r->rows[r->count++] = (struct recovery_row){topic, p, status};
+    r->planned += status == PLANNED;
+    r->stuck += status == NO_SURVIVOR;
+    return CLI_OK;
+}
+
+static int plan(struct recovery *r)
+{
+    struct elect_leaders_request rq;
+    struct elect_leaders_response rs = {0};
+
+    elect_leaders_request_init(&rq);
+    rq.election_type = ELECTION_UNCLEAN_PLAN;
+    int exit = name_partitions(r, &rq);
+    exit = exit == CLI_OK ? elect(r->cli, &rq, &rs) : exit;
+    for (int32_t i = 0; exit == CLI_OK && i < rs.replica_election_results.len; i++) {
+        const struct elect_leaders_response_replica_election_result *t =
+            &rs.replica_election_results.at[i];
+
+        for (int32_t k = 0; exit == CLI_OK && k < t->partition_result.len; k++) {
+            exit = add_row(r, t->topic, &t->partition_result.at[k]);
+        }
+    }
+    return exit;
+}
+
+/* ---- output ---- */
+
+/* The nodes other than the survivor's: all of them, or those whose logs are unknown or unusable. */
+static struct bytes others(struct arena *arena, const struct elect_leaders_response_partition *p,
+                           bool only_unavailable)
+{
+    struct int32_array nodes = int32_array_new(arena, p->weir_replicas.len);
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < nodes.len; i++) {
+        const struct elect_leaders_response_replica *replica = &p->weir_replicas.at[i];
+
+        if (replica->broker_id != p->weir_survivor &&
+            !(only_unavailable && bytes_equal(replica->state, BYTES("ready")))) {
+            nodes.at[count++] = replica->broker_id;
+        }
+    }
+    nodes.len = count;
+    return numbers_text(arena, &nodes);
+}
+
+static void print_row(struct cli *c, struct cli_table *t, const struct recovery_row *row)
+{
+    static const char *const statuses[] = {"planned", "recovered", "electing", "no survivor",
+                                           "failed"};
+    const struct elect_leaders_response_replica *survivor = NULL;
+
+    for (int32_t i = 0; i < row->plan->weir_replicas.len; i++) {
+        const struct elect_leaders_response_replica *replica = &row->plan->weir_replicas.at[i];
+
+        survivor = replica->broker_id == row->plan->weir_survivor ? replica : survivor;
+    }
+    cli_cell(t, row->topic);
+    cli_cell_number(t, row->plan->partition_id);
+    if (survivor != NULL) {
+        cli_cell_number(t, survivor->broker_id);
+        cli_cell_number(t, survivor->end_offset);
+        cli_cell_number(t, survivor->last_epoch);
+        cli_cell(t, others(c->arena, row->plan, false));
+    } else {
+        cli_cell_none(t);
+        cli_cell_none(t);
+        cli_cell_none(t);
+        cli_cell(t, BYTES(""));
+    }
+    cli_cell(t, others(c->arena, row->plan, true));
+    cli_cell(t, bytes_of(statuses[row->status]));
+}
+
+static int print(const struct recovery *r)
+{
+    static const struct cli_column columns[] = {
+        {"TOPIC", "topic", CLI_TEXT},
+        {"PARTITION", "partition", CLI_NUMBER},
+        {"SURVIVOR", "survivor", CLI_NUMBER},
+        {"END", "end_offset", CLI_NUMBER},
+        {"EPOCH", "last_epoch", CLI_NUMBER},
+        {"DISCARDS", "discarded_replicas", CLI_NUMBERS},
+        {"UNAVAILABLE", "unavailable_replicas", CLI_NUMBERS},
+        {"STATUS", "status", CLI_TEXT}};
+    struct cli_table *t = cli_table_begin(r->cli, columns, COUNT_OF(columns));
+
+    for (int32_t i = 0; i < r->count; i++) {
+        print_row(r->cli, t, &r->rows[i]);
+    }
+    return cli_table_end(t);
+}
+
+static void explain(const struct recovery *r)
+{
+    if (r->count == 0) {
+        (void)fprintf(stderr, "Nothing to recover: every partition has a leader.\n");
+    }
+    if (r->planned > 0) {
+        (void)fprintf(
+            stderr,
+            "Each survivor becomes the leader and keeps its records before offset END.\n"
+            "Records that only the unavailable replicas have are lost, even if they were\n"
+            "acknowledged. The other replicas delete their logs and copy the survivor's.\n"
+            "If the unavailable nodes can be started again, do that instead: it loses nothing.\n");
+    }
+    if (r->stuck > 0) {
+        (void)fprintf(stderr,
+                      "%d partition%s no usable replica. Start a node that has one; a node with "
+                      "an empty disk\nlets the partition be recovered without its records.\n",
+                      r->stuck, r->stuck == 1 ? " has" : "s have");
+    }
+}
+
+/* ---- recovering ---- */
+
+/* One topic entry for each planned row, in their order. */
+static void name_survivors(const struct recovery *r, struct elect_leaders_request *rq)
+{
+    struct arena *arena = r->cli->arena;
+    int32_t count = 0;
+
+    rq->topic_partitions = elect_leaders_request_topic_partitions_new(arena, r->planned);
+    for (int32_t i = 0; i < r->count; i++) {
+        struct int32_array partition = int32_array_new(arena, 1);
+        struct int32_array survivor = int32_array_new(arena, 1);
+
+        if (r->rows[i].status == PLANNED && !arena->exhausted) {
+            struct elect_leaders_request_topic_partition *t = &rq->topic_partitions.at[count++];
+
+            partition.at[0] = r->rows[i].plan->partition_id;
+            survivor.at[0] = r->rows[i].plan->weir_survivor;
+            t->topic = r->rows[i].topic;
+            t->partitions = partition;
+            t->weir_survivors = survivor;
+        }
+    }
+}
+
+/* Sets the status of the planned rows, and counts the recovered ones. */
+static int recover(struct recovery *r, int32_t *recovered)
+{
+    struct elect_leaders_request rq;
+    struct elect_leaders_response rs = {0};
+    int32_t at = 0;
+
+    elect_leaders_request_init(&rq);
+    rq.election_type = ELECTION_UNCLEAN;
+    rq.timeout_ms = LEADER_WAIT_MS;
+    name_survivors(r, &rq);
+    int exit = elect(r->cli, &rq, &rs);
+    for (int32_t i = 0; exit == CLI_OK && i < r->count; i++) {
+        struct recovery_row *row = &r->rows[i];
+
+        if (row->status != PLANNED) {
+            continue;
+        }
+        if (at >= rs.replica_election_results.len ||
+            rs.replica_election_results.at[at].partition_result.len != 1) {
+            return cli_fail(r->cli, CLI_REFUSED, "the response does not match the request");
+        }
+        const struct elect_leaders_response_partition *p =
+            &rs.replica_election_results.at[at++].partition_result.at[0];
+        row->status = p->error_code == KAFKA_NONE ? RECOVERED : FAILED;
+        *recovered += row->status == RECOVERED;
+        if (row->status == FAILED) {
+            (void)fail_partition(r->cli, row->topic, p);
+        }
+    }
+    return exit;
+}
+
+static int confirm_and_recover(struct recovery *r, int32_t *recovered)
+{
+    char question[QUESTION_BYTES];
+
+    (void)snprintf(question, sizeof(question),
+                   "Force the recovery of %d partition%s and accept the possible loss of records",
+                   r->planned, r->planned == 1 ? "" : "s");
+    int exit = cli_confirm(r->cli, question);
+    exit = exit == CLI_OK ? recover(r, recovered) : exit;
+    if (*recovered > 0) {
+        (void)fprintf(stderr,
+                      "Recovered %d partition%s. If nodes are gone for good, reassign their "
+                      "replicas with `weir partition move`.\n",
+                      *recovered, *recovered == 1 ? "" : "s");
+    }
+    return exit;
+}
+
+int command_partition_recover(struct cli *c)
+{
+    struct recovery r = {.cli = c};
+    struct bytes text;
+    int32_t recovered = 0;
+
+    for (int n = 0; cli_value_at(c, CLI_OPT_PARTITIONS, n, &text); n++) {
+        if (partition_list_add(&r.partitions, text) != OK) {
+            return cli_fail(c, CLI_USAGE, "-p %.*s: %s", BYTES_ARG(text), err_reason());
+        }
+    }
+    int exit = cli_connect(c);
+    exit = exit == CLI_OK ? plan(&r) : exit;
+    if (exit == CLI_OK && c->format == CLI_TABLE && r.count > 0) {
+        exit = print(&r);
+        (void)fflush(stdout);
+    }
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    explain(&r);
+    bool acts = !cli_has(c, CLI_OPT_DRY_RUN);
+    exit = acts && r.planned > 0 ? confirm_and_recover(&r, &recovered) : CLI_OK;
+    int printed = c->format == CLI_TABLE ? CLI_OK : print(&r);
+    if (exit == CLI_OK && acts && recovered < r.planned + r.stuck) {
+        return recovered > 0 ? CLI_PARTLY : CLI_REFUSED;
+    }
+    return exit == CLI_OK ? printed : exit;
+}
