@@ -156,6 +156,7 @@ static void take_in(struct line *l, const struct raft_in *in)
     case RAFT_IN_CANCEL:
     case RAFT_IN_CAMPAIGN:
     case RAFT_IN_UNFENCE:
+    case RAFT_IN_TAKE_OVER:
     case RAFT_IN_HALT:
         break;
     }
