@@ -166,9 +166,19 @@ static void serve(struct core *c, const struct peer_message *m, struct peer_requ
     request_release(&s->rq);
 }
 
+/* The sender cannot reach the controller, and this node can. The handler of InitProducerId asks the controller by itself. */
+static bool can_relay(const struct core *zero, const struct peer_message *m)
+{
+    struct frame_request f;
+
+    return bytes_equal(m->head, CONTROLLER_RELAY_HEAD) && controller_is_reachable(zero) &&
+           m->body_count == 1 && frame_read_request(m->body[0], &f) == OK &&
+           f.key == API_INIT_PRODUCER_ID;
+}
+
 void forward_asked(struct core *zero, const struct peer_message *m, struct peer_request *q)
 {
-    if (metadata_decides(zero) && !controller_is_elsewhere(zero)) {
+    if ((metadata_decides(zero) && !controller_is_elsewhere(zero)) || can_relay(zero, m)) {
         serve(zero, m, q);
     } else {
         answer_status(zero, q, CONTROLLER_ELSEWHERE);

@@ -16,6 +16,11 @@ bool controller_is_elsewhere(const struct core *c)
            image_controller_id(c->image) != c->node->broker_id;
 }
 
+bool controller_is_reachable(const struct core *c)
+{
+    return controller_is_elsewhere(c) && peers_is_alive(c, image_controller_id(c->image));
+}
+
 struct bytes controller_frame(struct arena *arena, int16_t api_key, const void *request)
 {
     const struct api_info *api = api_find(api_key);
@@ -84,13 +89,30 @@ static void answered(struct core *on, struct peer_call *c, enum err e, struct by
     }
 }
 
+/* Another node that is alive, starting at a random one so that retries try them all; -1: there is none. */
+static int32_t pick_relay(const struct core *c)
+{
+    int32_t count = image_broker_count(c->image);
+    int32_t first = count == 0 ? 0 : (int32_t)(env_random(c->env) % (uint64_t)count);
+
+    for (int32_t i = 0; i < count; i++) {
+        int32_t node = image_broker_at(c->image, (first + i) % count)->id;
+
+        if (node != c->node->broker_id && peers_is_alive(c, node)) {
+            return node;
+        }
+    }
+    return -1;
+}
+
 static void ask(struct controller_call *call)
 {
     struct core *c = call->core;
-    int32_t controller = image_controller_id(c->image);
-    const struct peer_message question = {.node = controller,
+    bool relays = call->may_relay && controller_is_elsewhere(c) && !controller_is_reachable(c);
+    const struct peer_message question = {.node = relays ? pick_relay(c)
+                                                         : image_controller_id(c->image),
                                           .kind = PEER_CONTROLLER,
-                                          .head = BYTES("v"),
+                                          .head = relays ? CONTROLLER_RELAY_HEAD : BYTES("v"),
                                           .body = &call->frame,
                                           .body_count = 1};
 
@@ -98,7 +120,7 @@ static void ask(struct controller_call *call)
         end(call, BYTES_NULL);
         return;
     }
-    if (controller < 0) { /* none is known */
+    if (question.node < 0) { /* none is known */
         core_timer(c, &call->timer, CONTROLLER_RETRY_US);
         return;
     }

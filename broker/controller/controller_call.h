@@ -25,12 +25,17 @@ enum controller_status {
     CONTROLLER_REFUSED = 2,   /* it could not be served */
 };
 
+/* The head of a question that the receiver is to pass on to the controller. Older builds answer CONTROLLER_ELSEWHERE. */
+#define CONTROLLER_RELAY_HEAD BYTES("r")
+
 /* Part of what waits for the answer. */
 struct controller_call {
     struct bytes frame; /* without its size; there until done() */
     /* Once, never inside controller_call_start(). `answer`: the frame with its size, there during the call only. Null: there
      * is none, and asking again is of no use. */
     void (*done)(struct controller_call *call, struct bytes answer);
+    bool
+        may_relay; /* InitProducerId only: while the controller is unreachable, ask through another node */
     int64_t version; /* for done(): an image of this version has what was changed; 0: not known */
     /* controller_call.c's own from here on. */
     struct core *core;
@@ -46,6 +51,9 @@ bool controller_answer(struct arena *arena, int16_t api_key, struct bytes answer
 
 /* As this core's image has it. False: this node is the controller, or it is in no cluster. */
 bool controller_is_elsewhere(const struct core *c);
+
+/* Another node is the controller, and this core reaches it. */
+bool controller_is_reachable(const struct core *c);
 
 void controller_call_start(struct core *c, struct controller_call *call);
 /* Its done() is not called any more. Also when the node is taken apart. */

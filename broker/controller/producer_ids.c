@@ -61,6 +61,7 @@ static bool ask_controller(struct producer_id_wish *w)
         return false;
     }
     w->call.done = answered;
+    w->call.may_relay = true;
     w->rq->handler_state = w;
     w->rq->sent = given_up;
     controller_call_start(w->rq->core, &w->call);

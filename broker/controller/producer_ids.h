@@ -1,7 +1,7 @@
 /* broker/controller/producer_ids.h: ids for producers, each given once in the life of a cluster.
  *
  * The controller takes blocks of them in the metadata log before any of a block is handed out; a node that is not the
- * controller asks it for each.
+ * controller asks it for each, through another node if its own link to the controller is down.
  */
 #pragma once
 
