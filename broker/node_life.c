@@ -81,7 +81,10 @@ static const struct core_part parts[] = {
      .free = peers_free},
     {.free = reassignment_apply_free},
     {.free = throttle_free},
-    {.open = leadership_open, .retired = leadership_transferred, .free = leadership_free},
+    {.open = leadership_open,
+     .image_changed = leadership_image_changed,
+     .retired = leadership_transferred,
+     .free = leadership_free},
     {.open = partitions_open, .image_changed = partitions_image_changed, .free = partitions_close},
     {.image_changed = takeover_watch_image_changed, .free = takeover_watch_free},
     {.image_changed = machines_image_changed, .stop = machines_stop, .free = machines_close},
@@ -136,6 +139,7 @@ static const struct peer_handler takers[] = {
     {.kind = PEER_REPLICA_STATE, .asked = takeover_watch_asked},
     {.kind = PEER_MARKER, .asked = marker_asked},
     {.kind = PEER_TRANSACTION, .asked = transaction_asked},
+    {.kind = PEER_LEADERSHIP, .take = leadership_requested, .changed = leadership_peer_changed},
     {.kind = PEER_LEADERS, .take = leader_updates_take, .changed = leader_updates_peer_changed},
 };
 

@@ -162,5 +162,6 @@ void raft_recv_append_reply(struct raft *r, const struct raft_message *m)
         raft_progress_replicate(r, p); /* what is under way will be answered alike: late */
         p->paused = true;
     }
+    p->unconfirmed = false;
     note_time(r, p);
 }

@@ -148,6 +148,9 @@ static void peer_heard(struct raft *r, uint64_t replica_id, bool alive)
 {
     struct raft_peer *p = raft_peer_find(r, replica_id);
 
+    if (p) {
+        p->unconfirmed = true;
+    }
     if (r->role == RAFT_LEADER && p && alive) {
         p->heard = true;
     } else if (r->role == RAFT_FOLLOWER && !alive && replica_id == r->leader && replica_id != 0) {

@@ -533,6 +533,8 @@ struct raft_peer_view {
     uint32_t in_flight;            /* messages */
     /* When it answered last, and when it last had the whole log; 0: not while this replica leads. */
     uint64_t heard_at_ms, caught_up_at_ms;
+    /* It has not answered since the last RAFT_IN_PEER about it, so its node may be running with another disk. */
+    bool unconfirmed;
 };
 
 /* Member number `at`, of those that get messages; false: there are not so many. Of use on a leader. */

@@ -52,6 +52,7 @@ struct raft_peer {
     bool caught_up : 1;            /* may become a voter */
     bool granted : 1, refused : 1; /* its vote */
     bool heard : 1;                /* since the last check of the quorum */
+    bool unconfirmed : 1;          /* no answer since the last RAFT_IN_PEER */
     bool probing : 1;              /* one probe is out */
     bool paused : 1;        /* busy, or its entries could not be read: not before the next beat */
     bool asking : 1;        /* FETCH or SNAPSHOT is with the host */

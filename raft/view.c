@@ -52,6 +52,7 @@ bool raft_peer_get(const struct raft *r, uint32_t at, struct raft_peer_view *out
             .durable = p->durable,
             .sent = MIN(p->sent, r->last.index),
             .in_flight = p->sequence - p->answered,
+            .unconfirmed = p->unconfirmed,
             .heard_at_ms = p->heard_at_ms,
             .caught_up_at_ms = p->behind_ms == UINT32_MAX ? 0 : p->heard_at_ms - p->behind_ms,
         };

@@ -162,7 +162,8 @@ struct core {
     /* The loop's own from here on. */
     struct list chores; /* those that want to run now */
     struct timer stop_timer;
-    struct timer leadership_timer, named_leadership_timer; /* partition/leads.c */
+    /* partition/leadership.c */
+    struct timer leadership_timer, named_leadership_timer, fenced_leadership_timer;
     uint64_t crossed_us; /* when a message of another core was last seen */
     int watch_trust;     /* rises when watching the mailboxes pays, falls when it does not */
     int watch_skipped;

@@ -26,7 +26,7 @@ static void fill_partition(const struct page *p, const struct image_topic *topic
                            struct describe_topic_partitions_response_partition *to)
 {
     struct replicas_view replicas = replicas_view(p->states, p->rq->arena, topic, index);
-    struct leader leader = leader_of(topic, index);
+    struct leader leader = leader_view(p->rq->core, p->rq->image, topic, index);
 
     to->partition_index = index;
     to->error_code = leader_error(p->rq, leader.broker);

@@ -47,7 +47,7 @@ static void fill_partitions(struct request *rq, const struct image_topic *topic,
     for (int32_t i = 0; i < out->partitions.len; i++) {
         struct replicas_view replicas = replicas_view(states, rq->arena, topic, i);
         struct metadata_response_partition *to = &out->partitions.at[i];
-        struct leader leader = leader_of(topic, i);
+        struct leader leader = leader_view(rq->core, rq->image, topic, i);
         to->partition_index = i;
         to->leader_id = leader.broker;
         to->leader_epoch = leader.epoch;

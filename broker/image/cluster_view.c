@@ -7,6 +7,7 @@
 #include "broker/image/cluster_view.h"
 
 #include "broker/image/own_endpoints.h"
+#include "broker/peers/peers.h"
 
 int32_t controller_view(const struct request *rq)
 {
@@ -30,11 +31,49 @@ bool broker_view(const struct request *rq, const struct image_broker *b, struct 
     return true;
 }
 
+/* ---- outages ---- */
+
+static bool is_silent(const struct core *c, int32_t broker)
+{
+    return c->peers != NULL && !peers_is_alive(c, broker) && peers_knows(c, broker);
+}
+
+/* One silent node may only be a cut link, and the controller fences it if not. With more there may be no controller left. */
+static bool sees_outage(const struct core *c, const struct image *image)
+{
+    int32_t count = image_broker_count(image), silent = 0;
+
+    for (int32_t i = 0; i < count; i++) {
+        silent += is_silent(c, image_broker_at(image, i)->id);
+    }
+    return silent > 1 || (silent == 1 && count == 2);
+}
+
+struct leader leader_view(const struct core *c, const struct image *image,
+                          const struct image_topic *topic, int32_t partition)
+{
+    const struct image_partition *p = &topic->partitions[partition];
+    struct leader leader = leader_of(topic, partition);
+    int32_t silent = 0;
+
+    if (leader.broker < 0 || !is_silent(c, leader.broker)) {
+        return leader;
+    }
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        silent += is_silent(c, p->replicas[i]);
+    }
+    if (silent * 2 >= p->replica_count && sees_outage(c, image)) {
+        leader.broker = -1;
+    }
+    return leader;
+}
+
 /* ---- replicas ---- */
 
 struct broker_state {
     int32_t broker;
     bool alive, reachable;
+    bool lost; /* silent during an outage, fenced or not */
 };
 
 struct broker_states {
@@ -51,9 +90,12 @@ struct broker_states *broker_states_of(const struct request *rq)
     if (at == NULL || s == NULL) {
         return NULL;
     }
+    bool outage = sees_outage(rq->core, rq->image);
+
     for (int32_t i = 0; i < count; i++) {
         const struct image_broker *b = image_broker_at(rq->image, i);
         at[i] = (struct broker_state){.broker = b->id,
+                                      .lost = outage && is_silent(rq->core, b->id),
                                       .alive = !b->fenced,
                                       .reachable = !b->fenced &&
                                                    image_broker_endpoint(b, rq->listener) != NULL};
@@ -88,7 +130,9 @@ struct replicas_view replicas_view(const struct broker_states *states, struct ar
     bool plain = behind == 0;
 
     for (int32_t i = 0; plain && states != NULL && i < all.len; i++) {
-        plain = state_of(states, all.at[i]).reachable && !image_replica_joins(p, i);
+        struct broker_state s = state_of(states, all.at[i]);
+
+        plain = s.reachable && !s.lost && !image_replica_joins(p, i);
     }
     if (plain) {
         return out;
@@ -99,12 +143,17 @@ struct replicas_view replicas_view(const struct broker_states *states, struct ar
         return (struct replicas_view){.all = all};
     }
     out.in_sync.len = out.offline.len = 0;
+    int32_t leader = leader_of(topic, partition).broker;
+    bool is_led = leader >= 0 && !state_of(states, leader).lost; /* then the leader knows best */
+
     for (int32_t i = 0; i < all.len; i++) {
         struct broker_state s = state_of(states, all.at[i]);
-        if (s.alive && !image_replica_joins(p, i) && (behind >> i & 1) == 0) {
+        bool lost = s.lost && !is_led;
+
+        if (s.alive && !lost && !image_replica_joins(p, i) && (behind >> i & 1) == 0) {
             out.in_sync.at[out.in_sync.len++] = all.at[i];
         }
-        if (!s.reachable) {
+        if (!s.reachable || lost) {
             out.offline.at[out.offline.len++] = all.at[i];
         }
     }

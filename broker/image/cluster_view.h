@@ -41,6 +41,11 @@ struct replicas_view {
 struct replicas_view replicas_view(const struct broker_states *states, struct arena *arena,
                                    const struct image_topic *topic, int32_t partition);
 
+/* leader_of(), but broker -1 if this core reaches neither the leader nor a majority of the replicas and more than one link is
+ * down. Without a controller nothing else would withdraw a dead leader. */
+struct leader leader_view(const struct core *c, const struct image *image,
+                          const struct image_topic *topic, int32_t partition);
+
 /* What a client is told of a partition beside its leader: NONE, or why it cannot reach it. */
 enum kafka_error leader_error(const struct request *rq, int32_t leader);
 

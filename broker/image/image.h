@@ -26,6 +26,7 @@ struct topic_settings {
     bool unclean_election; /* unclean.leader.election.enable */
     int64_t timestamp_before_max_ms, timestamp_after_max_ms;
     bool relaxed; /* weir.durability=relaxed */
+    int64_t flush_messages;
 };
 
 struct image_config {

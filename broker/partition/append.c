@@ -77,10 +77,8 @@ static void unlink_append(struct append *a)
 /* It is in the log: answer now, or when it is as safe as the producer wants it. */
 static void appended(struct append *a, struct partition *p)
 {
-    int64_t safe = a->acks == -1 ? replica_promised(&p->replica) : replica_written(&p->replica);
-
     a->log_start_offset = plog_start(p->log);
-    if (a->acks == 0 || a->last_offset < safe) {
+    if (a->acks == 0 || a->last_offset < replica_acknowledged(&p->replica, a->acks)) {
         append_finish(a, KAFKA_NONE);
     } else if (a->acks == -1) {
         a->appended_us = p->core->now_us;
@@ -120,7 +118,7 @@ static void keep_time_rising(struct append *a, struct partition *p)
  * not be taken for the beginning: the first would come too late. */
 static bool comes_too_early(const struct append *a, struct partition *p)
 {
-    return p->replica.group != NULL && a->header.base_sequence > 0 &&
+    return replica_is_replicated(&p->replica) && a->header.base_sequence > 0 &&
            p->core->now_us - p->serves_since_us < TAKEOVER_US &&
            !producers_know_sequence(plog_producers(p->log), a->header.producer_id);
 }
@@ -155,7 +153,7 @@ static void confirmed(struct replica_confirmation *c, bool leads)
  * it asks the others first. */
 static void refuse(struct append *a, struct partition *p, enum kafka_error error)
 {
-    if (p->replica.group == NULL || a->confirmed) {
+    if (!replica_is_replicated(&p->replica) || a->confirmed) {
         a->log_start_offset = plog_start(p->log);
         append_finish(a, error);
         return;
@@ -385,8 +383,8 @@ static void advance(struct list *waiting, int64_t end, enum err e)
 
 void appends_advance(struct partition *p, enum err e)
 {
-    advance(&p->write_waiting, replica_written(&p->replica), e);
-    advance(&p->acks_waiting, replica_promised(&p->replica), e);
+    advance(&p->write_waiting, replica_acknowledged(&p->replica, 1), e);
+    advance(&p->acks_waiting, replica_acknowledged(&p->replica, -1), e);
     retry_parked(p);
 }
 
@@ -397,6 +395,11 @@ void appends_follow_lead(struct partition *p)
         append_finish_all(&p->write_waiting, KAFKA_NOT_LEADER_OR_FOLLOWER);
     }
     retry_parked(p);
+}
+
+void appends_refuse_unreplicated(struct partition *p)
+{
+    append_finish_all(&p->acks_waiting, KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND);
 }
 
 void appends_refuse(struct partition *p, enum kafka_error error)

@@ -77,5 +77,7 @@ void append_cancel(struct append *a);
 void appends_advance(struct partition *p, enum err e);
 /* This replica serves from now on, or does not any more. */
 void appends_follow_lead(struct partition *p);
+/* Fewer than min.insync.replicas are in sync: fails the acks=all appends that are in the log and still wait. */
+void appends_refuse_unreplicated(struct partition *p);
 /* The partition is deleted. */
 void appends_refuse(struct partition *p, enum kafka_error error);

@@ -7,7 +7,11 @@
 
 #include "broker/config/config.h"
 #include "broker/image/leaders.h"
+#include "broker/partition/append.h"
 #include "broker/partition/leader_updates.h"
+#include "broker/peers/peers.h"
+
+enum { FAILOVER_US = 5 * 1000 * 1000 }; /* a leader elected this soon after a node was lost */
 
 static void find(const struct partition *p, struct replica_sync *out)
 {
@@ -16,15 +20,29 @@ static void find(const struct partition *p, struct replica_sync *out)
     replica_sync(&p->replica, (uint64_t)MAX(lag_ms, 0), out);
 }
 
+int in_sync_minimum(const struct image_topic *topic, int32_t partition)
+{
+    const struct image_partition *p = &topic->partitions[partition];
+    int before = 0, after = 0; /* a reassignment */
+
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        bool joins = image_replica_joins(p, i), leaves = image_replica_leaves(p, i);
+
+        before += !joins || leaves;
+        after += joins || !leaves;
+    }
+    return MIN(topic->settings.min_insync_replicas, MIN(before, after));
+}
+
 bool in_sync_enough(const struct partition *p)
 {
     struct replica_sync s;
 
-    if (p->settings.min_insync_replicas <= 1 || p->replica.group == NULL) {
+    if (p->replica.acks.copies <= 1 || !replica_is_replicated(&p->replica)) {
         return true;
     }
     find(p, &s);
-    return s.in_sync >= MIN(p->settings.min_insync_replicas, s.voters);
+    return s.in_sync >= p->replica.acks.copies;
 }
 
 static uint32_t bits_of(const struct image_partition *p, const struct replica_sync *s)
@@ -39,14 +57,29 @@ static uint32_t bits_of(const struct image_partition *p, const struct replica_sy
     return bits;
 }
 
+/* A node that was lost may be back already, with an empty disk, and the last leader could not report that. */
+static bool follows_failover(const struct core *c)
+{
+    uint64_t lost_us = peers_lost_us(c);
+
+    return lost_us != 0 && c->now_us - lost_us < FAILOVER_US;
+}
+
 void in_sync_begin(struct partition *p, const struct image_topic *topic)
 {
+    ASSERT(p->replica.role.serving);
     p->behind = replicas_behind(topic, p->key.partition);
     if (topic == NULL || p->key.partition >= topic->partition_count) {
         return;
     }
     const struct image_partition *now = &topic->partitions[p->key.partition];
-    for (int32_t i = 0; i < MIN(now->replica_count, REPLICA_COUNT_MAX); i++) {
+    if (follows_failover(p->core)) {
+        struct replica_sync s;
+
+        find(p, &s);
+        p->behind = bits_of(now, &s);
+    }
+    for (int32_t i = 0; i < MIN(now->replica_count, PARTITION_REPLICA_COUNT_MAX); i++) {
         if (image_replica_id(now, i) == p->replica.id) {
             p->behind &= ~(1U << i);
         }
@@ -54,20 +87,48 @@ void in_sync_begin(struct partition *p, const struct image_topic *topic)
     replicas_behind_heard(topic, p->key.partition, p->replica.role.epoch, p->behind);
 }
 
-bool in_sync_look(struct partition *p)
+static void publish(struct partition *p, const struct image_topic *topic,
+                    const struct replica_sync *s)
 {
-    const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
-    struct replica_sync s;
+    uint32_t behind = bits_of(&topic->partitions[p->key.partition], s);
 
-    if (p->replica.group == NULL || !p->replica.role.serving || topic == NULL) {
-        return false;
-    }
-    find(p, &s);
-    uint32_t behind = bits_of(&topic->partitions[p->key.partition], &s);
     if (behind != p->behind) {
         p->behind = behind;
         replicas_behind_heard(topic, p->key.partition, p->replica.role.epoch, behind);
         leader_updates_tell(p);
+    }
+}
+
+static bool leads_others(const struct partition *p)
+{
+    return replica_is_replicated(&p->replica) && p->replica.role.serving;
+}
+
+void in_sync_publish(struct partition *p, const struct image_topic *topic)
+{
+    struct replica_sync s;
+
+    if (leads_others(p)) {
+        find(p, &s);
+        publish(p, topic, &s);
+    }
+}
+
+bool in_sync_look(struct partition *p)
+{
+    struct replica_sync s;
+
+    if (!leads_others(p) || p->deleted) {
+        return false;
+    }
+    const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
+    if (topic == NULL || p->key.partition >= topic->partition_count) {
+        return false;
+    }
+    find(p, &s);
+    publish(p, topic, &s);
+    if (s.in_sync < p->replica.acks.copies && p->replica.acks.copies > 1) {
+        appends_refuse_unreplicated(p);
     }
     return !s.rests;
 }

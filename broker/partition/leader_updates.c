@@ -1,7 +1,9 @@
 /* broker/partition/leader_updates.c: which node leads a partition, told from node to node.
  *
  * FORMAT   Rows of topic id (16 bytes), partition, node, epoch, replicas that are behind (4 bytes each, big-endian), up to
- *          ROWS_MAX in a message.
+ *          ROWS_MAX in a message. Node -1 means that the sender does not lead the partition.
+ * MISSING  That is sent only after MISSING_US without a leader. During an ordinary election or transfer clients are better off
+ *          with the old leader, which holds their requests and then names its successor.
  * BATCHES  What changed in a turn is one message to each node, so that a node which takes over a thousand partitions does
  *          not send a thousand.
  * EARLY    The leader of a new topic may be faster than the metadata: up to EARLY_ROWS_MAX rows wait for it, the oldest go
@@ -12,6 +14,7 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/image/leaders.h"
+#include "broker/partition/in_sync.h"
 #include "protocol/wire.h"
 
 enum {
@@ -19,11 +22,14 @@ enum {
     ROWS_MAX = 1800,
     EARLY_ROWS_MAX = 10000,
     TOLD_ROWS_MAX = 1 << 20,
-    AGAIN_US = 50 * 1000
+    AGAIN_US = 50 * 1000,
+    MISSING_US = 1000 * 1000,
+    MISSING_LOOK_US = MISSING_US / 4,
 };
 
 struct leader_updates {
-    struct timer again;
+    struct core *core;
+    struct timer again, missing;
     struct buf changed; /* rows to be told to all */
     struct buf early;   /* core 0: rows of topics that are not known yet */
 };
@@ -40,6 +46,7 @@ static struct leader_updates *news_of(struct core *c)
     if (c->leader_updates == NULL) {
         c->leader_updates = mem_zalloc(1, sizeof(*c->leader_updates));
         if (c->leader_updates != NULL) {
+            c->leader_updates->core = c;
             buf_init(&c->leader_updates->changed, (size_t)TOLD_ROWS_MAX * ROW_BYTES);
             buf_init(&c->leader_updates->early, (size_t)EARLY_ROWS_MAX * ROW_BYTES);
         }
@@ -90,6 +97,43 @@ void leader_updates_tell(const struct partition *p)
     }
 }
 
+static void tell_missing(struct timer *t)
+{
+    struct leader_updates *n = CONTAINER_OF(t, struct leader_updates, missing);
+    struct core *c = n->core;
+    bool waiting = false;
+
+    map_for_each(&c->partitions, link)
+    {
+        struct partition *p = CONTAINER_OF(link, struct partition, link);
+
+        if (p->leader_state == LEADER_MISSING && p->replica.role.leader < 0 &&
+            c->now_us - p->leader_missing_us >= MISSING_US && add_partition(&n->changed, p) == OK) {
+            p->leader_state = LEADER_MISSING_TOLD;
+        }
+        waiting = waiting || p->leader_state == LEADER_MISSING;
+    }
+    if (waiting) {
+        core_timer(c, t, MISSING_LOOK_US);
+    }
+}
+
+void leader_updates_role_changed(struct partition *p)
+{
+    struct leader_updates *n;
+
+    if (p->replica.role.leader >= 0) {
+        p->leader_state = LEADER_KNOWN;
+    } else if (p->leader_state == LEADER_KNOWN && (n = news_of(p->core)) != NULL) {
+        p->leader_state = LEADER_MISSING;
+        p->leader_missing_us = p->core->now_us;
+        if (!timer_pending(&n->missing)) {
+            n->missing.fire = tell_missing;
+            core_timer(p->core, &n->missing, MISSING_US);
+        }
+    }
+}
+
 /* False: the lane is full, try again soon. A node that is away hears all when it is back. */
 static bool send_rows(struct core *c, int32_t node, struct bytes rows)
 {
@@ -136,19 +180,20 @@ bool leader_updates_send(struct core *c)
     return false;
 }
 
-void leader_updates_peer_changed(struct core *on, int32_t node, bool alive)
+static void tell_all_to(struct core *on, int32_t node)
 {
     struct buf rows;
 
-    if (!alive || node == on->node->broker_id) {
+    if (node == on->node->broker_id) {
         return;
     }
     buf_init(&rows, (size_t)TOLD_ROWS_MAX * ROW_BYTES);
     map_for_each(&on->partitions, link)
     {
         const struct partition *p = CONTAINER_OF(link, struct partition, link);
+        bool tells = p->replica.role.serving || p->leader_state == LEADER_MISSING_TOLD;
 
-        if (p->replica.role.serving && add_partition(&rows, p) != OK) {
+        if (tells && add_partition(&rows, p) != OK) {
             break;
         }
     }
@@ -156,6 +201,19 @@ void leader_updates_peer_changed(struct core *on, int32_t node, bool alive)
         (void)buf_add(&on->leader_updates->changed, buf_view(&rows));
     }
     buf_deinit(&rows);
+}
+
+void leader_updates_peer_changed(struct core *on, int32_t node, bool alive)
+{
+    if (alive) {
+        tell_all_to(on, node);
+        return;
+    }
+    /* Not at the next periodic check: by then the node may be back with an empty disk. */
+    map_for_each(&on->partitions, link)
+    {
+        (void)in_sync_look(CONTAINER_OF(link, struct partition, link));
+    }
 }
 
 /* ---- hearing ---- */
@@ -173,6 +231,16 @@ static bool hear(const struct image *image, const struct row *r)
     return true;
 }
 
+/* For any epoch: a restarted replica may not know its last one, and if it leads again, that row follows this one. */
+static void hear_missing(const struct image *image, const struct row *r, int32_t node)
+{
+    const struct image_topic *topic = image_topic_by_id(image, r->topic);
+
+    if (topic != NULL && r->partition >= 0 && r->partition < topic->partition_count) {
+        leader_stepped_down(topic, r->partition, (struct leader){node, INT32_MAX});
+    }
+}
+
 void leader_updates_take(struct core *on, const struct peer_message *m)
 {
     struct wire_reader r = wire_reader_of(m->head);
@@ -181,6 +249,9 @@ void leader_updates_take(struct core *on, const struct peer_message *m)
         struct row row = take_row(&r);
         struct leader_updates *n;
 
+        if (row.leader.broker == -1) {
+            hear_missing(on->image, &row, m->node);
+        }
         if (row.leader.broker != m->node || hear(on->image, &row) || (n = news_of(on)) == NULL) {
             continue;
         }
@@ -199,7 +270,7 @@ static void tell_new_brokers(struct core *c, const struct image *old)
         int32_t id = image_broker_at(c->image, i)->id;
 
         if (image_broker_find(old, id) == NULL && peers_is_alive(c, id)) {
-            leader_updates_peer_changed(c, id, true);
+            tell_all_to(c, id);
         }
     }
 }
@@ -233,6 +304,7 @@ void leader_updates_free(struct core *c)
 {
     if (c->leader_updates != NULL) {
         timer_wheel_cancel(&c->timers, &c->leader_updates->again);
+        timer_wheel_cancel(&c->timers, &c->leader_updates->missing);
         buf_deinit(&c->leader_updates->changed);
         buf_deinit(&c->leader_updates->early);
         mem_free(c->leader_updates);

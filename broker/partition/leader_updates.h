@@ -14,6 +14,8 @@
 
 /* This core's replica serves now. Without memory other nodes hear it later, or from a client's second try. */
 void leader_updates_tell(const struct partition *p);
+/* After every change of role. If the replica stays without a leader, other nodes are told that this node does not lead. */
+void leader_updates_role_changed(struct partition *p);
 
 /* ---- for the tables in broker/node_life.c ---- */
 

@@ -3,15 +3,27 @@
  * IN SYNC  The preferred replica gets the lead only when it has kept up: else clients would wait for it.
  * NAMED    The metadata may name a leader while it still catches up, or while no replica serves. So every replica keeps the
  *          name for LEADS_NAMED_MS, and the one that serves tries again until the named one leads.
+ * FENCED   A broker that has lost only its link to the controller never learns that it is fenced. Its followers do, and ask it
+ *          for the leadership. A request carries the sender's metadata version, and one from older metadata is ignored:
+ *          otherwise two nodes could take a partition from each other in turn.
+ * BYTES    PEER_LEADERSHIP: i64 metadata version, u64 replica id of the sender.
  * OWNER    The core of the partitions.
  */
 #include "broker/partition/leadership.h"
 
 #include "broker/config/config.h"
+#include "broker/controller/registration.h"
 #include "broker/core/node.h"
-#include "broker/peers/peers.h"
+#include "protocol/wire.h"
 
-enum { LAG_MS = 1000, TRY_MS = 100 };
+enum { LAG_MS = 1000, TRY_MS = 100, FENCED_LOOK_US = 1000 * 1000, REQUEST_BYTES = 16 };
+
+static bool is_fenced(const struct image *image, int32_t node)
+{
+    const struct image_broker *b = image_broker_find(image, node);
+
+    return b != NULL && b->fenced;
+}
 
 /* ---- the end of the node ---- */
 
@@ -54,8 +66,9 @@ static void prefer(struct partition *p)
 {
     const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
 
-    if (p->replica.group != NULL && p->replica.role.serving && !p->reassigning && topic != NULL &&
-        p->key.partition < topic->partition_count) {
+    if (replica_is_replicated(&p->replica) && p->replica.role.serving && !p->reassigning &&
+        topic != NULL && p->key.partition < topic->partition_count &&
+        !is_fenced(p->core->followed, topic->partitions[p->key.partition].replicas[0])) {
         give_to(p, image_replica_id(&topic->partitions[p->key.partition], 0));
     }
 }
@@ -116,7 +129,7 @@ void leadership_follow(struct partition *p, const struct image_partition *now)
     bool is_news = p->image_leader_epoch != now->leader_epoch;
 
     p->image_leader_epoch = now->leader_epoch;
-    if (!is_news || p->replica.group == NULL) {
+    if (!is_news || !replica_is_replicated(&p->replica)) {
         return;
     }
     p->lead_tries = LEADS_NAMED_MS / TRY_MS;
@@ -124,6 +137,96 @@ void leadership_follow(struct partition *p, const struct image_partition *now)
     if (p->lead_tries > 0 && !timer_pending(&c->named_leadership_timer)) {
         c->named_leadership_timer.fire = try_all_named;
         core_timer(c, &c->named_leadership_timer, (uint64_t)TRY_MS * US_PER_MS);
+    }
+}
+
+/* ---- leaders that are fenced ---- */
+
+static bool is_fenced_but_alive(const struct core *c, int32_t node)
+{
+    return node != c->node->broker_id && is_fenced(c->image, node) && peers_is_alive(c, node);
+}
+
+static void ask_for_leadership(const struct partition *p)
+{
+    uint8_t head[REQUEST_BYTES];
+    struct wire_writer w = wire_writer_of(head, sizeof(head));
+
+    wire_put_u64(&w, (uint64_t)image_version(p->core->image));
+    wire_put_u64(&w, p->replica.id);
+    /* A lost request is repeated in the next round. */
+    (void)peers_send(p->core, PEER_CONTROL,
+                     &(struct peer_message){.node = p->replica.role.leader,
+                                            .kind = PEER_LEADERSHIP,
+                                            .group = p->key.topic_id,
+                                            .partition = p->key.partition,
+                                            .head = {head, sizeof(head)}});
+}
+
+static void relieve_fenced(struct timer *t);
+
+/* The timer runs only while some broker is fenced and alive. */
+static void watch_fenced(struct core *c, uint64_t delay_us)
+{
+    struct timer *t = &c->fenced_leadership_timer;
+
+    for (int32_t i = 0; !timer_pending(t) && i < image_broker_count(c->image); i++) {
+        if (is_fenced_but_alive(c, image_broker_at(c->image, i)->id)) {
+            t->fire = relieve_fenced;
+            core_timer(c, t, delay_us);
+        }
+    }
+}
+
+static void relieve_fenced(struct timer *t)
+{
+    struct core *c = CONTAINER_OF(t, struct core, fenced_leadership_timer);
+
+    if (registration_stands(c) && image_allows(c->image, FEATURE_LEVEL_1)) {
+        map_for_each(&c->partitions, link)
+        {
+            const struct partition *p = CONTAINER_OF(link, struct partition, link);
+
+            if (is_fenced_but_alive(c, p->replica.role.leader)) {
+                ask_for_leadership(p);
+            }
+        }
+    }
+    watch_fenced(c, FENCED_LOOK_US);
+}
+
+void leadership_image_changed(struct core *c, const struct image *old)
+{
+    uint64_t delay_us = FENCED_LOOK_US; /* a broker that is starting is unfenced by then */
+
+    if (c->peers == NULL || old == NULL) {
+        return;
+    }
+    for (int32_t i = 0; i < image_broker_count(old); i++) {
+        const struct image_broker *before = image_broker_at(old, i);
+
+        delay_us = !before->fenced && is_fenced_but_alive(c, before->id) ? 0 : delay_us;
+    }
+    watch_fenced(c, delay_us);
+}
+
+void leadership_peer_changed(struct core *on, int32_t node, bool alive)
+{
+    if (alive && on->image != NULL && is_fenced(on->image, node)) {
+        watch_fenced(on, FENCED_LOOK_US);
+    }
+}
+
+void leadership_requested(struct core *on, const struct peer_message *m)
+{
+    struct partition *p = partition_find(on, &m->group, m->partition);
+    struct wire_reader r = wire_reader_of(m->head);
+    int64_t version = (int64_t)wire_u64(&r);
+    uint64_t id = wire_u64(&r);
+
+    if (p != NULL && p->replica.role.serving && r.err == OK && id != 0 &&
+        replica_node(id) == m->node && version >= image_version(on->image)) {
+        give_to(p, id);
     }
 }
 
@@ -142,4 +245,5 @@ void leadership_free(struct core *c)
 {
     timer_wheel_cancel(&c->timers, &c->leadership_timer);
     timer_wheel_cancel(&c->timers, &c->named_leadership_timer);
+    timer_wheel_cancel(&c->timers, &c->fenced_leadership_timer);
 }

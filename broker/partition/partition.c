@@ -185,11 +185,14 @@ static void log_moved(void *context, enum err e)
         /* What was not durable is gone. */
         p->mark_count = 0;
         p->appended_bytes = p->visible_bytes;
-        log_warn("appends failed, their producers are told",
+        log_warn("write failed; waiting producers get a storage error",
                  "topic=%.*s partition=%d error=%s waiting=%zu", BYTES_ARG(p->topic),
                  p->key.partition, err_name(e), p->acks_waiting.len + p->write_waiting.len);
     }
     appends_advance(p, e);
+    if (p->behind != 0) { /* show a replica that has caught up at once */
+        (void)in_sync_look(p);
+    }
     trims_advance(p, e);
     markers_advance(p, e);
     fetches_wake(p);
@@ -239,10 +242,11 @@ static int32_t epoch_of(const struct core *c, const struct image_topic *topic, i
     return topic->partitions[partition].leader_epoch + c->node->unclean_ends;
 }
 
-static void tell_leader(const struct partition *p, const struct image_topic *topic)
+static void tell_leader(struct partition *p, const struct image_topic *topic)
 {
     const struct replica_role *role = &p->replica.role;
 
+    leader_updates_role_changed(p);
     if (role->leader >= 0) {
         leader_heard(topic, p->key.partition, (struct leader){role->leader, role->epoch});
     } else {
@@ -254,7 +258,7 @@ static void tell_leader(const struct partition *p, const struct image_topic *top
 /* A replica without others leads from its first moment on, and no change of roles will tell. */
 static void tell_of_one(const struct partition *p)
 {
-    if (p->replica.group == NULL && p->core->peers != NULL) {
+    if (!replica_is_replicated(&p->replica) && p->core->peers != NULL) {
         leader_updates_tell(p);
     }
 }
@@ -324,6 +328,14 @@ static void name_replicas(const struct core *c, const struct image_partition *p,
     }
 }
 
+/* Coordinator topics are always synced, whatever weir.durability says. */
+static struct replica_acks acks_of(const struct partition *p, const struct image_topic *topic)
+{
+    return (struct replica_acks){.relaxed = topic->settings.relaxed && p->machine == NULL,
+                                 .copies = in_sync_minimum(topic, p->key.partition),
+                                 .flush_messages = topic->settings.flush_messages};
+}
+
 static enum err add(struct core *c, const struct image_topic *topic, int32_t partition, bool is_new)
 {
     struct partition *p = mem_zalloc(1, sizeof(*p));
@@ -348,7 +360,6 @@ static enum err add(struct core *c, const struct image_topic *topic, int32_t par
                                     .settings = log_settings(&p->settings),
                                     .role = kind == NULL ? PLOG_RECORDS : kind->role,
                                     .epoch = epoch_of(c, topic, partition),
-                                    .relaxed = p->settings.relaxed,
                                     .is_new = is_new,
                                     .moved = log_moved,
                                     .role_changed = role_changed,
@@ -366,6 +377,7 @@ static enum err add(struct core *c, const struct image_topic *topic, int32_t par
         partition_free(p);
         return e;
     }
+    p->replica.acks = acks_of(p, topic);
     p->append_time_ms = plog_max_timestamp(p->log);
     map_add(&c->partitions, hash_of(&p->key.topic_id, partition), &p->link);
     maintenance_follow(c, p);
@@ -386,16 +398,20 @@ static void change(struct partition *p, const struct image_topic *topic)
     struct plog_settings settings = log_settings(&topic->settings);
 
     p->settings = topic->settings;
-    p->replica.relaxed = topic->settings.relaxed;
+    p->replica.acks = acks_of(p, topic);
     plog_settings_set(p->log, &settings);
     maintenance_follow(p->core, p);
     throttle_follow(p, topic);
     reassignment_apply_follow(p, &topic->partitions[p->key.partition]);
-    if (p->replica.group == NULL && p->replica.role.epoch < epoch) {
+    if (!replica_is_replicated(&p->replica) && p->replica.role.epoch < epoch) {
         p->replica.role.epoch = epoch;
         tell_leader(p, topic);
         tell_of_one(p);
         fetches_wake(p);
+    }
+    if (p->behind !=
+        0) { /* its bits are positions in the list of replicas, which may have changed */
+        in_sync_publish(p, topic);
     }
 }
 
@@ -453,7 +469,7 @@ static enum err open_new(struct following *f, const struct image_topic *topic, i
     enum err e = f->may_open ? add(f->core, topic, partition, f->is_new) : ERR_AGAIN;
 
     if (e != OK && f->may_open) {
-        log_error("partition not opened", "topic=%.*s partition=%d error=%s: %s",
+        log_error("cannot open partition, retrying", "topic=%.*s partition=%d error=%s: %s",
                   BYTES_ARG(topic->name), partition, err_name(e), err_crumb());
     }
     return e;

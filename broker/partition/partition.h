@@ -31,6 +31,9 @@ struct partition {
     struct topic_settings settings;
     uint32_t behind; /* a leader's: what it told of the others; broker/image/leaders.h */
     uint64_t opened_us;
+    /* broker/partition/leader_updates.h: since when this replica knows no leader, and whether other nodes were told. */
+    enum { LEADER_KNOWN, LEADER_MISSING, LEADER_MISSING_TOLD } leader_state;
+    uint64_t leader_missing_us;
     uint64_t serves_since_us;  /* among replicas: when this one took over */
     int64_t append_time_ms;    /* of the newest batch that the broker stamped */
     struct list acks_waiting;  /* struct append: in the log, for the promised end to pass them */

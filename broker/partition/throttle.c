@@ -1,9 +1,9 @@
-/* broker/partition/throttle.c: a desk on core 0 where the cores ask before they read for a new replica.
+/* broker/partition/throttle.c: token buckets on core 0 that all cores ask before they read for a new replica.
  *
- * HOW      What was sent is paid for with the next question: the rate's time must have passed then. So no piece is split, and one
- *          that turns out small costs little.
- * SETTINGS Are looked at each time: a change is felt at once.
- * OWNER    Core 0; a question belongs to the desk until it is let go.
+ * HOW      A read is charged when it is granted, and corrected when its real size is known. No read is granted while a bucket
+ *          is in debt, so the rate holds for any number of partitions, with a burst of one read.
+ * SETTINGS Rates are looked up at every refill, so a change takes effect at once.
+ * OWNER    Core 0; a request belongs to the throttle until it is released.
  */
 #include "broker/partition/throttle.h"
 
@@ -11,25 +11,40 @@
 #include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "broker/image/config_view.h"
+#include "broker/image/leaders.h"
 #include "broker/replica/replica_id.h"
 
 #include <stdio.h>
 
-enum { LOOK_US = 10 * 1000, FOLLOWERS_MAX = 128, ID_BYTES = 16 };
+enum {
+    LOOK_US = 10 * 1000,
+    RECOUNT_US = 1000 * 1000,
+    GRANT_BYTES_MIN = 16 << 10,
+    FOLLOWERS_MAX = 128,
+    ID_BYTES = 16,
+};
 
-/* Bytes that may be sent, below 0 what is still to be waited for. It saves up no more than the time between two looks brings. */
-struct purse {
+/* Saves up at most LOOK_US worth of its rate. */
+struct bucket {
+    int64_t rate; /* bytes per second; INT64_MAX: unlimited */
+    double left;  /* bytes; negative: debt */
+    uint64_t refilled_us;
+};
+
+struct follower {
     int32_t node;
-    int64_t left;
-    uint64_t at_us;
+    struct bucket bucket;
+    int leader_count; /* brokers that copy to this node and share its rate */
+    uint64_t counted_us;
 };
 
 struct throttle_state {
     struct core *zero;
     struct list waiting; /* struct replica_throttle, in order */
     struct timer timer;
-    struct purse filling, leading, following[FOLLOWERS_MAX];
-    int following_count;
+    struct bucket filling, leading;
+    struct follower followers[FOLLOWERS_MAX];
+    int follower_count;
 };
 
 /* ---- settings ---- */
@@ -89,57 +104,140 @@ static bool is_named_by_throttle(const struct replica_throttle *r)
     return r->by_leader || r->by_follower;
 }
 
-/* ---- the desk ---- */
+/* ---- buckets ---- */
 
-/* False: its time has not come. */
-static bool may_pay(struct purse *p, int64_t rate, uint64_t now_us)
+static void refill(struct bucket *b, int64_t rate, uint64_t now_us)
 {
-    if (rate == INT64_MAX) {
-        *p = (struct purse){.node = p->node, .at_us = now_us};
-        return true;
-    }
-    uint64_t passed_us = MIN(now_us - p->at_us, (uint64_t)US_PER_S);
     double per_us = (double)rate / US_PER_S;
 
-    p->left = (int64_t)MIN((double)p->left + per_us * (double)passed_us, per_us * LOOK_US);
-    p->at_us = now_us;
-    return p->left >= 0 && rate > 0;
+    b->left = rate == INT64_MAX
+                  ? 0
+                  : MIN(b->left + per_us * (double)(now_us - b->refilled_us), per_us * LOOK_US);
+    b->rate = rate;
+    b->refilled_us = now_us;
 }
 
-static struct purse *follower(struct throttle_state *d, int32_t node)
+static bool is_open(const struct bucket *b)
 {
-    for (int i = 0; i < d->following_count; i++) {
-        if (d->following[i].node == node) {
-            return &d->following[i];
+    return b->rate == INT64_MAX || (b->rate > 0 && b->left >= 0);
+}
+
+static bool joins(const struct image_partition *p, int32_t node)
+{
+    for (int32_t i = 0; p->memberships != NULL && i < p->replica_count; i++) {
+        if (p->replicas[i] == node && image_replica_joins(p, i)) {
+            return true;
         }
     }
-    if (d->following_count == FOLLOWERS_MAX) { /* nodes that were replaced: they begin anew */
-        d->following_count = 0;
-    }
-    d->following[d->following_count] = (struct purse){.node = node, .at_us = d->zero->now_us};
-    return &d->following[d->following_count++];
+    return false;
 }
 
-static bool may_go(struct throttle_state *d, const struct replica_throttle *r)
+/* The brokers that lead a partition which is being copied to `node`, this one included. */
+static int count_leaders(const struct core *zero, int32_t node)
 {
-    struct core *zero = d->zero;
+    int32_t seen[FOLLOWERS_MAX] = {zero->node->broker_id};
+    int count = 1;
 
-    if (!is_named_by_throttle(r)) {
-        return may_pay(&d->filling, fill_rate(zero), zero->now_us);
+    for (int32_t t = 0; t < image_topic_count(zero->image); t++) {
+        const struct image_topic *topic = image_topic_at(zero->image, t);
+
+        for (int32_t i = 0; i < topic->partition_count && count < FOLLOWERS_MAX; i++) {
+            int32_t leader = joins(&topic->partitions[i], node) ? leader_of(topic, i).broker : -1;
+            int at = 0;
+
+            while (at < count && seen[at] != leader) {
+                at++;
+            }
+            if (at == count && leader >= 0 && leader != node) {
+                seen[count++] = leader;
+            }
+        }
     }
-    bool leading = !r->by_leader || may_pay(&d->leading,
-                                            rate_of(zero, zero->node->broker_id,
-                                                    CONFIG_LEADER_REPLICATION_THROTTLED_RATE),
-                                            zero->now_us);
-    bool following =
-        !r->by_follower ||
-        may_pay(follower(d, r->node),
-                rate_of(zero, r->node, CONFIG_FOLLOWER_REPLICATION_THROTTLED_RATE), zero->now_us);
-
-    return leading && following;
+    return count;
 }
 
-static void goes(struct core *on, struct message *m)
+static struct follower *find_follower(struct throttle_state *s, int32_t node)
+{
+    for (int i = 0; i < s->follower_count; i++) {
+        if (s->followers[i].node == node) {
+            return &s->followers[i];
+        }
+    }
+    if (s->follower_count == FOLLOWERS_MAX) { /* mostly nodes that were replaced */
+        s->follower_count = 0;
+    }
+    s->followers[s->follower_count] = (struct follower){.node = node};
+    return &s->followers[s->follower_count++];
+}
+
+/* This broker's share of the follower's rate, refilled. */
+static struct bucket *follower_bucket(struct throttle_state *s, int32_t node)
+{
+    struct follower *f = find_follower(s, node);
+    uint64_t now_us = s->zero->now_us;
+
+    if (f->leader_count > 0 && f->bucket.refilled_us == now_us) {
+        return &f->bucket;
+    }
+    if (f->leader_count == 0 || now_us - f->counted_us >= RECOUNT_US) {
+        f->leader_count = count_leaders(s->zero, node);
+        f->counted_us = now_us;
+    }
+    int64_t rate = rate_of(s->zero, node, CONFIG_FOLLOWER_REPLICATION_THROTTLED_RATE);
+
+    refill(&f->bucket, rate == INT64_MAX || rate <= 0 ? rate : MAX(rate / f->leader_count, 1),
+           now_us);
+    return &f->bucket;
+}
+
+/* The buckets that a read is charged to; returns how many. */
+static int buckets_of(struct throttle_state *s, const struct replica_throttle *r,
+                      struct bucket *out[2])
+{
+    int count = 0;
+
+    if (r->by_leader) {
+        out[count++] = &s->leading;
+    }
+    if (r->by_follower) {
+        out[count++] = follower_bucket(s, r->node);
+    }
+    if (!is_named_by_throttle(r)) {
+        out[count++] = &s->filling;
+    }
+    return count;
+}
+
+static void charge(struct throttle_state *s, const struct replica_throttle *r)
+{
+    struct bucket *buckets[2];
+
+    for (int i = buckets_of(s, r, buckets) - 1; i >= 0; i--) {
+        buckets[i]->left -= (double)r->bytes;
+    }
+}
+
+/* Grants at most one second's worth, so that low rates give an even flow. False: it has to wait. */
+static bool grant(struct throttle_state *s, struct replica_throttle *r)
+{
+    struct bucket *buckets[2];
+    int64_t bytes = r->bytes;
+
+    ASSERT(!r->is_settlement && r->bytes > 0);
+    for (int i = buckets_of(s, r, buckets) - 1; i >= 0; i--) {
+        if (!is_open(buckets[i])) {
+            return false;
+        }
+        bytes = MIN(bytes, MAX(buckets[i]->rate, GRANT_BYTES_MIN));
+    }
+    r->bytes = bytes;
+    charge(s, r);
+    return true;
+}
+
+/* ---- requests ---- */
+
+static void released(struct core *on, struct message *m)
 {
     struct replica_throttle *r = CONTAINER_OF(m, struct replica_throttle, message);
 
@@ -147,24 +245,35 @@ static void goes(struct core *on, struct message *m)
     r->go(r);
 }
 
+static void release(struct core *zero, struct replica_throttle *r)
+{
+    r->message.run = released;
+    mailbox_send(zero, r->core, &r->message);
+}
+
 static void look(struct timer *t)
 {
-    struct throttle_state *d = CONTAINER_OF(t, struct throttle_state, timer);
+    struct throttle_state *s = CONTAINER_OF(t, struct throttle_state, timer);
+    struct core *zero = s->zero;
 
-    list_for_each (&d->waiting, link) {
+    refill(&s->filling, fill_rate(zero), zero->now_us);
+    refill(&s->leading,
+           rate_of(zero, zero->node->broker_id, CONFIG_LEADER_REPLICATION_THROTTLED_RATE),
+           zero->now_us);
+    list_for_each (&s->waiting, link) {
         struct replica_throttle *r = CONTAINER_OF(link, struct replica_throttle, link);
-        if (may_go(d, r)) {
-            list_remove(&d->waiting, link);
-            r->message.run = goes;
-            mailbox_send(d->zero, r->core, &r->message);
+
+        if (grant(s, r)) {
+            list_remove(&s->waiting, link);
+            release(zero, r);
         }
     }
-    if (!list_empty(&d->waiting)) {
-        core_timer(d->zero, t, LOOK_US);
+    if (!list_empty(&s->waiting)) {
+        core_timer(zero, t, LOOK_US);
     }
 }
 
-static struct throttle_state *desk_of(struct core *zero)
+static struct throttle_state *state_of(struct core *zero)
 {
     if (zero->throttle_state == NULL &&
         (zero->throttle_state = mem_zalloc(1, sizeof(struct throttle_state)))) {
@@ -177,22 +286,20 @@ static struct throttle_state *desk_of(struct core *zero)
 static void arrives(struct core *zero, struct message *m)
 {
     struct replica_throttle *r = CONTAINER_OF(m, struct replica_throttle, message);
-    struct throttle_state *d = desk_of(zero);
+    struct throttle_state *s = state_of(zero);
 
-    if (d == NULL) { /* without memory nothing is slowed down */
-        m->run = goes;
-        mailbox_send(zero, r->core, m);
+    if (s == NULL) { /* without memory nothing is throttled */
+        release(zero, r);
         return;
     }
-    d->filling.left -= is_named_by_throttle(r) ? 0 : r->sent_bytes;
-    d->leading.left -= r->by_leader ? r->sent_bytes : 0;
-    if (r->by_follower) {
-        follower(d, r->node)->left -= r->sent_bytes;
+    if (r->is_settlement) {
+        charge(s, r);
+        release(zero, r);
+    } else {
+        list_add_last(&s->waiting, &r->link);
     }
-    list_add_last(&d->waiting, &r->link);
-    if (!timer_pending(&d->timer)) {
-        core_timer(zero, &d->timer, 0);
-    }
+    timer_wheel_cancel(&zero->timers, &s->timer);
+    core_timer(zero, &s->timer, 0);
 }
 
 /* ---- the partition's side ---- */
@@ -205,7 +312,8 @@ void throttle_follow(struct partition *p, const struct image_topic *topic)
             replicas_of(topic, TOPIC_CONFIG_FOLLOWER_REPLICATION_THROTTLED_REPLICAS).len > 0);
 }
 
-bool throttle_asked(const struct partition *p, struct replica_throttle *r)
+/* Notes which of Kafka's throttles name this replica. False: the read is not throttled at all. */
+static bool classify(const struct partition *p, struct replica_throttle *r)
 {
     const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
 
@@ -217,7 +325,12 @@ bool throttle_asked(const struct partition *p, struct replica_throttle *r)
     r->by_follower =
         is_named(replicas_of(topic, TOPIC_CONFIG_FOLLOWER_REPLICATION_THROTTLED_REPLICAS),
                  p->key.partition, r->node);
-    if (!is_named_by_throttle(r) && !r->is_old) {
+    return is_named_by_throttle(r) || r->is_old;
+}
+
+bool throttle_asked(const struct partition *p, struct replica_throttle *r)
+{
+    if (!r->is_settlement && !classify(p, r)) {
         return false;
     }
     r->core = p->core->index;

@@ -7,9 +7,9 @@
  * Replicas that these do not name share weir.fill.rate of the node that leads, for the records that were there before they were let
  * in. Younger records are not slowed down, so that a new replica catches up however fast producers write.
  *
- * NEW      Only a replica that is not a member yet is slowed down. The others are waited for by producers.
- * OWNER    The node that leads keeps all rates, for all its cores together. So a new replica that has several leaders at a time
- *          gets up to so many times its own broker's rate.
+ * NEW      Only a replica that is not a voter yet is throttled. Producers wait for the others.
+ * OWNER    The leader's node enforces all rates, for all its cores together. Leaders that copy to the same broker at the same
+ *          time each take an equal share of that broker's follower rate.
  */
 #pragma once
 
@@ -17,7 +17,7 @@
 
 /* Does a throttle of Kafka's name any replica of this topic? */
 void throttle_follow(struct partition *p, const struct image_topic *topic);
-/* As replica_config.pace. */
+/* As replica_config.throttle. */
 bool throttle_asked(const struct partition *p, struct replica_throttle *r);
 
 /* ---- for the table in broker/node_life.c ---- */

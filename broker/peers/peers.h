@@ -49,6 +49,7 @@ enum peer_kind {
     PEER_PRODUCE = 10,
     PEER_FAREWELL = 11,
     PEER_REPLICA_STATE = 24,
+    PEER_LEADERSHIP = 20,
     PEER_KIND_MAX = 63
 };
 

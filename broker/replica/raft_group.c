@@ -222,7 +222,7 @@ static void read_ended(struct raft_group_read *r)
     list_remove(&g->reading, &r->link);
     if (g->raft != NULL) {
         in.fetched.result = raft_group_span(r, &in.fetched.span);
-        g->throttled_bytes += r->is_throttled ? in.fetched.span.bytes : 0;
+        raft_group_throttle_settle(g, r, in.fetched.span.bytes);
         g->fetched = r;
         raft_group_step(g, &in);
         g->fetched = NULL;
@@ -339,6 +339,9 @@ void raft_group_step(struct raft_group *g, struct raft_in *in)
         raft_group_begin_later(g);
         return;
     }
+    if (g->awaits_copies && (in->kind == RAFT_IN_RECV || in->kind == RAFT_IN_DURABLE)) {
+        raft_group_tell_moved(g, OK);
+    }
     if (!list_empty(&g->asked)) {
         serve_asked(g);
     }
@@ -355,10 +358,15 @@ void raft_group_step(struct raft_group *g, struct raft_in *in)
     if (in->kind == RAFT_IN_TIME || in->kind == RAFT_IN_PEER) {
         raft_group_stall_look(g);
     }
+    if (rested && !is_about_appends(in)) {
+        raft_group_quiesce_wake_leader(g);
+    }
     if (in->kind == RAFT_IN_TIME && g->serving) {
         raft_group_quiesce_look(g);
     }
-    raft_group_follow_deadline(g);
+    if (!g->resting) {
+        raft_group_follow_deadline(g);
+    }
 }
 
 /* ---- life ---- */

@@ -1,42 +1,83 @@
-/* broker/replica/raft_group_in_sync.c: which replicas keep up with their leader.
+/* broker/replica/raft_group_in_sync.c: which replicas keep up with their leader, and how many have each record.
  *
- * WHY      Raft needs a majority, whichever it is. People and min.insync.replicas want to know which ones could take over now,
- *          so what is asked here decides nothing about what is committed.
- * KEEPS UP It had all that the leader had at a moment that is not long ago, and is alive. A replica that has started
- *          again counts when it has got to where the log ended then.
+ * WHY      Raft commits with any majority. Operators and min.insync.replicas need more: which replicas could take over now.
+ *          Nothing here affects what is committed.
+ * IN SYNC  A voter is in sync if it recently had the leader's whole log, its node is alive, and it has answered since that
+ *          node last connected. The last rule matters for idle partitions: a node may come back with an empty disk, and what
+ *          its old replica reported says nothing about that disk.
  */
 #include "broker/replica/raft_group_internal.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_id.h"
 
+static bool is_voter(const struct raft_peer_view *p)
+{
+    return (p->roles & (RAFT_VOTER | RAFT_OUTGOING)) != 0;
+}
+
 static bool keeps_up(const struct raft_group *g, const struct raft_peer_view *p, uint64_t lag_ms)
 {
+    ASSERT(p->caught_up_at_ms <= raft_group_now_ms(g));
     return p->caught_up_at_ms != 0 && raft_group_now_ms(g) - p->caught_up_at_ms <= lag_ms &&
-           peers_is_alive(g->core, replica_node(p->replica_id));
+           !p->unconfirmed && peers_is_alive(g->core, replica_node(p->replica_id));
 }
 
 void raft_group_in_sync(const struct raft_group *g, uint64_t lag_ms, struct replica_sync *out)
 {
-    struct raft_configuration c;
     struct raft_peer_view p;
 
     *out = (struct replica_sync){.rests = g->resting};
     if (g->raft == NULL) {
         return;
     }
-    raft_configuration_get(g->raft, &c);
-    for (uint32_t i = 0; i < c.count; i++) {
-        if (c.members[i].replica_id == g->config.replica_id && (c.members[i].roles & RAFT_VOTER)) {
-            out->voters = out->in_sync = 1;
-        }
-    }
+    out->in_sync = 1;
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
-        bool here = keeps_up(g, &p, lag_ms), votes = (p.roles & RAFT_VOTER) != 0;
-
-        out->voters += votes ? 1 : 0;
-        out->in_sync += votes && here ? 1 : 0;
-        if (!here) {
+        if (is_voter(&p) && keeps_up(g, &p, lag_ms)) {
+            out->in_sync++;
+        } else {
+            ASSERT(out->behind_count < REPLICA_COUNT_MAX);
             out->behind[out->behind_count++] = p.replica_id;
         }
     }
+}
+
+/* The highest index that at least `copies` voters have on disk. */
+static uint64_t copied_index(const struct raft_group *g, int copies)
+{
+    uint64_t durable[RAFT_MEMBER_MAX], best = 0;
+    struct raft_peer_view p;
+    int count = 0;
+
+    durable[count++] = plog_durable_index(g->log);
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        if (is_voter(&p)) {
+            ASSERT(count < RAFT_MEMBER_MAX);
+            durable[count++] = p.durable;
+        }
+    }
+    for (int i = 0; i < count; i++) {
+        int have = 0;
+
+        for (int k = 0; k < count; k++) {
+            have += durable[k] >= durable[i];
+        }
+        best = have >= copies ? MAX(best, durable[i]) : best;
+    }
+    return best;
+}
+
+int64_t raft_group_copied_end(struct raft_group *g, int copies)
+{
+    g->awaits_copies = false;
+    if (!g->serving) {
+        return 0;
+    }
+    ASSERT(g->raft != NULL);
+    uint64_t index = copies <= 1 ? UINT64_MAX : copied_index(g, copies);
+
+    if (index >= raft_group_committed_index(g)) {
+        return raft_group_committed(g);
+    }
+    g->awaits_copies = true;
+    return index < plog_bound_first(g->log).index ? 0 : plog_offset_at(g->log, index);
 }

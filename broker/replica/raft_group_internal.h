@@ -117,12 +117,12 @@ struct raft_group {
     /* Bytes that this disk has lost (group_repair.c). */
     struct peer_call repair_call;
     struct timer repair_timer;
-    uint32_t repair_asked;   /* members, in the configuration's order */
-    bool repairing;          /* one is being asked */
-    struct list giving;      /* struct giving: what others have lost, and is being read here */
-    uint32_t choked;         /* bits of nodes to which entries were lost for lack of room */
-    uint64_t heavy_ms;       /* until then appends go by the lane of large messages */
-    int64_t throttled_bytes; /* read for new replicas and not accounted for */
+    uint32_t repair_asked; /* members, in the configuration's order */
+    bool repairing;        /* one is being asked */
+    struct list giving;    /* struct giving: what others have lost, and is being read here */
+    uint32_t choked;       /* bits of nodes to which entries were lost for lack of room */
+    uint64_t heavy_ms;     /* until then appends go by the lane of large messages */
+    bool awaits_copies;    /* raft_group_copied_end() was below the committed end */
 
     /* struct replica_confirmation: for Raft to answer; answered, to be told */
     struct list confirming, confirmed;
@@ -187,6 +187,8 @@ struct raft_group *raft_group_of_key(struct core *on, const struct plog_key *key
 void raft_group_quiesce_end(struct raft_group *g);
 /* After a message that changed nothing: it rests again. */
 bool raft_group_quiesce_goes_on(struct raft_group *g);
+/* A quiesced follower was woken by something that its leader may not have seen. */
+void raft_group_quiesce_wake_leader(struct raft_group *g);
 /* With each beat of a leader: may all rest? */
 void raft_group_quiesce_look(struct raft_group *g);
 /* Before it falls silent. */
@@ -198,6 +200,9 @@ void raft_group_repair_stop(struct raft_group *g);
 /* group_throttle.c */
 /* True: it is read later. */
 bool raft_group_throttle_read(struct raft_group *g, struct raft_group_read *r);
+/* After a read: settles the difference between the granted bytes and those really read. */
+void raft_group_throttle_settle(struct raft_group *g, const struct raft_group_read *r,
+                                uint32_t bytes);
 /* Is that what a new replica needs next, and is it slowed down? */
 bool raft_group_throttle_is_at(const struct raft_group *g, uint64_t after);
 /* What was asked for, now. */

@@ -10,7 +10,9 @@
  *           leader's alone). Should a message be lost or a leader fall silent on a live node, the leader asks again after
  *           AGAIN_US, and a follower that hears nothing campaigns after PATIENCE_US. Safety never depends on any of it.
  * NOT       The metadata log: it is one, and operators look at its beats.
- * BYTES     u8 enum rest_word, u32 term, u64 index
+ * PRE-VOTE  A replica that cannot reach the leader wakes the other followers with its pre-votes. They wake the leader in turn,
+ *           or they would take its silence for a failure and elect the replica that is cut off.
+ * BYTES     u8 enum rest_word, u32 term, u64 index. GO_ON from a follower with index LEFT: it has stopped replicating.
  */
 #include "broker/replica/raft_group_internal.h"
 
@@ -27,6 +29,8 @@ enum {
 };
 
 enum rest_word { REST = 1, RESTING = 2, GO_ON = 3 };
+
+#define LEFT UINT64_MAX
 
 static void say(const struct raft_group *g, int32_t node, enum rest_word word,
                 const struct raft_view *v)
@@ -96,7 +100,9 @@ static void time_came(struct timer *t)
     if (g->serving) {
         raft_group_quiesce_look(g); /* now, with the others, and not at its next beat */
     }
-    raft_group_follow_deadline(g);
+    if (!g->resting) {
+        raft_group_follow_deadline(g);
+    }
 }
 
 static void rest(struct raft_group *g, uint64_t wait_us)
@@ -136,6 +142,16 @@ bool raft_group_quiesce_goes_on(struct raft_group *g)
     return false;
 }
 
+void raft_group_quiesce_wake_leader(struct raft_group *g)
+{
+    struct raft_view v;
+
+    raft_view(g->raft, &v);
+    if (v.role == RAFT_FOLLOWER && v.leader != 0) {
+        say(g, replica_node(v.leader), GO_ON, &v);
+    }
+}
+
 /* ---- a leader asks ---- */
 
 void raft_group_quiesce_look(struct raft_group *g)
@@ -159,9 +175,12 @@ void raft_group_quiesce_look(struct raft_group *g)
             say(g, replica_node(p.replica_id), REST, &v);
         }
     }
+    if (all == 0) { /* the only voter, and no other member is alive */
+        rest(g, AGAIN_US);
+    }
 }
 
-/* The others would wait for a leader that is silent. */
+/* Otherwise quiesced followers would wait for a silent leader, and a quiesced leader would count a silent follower as in sync. */
 void raft_group_quiesce_leave(struct raft_group *g)
 {
     struct raft_peer_view p;
@@ -172,8 +191,11 @@ void raft_group_quiesce_leave(struct raft_group *g)
         return;
     }
     raft_view(g->raft, &v);
-    for (uint32_t i = 0; v.role == RAFT_LEADER && raft_peer_get(g->raft, i, &p); i++) {
-        say(g, replica_node(p.replica_id), GO_ON, &v);
+    v.last.index = LEFT;
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        if (v.role == RAFT_LEADER || p.replica_id == v.leader) {
+            say(g, replica_node(p.replica_id), GO_ON, &v);
+        }
     }
 }
 
@@ -189,6 +211,19 @@ static void heard_resting(struct raft_group *g, const struct raft_view *v, int32
     }
     if (leader_may(g, v, &all) && (all & ~g->rest_said) == 0) {
         rest(g, AGAIN_US);
+    }
+}
+
+/* The follower on this node has stopped replicating: it is out of sync until it answers again. */
+static void follower_left(struct raft_group *g, int32_t node)
+{
+    struct raft_peer_view p;
+
+    for (uint32_t i = 0; g->raft != NULL && raft_peer_get(g->raft, i, &p); i++) {
+        if (replica_node(p.replica_id) == node) {
+            raft_group_step(g,
+                            &(struct raft_in){.kind = RAFT_IN_PEER, .peer = {p.replica_id, false}});
+        }
     }
 }
 
@@ -208,7 +243,10 @@ void raft_groups_quiesce_take(struct core *on, const struct peer_message *m)
     if (v.term != term) {
         return;
     }
-    if (word == GO_ON) {
+    if (word == GO_ON && v.role == RAFT_LEADER && index == LEFT) {
+        follower_left(g, m->node);
+    } else if (word == GO_ON) {
+        g->rest_said = 0;
         raft_group_quiesce_end(g);
         raft_group_follow_deadline(g);
     } else if (word == REST && index == v.last.index && follower_may(g, &v, m->node)) {

@@ -1,8 +1,11 @@
-/* broker/replica/raft_group_throttle.c: new replicas are filled as fast as the user allows.
+/* broker/replica/raft_group_throttle.c: reads for new replicas wait for the throttle.
  *
- * WHY      A copy of a whole log must not take disks and network from producers. A member is never slowed down: they wait for it.
- * HOW      What a new replica needs is asked for like data that only the disk has, and read when the user says so.
- * FAILURE  A group that ends leaves what it has asked for behind; it is freed when the user lets it go.
+ * WHY      Copying a whole log must not starve producers of disk and network. Voters are never throttled, because producers
+ *          wait for them.
+ * HOW      Data for a new replica is treated as if it were only on disk. The read starts when the throttle grants a number of
+ *          bytes. Afterwards the difference to what was really read is settled, so that small partitions cost only their size.
+ * FAILURE  A request outlives its group and is freed when the throttle releases it. A grant that is never settled stays
+ *          charged, which errs on the slow side.
  */
 #include "broker/replica/raft_group_internal.h"
 
@@ -64,6 +67,8 @@ static void go(struct replica_throttle *p)
         mem_free(r);
         return;
     }
+    ASSERT(!p->is_settlement && p->bytes > 0 && p->bytes <= r->bytes_max);
+    r->bytes_max = (uint32_t)p->bytes;
     list_remove(&g->reading, &r->link);
     raft_group_read_start(g, r);
 }
@@ -77,14 +82,34 @@ bool raft_group_throttle_read(struct raft_group *g, struct raft_group_read *r)
     r->group = g;
     r->on = g->core;
     r->throttle = (struct replica_throttle){.node = replica_node(r->to),
-                                            .sent_bytes = g->throttled_bytes,
+                                            .bytes = r->bytes_max,
                                             .is_old = is_old(g, r->after),
                                             .go = go};
     if (!g->config.throttle(g->config.context, &r->throttle)) {
+        r->is_throttled = false;
         return false;
     }
-    g->throttled_bytes = 0;
     list_add_last(&g->core->raft_groups_throttled, &r->throttled_link);
     list_add_last(&g->reading, &r->link);
     return true;
+}
+
+void raft_group_throttle_settle(struct raft_group *g, const struct raft_group_read *r,
+                                uint32_t bytes)
+{
+    /* A read without a group, so that go() only frees it. */
+    struct raft_group_read *note = r->is_throttled ? mem_zalloc(1, sizeof(*note)) : NULL;
+
+    if (note == NULL) {
+        return;
+    }
+    note->on = g->core;
+    note->throttle = r->throttle;
+    note->throttle.is_settlement = true;
+    note->throttle.bytes = (int64_t)bytes - r->throttle.bytes;
+    if (g->config.throttle(g->config.context, &note->throttle)) {
+        list_add_last(&g->core->raft_groups_throttled, &note->throttled_link);
+    } else {
+        mem_free(note);
+    }
 }

@@ -1,9 +1,12 @@
 /* broker/replica/replica.c: one way to append, whether there are other replicas or not.
  *
  * WHY      How safe is safe enough is decided in one place: nothing above asks the log how far it is durable.
- * RELAXED  Appends ask the log to tell when the kernel has them, and that end is promised. A topic that is not relaxed
- *          any more promises what is durable from then on, also to those that wait already. Only a replica alone does so:
- *          among others a majority's disks decide.
+ * RELAXED  acks=all is answered when the kernel has the bytes. Only an unreplicated log does this: with replicas, the disks of a
+ *          majority decide. A changed setting also applies to producers that are already waiting.
+ * LEASE    acks=1 is answered before the commit only while an append of the last REPLICA_LEASE_US is committed. The time counts
+ *          from that append, not from the followers' replies, which may have waited in a socket while this process was
+ *          stopped. So a leader that is stalled or cut off stops acknowledging, and a failover loses at most the records
+ *          acknowledged in one such period.
  * EPOCH    A start that found the disk full could not write down that it raises the epochs (broker/node_life.c). The log
  *          may have batches of its epoch, and takes none of a lower one: the next start goes on with it.
  * OWNER    The core it was opened on.
@@ -19,6 +22,12 @@ static void group_moved(void *context, enum err e)
 {
     struct replica *r = context;
 
+    r->copied_end = raft_group_copied_end(r->group, r->acks.copies);
+    if (r->probe_end != 0 && raft_group_committed(r->group) >= r->probe_end) {
+        ASSERT(r->probe_us + REPLICA_LEASE_US >= r->lease_until_us);
+        r->lease_until_us = r->probe_us + REPLICA_LEASE_US;
+        r->probe_end = 0;
+    }
     r->moved(r->context, e);
 }
 
@@ -41,6 +50,11 @@ static void group_role_changed(void *context)
     struct replica *r = context;
     struct raft_group_role now = raft_group_role(r->group);
 
+    if (!now.serving || now.term != r->role.epoch) {
+        r->probe_end = 0;
+        r->lease_until_us = 0;
+    }
+    r->copied_end = raft_group_copied_end(r->group, r->acks.copies);
     r->role = (struct replica_role){now.leader, now.term, now.serving};
     r->wants_new_name = now.wants_new_name;
     r->role_changed(r->context);
@@ -123,7 +137,6 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
                           .role = {c->node->broker_id, config->epoch, true},
                           .key = config->key,
                           .id = config->id,
-                          .relaxed = config->relaxed,
                           .remembers = config->remembers,
                           .moved = config->moved,
                           .role_changed = config->role_changed,
@@ -182,14 +195,19 @@ enum err replica_found(struct replica *r, const uint64_t *members, int count)
 enum err replica_append(struct replica *r, struct bytes batches, struct plog_appended *out)
 {
     if (r->group != NULL) {
-        return raft_group_append(r->group, batches, out);
+        TRY(raft_group_append(r->group, batches, out));
+        if (r->probe_end == 0) {
+            r->probe_end = out->last_offset + 1;
+            r->probe_us = r->core->now_us;
+        }
+        return OK;
     }
     if (r->awaited != NULL) {
         return fail(ERR_NOT_LEADER, "it is to have other replicas in a moment");
     }
     TRY(plog_append(r->log, batches, r->role.epoch, r->core->wall_ms, out));
-    if (r->relaxed) {
-        plog_want_written(r->log);
+    if (r->acks.relaxed) {
+        replica_write_soon(r);
     }
     return OK;
 }
@@ -215,7 +233,10 @@ void replica_retained(struct replica *r)
 
 void replica_write_soon(struct replica *r)
 {
-    plog_want_written(r->log);
+    if (r->acks.flush_messages !=
+        1) { /* else neither producers nor readers get ahead of the sync */
+        plog_want_written(r->log);
+    }
 }
 
 bool replica_has_room(const struct replica *r, size_t bytes)
@@ -241,7 +262,7 @@ bool replica_is_confirmed(const struct replica *r, uint64_t mark)
 
 void replica_sync(const struct replica *r, uint64_t lag_ms, struct replica_sync *out)
 {
-    *out = (struct replica_sync){.voters = 1, .in_sync = 1};
+    *out = (struct replica_sync){.in_sync = 1};
     if (r->group != NULL) {
         raft_group_in_sync(r->group, lag_ms, out);
     }
@@ -254,13 +275,31 @@ int64_t replica_committed(const struct replica *r)
 
 int64_t replica_promised(const struct replica *r)
 {
-    if (r->group != NULL) {
-        return raft_group_committed(r->group);
-    }
-    return r->relaxed ? plog_written_end(r->log) : plog_durable_end(r->log);
+    return r->group == NULL ? plog_durable_end(r->log) : raft_group_committed(r->group);
 }
 
-int64_t replica_written(const struct replica *r)
+/* What the kernel has, but fewer than flush.messages records past the last sync. */
+static int64_t written_end(const struct replica *r)
 {
-    return plog_written_end(r->log);
+    int64_t written = plog_written_end(r->log), durable = plog_durable_end(r->log);
+    int64_t limit = r->acks.flush_messages;
+
+    return limit > 0 && written - durable >= limit ? durable + limit - 1 : written;
+}
+
+int64_t replica_acknowledged(const struct replica *r, int16_t acks)
+{
+    ASSERT(acks == 1 || acks == -1);
+    if (r->group == NULL) {
+        return acks == 1 || r->acks.relaxed ? written_end(r) : plog_durable_end(r->log);
+    }
+    if (!raft_group_role(r->group).serving) {
+        return 0; /* the next leader may already have replaced the end of this log */
+    }
+    if (acks == -1) {
+        return r->copied_end;
+    }
+    int64_t committed = raft_group_committed(r->group);
+
+    return r->core->now_us < r->lease_until_us ? MAX(written_end(r), committed) : committed;
 }

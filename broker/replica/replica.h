@@ -8,9 +8,8 @@
  *           disk, and one of them serves at a time.
  * MEMBERS   Change while it runs: replica_change(). A replica alone becomes one of a group when it gets others, with the log
  *           it has.
- * TWO ENDS  replica_committed() is the high watermark: what readers may see, and what the death of the process does not
- *           take back. replica_promised() never passes it: what acks=all promises, that is durable; or the same as
- *           committed where the topic's durability is relaxed. replica_written(): what this node has (acks=1).
+ * ENDS      replica_committed() is the high watermark: what readers may see. replica_promised() never passes it: it is on disk,
+ *           on a majority if there are other replicas. replica_acknowledged() says what a producer may be told.
  * OWNER     The core it was opened on.
  */
 #pragma once
@@ -34,20 +33,23 @@ struct replica_role {
     bool serving;   /* it is this replica, and it may answer */
 };
 
-/* Who keeps up with a leader, itself included. */
+/* Which replicas keep up with a leader. */
 struct replica_sync {
-    int voters, in_sync; /* of these */
-    int behind_count;    /* learners among them */
+    int in_sync;      /* voters, the leader included */
+    int behind_count; /* all others, learners included */
     uint64_t behind[REPLICA_COUNT_MAX];
     bool rests; /* none of this changes before the next moved() */
 };
 
-/* Before data are read for a replica that is new. */
+/* A request to read data for a new replica, or the settlement of such a read. */
 struct replica_throttle {
-    int32_t node;       /* of the new one */
-    int64_t sent_bytes; /* to it, since it was asked last */
-    bool is_old;        /* what it needs next was in the log before it was let in */
-    /* When it may go on. On the replica's core, and not inside config.pace(). */
+    int32_t node; /* of the new replica */
+    /* Request: the most it would read; the throttle lowers this to what it grants, at least 1.
+     * Settlement: the bytes read minus the bytes granted. */
+    int64_t bytes;
+    bool is_settlement; /* a copy of the granted request; go() only releases it */
+    bool is_old;        /* the data was in the log before the replica was added */
+    /* When it may go on. On the replica's core, and not inside config.throttle(). */
     void (*go)(struct replica_throttle *p);
     /* The user's, until then. */
     struct message message;
@@ -56,14 +58,24 @@ struct replica_throttle {
     bool by_leader, by_follower; /* neither: by the rate for old records */
 };
 
+/* What a producer's acknowledgement requires. All zero: the defaults. */
+struct replica_acks {
+    bool relaxed; /* unreplicated only: acks=all does not wait for the sync */
+    int copies;   /* acks=all waits for this many disks, and always for a majority */
+    int64_t
+        flush_messages; /* fewer than this many acknowledged records are unsynced; 0: no limit */
+};
+
+/* How long a leader acknowledges acks=1 ahead of the commit point: one election timeout. */
+enum { REPLICA_LEASE_US = 450 * 1000 };
+
 struct replica_config {
     struct plog_key key;
     struct bytes topic; /* copied */
     struct plog_settings settings;
     enum plog_role role;
     int32_t epoch; /* of a replica alone */
-    bool relaxed;
-    bool is_new; /* it never had data here: no I/O. Else B, start-up only */
+    bool is_new;   /* it never had data here: no I/O. Else B, start-up only */
     /* Its name, and those of a new log's replicas; the first leads first (broker/replica/replica_id.h). Only its own: it is
      * alone. Its own is not among them: it came later, and waits until a leader tells it. A log that has had others knows
      * better than both. */
@@ -97,7 +109,13 @@ struct replica {
     uint64_t id;
     /* It is alone, and to be one of a group as soon as its disk has all: the members then. NULL: nothing is to change. */
     struct raft_configuration *awaited;
-    bool relaxed, remembers;
+    bool remembers;
+    struct replica_acks acks; /* the user sets it at any time */
+    /* A leader among others. */
+    int64_t copied_end;      /* committed, and on acks.copies disks */
+    int64_t probe_end;       /* of the append whose commit renews the lease; 0: none */
+    uint64_t probe_us;       /* when it was appended */
+    uint64_t lease_until_us; /* until then acks=1 does not wait for the commit */
     void (*moved)(void *context, enum err e);
     void (*role_changed)(void *context);
     bool (*may_begin)(void *context, int64_t log_start, int32_t node);
@@ -108,6 +126,12 @@ struct replica {
     bool retires, hands_over, has_transferred_leadership; /* replica_retire() */
     void *context;
 };
+
+/* Does it run Raft with other replicas? False: its own log decides. */
+static inline bool replica_is_replicated(const struct replica *r)
+{
+    return r->group != NULL;
+}
 
 /* What plog_new() and plog_open() say; r->log is NULL then. */
 enum err replica_open(struct replica *r, struct core *c, const struct replica_config *config);
@@ -129,7 +153,7 @@ enum err replica_start_set(struct replica *r, int64_t offset, uint64_t *mark);
 bool replica_start_holds(const struct replica *r, int64_t offset, uint64_t mark);
 /* After plog_retain(): the other replicas follow the leader's log. */
 void replica_retained(struct replica *r);
-/* What was appended so far counts as written when the kernel has it (acks=1). */
+/* An acks=1 producer waits: call moved() as soon as the kernel has what was appended so far. */
 void replica_write_soon(struct replica *r);
 /* False: an append of so many bytes would fail now. */
 bool replica_has_room(const struct replica *r, size_t bytes);
@@ -166,7 +190,7 @@ void replica_transfer_leadership(struct replica *r, uint64_t to);
  * A lead that comes back later is kept, because all nodes may be ending. False also while no leader is known: the others may
  * need this vote. */
 bool replica_retire(struct replica *r);
-/* Is `pace` to be asked for all records from now on, not only for old ones? */
+/* Is `throttle` to be asked for all records from now on, not only for old ones? */
 void replica_throttle_set(struct replica *r, bool throttled);
 /* Until another one serves, or this one goes on. */
 bool replica_is_handing_over(const struct replica *r);
@@ -175,5 +199,8 @@ bool replica_is_handing_over(const struct replica *r);
 bool replica_lead_is_open(const struct replica *r);
 
 int64_t replica_committed(const struct replica *r);
+/* Synced, whatever `acks` says: for coordinators, transaction markers and metadata. */
 int64_t replica_promised(const struct replica *r);
-int64_t replica_written(const struct replica *r);
+/* Records below this offset may be acknowledged to a producer with acks=1 or acks=-1 (all). For acks=1 it falls back to the
+ * committed end when the lease runs out. moved() is called when it rises. */
+int64_t replica_acknowledged(const struct replica *r, int16_t acks);

@@ -21,6 +21,13 @@ static int64_t wall_ms(const struct raft_group *g, uint64_t at_ms)
     return at_ms == 0 ? -1 : g->core->wall_ms - (int64_t)(raft_group_now_ms(g) - at_ms);
 }
 
+/* A node that reconnected may have an empty disk, so its old position is void until the replica answers. */
+static bool end_is_known(const struct raft_group *g, const struct raft_peer_view *p)
+{
+    return p->heard_at_ms != 0 &&
+           !(p->unconfirmed && peers_is_alive(g->core, replica_node(p->replica_id)));
+}
+
 int replica_progress(const struct replica *r, struct replica_progress out[REPLICA_COUNT_MAX])
 {
     const struct raft_group *g = r->group;
@@ -39,7 +46,7 @@ int replica_progress(const struct replica *r, struct replica_progress out[REPLIC
             out[count++] = (struct replica_progress){
                 .id = peer.replica_id,
                 .voter = (peer.roles & (RAFT_VOTER | RAFT_OUTGOING)) != 0,
-                .end = peer.heard_at_ms == 0 ? -1 : plog_offset_at(r->log, peer.match),
+                .end = end_is_known(g, &peer) ? plog_offset_at(r->log, peer.match) : -1,
                 .heard_ms = wall_ms(g, peer.heard_at_ms),
                 .caught_up_ms = wall_ms(g, peer.caught_up_at_ms)};
         }

@@ -237,3 +237,35 @@ void idle_disk_look(struct core *c)
 {
     (void)c;
 }
+
+int64_t raft_group_copied_end(struct raft_group *g, int copies)
+{
+    (void)g;
+    (void)copies;
+    UNREACHABLE();
+}
+
+void leader_updates_role_changed(struct partition *p)
+{
+    ASSERT(p->replica.role.leader >= 0);
+}
+
+bool peers_is_alive(const struct core *c, int32_t node)
+{
+    (void)c;
+    (void)node;
+    UNREACHABLE();
+}
+
+bool peers_knows(const struct core *c, int32_t node)
+{
+    (void)c;
+    (void)node;
+    UNREACHABLE();
+}
+
+uint64_t peers_lost_us(const struct core *c)
+{
+    (void)c;
+    UNREACHABLE();
+}

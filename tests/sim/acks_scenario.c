@@ -1,0 +1,154 @@
+/* tests/sim/acks_scenario.c: what an acknowledgement means.
+ *
+ * HOW      One request at a time. Each acknowledgement is checked against the brokers' logs at the moment it arrives.
+ */
+#include "tests/sim/script_client.h"
+
+enum {
+    BROKERS = 3,
+    ALL = -1,
+    VALUE_BYTES = 10,
+    ROUNDS = 20,
+    SETTLE_US = 1000 * 1000,
+    STALL_US = 1500 * 1000,
+    SLOW_SYNC_US = 200 * 1000,
+    ELECTION_US = 450 * 1000,
+    ANSWER_US = 10 * 1000, /* from a broker to the client */
+    CUT_ROUNDS_MAX = 5000,
+};
+
+static const struct script_batch acks_all = {"t", 0, ALL, VALUE_BYTES};
+static const struct script_batch acks_one = {"t", 0, 1, VALUE_BYTES};
+
+static int copies_of(const struct script_client *c, int brokers, int64_t offset)
+{
+    int copies = 0;
+
+    for (int i = 0; i < brokers; i++) {
+        copies += plog_durable_end(script_replica(c, i, "t", 0)->log) > offset;
+    }
+    return copies;
+}
+
+static void slow_down_syncs(struct cluster_stage *s, int broker)
+{
+    sim_disk_fault_add(
+        sim_node_disk(s->brokers[broker].machine),
+        &(struct sim_disk_fault){
+            .op = SIM_DISK_SYNC, .nth = 1, .for_ever = true, .slow_us = SLOW_SYNC_US});
+}
+
+SCENARIO(acks_all_waits_for_min_insync_replicas, SIM_FEW_SEEDS)
+{
+    bool five = run->seed % 2 == 0; /* four of five, or three of three */
+    int needed = five ? 4 : 3;
+    struct cluster_stage s = {.run = run, .count = five ? CLUSTER_BROKERS_MAX : BROKERS};
+    struct script_client *c = script_client_begin(&s);
+
+    script_create(c,
+                  &(struct script_topic){
+                      "t", 1, {0, 1, 2, 3, 4}, s.count, {"min.insync.replicas", five ? "4" : "3"}});
+    sim_run_for(run->sim, SETTLE_US);
+    int leader = script_leader(c, "t", 0);
+
+    for (int i = 1; i <= s.count - needed + 1; i++) {
+        slow_down_syncs(&s, (leader + i) % s.count);
+    }
+    for (int i = 0; i < BROKERS; i++) {
+        struct script_ack ack = script_produce(c, leader, &acks_all);
+
+        SCENARIO_CHECK(ack.error == KAFKA_NONE, "slow disks give error %d", ack.error);
+        SCENARIO_CHECK(copies_of(c, s.count, ack.offset) >= needed, "acknowledged with %d copies",
+                       copies_of(c, s.count, ack.offset));
+    }
+    for (int i = 1; i <= s.count - needed + 1; i++) {
+        sim_disk_faults_clear(sim_node_disk(s.brokers[(leader + i) % s.count].machine));
+        sim_node_pause(s.brokers[(leader + i) % s.count].machine, 2 * (uint64_t)STALL_US);
+    }
+    enum kafka_error error = script_produce(c, leader, &acks_all).error;
+
+    SCENARIO_CHECK(error == KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND, "a hung follower gives %d",
+                   error);
+    error = script_produce(c, leader, &acks_all).error;
+    SCENARIO_CHECK(error == KAFKA_NOT_ENOUGH_REPLICAS, "the retry gives %d", error);
+    SCENARIO_CHECK(script_produce(c, leader, &acks_one).error == KAFKA_NONE, "acks=1 is gated");
+    sim_run_for(run->sim, 4 * (uint64_t)STALL_US);
+    error = script_produce(c, script_leader(c, "t", 0), &acks_all).error;
+    SCENARIO_CHECK(error == KAFKA_NONE, "after the followers are back: %d", error);
+    script_client_end(c);
+}
+
+static int begin_with_acks_one(struct script_client *c, struct cluster_stage *s)
+{
+    script_create(c, &(struct script_topic){"t", 1, {0, 1, 2}, BROKERS, {NULL}});
+    sim_run_for(s->run->sim, SETTLE_US + sim_random_below(s->random, SETTLE_US));
+    int leader = script_leader(c, "t", 0);
+
+    for (int i = 0; i < ROUNDS; i++) {
+        SCENARIO_CHECK(script_produce(c, leader, &acks_one).error == KAFKA_NONE, "acks=1 fails");
+    }
+    return leader;
+}
+
+/* The followers' last replies reach the leader only after the stall, and news of the next leader later still. */
+SCENARIO(a_stalled_leader_does_not_acknowledge_acks_one, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = BROKERS};
+    struct script_client *c = script_client_begin(&s);
+    int leader = begin_with_acks_one(c, &s);
+
+    sim_node_pause(s.brokers[leader].machine, STALL_US);
+    sim_run_for(run->sim, ANSWER_US);
+    for (int i = 1; i < BROKERS; i++) {
+        sim_net_clog(s.brokers[(leader + i) % BROKERS].machine, s.brokers[leader].machine,
+                     STALL_US + SLOW_SYNC_US);
+    }
+    struct script_ack ack = script_produce(c, leader, &acks_one);
+
+    SCENARIO_CHECK(ack.error == KAFKA_NOT_LEADER_OR_FOLLOWER,
+                   "a replaced leader answers %d for offset %" PRId64, ack.error, ack.offset);
+    script_client_end(c);
+}
+
+SCENARIO(a_leader_without_followers_acknowledges_for_one_election_timeout, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = BROKERS};
+    struct script_client *c = script_client_begin(&s);
+    int leader = begin_with_acks_one(c, &s), acknowledged = 0;
+    uint64_t cut_us = sim_now(run->sim);
+
+    for (int i = 1; i < BROKERS; i++) {
+        sim_net_cut_both(s.brokers[(leader + i) % BROKERS].machine, s.brokers[leader].machine);
+    }
+    while (acknowledged < CUT_ROUNDS_MAX &&
+           script_produce(c, leader, &acks_one).error == KAFKA_NONE) {
+        SCENARIO_CHECK(sim_now(run->sim) - cut_us <= ELECTION_US + ANSWER_US,
+                       "acknowledged %" PRIu64 " us after the cut", sim_now(run->sim) - cut_us);
+        acknowledged++;
+        sim_run_for(run->sim, ANSWER_US);
+    }
+    SCENARIO_CHECK(acknowledged > 0, "acks=1 waits for the followers from the start");
+    script_client_end(c);
+}
+
+SCENARIO(flush_messages_bounds_what_is_acknowledged_before_the_sync, SIM_FEW_SEEDS)
+{
+    static const char *const limits[] = {"1", "2", "3"};
+    int64_t limit = 1 + (int64_t)(run->seed % COUNT_OF(limits)), most = 0;
+    struct cluster_stage s = {.run = run, .count = BROKERS};
+    struct script_client *c = script_client_begin(&s);
+
+    script_create(
+        c,
+        &(struct script_topic){
+            "t", 1, {0}, 1, {"flush.messages", limits[limit - 1], "weir.durability", "relaxed"}});
+    slow_down_syncs(&s, 0);
+    for (int i = 0; i < ROUNDS; i++) {
+        struct script_ack ack = script_produce(c, 0, i % 2 == 0 ? &acks_one : &acks_all);
+
+        SCENARIO_CHECK(ack.error == KAFKA_NONE, "error %d", ack.error);
+        most = MAX(most, ack.offset + 1 - plog_durable_end(script_replica(c, 0, "t", 0)->log));
+    }
+    SCENARIO_CHECK(most < limit, "%" PRId64 " acknowledged records were not synced", most);
+    script_client_end(c);
+}

@@ -1,0 +1,322 @@
+/* tests/sim/script_client.c: an actor that sends the one pending request and keeps its answer.
+ *
+ * HOW      The scenario sets the request, wakes the actor, and runs the world until the actor is idle again.
+ */
+#include "tests/sim/script_client.h"
+
+#include "broker/core/node.h"
+#include "broker/metadata/metadata.h"
+#include "protocol/batch_builder.h"
+#include "protocol/frame.h"
+#include "schema/alter_partition_reassignments.h"
+#include "schema/create_topics.h"
+#include "schema/incremental_alter_configs.h"
+#include "schema/produce.h"
+#include "tests/sim/kafka_link.h"
+
+enum {
+    PORT = 9092,
+    STEP_US = 50 * 1000,
+    WAIT_US = 30 * 1000 * 1000,
+    CONNECTED_US = 1000 * 1000, /* every core has reached every node by then */
+    TIMEOUT_MS = 5000,
+    PRODUCE_VERSION = 12, /* the last that names topics */
+    BROKER_RESOURCE = 4,
+    BATCH_BYTES_MAX = 1 << 20,
+};
+
+struct script_client {
+    struct cluster_stage *stage;
+    struct arena *arena;
+    struct kafka_link link;
+    struct env_thread *thread;
+    bool stopping;
+    /* The call under way. */
+    enum { IDLE, TO_CONNECT, TO_SEND, SENT } state;
+    const char *host;
+    int16_t api;
+    const void *request;
+    void *response;
+    bool answered;
+};
+
+static void up(void *context)
+{
+    (void)context;
+}
+
+static void down(void *context)
+{
+    struct script_client *c = context;
+
+    c->state = c->state == SENT ? IDLE : c->state;
+}
+
+static void answer(void *context, const struct kafka_link_waiting *asked, struct bytes body)
+{
+    struct script_client *c = context;
+    struct wire_reader r = wire_reader_of(arena_copy(c->arena, body));
+
+    SCENARIO_CHECK(message_read(&r, c->arena, api_find(asked->api)->response, asked->version,
+                                c->response) == OK,
+                   "the answer to API %d does not parse", asked->api);
+    c->answered = true;
+    c->state = IDLE;
+}
+
+static bool step(void *context)
+{
+    struct script_client *c = context;
+
+    if (c->state == TO_CONNECT) {
+        kafka_link_go(&c->link, c->host);
+        c->state = TO_SEND;
+    }
+    if (c->state == TO_SEND && c->link.connected) {
+        c->state = SENT;
+        kafka_link_send(&c->link, c->api,
+                        c->api == API_PRODUCE ? (int16_t)PRODUCE_VERSION
+                                              : api_find(c->api)->last_stable,
+                        c->request, 0);
+    }
+    kafka_link_poll(&c->link, STEP_US);
+    if (c->state == TO_CONNECT || (c->state == TO_SEND && c->link.connected)) {
+        env_wake(c->link.env, c->link.poller);
+    }
+    return !c->stopping;
+}
+
+static bool is_idle(void *context)
+{
+    return ((const struct script_client *)context)->state == IDLE;
+}
+
+bool script_call(struct script_client *c, int broker, int16_t api, const void *request,
+                 void *response)
+{
+    c->host = c->stage->voters[broker].at.host;
+    c->api = api;
+    c->request = request;
+    c->response = response;
+    c->answered = false;
+    c->state = TO_CONNECT;
+    env_wake(c->link.env, c->link.poller);
+    SCENARIO_CHECK(sim_run_until(c->stage->run->sim, is_idle, c, WAIT_US),
+                   "broker %d accepts no connection", broker);
+    return c->answered;
+}
+
+/* ---- life ---- */
+
+struct script_client *script_client_begin(struct cluster_stage *s)
+{
+    const struct sim_profile calm = sim_profile_calm();
+    struct script_client *c = ARENA_NEW(s->run->arena, struct script_client);
+
+    sim_profile_set(s->run->sim, &calm);
+    cluster_stage_set(s);
+    SCENARIO_CHECK(cluster_stage_wait(s, cluster_stage_is_settled, WAIT_US), "no cluster forms");
+    sim_run_for(s->run->sim, CONNECTED_US);
+    struct env *env = sim_node_env(sim_node_add(s->run->sim, "10.0.3.1"));
+
+    *c = (struct script_client){.stage = s, .arena = s->run->arena};
+    kafka_link_init(&c->link, env, s->voters[0].at.host, PORT);
+    c->link.up = up;
+    c->link.down = down;
+    c->link.answer = answer;
+    c->link.context = c;
+    SCENARIO_CHECK(env_thread_start(env, "script", step, c, &c->thread) == OK, "no thread");
+    return c;
+}
+
+void script_client_end(struct script_client *c)
+{
+    c->stopping = true;
+    env_wake(c->link.env, c->link.poller);
+    env_thread_join(c->link.env, c->thread);
+    kafka_link_deinit(&c->link);
+    cluster_stage_look(c->stage);
+    cluster_stage_strike(c->stage);
+}
+
+/* ---- requests ---- */
+
+static struct int32_array brokers_of(const struct script_topic *t)
+{
+    return (struct int32_array){(int32_t *)(uintptr_t)t->brokers, t->replicas};
+}
+
+void script_create(struct script_client *c, const struct script_topic *t)
+{
+    struct create_topics_request rq;
+    struct create_topics_response rs;
+    int32_t setting_count = (t->settings[0] != NULL) + (t->settings[2] != NULL);
+
+    create_topics_request_init(&rq);
+    rq.timeout_ms = TIMEOUT_MS;
+    rq.topics = create_topics_request_topics_new(c->arena, 1);
+    struct create_topics_request_topic *to = &rq.topics.at[0];
+
+    to->name = bytes_of(t->name);
+    to->num_partitions = to->replication_factor = -1;
+    to->assignments = create_topics_request_assignments_new(c->arena, t->partitions);
+    for (int32_t i = 0; i < t->partitions; i++) {
+        to->assignments.at[i].partition_index = i;
+        to->assignments.at[i].broker_ids = brokers_of(t);
+    }
+    to->configs = create_topics_request_configs_new(c->arena, setting_count);
+    for (size_t i = 0; i < (size_t)setting_count; i++) {
+        to->configs.at[i].name = bytes_of(t->settings[2 * i]);
+        to->configs.at[i].value = bytes_of(t->settings[2 * i + 1]);
+    }
+    SCENARIO_CHECK(script_call(c, script_controller(c), API_CREATE_TOPICS, &rq, &rs) &&
+                       rs.topics.at[0].error_code == KAFKA_NONE,
+                   "topic %s is not created", t->name);
+    for (int32_t i = 0; i < t->partitions; i++) {
+        (void)script_leader(c, t->name, i);
+    }
+}
+
+void script_set_broker_config(struct script_client *c, int broker, const char *name,
+                              const char *value)
+{
+    struct incremental_alter_configs_request rq;
+    struct incremental_alter_configs_response rs;
+
+    incremental_alter_configs_request_init(&rq);
+    rq.resources = incremental_alter_configs_request_resources_new(c->arena, 1);
+    struct incremental_alter_configs_request_resource *to = &rq.resources.at[0];
+
+    to->resource_type = BROKER_RESOURCE;
+    to->resource_name = arena_format(c->arena, "%d", broker);
+    to->configs = incremental_alter_configs_request_configs_new(c->arena, 1);
+    to->configs.at[0].name = bytes_of(name);
+    to->configs.at[0].value = bytes_of(value);
+    SCENARIO_CHECK(script_call(c, broker, API_INCREMENTAL_ALTER_CONFIGS, &rq, &rs) &&
+                       rs.responses.at[0].error_code == KAFKA_NONE,
+                   "%s is not set on broker %d", name, broker);
+}
+
+void script_reassign(struct script_client *c, const struct script_topic *t)
+{
+    struct alter_partition_reassignments_request rq;
+    struct alter_partition_reassignments_response rs;
+
+    alter_partition_reassignments_request_init(&rq);
+    rq.topics = alter_partition_reassignments_request_topics_new(c->arena, 1);
+    struct alter_partition_reassignments_request_topic *to = &rq.topics.at[0];
+
+    to->name = bytes_of(t->name);
+    to->partitions = alter_partition_reassignments_request_partitions_new(c->arena, t->partitions);
+    for (int32_t i = 0; i < t->partitions; i++) {
+        to->partitions.at[i].partition_index = i;
+        to->partitions.at[i].replicas = brokers_of(t);
+    }
+    SCENARIO_CHECK(
+        script_call(c, script_controller(c), API_ALTER_PARTITION_REASSIGNMENTS, &rq, &rs) &&
+            rs.error_code == KAFKA_NONE &&
+            rs.responses.at[0].partitions.at[0].error_code == KAFKA_NONE,
+        "topic %s is not reassigned", t->name);
+}
+
+static struct bytes batch_of(struct script_client *c, size_t value_bytes)
+{
+    const struct batch_builder_options options = batch_builder_options_default();
+    const struct batch_builder_record record = {
+        .timestamp_ms = 1, .value = arena_format(c->arena, "%*s", (int)value_bytes, "")};
+    struct batch_builder b;
+    struct buf out;
+
+    batch_builder_init(&b, BATCH_BYTES_MAX);
+    buf_init(&out, BATCH_BYTES_MAX);
+    SCENARIO_CHECK(batch_builder_add(&b, &record) == OK &&
+                       batch_builder_finish(&b, &options, &out) == OK,
+                   "no batch");
+    struct bytes copy = arena_copy(c->arena, buf_view(&out));
+
+    buf_deinit(&out);
+    batch_builder_deinit(&b);
+    return copy;
+}
+
+struct script_ack script_produce(struct script_client *c, int broker, const struct script_batch *b)
+{
+    struct produce_request rq;
+    struct produce_response rs;
+
+    produce_request_init(&rq);
+    rq.acks = b->acks;
+    rq.timeout_ms = TIMEOUT_MS;
+    rq.topic_data = produce_request_topics_new(c->arena, 1);
+    struct produce_request_topic *to = &rq.topic_data.at[0];
+
+    to->name = bytes_of(b->topic);
+    to->partition_data = produce_request_partitions_new(c->arena, 1);
+    to->partition_data.at[0].index = b->partition;
+    to->partition_data.at[0].records = batch_of(c, b->value_bytes);
+    if (!script_call(c, broker, API_PRODUCE, &rq, &rs)) {
+        return (struct script_ack){KAFKA_NETWORK_EXCEPTION, -1};
+    }
+    const struct produce_response_partition *got = &rs.responses.at[0].partition_responses.at[0];
+
+    return (struct script_ack){got->error_code, got->base_offset};
+}
+
+struct metadata_response_partition script_describe(struct script_client *c, int broker,
+                                                   const char *topic, int32_t partition)
+{
+    struct metadata_request rq;
+    struct metadata_response rs;
+
+    metadata_request_init(&rq);
+    rq.topics = metadata_request_topics_new(c->arena, 1);
+    rq.topics.at[0].name = bytes_of(topic);
+    /* A node that is cut off from most others answers only on a new connection. */
+    bool answered = script_call(c, broker, API_METADATA, &rq, &rs);
+
+    answered = answered || script_call(c, broker, API_METADATA, &rq, &rs);
+    SCENARIO_CHECK(answered && rs.topics.at[0].partitions.len > partition,
+                   "broker %d does not describe %s", broker, topic);
+    return rs.topics.at[0].partitions.at[partition];
+}
+
+/* ---- inside the brokers ---- */
+
+const struct partition *script_replica(const struct script_client *c, int broker, const char *topic,
+                                       int32_t partition)
+{
+    struct node *n = c->stage->brokers[broker].node;
+    const struct image_topic *t =
+        n == NULL ? NULL : image_topic_by_name(node_core(n, 0)->image, bytes_of(topic));
+
+    return t == NULL ? NULL
+                     : partition_find(node_core(n, core_of_partition(n, &t->id, partition)), &t->id,
+                                      partition);
+}
+
+int script_leader(struct script_client *c, const char *topic, int32_t partition)
+{
+    for (uint64_t waited_us = 0; waited_us < WAIT_US; waited_us += STEP_US) {
+        for (int i = 0; i < c->stage->count; i++) {
+            const struct partition *p = script_replica(c, i, topic, partition);
+
+            if (p != NULL && p->replica.role.serving) {
+                return i;
+            }
+        }
+        sim_run_for(c->stage->run->sim, STEP_US);
+    }
+    scenario_fail(__FILE__, __LINE__, "partition %d of %s has no leader", partition, topic);
+}
+
+int script_controller(const struct script_client *c)
+{
+    for (int i = 0; i < c->stage->count; i++) {
+        struct node *n = c->stage->brokers[i].node;
+
+        if (n != NULL && metadata_decides(node_core(n, 0))) {
+            return i;
+        }
+    }
+    scenario_fail(__FILE__, __LINE__, "there is no controller");
+}

@@ -1,0 +1,84 @@
+/* tests/sim/throttle_scenario.c: reassignments under a throttle.
+ *
+ * PROMISE  Copying is neither faster nor much slower than the rate, however many partitions and leaders there are.
+ */
+#include "broker/core/node.h"
+#include "tests/sim/script_client.h"
+
+enum {
+    BROKERS = 3,
+    TARGET = 2,
+    TOPICS = 2,
+    RATE = 100 * 1000,
+    TOPIC_BYTES = 300 * 1000,
+    BATCH_BYTES = 10 * 1000,
+    BATCHES = TOPIC_BYTES / BATCH_BYTES,
+    POLL_US = 100 * 1000,
+    SLACK_US = 3 * 1000 * 1000,
+};
+
+static const char *const names[TOPICS] = {"a", "b"};
+
+/* Bytes of records on the new replicas. */
+static int64_t copied(const struct script_client *c, int32_t partitions)
+{
+    int64_t bytes = 0;
+
+    for (int t = 0; t < TOPICS; t++) {
+        for (int32_t i = 0; i < partitions; i++) {
+            const struct partition *p = script_replica(c, TARGET, names[t], i);
+
+            bytes += p == NULL ? 0 : plog_end(p->log) * BATCH_BYTES;
+        }
+    }
+    return bytes;
+}
+
+SCENARIO(the_throttle_holds_for_any_number_of_partitions, SIM_FEW_SEEDS)
+{
+    static const int32_t partition_counts[] = {15, 1, 5};
+    int32_t partitions = partition_counts[run->seed % COUNT_OF(partition_counts)];
+    bool by_follower = run->seed % 2 == 0; /* then from two leaders, else from one */
+    struct cluster_stage s = {.run = run, .count = BROKERS};
+    struct script_client *c = script_client_begin(&s);
+    struct script_topic topics[TOPICS];
+
+    script_set_broker_config(c, by_follower ? TARGET : 0,
+                             by_follower ? "follower.replication.throttled.rate"
+                                         : "leader.replication.throttled.rate",
+                             "100000");
+    for (int t = 0; t < TOPICS; t++) {
+        topics[t] = (struct script_topic){names[t],
+                                          partitions,
+                                          {by_follower ? t : 0, TARGET},
+                                          1,
+                                          {by_follower ? "follower.replication.throttled.replicas"
+                                                       : "leader.replication.throttled.replicas",
+                                           "*"}};
+        script_create(c, &topics[t]);
+        for (int32_t i = 0; i < BATCHES; i++) {
+            const struct script_batch b = {names[t], i % partitions, 1, BATCH_BYTES};
+
+            SCENARIO_CHECK(script_produce(c, topics[t].brokers[0], &b).error == KAFKA_NONE,
+                           "no record");
+        }
+    }
+    uint64_t begun_us = sim_now(run->sim);
+
+    for (int t = 0; t < TOPICS; t++) {
+        topics[t].replicas = 2;
+        script_reassign(c, &topics[t]);
+    }
+    for (int64_t bytes = 0; bytes < (int64_t)TOPICS * TOPIC_BYTES; bytes = copied(c, partitions)) {
+        int64_t passed_us = (int64_t)(sim_now(run->sim) - begun_us);
+
+        /* Each leader may be one second's worth ahead. */
+        SCENARIO_CHECK(bytes <= passed_us * RATE / (int64_t)US_PER_S + (int64_t)TOPICS * RATE +
+                                    BATCH_BYTES,
+                       "%" PRId64 " bytes after %" PRId64 " us", bytes, passed_us);
+        SCENARIO_CHECK(passed_us <= bytes * (int64_t)US_PER_S / RATE + SLACK_US,
+                       "only %" PRId64 " bytes after %" PRId64 " us", bytes, passed_us);
+        sim_run_for(run->sim, POLL_US);
+    }
+    script_client_end(c);
+}
