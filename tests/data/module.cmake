@@ -2,18 +2,17 @@
 #
 # The broker's own files are compiled once more: linking its library would bring the real log along.
 file(GLOB data_tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/data/*.c)
-set(data_tested core/memory_held config/memory_shares core/request replica/replica
+set(data_tested core/memory_held core/request replica/replica
     partition/append partition/fetch_part partition/fetch_session partition/fetch_wait partition/machine partition/marker partition/marker_call
     partition/in_sync partition/partition partition/partition_doubles partition/trim partition/maintenance
     handlers/delete_records handlers/fetch handlers/list_offsets handlers/offset_for_leader_epoch handlers/produce
-    config/config config/config_value config/config_sources config/config_unknown config/properties
     coordinators/transactions/marker_sender
     image/config_view image/topic_config image/image image/image_tree
     image/cluster_view image/own_endpoints image/leaders image/broker_loads)
 list(TRANSFORM data_tested PREPEND ${CMAKE_SOURCE_DIR}/broker/)
 list(TRANSFORM data_tested APPEND .c)
-add_executable(weir_data ${data_tests} ${data_tested}
-    ${CMAKE_SOURCE_DIR}/storage/producers/aborted.c ${CMAKE_SOURCE_DIR}/storage/producers/producers.c ${CMAKE_SOURCE_DIR}/storage/producers/transactions.c)
+file(GLOB data_folders CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/broker/config/*.c ${CMAKE_SOURCE_DIR}/storage/producers/*.c)
+add_executable(weir_data ${data_tests} ${data_tested} ${data_folders})
 target_include_directories(weir_data PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(weir_data PRIVATE weir_harness weir_protocol weir_base)
 target_sources(weir_data PRIVATE ${schema_out}/schema/dispatch.h) # made for the broker
