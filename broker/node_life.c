@@ -62,9 +62,22 @@ enum {
 
 /* ---- what there is ---- */
 
+static enum err level_open(struct core *c)
+{
+    c->at_level_1 = image_allows(c->image, FEATURE_LEVEL_1);
+    return OK;
+}
+
+static void level_image_changed(struct core *c, const struct image *old)
+{
+    (void)old;
+    (void)level_open(c);
+}
+
 /* Every module that has a part in the life of a core. The order counts: requests give back what they borrowed from logs
  * (let_go) before these are closed, and partitions follow a new image before what lives on them hears of it. */
 static const struct core_part parts[] = {
+    {.open = level_open, .image_changed = level_image_changed},
     {.image_changed = listeners_image_changed, .stop_entry = listeners_stop},
     {.stop_entry = metrics_door_stop},
     {.turn_end = leader_updates_send, /* before what it sends by */
@@ -239,7 +252,8 @@ static enum err store_start(struct node *n, struct core *c)
         .files_max = n->descriptors.segments,
         .journal_bytes_max = (uint64_t)config_i64(n->config, CONFIG_WEIR_JOURNAL_BYTES),
         .stream_bytes = (uint64_t)config_i64(n->config, CONFIG_WEIR_STREAM_BYTES),
-        .age_ms = age_ms(c),
+        .clock = n->clock.at_start,
+        .upgrade = n->clock.upgrade,
         .recovery = n->recovery,
         .read_lane = n->read_lane,
         .slow_lane = n->slow_lane,
@@ -247,6 +261,7 @@ static enum err store_start(struct node *n, struct core *c)
         .context = c,
     };
 
+    config.clock.logs = c->index == 0;
     return store_new(&config, &c->store);
 }
 
@@ -322,7 +337,7 @@ static enum err logs_open(struct node *n)
     memcpy(n->cluster_id, id.cluster_id, sizeof(n->cluster_id));
     n->options.clustered = n->options.clustered || id.starts > 0;
     (void)core_act_as(zero);
-    TRY(age_open(zero));
+    TRY(clock_file_open(zero));
     for (int i = 0; i < n->core_count; i++) {
         TRY(store_start(n, n->cores[i]));
     }
@@ -519,9 +534,7 @@ enum err node_stop(struct node *n)
     threads_join(n);
     parts_let_go(n);
     metadata_stop(n->cores[0]); /* the first store holds the directory's lock */
-    if (n->has_data && age_stop(n->cores[0]) != OK) {
-        log_warn("the age of the cluster is not saved", "reason=\"%s\"", err_crumb());
-    }
+    clock_file_close(n->cores[0]);
     if (n->ends_unsaved) {
         unclean_end_save(n);
         n->ends_unsaved = false;

@@ -324,6 +324,7 @@ enum err checkpoint_take(struct plog *l)
         l->checkpoint_taken_at = l->checkpoint_at = l->end.at;
         l->checkpoint_taken_end = l->end.offset;
         l->taken_covers = true;
+        l->stamps_unsaved = false;
     }
     return e;
 }

@@ -266,6 +266,17 @@ struct segment *plog_segment_at(const struct plog *l, uint64_t at)
     return g;
 }
 
+struct plog_stamp plog_stamp_at(const struct plog *l, int64_t offset)
+{
+    const struct segment *g = plog_segment_of(l, offset);
+    const struct list_link *next = g == NULL ? NULL : list_next(&l->segments, &g->link);
+
+    return (struct plog_stamp){
+        .append_ms = g == NULL ? 0 : g->summary.append_ms,
+        .end = next == NULL ? INT64_MAX
+                            : CONTAINER_OF(next, const struct segment, link)->summary.base_offset};
+}
+
 uint64_t plog_bytes(const struct plog *l)
 {
     const struct segment *g = first_segment(l);
@@ -358,6 +369,10 @@ enum err plog_note_batch(struct plog *l, struct segment *g, const struct batch *
     }
     if (!internal) {
         TRY(producers_note(l->producers, b, append_time_ms));
+        if (h->base_offset == g->summary.base_offset) {
+            g->summary.created_ms = g->summary.append_ms = append_time_ms;
+        }
+        g->summary.append_ms = MAX(g->summary.append_ms, append_time_ms);
         index_add(&g->index, &(struct index_sample){h->base_offset, g->summary.bytes,
                                                     g->summary.max_timestamp});
         if (h->max_timestamp > g->summary.max_timestamp) {
@@ -368,7 +383,6 @@ enum err plog_note_batch(struct plog *l, struct segment *g, const struct batch *
         TRY(raft_note_internal(l, b));
     }
     g->summary.bytes += batch_size(h);
-    g->summary.append_age_ms = store_age_ms(l->store);
     l->end.offset = batch_next_offset(h);
     l->end.at += batch_size(h);
     l->end.max_timestamp = g->summary.max_timestamp;
@@ -506,9 +520,13 @@ static bool must_roll(const struct plog *l, const struct appending *a)
     if (g != NULL && g->summary.base_offset == l->end.offset) {
         return false; /* the new one would have the same name */
     }
+    /* A replica that catches up sees only the last append time of each segment of the leader. It must not merge them. */
+    if (g != NULL && a->copy && a->time_ms - g->summary.append_ms > l->settings.segment_ms / 2) {
+        return true;
+    }
     return g == NULL || g->sealed ||
            g->summary.bytes + a->batches.len > (uint64_t)MAX(l->settings.segment_bytes, 0) ||
-           store_age_ms(l->store) - g->summary.created_age_ms > l->settings.segment_ms;
+           a->time_ms - g->summary.created_ms > l->settings.segment_ms;
 }
 
 static enum err build_header(const struct plog *l, const struct appending *a, struct buf *out)
@@ -550,13 +568,13 @@ static struct chunk *room_for(struct plog *l, const struct appending *a)
     return c;
 }
 
-static enum err seal_and_begin(struct plog *l, struct segment **out)
+static enum err seal_and_begin(struct plog *l, int64_t time_ms, struct segment **out)
 {
     struct segment *last = plog_last_segment(l);
     struct segment_summary summary = {.base_offset = l->end.offset,
                                       .max_timestamp = BATCH_NO_TIMESTAMP,
-                                      .created_age_ms = store_age_ms(l->store),
-                                      .append_age_ms = store_age_ms(l->store)};
+                                      .created_ms = time_ms,
+                                      .append_ms = time_ms};
 
     if (last != NULL && !last->sealed) {
         if (l->checkpoint.len == 0) {
@@ -610,7 +628,7 @@ static enum err append_to(struct plog *l, const struct appending *a, struct byte
     int64_t base = l->end.offset;
 
     if (a->rolls) {
-        TRY(seal_and_begin(l, &g));
+        TRY(seal_and_begin(l, a->time_ms, &g));
         memcpy(at, header.at, header.len);
     }
     memcpy(at + header.len, a->batches.at, a->batches.len);
@@ -624,6 +642,7 @@ static enum err append_to(struct plog *l, const struct appending *a, struct byte
                                                    .segment_base = g->summary.base_offset,
                                                    .position = g->summary.bytes - a->bytes,
                                                    .offset = base,
+                                                   .append_ms = g->summary.append_ms,
                                                    .payload = {at, a->bytes}});
 }
 
@@ -656,6 +675,14 @@ static enum err append_with(struct plog *l, struct appending *a, struct buf *hea
     return OK;
 }
 
+/* A copy keeps the time that it has on the leader, if that is known. */
+static int64_t stamp_for(const struct plog *l, const struct appending *a)
+{
+    struct expiry_time now = store_now(l->store);
+
+    return a->copy ? expiry_stamp_checked(now, MAX(a->time_ms, 0)) : MAX(a->time_ms, now.latest_ms);
+}
+
 enum err plog_append_measured(struct plog *l, struct appending *a, struct plog_appended *out)
 {
     struct store *s = l->store;
@@ -671,6 +698,7 @@ enum err plog_append_measured(struct plog *l, struct appending *a, struct plog_a
     if (!plog_has_room(l, a->batches.len)) {
         return ERR_LIMIT;
     }
+    a->time_ms = stamp_for(l, a);
     a->rolls = must_roll(l, a);
     int64_t base = l->end.offset;
     buf_init(&header, SEGMENT_HEADER_BATCH_BYTES_MAX + PLOG_CONFIGURATION_BYTES_MAX);
@@ -698,7 +726,7 @@ enum err plog_roll(struct plog *l)
 {
     struct appending a = {.batches = BYTES(""),
                           .epoch = MAX(plog_epoch(l), 0),
-                          .time_ms = env_wall_ms(l->store->env),
+                          .time_ms = store_now(l->store).latest_ms,
                           .rolls = true};
     struct buf header;
 

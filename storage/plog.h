@@ -84,8 +84,8 @@ void plog_delete(struct plog *l);
 void plog_settings_set(struct plog *l, const struct plog_settings *settings);
 
 /* Appends whole, valid batches of records in one journal entry. Offsets are
- * stamped here: the first batch gets plog_end(), and so on. `append_time_ms` is the broker's clock, for
- * segment age. ERR_USAGE: an epoch below plog_epoch(). ERR_IO, ERR_NOSPACE (refusing), ERR_LIMIT (dirty memory is full: try after the next
+ * stamped here: the first batch gets plog_end(), and so on. The segment is stamped with `append_time_ms`, or with
+ * store_now() if that is later. ERR_USAGE: an epoch below plog_epoch(). ERR_IO, ERR_NOSPACE (refusing), ERR_LIMIT (dirty memory is full: try after the next
  * durable event), ERR_NOMEM. On error nothing happened. */
 enum err plog_append(struct plog *l, struct bytes batches, int32_t leader_epoch,
                      int64_t append_time_ms, struct plog_appended *out);
@@ -98,7 +98,7 @@ int64_t plog_start(const struct plog *l);       /* log start offset */
 int64_t plog_end(const struct plog *l);         /* next offset to be given */
 int64_t plog_durable_end(const struct plog *l); /* all below is on disk */
 /* All below is durable, or the kernel has it and it was asked for: it survives the death of the process, not
- * that of the machine. Never goes back, but for plog_truncate(). */
+ * that of the machine. Never goes back, but for plog_truncate_index(). */
 int64_t plog_written_end(const struct plog *l);
 /* Is what a call gave this ticket for on disk? */
 bool plog_is_durable(const struct plog *l, uint64_t ticket);
@@ -122,10 +122,19 @@ bool plog_epoch_end(const struct plog *l, int32_t epoch, int32_t *found_epoch, i
 /* Moves the log start forward (durable with its ticket); whole segments below it are removed then. */
 enum err plog_start_set(struct plog *l, int64_t offset, uint64_t *ticket);
 
+struct plog_stamp {
+    int64_t
+        append_ms; /* wall-clock time of the segment's last client append; 0: there is no segment */
+    int64_t end;   /* base offset of the next segment; INT64_MAX for the last one */
+};
+/* Of the segment that holds `offset`. The time goes with copies of its records: plog_append_copy(). */
+struct plog_stamp plog_stamp_at(const struct plog *l, int64_t offset);
+
 /* What a log may keep; -1: all. */
 struct plog_retention {
-    int64_t ms;    /* since a segment's last append, in time that the node has seen pass */
-    int64_t bytes; /* of all segments */
+    int64_t ms;       /* since a segment's last client append, by store_now() */
+    int64_t bytes;    /* of all segments */
+    bool from_record; /* since its largest record timestamp instead, if that is earlier */
 };
 /* Moves the start past the segments that are too old or too many, the last one included, but not past `limit`. To be
  * called now and then. Errors as plog_start_set(). */
@@ -134,7 +143,7 @@ enum err plog_retain(struct plog *l, const struct plog_retention *r, int64_t lim
  * INT64_MAX: these settings keep it, or the log is empty. */
 int64_t plog_retained_ms(const struct plog *l, const struct plog_retention *r, bool *by_size);
 
-/* When and how a log is compacted: Kafka's settings of these names. Ages count time that the node has seen pass. */
+/* When and how a log is compacted: Kafka's settings of these names. Times are measured by store_now(). */
 struct plog_compaction {
     int64_t min_lag_ms, max_lag_ms, delete_retention_ms;
     double dirty_ratio;
@@ -153,11 +162,6 @@ struct plog_compaction {
 /* Begins to compact what lies before `limit` in the background, if there is enough to do and no other log of the core is at
  * it. To be called now and then. ERR_NOMEM and errors of plog_append(): later, then. */
 enum err plog_compact(struct plog *l, const struct plog_compaction *c, int64_t limit);
-
-/* Cuts the end back to `offset`, a batch boundary not below what is committed. Producers all of whose kept
- * batches were cut off are forgotten (KIP-360). ERR_AGAIN: the batch at `offset` is not in memory; read it and call
- * again. ERR_USAGE: no boundary, or compacted. */
-enum err plog_truncate(struct plog *l, int64_t offset, uint64_t *ticket);
 
 /* B. Start-up only, before the core runs: calls fn for every batch from `offset` on (internal ones left
  * out), read from the files and checked; stops at the first error of fn. For logs that are a state

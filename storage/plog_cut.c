@@ -245,15 +245,6 @@ enum err plog_truncate_index(struct plog *l, uint64_t index, uint64_t *ticket)
     return cut(l, &to, ticket);
 }
 
-enum err plog_truncate(struct plog *l, int64_t offset, uint64_t *ticket)
-{
-    if (offset < 0 || offset > l->end.offset) {
-        return fail(ERR_USAGE, "an end of %" PRId64 ", outside of the log", offset);
-    }
-    return plog_truncate_index(
-        l, offset == l->end.offset ? mark_index(&l->end) : plog_index_of(l, offset), ticket);
-}
-
 enum err plog_journal_state(struct plog *l)
 {
     const struct segment *g = plog_last_segment(l);

@@ -57,12 +57,14 @@ int64_t plog_start_said(const struct plog *l);
 
 /* Appends entries of another replica as they stand in its log, internal ones among them, and batches that compaction emptied.
  * They follow the end of this one. They may be a peer's bytes: ERR_MALFORMED for a checksum, an order, a kind or a term that
- * cannot be. Other errors as plog_append(). On error nothing happened. */
+ * cannot be. Other errors as plog_append(). On error nothing happened. `append_time_ms` is the other replica's
+ * plog_stamp_at(); 0: unknown, they count as appended now. */
 enum err plog_append_copy(struct plog *l, struct bytes batches, int64_t append_time_ms,
                           struct plog_appended *out);
 
 /* The end goes back to this boundary, which must not be below what is committed. ERR_AGAIN: where it is in the files is not
- * known at once: read what follows it (plog_read.entries), then call again. Other errors as plog_truncate(). */
+ * known at once: read what follows it (plog_read.entries), then call again. ERR_USAGE: no boundary, or compacted.
+ * Producers that lose all their remembered batches are forgotten (KIP-360). */
 enum err plog_truncate_index(struct plog *l, uint64_t index, uint64_t *ticket);
 /* Damage hides what followed the last entry that is known: it was durable, and how far it went cannot be told. Until
  * plog_truncate_index() gives it up, also at the index where the log ends now, the log takes no entries, and the hidden bytes

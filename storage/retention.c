@@ -1,19 +1,19 @@
 /* storage/retention.c: which segments of a log have to go, by age and by size.
  *
- * AGE      Counts the time that the node has seen pass since a segment's last append (store_age_ms). Neither the times
- *          in records nor the machine's clock have a say: one may claim the year 3000, the other may jump there, and what
- *          is deleted is gone. Time in which no node ran does not count, so records stay longer, never shorter.
+ * AGE      Counts from a segment's last client append, by the guarded wall clock (store_now). The stamp is in checkpoints and
+ *          journal entries, and followers get it with the records. With `from_record` the largest record timestamp counts,
+ *          as in Kafka, but never a later one than the append: a record from the year 3000 does not stop retention.
  * SIZE     As Kafka counts: a segment goes when what remains is still at least the limit.
  * LAST     The last segment goes like any other. A new one without records takes its place, because it says where the log
  *          goes on.
- * KEPT     Ages stand in checkpoints. A log that is written slowly would hardly ever get one, and a crash would make all
- *          of it young again: so one is wanted when AGES_MS_MAX have passed with changes.
+ * KEPT     After a crash, a stamp that is in neither a checkpoint nor a journal counts from the restart. The journal forgets
+ *          the entries of a quiet log, so such a log gets a checkpoint after a small part of its retention time.
  */
 #include "storage/plog.h"
 
 #include "storage/storage_internal.h"
 
-enum { AGES_MS_MAX = 6 * 60 * 60 * 1000 };
+enum { QUIET_PART = 16, QUIET_MS_MIN = 1000, QUIET_MS_MAX = 60 * 60 * 1000 };
 
 static const struct segment *segment_after(const struct plog *l, const struct segment *g)
 {
@@ -22,9 +22,20 @@ static const struct segment *segment_after(const struct plog *l, const struct se
     return next == NULL ? NULL : CONTAINER_OF(next, const struct segment, link);
 }
 
-static bool is_old(const struct plog *l, const struct segment *g, const struct plog_retention *r)
+static int64_t age_ms(const struct segment *g, const struct plog_retention *r,
+                      struct expiry_time now)
 {
-    return r->ms >= 0 && store_age_ms(l->store) - g->summary.append_age_ms > r->ms;
+    int64_t since_ms = expiry_stamp_checked(now, g->summary.append_ms);
+
+    if (r->from_record && g->summary.max_timestamp > 0) {
+        since_ms = MIN(since_ms, g->summary.max_timestamp);
+    }
+    return now.earliest_ms - MAX(since_ms, 0);
+}
+
+static bool is_old(const struct segment *g, const struct plog_retention *r, struct expiry_time now)
+{
+    return r->ms >= 0 && age_ms(g, r, now) > r->ms;
 }
 
 /* Is what remains of `bytes` without it still as much as the log keeps? */
@@ -35,7 +46,8 @@ static bool is_too_much(const struct segment *g, uint64_t bytes, const struct pl
 }
 
 /* Up to where whole segments are too many; at most to `limit`. */
-static int64_t kept_from(const struct plog *l, const struct plog_retention *r, int64_t limit)
+static int64_t kept_from(const struct plog *l, const struct plog_retention *r, int64_t limit,
+                         struct expiry_time now)
 {
     int64_t from = l->start;
     uint64_t bytes = plog_bytes(l);
@@ -45,7 +57,7 @@ static int64_t kept_from(const struct plog *l, const struct plog_retention *r, i
         const struct segment *next = segment_after(l, g);
         int64_t end = next == NULL ? l->end.offset : next->summary.base_offset;
 
-        if (end > limit || (!is_old(l, g, r) && !is_too_much(g, bytes, r))) {
+        if (end > limit || (!is_old(g, r, now) && !is_too_much(g, bytes, r))) {
             break;
         }
         bytes -= g->summary.bytes;
@@ -54,14 +66,26 @@ static int64_t kept_from(const struct plog *l, const struct plog_retention *r, i
     return from;
 }
 
-static void keep_ages(struct plog *l)
+/* Segments that were stamped by a wrong clock age from now on. */
+static void correct_stamps(struct plog *l, struct expiry_time now)
 {
-    int64_t now_ms = store_age_ms(l->store);
+    list_for_each (&l->segments, link) {
+        struct segment_summary *s = &CONTAINER_OF(link, struct segment, link)->summary;
+        int64_t append_ms = expiry_stamp_checked(now, s->append_ms);
 
-    if (l->end.at == l->checkpoint_at) {
-        l->aged_ms = now_ms;
-    } else if (now_ms - l->aged_ms > AGES_MS_MAX && l->damage == OK) {
-        l->aged_ms = now_ms;
+        l->stamps_unsaved = l->stamps_unsaved || append_ms != s->append_ms;
+        s->append_ms = append_ms;
+        s->created_ms = expiry_stamp_checked(now, s->created_ms);
+    }
+}
+
+static void save_stamps(struct plog *l, const struct plog_retention *r, struct expiry_time now)
+{
+    int64_t quiet_ms = r->ms < 0 ? QUIET_MS_MAX : MAX(r->ms / QUIET_PART, QUIET_MS_MIN);
+    bool quiet =
+        now.latest_ms - plog_last_segment(l)->summary.append_ms > MIN(quiet_ms, QUIET_MS_MAX);
+
+    if (l->stamps_unsaved || (quiet && l->end.at != l->checkpoint_at)) {
         l->must_checkpoint = true;
         l->taken_covers = false;
         flush_want(l);
@@ -76,8 +100,10 @@ enum err plog_retain(struct plog *l, const struct plog_retention *r, int64_t lim
         list_empty(&l->segments)) {
         return OK;
     }
-    keep_ages(l);
-    int64_t from = kept_from(l, r, MIN(limit, plog_written_end(l)));
+    struct expiry_time now = store_now(l->store);
+    correct_stamps(l, now);
+    save_stamps(l, r, now);
+    int64_t from = kept_from(l, r, MIN(limit, plog_written_end(l)), now);
     if (from == l->end.offset && plog_last_segment(l)->summary.base_offset < from) {
         TRY(plog_roll(l));
     }
@@ -92,10 +118,10 @@ int64_t plog_retained_ms(const struct plog *l, const struct plog_retention *r, b
     }
     const struct segment *first =
         CONTAINER_OF(list_first(&l->segments), const struct segment, link);
-    if (!is_old(l, first, r) && is_too_much(first, plog_bytes(l), r)) {
+    struct expiry_time now = store_now(l->store);
+    if (!is_old(first, r, now) && is_too_much(first, plog_bytes(l), r)) {
         *by_size = true;
         return 0;
     }
-    int64_t age_ms = store_age_ms(l->store) - first->summary.append_age_ms;
-    return r->ms < 0 ? INT64_MAX : MAX(r->ms - age_ms, 0);
+    return r->ms < 0 ? INT64_MAX : MAX(r->ms - MAX(age_ms(first, r, now), 0), 0);
 }

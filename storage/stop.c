@@ -35,7 +35,8 @@ static enum err flush_log_now(struct plog *l)
 static bool wants_checkpoint(const struct plog *l)
 {
     return l->damage == OK && l->failure == OK && !list_empty(&l->segments) &&
-           (l->must_checkpoint || l->end.at != l->checkpoint_at || l->checkpoint.len > 0);
+           (l->must_checkpoint || l->stamps_unsaved || l->end.at != l->checkpoint_at ||
+            l->checkpoint.len > 0);
 }
 
 /* -- checkpoints -- */

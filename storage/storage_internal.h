@@ -162,14 +162,14 @@ struct plog {
     uint64_t unflushed_from;      /* first journal generation whose entries files lack; 0: none */
     uint64_t after_flush;         /* what it becomes when the job in flight succeeds */
     bool flush_busy;
-    uint64_t flush_limit;         /* cut below what the flush in flight writes */
-    uint64_t flush_failed_at;     /* below: a failed flush may have left bytes in the page cache */
-    uint64_t checkpoint_at;       /* of the last one written or taken */
-    int64_t aged_ms;              /* retention.c's own */
+    uint64_t flush_limit;     /* cut below what the flush in flight writes */
+    uint64_t flush_failed_at; /* below: a failed flush may have left bytes in the page cache */
+    uint64_t checkpoint_at;   /* of the last one written or taken */
+    bool stamps_unsaved; /* segment stamps changed without an append, and no checkpoint has them */
     int64_t checkpoint_end;       /* next offset of the one on disk; 0: none */
     int64_t checkpoint_taken_end; /* and of the taken one */
     int64_t clean_to;             /* compacted up to there */
-    int64_t compact_from_ms;      /* store_age_ms() of the next try */
+    uint64_t compact_from_us;     /* monotonic time of the next try */
     int64_t compact_end;          /* of what was compacted, or is: no cut goes below */
     bool compacting;
     bool compact_stop;     /* what is being compacted is gone */
@@ -238,7 +238,6 @@ struct store {
     enum err journal_err, flush_err; /* why appends are refused */
     enum err state_told;
     uint64_t now_us, retry_us, idle_us;
-    uint64_t start_us;  /* when the store was made */
     uint64_t kept_from; /* journal generation of logs closed before they were flushed; 0: none */
     bool sync_busy, quarantine_busy, trying, inline_jobs;
     bool told_written;         /* logs were told so of the group that is not synced yet */
@@ -291,8 +290,6 @@ void store_flush_failed(struct store *s, enum err e, const char *what);
 /* What may pass by itself is called ERR_NOSPACE, the rest ERR_IO. */
 enum err store_refusal_of(enum err e);
 uint64_t store_ticket(struct store *s);
-/* How much time has passed for the node: config.age_ms, and what passed since. */
-int64_t store_age_ms(const struct store *s);
 size_t store_dirty_max(const struct store *s);
 /* So much of the memory for chunks is used for something else now. Beyond half of it only the cache shrinks. */
 void store_memory_lend(struct store *s, size_t bytes);
@@ -351,10 +348,10 @@ enum { SEGMENT_HEADER_BATCH_BYTES_MAX = 256 };
 struct appending {
     struct bytes batches; /* valid ones */
     int32_t epoch;        /* of the first one */
-    int64_t time_ms;
-    bool copy;    /* offsets and epochs stand in the batches */
-    bool rolls;   /* from here on plog.c's own */
-    size_t bytes; /* with the header of a new segment */
+    int64_t time_ms;      /* replaced by the stamp that the segment gets */
+    bool copy;            /* offsets and epochs stand in the batches */
+    bool rolls;           /* from here on plog.c's own */
+    size_t bytes;         /* with the header of a new segment */
 };
 /* The rest of plog_append(), and its errors. */
 enum err plog_append_measured(struct plog *l, struct appending *a, struct plog_appended *out);
@@ -577,6 +574,7 @@ struct recovered_entry {
     uint32_t crc; /* of the payload */
     uint64_t at;  /* of the payload in that file */
     int64_t segment_base, offset;
+    int64_t append_ms;
     uint64_t position;
 };
 

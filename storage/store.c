@@ -79,14 +79,15 @@ uint64_t store_ticket(struct store *s)
     return ++s->ticket_next;
 }
 
-int64_t store_age_ms(const struct store *s)
+struct expiry_time store_now(struct store *s)
 {
-    return s->config.age_ms + (int64_t)((env_now_us(s->env) - s->start_us) / US_PER_MS);
+    return expiry_clock_read(&s->config.clock, env_now_us(s->env), env_wall_ms(s->env));
 }
 
-uint64_t store_durable_ticket(const struct store *s)
+int64_t store_accepted_ms(struct store *s)
 {
-    return s->ticket_durable;
+    (void)store_now(s);
+    return MAX(expiry_clock_accepted_ms(&s->config.clock, env_now_us(s->env)), 0);
 }
 
 size_t store_dirty_max(const struct store *s)
@@ -252,7 +253,6 @@ enum err store_new(const struct store_config *config, struct store **out)
     lists_init(s);
     s->config = *config;
     s->env = config->env;
-    s->start_us = env_now_us(s->env);
     s->recovery = config->recovery;
     s->state_bytes_max = SIZE_MAX;
     s->lock = s->unlinked_file.file = -1;

@@ -15,6 +15,7 @@
 #pragma once
 
 #include "base/env.h"
+#include "base/expiry_clock.h"
 #include "storage/plog.h"
 
 struct store_recovery;
@@ -36,8 +37,8 @@ struct store_config {
     uint64_t stream_bytes;
     uint64_t freed_bytes; /* of an old segment's file at a time; 0: STORE_FREED_BYTES */
     int files_max; /* descriptors of segment files, at least STORE_FILES_MIN; 0: STORE_FILES_DEFAULT */
-    int64_t
-        age_ms; /* the time that nodes on this directory have run so far: tells what is too old */
+    struct expiry_clock clock;       /* the store goes on with its own copy: store_now() */
+    struct expiry_upgrade upgrade;   /* converts the segment ages of formats 2 and 3 */
     struct store_recovery *recovery; /* of this start; needed */
     struct env_lane *read_lane;      /* shared by all cores: cold reads */
     struct env_lane *slow_lane;      /* shared: unlink, rename */
@@ -85,7 +86,11 @@ uint64_t store_deadline_us(const struct store *s);
 /* True when the job was the store's (and is dealt with: durable events, reads done). */
 bool store_job_done(struct store *s, struct env_job *job);
 
-uint64_t store_durable_ticket(const struct store *s);
+/* Reads the clock by which everything on this core is stamped and expires (base/expiry_clock.h). */
+struct expiry_time store_now(struct store *s);
+/* The time to resume that clock with after a restart. */
+int64_t store_accepted_ms(struct store *s);
+
 /* Do appends wait for space on the disk? */
 bool store_is_full(const struct store *s);
 /* Is a log of it being compacted? */

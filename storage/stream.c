@@ -208,7 +208,8 @@ static void name(struct plog *l)
                                                 .partition = l->key.partition,
                                                 .segment_base = g->summary.base_offset,
                                                 .position = m->goal.at - g->at,
-                                                .offset = m->goal.offset}) != OK) {
+                                                .offset = m->goal.offset,
+                                                .append_ms = g->summary.append_ms}) != OK) {
         return;
     }
     l->store->stats.stream_rounds++;

@@ -170,39 +170,36 @@ void coordinator_forget(struct coordinator *c, struct coordinator_subject *subje
     }
 }
 
-struct record_header coordinator_age_header(struct coordinator *c, int64_t age_ms)
+/* The header is "<ms>@wall". Earlier builds wrote "<age counter>@<node id>", or only the counter. They read ours as the count
+ * of another node and start the retention time again, so a cluster of mixed versions deletes nothing early. */
+struct record_header coordinator_stamp_header(struct coordinator *c, int64_t stamp_ms)
 {
-    return (struct record_header){
-        AGE_HEADER, arena_format(&c->scratch, "%" PRId64 "@%d", age_ms, c->host.node)};
+    return (struct record_header){AGE_HEADER,
+                                  arena_format(&c->scratch, "%" PRId64 "@wall", stamp_ms)};
 }
 
-/* The counts of two nodes cannot be compared: what another one has written is as old as this load. Without a name it is of a
- * node that was alone. */
-static bool is_by_another(const struct coordinator *c, struct bytes age, ptrdiff_t mark)
+int64_t coordinator_record_stamp(const struct coordinator *c, struct bytes headers,
+                                 int64_t written_ms)
 {
-    int64_t node;
-
-    return mark >= 0 && (bytes_to_i64(bytes_slice(age, (size_t)mark + 1, age.len), &node) != OK ||
-                         node != c->host.node);
-}
-
-int64_t coordinator_record_age(const struct coordinator *c, struct bytes headers)
-{
-    int64_t now_ms = c->host.age_ms(c->host.context), ms;
+    struct bytes value = BYTES("0"); /* a record without the header is older than the counter */
     struct record_header h;
+    int64_t ms, node = c->host.node, stamp_ms = -1;
 
     while (record_header_next(&headers, &h)) {
-        if (!bytes_equal(h.key, AGE_HEADER)) {
-            continue;
+        value = bytes_equal(h.key, AGE_HEADER) ? h.value : value;
+    }
+    ptrdiff_t mark = bytes_find(value, '@');
+    struct bytes clock = mark < 0 ? BYTES("") : bytes_slice(value, (size_t)mark + 1, SIZE_MAX);
+    if (bytes_to_i64(bytes_slice(value, 0, mark < 0 ? value.len : (size_t)mark), &ms) == OK &&
+        ms >= 0) {
+        if (bytes_equal(clock, BYTES("wall"))) {
+            return ms;
         }
-        ptrdiff_t mark = bytes_find(h.value, '@');
-        struct bytes text = bytes_slice(h.value, 0, mark < 0 ? h.value.len : (size_t)mark);
-
-        if (bytes_to_i64(text, &ms) == OK && ms >= 0) {
-            return is_by_another(c, h.value, mark) ? now_ms : MIN(ms, now_ms);
+        if (mark < 0 || (bytes_to_i64(clock, &node) == OK && node == c->host.node)) {
+            stamp_ms = expiry_stamp_of_age(c->host.upgrade, ms);
         }
     }
-    return -1;
+    return MAX(stamp_ms < 0 ? c->host.upgrade.wall_ms : stamp_ms, written_ms);
 }
 
 /* The batch of the operation, at the log's end. */

@@ -15,6 +15,7 @@
 #pragma once
 
 #include "base/arena.h"
+#include "base/expiry_clock.h"
 #include "base/list.h"
 #include "base/timer_wheel.h"
 #include "broker/config/config.h"
@@ -34,12 +35,13 @@ struct coordinator_host {
     void *context;
     const struct config *config;
     struct core_stats *stats;
-    struct groups_memory *memory;      /* of all coordinators of the core */
-    uint64_t (*now_us)(void *context); /* monotonic */
-    int64_t (*wall_ms)(void *context); /* since 1970 */
-    int64_t (*age_ms)(
-        void *context); /* that have passed, wherever the clock was: broker/core/age.h */
-    int32_t node;       /* that counts them: each has a count of its own */
+    struct groups_memory *memory;                    /* of all coordinators of the core */
+    uint64_t (*now_us)(void *context);               /* monotonic */
+    int64_t (*wall_ms)(void *context);               /* since 1970 */
+    struct expiry_time (*expiry_now)(void *context); /* for stamps and expiry */
+    /* For records that carry the age counter of an earlier build: where it stopped on this node, and the node's id. */
+    struct expiry_upgrade upgrade;
+    int32_t node;
     /* Newest metadata; valid until the host's turn ends. */
     const struct image *(*image)(void *context);
     void (*random)(void *context, void *at, size_t bytes);
@@ -149,12 +151,16 @@ void coordinator_call_end(struct coordinator *c, const struct coordinator_subjec
                           struct coordinator_call *call);
 /* No memory: the state is thrown away when the operation ends. */
 void coordinator_break(struct coordinator *c);
-/* weir.age_ms: a record's header that says since when what it is about ages (broker/core/age.h), "<ms>@<node>". Its text is in
- * c->scratch. */
-struct record_header coordinator_age_header(struct coordinator *c, int64_t age_ms);
-/* What it says, at most the present age: a crash may have taken the time in which it was written from the count. The present
- * age if another node has written it. -1: the record has none. */
-int64_t coordinator_record_age(const struct coordinator *c, struct bytes headers);
+static inline struct expiry_time coordinator_expiry_now(const struct coordinator *c)
+{
+    return c->host.expiry_now(c->host.context);
+}
+/* The record header that says since when the record's subject ages. Its text is in c->scratch. */
+struct record_header coordinator_stamp_header(struct coordinator *c, int64_t stamp_ms);
+/* The wall-clock time in that header. For a record of an earlier build, a time that leaves it at least the time it had left at
+ * the upgrade. `written_ms` is the record's own timestamp. */
+int64_t coordinator_record_stamp(const struct coordinator *c, struct bytes headers,
+                                 int64_t written_ms);
 /* The subject goes; nothing is written. */
 void coordinator_forget(struct coordinator *c, struct coordinator_subject *subject);
 

@@ -6,17 +6,17 @@
  */
 #include "broker/coordinators/host.h"
 
-#include "broker/core/age.h"
 #include "broker/core/node.h"
+#include "storage/store.h"
 
 static uint64_t host_now_us(void *context)
 {
     return machine_core(context)->now_us;
 }
 
-static int64_t host_age_ms(void *context)
+static struct expiry_time host_expiry_now(void *context)
 {
-    return age_ms(machine_core(context));
+    return store_now(machine_core(context)->store);
 }
 
 static int64_t host_wall_ms(void *context)
@@ -85,7 +85,8 @@ struct coordinator_host coordinator_host_of(struct machine *m)
         .memory = &c->groups_memory,
         .now_us = host_now_us,
         .wall_ms = host_wall_ms,
-        .age_ms = host_age_ms,
+        .expiry_now = host_expiry_now,
+        .upgrade = c->node->clock.upgrade,
         .node = c->node->broker_id,
         .image = host_image,
         .random = host_random,

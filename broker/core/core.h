@@ -73,7 +73,7 @@ struct maintenance {
         struct list partitions; /* the next to be looked at first */
         size_t left;            /* in this round */
         struct core_chore chore;
-    } retention, compaction, in_sync;
+    } retention, producers, compaction, in_sync;
 };
 
 /* broker/clients/admission.c's own. */
@@ -101,8 +101,9 @@ struct core {
     struct timer_wheel timers;
     struct store *store;       /* NULL: this node keeps nothing (tests of the engine) */
     const struct image *image; /* newest metadata this core has seen; broker/image/image.h */
-    uint64_t image_us;         /* when it came; 0: with the start */
-    uint64_t now_us;           /* read once per turn, and again after a wait */
+    bool at_level_1;   /* image_allows() FEATURE_LEVEL_1; for modules that cannot see images */
+    uint64_t image_us; /* when it came; 0: with the start */
+    uint64_t now_us;   /* read once per turn, and again after a wait */
     int64_t wall_ms;
     struct core_stats stats; /* broker/core/metrics.h */
 

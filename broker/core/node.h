@@ -11,7 +11,7 @@
 #include "broker/config/descriptors.h"
 #include "broker/config/endpoints.h"
 #include "broker/config/voters.h"
-#include "broker/core/age.h"
+#include "broker/core/clock_file.h"
 #include "broker/core/collect.h"
 #include "broker/core/idle_disk.h"
 
@@ -82,7 +82,7 @@ struct node {
     struct idle_disk idle_disks[CORE_COUNT_MAX];
     struct store_recovery *recovery; /* while it starts */
     uint16_t port;                   /* of the first listener */
-    struct age age;
+    struct clock_file clock;
     struct core_round retire, part, stop, leave; /* broker/core/core.c's own */
     bool has_data;
     bool repairs; /* it has started only to mend its metadata: broker/node_life.h */

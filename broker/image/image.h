@@ -25,8 +25,9 @@ struct topic_settings {
     bool log_append_time;
     bool unclean_election; /* unclean.leader.election.enable */
     int64_t timestamp_before_max_ms, timestamp_after_max_ms;
-    bool relaxed; /* weir.durability=relaxed */
     int64_t flush_messages;
+    bool relaxed;               /* weir.durability=relaxed */
+    bool retention_from_record; /* weir.retention.from=record */
 };
 
 struct image_config {

@@ -199,6 +199,8 @@ void topic_settings_resolve(const struct config_view *v, struct own_configs own,
         .timestamp_after_max_ms = resolve_i64(&r, TOPIC_CONFIG_MESSAGE_TIMESTAMP_AFTER_MAX_MS),
         .unclean_election = resolve_bool(&r, TOPIC_CONFIG_UNCLEAN_LEADER_ELECTION_ENABLE),
         .flush_messages = resolve_i64(&r, TOPIC_CONFIG_FLUSH_MESSAGES),
+        .retention_from_record =
+            bytes_equal(bytes_trim(resolve(&r, TOPIC_CONFIG_WEIR_RETENTION_FROM)), BYTES("record")),
         .relaxed =
             bytes_equal(bytes_trim(resolve(&r, TOPIC_CONFIG_WEIR_DURABILITY)), BYTES("relaxed")),
     };

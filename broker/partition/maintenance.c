@@ -54,7 +54,8 @@ static struct plog_retention retention_of(const struct partition *p)
     bool deletes = (p->settings.cleanup & CLEANUP_DELETE) != 0;
 
     return (struct plog_retention){.ms = deletes ? p->settings.retention_ms : -1,
-                                   .bytes = deletes ? p->settings.retention_bytes : -1};
+                                   .bytes = deletes ? p->settings.retention_bytes : -1,
+                                   .from_record = p->settings.retention_from_record};
 }
 
 int64_t maintenance_next_deletion_ms(const struct partition *p, bool *by_size)
@@ -95,6 +96,26 @@ static uint64_t retain_some(struct core *c, struct core_chore *chore)
             return store_is_full(c->store) ? MIN(wait_us, (uint64_t)FULL_DISK_US) : wait_us;
         }
         delete_old(CONTAINER_OF(link, struct partition, retention_link));
+    }
+    return 0;
+}
+
+/* ---- idle producers ---- */
+
+static uint64_t expire_producers(struct core *c, struct core_chore *chore)
+{
+    struct maintenance_round *r = CONTAINER_OF(chore, struct maintenance_round, chore);
+    int64_t before_ms =
+        store_now(c->store).earliest_ms - config_i64(c->config, CONFIG_PRODUCER_ID_EXPIRATION_MS);
+
+    for (int n = PARTITIONS_PER_RUN; n > 0; n--) {
+        struct list_link *link = take_next(r);
+
+        if (link == NULL) {
+            return us_of(c, CONFIG_PRODUCER_ID_EXPIRATION_CHECK_INTERVAL_MS);
+        }
+        producers_expire(plog_producers(CONTAINER_OF(link, struct partition, producers_link)->log),
+                         before_ms, INT32_MAX);
     }
     return 0;
 }
@@ -221,6 +242,7 @@ static void begin(struct core *c, struct maintenance_round *r,
 void maintenance_start(struct core *c)
 {
     begin(c, &c->maintenance.retention, retention_begins);
+    begin(c, &c->maintenance.producers, expire_producers);
     begin(c, &c->maintenance.in_sync, look_at_some);
     if (config_bool(c->config, CONFIG_LOG_CLEANER_ENABLE)) {
         begin(c, &c->maintenance.compaction, compaction_begins);
@@ -237,6 +259,7 @@ void maintenance_make_room(struct core *c)
 void maintenance_stop(struct core *c)
 {
     core_chore_cancel(&c->maintenance.retention.chore);
+    core_chore_cancel(&c->maintenance.producers.chore);
     core_chore_cancel(&c->maintenance.compaction.chore);
     core_chore_cancel(&c->maintenance.in_sync.chore);
 }
@@ -253,6 +276,7 @@ static void link_if(struct list *list, struct list_link *link, bool wanted)
 void maintenance_follow(struct core *c, struct partition *p)
 {
     link_if(&c->maintenance.retention.partitions, &p->retention_link, true);
+    link_if(&c->maintenance.producers.partitions, &p->producers_link, true);
     link_if(&c->maintenance.compaction.partitions, &p->compaction_link,
             (p->settings.cleanup & CLEANUP_COMPACT) != 0);
     maintenance_replica_moved(p);
@@ -267,6 +291,7 @@ void maintenance_replica_moved(struct partition *p)
 void maintenance_remove(struct core *c, struct partition *p)
 {
     link_if(&c->maintenance.retention.partitions, &p->retention_link, false);
+    link_if(&c->maintenance.producers.partitions, &p->producers_link, false);
     link_if(&c->maintenance.compaction.partitions, &p->compaction_link, false);
     link_if(&c->maintenance.in_sync.partitions, &p->in_sync_link, false);
 }

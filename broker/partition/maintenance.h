@@ -1,7 +1,8 @@
 /* broker/partition/maintenance.h: what is done to the logs of a core now and then: old records go, and old values of keys.
  *
  * Every log.retention.check.interval.ms all partitions of the core are looked at, every log.cleaner.backoff.ms those that
- * compact; some in each turn, by the settings that their topics have then. Between two rounds it costs nothing.
+ * compact; some in each turn, by the settings that their topics have then. Every
+ * producer.id.expiration.check.interval.ms idle producers are discarded, on followers too. Between two rounds it costs nothing.
  */
 #pragma once
 

@@ -44,7 +44,7 @@ struct partition {
     struct list trims_waiting;    /* struct trim */
     struct list markers_waiting;  /* struct marker */
     int64_t shown_high_watermark; /* the highest that a fetch has seen */
-    struct list_link retention_link, compaction_link,
+    struct list_link retention_link, producers_link, compaction_link,
         in_sync_link; /* broker/partition/maintenance.h */
     struct timer room_timer;
     /* Bytes appended since the log was opened; of these, below the high watermark. */

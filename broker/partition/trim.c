@@ -58,7 +58,7 @@ static void trim_at_owner(struct partition_op *op, struct partition *p)
         return;
     }
     if (plog_start(p->log) == plog_end(p->log)) { /* else its last segment would keep its bytes */
-        (void)plog_retain(p->log, &(struct plog_retention){-1, -1}, offset);
+        (void)plog_retain(p->log, &(struct plog_retention){.ms = -1, .bytes = -1}, offset);
     }
     list_add_last(&p->trims_waiting, &t->link);
 }

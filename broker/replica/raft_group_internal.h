@@ -92,7 +92,7 @@ struct raft_group {
     bool stepping, broken;
     struct bytes body; /* of the message received: entries, or a snapshot's producers */
     uint64_t body_prev;
-    int64_t body_delta;
+    int64_t body_delta, body_append_ms;
     struct buf made_state; /* of the snapshot that is being given */
     struct list asked;     /* struct raft_group_read: what followers need */
     bool apply;            /* RAFT_IN_APPLIED is owed */

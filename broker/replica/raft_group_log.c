@@ -87,6 +87,8 @@ enum raft_read raft_group_span(struct raft_group_read *r, struct raft_span *out)
 {
     const struct plog *log = r->read.log;
     struct raft_group_walk w = {.delta = (int64_t)r->after - plog_offset_at(log, r->after)};
+    /* A message has one append time, so it ends where the segment does. */
+    int64_t segment_end = plog_stamp_at(log, (int64_t)r->after - w.delta).end;
     int configurations = 0;
 
     *out = (struct raft_span){0};
@@ -98,6 +100,7 @@ enum raft_read raft_group_span(struct raft_group_read *r, struct raft_span *out)
         while (raft_group_walk_next(&w) == OK) {
             configurations += batch_is_internal(&w.entry.header) ? 1 : 0;
             if (configurations > RAFT_GROUP_CONFIGURATIONS ||
+                w.entry.header.base_offset >= segment_end ||
                 !span_add(out, w.at, (uint32_t)w.entry.bytes.len)) {
                 return RAFT_READ_READY;
             }

@@ -132,7 +132,7 @@ static enum err append_entries(struct raft_group *g, const struct raft_out *out)
 
     if (out->append.source == RAFT_ENTRY_MESSAGE) {
         TRY(part_after(g, out->append.from, &entries));
-        return plog_append_copy(g->log, entries, now_ms, &at);
+        return plog_append_copy(g->log, entries, g->body_append_ms, &at);
     }
 
     uint8_t memory[RAFT_WIRE_BYTES_MAX];
@@ -316,6 +316,10 @@ static void deliver(struct raft_group *g, const struct raft_out *out)
     if (message->kind == RAFT_APPEND) {
         m.body_count = entries_of(g, &message->append, body, &note.delta);
         bytes = message->append.span.bytes;
+        if (bytes > 0 && g->core->at_level_1) {
+            note.append_ms =
+                plog_stamp_at(g->log, (int64_t)message->append.prev.index - note.delta).append_ms;
+        }
     } else if (message->kind == RAFT_SNAPSHOT) {
         body[0] = buf_view(&g->made_state);
         m.body_count = body[0].len > 0 ? 1 : 0;

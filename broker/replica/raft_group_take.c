@@ -97,6 +97,7 @@ static enum err receive(struct raft_group *g, const struct peer_message *m)
                          &in.recv.configuration_count));
         g->body_prev = message.append.prev.index;
         g->body_delta = note.delta;
+        g->body_append_ms = note.append_ms;
         give_up_hidden(g, &message);
         in.recv.busy = plog_state(g->log) != OK || !plog_has_room(g->log, g->body.len);
     }

@@ -94,6 +94,9 @@ size_t raft_wire_write(const struct raft_message *m, const struct raft_wire_note
         break;
     case RAFT_APPEND:
         put_append(&w, &m->append, note->delta);
+        if (note->append_ms != 0) {
+            wire_put_u64(&w, (uint64_t)note->append_ms);
+        }
         break;
     case RAFT_APPEND_REPLY:
         put_reply(&w, &m->reply);
@@ -232,6 +235,9 @@ enum err raft_wire_read(struct bytes from, struct raft_message *out, struct raft
         break;
     case RAFT_APPEND:
         take_append(&r, &out->append, &note->delta);
+        if (wire_left(&r) > 0 && (note->append_ms = wire_i64(&r)) <= 0) {
+            wire_fail(&r, ERR_MALFORMED);
+        }
         break;
     case RAFT_APPEND_REPLY:
         take_reply(&r, &out->reply);

@@ -13,6 +13,8 @@ enum { RAFT_WIRE_BYTES_MAX = 1024 };
 /* What the host adds to a message. */
 struct raft_wire_note {
     int64_t delta; /* of an append: internal entries before its first one */
+    int64_t
+        append_ms; /* of an append: plog_stamp_at() of its entries; 0: not sent (needs feature level 1) */
 };
 
 /* Encodes into `at`, RAFT_WIRE_BYTES_MAX bytes; returns how many it took. */

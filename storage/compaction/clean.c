@@ -5,7 +5,7 @@
  *          are more than fit, the next pass goes on at clean_to; so any number of keys needs a map of one size.
  * STAYS    A record that no younger one of its key follows, at its offset, in a batch of its first and last offset and
  *          sequence. A record without value (tombstone) stays until delete.retention.ms after the pass that first met it;
- *          that moment stands in the batch, as in Kafka, but counts store_age_ms(). Records without key go. The last record
+ *          that wall-clock time is in the batch, as in Kafka (the delete horizon). Records without key go. The last record
  *          that consumers can see stays until there is a younger one, or they would never come to the end.
  * HOLES    Batches that lost all records leave one without any: so offsets go on without a gap, a missing batch is
  *          damage as ever, and consumers pass over it. One of a remembered producer keeps its sequences.
@@ -394,14 +394,14 @@ static bool is_remembered(const struct cleaning *c, const struct batch_header *h
 
 /* -- which records stay -- */
 
-/* When the tombstones of a batch may go. One that is not ours, or of a longer delay than today's, is set anew. */
+/* When the tombstones of a batch may go. The horizon is set again if it is later than a new one would be, or if it is no
+ * wall-clock time: formats 2 and 3 used the age counter of whichever node compacted the batch. */
 static int64_t horizon_of(const struct cleaning *c, const struct batch_header *h, bool *set)
 {
-    int64_t latest = c->now_ms > INT64_MAX - c->delete_retention_ms
-                         ? INT64_MAX
-                         : c->now_ms + c->delete_retention_ms;
+    int64_t latest = c->now.latest_ms + MIN(c->delete_retention_ms, INT64_MAX - c->now.latest_ms);
+    int64_t earliest = latest - MAX(c->now.latest_ms - EXPIRY_STAMP_MIN_MS, 0);
 
-    *set = (h->attributes & BATCH_DELETE_HORIZON) != 0 && h->base_timestamp >= 0 &&
+    *set = (h->attributes & BATCH_DELETE_HORIZON) != 0 && h->base_timestamp >= earliest &&
            h->base_timestamp <= latest;
     return *set ? h->base_timestamp : latest;
 }
@@ -452,7 +452,8 @@ static enum err filter(struct cleaning *c, const struct batch_header *h, struct 
         for (int i = 0; i < count; i++) {
             const struct looked *l = &looked[i];
 
-            if (stays(c, l, h->base_offset + l->record.offset_delta, set && horizon <= c->now_ms)) {
+            if (stays(c, l, h->base_offset + l->record.offset_delta,
+                      set && horizon <= c->now.earliest_ms)) {
                 v->kept++;
                 v->tombstones = v->tombstones || l->record.value.at == NULL;
                 v->max_timestamp = MAX(v->max_timestamp, time_of(h, &l->record));
@@ -592,7 +593,7 @@ static enum err clean_control(struct cleaning *c, const struct batch *b)
     }
     int64_t horizon = horizon_of(c, h, &set);
     if (set) {
-        return horizon <= c->now_ms ? leave_hole(c, h) : emit_whole(c, b);
+        return horizon <= c->now.earliest_ms ? leave_hole(c, h) : emit_whole(c, b);
     }
     return emit_rest(c, b, &v, batch_records(b->bytes));
 }

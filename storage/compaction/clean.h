@@ -36,9 +36,10 @@ struct cleaning {
     char dir[ENV_PATH_BYTES];
     struct clean_source *sources; /* without a gap; owned */
     uint32_t count;
-    int64_t dirty_from;                  /* before it each key stands once */
-    int64_t limit;                       /* the record before it stays in any case */
-    int64_t now_ms, delete_retention_ms; /* store_age_ms() */
+    int64_t dirty_from;     /* before it each key stands once */
+    int64_t limit;          /* the record before it stays in any case */
+    struct expiry_time now; /* when the pass began */
+    int64_t delete_retention_ms;
     size_t map_bytes_max;
     uint64_t group_bytes_max;
     uint64_t direct_bytes; /* files are read and written past the page cache from this size on */

@@ -30,7 +30,7 @@ enum {
     TRIM_EVERY_BYTES = 8 << 20,
     REST = 3,
     REST_US_MIN = 200,
-    FAILED_WAIT_MS = 10 * 60 * 1000,
+    FAILED_WAIT_US = 10 * 60 * US_PER_SECOND,
     PAUSE_US_MAX = 60 * 1000 * 1000
 };
 
@@ -78,13 +78,13 @@ struct survey {
     int64_t end;    /* of them */
     int64_t limit;  /* up to where they might have been */
     uint64_t clean_bytes, dirty_bytes;
-    int64_t oldest_ms; /* age at which the first dirty one was begun */
+    int64_t oldest_ms; /* first append to the oldest dirty one */
 };
 
 static void look(const struct plog *l, const struct plog_compaction *c, int64_t limit,
                  struct survey *v)
 {
-    int64_t now_ms = store_age_ms(l->store);
+    int64_t now_ms = store_now(l->store).earliest_ms;
 
     *v = (struct survey){.end = l->start, .limit = limit, .oldest_ms = INT64_MAX};
     list_for_each (&l->segments, link) {
@@ -94,21 +94,21 @@ static void look(const struct plog *l, const struct plog_compaction *c, int64_t 
 
         if (next == NULL || next->summary.base_offset > limit || !plog_is_found(l, next) ||
             !plog_is_committed(l, next) || segment_end(g) > l->flushed_at ||
-            (dirty && now_ms - g->summary.append_age_ms < c->min_lag_ms)) {
+            (dirty && MAX(now_ms - g->summary.append_ms, 0) < c->min_lag_ms)) {
             return;
         }
         v->count++;
         v->end = next->summary.base_offset;
         *(dirty ? &v->dirty_bytes : &v->clean_bytes) += g->summary.bytes;
         if (dirty) {
-            v->oldest_ms = MIN(v->oldest_ms, g->summary.created_age_ms);
+            v->oldest_ms = MIN(v->oldest_ms, g->summary.created_ms);
         }
     }
 }
 
 static bool is_older(const struct plog *l, int64_t since_ms, int64_t than_ms)
 {
-    return since_ms != INT64_MAX && store_age_ms(l->store) - since_ms > than_ms;
+    return since_ms != INT64_MAX && store_now(l->store).earliest_ms - since_ms > than_ms;
 }
 
 static bool is_enough(const struct plog *l, const struct plog_compaction *c, const struct survey *v)
@@ -216,7 +216,7 @@ static enum err swap(struct plog *l, struct compaction *x)
     for (uint32_t i = group->first; i < group->end; i++) {
         ASSERT(next != NULL && next->summary.base_offset == x->cleaning.sources[i].name.base);
         x->bytes_before += next->summary.bytes;
-        summary.append_age_ms = MAX(summary.append_age_ms, next->summary.append_age_ms);
+        summary.append_ms = MAX(summary.append_ms, next->summary.append_ms);
         next = segment_after(l, next);
     }
     ASSERT(next != NULL);
@@ -318,7 +318,7 @@ static void step_done(struct store *s, struct store_job *j)
         e = swap(l, x);
     }
     if (e != OK) {
-        l->compact_from_ms = store_age_ms(s) + FAILED_WAIT_MS;
+        l->compact_from_us = env_now_us(s->env) + FAILED_WAIT_US;
         log_warn("a log is not compacted now", "log=%s-%" PRId32 " error=%s cause=\"%s\"", l->topic,
                  l->key.partition, err_name(e), j->why);
         finish(x);
@@ -370,7 +370,7 @@ static enum err fill(struct plog *l, const struct plog_compaction *c, const stru
     to->env = env;
     to->dirty_from = l->clean_to;
     to->limit = v->limit;
-    to->now_ms = store_age_ms(l->store);
+    to->now = store_now(l->store);
     to->delete_retention_ms = c->delete_retention_ms;
     to->map_bytes_max = l->store->config.memory_bytes_max / MAP_MEMORY_PART;
     if (c->map_bytes != 0) {
@@ -436,12 +436,12 @@ enum err plog_compact(struct plog *l, const struct plog_compaction *c, int64_t l
 
     if (s == NULL || s->compaction != NULL || l->damage != OK || l->failure != OK ||
         store_refusal(s) != OK || list_empty(&l->segments) ||
-        store_age_ms(s) < l->compact_from_ms) {
+        env_now_us(s->env) < l->compact_from_us) {
         return OK;
     }
     const struct segment *last = plog_last_segment(l);
     if (last->summary.base_offset < l->end.offset &&
-        is_older(l, last->summary.created_age_ms, c->max_lag_ms)) {
+        is_older(l, last->summary.created_ms, c->max_lag_ms)) {
         TRY(plog_roll(l)); /* only then it may be compacted */
     }
     if (last->at > l->flushed_at) {

@@ -37,11 +37,11 @@
  *          | at | bytes | field                                          |
  *          | -- | ----- | ---------------------------------------------- |
  *          |  0 |     1 | kind: 1 APPEND, 2 TRUNCATE, 3 LOGSTART, 4 NOTE, 5 SYNCED, 6 RESET |
- *          |  1 |     3 | zero                                           |
+ *          |  1 |     3 | append time, bits 32..55; zero before format 4 |
  *          |  4 |     4 | bytes of the payload                           |
  *          |  8 |    16 | topic id                                       |
  *          | 24 |     4 | partition                                      |
- *          | 28 |     4 | zero                                           |
+ *          | 28 |     4 | append time, bits 0..31                        |
  *          | 32 |     8 | base offset of the segment                     |
  *          | 40 |     8 | position in the segment                        |
  *          | 48 |     8 | offset                                         |
@@ -83,6 +83,9 @@ enum {
     ENTRY_AT_BYTES = 4,
     ENTRY_AT_TOPIC = 8,
     ENTRY_AT_PARTITION = 24,
+    ENTRY_AT_TIME_LOW = 28,
+    ENTRY_TIME_HIGH_MASK = 0xffffff, /* of the first four bytes */
+    ENTRY_TIME_LOW_BITS = 32,
     ENTRY_AT_SEGMENT = 32,
     ENTRY_AT_POSITION = 40,
     ENTRY_AT_OFFSET = 48,
@@ -155,6 +158,8 @@ uint32_t journal_entry_write(uint8_t *at, const struct journal_entry *entry, uin
     ASSERT(entry->payload.len <= JOURNAL_PAYLOAD_BYTES_MAX);
     ASSERT(has_payload(entry->kind) || entry->payload.len == 0);
     memset(at, 0, JOURNAL_ENTRY_HEADER_BYTES);
+    wire_store_u32(at, (uint32_t)((uint64_t)entry->append_ms >> ENTRY_TIME_LOW_BITS));
+    wire_store_u32(at + ENTRY_AT_TIME_LOW, (uint32_t)entry->append_ms);
     at[0] = (uint8_t)entry->kind;
     wire_store_u32(at + ENTRY_AT_BYTES, (uint32_t)entry->payload.len);
     memcpy(at + ENTRY_AT_TOPIC, entry->topic_id.at, sizeof(entry->topic_id.at));
@@ -196,6 +201,8 @@ enum err journal_entry_next(struct bytes *rest, struct journal_entry *out)
         .segment_base = (int64_t)wire_load_u64(p + ENTRY_AT_SEGMENT),
         .position = wire_load_u64(p + ENTRY_AT_POSITION),
         .offset = (int64_t)wire_load_u64(p + ENTRY_AT_OFFSET),
+        .append_ms = (int64_t)(wire_load_u32(p) & ENTRY_TIME_HIGH_MASK) << ENTRY_TIME_LOW_BITS |
+                     wire_load_u32(p + ENTRY_AT_TIME_LOW),
         .payload = bytes_slice(*rest, JOURNAL_ENTRY_HEADER_BYTES, payload),
     };
     memcpy(e.topic_id.at, p + ENTRY_AT_TOPIC, sizeof(e.topic_id.at));

@@ -45,6 +45,7 @@ struct journal_entry {
     int64_t offset;       /* of the first batch; TRUNCATE: the new end; LOGSTART: the new start;
                         * RESET: where the log ended before it;
                         * SYNCED: before it and the position all of the log stands in synced files */
+    int64_t append_ms;    /* APPEND, SYNCED: of the segment's last client append; 0: unknown */
     struct bytes payload; /* APPEND: batches; NOTE: what plog_note_set() was given; RESET: a
                            * checkpoint, which says where the log begins now */
 };

@@ -190,6 +190,7 @@ static enum err take_group(struct journal_scan *c, const struct journal_group *g
                                               e.payload.len,
                                         .segment_base = e.segment_base,
                                         .offset = e.offset,
+                                        .append_ms = e.append_ms,
                                         .position = e.position};
 
         TRY(entry_add(c->r, &entry, &(struct plog_key){e.topic_id, e.partition}));

@@ -136,6 +136,7 @@ static enum err write_entry(struct writer *w, struct store_recovery *r, struct r
                                                                  .segment_base = e->segment_base,
                                                                  .position = e->position,
                                                                  .offset = e->offset,
+                                                                 .append_ms = e->append_ms,
                                                                  .payload = buf_view(&w->payload)},
                                          w->entries_crc);
     w->group.len += bytes;

@@ -10,7 +10,7 @@
  *          |  0 |     4 | magic "WCKP"                                                       |
  *          |  4 |     4 | CRC-32C of all from 8 on                                           |
  *          |  8 |     2 | version: 2 with a Raft state, else 1                               |
- *          | 10 |     2 | zero                                                               |
+ *          | 10 |     2 | flags: 1 the times are wall-clock times; zero before format 4      |
  *          | 12 |     4 | segments                                                           |
  *          | 16 |     4 | epochs                                                             |
  *          | 20 |     4 | samples                                                            |
@@ -19,7 +19,7 @@
  *          | 40 |     8 | delta                                                              |
  *          | 48 |     8 | index interval                                                     |
  *          | 56 |    48 | each segment: base offset, bytes, largest timestamp, offset of its |
- *          |    |       | batch, age at creation, at the last append (8 bytes each)          |
+ *          |    |       | batch, time of the first append, of the last (8 bytes each)        |
  *          |  … |    12 | each epoch: epoch (4), first offset (8)                            |
  *          |  … |    24 | each sample: offset, position, largest timestamp before            |
  *          |  … |     4 | version 2: bytes of the Raft state                                 |
@@ -36,7 +36,7 @@
 #include "protocol/wire.h"
 
 enum { CRC_AT = 4, CRC_FROM = 8, VERSION = 1, VERSION_RAFT = 2, HEADER_BYTES = 56 };
-enum { SEGMENT_BYTES = 48, EPOCH_BYTES = 12, SAMPLE_BYTES = 24 };
+enum { SEGMENT_BYTES = 48, EPOCH_BYTES = 12, SAMPLE_BYTES = 24, FLAG_WALL_CLOCK = 1 };
 
 static const uint8_t magic[4] = {'W', 'C', 'K', 'P'};
 
@@ -55,7 +55,7 @@ static void put_head(struct wire_writer *w, const struct checkpoint *c)
     wire_put_bytes(w, (struct bytes){magic, sizeof(magic)});
     wire_put_u32(w, 0);
     wire_put_u16(w, c->raft.len > 0 ? VERSION_RAFT : VERSION);
-    wire_put_u16(w, 0);
+    wire_put_u16(w, FLAG_WALL_CLOCK);
     wire_put_u32(w, c->segment_count);
     wire_put_u32(w, c->epoch_count);
     wire_put_u32(w, c->sample_count);
@@ -82,8 +82,8 @@ enum err checkpoint_write(const struct checkpoint *c, struct buf *out)
         wire_put_u64(&w, s->bytes);
         put_i64(&w, s->max_timestamp);
         put_i64(&w, s->max_timestamp_offset);
-        put_i64(&w, s->created_age_ms);
-        put_i64(&w, s->append_age_ms);
+        put_i64(&w, s->created_ms);
+        put_i64(&w, s->append_ms);
     }
     for (uint32_t i = 0; i < c->epoch_count; i++) {
         wire_put_i32(&w, c->epochs[i].epoch);
@@ -132,8 +132,8 @@ static void get_arrays(struct wire_reader *r, struct checkpoint *c)
         c->segments[i].bytes = wire_u64(r);
         c->segments[i].max_timestamp = get_i64(r);
         c->segments[i].max_timestamp_offset = get_i64(r);
-        c->segments[i].created_age_ms = get_i64(r);
-        c->segments[i].append_age_ms = get_i64(r);
+        c->segments[i].created_ms = get_i64(r);
+        c->segments[i].append_ms = get_i64(r);
     }
     for (uint32_t i = 0; i < c->epoch_count; i++) {
         c->epochs[i] = (struct epoch_run){.epoch = wire_i32(r)};
@@ -184,7 +184,7 @@ enum err checkpoint_read(struct bytes file, struct checkpoint *out)
     if (version != VERSION && version != VERSION_RAFT) {
         return fail(ERR_UNSUPPORTED, "a checkpoint of another version");
     }
-    (void)wire_u16(&r);
+    c.has_ages = (wire_u16(&r) & FLAG_WALL_CLOCK) == 0;
     c.segment_count = wire_u32(&r);
     c.epoch_count = wire_u32(&r);
     c.sample_count = wire_u32(&r);

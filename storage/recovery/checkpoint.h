@@ -12,9 +12,8 @@ struct segment_summary {
     uint64_t bytes;
     int64_t max_timestamp;        /* -1: none */
     int64_t max_timestamp_offset; /* base offset of the batch that has it */
-    /* store_age_ms() at the first and the last append. Format 1 had the machine's clock here, which is more than any age
-     * and counts as the age at the start that reads it. */
-    int64_t created_age_ms, append_age_ms;
+    /* Wall-clock times of its first and its last client append; Raft's own entries do not count. */
+    int64_t created_ms, append_ms;
 };
 
 /* Batches of `epoch` begin at `offset`, after so many internal entries. */
@@ -25,6 +24,8 @@ struct epoch_run {
 };
 
 struct checkpoint {
+    /* Only read: the segments' times are an age counter (base/expiry_clock.h), or in format 1 are not to be used. */
+    bool has_ages;
     int64_t start_offset, next_offset;
     int64_t delta; /* internal batches of the log's user before next_offset */
     /* Oldest first; the last one ends, for this checkpoint, at its `bytes`: there a scan goes on. */

@@ -22,7 +22,8 @@ struct opening {
     bool control; /* the journals hold a cut or a log start, or all is written anew */
     int64_t start;
     struct redo_floor floor;
-    int64_t scanned_at;           /* wall clock */
+    int64_t now_ms;               /* the stamp for data whose time is unknown */
+    int64_t append_ms, header_ms; /* of the segment being scanned: its last append, its header */
     const struct segment *headed; /* its header was written anew */
 };
 

@@ -29,7 +29,7 @@ static enum err check_header(struct opening *o, struct segment *g, struct bytes 
     if (!uuid_equal(h.topic_id, l->key.topic_id) || h.partition != l->key.partition) {
         return fail(ERR_CORRUPT, "a segment of another log");
     }
-    g->summary.created_age_ms = store_age_ms(l->store);
+    o->header_ms = h.created_ms;
     o->start = MAX(o->start, MIN(h.log_start_offset, g->summary.base_offset));
     if (list_first(&l->segments) == &g->link) {
         TRY(h.delta < 0 || h.delta > INTERNAL_ENTRIES_MAX ? fail(ERR_CORRUPT, "delta") : OK);
@@ -62,7 +62,9 @@ enum err opening_take(struct opening *o, struct segment *g, const struct batch *
     if (!opens && batch_is_internal(h)) {
         TRY(raft_skip_to(l, batch_internal_ordinal(h) - 1));
     }
-    enum err e = plog_note_batch(l, g, b, o->scanned_at);
+    enum err e = plog_note_batch(l, g, b, o->append_ms);
+    g->summary.created_ms = MIN(g->summary.created_ms, o->header_ms);
+    l->stamps_unsaved = l->stamps_unsaved || !batch_is_internal(h); /* the journals will go */
     return e == ERR_MALFORMED ? ERR_CORRUPT : e;
 }
 
@@ -203,6 +205,23 @@ static enum err bad_batch(struct opening *o, struct segment *g, struct segment_s
     return OK;
 }
 
+/* The newest journal entry of a segment has the time of its last client append. Without one, or if entries may be missing, the
+ * records count as appended now: they stay longer, never shorter. */
+static int64_t journaled_append_ms(const struct opening *o, int64_t base)
+{
+    if (o->entries == NULL || o->recovery->damaged_count > 0) {
+        return o->now_ms;
+    }
+    for (size_t i = o->entries->count; i > 0; i--) {
+        const struct recovered_entry *e = &o->entries->entries[i - 1];
+
+        if ((e->kind == JOURNAL_APPEND || e->kind == JOURNAL_SYNCED) && e->segment_base == base) {
+            return e->append_ms < EXPIRY_STAMP_MIN_MS ? o->now_ms : e->append_ms;
+        }
+    }
+    return o->now_ms;
+}
+
 static enum err scan_segment(struct opening *o, struct segment *g, int64_t next_base)
 {
     struct segment_scan c;
@@ -211,6 +230,8 @@ static enum err scan_segment(struct opening *o, struct segment *g, int64_t next_
     char path[ENV_PATH_BYTES];
 
     segment_path(o->dir, &g->name, ".log", path);
+    o->append_ms = journaled_append_ms(o, g->summary.base_offset);
+    o->header_ms = INT64_MAX;
     TRY(segment_scan_open(&c, o->env, path, g->summary.bytes));
     enum err e = OK;
     while (e == OK && go_on) {
@@ -248,7 +269,9 @@ enum err opening_scan(struct opening *o)
         }
         if (g == NULL || base > g->summary.base_offset) {
             struct segment_summary summary = {.base_offset = base,
-                                              .max_timestamp = BATCH_NO_TIMESTAMP};
+                                              .max_timestamp = BATCH_NO_TIMESTAMP,
+                                              .created_ms = o->now_ms,
+                                              .append_ms = o->now_ms};
 
             if (g == NULL) {
                 l->end.offset = base;

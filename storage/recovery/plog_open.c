@@ -302,17 +302,31 @@ static enum err check_files(struct opening *o)
     return OK;
 }
 
+/* A time of the checkpoint as a wall-clock time. An age that cannot be converted counts from now. */
+static int64_t stamp_of(const struct opening *o, int64_t stored_ms)
+{
+    if (!o->checkpoint.has_ages) {
+        return stored_ms;
+    }
+    int64_t ms = expiry_stamp_of_age(o->log->store->config.upgrade, stored_ms);
+    o->log->stamps_unsaved = o->log->stamps_unsaved || ms < 0;
+    return ms < 0 ? o->now_ms : ms;
+}
+
 static enum err take_segments(struct opening *o)
 {
     const struct checkpoint *c = &o->checkpoint;
     struct plog *l = o->log;
-    int64_t now_ms = store_age_ms(l->store);
     struct segment *g = NULL;
 
     for (uint32_t i = 0; i < c->segment_count; i++) {
         const struct segment_name *name = name_of(o, c->segments[i].base_offset);
 
         if (name == NULL) {
+            if (g != NULL) { /* compaction has merged it into the previous file */
+                g->summary.append_ms =
+                    MAX(g->summary.append_ms, stamp_of(o, c->segments[i].append_ms));
+            }
             continue;
         }
         if (g != NULL) {
@@ -321,8 +335,8 @@ static enum err take_segments(struct opening *o)
         TRY(segment_new(l, &c->segments[i], l->end.at, &g));
         g->name = *name;
         g->delta = raft_read_delta(c, i);
-        g->summary.created_age_ms = MIN(g->summary.created_age_ms, now_ms);
-        g->summary.append_age_ms = MIN(g->summary.append_age_ms, now_ms);
+        g->summary.created_ms = stamp_of(o, g->summary.created_ms);
+        g->summary.append_ms = stamp_of(o, g->summary.append_ms);
         g->created = true;
         l->end.at += g->summary.bytes;
     }
@@ -525,7 +539,7 @@ static enum err open_log(struct store *s, struct plog *l)
     TRY(recovery_known(r, &l->key));
     o.entries = recovery_log(r, &l->key);
     o.control = o.entries != NULL && o.entries->anew;
-    o.scanned_at = env_wall_ms(s->env);
+    o.now_ms = store_now(s).latest_ms;
     plog_dir(l, o.dir);
     buf_init(&o.names, NAMES_BYTES_MAX);
     buf_init(&o.checkpoint_bytes, CHECKPOINT_BYTES_MAX);

@@ -177,6 +177,14 @@ enum err plog_compact(struct plog *l, const struct plog_compaction *c, int64_t l
     UNREACHABLE(); /* no chore runs here */
 }
 
+struct expiry_time store_now(struct store *s)
+{
+    const int64_t ms = 1700000000000;
+
+    (void)s;
+    return (struct expiry_time){ms, ms, true};
+}
+
 bool store_is_full(const struct store *s)
 {
     (void)s;

@@ -50,9 +50,11 @@ static uint64_t now_us(void *context)
     return ((struct world *)context)->now_us;
 }
 
-static int64_t age_ms(void *context)
+static struct expiry_time expiry_now(void *context)
 {
-    return (int64_t)(((struct world *)context)->now_us / 1000);
+    int64_t ms = begin_ms + (int64_t)(((struct world *)context)->now_us / 1000);
+
+    return (struct expiry_time){ms, ms, true};
 }
 
 static int64_t wall_ms(void *context)
@@ -246,7 +248,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                     .memory = &w.memory,
                                     .now_us = now_us,
                                     .wall_ms = wall_ms,
-                                    .age_ms = age_ms,
+                                    .expiry_now = expiry_now,
                                     .image = image,
                                     .random = randoms,
                                     .timer_add = timer_add,

@@ -217,13 +217,14 @@ TEST(an_empty_group_comes_back_and_a_tombstone_ends_it)
 
     classic_stable(h, m, 1);
     classic_leave(h, m[0]->member_id, NULL, NULL);
-    int64_t since_ms = classic_empty_since(group_find(h->groups, BYTES("g")));
+    int64_t since_ms = classic_empty_since(group_find(h->groups, BYTES("g")),
+                                           coordinator_expiry_now(&h->groups->base));
     CHECK(since_ms > 0);
     fake_wait(h, 12345);
     fake_restart(h);
     struct group *group = group_find(h->groups, BYTES("g"));
     CHECK(classic_is_empty(group) && classic_is_consumer(group));
-    CHECK_EQ(classic_empty_since(group), since_ms);
+    CHECK_EQ(classic_empty_since(group, coordinator_expiry_now(&h->groups->base)), since_ms);
     CHECK(!fake_answered(JOIN(h, .instance = "i", .type = "connect")));
     fake_host_end(h);
 }

@@ -39,11 +39,11 @@ static int64_t host_wall_ms(void *context)
     return start_wall_ms + h->wall_ahead_ms + (int64_t)(h->now_us - START_US) / 1000;
 }
 
-static int64_t host_age_ms(void *context)
+static struct expiry_time host_expiry_now(void *context)
 {
-    const struct fake_host *h = context;
+    struct fake_host *h = context;
 
-    return (int64_t)h->now_us / 1000 - h->age_lost_ms;
+    return expiry_clock_read(&h->clock, h->now_us, host_wall_ms(h));
 }
 
 static const struct image *host_image(void *context)
@@ -171,7 +171,7 @@ void fake_start(struct fake_host *h)
                                           .memory = &h->memory,
                                           .now_us = host_now_us,
                                           .wall_ms = host_wall_ms,
-                                          .age_ms = host_age_ms,
+                                          .expiry_now = host_expiry_now,
                                           .node = h->node,
                                           .image = host_image,
                                           .random = host_random,

@@ -44,8 +44,8 @@ struct fake_host {
     struct groups *groups; /* NULL before fake_start() */
     struct timer_wheel timers;
     uint64_t now_us, random;
-    int64_t wall_ahead_ms;      /* of the clock on the wall: may be changed at any time */
-    int64_t age_lost_ms;        /* that crashes took from the count of time (broker/core/age.h) */
+    int64_t wall_ahead_ms; /* of the clock on the wall: may be changed at any time */
+    struct expiry_clock clock;
     int32_t node;               /* whose count it is */
     struct fake_batch *batches; /* the log */
     int32_t batch_count, batch_max;

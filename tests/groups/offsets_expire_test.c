@@ -60,73 +60,72 @@ TEST(an_offset_committed_by_hand_goes_so_long_after_its_commit_and_the_group_wit
     fake_host_end(h);
 }
 
-TEST(a_clock_that_jumps_deletes_nothing_and_keeps_nothing_longer)
+TEST(a_clock_that_is_briefly_wrong_deletes_no_offset_and_keeps_none_for_ever)
 {
     static const int64_t jumps_ms[] = {8 * DAY_MS, -8 * DAY_MS};
 
     for (size_t i = 0; i < COUNT_OF(jumps_ms); i++) {
-        for (int for_good = 0; for_good <= 1; for_good++) {
-            struct fake_host *h = host_that_expires(arena);
+        struct fake_host *h = host_that_expires(arena);
 
-            (void)rig_commit(h, COMMIT(.group = "g", .topic = "t", .partition = 0, .offset = 1));
-            rig_members(h, "left", "consumer", NULL); /* empty since now */
-            (void)rig_commit(h, COMMIT(.group = "left", .topic = "t", .offset = 3));
-            h->wall_ahead_ms = jumps_ms[i];
-            fake_restart(h);
-            fake_wait(h, 2 * CHECK_MS);
-            (void)rig_commit(h, COMMIT(.group = "g", .topic = "t", .partition = 1, .offset = 2));
-            h->wall_ahead_ms = for_good ? h->wall_ahead_ms : 0;
-            fake_wait(h, RETENTION_MS - 3 * CHECK_MS);
-            CHECK_BYTES_EQ(rig_all(h, "g"), BYTES("t:0=1/0'' t:1=2/0''"));
-            CHECK_BYTES_EQ(rig_all(h, "left"), BYTES("t:0=3/0''"));
-            fake_wait(h, 2 * CHECK_MS);
-            CHECK_BYTES_EQ(rig_all(h, "g"), BYTES("t:1=2/0''"));
-            CHECK(!is_there(h, "left"));
-            fake_wait(h, 2 * CHECK_MS);
-            CHECK(!is_there(h, "g"));
-            fake_host_end(h);
-        }
+        (void)rig_commit(h, COMMIT(.group = "g", .topic = "t", .partition = 0, .offset = 1));
+        fake_wait(h, EXPIRY_FORWARD_HOLD_MS); /* the clock is steady from here on */
+        (void)rig_commit(h, COMMIT(.group = "g", .topic = "t", .partition = 0, .offset = 1));
+        h->wall_ahead_ms = jumps_ms[i];
+        rig_members(h, "left", "consumer", NULL); /* empty since now */
+        (void)rig_commit(h, COMMIT(.group = "left", .topic = "t", .offset = 3));
+        (void)rig_commit(h, COMMIT(.group = "g", .topic = "t", .partition = 1, .offset = 2));
+        fake_wait(h, 2 * CHECK_MS);
+        h->wall_ahead_ms = 0;
+        fake_wait(h, RETENTION_MS - 3 * CHECK_MS);
+        CHECK_BYTES_EQ(rig_all(h, "g"), BYTES("t:0=1/0'' t:1=2/0''"));
+        CHECK_BYTES_EQ(rig_all(h, "left"), BYTES("t:0=3/0''"));
+        fake_wait(h, 6 * CHECK_MS);
+        CHECK(!is_there(h, "g") && !is_there(h, "left"));
+        fake_host_end(h);
     }
 }
 
-/* A crash takes the time since the count was last saved from it: records are then older than the count says. */
-TEST(what_was_written_in_time_that_a_crash_took_goes_so_long_after_the_restart)
+TEST(offsets_expire_on_time_after_another_node_takes_over)
 {
     struct fake_host *h = host_that_expires(arena);
 
-    fake_wait(h, 5 * RETENTION_MS);
     (void)rig_commit(h, COMMIT(.group = "g", .topic = "t", .offset = 1));
     rig_members(h, "left", "consumer", NULL); /* empty since now */
     (void)rig_commit(h, COMMIT(.group = "left", .topic = "t", .offset = 3));
-    h->age_lost_ms = 5 * RETENTION_MS;
+    fake_wait(h, RETENTION_MS / 2);
+    h->node++;
     fake_restart(h);
-    fake_wait(h, RETENTION_MS - 1);
+    fake_wait(h, RETENTION_MS / 2 - 1);
     CHECK_BYTES_EQ(rig_all(h, "g"), BYTES("t:0=1/0''"));
     CHECK_BYTES_EQ(rig_all(h, "left"), BYTES("t:0=3/0''"));
     fake_wait(h, CHECK_MS + 1);
-    CHECK(!is_there(h, "g"));
-    CHECK(!is_there(h, "left"));
+    CHECK(!is_there(h, "g") && !is_there(h, "left"));
     fake_host_end(h);
 }
 
-/* Each node has its own count of time: one that is new has counted little when an older one takes over. */
-TEST(what_another_node_has_written_goes_so_long_after_this_one_took_over)
+TEST(records_of_earlier_builds_keep_the_time_that_they_had_left)
 {
-    struct fake_host *h = host_that_expires(arena);
+    const int64_t upgrade_ms = 1700000000000;
+    const struct coordinator c = {
+        .host = {.node = 7, .upgrade = {.age_ms = 9000, .wall_ms = upgrade_ms}}};
+    const struct {
+        const char *header;
+        int64_t written_ms, stamp_ms; /* after the upgrade */
+    } cases[] = {
+        {NULL, -DAY_MS, -9000},    {"4000", -DAY_MS, -5000},         {"4000@7", -DAY_MS, -5000},
+        {"9001@7", -DAY_MS, 0},    {"4000@8", -DAY_MS, 0},           {"4000@8", DAY_MS, DAY_MS},
+        {"nonsense@", -DAY_MS, 0}, {"1699999999000@wall", 0, -1000},
+    };
 
-    (void)rig_commit(h, COMMIT(.group = "g", .topic = "t", .offset = 1));
-    rig_members(h, "left", "consumer", NULL); /* empty since now */
-    (void)rig_commit(h, COMMIT(.group = "left", .topic = "t", .offset = 3));
-    h->node++;
-    h->age_lost_ms = -8 * (int64_t)DAY_MS;
-    fake_restart(h);
-    fake_wait(h, RETENTION_MS - 1);
-    CHECK_BYTES_EQ(rig_all(h, "g"), BYTES("t:0=1/0''"));
-    CHECK_BYTES_EQ(rig_all(h, "left"), BYTES("t:0=3/0''"));
-    fake_wait(h, CHECK_MS + 1);
-    CHECK(!is_there(h, "g"));
-    CHECK(!is_there(h, "left"));
-    fake_host_end(h);
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        const char *value = cases[i].header;
+        struct bytes headers = value == NULL ? BYTES("")
+                                             : arena_format(arena, "\x16weir.age_ms%c%s",
+                                                            (int)(2 * strlen(value)), value);
+
+        CHECK_EQ(coordinator_record_stamp(&c, headers, upgrade_ms + cases[i].written_ms),
+                 upgrade_ms + cases[i].stamp_ms);
+    }
 }
 
 TEST(an_offset_that_is_committed_again_goes_so_long_after_the_last_commit)

@@ -165,7 +165,7 @@ static void put_members(struct groups *g, struct coordinator_call *c)
         m->assignment = BYTES("");
     }
     struct group_record r = GROUP_RECORD(group_metadata, 3, &key, &value);
-    r.age_ms = groups_age_ms(g);
+    r.stamp_ms = groups_stamp_ms(g);
     groups_put(g, group, &r);
     group_call_end(g, group, c);
 }

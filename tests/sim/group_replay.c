@@ -39,9 +39,9 @@ static int64_t replay_wall_ms(void *context)
     return (int64_t)(sim_now(((struct replay *)context)->world->sim) / 1000);
 }
 
-static int64_t replay_age_ms(void *context)
+static struct expiry_time replay_expiry_now(void *context)
 {
-    return group_world_age_ms(((struct replay *)context)->world);
+    return group_world_expiry_now(((struct replay *)context)->world);
 }
 
 static const struct image *replay_image(void *context)
@@ -95,7 +95,7 @@ static void replay_start(struct replay *r, struct group_world *w)
         .memory = &r->memory,
         .now_us = replay_now_us,
         .wall_ms = replay_wall_ms,
-        .age_ms = replay_age_ms,
+        .expiry_now = replay_expiry_now,
         .image = replay_image,
         .random = replay_random,
         .timer_add = replay_timer_add,

@@ -532,7 +532,6 @@ static void expire(struct play *p)
     for (int32_t group = 0; group < GROUP_COUNT; group++) {
         group_check_reads(w->check, group, 0);
     }
-    sim_run_for(w->sim, (uint64_t)w->age_lost_ms * 1000);
     sim_run_for(w->sim, (MINUTE_MS - 2 * SESSION_MS_MAX - MINUTE_MS / 6) * 1000ull);
     group_world_move(w);
     sim_run_for(w->sim, (MINUTE_MS / 6 + RETRY_MS) * 1000ull);

@@ -18,8 +18,6 @@
 #include <stdio.h>
 
 enum {
-    AGE_START_MS = 1000000000,
-    AGE_LOST_MS_MAX = 3000, /* by a crash */
     WALL_START_S = 1700000000,
     START_US_MAX = 300000,
     LOAD_STEP_US_MAX = 20000,
@@ -94,9 +92,11 @@ void group_world_wall_jump(struct group_world *w, int64_t ms)
     w->wall_ahead_ms += ms;
 }
 
-int64_t group_world_age_ms(const struct group_world *w)
+struct expiry_time group_world_expiry_now(const struct group_world *w)
 {
-    return AGE_START_MS + (int64_t)(sim_now(w->sim) / 1000) - w->age_lost_ms;
+    int64_t ms = group_world_wall_ms(w) - w->wall_ahead_ms;
+
+    return (struct expiry_time){.earliest_ms = ms, .latest_ms = ms, .steady = true};
 }
 
 static uint64_t host_now_us(void *context)
@@ -109,9 +109,9 @@ static int64_t host_wall_ms(void *context)
     return group_world_wall_ms(context);
 }
 
-static int64_t host_age_ms(void *context)
+static struct expiry_time host_expiry_now(void *context)
 {
-    return group_world_age_ms(context);
+    return group_world_expiry_now(context);
 }
 
 static const struct image *host_image(void *context)
@@ -250,7 +250,7 @@ static struct coordinator_host host_of(struct group_world *w)
         .memory = &w->memory,
         .now_us = host_now_us,
         .wall_ms = host_wall_ms,
-        .age_ms = host_age_ms,
+        .expiry_now = host_expiry_now,
         .image = host_image,
         .random = host_random,
         .timer_add = host_timer_add,
@@ -352,7 +352,6 @@ void group_world_crash(struct group_world *w)
     w->dying = true;
     go_down(w);
     w->dying = false;
-    w->age_lost_ms += (int64_t)sim_random_below(w->random, AGE_LOST_MS_MAX);
 }
 
 void group_world_move(struct group_world *w)

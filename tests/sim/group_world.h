@@ -94,7 +94,6 @@ struct group_world {
     struct sim_event *tick, *sync, *start;
     uint64_t no_room_until_us;
     int64_t wall_ahead_ms;
-    int64_t age_lost_ms; /* time that crashes took from the count */
 
     struct group_batch *log;
     int32_t log_count, log_max;
@@ -139,8 +138,8 @@ void group_world_set(struct group_world *w, const char *key, int64_t value);
 void group_world_start(struct group_world *w);
 bool group_world_serves(const struct group_world *w);
 int64_t group_world_wall_ms(const struct group_world *w);
-/* The time that has passed, or less: broker/core/age.h. */
-int64_t group_world_age_ms(const struct group_world *w);
+/* The right time, wherever the wall clock has jumped: the guard itself is not played here. */
+struct expiry_time group_world_expiry_now(const struct group_world *w);
 /* The wall clock jumps. (What was written before a jump back is in the future until it is made up for.) */
 void group_world_wall_jump(struct group_world *w, int64_t ms);
 

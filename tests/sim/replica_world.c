@@ -248,7 +248,8 @@ static void trim_some(struct replica_node_of *n)
         return;
     }
     if (!n->replica.role.serving || sim_random_below(w->random, 2) == 0) {
-        (void)plog_retain(n->replica.log, &(struct plog_retention){-1, RETAIN_BYTES}, committed);
+        (void)plog_retain(n->replica.log, &(struct plog_retention){.ms = -1, .bytes = RETAIN_BYTES},
+                          committed);
         replica_retained(&n->replica);
     } else if (n->trim == 0) {
         int64_t to =

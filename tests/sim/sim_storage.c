@@ -200,6 +200,9 @@ static enum err open_logs(struct storage_host *h)
 
 static enum err start_stores(struct storage_host *h, struct store_recovery *r)
 {
+    struct expiry_clock clock;
+
+    expiry_clock_resume(&clock, env_now_us(h->env), env_wall_ms(h->env) - h->wall_error_ms);
     TRY(env_lane_new(h->env, "read", 2, &h->read_lane));
     for (int i = 0; i < h->cores; i++) {
         TRY(env_poller_new(h->env, &h->pollers[i]));
@@ -209,7 +212,8 @@ static enum err start_stores(struct storage_host *h, struct store_recovery *r)
                                  .core = i,
                                  .memory_bytes_max = h->memory_bytes,
                                  .journal_file_bytes = h->journal_file_bytes,
-                                 .age_ms = h->age_ms,
+                                 .clock = clock,
+                                 .upgrade = h->upgrade,
                                  .stream_bytes = h->stream_bytes,
                                  .freed_bytes = h->freed_bytes,
                                  .recovery = r,
@@ -298,8 +302,6 @@ enum err storage_start(struct storage_host *h, int cores)
 enum err storage_stop(struct storage_host *h)
 {
     enum err first = OK;
-
-    h->age_ms = store_age_ms(h->stores[0]);
 
     for (int i = 0; i < h->cores; i++) {
         enum err e = store_close(h->stores[i]);
@@ -397,8 +399,7 @@ bool storage_turn(struct storage_host *h)
         struct model *m = &h->logs[i].model;
 
         if (m->start > m->start_acked &&
-            store_durable_ticket(h->stores[h->logs[i].core]) >= m->start_ticket &&
-            !h->logs[i].failed) {
+            h->stores[h->logs[i].core]->ticket_durable >= m->start_ticket && !h->logs[i].failed) {
             m->start_acked = m->start;
         }
     }
@@ -507,11 +508,20 @@ enum err storage_truncate(struct storage_host *h, int log, int64_t offset)
     struct storage_log *g = &h->logs[log];
     uint64_t ticket;
 
-    TRY(plog_truncate(g->log, offset, &ticket));
+    TRY(plog_truncate_index(g->log,
+                            offset == plog_end(g->log) ? plog_bound_last(g->log).index
+                                                       : plog_index_of(g->log, offset),
+                            &ticket));
     model_cut(&g->model, offset);
     STORAGE_CHECK(plog_end(g->log) == g->model.end, "cut to %" PRId64 ", ends at %" PRId64, offset,
                   plog_end(g->log));
     return OK;
+}
+
+void storage_wall_error_set(struct storage_host *h, int64_t ms)
+{
+    sim_node_wall_jump(h->node, ms - h->wall_error_ms);
+    h->wall_error_ms = ms;
 }
 
 enum err storage_start_set(struct storage_host *h, int log, int64_t offset)

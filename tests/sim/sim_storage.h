@@ -72,7 +72,8 @@ struct storage_host {
     int cores;
     uint64_t journal_file_bytes, stream_bytes, freed_bytes; /* of store_config */
     size_t memory_bytes;
-    int64_t age_ms; /* that the next start is told */
+    int64_t wall_error_ms;         /* storage_wall_error_set() */
+    struct expiry_upgrade upgrade; /* that the next start is told */
     struct env_poller *pollers[STORAGE_CORES_MAX];
     struct env_lane *read_lane;
     struct store *stores[STORAGE_CORES_MAX];
@@ -131,6 +132,8 @@ void storage_check_transactions(struct plog *l, struct bytes batches, int64_t co
 
 /* Removes everything from `offset` on from log and model: a batch boundary. ERR_AGAIN: read it first. */
 enum err storage_truncate(struct storage_host *h, int log, int64_t offset);
+/* The wall clock is wrong by so much from now on. A start resumes from the right time. */
+void storage_wall_error_set(struct storage_host *h, int64_t ms);
 enum err storage_start_set(struct storage_host *h, int log, int64_t offset);
 /* Nothing goes that is younger than the limit, or past `limit`; the model follows. */
 enum err storage_retain(struct storage_host *h, int log, const struct plog_retention *r,

@@ -95,7 +95,7 @@ static void read_some(struct storage_host *h)
     }
 }
 
-/* The machine's clock jumps as it likes. */
+/* The wall clock is sometimes wrong by hours or years, until it is corrected. */
 static void retain_some(struct storage_host *h)
 {
     int log = below(h, STORAGE_LOGS);
@@ -103,7 +103,11 @@ static void retain_some(struct storage_host *h)
                                .bytes = below(h, 2) == 0 ? -1 : below(h, 100000)};
 
     if (below(h, 4) == 0) {
-        sim_node_wall_jump(h->node, (int64_t)below(h, 2000000000) * 1000 - 1000000000000);
+        int64_t error_ms = 2LL * EXPIRY_STEP_MS + (int64_t)below(h, 1000000000) * 1000;
+
+        storage_wall_error_set(h, h->wall_error_ms != 0 ? 0
+                                  : below(h, 2) == 0    ? error_ms
+                                                        : -error_ms);
     }
     enum err e = storage_retain(h, log, &r, plog_durable_end(h->logs[log].log));
 

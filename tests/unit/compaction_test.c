@@ -121,6 +121,42 @@ TEST(it_reads_and_writes_no_more_in_a_second_than_it_may)
     work_end(h, sim);
 }
 
+/* The first pass sets the horizons. A second one, made when `ms` have passed, tells whether they have expired. */
+static bool tombstones_go(int64_t first_pass_error_ms, int64_t second_pass_error_ms, int64_t ms)
+{
+    struct sim *sim;
+    struct storage_host *h = host_of(&sim, 5, NULL);
+    struct keyed_log k;
+
+    sim_node_wall_jump(h->node, first_pass_error_ms);
+    CHECK_OK(storage_start(h, 1));
+    keyed_log_init(&k, h, LOG, 200);
+    append(&k, 200);
+    compact(&k, &eager);
+    int64_t clean_to = h->logs[LOG].log->clean_to;
+    sim_node_wall_jump(h->node, ms - first_pass_error_ms);
+    CHECK_OK(storage_crash_and_restart(h, 1, true));
+    keyed_log_reopened(&k);
+    storage_wall_error_set(h, second_pass_error_ms);
+    append(&k, 150);
+    compact(&k, &eager);
+    CHECK(h->logs[LOG].log->clean_to > clean_to);
+    (void)keyed_log_check(&k);
+    bool gone = k.first_tombstone >= clean_to;
+    keyed_log_deinit(&k);
+    work_end(h, sim);
+    return gone;
+}
+
+TEST(a_delete_horizon_is_a_time_of_the_guarded_wall_clock)
+{
+    CHECK(tombstones_go(0, 0, 2LL * HOUR_MS));
+    CHECK(!tombstones_go(0, 0, HOUR_MS / 2));
+    CHECK(!tombstones_go(0, 100LL * HOUR_MS, HOUR_MS / 2));
+    /* A clock near 1970 writes horizons like the age counter of earlier formats. */
+    CHECK(!tombstones_go(-1749000000000, 0, HOUR_MS / 2));
+}
+
 TEST(tombstones_go_after_their_time_and_nothing_comes_back)
 {
     struct sim *sim;

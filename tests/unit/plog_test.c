@@ -1,4 +1,5 @@
 /* tests/unit/plog_test.c: appending, reading, cutting and searching one log. */
+#include "storage/plog_raft.h"
 #include "tests/harness/test.h"
 #include "tests/sim/sim_storage.h"
 
@@ -255,8 +256,8 @@ TEST(a_cut_in_the_middle_of_a_batch_is_refused)
     uint64_t ticket;
 
     append(h, 1, 3, 10);
-    CHECK_ERR(plog_truncate(h->logs[1].log, 2, &ticket), ERR_USAGE);
-    CHECK_ERR(plog_truncate(h->logs[1].log, 4, &ticket), ERR_USAGE);
+    CHECK_ERR(plog_truncate_index(h->logs[1].log, 2, &ticket), ERR_USAGE);
+    CHECK_ERR(plog_truncate_index(h->logs[1].log, 4, &ticket), ERR_USAGE);
     CHECK_EQ(plog_end(h->logs[1].log), 3);
     end(h, sim);
 }

@@ -60,7 +60,7 @@ static struct raft_message message_of(enum raft_message_kind kind)
 static void check_same(const struct raft_message *a, const struct raft_message *b)
 {
     uint8_t one[RAFT_WIRE_BYTES_MAX], other[RAFT_WIRE_BYTES_MAX];
-    const struct raft_wire_note note = {-3};
+    const struct raft_wire_note note = {.delta = -3};
     size_t len = raft_wire_write(a, &note, one);
 
     CHECK_EQ(raft_wire_write(b, &note, other), len);
@@ -71,7 +71,7 @@ TEST(every_message_arrives_as_it_was_sent)
 {
     for (int kind = RAFT_PRE_VOTE; kind <= RAFT_TIMEOUT_NOW; kind++) {
         struct raft_message m = message_of((enum raft_message_kind)kind), back;
-        struct raft_wire_note note = {42}, read;
+        struct raft_wire_note note = {.delta = 42, .append_ms = 43}, read;
         struct raft_snapshot install;
         uint8_t at[RAFT_WIRE_BYTES_MAX];
         size_t len = raft_wire_write(&m, &note, at);
@@ -79,6 +79,7 @@ TEST(every_message_arrives_as_it_was_sent)
         CHECK_OK(raft_wire_read((struct bytes){at, len}, &back, &read, &install));
         CHECK_EQ((int)back.kind, kind);
         CHECK_EQ(read.delta, kind == RAFT_APPEND ? 42 : 0);
+        CHECK_EQ(read.append_ms, kind == RAFT_APPEND ? 43 : 0);
         check_same(&m, &back);
     }
 }
@@ -86,7 +87,7 @@ TEST(every_message_arrives_as_it_was_sent)
 TEST(fields_of_an_append_keep_their_places)
 {
     struct raft_message m = message_of(RAFT_APPEND), back;
-    struct raft_wire_note note = {1};
+    struct raft_wire_note note = {.delta = 1};
     struct raft_snapshot install;
     uint8_t at[RAFT_WIRE_BYTES_MAX];
     size_t len = raft_wire_write(&m, &note, at);

@@ -246,7 +246,7 @@ enum err classic_new(struct groups *g, struct group *group)
     cg->group = group;
     cg->state = CLASSIC_EMPTY;
     cg->state_since_ms = groups_wall_ms(g);
-    cg->state_since_age_ms = groups_age_ms(g);
+    cg->state_stamp_ms = groups_stamp_ms(g);
     group->classic = cg;
     return OK;
 }

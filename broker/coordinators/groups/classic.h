@@ -24,7 +24,7 @@ void classic_refuse_waiting(struct groups *g, struct group *group, enum kafka_er
 /* The GroupMetadata record: while loading it makes the group what it says (a tombstone forgets it, and the group
  * itself when it keeps no offsets); in operation, memory is as the record says already. */
 enum err classic_apply(struct groups *g, const struct group_metadata_key *key,
-                       const struct group_metadata_value *value, int64_t age_ms);
+                       const struct group_metadata_value *value, int64_t stamp_ms);
 /* After loading: sessions of all members begin. */
 void classic_loaded(struct groups *g, struct group *group);
 /* In operation: makes `group`, which is of no type, the Stable group that the value says and writes it; sessions
@@ -50,8 +50,8 @@ enum kafka_error classic_check_commit(struct groups *g, struct group *group,
 
 /* Nobody is in it: DeleteGroups may delete it, its offsets expire. */
 bool classic_is_empty(const struct group *group);
-/* The cluster's age when it became Empty; -1: it never had members, or is not empty. */
-int64_t classic_empty_since(const struct group *group);
+/* The expiry stamp of when it became Empty, corrected if the clock was wrong; -1: it never had members, or is not empty. */
+int64_t classic_empty_since(struct group *group, struct expiry_time now);
 /* Does a member read the topic? True as well when that is not known (another protocol type). */
 bool classic_subscribes(const struct group *group, struct bytes topic);
 /* Is its protocol type "consumer", so that subscriptions can be known? */

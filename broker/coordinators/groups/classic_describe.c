@@ -25,11 +25,16 @@ bool classic_is_empty(const struct group *group)
     return group->classic->state == CLASSIC_EMPTY;
 }
 
-int64_t classic_empty_since(const struct group *group)
+int64_t classic_empty_since(struct group *group, struct expiry_time now)
 {
-    const struct classic_group *cg = group->classic;
+    struct classic_group *cg = group->classic;
 
-    return cg->state == CLASSIC_EMPTY && cg->protocol_type.at != NULL ? cg->state_since_age_ms : -1;
+    if (cg->state != CLASSIC_EMPTY || cg->protocol_type.at == NULL ||
+        cg->state_stamp_ms == STAMP_NONE) {
+        return -1;
+    }
+    cg->state_stamp_ms = expiry_stamp_checked(now, cg->state_stamp_ms);
+    return cg->state_stamp_ms;
 }
 
 bool classic_is_consumer(const struct group *group)

@@ -84,7 +84,7 @@ struct classic_group {
     struct classic_protocol *protocol; /* of this generation, or NULL */
     struct classic_member *leader;     /* NULL: no members */
     int64_t state_since_ms;            /* -1: not known */
-    int64_t state_since_age_ms; /* the cluster's age then (broker/core/age.h); -1: not known */
+    int64_t state_stamp_ms;            /* the same by the expiry clock; -1: not known */
     struct map by_id, by_instance, protocols;
     struct list members, pending;
     int32_t joins;         /* members whose JoinGroup waits */

@@ -20,7 +20,7 @@ void classic_state_set(struct groups *g, struct classic_group *cg, enum classic_
 {
     cg->state = state;
     cg->state_since_ms = groups_wall_ms(g);
-    cg->state_since_age_ms = groups_age_ms(g);
+    cg->state_stamp_ms = groups_stamp_ms(g);
 }
 
 /* ---- calls that wait ---- */

@@ -54,7 +54,7 @@ bool classic_put(struct groups *g, struct group *group, struct bytes reason, int
     struct group_record r = GROUP_RECORD(group_metadata, VALUE_VERSION, &key, &value);
     r.reason = reason;
     r.pause_ms = pause_ms;
-    r.age_ms = list_empty(&cg->members) ? cg->state_since_age_ms : AGE_NONE;
+    r.stamp_ms = list_empty(&cg->members) ? cg->state_stamp_ms : STAMP_NONE;
     groups_put(g, group, &r);
     return true;
 }
@@ -136,7 +136,7 @@ static void forget(struct groups *g, struct group *group)
 }
 
 enum err classic_apply(struct groups *g, const struct group_metadata_key *key,
-                       const struct group_metadata_value *value, int64_t age_ms)
+                       const struct group_metadata_value *value, int64_t stamp_ms)
 {
     if (!groups_is_loading(g)) {
         return OK;
@@ -156,9 +156,7 @@ enum err classic_apply(struct groups *g, const struct group_metadata_key *key,
         return ERR_NOMEM;
     }
     TRY(classic_new(g, group));
-    /* Not said: from before the count began, unless it is not known when that was. */
-    group->classic->state_since_age_ms =
-        age_ms == AGE_NONE && value->current_state_timestamp >= 0 ? 0 : age_ms;
+    group->classic->state_stamp_ms = value->current_state_timestamp >= 0 ? stamp_ms : STAMP_NONE;
     return group_load(g, group, value);
 }
 

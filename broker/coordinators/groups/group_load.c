@@ -19,6 +19,7 @@ enum { RECORDS_FIRST = 256, SLOTS_FIRST = 1024 };
 struct loaded_record {
     struct bytes key; /* null: a later commit takes its place */
     struct bytes value, headers;
+    int64_t written_ms;
     uint32_t slot; /* of a commit */
 };
 
@@ -87,7 +88,7 @@ static enum err grow_slots(struct group_load *l, uint64_t seed)
     return OK;
 }
 
-static enum err wait(struct groups *g, const struct record *r)
+static enum err wait(struct groups *g, const struct record *r, int64_t written_ms)
 {
     struct group_load *l = &g->load;
     uint32_t slot = NO_SLOT;
@@ -105,7 +106,7 @@ static enum err wait(struct groups *g, const struct record *r)
         }
         l->slots[slot] = l->count + 1;
     }
-    l->records[l->count++] = (struct loaded_record){r->key, r->value, r->headers, slot};
+    l->records[l->count++] = (struct loaded_record){r->key, r->value, r->headers, written_ms, slot};
     return OK;
 }
 
@@ -144,7 +145,7 @@ enum err groups_load(struct groups *g, struct bytes batch)
         if (record.key.at == NULL) {
             return fail(ERR_CORRUPT, "a record without a key at %" PRId64, header.base_offset);
         }
-        TRY(wait(g, &record));
+        TRY(wait(g, &record, header.max_timestamp));
     }
     return e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "a batch at %" PRId64, header.base_offset);
 }
@@ -157,7 +158,7 @@ static enum err take(struct groups *g, const struct loaded_record *record)
     if (e == OK) {
         r.transactional = g->load.transactional;
         r.producer_id = g->load.producer_id;
-        r.age_ms = coordinator_record_age(&g->base, record->headers);
+        r.stamp_ms = coordinator_record_stamp(&g->base, record->headers, record->written_ms);
         e = groups_apply(g, &r);
     }
     arena_reset(&g->base.scratch);

@@ -5,7 +5,7 @@
  *          One v2 batch per operation, no compression, no producer id. Kafka writes and reads the same.
  * FUTURE   Kinds and value versions that are not known (a newer Kafka, share and streams groups) are passed over.
  * HEADERS  weir.reason, weir.pause_ms: why and how long a rebalance; only people read them.
- *          weir.age_ms: since when a committed offset, or a group without members, ages (broker/core/age.h).
+ *          weir.age_ms: since when a committed offset, or a group without members, ages (coordinator_stamp_header()).
  */
 #include "base/log.h"
 #include "broker/coordinators/groups/classic.h"
@@ -52,8 +52,8 @@ static int32_t headers_of(struct groups *g, const struct group_record *r,
         out[count++] = (struct record_header){
             BYTES("weir.pause_ms"), arena_format(&g->base.scratch, "%" PRId64, r->pause_ms)};
     }
-    if (r->age_ms != AGE_NONE) {
-        out[count++] = coordinator_age_header(&g->base, r->age_ms);
+    if (r->stamp_ms != STAMP_NONE) {
+        out[count++] = coordinator_stamp_header(&g->base, r->stamp_ms);
     }
     return count;
 }
@@ -88,12 +88,12 @@ enum err groups_apply(struct groups *g, const struct group_record *r)
     case KIND_OFFSET_COMMIT_OLD:
     case KIND_OFFSET_COMMIT:
         if (r->transactional && r->value != NULL) {
-            return pending_add(g, r->producer_id, r->key, r->value, r->age_ms);
+            return pending_add(g, r->producer_id, r->key, r->value, r->stamp_ms);
         }
         pending_overtake(g, r->key);
-        return offsets_apply(g, r->key, r->value, r->age_ms);
+        return offsets_apply(g, r->key, r->value, r->stamp_ms);
     case KIND_GROUP_METADATA:
-        return classic_apply(g, r->key, r->value, r->age_ms);
+        return classic_apply(g, r->key, r->value, r->stamp_ms);
     default:
         return consumer_apply(g, r, &known);
     }
@@ -157,7 +157,7 @@ static int16_t number_of(struct bytes b)
 enum err group_record_read(struct arena *a, struct bytes key, struct bytes value,
                            struct group_record *out)
 {
-    *out = (struct group_record){.pause_ms = PAUSE_NONE, .age_ms = AGE_NONE};
+    *out = (struct group_record){.pause_ms = PAUSE_NONE, .stamp_ms = STAMP_NONE};
     if (key.len < VERSION_BYTES || (value.at != NULL && value.len < VERSION_BYTES)) {
         return fail(ERR_CORRUPT, "a record of %zu and %zu bytes", key.len, value.len);
     }

@@ -101,9 +101,9 @@ static inline int64_t groups_wall_ms(const struct groups *g)
 {
     return g->base.host.wall_ms(g->base.host.context);
 }
-static inline int64_t groups_age_ms(const struct groups *g)
+static inline int64_t groups_stamp_ms(const struct groups *g)
 {
-    return g->base.host.age_ms(g->base.host.context);
+    return coordinator_expiry_now(&g->base).latest_ms;
 }
 static inline const struct image *groups_image(const struct groups *g)
 {
@@ -123,13 +123,13 @@ struct group_record {
     int16_t value_version;   /* keys have version 0 */
     struct bytes reason;     /* "weir.reason"; null: none */
     int64_t pause_ms;        /* "weir.pause_ms"; PAUSE_NONE: none */
-    int64_t age_ms;          /* "weir.age_ms", from which on its subject ages; AGE_NONE: none */
+    int64_t stamp_ms;        /* since when its subject ages; STAMP_NONE: none */
     bool
         transactional; /* a commit within a transaction of this producer: pending until that ends */
     int64_t producer_id;
 };
 
-enum { PAUSE_NONE = -1, AGE_NONE = -1 };
+enum { PAUSE_NONE = -1, STAMP_NONE = -1 };
 
 /* The record with its infos by the names of the schema:
  *     groups_put(g, group, &GROUP_RECORD(offset_commit, 4, &key, &value)); */
@@ -140,7 +140,7 @@ enum { PAUSE_NONE = -1, AGE_NONE = -1 };
                            .key = (key_),                        \
                            .value = (value_),                    \
                            .pause_ms = PAUSE_NONE,               \
-                           .age_ms = AGE_NONE})
+                           .stamp_ms = STAMP_NONE})
 
 /* Writes and applies it. `group` is the one it belongs to; it may be gone afterwards only if the caller removes
  * it. */

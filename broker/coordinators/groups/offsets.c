@@ -208,7 +208,7 @@ static int64_t retention_of(const struct offset_commit_value *value)
 }
 
 enum err offsets_apply(struct groups *g, const struct offset_commit_key *key,
-                       const struct offset_commit_value *value, int64_t age_ms)
+                       const struct offset_commit_value *value, int64_t stamp_ms)
 {
     if (value == NULL) {
         forget(g, key);
@@ -227,7 +227,7 @@ enum err offsets_apply(struct groups *g, const struct offset_commit_key *key,
     o->topic_id = value->topic_id;
     o->offset = value->offset;
     o->leader_epoch = value->leader_epoch;
-    o->age_ms = MAX(age_ms, 0); /* not said: from before the count began */
+    o->stamp_ms = stamp_ms;
     o->retention_ms = retention_of(value);
     o->metadata_len = (uint32_t)value->metadata.len;
     if (value->metadata.len > 0) {

@@ -16,7 +16,7 @@
 void offsets_deinit(struct group *group);
 /* The OffsetCommit record: makes a classic group without members if there is none. */
 enum err offsets_apply(struct groups *g, const struct offset_commit_key *key,
-                       const struct offset_commit_value *value, int64_t age_ms);
+                       const struct offset_commit_value *value, int64_t stamp_ms);
 /* Tombstones for all of them: the group is deleted. A batch holds only so many: if group->offsets.count is not 0
  * afterwards, the next operation goes on. */
 void offsets_put_tombstones(struct groups *g, struct group *group);

@@ -212,7 +212,7 @@ static enum kafka_error put(struct commit *c, int32_t topic, int32_t at)
     }
     struct group_record r =
         GROUP_RECORD(offset_commit, expires ? VALUE_VERSION_EXPIRY : VALUE_VERSION, &key, &value);
-    r.age_ms = groups_age_ms(c->g);
+    r.stamp_ms = groups_stamp_ms(c->g);
     r.transactional = c->by.transactional;
     r.producer_id = c->producer_id;
     groups_put(c->g, c->group, &r);

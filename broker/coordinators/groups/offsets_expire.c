@@ -8,7 +8,7 @@
  *            a group that never had members               since the commit
  *            a live group whose topics are known          since the commit, and nobody reads the topic
  *            a live group between two generations, or of another protocol type: never
- * TIME     Is what has passed while a broker ran (broker/core/age.h). A clock that is wrong deletes nothing.
+ * TIME     Is the guarded wall clock (base/expiry_clock.h): a clock that is briefly wrong deletes nothing.
  * TOPICS   A topic that is deleted takes its offsets along, at once. A coordinator that was not there then, or had
  *          more of them than fit a batch, finds them in its next run.
  * LIMITS   TOMBSTONES_BYTES_MAX a run; the next one comes after EXPIRE_AGAIN_MS, so that calls come in between.
@@ -28,16 +28,17 @@ enum { BY_COMMIT = -1 };
 /* Which offsets of a group are too old. */
 struct rule {
     bool none;
-    int64_t age_ms, retention_ms;
-    int64_t since_ms;     /* the age then, or BY_COMMIT */
+    struct expiry_time now;
+    int64_t retention_ms;
+    int64_t since_ms;     /* a stamp, or BY_COMMIT */
     bool topics_are_read; /* those that members read stay */
 };
 
-static struct rule rule_of(const struct groups *g, const struct group *group)
+static struct rule rule_of(const struct groups *g, struct group *group)
 {
     struct group_listing l = {0};
     struct rule rule = {
-        .age_ms = groups_age_ms(g),
+        .now = coordinator_expiry_now(&g->base),
         .retention_ms = groups_config(g, CONFIG_OFFSETS_RETENTION_MINUTES) * MINUTE_MS,
         .since_ms = BY_COMMIT,
         .topics_are_read = true,
@@ -48,7 +49,7 @@ static struct rule rule_of(const struct groups *g, const struct group *group)
     }
     if (classic_is_empty(group)) {
         rule.topics_are_read = false;
-        rule.since_ms = classic_empty_since(group);
+        rule.since_ms = classic_empty_since(group, rule.now);
         return rule;
     }
     classic_list(group, &l);
@@ -65,9 +66,9 @@ static bool is_read(const struct group *group, const struct rule *rule, struct b
 static bool is_expired(const struct rule *rule, const struct committed_offset *o)
 {
     if (o->retention_ms != OFFSET_NO_RETENTION) {
-        return rule->age_ms - o->age_ms >= o->retention_ms;
+        return rule->now.earliest_ms - o->stamp_ms >= o->retention_ms;
     }
-    return rule->age_ms - (rule->since_ms == BY_COMMIT ? o->age_ms : rule->since_ms) >=
+    return rule->now.earliest_ms - (rule->since_ms == BY_COMMIT ? o->stamp_ms : rule->since_ms) >=
            rule->retention_ms;
 }
 
@@ -87,6 +88,7 @@ static void expire_topic(struct groups *g, struct group *group, const struct rul
         if (offsets_is_batch_full(g, TOMBSTONES_BYTES_MAX)) {
             return;
         }
+        o->stamp_ms = expiry_stamp_checked(rule->now, o->stamp_ms);
         if (gone ||
             (!stays && is_expired(rule, o) && !pending_has(g, group->id, t->name, o->partition))) {
             offsets_put_tombstone(g, group, t->name, o->partition);

@@ -22,7 +22,7 @@ struct committed_offset {
     struct map_link link; /* offsets_topic.partitions */
     struct uuid topic_id; /* zero: not known */
     int64_t offset;
-    int64_t age_ms;       /* the cluster's when it was committed (broker/core/age.h) */
+    int64_t stamp_ms;     /* of the commit, by the expiry clock */
     int64_t retention_ms; /* that commits of old versions ask for; OFFSET_NO_RETENTION */
     int32_t partition;
     int32_t leader_epoch; /* of the last record read; -1: not known */

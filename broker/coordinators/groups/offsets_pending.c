@@ -15,7 +15,7 @@ struct pending_offset {
     uint64_t number;
     struct offset_commit_key key;
     struct offset_commit_value value;
-    int64_t age_ms;
+    int64_t stamp_ms;
     uint8_t text[]; /* group, topic, metadata */
 };
 
@@ -129,7 +129,7 @@ static struct bytes keep(uint8_t **at, struct bytes text)
 }
 
 enum err pending_add(struct groups *g, int64_t producer_id, const struct offset_commit_key *key,
-                     const struct offset_commit_value *value, int64_t age_ms)
+                     const struct offset_commit_value *value, int64_t stamp_ms)
 {
     struct pending_transaction *t = transaction_of(g, producer_id);
     struct pending_offset *o =
@@ -149,7 +149,7 @@ enum err pending_add(struct groups *g, int64_t producer_id, const struct offset_
     o->value = *value;
     o->value.metadata = keep(&at, value->metadata);
     o->value.unknown_tags = NULL;
-    o->age_ms = age_ms;
+    o->stamp_ms = stamp_ms;
     map_add(&g->pending.by_key, hash_of(g, &o->key), &o->by_key);
     list_add_last(&t->offsets, &o->link);
     return OK;
@@ -177,7 +177,7 @@ enum err pending_end(struct groups *g, int64_t producer_id, bool commit)
             CONTAINER_OF(list_first(&t->offsets), struct pending_offset, link);
 
         drop_older(g, &o->key, o->number);
-        e = offsets_apply(g, &o->key, &o->value, o->age_ms);
+        e = offsets_apply(g, &o->key, &o->value, o->stamp_ms);
         drop(g, o);
     }
     free_transaction(g, t);

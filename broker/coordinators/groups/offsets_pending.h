@@ -10,7 +10,7 @@
 
 /* The record of an OffsetCommit within the transaction of this producer. ERR_NOMEM. */
 enum err pending_add(struct groups *g, int64_t producer_id, const struct offset_commit_key *key,
-                     const struct offset_commit_value *value, int64_t age_ms);
+                     const struct offset_commit_value *value, int64_t stamp_ms);
 /* A younger record of this partition: what is pending for it would come too late. */
 void pending_overtake(struct groups *g, const struct offset_commit_key *key);
 /* The marker of the producer's transaction is in the log. ERR_NOMEM. */

@@ -2,7 +2,7 @@
  *
  * FORMAT   key:   int16 0, TransactionLogKey
  *          value: int16 1, TransactionLogValue; null: a tombstone, the id is forgotten
- *          Kafka writes and reads the same. Header weir.age_ms: since when the id is idle (broker/core/age.h).
+ *          Kafka writes and reads the same. Header weir.age_ms: since when the id is idle (coordinator_stamp_header()).
  * OWNER    One core. LIMITS host.memory: past it no new id comes in.
  */
 #include "broker/coordinators/transactions/txns_internal.h"
@@ -76,9 +76,9 @@ int64_t txns_wall_ms(const struct txns *t)
     return t->base.host.wall_ms(t->base.host.context);
 }
 
-static int64_t txns_age_ms(const struct txns *t)
+static int64_t txns_stamp_ms(const struct txns *t)
 {
-    return t->base.host.age_ms(t->base.host.context);
+    return coordinator_expiry_now(&t->base).latest_ms;
 }
 
 static void *take_memory(struct txns *t, size_t bytes)
@@ -240,7 +240,7 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
     struct arena *a = &t->base.scratch;
     bool renewed = one != NULL && one->last_epoch != TXN_NO_EPOCH;
     struct record_header headers[] = {
-        coordinator_age_header(&t->base, txns_age_ms(t)),
+        coordinator_stamp_header(&t->base, txns_stamp_ms(t)),
         {LAST_EPOCH_HEADER, renewed ? arena_format(a, "%d", one->last_epoch) : BYTES_NULL}};
     struct batch_builder_record record = {
         .timestamp_ms = txns_wall_ms(t),
@@ -274,7 +274,7 @@ struct txn *txns_put(struct txns *t, struct bytes id, struct transaction_log_val
     if (!write_record(t, one, one->id, &now)) {
         return NULL;
     }
-    one->idle_age_ms = txns_age_ms(t);
+    one->idle_stamp_ms = txns_stamp_ms(t);
     t->base.host.stats->txn_committed += one->value.transaction_status == TXN_PREPARE_COMMIT;
     t->base.host.stats->txn_aborted += one->value.transaction_status == TXN_PREPARE_ABORT;
     txn_changed(t, one);
@@ -336,10 +336,8 @@ static enum err load_record(struct txns *t, const struct record *r)
     }
     TRY(apply(t, key.transactional_id, &value, &one));
     one->last_epoch = last_epoch_of(r->headers);
-    one->idle_age_ms = coordinator_record_age(&t->base, r->headers);
-    if (one->idle_age_ms < 0) {
-        one->idle_age_ms = txns_age_ms(t); /* written by Kafka */
-    }
+    one->idle_stamp_ms =
+        coordinator_record_stamp(&t->base, r->headers, value.transaction_last_update_timestamp_ms);
     return OK;
 }
 
@@ -370,14 +368,15 @@ static void expiry_due(struct coordinator *c, struct coordinator_timer *timer)
 {
     struct txns *t = txns_of(c);
     const struct config *config = c->host.config;
-    int64_t before_ms =
-        c->host.age_ms(c->host.context) - config_i64(config, CONFIG_TRANSACTIONAL_ID_EXPIRATION_MS);
+    struct expiry_time now = coordinator_expiry_now(c);
+    int64_t before_ms = now.earliest_ms - config_i64(config, CONFIG_TRANSACTIONAL_ID_EXPIRATION_MS);
 
     map_for_each(&t->by_id, link)
     {
         struct txn *one = CONTAINER_OF(link, struct txn, link);
 
-        if (is_idle(one) && one->idle_age_ms <= before_ms && !c->broken &&
+        one->idle_stamp_ms = expiry_stamp_checked(now, one->idle_stamp_ms);
+        if (is_idle(one) && one->idle_stamp_ms <= before_ms && !c->broken &&
             write_record(t, NULL, one->id, NULL)) {
             txn_remove(t, one);
         }

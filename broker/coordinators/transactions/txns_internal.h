@@ -40,7 +40,7 @@ struct txn {
     /* The epoch that the producer had before the last bump, while it may not know the new one: its own InitProducerId or EndTxn
      * bumped it, or a timeout. With it the producer can recover. TXN_NO_EPOCH: nobody may. */
     int16_t last_epoch;
-    int64_t idle_age_ms;              /* host.age_ms() at the last change */
+    int64_t idle_stamp_ms;            /* of the last change, by the expiry clock */
     struct coordinator_timer timeout; /* while ongoing */
     struct list_link open;            /* txns->open, until all partitions know how it ended */
     struct list_link decided;         /* txns->decided, until the decision is durable */
