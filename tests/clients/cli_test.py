@@ -285,7 +285,7 @@ def a_single_record_says_where_it_went(node):
 
 def health_says_whether_a_broker_answers(node):
     assert out(node, "health", "-o", "name") == "answers\n"
-    assert "cannot talk to a broker" in weir(None, "health", "-b", f"127.0.0.1:{free_port()}", expect=NO_SERVER)[1]
+    assert "cannot connect to a broker" in weir(None, "health", "-b", f"127.0.0.1:{free_port()}", expect=NO_SERVER)[1]
 
 
 def a_refused_record_says_why(node):

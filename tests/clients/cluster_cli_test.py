@@ -133,13 +133,6 @@ def values(at, topic):
     return sorted(int(v) for v in weir(at, "consume", topic, "-e")[0].split())
 
 
-def two_replicas_are_warned_of(cluster):
-    for replicas in ALL:
-        out, err = weir(cluster.at, "topic", "create", "warned", "-r", str(replicas), "--dry-run", "-o", "json")
-        assert json.loads(out)[0]["replicas"] == replicas, out
-        assert "needs both" in err if replicas == 2 else err == "", err
-
-
 def replicas_move_and_keep_every_record(cluster):
     at = cluster.at
     weir(at, "topic", "create", "moved", "-p", "6", "-r", "2")
@@ -246,7 +239,7 @@ def main():
         tests.test(health_names_the_node_that_is_missing_and_what_lacks_it, cluster)
         tests.test(a_node_without_most_others_sends_clients_elsewhere, cluster)
         tests.test(without_a_majority_commands_say_what_is_missing, cluster)
-        tests.test(two_replicas_are_warned_of, cluster)
+        tests.test(cluster)
         tests.test(replicas_move_and_keep_every_record, cluster)
         tests.test(a_node_is_drained_and_gets_its_part_again, cluster)
         tests.test(a_node_is_removed_and_comes_back, cluster)

@@ -99,7 +99,7 @@ def a_wrong_command_line_is_told_so(node):
                             (["group", "lag", "--watch=often"], "a time is needed"),
                             (["group", "lag", "--watch", "-o", "json"], "-o jsonl"),
                             (["group", "list", "-r", "("], "not a regular expression"),
-                            (["group", "seek", "g"], "--to POSITION or --undo FILE"),
+                            (["group", "seek", "g"], "exactly one of --to POSITION"),
                             (["group", "seek", "g", "--to", "noon"], "is not a position"),
                             (["group", "seek", "g", "--to", "end", "-p", "x"], "names no partitions"),
                             (["group", "seek", "g", "--undo", "f", "-t", "t"], "--undo puts back all"),

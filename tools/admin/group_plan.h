@@ -4,7 +4,7 @@
  *
  *     {"group":"billing","topic":"orders","partition":0,"offset":1042,"metadata":""}
  *
- * "offset":null: the group had committed nothing there.
+ * "offset":null: the group had committed nothing there. Metadata that is not UTF-8 is stored as "metadata_base64".
  */
 #pragma once
 
@@ -32,7 +32,7 @@ struct group_plan {
 /* ERR_NOMEM. Others than out->moves[...] stay at what the caller fills in. */
 enum err group_plan_add(struct arena *arena, struct group_plan *p, const struct group_move *m);
 
-/* Writes a new file with what was there before, in the working directory: its name. ERR_IO and others of files. */
+/* Saves the old offsets in a new file and returns its name; prints them if no file can be written. ERR_NOMEM. */
 enum err group_undo_write(struct cli *c, const struct group_plan *p, struct bytes *name);
 /* A plan that goes back to what the file says. ERR_MALFORMED: the crumb says which line. */
 enum err group_undo_read(struct cli *c, struct bytes name, struct group_plan *out);

@@ -3,13 +3,16 @@
  * WHY      A seek to the wrong place loses where everybody was, and nothing else knows it.
  * FORMAT   tools/admin/group_plan.h. Names that are not known are refused.
  * OWNER    The command's arena.
- * FAILURE  The file is written and synced before anything is committed; if it cannot be, nothing is.
+ * FAILURE  The file is written and synced before anything is committed. If the working directory is read-only it goes
+ *          below the home directory, and if that fails too, its lines go to standard error.
  * LIMITS   UNDO_BYTES_MAX.
  */
 #include "tools/admin/group_plan.h"
 
 #include "base/text.h"
+#include "protocol/message_json.h"
 #include "tools/cli/cli_position.h"
+#include "tools/cli/data_folder.h"
 
 #include <jansson.h>
 
@@ -27,15 +30,19 @@ static json_t *json_of(struct bytes text)
     return json_stringn(text.at == NULL ? "" : (const char *)text.at, text.len);
 }
 
-static enum err add_line(struct buf *out, struct bytes group, const struct group_move *m)
+static enum err add_line(struct arena *arena, struct buf *out, struct bytes group,
+                         const struct group_move *m)
 {
     json_t *o = json_object();
+    bool is_text = text_is_utf8(m->old_metadata);
     bool good =
         o != NULL && json_object_set_new(o, "group", json_of(group)) == 0 &&
         json_object_set_new(o, "topic", json_of(m->topic)) == 0 &&
         json_object_set_new(o, "partition", json_integer(m->partition)) == 0 &&
         json_object_set_new(o, "offset", m->old < 0 ? json_null() : json_integer(m->old)) == 0 &&
-        json_object_set_new(o, "metadata", json_of(m->old_metadata)) == 0 &&
+        json_object_set_new(
+            o, is_text ? "metadata" : "metadata_base64",
+            json_of(is_text ? m->old_metadata : base64_encode(arena, m->old_metadata))) == 0 &&
         json_dump_callback(o, add_piece, out, JSON_COMPACT | JSON_PRESERVE_ORDER) == 0;
 
     json_decref(o);
@@ -65,18 +72,17 @@ static struct bytes name_of(struct cli *c, struct bytes group)
     return arena_format(c->arena, "weir-undo-%.*s-%s.jsonl", (int)len, plain, moment);
 }
 
-static enum err write_file(struct cli *c, struct bytes name, struct bytes content)
+/* Writes the file below the home directory; *name becomes its full path. */
+static enum err write_at_home(struct cli *c, struct bytes *name, struct bytes content)
 {
-    struct env_slice slice = {(void *)(uintptr_t)content.at, content.len};
-    char path[ENV_PATH_BYTES];
-    int file;
+    struct bytes folder = home_folder(c, "undo");
 
-    TRY(bytes_to_cstr(name, path, sizeof(path)));
-    TRY(env_open(c->env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_EXCLUSIVE, &file));
-    enum err e = env_write(c->env, file, &slice, 1, 0);
-    e = e == OK ? env_sync(c->env, file) : e;
-    enum err closed = env_close(c->env, file);
-    return e == OK ? closed : e;
+    if (folder.at == NULL) {
+        return fail(ERR_NOT_FOUND, "there is no home directory");
+    }
+    *name = arena_format(c->arena, "%.*s/%.*s", BYTES_ARG(folder), BYTES_ARG(*name));
+    TRY(create_folders(c, folder));
+    return write_new_file(c, *name, content);
 }
 
 enum err group_undo_write(struct cli *c, const struct group_plan *p, struct bytes *name)
@@ -86,10 +92,17 @@ enum err group_undo_write(struct cli *c, const struct group_plan *p, struct byte
 
     buf_init(&text, UNDO_BYTES_MAX);
     for (int32_t i = 0; i < p->count && e == OK; i++) {
-        e = add_line(&text, p->group, &p->moves[i]);
+        e = add_line(c->arena, &text, p->group, &p->moves[i]);
     }
     *name = name_of(c, p->group);
-    e = e == OK ? write_file(c, *name, buf_view(&text)) : e;
+    if (e == OK && write_new_file(c, *name, buf_view(&text)) != OK &&
+        write_at_home(c, name, buf_view(&text)) != OK) {
+        *name = BYTES("FILE");
+        (void)fprintf(stderr,
+                      "cannot write an undo file here or in the home directory; to undo, save "
+                      "these lines as FILE:\n%.*s",
+                      BYTES_ARG(buf_view(&text)));
+    }
     buf_deinit(&text);
     return e;
 }
@@ -117,6 +130,10 @@ static enum err take_field(struct arena *arena, const char *name, json_t *from, 
     }
     if (strcmp(name, "metadata") == 0) {
         return take_text(arena, name, from, &m->to_metadata);
+    }
+    if (strcmp(name, "metadata_base64") == 0) {
+        TRY(take_text(arena, name, from, &m->to_metadata));
+        return base64_decode(arena, m->to_metadata, &m->to_metadata);
     }
     bool partition = strcmp(name, "partition") == 0;
     if (!partition && strcmp(name, "offset") != 0) {
@@ -146,7 +163,8 @@ static enum err take_line(struct arena *arena, struct bytes line, struct group_p
                            .to_metadata = BYTES("")};
     struct bytes group = BYTES_NULL;
     json_error_t error;
-    json_t *tree = json_loadb((const char *)line.at, line.len, JSON_REJECT_DUPLICATES, &error),
+    json_t *tree = json_loadb((const char *)line.at, line.len,
+                              JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error),
            *value;
     const char *name;
     enum err e = OK;
@@ -170,34 +188,11 @@ static enum err take_line(struct arena *arena, struct bytes line, struct group_p
     return group_plan_add(arena, out, &m);
 }
 
-static enum err read_file(struct cli *c, struct bytes name, struct bytes *out)
-{
-    char path[ENV_PATH_BYTES];
-    uint64_t size = 0;
-    size_t got = 0;
-    int file;
-
-    TRY(bytes_to_cstr(name, path, sizeof(path)));
-    TRY(env_open(c->env, path, ENV_OPEN_READ, &file));
-    enum err e = env_size(c->env, file, &size);
-    if (e == OK && size > UNDO_BYTES_MAX) {
-        e = fail(ERR_LIMIT, "more than %d bytes", UNDO_BYTES_MAX);
-    }
-    uint8_t *at = e == OK ? arena_alloc(c->arena, size) : NULL;
-    if (e == OK) {
-        e = at == NULL ? fail(ERR_NOMEM, "no memory for %" PRIu64 " bytes", size)
-                       : env_read(c->env, file, at, size, 0, &got);
-    }
-    enum err closed = env_close(c->env, file);
-    *out = (struct bytes){at, got};
-    return e == OK ? closed : e;
-}
-
 enum err group_undo_read(struct cli *c, struct bytes name, struct group_plan *out)
 {
     struct bytes text;
 
-    TRY(read_file(c, name, &text));
+    TRY(read_whole_file(c, name, UNDO_BYTES_MAX, &text));
     const char *wide = text_wide_encoding(text);
     if (wide != NULL) {
         return fail(ERR_MALFORMED, "it is %s: save it as UTF-8", wide);

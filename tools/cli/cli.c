@@ -12,6 +12,7 @@
 #include "tools/admin/nodes.h"
 #include "tools/cli/cli_position.h"
 #include "tools/cli/partition_list.h"
+#include "tools/cli/profile.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -492,8 +493,16 @@ int cli_connect_within(struct cli *c, int64_t timeout_ms, int64_t patience_ms)
     if (e == OK) {
         return CLI_OK;
     }
-    return cli_fail(c, e == ERR_NOT_FOUND ? CLI_NO_SERVER : exit_of(e),
-                    "cannot talk to a broker at %.*s: %s\n"
+    int exit = e == ERR_NOT_FOUND ? CLI_NO_SERVER : exit_of(e);
+    if (c->profile.at != NULL) {
+        return cli_fail(
+            c, exit,
+            "cannot connect to a broker at %.*s (profile %.*s): %s\n"
+            "  check the addresses with 'weir profile list', or give others with -b HOST:PORT",
+            BYTES_ARG(bootstrap), BYTES_ARG(c->profile), err_reason());
+    }
+    return cli_fail(c, exit,
+                    "cannot connect to a broker at %.*s: %s\n"
                     "  start one with 'weir dev', or name another with -b HOST:PORT",
                     BYTES_ARG(bootstrap), err_reason());
 }
@@ -524,7 +533,10 @@ static int run(struct cli *c, int argc, char **argv)
     if ((exit = check_options(c)) != CLI_OK || (exit = choose_format(c)) != CLI_OK) {
         return exit;
     }
-    return c->command->run(c);
+    if (cli_command_option(c->command, BYTES("--profile")) != NULL) {
+        exit = profile_apply(c);
+    }
+    return exit == CLI_OK ? c->command->run(c) : exit;
 }
 
 int cli_main(struct env *env, int argc, char **argv)

@@ -62,6 +62,7 @@ struct cli {
     enum cli_format format;
     struct bytes pattern; /* CLI_PATTERN */
     bool terminal_out, terminal_err, terminal_in;
+    struct bytes profile;  /* name of the connection profile in use; null: none */
     struct client *client; /* cli_connect() */
 };
 
@@ -105,7 +106,7 @@ bool cli_is_glob(struct bytes text);
 /* A NUL-terminated copy; "" when the arena is exhausted. */
 const char *cli_cstr(struct arena *arena, struct bytes text);
 
-/* The addresses to begin with: -b, WEIR_BOOTSTRAP or localhost:9092. */
+/* The bootstrap addresses, chosen as tools/cli/profile.h describes. */
 struct bytes cli_bootstrap(const struct cli *c);
 /* Connects to one of them; on failure prints what to do and returns the code. */
 int cli_connect(struct cli *c);
@@ -123,8 +124,16 @@ int cli_fail_kafka(const struct cli *c, struct bytes what, enum kafka_error erro
 
 /* CLI_TIME: a number of milliseconds since 1970; the table shows it as ISO 8601. CLI_DURATION: a number of
  * milliseconds, which the table shows as "3.1 s". CLI_SIZE: a number of bytes, which it shows as "3.1 MiB". CLI_NUMBERS:
- * "1,2,3", in JSON an array. */
-enum cli_column_kind { CLI_TEXT, CLI_NUMBER, CLI_TIME, CLI_DURATION, CLI_SIZE, CLI_NUMBERS };
+ * "1,2,3", in JSON an array. CLI_BOOLEAN: "true" or "false". */
+enum cli_column_kind {
+    CLI_TEXT,
+    CLI_NUMBER,
+    CLI_TIME,
+    CLI_DURATION,
+    CLI_SIZE,
+    CLI_NUMBERS,
+    CLI_BOOLEAN
+};
 
 struct cli_column {
     const char *title; /* upper case, for the table */

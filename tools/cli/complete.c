@@ -6,10 +6,12 @@
  *          none: the shell offers files.
  * FAILURE  Silence. A broker that does not answer within NAMES_WAIT_MS gives no names.
  */
+#include "broker/config/config.h"
 #include "protocol/message.h"
 #include "tools/admin/group_view.h"
 #include "tools/admin/txn_view.h"
 #include "tools/cli/cli_internal.h"
+#include "tools/cli/profile.h"
 
 #include <stdio.h>
 
@@ -81,10 +83,7 @@ static void read_line(struct cli *c, struct line *l)
         struct bytes word = l->words[i];
 
         if (l->waiting != CLI_OPT_COUNT_OF) {
-            if (l->waiting == CLI_OPT_BOOTSTRAP) {
-                c->values[c->value_count++] =
-                    (struct cli_value){CLI_OPT_BOOTSTRAP, BYTES("-b"), word};
-            }
+            c->values[c->value_count++] = (struct cli_value){l->waiting, l->words[i - 1], word};
             l->waiting = CLI_OPT_COUNT_OF;
         } else if (word.len > 1 && word.at[0] == '-') {
             enum cli_option o = cli_option_find(word);
@@ -124,12 +123,55 @@ static void offer_name(const struct line *l, struct bytes name)
 
 /* -- what there is -- */
 
+static bool reach_broker(struct cli *c)
+{
+    return profile_apply(c) == CLI_OK && cli_connect_within(c, NAMES_WAIT_MS, 0) == CLI_OK;
+}
+
+static void offer_profiles(struct cli *c, const struct line *l)
+{
+    struct profile_file f;
+
+    if (profiles_load(c, &f) != CLI_OK) {
+        return;
+    }
+    for (const struct profile_line *line = f.first; line != NULL; line = line->next) {
+        if (line->is_heading) {
+            offer_name(l, line->profile);
+        }
+    }
+}
+
+static void offer_setting(struct cli *c, const struct line *l, const struct config_info *info,
+                          const char *suffix)
+{
+    if (info->use == CONFIG_HONOURED) {
+        offer_name(l, arena_format(c->arena, "%s%s", info->name, suffix));
+    }
+}
+
+/* The settings of the target that the line names so far. */
+static void offer_settings(struct cli *c, const struct line *l, const char *suffix)
+{
+    bool topic = cli_has(c, CLI_OPT_TOPIC) || bytes_equal(l->noun, BYTES("topic")),
+         group = cli_has(c, CLI_OPT_GROUP);
+
+    for (int k = 0; topic && k < TOPIC_CONFIG_KEY_COUNT; k++) {
+        offer_setting(c, l, topic_config_info((enum topic_config_key)k), suffix);
+    }
+    for (int k = 0; group && k < GROUP_CONFIG_KEY_COUNT; k++) {
+        offer_setting(c, l, group_config_info((enum group_config_key)k), suffix);
+    }
+    for (int k = 0; !topic && !group && k < CONFIG_KEY_COUNT; k++) {
+        offer_setting(c, l, config_info((enum config_key)k), suffix);
+    }
+}
+
 static void offer_topics(struct cli *c, const struct line *l)
 {
     struct metadata_response m;
 
-    if (cli_connect_within(c, NAMES_WAIT_MS, 0) != CLI_OK ||
-        client_metadata(c->client, c->arena, NULL, 0, &m) != OK) {
+    if (!reach_broker(c) || client_metadata(c->client, c->arena, NULL, 0, &m) != OK) {
         return;
     }
     for (int32_t i = 0; i < m.topics.len; i++) {
@@ -143,8 +185,7 @@ static void offer_groups(struct cli *c, const struct line *l)
 {
     struct group_view v;
 
-    if (cli_connect_within(c, NAMES_WAIT_MS, 0) != CLI_OK ||
-        group_view_load(c, GROUP_VIEW_QUIET, &v) != CLI_OK) {
+    if (!reach_broker(c) || group_view_load(c, GROUP_VIEW_QUIET, &v) != CLI_OK) {
         return;
     }
     for (int32_t i = 0; i < v.count; i++) {
@@ -156,7 +197,7 @@ static void offer_transactions(struct cli *c, const struct line *l)
 {
     struct txn_view v;
 
-    if (cli_connect_within(c, NAMES_WAIT_MS, 0) != CLI_OK || txn_view_ids(c, &v) != CLI_OK) {
+    if (!reach_broker(c) || txn_view_ids(c, &v) != CLI_OK) {
         return;
     }
     for (int32_t i = 0; i < v.count; i++) {
@@ -205,6 +246,7 @@ static void offer_value(struct cli *c, const struct line *l)
                  {CLI_OPT_CODEC, {"none", "gzip", "snappy", "lz4", "zstd"}},
                  {CLI_OPT_ACKS, {"all", "1", "0"}},
                  {CLI_OPT_INPUT, {"lines", "jsonl"}},
+                 {CLI_OPT_ISOLATION, {"committed", "uncommitted"}},
                  {CLI_OPT_FROM, {"start", "end"}},
                  {CLI_OPT_TO, {"start", "end"}}};
 
@@ -217,6 +259,11 @@ static void offer_value(struct cli *c, const struct line *l)
         offer_topics(c, l);
     } else if (l->waiting == CLI_OPT_GROUP) {
         offer_groups(c, l);
+    } else if (l->waiting == CLI_OPT_PROFILE) {
+        offer_profiles(c, l);
+    } else if (l->waiting == CLI_OPT_SET || l->waiting == CLI_OPT_UNSET ||
+               (l->waiting == CLI_OPT_CONFIG && bytes_equal(l->noun, BYTES("topic")))) {
+        offer_settings(c, l, l->waiting == CLI_OPT_UNSET ? "" : "=");
     }
 }
 
@@ -231,8 +278,13 @@ static void offer_argument(struct cli *c, const struct line *l, const struct cli
         offer_transactions(c, l);
     } else if (strstr(takes, "GROUP") != NULL || bytes_equal(l->noun, BYTES("group"))) {
         offer_groups(c, l);
-    } else if (strstr(takes, "TOPIC") != NULL || bytes_equal(l->noun, BYTES("topic"))) {
+    } else if (strstr(takes, "TOPIC") != NULL || bytes_equal(l->noun, BYTES("topic")) ||
+               bytes_equal(l->noun, BYTES("partition"))) {
         offer_topics(c, l);
+    } else if (strstr(takes, "PROFILE") != NULL) {
+        offer_profiles(c, l);
+    } else if (strstr(takes, "KEY") != NULL) {
+        offer_settings(c, l, strchr(takes, '=') != NULL ? "=" : "");
     } else if (strstr(takes, "SHELL") != NULL) {
         offer(l, "bash");
         offer(l, "zsh");

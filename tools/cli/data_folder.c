@@ -1,6 +1,6 @@
-/* tools/cli/data_folder.c: folders for data.
+/* tools/cli/data_folder.c: folders and small files of the command line.
  *
- * WHY      A broker finds its data again whatever folder it is started in, so they are below the home folder.
+ * WHY      Default data directories are below the home directory, so that a broker finds its data wherever it is started.
  * OWNER    The main thread, before a broker runs.
  */
 #include "tools/cli/data_folder.h"
@@ -9,26 +9,29 @@
 
 #include <stdlib.h>
 
-int make_folders(struct cli *c, struct bytes path)
+enum err create_folders(struct cli *c, struct bytes path)
 {
     char at[ENV_PATH_BYTES];
 
-    if (bytes_to_cstr(path, at, sizeof(at)) != OK || path.len == 0) {
-        return cli_fail(c, CLI_USAGE, "--data: a path of %zu bytes", path.len);
-    }
-    for (size_t i = 1; i <= path.len; i++) {
-        if (at[i] != '/' && at[i] != 0) {
-            continue;
-        }
-        char kept = at[i];
-        at[i] = 0;
-        enum err e = env_mkdir(c->env, at);
-        at[i] = kept;
-        if (e != OK && i == path.len) {
-            return cli_fail_err(c, e, "no place for data");
+    TRY(bytes_to_cstr(path, at, sizeof(at)));
+    for (size_t i = 1; i < path.len; i++) {
+        if (at[i] == '/') {
+            at[i] = 0;
+            (void)env_mkdir(c->env, at); /* only the last one has to succeed */
+            at[i] = '/';
         }
     }
-    return CLI_OK;
+    return env_mkdir(c->env, at);
+}
+
+int make_folders(struct cli *c, struct bytes path)
+{
+    if (path.len == 0 || path.len >= ENV_PATH_BYTES) {
+        return cli_fail(c, CLI_USAGE, "--data: the path is empty or too long (%zu bytes)",
+                        path.len);
+    }
+    enum err e = create_folders(c, path);
+    return e == OK ? CLI_OK : cli_fail_err(c, e, "cannot create the data directory");
 }
 
 struct bytes home_folder(struct cli *c, const char *name)
@@ -41,4 +44,44 @@ struct bytes home_folder(struct cli *c, const char *name)
     return home != NULL && home[0] == '/'
                ? arena_format(c->arena, "%s/.local/share/weir/%s", home, name)
                : BYTES_NULL;
+}
+
+enum err read_whole_file(struct cli *c, struct bytes path, size_t bytes_max, struct bytes *out)
+{
+    char name[ENV_PATH_BYTES];
+    uint64_t size = 0;
+    size_t got = 0;
+    int file;
+
+    TRY(bytes_to_cstr(path, name, sizeof(name)));
+    TRY(env_open(c->env, name, ENV_OPEN_READ, &file));
+    enum err e = env_size(c->env, file, &size);
+    if (e == OK && size > bytes_max) {
+        e = fail(ERR_LIMIT, "%s is larger than %zu bytes", name, bytes_max);
+    }
+    uint8_t *at = e == OK ? arena_alloc(c->arena, size) : NULL;
+    if (e == OK) {
+        e = at == NULL ? fail(ERR_NOMEM, "out of memory")
+                       : env_read(c->env, file, at, size, 0, &got);
+    }
+    (void)env_close(c->env, file);
+    *out = (struct bytes){at, got};
+    return e;
+}
+
+enum err write_new_file(struct cli *c, struct bytes path, struct bytes content)
+{
+    struct env_slice slice = {(void *)(uintptr_t)content.at, content.len};
+    char name[ENV_PATH_BYTES];
+    int file;
+
+    TRY(bytes_to_cstr(path, name, sizeof(name)));
+    TRY(env_open(c->env, name, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_EXCLUSIVE, &file));
+    enum err e = content.len > 0 ? env_write(c->env, file, &slice, 1, 0) : OK;
+    e = e == OK ? env_sync(c->env, file) : e;
+    enum err closed = env_close(c->env, file);
+    if (e != OK) {
+        (void)env_unlink(c->env, name);
+    }
+    return e == OK ? closed : e;
 }

@@ -1,9 +1,16 @@
-/* tools/cli/data_folder.h: where data goes when nothing says so. */
+/* tools/cli/data_folder.h: the command line's own folders and small files. All calls block. */
 #pragma once
 
 #include "tools/cli/cli.h"
 
-/* The folder and those it stands in. Prints why not, and returns the exit code. */
+/* Like mkdir -p. Errors as env_mkdir(). */
+enum err create_folders(struct cli *c, struct bytes path);
+/* The same for a data directory; prints the error and returns an exit code. */
 int make_folders(struct cli *c, struct bytes path);
-/* $XDG_DATA_HOME/weir/NAME, or the same below ~/.local/share; null without a home folder. */
+/* $XDG_DATA_HOME/weir/NAME or ~/.local/share/weir/NAME. BYTES_NULL: there is no home directory. */
 struct bytes home_folder(struct cli *c, const char *name);
+
+/* Into c->arena. ERR_LIMIT: larger than `bytes_max`. ERR_NOT_FOUND and the other errors of files. */
+enum err read_whole_file(struct cli *c, struct bytes path, size_t bytes_max, struct bytes *out);
+/* Creates, writes and syncs a file; removes it again if that fails. ERR_EXISTS and the other errors of files. */
+enum err write_new_file(struct cli *c, struct bytes path, struct bytes content);

@@ -113,8 +113,12 @@ static void man(void)
         "interrupted.\n");
     (void)printf(
         ".SH ENVIRONMENT\n.TP\n.B WEIR_BOOTSTRAP\nBrokers to connect to when \\-b is not given.\n"
+        ".TP\n.B WEIR_PROFILE\nConnection profile to use instead of the current one.\n"
         ".TP\n.B KAFKA_*\nBroker settings, named as in the Apache Kafka image: KAFKA_LOG_DIRS "
         "is log.dirs.\n");
+    (void)printf(
+        ".SH FILES\n.TP\n.I ~/.config/weir/profiles\nConnection profiles; below $XDG_CONFIG_HOME "
+        "if that is set.\n");
     (void)printf(".SH SEE ALSO\n.BR weir.properties (5)\n");
 }
 

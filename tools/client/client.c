@@ -491,8 +491,8 @@ static enum err parse_address(struct bytes text, struct env_endpoint *out)
     if (text.len > 0 && text.at[text.len - 1] == ']') {
         colon = text.len; /* [::1] */
     }
-    if (colon < text.len) {
-        TRY(bytes_to_i64(bytes_slice(text, colon + 1, text.len), &port));
+    if (colon < text.len && bytes_to_i64(bytes_slice(text, colon + 1, text.len), &port) != OK) {
+        port = 0;
     }
     struct bytes host = bytes_slice(text, 0, colon);
     if (host.len >= 2 && host.at[0] == '[' && host.at[host.len - 1] == ']') {
@@ -506,6 +506,22 @@ static enum err parse_address(struct bytes text, struct env_endpoint *out)
     }
     out->port = (uint16_t)port;
     return bytes_to_cstr(host, out->host, sizeof(out->host));
+}
+
+enum err client_check_bootstrap(struct bytes bootstrap)
+{
+    struct env_endpoint unused;
+
+    if (bytes_find(bootstrap, '\n') >= 0 || bytes_find(bootstrap, '\r') >= 0) {
+        return fail(ERR_USAGE, "separate addresses with commas, not line breaks");
+    }
+    do {
+        ptrdiff_t comma = bytes_find(bootstrap, ',');
+        size_t len = comma < 0 ? bootstrap.len : (size_t)comma;
+        TRY(parse_address(bytes_trim(bytes_slice(bootstrap, 0, len)), &unused));
+        bootstrap = bytes_slice(bootstrap, len + 1, bootstrap.len);
+    } while (bootstrap.len > 0);
+    return OK;
 }
 
 static enum err try_bootstrap(struct client *c)

@@ -1,4 +1,4 @@
-/* tools/commands/cmd_broker.c: `weir broker` and `weir dev`: from a command line to a running node.
+/* tools/commands/cmd_broker.c: `weir broker`, `weir dev` and `weir config check`: from a command line to a node's settings.
  *
  * WHY      A broker takes its settings from a file, from the environment as Kafka's images do, and from the
  *          command line, the later ones winning; whoever mistypes a key is told which one was meant.
@@ -23,31 +23,6 @@ enum { SETTINGS_BYTES_MAX = 1 << 20, PORT_DEFAULT = 9092, METRICS_PORT = 9644 };
 
 /* ---- settings ---- */
 
-static int read_file(struct cli *c, struct bytes name, struct bytes *out)
-{
-    char path[ENV_PATH_BYTES];
-    uint64_t bytes = 0;
-    size_t got = 0;
-    int file;
-
-    if (bytes_to_cstr(name, path, sizeof(path)) != OK) {
-        return cli_fail(c, CLI_USAGE, "-c: a path of %zu bytes", name.len);
-    }
-    enum err e = env_open(c->env, path, ENV_OPEN_READ, &file);
-    if (e != OK) {
-        return cli_fail_err(c, e, "the settings cannot be read");
-    }
-    e = env_size(c->env, file, &bytes);
-    uint8_t *at = e == OK && bytes <= SETTINGS_BYTES_MAX ? arena_alloc(c->arena, bytes) : NULL;
-    if (e == OK && at == NULL) {
-        e = fail(ERR_LIMIT, "%s has %" PRIu64 " bytes", path, bytes);
-    }
-    e = e == OK ? env_read(c->env, file, at, bytes, 0, &got) : e;
-    (void)env_close(c->env, file);
-    *out = (struct bytes){at, got};
-    return e == OK ? CLI_OK : cli_fail_err(c, e, "the settings cannot be read");
-}
-
 static int refused(struct cli *c, enum err e, const char *where)
 {
     if (e == OK) {
@@ -61,16 +36,16 @@ static int set(struct cli *c, struct config *config, const char *name, struct by
     return refused(c, config_set(config, bytes_of(name), value, CONFIG_FROM_SET), "command line");
 }
 
-static int take_file(struct cli *c, struct config *config)
+static int take_file(struct cli *c, struct config *config, struct bytes name)
 {
-    struct bytes text = BYTES_NULL, name = cli_value(c, CLI_OPT_CONFIG);
+    struct bytes text = BYTES_NULL;
 
     if (name.at == NULL) {
         return CLI_OK;
     }
-    int exit = read_file(c, name, &text);
-    if (exit != CLI_OK) {
-        return exit;
+    enum err e = read_whole_file(c, name, SETTINGS_BYTES_MAX, &text);
+    if (e != OK) {
+        return cli_fail_err(c, e, "cannot read the configuration file");
     }
     struct bytes where = arena_format(c->arena, "%.*s%c", BYTES_ARG(name), 0);
     return refused(c, config_parse_properties(config, text), (const char *)where.at);
@@ -159,9 +134,9 @@ static int take_options(struct cli *c, struct config *config, const char *host)
     return exit;
 }
 
-static int take_all(struct cli *c, struct config *config, const char *host)
+static int take_all(struct cli *c, struct config *config, struct bytes file, const char *host)
 {
-    int exit = take_file(c, config);
+    int exit = take_file(c, config, file);
 
     exit = exit == CLI_OK ? take_environment(c, config) : exit;
     exit = exit == CLI_OK ? take_sets(c, config) : exit;
@@ -213,7 +188,7 @@ static int run(struct cli *c, bool dev)
     if (e != OK) {
         return cli_fail_err(c, e, "settings");
     }
-    int exit = take_all(c, config, dev ? "localhost" : "");
+    int exit = take_all(c, config, cli_value(c, CLI_OPT_CONFIG), dev ? "localhost" : "");
     exit = exit == CLI_OK ? choose_data(c, config, dev, &data) : exit;
     if (exit == CLI_OK) {
         struct bytes ignored = config_ignored(config, c->arena);
@@ -246,4 +221,27 @@ int command_dev(struct cli *c)
         return dev_cluster(c, (int)nodes);
     }
     return run(c, true);
+}
+
+int command_config_check(struct cli *c)
+{
+    struct config *config;
+    enum err e = config_new(&config);
+
+    if (e != OK) {
+        return cli_fail_err(c, e, "settings");
+    }
+    int exit = take_all(c, config, c->arguments[0], "");
+    if (exit == CLI_OK) {
+        struct bytes ignored = config_ignored(config, c->arena);
+        if (ignored.len > 0) {
+            (void)cli_fail(c, CLI_OK, "ignored: %.*s", BYTES_ARG(ignored));
+        }
+        if (config_warning(config) != NULL) {
+            (void)cli_fail(c, CLI_OK, "warning: %s", config_warning(config));
+        }
+        (void)printf("%.*s: the configuration is valid\n", BYTES_ARG(c->arguments[0]));
+    }
+    config_free(config);
+    return exit == CLI_USAGE ? CLI_CHECK : exit;
 }

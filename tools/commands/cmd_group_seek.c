@@ -21,6 +21,8 @@ struct seek {
     struct cli *cli;
     struct bytes group, undo;
     struct cli_position to;
+    bool shifts;
+    int64_t shift;
     struct partition_list partitions;
     struct group_view view;
     const struct group_view_group *found; /* NULL: there is no such group yet */
@@ -163,7 +165,17 @@ static int resolve_all(struct seek *s)
     for (int32_t i = 0; exit == CLI_OK && i < p->count; i++) {
         p->moves[i].start = starts[i];
         p->moves[i].end = ends[i];
-        p->moves[i].to = position_resolve(&s->to, starts[i], ends[i], times[i]);
+        if (s->shifts && p->moves[i].old < 0) {
+            return cli_fail(
+                s->cli, CLI_NOT_FOUND,
+                "%.*s[%d] has no committed offset to shift; use --to, or leave it out with -p",
+                BYTES_ARG(p->moves[i].topic), p->moves[i].partition);
+        }
+        struct cli_position shifted = {CLI_POSITION_OFFSET,
+                                       p->moves[i].old +
+                                           MIN(s->shift, INT64_MAX - MAX(p->moves[i].old, 0))};
+        p->moves[i].to =
+            position_resolve(s->shifts ? &shifted : &s->to, starts[i], ends[i], times[i]);
     }
     return exit;
 }
@@ -247,8 +259,9 @@ static int apply(struct seek *s)
 
     enum err e = group_undo_write(c, &s->plan, &name);
     if (e != OK) {
-        return cli_fail_err(c, e, "the undo file cannot be written, so nothing was moved");
+        return cli_fail_err(c, e, "cannot save the old offsets, so none were changed");
     }
+    name = cli_quoted(c->arena, name);
     struct bytes group = cli_plain(c->arena, cli_quoted(c->arena, s->group));
     if (bytes_starts_with(group, BYTES("-"))) {
         (void)fprintf(stderr, "undo with: weir group seek --undo %.*s -- %.*s\n", BYTES_ARG(name),
@@ -294,20 +307,21 @@ static int go(struct seek *s)
 static int take_options(struct seek *s)
 {
     struct cli *c = s->cli;
-    struct bytes to = cli_value(c, CLI_OPT_TO), text;
+    struct bytes to = cli_value(c, CLI_OPT_TO);
 
     s->group = c->arguments[0];
     s->undo = cli_value(c, CLI_OPT_UNDO);
-    if ((to.at == NULL) == (s->undo.at == NULL)) {
-        return cli_fail(c, CLI_USAGE, "--to POSITION or --undo FILE says where to go");
+    s->shifts = cli_has(c, CLI_OPT_SHIFT);
+    if ((to.at != NULL) + (s->undo.at != NULL) + s->shifts != 1) {
+        return cli_fail(c, CLI_USAGE,
+                        "give exactly one of --to POSITION, --shift N and --undo FILE");
     }
     if (s->undo.at != NULL && (cli_has(c, CLI_OPT_TOPIC) || cli_has(c, CLI_OPT_PARTITIONS))) {
         return cli_fail(c, CLI_USAGE, "--undo puts back all of its file, without --topic and -p");
     }
-    for (int n = 0; cli_value_at(c, CLI_OPT_PARTITIONS, n, &text); n++) {
-        if (partition_list_add(&s->partitions, text) != OK) {
-            return cli_fail(c, CLI_USAGE, "-p %.*s: %s", BYTES_ARG(text), err_reason());
-        }
+    if (cli_partitions(c, &s->partitions) != CLI_OK ||
+        !cli_number(c, CLI_OPT_SHIFT, 0, &s->shift)) {
+        return CLI_USAGE;
     }
     return to.at == NULL || cli_position(c, to, &s->to) ? CLI_OK : CLI_USAGE;
 }

@@ -168,8 +168,10 @@ static void print_created(struct cli *c, struct cli_table *t,
 
     uuid_text(topic->topic_id, id);
     cli_cell(t, topic->name);
-    cli_cell(t, cli_has(c, CLI_OPT_DRY_RUN) ? BYTES("would be created") : BYTES("created"));
-    if (topic->num_partitions < 0) {
+    cli_cell(t, topic->error_code != KAFKA_NONE ? BYTES("exists")
+                : cli_has(c, CLI_OPT_DRY_RUN)   ? BYTES("would be created")
+                                                : BYTES("created"));
+    if (topic->error_code != KAFKA_NONE || topic->num_partitions < 0) {
         cli_cell_none(t);
         cli_cell_none(t);
     } else {
@@ -177,16 +179,6 @@ static void print_created(struct cli *c, struct cli_table *t,
         cli_cell_number(t, topic->replication_factor);
     }
     cli_cell(t, uuid_is_zero(topic->topic_id) ? BYTES_NULL : bytes_of(id));
-}
-
-/* In Kafka one of two replicas goes on alone, so people expect it here. */
-static void warn_of_two_replicas(void)
-{
-    (void)fputs(
-        "weir: a partition with two replicas needs both: it stops while one node is away, "
-        "and for good when one disk is lost.\n"
-        "  give it three: weir partition move TOPIC --onto A,B,C\n",
-        stderr);
 }
 
 int command_topic_create(struct cli *c)
@@ -211,31 +203,39 @@ int command_topic_create(struct cli *c)
         return cli_fail_err(c, e, "create");
     }
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
-    bool has_two = false;
     for (int32_t i = 0; i < rs.topics.len; i++) {
         const struct create_topics_response_topic *topic = &rs.topics.at[i];
-        if (topic->error_code != KAFKA_NONE) {
+        bool existed =
+            topic->error_code == KAFKA_TOPIC_ALREADY_EXISTS && cli_has(c, CLI_OPT_IF_NOT_EXISTS);
+        if (topic->error_code != KAFKA_NONE && !existed) {
             exit = cli_fail_kafka(c, topic->name, topic->error_code, topic->error_message);
             failed++;
         } else {
             print_created(c, t, topic);
-            has_two = has_two || topic->replication_factor == 2;
         }
     }
-    exit = cli_table_end_partly(t, rs.topics.len - failed, failed, exit);
-    if (has_two) {
-        warn_of_two_replicas();
-    }
-    return exit;
+    return cli_table_end_partly(t, rs.topics.len - failed, failed, exit);
 }
 
 /* ---- delete ---- */
+
+static bool is_absent(struct cli *c, struct bytes topic)
+{
+    struct metadata_response m;
+
+    return client_metadata(c->client, c->arena, &topic, 1, &m) == OK && m.topics.len == 1 &&
+           m.topics.at[0].error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+}
 
 /* What would go; also proves that all of it is there. */
 static int print_plan(struct cli *c, FILE *to)
 {
     for (int i = 0; i < c->argument_count; i++) {
         struct metadata_response_topic t;
+        if (cli_has(c, CLI_OPT_IF_EXISTS) && is_absent(c, c->arguments[i])) {
+            (void)fprintf(to, "%.*s: not found\n", BYTES_ARG(c->arguments[i]));
+            continue;
+        }
         int exit = cluster_topic(c, c->arena, c->arguments[i], &t);
         if (exit != CLI_OK) {
             return exit;
@@ -311,13 +311,15 @@ static int send_delete(struct cli *c)
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < rs.responses.len; i++) {
         const struct delete_topics_response_topic *topic = &rs.responses.at[i];
-        if (topic->error_code != KAFKA_NONE) {
+        bool absent =
+            topic->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && cli_has(c, CLI_OPT_IF_EXISTS);
+        if (topic->error_code != KAFKA_NONE && !absent) {
             exit = cli_fail_kafka(c, topic->name, topic->error_code, topic->error_message);
             failed++;
             continue;
         }
         cli_cell(t, topic->name);
-        cli_cell(t, BYTES("deleted"));
+        cli_cell(t, absent ? BYTES("not found") : BYTES("deleted"));
     }
     return cli_table_end_partly(t, rs.responses.len - failed, failed, exit);
 }

@@ -45,8 +45,18 @@ static int ask(struct cli *c, const struct metadata_response_topic *topic, int64
 static int fail_partition(struct cli *c, struct bytes topic, int32_t partition,
                           enum kafka_error error)
 {
+    struct bytes why = BYTES_NULL;
+
+    if (error == KAFKA_POLICY_VIOLATION) { /* the response has no room for the reason */
+        why = arena_format(c->arena,
+                           "a topic with cleanup.policy=compact cannot be trimmed\n"
+                           "  delete single keys with 'weir produce --tombstone', or allow "
+                           "deletion (which also enables retention) "
+                           "with 'weir topic alter %.*s -c cleanup.policy=compact,delete'",
+                           BYTES_ARG(topic));
+    }
     return cli_fail_kafka(c, arena_format(c->arena, "%.*s[%d]", BYTES_ARG(topic), partition), error,
-                          BYTES_NULL);
+                          why);
 }
 
 static int plan_topic(struct trimming *t, const struct metadata_response_topic *topic)
@@ -230,12 +240,7 @@ static int take_options(struct trimming *t)
     if (!cli_position(c, text, &t->to)) {
         return CLI_USAGE;
     }
-    for (int n = 0; cli_value_at(c, CLI_OPT_PARTITIONS, n, &text); n++) {
-        if (partition_list_add(&t->partitions, text) != OK) {
-            return cli_fail(c, CLI_USAGE, "-p %.*s: %s", BYTES_ARG(text), err_reason());
-        }
-    }
-    return CLI_OK;
+    return cli_partitions(c, &t->partitions);
 }
 
 int command_topic_trim(struct cli *c)

@@ -1,0 +1,170 @@
+/* tools/admin/configs.c: DescribeConfigs and IncrementalAlterConfigs for one resource.
+ *
+ * LIMITS   The wait for a change to become visible ends after AWAIT_LOOKS_MAX looks (about a second): a broker may
+ *          report a value in another spelling, or hide it.
+ */
+#include "tools/admin/configs.h"
+
+#include <stdlib.h>
+
+enum { AWAIT_LOOKS_MAX = 6 };
+
+struct configs_target configs_of_broker(struct cli *c, enum configs_resource resource, int32_t id)
+{
+    return (struct configs_target){resource, arena_format(c->arena, "%d", id), id};
+}
+
+struct bytes configs_target_text(struct cli *c, const struct configs_target *t)
+{
+    const char *kind = t->resource == CONFIGS_TOPIC   ? "topic"
+                       : t->resource == CONFIGS_GROUP ? "group"
+                                                      : "broker";
+
+    return t->resource == CONFIGS_BROKER && t->name.len == 0
+               ? BYTES("cluster")
+               : arena_format(c->arena, "%s %.*s", kind, BYTES_ARG(t->name));
+}
+
+enum configs_source configs_own_source(const struct configs_target *t)
+{
+    switch (t->resource) {
+    case CONFIGS_TOPIC:
+        return CONFIGS_FROM_TOPIC;
+    case CONFIGS_GROUP:
+        return CONFIGS_FROM_GROUP;
+    case CONFIGS_LOGGERS:
+        return CONFIGS_FROM_LOGGER;
+    case CONFIGS_BROKER:
+        return t->name.len == 0 ? CONFIGS_FROM_CLUSTER : CONFIGS_FROM_BROKER;
+    }
+    UNREACHABLE();
+}
+
+static int by_name(const void *a, const void *b)
+{
+    const struct describe_configs_response_config *x = a, *y = b;
+
+    return bytes_compare(x->name, y->name);
+}
+
+static enum err describe(struct cli *c, const struct configs_target *t,
+                         struct describe_configs_response_result *out)
+{
+    struct describe_configs_request_resource resource = {.resource_type = (int8_t)t->resource,
+                                                         .resource_name = t->name,
+                                                         .configuration_keys = {NULL, -1}};
+    struct describe_configs_request rq;
+    struct describe_configs_response rs;
+    struct client_call call = {
+        .broker = t->broker, .api = API_DESCRIBE_CONFIGS, .request = &rq, .response = &rs};
+
+    describe_configs_request_init(&rq);
+    rq.resources = (struct describe_configs_request_resources){&resource, 1};
+    rq.include_synonyms = true;
+    TRY(client_do(c->client, &call, c->arena));
+    if (rs.results.len != 1) {
+        return fail(ERR_MALFORMED, "the response has %d results instead of one", rs.results.len);
+    }
+    *out = rs.results.at[0];
+    return OK;
+}
+
+int configs_describe(struct cli *c, const struct configs_target *t,
+                     struct describe_configs_response_configs *out)
+{
+    struct describe_configs_response_result result = {0};
+    struct bytes what = configs_target_text(c, t);
+    enum err e = describe(c, t, &result);
+
+    *out = result.configs;
+    if (e != OK) {
+        return cli_fail_err(c, e, cli_cstr(c->arena, what));
+    }
+    if (result.error_code != KAFKA_NONE) {
+        return cli_fail_kafka(c, what, result.error_code, result.error_message);
+    }
+    if (out->len > 0) {
+        qsort(out->at, (size_t)out->len, sizeof(*out->at), by_name);
+    }
+    return CLI_OK;
+}
+
+static bool is_applied(const struct configs_target *t,
+                       const struct describe_configs_response_configs *now,
+                       const struct incremental_alter_configs_request_config *change)
+{
+    for (int32_t i = 0; i < now->len; i++) {
+        if (bytes_equal(now->at[i].name, change->name) &&
+            now->at[i].config_source == (int8_t)configs_own_source(t)) {
+            return change->config_operation == CONFIGS_SET &&
+                   (now->at[i].is_sensitive || bytes_equal(now->at[i].value, change->value));
+        }
+    }
+    return change->config_operation == CONFIGS_DELETE;
+}
+
+/* False also for a broker that does not respond: there is no point in waiting for it. */
+static bool is_pending(struct cli *c, const struct configs_target *t,
+                       const struct incremental_alter_configs_request_configs *changes)
+{
+    struct describe_configs_response_result now = {0};
+    bool pending = false;
+
+    if (describe(c, t, &now) != OK) {
+        return false;
+    }
+    for (int32_t i = 0; i < changes->len; i++) {
+        pending = pending || !is_applied(t, &now.configs, &changes->at[i]);
+    }
+    return pending;
+}
+
+static void await(struct cli *c, const struct configs_target *t,
+                  const struct incremental_alter_configs_request_configs *changes)
+{
+    struct client_retry retry = {0};
+    struct metadata_response m;
+
+    if (t->resource == CONFIGS_LOGGERS ||
+        client_metadata(c->client, c->arena, &BYTES_NULL, 0, &m) != OK) {
+        return;
+    }
+    for (int32_t i = 0; i < m.brokers.len; i++) {
+        struct configs_target at = {t->resource, t->name, m.brokers.at[i].node_id};
+        bool asked = t->broker == CLIENT_ANY_BROKER || t->broker == at.broker;
+        while (asked && retry.count < AWAIT_LOOKS_MAX && is_pending(c, &at, changes) &&
+               client_retry(c->client, &retry)) {
+        }
+    }
+}
+
+int configs_alter(struct cli *c, const struct configs_target *t,
+                  struct incremental_alter_configs_request_configs changes)
+{
+    struct incremental_alter_configs_request_resource resource = {
+        .resource_type = (int8_t)t->resource, .resource_name = t->name, .configs = changes};
+    struct incremental_alter_configs_request rq;
+    struct incremental_alter_configs_response rs;
+    struct client_call call = {
+        .broker = t->broker, .api = API_INCREMENTAL_ALTER_CONFIGS, .request = &rq, .response = &rs};
+    struct bytes what = configs_target_text(c, t);
+
+    incremental_alter_configs_request_init(&rq);
+    rq.resources = (struct incremental_alter_configs_request_resources){&resource, 1};
+    rq.validate_only = cli_has(c, CLI_OPT_DRY_RUN);
+    enum err e = client_do(c->client, &call, c->arena);
+    if (e == OK && rs.responses.len != 1) {
+        e = fail(ERR_MALFORMED, "the response has %d results instead of one", rs.responses.len);
+    }
+    if (e != OK) {
+        return cli_fail_err(c, e, cli_cstr(c->arena, what));
+    }
+    if (rs.responses.at[0].error_code != KAFKA_NONE) {
+        return cli_fail_kafka(c, what, rs.responses.at[0].error_code,
+                              rs.responses.at[0].error_message);
+    }
+    if (!rq.validate_only) {
+        await(c, t, &changes);
+    }
+    return CLI_OK;
+}

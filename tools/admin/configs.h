@@ -1,0 +1,48 @@
+/* tools/admin/configs.h: reads and changes the settings of a topic, group, broker or the cluster default.
+ *
+ * Results live in c->arena. Functions that return int print their errors and return an exit code.
+ */
+#pragma once
+
+#include "schema/describe_configs.h"
+#include "schema/incremental_alter_configs.h"
+#include "tools/cli/cli.h"
+
+/* The protocol's numbers. */
+enum configs_resource {
+    CONFIGS_TOPIC = 2,
+    CONFIGS_BROKER = 4,
+    CONFIGS_LOGGERS = 8,
+    CONFIGS_GROUP = 32
+};
+enum configs_operation { CONFIGS_SET = 0, CONFIGS_DELETE = 1 };
+enum configs_source {
+    CONFIGS_FROM_TOPIC = 1,
+    CONFIGS_FROM_BROKER = 2,
+    CONFIGS_FROM_CLUSTER = 3,
+    CONFIGS_FROM_STATIC = 4,
+    CONFIGS_FROM_DEFAULT = 5,
+    CONFIGS_FROM_LOGGER = 6,
+    CONFIGS_FROM_GROUP = 8,
+};
+
+struct configs_target {
+    enum configs_resource resource;
+    struct bytes name; /* CONFIGS_BROKER with "" is the cluster default */
+    int32_t broker;    /* where requests go; CLIENT_ANY_BROKER unless the target is one broker */
+};
+
+/* The settings (CONFIGS_BROKER) or log levels (CONFIGS_LOGGERS) of one broker. */
+struct configs_target configs_of_broker(struct cli *c, enum configs_resource resource, int32_t id);
+/* "topic orders", "broker 1", "cluster" */
+struct bytes configs_target_text(struct cli *c, const struct configs_target *t);
+/* The source of a setting that was set on this very target. */
+enum configs_source configs_own_source(const struct configs_target *t);
+
+/* All settings with their synonyms, sorted by name. */
+int configs_describe(struct cli *c, const struct configs_target *t,
+                     struct describe_configs_response_configs *out);
+/* Applies all changes or none; with --dry-run only validates them. Then waits briefly until the brokers report the new
+ * values, so that the next command sees them. */
+int configs_alter(struct cli *c, const struct configs_target *t,
+                  struct incremental_alter_configs_request_configs changes);

@@ -1,0 +1,162 @@
+/* tools/cli/profile.c: loads, saves and applies connection profiles.
+ *
+ * FAILURE  A command with -b or $WEIR_BOOTSTRAP does not read the file unless --profile asks for it, so a broken file
+ *          cannot break such scripts.
+ * LIMITS   FILE_BYTES_MAX.
+ */
+#include "tools/cli/profile.h"
+
+#include "tools/cli/data_folder.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+
+enum { FILE_BYTES_MAX = 256 << 10, MS_PER_SECOND = 1000 };
+
+/* BYTES_NULL: there is no home directory. */
+static struct bytes folder_of(struct cli *c)
+{
+    const char *config = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
+
+    if (config != NULL && config[0] == '/') {
+        return arena_format(c->arena, "%s/weir", config);
+    }
+    return home != NULL && home[0] == '/' ? arena_format(c->arena, "%s/.config/weir", home)
+                                          : BYTES_NULL;
+}
+
+static const char *path_of(struct cli *c)
+{
+    struct bytes folder = folder_of(c);
+
+    return folder.at == NULL
+               ? ""
+               : cli_cstr(c->arena, arena_format(c->arena, "%.*s/profiles", BYTES_ARG(folder)));
+}
+
+/* With `optional`, a file that cannot be opened counts as missing: service accounts often cannot enter $HOME. */
+static int load(struct cli *c, bool optional, struct profile_file *out)
+{
+    const char *path = path_of(c);
+    struct bytes text = BYTES("");
+    enum err e =
+        path[0] == 0 ? ERR_NOT_FOUND : read_whole_file(c, bytes_of(path), FILE_BYTES_MAX, &text);
+
+    *out = (struct profile_file){.arena = c->arena};
+    if (e == ERR_NOT_FOUND || (optional && e == ERR_IO)) {
+        return CLI_OK;
+    }
+    e = e == OK ? profile_file_parse(c->arena, text, out) : e;
+    return e == OK ? CLI_OK : cli_fail_err(c, e, path);
+}
+
+int profiles_load(struct cli *c, struct profile_file *out)
+{
+    return load(c, false, out);
+}
+
+static enum err replace_file(struct cli *c, struct bytes folder, struct bytes content)
+{
+    const char *path = path_of(c);
+    struct bytes temporary = arena_format(c->arena, "%s.%" PRIu64 ".tmp", path, env_now_us(c->env));
+
+    TRY(create_folders(c, folder));
+    TRY(write_new_file(c, temporary, content));
+    return env_rename(c->env, cli_cstr(c->arena, temporary), path);
+}
+
+int profiles_save(struct cli *c, const struct profile_file *f)
+{
+    struct bytes folder = folder_of(c);
+    struct buf text;
+
+    if (folder.at == NULL) {
+        return cli_fail(c, CLI_USAGE,
+                        "cannot save profiles: set HOME or XDG_CONFIG_HOME to an absolute path");
+    }
+    buf_init(&text, FILE_BYTES_MAX);
+    mode_t mask = umask(S_IRWXG | S_IRWXO);
+    enum err e = profile_file_write(f, &text);
+    e = e == OK ? replace_file(c, folder, buf_view(&text)) : e;
+    (void)umask(mask);
+    buf_deinit(&text);
+    return e == OK ? CLI_OK : cli_fail_err(c, e, "cannot save profiles");
+}
+
+int profiles_require(struct cli *c, const struct profile_file *f, struct bytes name)
+{
+    return profile_file_has(f, name)
+               ? CLI_OK
+               : cli_fail(
+                     c, CLI_NOT_FOUND,
+                     "profile '%.*s' does not exist; 'weir profile list' shows the existing ones",
+                     BYTES_ARG(name));
+}
+
+static int add_default(struct cli *c, enum cli_option option, struct bytes value)
+{
+    if (cli_has(c, option)) {
+        return CLI_OK;
+    }
+    if (c->value_count == CLI_VALUES_MAX) {
+        return cli_fail(c, CLI_USAGE, "more than %d options", CLI_VALUES_MAX);
+    }
+    c->values[c->value_count++] = (struct cli_value){option, BYTES(""), value};
+    return CLI_OK;
+}
+
+static int apply_setting(struct cli *c, const struct profile_line *l)
+{
+    int64_t ms;
+
+    if (bytes_equal(l->key, PROFILE_BOOTSTRAP)) {
+        return add_default(c, CLI_OPT_BOOTSTRAP, l->value);
+    }
+    if (bytes_equal(l->key, PROFILE_TIMEOUT)) {
+        return bytes_to_i64(l->value, &ms) == OK && ms > 0
+                   ? add_default(c, CLI_OPT_TIMEOUT,
+                                 arena_format(c->arena, "%" PRId64, (ms - 1) / MS_PER_SECOND + 1))
+                   : cli_fail(c, CLI_USAGE,
+                              "%s: profile %.*s: request.timeout.ms must be a positive number",
+                              path_of(c), BYTES_ARG(l->profile));
+    }
+    if (bytes_equal(l->key, BYTES("security.protocol")) &&
+        bytes_equal_ignoring_case(l->value, BYTES("PLAINTEXT"))) {
+        return CLI_OK;
+    }
+    return cli_fail(
+        c, CLI_USAGE,
+        "%s: profile %.*s: %.*s is not supported\n"
+        "  this version has no TLS or SASL; it supports bootstrap.servers and request.timeout.ms",
+        path_of(c), BYTES_ARG(l->profile), BYTES_ARG(l->key));
+}
+
+int profile_apply(struct cli *c)
+{
+    struct bytes name = cli_value(c, CLI_OPT_PROFILE);
+    const char *from_environment = getenv("WEIR_PROFILE");
+    struct profile_file f;
+
+    if (name.at == NULL && (cli_has(c, CLI_OPT_BOOTSTRAP) || getenv("WEIR_BOOTSTRAP") != NULL)) {
+        return CLI_OK;
+    }
+    if (name.at == NULL && from_environment != NULL && from_environment[0] != 0) {
+        name = bytes_of(from_environment);
+    }
+    int exit = load(c, name.at == NULL, &f);
+    name = name.at == NULL ? profile_file_get(&f, BYTES(""), PROFILE_CURRENT) : name;
+    if (exit != CLI_OK || name.at == NULL) {
+        return exit;
+    }
+    exit = profiles_require(c, &f, name);
+    for (const struct profile_line *l = f.first; exit == CLI_OK && l != NULL; l = l->next) {
+        exit = l->key.len > 0 && bytes_equal(l->profile, name) ? apply_setting(c, l) : CLI_OK;
+    }
+    if (exit == CLI_OK && !cli_has(c, CLI_OPT_BOOTSTRAP)) {
+        return cli_fail(c, CLI_USAGE,
+                        "profile %.*s has no brokers; run 'weir profile set %.*s -b HOST:PORT'",
+                        BYTES_ARG(name), BYTES_ARG(name));
+    }
+    c->profile = name;
+    return exit;
+}
