@@ -31,10 +31,10 @@ STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "re
              "partition": "controller", "clients": "controller", "coordinators": "partition", "metrics": "coordinators",
              "handlers": "coordinators"}
 LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|wire|varint)\.h",
-               "tools": r"broker/(broker_main|config/config|config/config_value)\.h"}  # `weir broker`
+               "tools": r"broker/(broker_main|cluster/quorum_rebuild|config/config|config/config_value)\.h"}  # `weir broker`
 
 # Calls with the files they may stand in, and what others use instead; tests/ obeys the last two rows only.
-ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/(core/)?mailbox|broker/image/(image(_tree)?|leaders)|base/(env_linux\w*|log))\.[ch]"  # image: any core counts
+ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/core/(mailbox|node)|broker/image/(image(_tree)?|leaders)|base/(env_linux\w*|log))\.[ch]"  # image: any core counts
 CALLS = [
     ("clock_gettime gettimeofday time usleep sleep nanosleep timerfd_create", ENV, "env_now_us, env_wall_ms"),
     ("rand srand rand_r random srandom drand48 getrandom", ENV, "env_random"),

@@ -147,12 +147,14 @@ struct core {
     struct message knock;                  /* ... and of each core */
     bool knocking;
     struct formation_state
-        *formation_state;              /* core 0 only: formation_answer.c; NULL until needed */
-    struct formation *formation;       /* core 0 only: formation.h; NULL: the cluster is there */
-    struct list forwarded;             /* clients/forward_serve.c */
-    struct registering *registering;   /* core 0 only: metadata/registration.c */
-    struct broker_watch *broker_watch; /* core 0 only: metadata/broker_watch.c */
-    struct list auto_creations;        /* metadata/auto_create.c, with the next two */
+        *formation_state;        /* core 0 only: formation_answer.c; NULL until needed */
+    struct formation *formation; /* core 0 only: formation.h; NULL: the cluster is there */
+    struct list forwarded;       /* clients/forward_serve.c */
+    struct rejoin *rejoin;       /* core 0 only: rejoin.c; NULL until needed */
+    struct internal_growth *internal_growth; /* core 0 only: internal_growth.c */
+    struct registering *registering;         /* core 0 only: metadata/registration.c */
+    struct broker_watch *broker_watch;       /* core 0 only: metadata/broker_watch.c */
+    struct list auto_creations;              /* metadata/auto_create.c, with the next two */
     struct map auto_topics;
     uint64_t auto_seed;
     struct metrics_door *metrics_door;  /* core 0 only: metrics/metrics_door.h; NULL: none */

@@ -61,6 +61,8 @@ struct node {
     char cluster_id[CLUSTER_ID_BYTES_MAX + 1];
     struct uuid directory_id; /* of the data directory */
     struct uuid founder;      /* of its cluster, as broker/cluster/identity.h has it; core 0 */
+    uint32_t quorum_term;     /* likewise */
+    bool is_quorum_source;    /* likewise */
     uint64_t incarnation;     /* of this process */
     struct endpoints endpoints;
     struct descriptors descriptors;
@@ -85,7 +87,8 @@ struct node {
     struct clock_file clock;
     struct core_round retire, part, stop, leave; /* broker/core/core.c's own */
     bool has_data;
-    bool repairs; /* it has started only to mend its metadata: broker/node_life.h */
+    bool repairs;         /* it has started only to mend its metadata: broker/node_life.h */
+    _Atomic bool rejoins; /* it stops by itself, to be started again: broker/cluster/rejoin.h */
     bool closing; /* no core runs any more, one thread takes all apart: nobody reads messages */
     bool start_failed; /* some core has no thread: the others leave at once */
 };

@@ -63,7 +63,7 @@ bool config_is_dynamic(enum config_key key)
     }
     return info->use == CONFIG_STORED || info->mode == CONFIG_DYNAMIC_ONLY ||
            info->topic_key != NULL || is_group_default(info->name) || is_connection_limit(key) ||
-           key == CONFIG_WEIR_FILL_RATE;
+           key == CONFIG_WEIR_FILL_RATE || key == CONFIG_CORDONED_LOG_DIRS;
 }
 
 struct bytes own_config(struct own_configs own, struct bytes key)
