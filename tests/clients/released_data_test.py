@@ -4,6 +4,7 @@ groups go on where they were, and new appends stand behind the old ones after ki
 import json
 import pathlib
 import shutil
+import signal
 import struct
 import sys
 from base64 import b64decode
@@ -17,6 +18,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "release
 import format_1 as made
 import format_2
 import format_3
+import format_3_cluster
+import three_nodes
 
 # What ages by the calendar must not age here: the archive gets older every day.
 AGELESS = ("offsets.retention.minutes=2147483647", "producer.id.expiration.ms=2147483647")
@@ -222,6 +225,22 @@ def format_3_opens_whole(tests):
             node.start()
 
 
+# ---- three nodes ----
+
+
+def a_cluster_opens_whole_and_goes_on(archive, settings=(), check_more=None):
+    with three_nodes.unpacked(archive, *settings) as cluster:
+        values = []
+        for cores, name in (3, "done"), (1, "open"):
+            three_nodes.check(cluster, values)
+            if check_more is not None:
+                check_more(cluster)
+            values.append(name.encode())
+            three_nodes.transact(Producer(three_nodes.AnyNode(cluster), name), values[-1], True)
+            three_nodes.restart(three_nodes.configure(cluster, f"weir.cores={cores}"), signal.SIGKILL)
+        three_nodes.check(cluster, values)
+
+
 def format_1_opens_whole(tests):
     ends = {(topic, p): before + after for topic, (partitions, _, before, after) in made.TOPICS.items()
             for p in range(partitions)}
@@ -242,6 +261,8 @@ def main():
     format_1_opens_whole(tests)
     format_2_opens_whole(tests)
     format_3_opens_whole(tests)
+    # With default settings: however old the archive is, its data keeps the time that it had left.
+    tests.test(a_cluster_opens_whole_and_goes_on, format_3_cluster.ARCHIVE)
     tests.end()
 
 

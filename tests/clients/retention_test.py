@@ -4,6 +4,8 @@ import json
 import os
 import time
 
+from ask import Client
+from batch import batch
 from node import WAIT_S, WEIR, Node, Tests, run
 
 SETTINGS = ("log.retention.check.interval.ms=50", "log.segment.delete.delay.ms=0", "auto.create.topics.enable=false")
@@ -61,6 +63,32 @@ def the_brokers_settings_hold_where_the_topic_says_nothing():
             weir(node, "produce", "kept", "-k", "key", "value")
             until(node, "t", (1, 1))
             assert start_and_end(node, "kept") == (0, 1)
+
+
+def the_time_of_an_append_survives_kill_9():
+    """Twice: the first start takes it from the journal, the second from a checkpoint."""
+    with Node(*SETTINGS) as node:
+        weir(node, "topic", "create", "t", "-c", "retention.ms=1h")
+        produce(node, "t", 1)
+        produced = time.monotonic()
+        for _ in range(2):
+            node.kill9()
+            time.sleep(0.3)
+            node.start()
+            passed_ms = (time.monotonic() - produced) * 1000
+            assert next_deletion(node, "t")[1] <= 3600_000 - passed_ms + 2
+            while not any("checkpoint" in names for _, _, names in os.walk(f"{node.data}/data/topics/t")):
+                assert time.monotonic() < produced + WAIT_S, "no checkpoint is written"
+                time.sleep(0.01)
+
+
+def record_timestamps_count_if_the_topic_says_so():
+    with Node(*SETTINGS) as node, Client(node.at) as client:
+        for topic in "append", "record":
+            client.create(topic, 1, {"retention.ms": "3600000", "weir.retention.from": topic})
+            client.produce(topic, 0, batch(first_time=int(time.time() - 7200) * 1000))
+        until(node, "record", (1, 1))
+        assert start_and_end(node, "append") == (0, 1)
 
 
 def a_topic_keeps_its_size():
@@ -122,6 +150,7 @@ def main():
     t = Tests()
     for test in (an_idle_topic_loses_all_records_when_their_time_is_over,
                  the_brokers_settings_hold_where_the_topic_says_nothing, a_topic_keeps_its_size,
+                 the_time_of_an_append_survives_kill_9, record_timestamps_count_if_the_topic_says_so,
                  it_is_told_when_records_go_next, trimmed_records_are_gone_at_once_and_for_good):
         t.test(test)
     t.end()

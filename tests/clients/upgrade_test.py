@@ -1,20 +1,28 @@
 #!/usr/bin/env python3
 """Three nodes of an older build are replaced one by one by this one, under a librdkafka producer and a group that commits. In
 between, nodes of both builds elect leaders, make topics and move partitions together. Nothing is lost, no client has an error.
+The old nodes start on released/format-3-cluster.tar.xz. Its content is checked after every step, and each step commits a
+transaction that was begun before it.
 
     WEIR_OLD=path/to/older/weir upgrade_test.py [records]
 
-Without WEIR_OLD it is skipped. f28d85b is the first build that has clusters.
+Without WEIR_OLD it is skipped. `tools/dev suite upgrade` builds the last release and runs this test with it.
 """
 import os
+import pathlib
 import signal
 import sys
 
 from ask import Client, accept, patiently
 from cluster_change_test import move, write_meanwhile
-from cluster_test import NODES, Cluster, create, wait_for_replicas, weir
+from cluster_test import NODES, create, wait_for_replicas, weir
 from kill_test import RDKAFKA
 from node import WEIR, Tests
+from transaction_test import Producer, repeat
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "released"))
+import format_3_cluster
+import three_nodes
 
 OLD = os.environ.get("WEIR_OLD", "")
 HOMES = ([2, 3, 1], [3, 1, 2], [1, 2, 3])
@@ -46,15 +54,22 @@ def old_and_new_work_together(cluster, step):
 
 def nodes_are_replaced_one_by_one(cluster, count):
     def replace(writer):
+        values = []
         for step, member in enumerate(cluster.members):
+            values.append(f"across step {step}".encode())
+            producer = Producer(three_nodes.AnyNode(cluster), "done")
+            three_nodes.transact(producer, values[-1], None)
             assert member.end(signal.SIGTERM) == 0, f"node {member.number}"
             member.binary = WEIR
             member.start()
             wait_for_replicas(cluster, "upgraded", NODES)
+            repeat(producer.end, True)
+            three_nodes.check(cluster, values)
             old_and_new_work_together(cluster, step)
             before = writer.wait_for(0)
             assert writer.wait_for(before + 50) >= min(before + 50, count), f"not with the new node {member.number}"
 
+    three_nodes.check(cluster)
     create(cluster, "upgraded")
     wait_for_replicas(cluster, "upgraded", NODES)
     write_meanwhile(cluster, "upgraded", count, replace)
@@ -66,7 +81,7 @@ def main():
     if not os.access(OLD, os.X_OK) or not os.path.exists(RDKAFKA):
         tests.skip("a rolling upgrade", "WEIR_OLD names no older build, or librdkafka is not installed")
         tests.end()
-    with Cluster(binary=os.path.abspath(OLD)) as cluster:
+    with three_nodes.unpacked(format_3_cluster.ARCHIVE, binary=os.path.abspath(OLD)) as cluster:
         tests.test(nodes_are_replaced_one_by_one, cluster, count)
     tests.end()
 
