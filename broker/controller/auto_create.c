@@ -52,7 +52,13 @@ static void auto_creation_free(struct core *c, struct auto_creation *a)
 
 /* ---- on core 0 ---- */
 
-/* The broker's defaults, or what its name asks for. */
+/* -1 lets the controller use its own default. */
+static int64_t explicit_value(const struct config *config, enum config_key key)
+{
+    return config_is_set(config, key) ? config_i64(config, key) : -1;
+}
+
+/* By the settings of the broker that was asked. */
 static struct create_topics_request_topic wish_of(const struct image *image,
                                                   const struct config *config, struct bytes name,
                                                   struct arena *arena)
@@ -64,7 +70,10 @@ static struct create_topics_request_topic wish_of(const struct image *image,
         return topic_plan_transactions_topic(image, config, arena);
     }
     return (struct create_topics_request_topic){
-        .name = name, .num_partitions = -1, .replication_factor = -1};
+        .name = name,
+        .num_partitions = (int32_t)explicit_value(config, CONFIG_NUM_PARTITIONS),
+        .replication_factor = (int16_t)MIN(
+            explicit_value(config, CONFIG_DEFAULT_REPLICATION_FACTOR), (int64_t)INT16_MAX)};
 }
 
 static void plan_one(struct metadata *m, struct auto_creation *a, struct auto_topic *t,

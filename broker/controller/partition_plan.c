@@ -49,7 +49,7 @@ static bool check_row(struct topic_plan *plan, const struct image *image,
         if (image_host_find(image, row->at[i]) == NULL) {
             return refuse_partitions(
                 plan, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                arena_format(arena, "A manual assignment names broker %d, which is not here.",
+                arena_format(arena, "A manual assignment names broker %d, which is not registered.",
                              row->at[i]));
         }
         if (is_twice(row, i)) {
@@ -83,7 +83,7 @@ static void plan_given(struct topic_plan *plan, const struct image *image,
         if (leader < 0) {
             (void)refuse_partitions(
                 plan, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                BYTES("A manual assignment has a partition whose brokers are all away."));
+                BYTES("A manual assignment has a partition whose brokers are all offline."));
             return;
         }
         out[i] = (struct image_partition){
@@ -103,13 +103,15 @@ static void plan_chosen(struct topic_plan *plan, const struct image *image,
     if (in->replication_factor > placement_count(p)) {
         (void)refuse_partitions(
             plan, KAFKA_INVALID_REPLICATION_FACTOR,
-            arena_format(arena, "Replication factor %d is larger than the %d broker(s) here.",
-                         in->replication_factor, placement_count(p)));
+            arena_format(arena, "Replication factor %d is larger than the %d broker(s) here%s.",
+                         in->replication_factor, placement_count(p),
+                         placement_count(p) < image_host_count(image) ? " that are not drained"
+                                                                      : ""));
         return;
     }
     if (placement_live_count(p) == 0) {
         (void)refuse_partitions(plan, KAFKA_INVALID_REPLICATION_FACTOR,
-                                BYTES("All brokers are away."));
+                                BYTES("No broker that may get replicas is online."));
         return;
     }
     for (int32_t i = 0; i < plan->topic.partition_count; i++) {

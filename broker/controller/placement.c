@@ -7,6 +7,7 @@
 #include "broker/controller/placement.h"
 
 #include "broker/image/broker_loads.h"
+#include "broker/image/cordon.h"
 
 struct candidate {
     int32_t broker, rack;
@@ -21,6 +22,8 @@ struct placement {
     int32_t count, live_count;
     int32_t *in_rack; /* replicas of the partition at hand */
     int32_t rack_count;
+    int32_t
+        spare; /* replicas of the partition at hand that may still go to brokers that are down */
 };
 
 /* Brokers that say nothing stand in one rack. */
@@ -72,7 +75,7 @@ struct placement *placement_new(const struct image *image, const struct image_to
     for (int32_t i = 0; i < count; i++) {
         const struct image_broker *b = image_broker_at(image, i);
         struct broker_load load = broker_load_of(image_broker_loads(image), b->id);
-        if (b->only_controls) {
+        if (b->only_controls || cordon_is_set(image, b->id)) {
             continue;
         }
         int32_t rack = rack_of(p, image, b->rack);
@@ -103,10 +106,12 @@ int32_t placement_live_count(const struct placement *p)
 static bool is_better(const struct placement *p, const struct candidate *a,
                       const struct candidate *b)
 {
-    if (a->live != b->live) {
+    bool same_spread = p->in_rack[a->rack] == p->in_rack[b->rack];
+
+    if (a->live != b->live && (same_spread || p->spare <= 0)) {
         return a->live;
     }
-    if (p->in_rack[a->rack] != p->in_rack[b->rack]) {
+    if (!same_spread) {
         return p->in_rack[a->rack] < p->in_rack[b->rack];
     }
     if (a->here != b->here) {
@@ -130,7 +135,17 @@ static struct candidate *take_best(struct placement *p)
     best->here++;
     best->everywhere++;
     p->in_rack[best->rack]++;
+    p->spare -= !best->live;
     return best;
+}
+
+static void begin_partition(struct placement *p, int32_t spare)
+{
+    memset(p->in_rack, 0, (size_t)p->rack_count * sizeof(*p->in_rack));
+    for (int32_t i = 0; i < p->count; i++) {
+        p->at[i].taken = false;
+    }
+    p->spare = spare;
 }
 
 static bool leadership_better(const struct candidate *a, const struct candidate *b)
@@ -159,17 +174,15 @@ void placement_next(struct placement *p, int32_t count, int32_t *brokers)
     int32_t leader_at = 0, live = 0;
 
     ASSERT(count <= p->count && p->live_count > 0);
-    memset(p->in_rack, 0, (size_t)p->rack_count * sizeof(*p->in_rack));
-    for (int32_t i = 0; i < p->count; i++) {
-        p->at[i].taken = false;
-    }
+    begin_partition(p, (count - 1) / 2);
     for (int32_t i = 0; i < count; i++) {
         struct candidate *c = take_best(p);
-        brokers[i] = c->broker;
-        live += c->live;
+        int32_t at = c->live ? live++ : count - 1 - (i - live); /* those that are down come last */
+
+        brokers[at] = c->broker;
         if (leader == NULL || leadership_better(c, leader)) {
             leader = c;
-            leader_at = i;
+            leader_at = at;
         }
     }
     if (leader != NULL) {
@@ -179,4 +192,24 @@ void placement_next(struct placement *p, int32_t count, int32_t *brokers)
         leader->here_first++;
         leader->everywhere_first++;
     }
+}
+
+int32_t placement_extend(struct placement *p, int32_t *brokers, int32_t count, int32_t wanted)
+{
+    int32_t unused = p->live_count;
+
+    begin_partition(p, 0);
+    for (int32_t i = 0; i < count; i++) {
+        struct candidate *c = candidate_of(p, brokers[i]);
+
+        if (c != NULL) {
+            c->taken = true;
+            p->in_rack[c->rack]++;
+            unused -= c->live;
+        }
+    }
+    for (; count < wanted && unused > 0; unused--) {
+        brokers[count++] = take_best(p)->broker;
+    }
+    return count;
 }

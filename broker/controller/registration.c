@@ -147,15 +147,17 @@ static void describe_self(struct registering *r, const struct peer_cluster *clus
     int count = own_endpoints(n, true, r->endpoints);
 
     r->own.cluster_id = cluster->cluster_id;
-    r->own.broker = (struct image_broker){.id = n->broker_id,
-                                          .endpoints = r->endpoints,
-                                          .endpoint_count = count,
-                                          .rack = config_text(r->core->config, CONFIG_BROKER_RACK),
-                                          .incarnation = incarnation_of(cluster),
-                                          .directory = cluster->directory_id,
-                                          .only_controls = !n->is_broker,
-                                          .never_controls = !n->is_controller,
-                                          .feature_level = (int16_t)cluster->feature_level};
+    r->own.broker = (struct image_broker){
+        .id = n->broker_id,
+        .endpoints = r->endpoints,
+        .endpoint_count = count,
+        .rack = config_text(r->core->config, CONFIG_BROKER_RACK),
+        .incarnation = incarnation_of(cluster),
+        .directory = cluster->directory_id,
+        .only_controls = !n->is_broker,
+        .never_controls = !n->is_controller,
+        .starts_cordoned = config_text(n->config, CONFIG_CORDONED_LOG_DIRS).len > 0,
+        .feature_level = (int16_t)cluster->feature_level};
 }
 
 static struct bytes request_of(struct registering *r)

@@ -11,6 +11,7 @@
 #include "broker/config/config_value.h"
 #include "broker/core/memory_held.h"
 #include "broker/core/node.h"
+#include "broker/image/cordon.h"
 
 enum {
     SEGMENT_BYTES_MIN = 1 << 20,    /* the least that segment.bytes may be */
@@ -302,7 +303,7 @@ static struct create_topics_request_topic plan_coordinators(const struct coordin
                                                             const struct config *config,
                                                             struct arena *arena)
 {
-    int64_t replicas = MIN(config_i64(config, t->replicas), image_host_count(image));
+    int64_t replicas = MIN(config_i64(config, t->replicas), cordon_open_count(image));
     /* A smaller segment than a topic may ask for would leave the cluster without this topic. */
     int64_t segment = MAX(config_i64(config, t->segment_bytes), (int64_t)SEGMENT_BYTES_MIN);
     struct create_topics_request_topic out = {

@@ -31,7 +31,7 @@ void topic_plan_check_memory(struct topic_plan *plan, const struct metadata *m,
                              struct arena *arena);
 
 /* What the topics of the coordinators are asked for as (offsets.topic.*, transaction.state.log.*): compacted, stored as it
- * comes, with no more replicas than there are brokers. Made in the arena. */
+ * comes, with no more replicas than there are brokers (broker/controller/internal_growth.h adds the rest). Made in the arena. */
 struct create_topics_request_topic topic_plan_offsets_topic(const struct image *image,
                                                             const struct config *config,
                                                             struct arena *arena);

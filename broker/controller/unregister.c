@@ -4,6 +4,8 @@
  */
 #include "broker/controller/unregister.h"
 
+#include "broker/image/cordon.h"
+
 static void refuse(const struct unregistration *u, enum kafka_error error, struct bytes message)
 {
     *u->error = error;
@@ -25,6 +27,9 @@ static void decide(struct metadata *m, struct metadata_change *change)
         refuse(u, KAFKA_INVALID_REQUEST,
                arena_format(arena, "Node %d is a broker as well: unregister that.", u->node));
     } else {
+        /* A later node with this id starts without the cordon. */
+        metadata_put_config(m, RESOURCE_BROKER, arena_format(arena, "%d", u->node),
+                            &(struct image_config){CORDON_SETTING, BYTES_NULL});
         metadata_remove_broker(m, b);
     }
 }
@@ -34,7 +39,8 @@ static void decided(struct metadata_change *change)
     const struct unregistration *u = CONTAINER_OF(change, struct unregistration, change);
 
     if (change->err != OK) {
-        refuse(u, metadata_error_of(change->err), BYTES("The metadata log did not take it."));
+        refuse(u, metadata_error_of(change->err),
+               BYTES("The change could not be written to the metadata log."));
     }
     request_release(u->rq);
 }

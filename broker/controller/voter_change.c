@@ -32,21 +32,22 @@ static void quorum_known(struct quorum_question *q)
     if (q->count == 0) {
         refuse(v, KAFKA_NOT_LEADER_OR_FOLLOWER, BYTES("There is no controller now."));
     } else if (v->joins && is_voter) {
-        refuse(v, KAFKA_DUPLICATE_VOTER, arena_format(arena, "Node %d votes already.", v->node));
+        refuse(v, KAFKA_DUPLICATE_VOTER,
+               arena_format(arena, "Node %d is already a voter.", v->node));
     } else if (!v->joins && !is_voter) {
-        refuse(v, KAFKA_VOTER_NOT_FOUND, arena_format(arena, "Node %d does not vote.", v->node));
+        refuse(v, KAFKA_VOTER_NOT_FOUND, arena_format(arena, "Node %d is not a voter.", v->node));
     } else if (v->joins) {
         refuse(v, KAFKA_UNSUPPORTED_VERSION,
-               BYTES("Voters are not added by hand: start the node with process.roles=controller, "
-                     "and it "
-                     "votes when one is missing, or when controller.quorum.voters names it."));
+               BYTES("Voters are not added with this request. Start the node with the controller "
+                     "role: it becomes a voter if one is missing or controller.quorum.voters names "
+                     "it."));
     } else {
-        refuse(v, KAFKA_UNSUPPORTED_VERSION,
-               arena_format(
-                   arena,
-                   "Voters are not removed by hand: stop node %d, and another one votes in its "
-                   "place; 'weir cluster remove %d' forgets it.",
-                   v->node, v->node));
+        refuse(
+            v, KAFKA_UNSUPPORTED_VERSION,
+            arena_format(arena,
+                         "Voters are not removed with this request. Run 'weir cluster drain %d', "
+                         "stop the node, then run 'weir cluster remove %d'.",
+                         v->node, v->node));
     }
     request_release(v->rq);
 }

@@ -110,6 +110,7 @@ struct image_broker {
     /* process.roles: it has no replicas of partitions, and no clients but those of controllers; or it has no vote about
      * metadata. Neither: it is both. */
     bool only_controls, never_controls;
+    bool starts_cordoned;  /* by its static settings; see broker/image/cordon.h */
     int16_t feature_level; /* the highest that it supports, as it has registered */
 };
 

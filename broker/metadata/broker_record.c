@@ -6,6 +6,7 @@
  */
 #include "broker/metadata/broker_record.h"
 
+#include "broker/image/cordon.h"
 #include "broker/image/features.h"
 
 enum { CHANGE_NONE = 0, CHANGE_ON = 1, CHANGE_OFF = -1 };
@@ -26,6 +27,9 @@ int32_t broker_features(const struct image_broker *b,
     if (b->feature_level > 0) {
         out[count++] = (struct broker_feature){WEIR_FEATURE_LEVEL, 0, b->feature_level};
     }
+    if (b->starts_cordoned) {
+        out[count++] = (struct broker_feature){CORDON_SETTING, 1, 1};
+    }
     return count;
 }
 
@@ -36,6 +40,8 @@ void broker_feature_take(struct image_broker *b, struct bytes name, int16_t high
         b->never_controls = highest == ROLE_BROKER;
     } else if (bytes_equal(name, WEIR_FEATURE_LEVEL)) {
         b->feature_level = MAX(highest, (int16_t)0);
+    } else if (bytes_equal(name, CORDON_SETTING)) {
+        b->starts_cordoned = highest > 0;
     }
 }
 

@@ -13,13 +13,13 @@ void broker_to_record(struct register_broker_record *r, const struct image_broke
 void broker_to_change(struct broker_registration_change_record *r, const struct image_broker *old,
                       const struct image_broker *now);
 
-/* What a node registers as its features: the feature level that it supports, and process.roles, for which Kafka's records and
+/* What a node registers as its features: the feature level that it supports, and process.roles and cordoned.log.dirs, for which Kafka's records and
  * requests have no other room. */
 struct broker_feature {
     struct bytes name;
     int16_t lowest, highest;
 };
-enum { BROKER_FEATURES_MAX = 2 };
+enum { BROKER_FEATURES_MAX = 3 };
 /* Returns how many there are. */
 int32_t broker_features(const struct image_broker *b,
                         struct broker_feature out[BROKER_FEATURES_MAX]);

@@ -9,12 +9,14 @@
  *          lead at that moment. So a node that is registered and has none is given one, under the name of its registration.
  * VOTERS   One that votes and is away is given up only for another that is there: two of three are better than two of two.
  *          A node that is a broker only does not vote, unless it is the first and has begun the log.
+ * DRAINED  A drained node is about to stop. Where the quorum would not survive that, it gives up its vote while it still runs.
  * OWNER    Core 0.
  */
 #include "broker/metadata/members_follow.h"
 
 #include "base/log.h"
 #include "broker/core/node.h"
+#include "broker/image/cordon.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/metadata_members.h"
 #include "broker/peers/peers.h"
@@ -73,11 +75,14 @@ static bool may_vote(const struct core *c, int32_t node)
     return b == NULL || !b->never_controls;
 }
 
+/* At level 0 a named voter without a registration may not have registered yet. From level 1 on all first members have registered
+ * once, so it was removed. */
 static bool is_gone(const struct core *c, int32_t node)
 {
     const struct image_broker *b = image_broker_find(c->image, node);
 
-    return !is_named(c->node, node) && !is_up(c, node) && (b == NULL || b->epoch < 0);
+    return (!is_named(c->node, node) || image_allows(c->image, FEATURE_LEVEL_1)) &&
+           !is_up(c, node) && (b == NULL || b->epoch < 0);
 }
 
 /* ---- who is a member ---- */
@@ -171,6 +176,23 @@ static int choose(const struct core *c, struct wanted *w, int missing, bool vote
     return missing;
 }
 
+/* A named node that is down becomes a voter when it is back: waiting for it would hold up the others. */
+static void choose_named(const struct core *c, struct wanted *w)
+{
+    int voters = 0;
+
+    for (int i = 0; i < w->count; i++) {
+        int32_t node = replica_node(w->at[i].id);
+
+        w->voted[i] = w->at[i].voter;
+        w->at[i].voter = is_named(c->node, node) && (w->voted[i] || is_up(c, node));
+        voters += w->at[i].voter;
+    }
+    for (int i = 0; i < w->count && voters == 0; i++) {
+        w->at[i].voter = w->voted[i];
+    }
+}
+
 static void choose_voters(const struct core *c, struct wanted *w)
 {
     int missing = voters_wanted(c, w);
@@ -179,10 +201,7 @@ static void choose_voters(const struct core *c, struct wanted *w)
         int32_t node = replica_node(w->at[i].id);
 
         w->voted[i] = w->at[i].voter;
-        w->at[i].voter = has_list(c->node) ? is_named(c->node, node) : node == c->node->broker_id;
-    }
-    if (has_list(c->node)) {
-        return;
+        w->at[i].voter = node == c->node->broker_id;
     }
     missing = choose(c, w, missing - 1, true, true);
     missing = choose(c, w, missing, false, true);
@@ -192,6 +211,31 @@ static void choose_voters(const struct core *c, struct wanted *w)
             w->at[i].voter = false;
             missing++;
         }
+    }
+}
+
+static bool may_take_over(const struct core *c, int32_t node)
+{
+    return is_up(c, node) && is_steady(c, node) && !cordon_is_set(c->image, node) &&
+           (has_list(c->node) ? is_named(c->node, node) : may_vote(c, node));
+}
+
+/* See DRAINED. */
+static void relieve_drained(const struct core *c, struct wanted *w)
+{
+    int voters = 0, drained = 0, successor = -1;
+
+    for (int i = 0; i < w->count; i++) {
+        int32_t node = replica_node(w->at[i].id);
+
+        voters += w->at[i].voter;
+        drained += w->at[i].voter && cordon_is_set(c->image, node);
+        if (may_take_over(c, node) && (successor < 0 || w->at[i].voter)) {
+            successor = i;
+        }
+    }
+    for (int i = 0; i < w->count && voters < VOTERS && drained > 0 && successor >= 0; i++) {
+        w->at[i].voter = i == successor;
     }
 }
 
@@ -207,10 +251,15 @@ static void look(struct core *c)
         return;
     }
     list_members(m, &w);
-    choose_voters(c, &w);
+    if (has_list(c->node)) {
+        choose_named(c, &w);
+    } else {
+        choose_voters(c, &w);
+    }
+    relieve_drained(c, &w);
     enum err e = replica_change(&m->replica, w.at, w.count);
     if (e != OK && e != ERR_NOT_LEADER) {
-        log_warn("the members of the metadata log cannot change", "error=%s: %s", err_name(e),
+        log_warn("cannot change the members of the metadata quorum", "error=%s: %s", err_name(e),
                  err_crumb());
     }
 }
@@ -259,14 +308,14 @@ bool members_have_room(const struct core *core_0, int32_t node)
     return count < node_count_max(core_0);
 }
 
-static void judge(const struct metadata *m, struct metadata_asked *a)
+static void grant_if_silent(const struct metadata *m, struct metadata_asked *a)
 {
     int64_t now_ms = m->core->wall_ms;
     bool is_there;
     int64_t heard_ms = other_heard_ms(m, a->id, &is_there);
 
     if (heard_ms >= a->since_ms || now_ms < a->since_ms) {
-        log_warn("two nodes have the same number, or one lost its disk a moment ago", "node=%d",
+        log_warn("two nodes have the same node.id, or this node has just lost its disk", "node=%d",
                  replica_node(a->id));
         a->since_ms = now_ms;
     }
@@ -293,7 +342,7 @@ void members_ask(struct core *core_0, uint64_t id)
         m->asked[at] = (struct metadata_asked){.id = id, .since_ms = core_0->wall_ms};
         m->asked_count = MAX(m->asked_count, at + 1);
     }
-    judge(m, &m->asked[at]);
+    grant_if_silent(m, &m->asked[at]);
     look(core_0);
 }
 
@@ -302,6 +351,11 @@ bool members_leadership_transferred(struct core *c)
     struct metadata *m = c->index == 0 ? c->metadata : NULL;
 
     return m == NULL || replica_retire(&m->replica);
+}
+
+void members_peer_changed(struct core *c)
+{
+    look(c);
 }
 
 void members_image_changed(struct core *c, const struct image *old)

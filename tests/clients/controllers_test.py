@@ -132,10 +132,10 @@ def three_controllers_and_three_brokers(by):
 def voters_are_not_chosen_by_hand(at):
     directory = {"voter_directory_id": "00000000-0000-0000-0000-000000000001", "cluster_id": None}
     with Client(at) as client:
-        for api, node, error, said in (("add_raft_voter", 1, "DUPLICATE_VOTER", "votes already"),
-                                       ("add_raft_voter", 4, "UNSUPPORTED_VERSION", "process.roles=controller"),
-                                       ("remove_raft_voter", 4, "VOTER_NOT_FOUND", "does not vote"),
-                                       ("remove_raft_voter", 1, "UNSUPPORTED_VERSION", "stop node 1")):
+        for api, node, error, said in (("add_raft_voter", 1, "DUPLICATE_VOTER", "already a voter"),
+                                       ("add_raft_voter", 4, "UNSUPPORTED_VERSION", "controller role"),
+                                       ("remove_raft_voter", 4, "VOTER_NOT_FOUND", "is not a voter"),
+                                       ("remove_raft_voter", 1, "UNSUPPORTED_VERSION", "weir cluster drain 1")):
             answer = client.call(api, 0, voter_id=node, **directory)
             assert answer["error_code"] == error and said in answer["error_message"], answer
         answer = client.call("remove_raft_voter", 0, **{**directory, "cluster_id": "another"}, voter_id=1)

@@ -128,3 +128,43 @@ TEST(a_partition_never_spans_fewer_racks)
         }
     }
 }
+
+TEST(balancing_spreads_partitions_over_racks_although_the_nodes_are_even)
+{
+    static const struct bytes racks[] = {BYTES("a"), BYTES("b"), BYTES("c")};
+    struct world w;
+
+    world_init(&w, arena, 12, NODES_MAX);
+    for (int i = 0; i < NODES_MAX; i++) {
+        w.nodes[i].rack = racks[i / 2];
+    }
+    struct move_plan plan = plan_balance(&w.plan);
+    check_moves(&plan);
+    CHECK_EQ(plan.count, 12);
+    for (int32_t i = 0; i < plan.count; i++) {
+        const int32_t *to = plan.at[i].to.at;
+        CHECK(to[0] / 2 != to[1] / 2 && to[1] / 2 != to[2] / 2 && to[0] / 2 != to[2] / 2);
+    }
+    for (int i = 0; i < NODES_MAX; i++) {
+        CHECK_EQ(w.nodes[i].replicas, 6);
+    }
+}
+
+TEST(an_internal_topic_shrinks_only_when_too_few_nodes_will_remain)
+{
+    struct world w;
+
+    for (int32_t nodes = 3; nodes <= 4; nodes++) {
+        world_init(&w, arena, 4, 3);
+        w.topics.at[0].is_internal = true;
+        w.plan.node_count = nodes;
+        w.nodes[0].leaves = true;
+        w.nodes[0].takes = w.nodes[3].takes = false; /* node 3 is down, and will be back */
+        struct move_plan plan = plan_drain(&w.plan);
+        CHECK_EQ(plan.stuck, nodes == 3 ? 0 : 4);
+        CHECK_EQ(plan.count, nodes == 3 ? 4 : 0);
+        for (int32_t i = 0; i < plan.count; i++) {
+            CHECK(plan.at[i].to.len == 2 && plan.at[i].to.at[0] + plan.at[i].to.at[1] == 3);
+        }
+    }
+}

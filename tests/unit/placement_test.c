@@ -166,6 +166,35 @@ TEST(a_broker_that_is_away_is_taken_only_when_it_must_be_and_never_leads)
     image_unref(i);
 }
 
+TEST(a_rack_whose_only_broker_is_down_gets_its_replica_while_a_majority_is_alive)
+{
+    static const struct given brokers[] = {
+        {"x", true}, {"y", false}, {"y", false}, {"y", false}, {"z", true}};
+    const struct image *i = world(brokers, COUNT_OF(brokers));
+    struct placement *p = placement_new(i, NULL, arena);
+    int32_t at[3];
+
+    for (int n = 0; n < 20; n++) {
+        placement_next(p, 3, at);
+        CHECK(at[0] >= 2 && at[0] <= 4 && at[1] >= 2 && at[1] <= 4 && at[0] != at[1]);
+        CHECK(at[2] == 1 || at[2] == 5);
+        placement_next(p, 2, at);
+        CHECK(at[0] >= 2 && at[0] <= 4 && at[1] >= 2 && at[1] <= 4);
+    }
+    image_unref(i);
+}
+
+TEST(a_partition_grows_onto_live_brokers_of_other_racks_first)
+{
+    static const struct given brokers[] = {{"x", false}, {"x", false}, {"y", true}, {"z", false}};
+    const struct image *i = world(brokers, COUNT_OF(brokers));
+    int32_t at[4] = {1};
+
+    CHECK_EQ(placement_extend(placement_new(i, NULL, arena), at, 1, 4), 3);
+    CHECK(at[0] == 1 && at[1] == 4 && at[2] == 2);
+    image_unref(i);
+}
+
 TEST(partitions_that_are_added_go_where_their_topic_is_not)
 {
     static const struct given brokers[3] = {{NULL, false}};

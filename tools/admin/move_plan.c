@@ -118,6 +118,30 @@ static void replace(const struct plan_world *w, struct move *m, int32_t at, stru
     m->to.at[at] = to->id;
 }
 
+static bool is_internal(const struct plan_world *w, struct bytes topic)
+{
+    for (int32_t i = 0; i < w->topics->len; i++) {
+        if (bytes_equal(w->topics->at[i].name, topic)) {
+            return w->topics->at[i].is_internal;
+        }
+    }
+    return false;
+}
+
+/* Does every node that stays have a replica already, and is there such a node? */
+static bool is_on_all_that_stay(const struct plan_world *w, const struct move *m)
+{
+    int32_t staying = 0;
+
+    for (int32_t i = 0; i < w->node_count; i++) {
+        if (!w->nodes[i].leaves && !has(&m->to, w->nodes[i].id)) {
+            return false;
+        }
+        staying += !w->nodes[i].leaves;
+    }
+    return staying > 0;
+}
+
 static int32_t leave_nodes(const struct plan_world *w, struct move *m)
 {
     int32_t stuck = 0;
@@ -128,13 +152,43 @@ static int32_t leave_nodes(const struct plan_world *w, struct move *m)
             continue;
         }
         struct plan_node *to = place_for(w, &m->to, r);
-        if (to == NULL) {
-            stuck++;
-        } else {
+        if (to != NULL) {
             replace(w, m, r, to);
+        } else if (n != NULL && n->leaves && is_on_all_that_stay(w, m) &&
+                   is_internal(w, m->topic)) {
+            m->to.len--;
+            memmove(&m->to.at[r], &m->to.at[r + 1], (size_t)(m->to.len - r) * sizeof(m->to.at[0]));
+            r--;
+        } else {
+            stuck++;
         }
     }
     return stuck;
+}
+
+/* Of the replicas that share a rack, the one on the fullest node moves to a rack that has none. */
+static bool spread_over_racks(const struct plan_world *w, struct move *m)
+{
+    const struct plan_node *fullest = NULL;
+    struct plan_node *target = NULL;
+    int32_t at = 0;
+
+    for (int32_t r = 0; r < m->to.len; r++) {
+        const struct plan_node *n = node_of(w, m->to.at[r]);
+        struct plan_node *to = place_for(w, &m->to, r);
+
+        if (n != NULL && to != NULL && has_rack(w, &m->to, r, n->rack) &&
+            !has_rack(w, &m->to, r, to->rack) &&
+            (fullest == NULL || n->replicas >= fullest->replicas)) {
+            fullest = n;
+            target = to;
+            at = r;
+        }
+    }
+    if (target != NULL) {
+        replace(w, m, at, target);
+    }
+    return target != NULL;
 }
 
 static bool even_out(const struct plan_world *w, struct move *m)
@@ -178,7 +232,8 @@ static int32_t keep_changed(struct move *moves, int32_t count)
     for (int32_t i = 0; i < count; i++) {
         const struct move *m = &moves[i];
         if (m->to.len > 0 &&
-            memcmp(m->from.at, m->to.at, (size_t)m->to.len * sizeof(m->to.at[0])) != 0) {
+            (m->to.len != m->from.len ||
+             memcmp(m->from.at, m->to.at, (size_t)m->to.len * sizeof(m->to.at[0])) != 0)) {
             moves[kept++] = *m;
         }
     }
@@ -208,6 +263,12 @@ struct move_plan plan_balance(struct plan_world *w)
 
     plan.at = moves_of_all(w, &count);
     while (moved) {
+        moved = false;
+        for (int32_t i = 0; i < count; i++) {
+            moved = spread_over_racks(w, &plan.at[i]) || moved;
+        }
+    }
+    for (moved = true; moved;) {
         moved = false;
         for (int32_t i = 0; i < count; i++) {
             moved = even_out(w, &plan.at[i]) || moved;

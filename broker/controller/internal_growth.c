@@ -1,0 +1,257 @@
+/* broker/controller/internal_growth.c: a broker asks the controller for more replicas of the coordinators' topics.
+ *
+ * WHY      The factor is a setting of brokers, and a separate controller may not have it. So a broker sends the requests that an
+ *          operator would send, which a controller of any version understands.
+ * WHEN     Only after a broker has joined or come back, and until nothing is missing. An operator who shrinks these topics in order
+ *          to remove a node is not overruled at once.
+ * MIN ISR  min.insync.replicas of __transaction_state was limited to its replicas. It is raised after they have reached the factor.
+ * FAILURE  What is missing is computed from the image again RETRY_US after each request, so the answers need no reading.
+ */
+#include "broker/controller/internal_growth.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/controller/controller_call.h"
+#include "broker/controller/placement.h"
+#include "broker/controller/registration.h"
+#include "broker/core/node.h"
+#include "broker/image/config_view.h"
+#include "broker/image/cordon.h"
+#include "broker/image/internal_topics.h"
+#include "broker/replica/replica_id.h"
+#include "schema/alter_partition_reassignments.h"
+#include "schema/apis.h"
+#include "schema/incremental_alter_configs.h"
+
+enum { RETRY_US = 1000 * 1000, ARENA_BYTES = 16 << 20 };
+
+static const struct growing_topic {
+    struct bytes name;
+    enum config_key factor;
+} topics[] = {{OFFSETS_TOPIC, CONFIG_OFFSETS_TOPIC_REPLICATION_FACTOR},
+              {TRANSACTIONS_TOPIC, CONFIG_TRANSACTION_STATE_LOG_REPLICATION_FACTOR}};
+
+struct internal_growth {
+    struct core *core;
+    struct arena arena; /* of one request */
+    struct controller_call call;
+    struct timer timer;
+    bool due, calling;
+    bool raises_min_isr; /* this node has added replicas to __transaction_state */
+};
+
+static bool takes_replicas(const struct image *image, const struct image_broker *b)
+{
+    return b != NULL && b->epoch >= 0 && image_broker_is_live(b) && !cordon_is_set(image, b->id);
+}
+
+/* Also true for the image that first has a topic: a broker may have joined while it was being created. */
+static bool has_gained(const struct image *old, const struct image *now)
+{
+    for (int32_t i = 0; i < image_broker_count(now); i++) {
+        const struct image_broker *b = image_broker_at(now, i),
+                                  *was = image_broker_find(old, b->id);
+
+        if (takes_replicas(now, b) && (!takes_replicas(old, was) || was->epoch != b->epoch)) {
+            return true;
+        }
+    }
+    for (size_t i = 0; i < COUNT_OF(topics); i++) {
+        if (image_topic_by_name(old, topics[i].name) == NULL &&
+            image_topic_by_name(now, topics[i].name) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An image that has this process is recent enough to plan with. */
+static bool is_in_charge(const struct core *c)
+{
+    for (int32_t i = 0; i < image_broker_count(c->image); i++) {
+        const struct image_broker *b = image_broker_at(c->image, i);
+
+        if (image_broker_is_live(b)) {
+            return b->id == c->node->broker_id && registration_stands(c);
+        }
+    }
+    return false;
+}
+
+static bool is_changing(const struct image_partition *p)
+{
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        if (image_replica_joins(p, i) || image_replica_leaves(p, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int32_t factor_of(const struct core *c, enum config_key key)
+{
+    return (int32_t)MIN(config_i64(c->config, key), (int64_t)PARTITION_REPLICA_COUNT_MAX);
+}
+
+/* Adds a row for each partition that can grow now. *waits: another one may grow when its reassignment is over. */
+static void plan_topic(struct internal_growth *g, const struct image_topic *topic, int32_t factor,
+                       struct alter_partition_reassignments_request_partitions *rows, bool *waits)
+{
+    const struct image *image = g->core->image;
+    struct placement *places = placement_new(image, topic, &g->arena);
+
+    *rows = alter_partition_reassignments_request_partitions_new(&g->arena, topic->partition_count);
+    rows->len = 0;
+    for (int32_t i = 0; i < topic->partition_count && !g->arena.exhausted; i++) {
+        const struct image_partition *p = &topic->partitions[i];
+
+        *waits = *waits || is_changing(p);
+        if (is_changing(p) || p->replica_count >= factor) {
+            continue;
+        }
+        struct int32_array to = int32_array_new(&g->arena, factor);
+        if (to.len < factor) {
+            break;
+        }
+        memcpy(to.at, p->replicas, (size_t)p->replica_count * sizeof(*to.at));
+        to.len = placement_extend(places, to.at, p->replica_count, factor);
+        /* At level 0 two replicas are less available than one. */
+        bool is_worse = to.len == 2 && factor > 2 && !image_allows(image, FEATURE_LEVEL_1);
+        if (to.len > p->replica_count && !is_worse) {
+            rows->at[rows->len].partition_index = i;
+            rows->at[rows->len++].replicas = to;
+        }
+    }
+}
+
+/* Null: no partition of the topic can grow now. */
+static struct bytes growth_request(struct internal_growth *g, const struct growing_topic *t,
+                                   bool *waits)
+{
+    const struct image_topic *topic = image_topic_by_name(g->core->image, t->name);
+    struct alter_partition_reassignments_request in;
+
+    alter_partition_reassignments_request_init(&in);
+    in.topics = alter_partition_reassignments_request_topics_new(&g->arena, 1);
+    if (topic == NULL || in.topics.len == 0) {
+        return BYTES_NULL;
+    }
+    in.topics.at[0].name = t->name;
+    plan_topic(g, topic, factor_of(g->core, t->factor), &in.topics.at[0].partitions, waits);
+    if (in.topics.at[0].partitions.len == 0) {
+        return BYTES_NULL;
+    }
+    log_info("adding replicas to an internal topic", "topic=%.*s partitions=%d factor=%d",
+             BYTES_ARG(t->name), in.topics.at[0].partitions.len, factor_of(g->core, t->factor));
+    g->raises_min_isr = g->raises_min_isr || bytes_equal(t->name, TRANSACTIONS_TOPIC);
+    return controller_frame(&g->arena, API_ALTER_PARTITION_REASSIGNMENTS, &in);
+}
+
+/* Null: it is as configured, or replicas are still missing. */
+static struct bytes min_isr_request(struct internal_growth *g)
+{
+    const struct core *c = g->core;
+    const struct image_topic *topic = image_topic_by_name(c->image, TRANSACTIONS_TOPIC);
+    int32_t factor = factor_of(c, CONFIG_TRANSACTION_STATE_LOG_REPLICATION_FACTOR);
+    int32_t wanted = MIN(factor_of(c, CONFIG_TRANSACTION_STATE_LOG_MIN_ISR), factor);
+    struct incremental_alter_configs_request in;
+
+    if (topic == NULL || topic->settings.min_insync_replicas >= wanted) {
+        g->raises_min_isr = false;
+        return BYTES_NULL;
+    }
+    for (int32_t i = 0; i < topic->partition_count; i++) {
+        if (topic->partitions[i].replica_count < factor) {
+            return BYTES_NULL;
+        }
+    }
+    incremental_alter_configs_request_init(&in);
+    in.resources = incremental_alter_configs_request_resources_new(&g->arena, 1);
+    struct incremental_alter_configs_request_configs configs =
+        incremental_alter_configs_request_configs_new(&g->arena, 1);
+    if (g->arena.exhausted) {
+        return BYTES_NULL;
+    }
+    configs.at[0].name = bytes_of(topic_config_info(TOPIC_CONFIG_MIN_INSYNC_REPLICAS)->name);
+    configs.at[0].value = arena_format(&g->arena, "%d", wanted);
+    in.resources.at[0].resource_type = RESOURCE_TOPIC;
+    in.resources.at[0].resource_name = topic->name;
+    in.resources.at[0].configs = configs;
+    return controller_frame(&g->arena, API_INCREMENTAL_ALTER_CONFIGS, &in);
+}
+
+static void answered(struct controller_call *call, struct bytes answer)
+{
+    struct internal_growth *g = CONTAINER_OF(call, struct internal_growth, call);
+
+    (void)answer;
+    g->calling = false;
+    core_timer(g->core, &g->timer, RETRY_US);
+}
+
+static void review(struct internal_growth *g)
+{
+    struct bytes frame = BYTES_NULL;
+    bool waits = false;
+
+    if (!g->due || g->calling || timer_pending(&g->timer) || !is_in_charge(g->core)) {
+        return;
+    }
+    for (size_t i = 0; i < COUNT_OF(topics) && frame.at == NULL; i++) {
+        frame = growth_request(g, &topics[i], &waits);
+    }
+    if (frame.at == NULL && !waits && g->raises_min_isr) {
+        frame = min_isr_request(g);
+    }
+    if (frame.at == NULL) {
+        g->due = waits || g->arena.exhausted;
+        arena_reset(&g->arena);
+        return;
+    }
+    g->calling = true;
+    g->call = (struct controller_call){.frame = frame, .done = answered};
+    controller_call_start(g->core, &g->call);
+}
+
+static void timer_fired(struct timer *t)
+{
+    struct internal_growth *g = CONTAINER_OF(t, struct internal_growth, timer);
+
+    arena_reset(&g->arena);
+    review(g);
+}
+
+void internal_growth_image_changed(struct core *c, const struct image *old)
+{
+    struct internal_growth *g = c->internal_growth;
+
+    if (c->index != 0 || c->peers == NULL || !c->node->is_broker) {
+        return;
+    }
+    if (g == NULL) {
+        g = c->internal_growth = mem_zalloc(1, sizeof(*g));
+        if (g == NULL) {
+            return; /* until the next image */
+        }
+        *g = (struct internal_growth){.core = c, .timer.fire = timer_fired, .due = true};
+        arena_init(&g->arena, ARENA_BYTES);
+    }
+    g->due = g->due || (old != NULL && has_gained(old, c->image));
+    review(g);
+}
+
+void internal_growth_free(struct core *c)
+{
+    struct internal_growth *g = c->internal_growth;
+
+    if (g == NULL) {
+        return;
+    }
+    if (g->calling) {
+        controller_call_cancel(&g->call);
+    }
+    timer_wheel_cancel(&c->timers, &g->timer);
+    arena_deinit(&g->arena);
+    mem_free(g);
+    c->internal_growth = NULL;
+}

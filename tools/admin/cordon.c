@@ -1,0 +1,90 @@
+/* tools/admin/cordon.c: reading and changing cordoned.log.dirs of one node, and finding nodes that are only controllers.
+ *
+ * WHY      The cordon is a setting, so that Kafka's tools can see and change it too.
+ */
+#include "tools/admin/cordon.h"
+
+#include "schema/describe_configs.h"
+#include "schema/incremental_alter_configs.h"
+#include "tools/cli/cli_internal.h"
+
+enum { RESOURCE_BROKER = 4, OPERATION_SET = 0, OPERATION_DELETE = 1 };
+enum { SILENT_MS = 3000 }; /* after so long without an answer a controller counts as stopped */
+
+#define SETTING BYTES("cordoned.log.dirs")
+
+bool node_is_cordoned(struct cli *c, int32_t node)
+{
+    struct describe_configs_request rq;
+    struct describe_configs_response rs;
+    struct client_call call = {
+        .broker = node, .api = API_DESCRIBE_CONFIGS, .request = &rq, .response = &rs};
+    struct string_array key = string_array_new(c->arena, 1);
+
+    describe_configs_request_init(&rq);
+    rq.resources = describe_configs_request_resources_new(c->arena, 1);
+    if (key.len == 0 || rq.resources.len == 0) {
+        return false;
+    }
+    key.at[0] = SETTING;
+    rq.resources.at[0].resource_type = RESOURCE_BROKER;
+    rq.resources.at[0].resource_name = arena_format(c->arena, "%d", node);
+    rq.resources.at[0].configuration_keys = key;
+    return client_do(c->client, &call, c->arena) == OK && rs.results.len == 1 &&
+           rs.results.at[0].configs.len == 1 && rs.results.at[0].configs.at[0].value.len > 0;
+}
+
+int node_cordon(struct cli *c, int32_t node, bool cordoned)
+{
+    struct incremental_alter_configs_request rq;
+    struct incremental_alter_configs_response rs;
+    struct client_call call = {.broker = CLIENT_ANY_BROKER,
+                               .api = API_INCREMENTAL_ALTER_CONFIGS,
+                               .request = &rq,
+                               .response = &rs};
+    struct incremental_alter_configs_request_configs configs =
+        incremental_alter_configs_request_configs_new(c->arena, 1);
+
+    incremental_alter_configs_request_init(&rq);
+    rq.resources = incremental_alter_configs_request_resources_new(c->arena, 1);
+    if (configs.len == 0 || rq.resources.len == 0) {
+        return cli_fail_err(c, ERR_NOMEM, "cordon");
+    }
+    configs.at[0].name = SETTING;
+    configs.at[0].config_operation = cordoned ? OPERATION_SET : OPERATION_DELETE;
+    configs.at[0].value = cordoned ? BYTES("*") : BYTES_NULL;
+    rq.resources.at[0].resource_type = RESOURCE_BROKER;
+    rq.resources.at[0].resource_name = arena_format(c->arena, "%d", node);
+    rq.resources.at[0].configs = configs;
+    enum err e = client_do(c->client, &call, c->arena);
+    if (e != OK) {
+        return cli_fail_err(c, e, "cordon");
+    }
+    if (rs.responses.len == 1 && rs.responses.at[0].error_code != KAFKA_NONE) {
+        return cli_fail_kafka(c, arena_format(c->arena, "node %d", node),
+                              rs.responses.at[0].error_code, rs.responses.at[0].error_message);
+    }
+    return CLI_OK;
+}
+
+struct cluster_node *controller_node_find(struct cli *c, const struct cluster_nodes *n, int32_t id)
+{
+    const struct describe_quorum_response_replica_states *lists[] = {&n->quorum.current_voters,
+                                                                     &n->quorum.observers};
+    const struct describe_quorum_response_replica_state *found = NULL;
+    struct cluster_node *node = ARENA_NEW(c->arena, struct cluster_node);
+    int64_t now_ms = 0; /* by the leader's clock */
+
+    for (size_t l = 0; n->has_quorum && l < COUNT_OF(lists); l++) {
+        for (int32_t i = 0; i < lists[l]->len; i++) {
+            now_ms = MAX(now_ms, lists[l]->at[i].last_fetch_timestamp);
+            found = lists[l]->at[i].replica_id == id ? &lists[l]->at[i] : found;
+        }
+    }
+    if (found == NULL || node == NULL) {
+        return NULL;
+    }
+    *node = (struct cluster_node){
+        .id = id, .state = found->last_fetch_timestamp < now_ms - SILENT_MS ? NODE_AWAY : NODE_UP};
+    return node;
+}
