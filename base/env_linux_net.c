@@ -15,18 +15,26 @@
  * LIMITS   LISTEN_BACKLOG connections wait to be accepted (or fewer: net.core.somaxconn).
  */
 #include "base/env_linux_internal.h"
+#include "base/mem.h"
 
 #include <arpa/inet.h>
 #include <limits.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
+#include <time.h>
 #include <unistd.h>
 
 enum { LISTEN_BACKLOG = 4096, ENDPOINT_TEXT_BYTES = ENV_HOST_BYTES + 8 };
+enum {
+    LOOKUP_WHY_BYTES = 2 * ENV_HOST_BYTES,
+    LOOKUP_POLL_NS = 100 * 1000 * 1000,
+    NS_PER_SECOND = 1000 * 1000 * 1000,
+};
 
 static_assert(ENV_ADDRESS_BYTES >= INET6_ADDRSTRLEN, "every address fits");
 
@@ -119,16 +127,68 @@ static enum err resolve(const struct env_endpoint *a, union sock_address *out)
     return OK;
 }
 
+/* One call of getaddrinfo(3), on a thread of its own. */
+struct lookup {
+    struct env_endpoint name;
+    union sock_address found;
+    enum err err;
+    char why[LOOKUP_WHY_BYTES];
+};
+
+static void *look_up(void *context)
+{
+    struct lookup *l = context;
+
+    l->err = resolve(&l->name, &l->found);
+    (void)snprintf(l->why, sizeof(l->why), "%s", l->err == OK ? "" : err_reason());
+    return NULL;
+}
+
+/* getaddrinfo(3) cannot be interrupted, and waits many seconds for a silent name server. A process that is stopping leaves the
+ * thread behind and exits. False: it was left, and still owns `l`. */
+static bool look_up_unless_stopped(struct lookup *l)
+{
+    pthread_t thread;
+
+    if (pthread_create(&thread, NULL, look_up, l) != 0) {
+        (void)look_up(l);
+        return true;
+    }
+    do {
+        struct timespec until;
+
+        (void)clock_gettime(CLOCK_REALTIME, &until);
+        until.tv_nsec += LOOKUP_POLL_NS;
+        until.tv_sec += until.tv_nsec / NS_PER_SECOND;
+        until.tv_nsec %= NS_PER_SECOND;
+        if (pthread_timedjoin_np(thread, NULL, &until) == 0) {
+            return true;
+        }
+    } while (!env_linux_stop_asked());
+    (void)pthread_detach(thread);
+    return false;
+}
+
 static enum err net_resolve(struct env *e, const char *host, struct env_address *out)
 {
-    struct env_endpoint at = {0};
-    union sock_address a;
+    struct env_endpoint name = {0};
 
     (void)e;
-    TRY(bytes_to_cstr(bytes_of(host), at.host, sizeof(at.host)));
-    TRY(resolve(&at, &a));
-    to_text(&a, out);
-    return OK;
+    TRY(bytes_to_cstr(bytes_of(host), name.host, sizeof(name.host)));
+    struct lookup *l = mem_zalloc(1, sizeof(*l));
+    if (l == NULL) {
+        return fail(ERR_NOMEM, "no memory to look up '%s'", host);
+    }
+    l->name = name;
+    if (!look_up_unless_stopped(l)) {
+        return fail(ERR_NOT_FOUND, "no address of host '%s': the process is stopping", host);
+    }
+    enum err result = l->err == OK ? OK : fail(l->err, "%s", l->why);
+    if (result == OK) {
+        to_text(&l->found, out);
+    }
+    mem_free(l);
+    return result;
 }
 
 static void set_option(int socket, int level, int option, int value)

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/cluster/identity.h"
+#include "broker/cluster/rejoin.h"
 #include "broker/core/collect.h"
 #include "broker/core/node.h"
 #include "broker/image/peer_addresses.h"
@@ -41,6 +42,9 @@ static void joined(struct core_round *r)
 static void join(struct core *on, struct core_round *r)
 {
     if (peer_addresses_join(on) == OK) {
+        if (on->index == 0) {
+            peers_on_refusal(on, rejoin_refused);
+        }
         (void)leadership_open(on);
         core_image_set(on, on->image); /* all modules look at it with other eyes now */
     } else {

@@ -12,6 +12,8 @@
  *          settings, else those of the metadata.
  * LEADER   A controller may have come after the metadata that this node has: it sends more, and waits for an answer that
  *          finds no way. Then others are asked where it is.
+ * MOVED    The addresses in old metadata may be out of date. Each answer says where its sender and the controller are now, and those
+ *          addresses are tried for nodes that do not answer at the known ones.
  * OWNER    Core 0.
  */
 #include "broker/cluster/formation.h"
@@ -20,9 +22,11 @@
 #include "base/mem.h"
 #include "broker/clients/admission.h"
 #include "broker/cluster/formation_wire.h"
+#include "broker/cluster/rejoin.h"
 #include "broker/controller/registration.h"
 #include "broker/core/node.h"
 #include "broker/image/peer_addresses.h"
+#include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata_members.h"
 
 #include <stdio.h>
@@ -36,9 +40,9 @@ enum {
     TEXT_BYTES = 500,
 };
 
-#define STALE                                                                                 \
-    "its cluster has no majority, or does not reach this node; or this data directory is an " \
-    "older copy: then start with an empty one"
+#define STALE                                                                                     \
+    "it knows this node, but no metadata arrives: check that a majority of the voters is up and " \
+    "can reach this node's advertised address"
 
 /* One of the other voters, or a seed. */
 struct other {
@@ -116,10 +120,10 @@ static void tell(struct formation *f, const char *event, const char *text)
 static const char *why_not(const struct other *o)
 {
     if (o->doubled) {
-        return "it has the number of another node: give each its own node.id";
+        return "it has the same node.id as another node: give each its own";
     }
     if (o->standing == FORMATION_FRESH || o->standing == FORMATION_AGREED) {
-        return o->at.node >= 0 ? NULL : "it is in no cluster itself";
+        return o->at.node >= 0 ? NULL : "it is not in a cluster either";
     }
     if (o->standing == FORMATION_AGREED_ELSE) {
         return !is_founder(o->formation)
@@ -132,13 +136,13 @@ static const char *why_not(const struct other *o)
                "nodes: write the same list on all";
     }
     if (o->full) {
-        return "its cluster has as many nodes as can follow its metadata: 'weir cluster remove' "
-               "forgets those that are gone";
+        return "its cluster has the maximum number of nodes: unregister unused ones with 'weir "
+               "cluster remove'";
     }
     if (o->standing == FORMATION_IN_CLUSTER) {
         return o->knows_us
                    ? NULL
-                   : "it is in a cluster, which takes this node in when a majority is there";
+                   : "its cluster accepts this node as soon as the metadata quorum has a leader";
     }
     return "it has not answered yet";
 }
@@ -295,6 +299,21 @@ static void know_member(const struct other *o)
     }
 }
 
+/* See MOVED. */
+static void follow_moves(const struct other *o, const struct formation_message *m)
+{
+    struct core *c = o->formation->core;
+    struct env_endpoint at;
+
+    if (o->at.node < 0 && peers_knows(c, replica_node(m->replica))) {
+        formation_try_address(c, replica_node(m->replica), &o->at.at);
+    }
+    if (m->node >= 0 && m->node != replica_node(m->replica) && peers_knows(c, m->node) &&
+        formation_address(c, m, &at)) {
+        formation_try_address(c, m->node, &at);
+    }
+}
+
 static bool read_answer(struct other *o, struct bytes from)
 {
     const struct core *c = o->formation->core;
@@ -315,6 +334,7 @@ static bool read_answer(struct other *o, struct bytes from)
     know_member(o);
     if (m.kind == FORMATION_IN_CLUSTER) {
         tell_cores(o->formation, !o->knows_us);
+        follow_moves(o, &m);
         go_to_controller(o, &m);
     }
     meet(o);
@@ -410,7 +430,8 @@ static void look(struct formation *f)
         end(f);
         return;
     }
-    if (is_founder(f) && is_ready(f) && agreed_count(f) == f->count && !has_cluster(c)) {
+    if (is_founder(f) && is_ready(f) && agreed_count(f) == f->count && !has_cluster(c) &&
+        c->node->quorum_term == 0) {
         found(f);
     }
     tell_waiting(f);
@@ -428,7 +449,10 @@ void formation_peer_changed(struct core *on, int32_t node, bool alive)
 {
     struct formation *f = on->formation;
 
-    (void)node;
+    members_peer_changed(on);
+    if (alive && on->index == 0 && node >= 0) {
+        formation_announce(on, node);
+    }
     if (f != NULL && alive && timer_pending(&f->timer)) {
         look_again(f, 0);
     }
@@ -501,6 +525,7 @@ enum err formation_open(struct core *c)
     }
     c->formation = f;
     f->core = c;
+    peers_on_refusal(c, rejoin_refused);
     for (int i = 0; i < n->options.voter_count; i++) {
         if (n->options.voters[i].node != n->broker_id) {
             add(f, &n->options.voters[i]);

@@ -30,6 +30,10 @@ void formation_peer_changed(struct core *on, int32_t node, bool alive);
 /* Where other nodes reach this one; how many. */
 int formation_own_addresses(const struct core *c,
                             struct image_endpoint out[FORMATION_ADDRESSES_MAX]);
+/* Looks for the node at this address for a while, unless it answers at the known one. */
+void formation_try_address(struct core *c, int32_t node, const struct env_endpoint *at);
+/* Tells a node that has become reachable where this one is. */
+void formation_announce(struct core *c, int32_t node);
 /* The nearest of the addresses that are named; false: there is none. */
 bool formation_address(const struct core *c, const struct formation_message *m,
                        struct env_endpoint *out);

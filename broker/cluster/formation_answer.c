@@ -4,11 +4,13 @@
  *          replicas of the metadata to one that has none.
  * WORD     It is on the disk before it is given (broker/cluster/identity.h); a helper writes it.
  * NUMBERS  The controller gives the smallest that is free, and remembers for GRANT_US to which directory: until then the node
- *          has registered. A controller that is elected meanwhile may give one twice; then the second node is told that the
- *          number is taken.
+ *          has registered. A node that asks for a reserved id waits until the holder has arrived or the time is up. A controller that
+ *          is elected meanwhile may give an id twice; then the second node is told that it is taken.
  * ADDRESS  A node registers a new address only when it has the metadata, and these are sent to its address. So the address
  *          in its question is tried. The registered one holds again when the node falls silent there: it may have been a
  *          second process with the same number.
+ * ANNOUNCE A node that was down may know only old addresses of all others, its seeds included. So a node also sends its address to
+ *          each node that it reaches, in the same request.
  * OWNER    Core 0.
  */
 #include "broker/cluster/formation.h"
@@ -18,6 +20,7 @@
 #include "broker/cluster/formation_wire.h"
 #include "broker/cluster/identity.h"
 #include "broker/config/config.h"
+#include "broker/controller/registration.h"
 #include "broker/core/node.h"
 #include "broker/image/own_endpoints.h"
 #include "broker/image/peer_addresses.h"
@@ -25,7 +28,12 @@
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/metadata_members.h"
 
-enum { GRANTS_MAX = 32, GRANT_US = 60 * 1000 * 1000, TRY_US = 5 * 1000 * 1000 };
+enum {
+    ANNOUNCEMENTS_MAX = NODE_COUNT_MAX,
+    GRANTS_MAX = 32,
+    GRANT_US = 60 * 1000 * 1000,
+    TRY_US = 5 * 1000 * 1000
+};
 
 struct formation_state {
     struct core *core;
@@ -39,7 +47,12 @@ struct formation_state {
         int32_t node;
         struct uuid directory;
         uint64_t until_us;
+        bool has_arrived; /* a node with this id has asked to join */
     } grants[GRANTS_MAX];
+    struct announcement {
+        struct peer_call call;
+        bool under_way;
+    } announcements[ANNOUNCEMENTS_MAX];
     struct timer tries; /* of addresses that are not registered */
     uint64_t tried_us;
 };
@@ -178,16 +191,18 @@ static void agree(struct core *c, struct uuid founder, struct peer_request *q)
 
 /* ---- a number ---- */
 
-static bool is_granted(const struct formation_state *d, int32_t node, struct uuid directory)
+/* The id's grant to another directory; NULL: there is none. */
+static const struct grant *other_grant(const struct formation_state *d, int32_t node,
+                                       struct uuid directory)
 {
     for (int i = 0; i < GRANTS_MAX; i++) {
         const struct grant *g = &d->grants[i];
         if (g->node == node && g->until_us > d->core->now_us &&
             !uuid_equal(g->directory, directory)) {
-            return true;
+            return g;
         }
     }
-    return false;
+    return NULL;
 }
 
 /* By a node that is there, or may come back. */
@@ -210,12 +225,9 @@ static int32_t choose_number(struct formation_state *d, const struct formation_m
     int32_t node = asks->node >= 0 ? asks->node : 1;
 
     if (asks->node >= 0) { /* its disk may have been emptied */
-        return node == c->node->broker_id || peers_is_alive(c, node) ||
-                       is_granted(d, node, asks->directory)
-                   ? -1
-                   : node;
+        return node == c->node->broker_id || peers_is_alive(c, node) ? -1 : node;
     }
-    while (is_used(c, node) || is_granted(d, node, asks->directory)) {
+    while (is_used(c, node) || other_grant(d, node, asks->directory) != NULL) {
         node++;
     }
     return node;
@@ -238,9 +250,14 @@ static void give_number(struct core *c, const struct formation_message *asks,
         return;
     }
     m.node = choose_number(d, asks);
+    const struct grant *held = m.node < 0 ? NULL : other_grant(d, m.node, asks->directory);
+    if (held != NULL && !held->has_arrived) {
+        answer(c, q, FORMATION_FRESH); /* it asks again */
+        return;
+    }
     if (m.node >= 0) {
         memmove(&d->grants[1], &d->grants[0], sizeof(d->grants) - sizeof(d->grants[0]));
-        d->grants[0] = (struct grant){m.node, asks->directory, c->now_us + GRANT_US};
+        d->grants[0] = (struct grant){m.node, asks->directory, c->now_us + GRANT_US, false};
     }
     send(c, q, &m);
 }
@@ -281,7 +298,7 @@ static void tries_end(struct timer *t)
     }
 }
 
-static void try_address(struct core *c, int32_t node, const struct env_endpoint *at)
+void formation_try_address(struct core *c, int32_t node, const struct env_endpoint *at)
 {
     struct formation_state *d = desk_of(c);
 
@@ -299,10 +316,14 @@ static void try_address(struct core *c, int32_t node, const struct env_endpoint 
 /* It wants to follow the metadata. Its vote may be needed before there is a controller. */
 static void take_in(struct core *c, int32_t node, const struct formation_message *m)
 {
+    struct formation_state *d = c->formation_state;
     struct env_endpoint at;
 
+    for (int i = 0; d != NULL && i < GRANTS_MAX; i++) {
+        d->grants[i].has_arrived = d->grants[i].has_arrived || d->grants[i].node == node;
+    }
     if ((metadata_decides(c) || peers_knows(c, node)) && formation_address(c, m, &at)) {
-        try_address(c, node, &at);
+        formation_try_address(c, node, &at);
     }
     members_ask(c, replica_id_make(node, metadata_nonce(m->directory)));
 }
@@ -328,6 +349,38 @@ void formation_asked(struct core *on, const struct peer_message *from, struct pe
     } else {
         answer(on, q, standing_to(n, m.directory));
     }
+}
+
+static void announced(struct core *on, struct peer_call *call, enum err e, struct bytes answer)
+{
+    (void)on;
+    (void)e; /* the connection has ended, and the next one brings another announcement */
+    (void)answer;
+    CONTAINER_OF(call, struct announcement, call)->under_way = false;
+}
+
+void formation_announce(struct core *c, int32_t node)
+{
+    const struct node *n = c->node;
+    struct formation_state *d = c->image != NULL && registration_is_known(c) ? desk_of(c) : NULL;
+    struct formation_message m = {
+        .kind = FORMATION_ASK, .node = n->broker_id, .directory = n->directory_id};
+    uint8_t memory[FORMATION_BYTES_MAX];
+    int at = 0;
+
+    while (d != NULL && at < ANNOUNCEMENTS_MAX && d->announcements[at].under_way) {
+        at++;
+    }
+    if (d == NULL || at == ANNOUNCEMENTS_MAX) {
+        return;
+    }
+    m.address_count = formation_own_addresses(c, m.addresses);
+    d->announcements[at] = (struct announcement){.call.done = announced, .under_way = true};
+    peers_call(c, &d->announcements[at].call,
+               &(struct peer_message){.node = node,
+                                      .kind = PEER_FORMATION,
+                                      .head = {memory, formation_write(&m, memory)}},
+               TRY_US);
 }
 
 void formation_state_free(struct core *c)

@@ -6,7 +6,7 @@
  *          given again. So every leader epoch of the node counts such ends, and consumers notice (KIP-320). The count
  *          stands here because it must never be lost alone.
  * FORMAT   Lines "key=value"; the last one is "crc32c=" and eight hexadecimal digits, over all bytes before it.
- *          "unclean.ends", "starts" and "founder.directory.id" are missing where there was none.
+ *          "unclean.ends", "starts", "founder.directory.id", "quorum.term" and "quorum.source" are missing where there was none.
  * OWNER    Start-up.
  * KAFKA    A file of this name without our last line marks a directory of Apache Kafka, which no longer starts with one
  *          file too many in it. So the first look at a directory comes before all that make or lock something there.
@@ -31,7 +31,8 @@ enum {
 
 static const char name[] = "meta.properties";
 static const char crc_key[] = "crc32c=", ends_key[] = "unclean.ends=", starts_key[] = "starts=",
-                  founder_key[] = "founder.directory.id=";
+                  founder_key[] = "founder.directory.id=", term_key[] = "quorum.term=",
+                  source_key[] = "quorum.source=";
 
 /* The value of a line "key=value"; BYTES_NULL when there is none. */
 static struct bytes value_of(struct bytes text, const char *key)
@@ -95,6 +96,7 @@ static enum err parse(const char *path, struct bytes text, struct identity *out)
 {
     struct bytes cluster_id = value_of(text, "cluster.id=");
     int64_t version = 0, node_id = -1;
+    int32_t term = 0, source = 0;
 
     if (is_kafkas(text)) {
         return fail(
@@ -111,10 +113,13 @@ static enum err parse(const char *path, struct bytes text, struct identity *out)
         uuid_parse(value_of(text, "directory.id="), &out->directory_id) != OK ||
         !parse_count(text, ends_key, UNCLEAN_ENDS_MAX, &out->unclean_ends) ||
         !parse_count(text, starts_key, STARTS_MAX, &out->starts) ||
-        !parse_founder(text, &out->founder)) {
+        !parse_count(text, term_key, INT32_MAX, &term) ||
+        !parse_count(text, source_key, 1, &source) || !parse_founder(text, &out->founder)) {
         return fail(ERR_CORRUPT, "%s is damaged", path);
     }
     out->node_id = (int32_t)node_id;
+    out->quorum_term = (uint32_t)term;
+    out->is_quorum_source = source == 1;
     return OK;
 }
 
@@ -153,12 +158,16 @@ static int print(const struct identity *id, char text[FILE_BYTES_MAX])
         len +=
             snprintf(text + len, (size_t)(FILE_BYTES_MAX - len), "%s%s\n", founder_key, directory);
     }
+    if (id->quorum_term > 0) {
+        len += snprintf(text + len, (size_t)(FILE_BYTES_MAX - len), "%s%" PRIu32 "\n%s%d\n",
+                        term_key, id->quorum_term, source_key, id->is_quorum_source);
+    }
     len += snprintf(text + len, (size_t)(FILE_BYTES_MAX - len), "%s%08" PRIx32 "\n", crc_key,
                     crc32c(0, (struct bytes){(const uint8_t *)text, (size_t)len}));
     return len;
 }
 
-static enum err write_file(struct env *env, const char *data_dir, const struct identity *id)
+enum err identity_write(struct env *env, const char *data_dir, const struct identity *id)
 {
     char text[FILE_BYTES_MAX];
     size_t len = (size_t)print(id, text);
@@ -240,7 +249,7 @@ enum err identity_open(struct env *env, const char *data_dir, int32_t node_id,
     enum err e = read_file(env, path, &id);
     if (e == ERR_NOT_FOUND) {
         TRY(make(env, node_id, cluster_id, &id));
-        e = write_file(env, data_dir, &id);
+        e = identity_write(env, data_dir, &id);
     }
     if (e != OK) {
         return e;
@@ -255,7 +264,7 @@ enum err identity_count_unclean_end(struct env *env, const char *data_dir, struc
     struct identity next = *id;
 
     next.unclean_ends = MIN(next.unclean_ends + 1, UNCLEAN_ENDS_MAX);
-    TRY(write_file(env, data_dir, &next));
+    TRY(identity_write(env, data_dir, &next));
     *id = next;
     return OK;
 }
@@ -271,7 +280,7 @@ enum err identity_count_start(struct env *env, const char *data_dir, struct iden
                     STARTS_MAX);
     }
     next.starts++;
-    TRY(write_file(env, data_dir, &next));
+    TRY(identity_write(env, data_dir, &next));
     *id = next;
     return OK;
 }
@@ -290,5 +299,5 @@ enum err identity_agree(struct env *env, const char *data_dir, struct uuid found
         return fail(ERR_EXISTS, "this node has agreed to another beginning of its cluster");
     }
     id.founder = founder;
-    return write_file(env, data_dir, &id);
+    return identity_write(env, data_dir, &id);
 }

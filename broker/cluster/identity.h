@@ -17,6 +17,8 @@ struct identity {
     int32_t starts; /* 0: it was never in a cluster */
     /* Directory of the node that begins the cluster: this one has agreed to it, and to no other. Zero: to none. */
     struct uuid founder;
+    uint32_t quorum_term;  /* broker/peers/quorum_term.h */
+    bool is_quorum_source; /* that quorum was rebuilt from this directory */
 };
 
 /* B. Before anything is written: is the directory fresh, or this node's? It need not exist, and nothing in it is
@@ -31,6 +33,9 @@ enum err identity_read(struct env *env, const char *data_dir, struct identity *o
  * ERR_CORRUPT; ERR_USAGE: the directory belongs to another node or cluster than asked for. */
 enum err identity_open(struct env *env, const char *data_dir, int32_t node_id,
                        struct bytes cluster_id, struct identity *out);
+
+/* B. Replaces the file atomically and durably. The directory is locked. ERR_IO, ERR_NOSPACE. */
+enum err identity_write(struct env *env, const char *data_dir, const struct identity *id);
 
 /* B. One more unclean end; durable when it returns. ERR_IO, ERR_NOSPACE: `id` is as before. */
 enum err identity_count_unclean_end(struct env *env, const char *data_dir, struct identity *id);

@@ -153,8 +153,8 @@ static enum err ask_for_number(struct env *env, struct config *config,
     node_free(n);
     if (e == OK && a->full) {
         return fail(ERR_USAGE,
-                    "the cluster has %d nodes, and no more can follow its metadata: 'weir cluster "
-                    "remove' forgets those that are gone",
+                    "the cluster has the maximum of %d nodes: unregister unused ones with 'weir "
+                    "cluster remove'",
                     NODE_COUNT_MAX);
     }
     if (e == OK && a->node < 0) {

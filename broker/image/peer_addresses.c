@@ -37,12 +37,13 @@ bool neighbour_address(const struct core *c, const struct image_broker *b, struc
 enum err peer_addresses_join(struct core *c)
 {
     const struct node *n = c->node;
-    const struct peer_cluster cluster = {
-        .cluster_id = bytes_of(n->cluster_id),
-        .directory_id = n->directory_id,
-        .incarnation = n->incarnation,
-        .feature_level = (uint32_t)feature_level_supported(c->config),
-        .features_in_use = (uint32_t)image_feature_level(c->image)};
+    const struct peer_cluster cluster = {.cluster_id = bytes_of(n->cluster_id),
+                                         .directory_id = n->directory_id,
+                                         .incarnation = n->incarnation,
+                                         .feature_level =
+                                             (uint32_t)feature_level_supported(c->config),
+                                         .features_in_use = (uint32_t)image_feature_level(c->image),
+                                         .quorum_term = n->quorum_term};
 
     return peers_join(c, &cluster);
 }

@@ -23,6 +23,7 @@
 #include "broker/metadata/metadata_fetch.h"
 #include "broker/metadata/metadata_level.h"
 #include "broker/metadata/metadata_members.h"
+#include "broker/metadata/metadata_rebuild.h"
 #include "broker/replica/replica_id.h"
 #include "storage/plog_raft.h"
 
@@ -368,6 +369,8 @@ void metadata_put_own(const struct metadata *m, struct image_edit *edit, struct 
                                      .endpoint_count = count,
                                      .epoch = -1,
                                      .only_controls = !n->is_broker,
+                                     .starts_cordoned =
+                                         config_text(n->config, CONFIG_CORDONED_LOG_DIRS).len > 0,
                                      .rack = config_text(m->core->config, CONFIG_BROKER_RACK)});
 }
 
@@ -387,9 +390,17 @@ static enum err check_alone(const struct metadata *m)
     return OK;
 }
 
-static enum err load(struct metadata *m, struct bytes cluster_id)
+enum err metadata_open_log(struct core *core_0)
 {
-    const struct node *n = m->core->node;
+    const struct node *n = core_0->node;
+    struct metadata *m = mem_zalloc(1, sizeof(*m));
+
+    ASSERT(core_0->index == 0);
+    if (m == NULL) {
+        return fail(ERR_NOMEM, "no memory for metadata");
+    }
+    m->core = core_0;
+    core_0->metadata = m;
     struct replica_config config = {
         .topic = BYTES("__cluster_metadata"),
         .settings = {.segment_bytes = metadata_snapshots_segment_bytes(m->core->config),
@@ -412,14 +423,19 @@ static enum err load(struct metadata *m, struct bytes cluster_id)
     if (plog_end_was_lost(m->replica.log)) { /* the files of later topics would be removed */
         return fail(ERR_CORRUPT, "the end of the metadata log is missing");
     }
-    TRY(check_alone(m));
+    return check_alone(m);
+}
+
+static enum err load(struct metadata *m, struct bytes cluster_id)
+{
+    TRY(metadata_rebuild_prepare(m));
     const struct metadata_log log = {
         .log = m->replica.log,
         .end = m->replica.group == NULL ? plog_end(m->replica.log) : replica_committed(&m->replica),
         .alone = m->replica.group == NULL};
     enum err e = metadata_snapshots_open(m->core, &log, &m->writer, &m->snapshots);
     if (e == OK) {
-        m->core->node->repairs = metadata_snapshots_lack(m->snapshots);
+        m->core->node->repairs = metadata_snapshots_lack(m->snapshots) || m->repair.resynchronises;
         metadata_put_own(m, metadata_writer_edit(&m->writer), cluster_id);
         m->producer_id_next = metadata_writer_next_producer_id(&m->writer);
         e = metadata_level_open(m, metadata_writer_edit(&m->writer));
@@ -441,15 +457,10 @@ static enum err fail_damaged(void)
 
 enum err metadata_open(struct core *core_0, struct bytes cluster_id)
 {
-    struct metadata *m = mem_zalloc(1, sizeof(*m));
+    enum err e = metadata_open_log(core_0);
+    struct metadata *m = core_0->metadata;
 
-    ASSERT(core_0->index == 0);
-    if (m == NULL) {
-        return fail(ERR_NOMEM, "no memory for metadata");
-    }
-    m->core = core_0;
-    core_0->metadata = m;
-    enum err e = load(m, cluster_id);
+    e = e == OK ? load(m, cluster_id) : e;
     if (e != OK) {
         metadata_close(core_0);
         return e == ERR_CORRUPT && core_0->node->options.clustered ? fail_damaged() : e;

@@ -94,6 +94,8 @@ int64_t metadata_producer_id(struct metadata *m);
  * it. core->metadata and core->image of core 0 are set. Where other nodes have to mend
  * the log first, node->mends is set. ERR_CORRUPT: they cannot. */
 enum err metadata_open(struct core *core_0, struct bytes cluster_id);
+/* B. In its place, for a node that will not run: only the log is opened. */
+enum err metadata_open_log(struct core *core_0);
 /* No core runs any more, the store is still open: nothing but the store writes after this. */
 void metadata_stop(struct core *core_0);
 /* Of any core: its image, and on core 0 all of it. */

@@ -91,7 +91,7 @@ static void all_taken(struct core *c, struct core_job *job)
         give_up(f, f->err, "what was fetched is not a whole snapshot");
         return;
     }
-    f->ready = true;
+    f->ready = f->metadata->repair.has_fetched = true;
     metadata_snapshots_fetched(f->metadata->snapshots, f->id, f->size);
     metadata_follow(f->metadata);
 }
@@ -120,6 +120,14 @@ static void piece_taken(struct core *c, struct core_job *job)
     }
 }
 
+/* Offsets of the old quorum say nothing about those of a rebuilt one. */
+static bool is_newer(const struct metadata *m, struct metadata_snapshot_id id)
+{
+    return m->repair.resynchronises ? (uint32_t)id.epoch >= m->core->node->quorum_term
+                                    : id.end_offset > metadata_snapshots_last(m->snapshots) &&
+                                          id.end_offset >= plog_start(m->replica.log);
+}
+
 static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes answer)
 {
     struct metadata_fetch *f = CONTAINER_OF(call, struct metadata_fetch, call);
@@ -141,8 +149,7 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
         give_up(f, e == OK ? ERR_AGAIN : e, "the node has no such piece");
         return;
     }
-    if (id.end_offset <= metadata_snapshots_last(f->metadata->snapshots) ||
-        id.end_offset < plog_start(f->metadata->replica.log)) {
+    if (!is_newer(f->metadata, id)) {
         give_up(f, ERR_AGAIN, "the node has only an older one");
         return;
     }
@@ -185,7 +192,7 @@ void metadata_fetch_from(struct metadata *m, int32_t node)
     if (f->busy || !metadata_snapshots_hold(m->snapshots, true)) {
         return;
     }
-    log_info("metadata are missing here, fetching a snapshot", "node=%d offset=%" PRId64, node,
+    log_info("fetching a metadata snapshot", "node=%d offset=%" PRId64, node,
              image_version(m->durable));
     f->busy = true;
     f->node = node;

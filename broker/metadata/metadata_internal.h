@@ -60,6 +60,8 @@ struct metadata {
         struct timer timer;
         uint64_t progress; /* at the start */
         uint32_t looks;
+        bool resynchronises; /* it needs a snapshot of a rebuilt quorum: metadata_rebuild.h */
+        bool has_fetched;
     } repair; /* metadata_repair.c */
     struct {
         struct metadata_change change;

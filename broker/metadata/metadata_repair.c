@@ -25,17 +25,43 @@ static uint64_t progress(const struct metadata *m)
     return stats.mended_ranges + (uint64_t)metadata_snapshots_last(m->snapshots);
 }
 
+/* From each node that is alive in turn. */
+static void resynchronise(struct metadata *m)
+{
+    int32_t nodes[PEER_NODE_COUNT_MAX];
+    uint32_t count = peers_known(m->core, nodes);
+
+    m->repair.looks++;
+    for (uint32_t i = 0; i < count; i++) {
+        int32_t node = nodes[(m->repair.looks + i) % count];
+
+        if (peers_is_alive(m->core, node)) {
+            metadata_fetch_from(m, node);
+            break;
+        }
+    }
+    if (m->repair.looks % LOOKS_PER_WARNING == 0) {
+        log_warn("waiting for the metadata of the rebuilt quorum", "advice=\"%s\"",
+                 "start the node that it was rebuilt from, or name its address with --seed");
+    }
+}
+
 static void look(struct timer *t)
 {
     struct metadata *m = CONTAINER_OF(t, struct metadata, repair.timer);
     struct core *c = m->core;
     int32_t nodes[PEER_NODE_COUNT_MAX];
 
-    if (progress(m) > m->repair.progress) {
+    if (m->repair.resynchronises ? m->repair.has_fetched : progress(m) > m->repair.progress) {
         mailbox_signal(c);
         if (c->node->options.owner != NULL) {
             env_wake(c->env, c->node->options.owner);
         }
+        return;
+    }
+    core_timer(c, t, LOOK_US);
+    if (m->repair.resynchronises) {
+        resynchronise(m);
         return;
     }
     plog_look_for_damage(m->replica.log);
@@ -45,11 +71,10 @@ static void look(struct timer *t)
         metadata_fetch_from(m, nodes[m->repair.looks / LOOKS_PER_FETCH % count]);
     }
     if (m->repair.looks % LOOKS_PER_WARNING == 0) {
-        log_warn("the metadata of this node are still damaged",
+        log_warn("the metadata of this node is still damaged",
                  "advice=\"start the other nodes, or name one with --seed. If they run, %s\"",
                  METADATA_LOST_ADVICE);
     }
-    core_timer(c, t, LOOK_US);
 }
 
 enum err metadata_repair_open(struct core *c)
@@ -65,9 +90,10 @@ enum err metadata_repair_open(struct core *c)
         TRY(peers_know(c, -1 - i, &o->seeds[i]));
     }
     if (peers_known(c, nodes) == 0) {
-        return fail(ERR_CORRUPT,
-                    "damaged metadata: to get them from another node of the cluster, start with "
-                    "--seed and its address");
+        return fail(
+            ERR_CORRUPT,
+            "the metadata is damaged or out of date: to fetch it from another node, start with "
+            "--seed and its address");
     }
     m->repair.progress = progress(m);
     m->repair.timer.fire = look;

@@ -485,3 +485,46 @@ enum err metadata_snapshot_keep(struct env *env, const char *data_dir, int64_t e
     return for_each(env, data_dir, remove_other,
                     &(struct removal){env, data_dir, {end_offset, other_end_offset}});
 }
+
+struct supersession {
+    struct env *env;
+    const char *data_dir;
+    int32_t epoch;
+    struct metadata_snapshot_id newest;
+};
+
+static enum err take_later_epoch(void *context, struct metadata_snapshot_id id)
+{
+    struct supersession *s = context;
+
+    if (id.epoch >= s->epoch && id.end_offset > s->newest.end_offset) {
+        s->newest = id;
+    }
+    return OK;
+}
+
+static enum err remove_earlier_epoch(void *context, struct metadata_snapshot_id id)
+{
+    const struct supersession *s = context;
+    char path[ENV_PATH_BYTES];
+
+    TRY(path_of_id(s->data_dir, id, path));
+    return id.epoch < s->epoch ? env_unlink(s->env, path) : OK;
+}
+
+enum err metadata_snapshot_supersede(struct env *env, const char *data_dir, int32_t epoch,
+                                     struct metadata_snapshot_id *out)
+{
+    struct supersession s = {.env = env, .data_dir = data_dir, .epoch = epoch};
+    char dir[ENV_PATH_BYTES];
+
+    TRY(path_of(data_dir, "", dir));
+    TRY(for_each(env, data_dir, take_later_epoch, &s));
+    *out = s.newest;
+    if (s.newest.end_offset == 0) {
+        return OK;
+    }
+    TRY(env_sync_dir(env, dir)); /* the process that gave it its name may have died before this */
+    TRY(for_each(env, data_dir, remove_earlier_epoch, &s));
+    return env_sync_dir(env, dir);
+}

@@ -56,6 +56,10 @@ enum err metadata_snapshot_taken(struct env *env, const char *data_dir,
 enum err metadata_snapshot_find(struct env *env, const char *data_dir, int64_t below,
                                 struct metadata_snapshot_id *out);
 
+/* The newest snapshot of `epoch` or later; end_offset 0: there is none. If there is one, those of earlier epochs are removed durably. */
+enum err metadata_snapshot_supersede(struct env *env, const char *data_dir, int32_t epoch,
+                                     struct metadata_snapshot_id *out);
+
 /* Removes every snapshot but these two. */
 enum err metadata_snapshot_keep(struct env *env, const char *data_dir, int64_t end_offset,
                                 int64_t other_end_offset);

@@ -256,6 +256,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
         (void)bytes_to_cstr(bytes_slice(bytes_of(err_reason()), 0, sizeof(why) - 1), why,
                             sizeof(why));
         h.refusal = bytes_of(why);
+        peers_tell_refusal(p, theirs, NULL);
         if (peer_link_say(l, &h) == OK) {
             peer_link_end(l, why);
         }

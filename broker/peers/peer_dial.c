@@ -24,12 +24,19 @@ static struct peer_line *line_of(struct peer_link *l)
 
 /* ---- coming and going ---- */
 
+static struct peer_hello hello_for(const struct peer_node *n)
+{
+    struct peer_hello h = n->peers->hello;
+
+    h.wanted = n->id < 0 ? PEER_ANY_NODE : n->id;
+    h.cluster_id.len = n->id == PEER_WITHOUT_CLUSTER ? 0 : h.cluster_id.len;
+    return h;
+}
+
 static void connected(struct peer_link *l)
 {
-    struct peer_line *line = line_of(l);
-    struct peer_hello h = line->node->peers->hello;
+    struct peer_hello h = hello_for(line_of(l)->node);
 
-    h.wanted = line->node->id < 0 ? PEER_ANY_NODE : line->node->id;
     h.lane = (uint8_t)l->lane;
     if (peer_link_say(l, &h) == OK) {
         peer_link_greet(l->core, l);
@@ -38,11 +45,13 @@ static void connected(struct peer_link *l)
 
 static void greeted(struct peer_link *l, const struct peer_hello *theirs)
 {
-    struct peer_line *line = line_of(l);
-    struct peer_hello h = line->node->peers->hello;
+    const struct peer_node *n = line_of(l)->node;
+    struct peer_hello h = hello_for(n);
 
-    h.wanted = line->node->id < 0 ? PEER_ANY_NODE : line->node->id;
     if (peer_hello_check(&h, theirs, true) != OK) {
+        bool is_expected = n->id == theirs->node || (n->id < 0 && n->id != PEER_WITHOUT_CLUSTER);
+
+        peers_tell_refusal(n->peers, theirs, is_expected ? &n->at : NULL);
         peer_link_end(l, err_reason());
         return;
     }
@@ -165,6 +174,19 @@ static enum err line_dial(struct peer_line *line, const struct env_endpoint *at)
     return line->link.state == PEER_LINK_CLOSED ? ERR_CLOSED : OK;
 }
 
+/* Large messages go to the address at which the connection for control has reached the node. */
+static enum err line_dial_resolved(struct peer_line *line)
+{
+    struct peer_node *n = line->node;
+    struct env_endpoint at = {.port = n->at.port};
+
+    if (line->link.lane == PEER_CONTROL || n->lines[PEER_CONTROL].link.state == PEER_LINK_CLOSED) {
+        n->dialled = n->resolved;
+    }
+    memcpy(at.host, n->dialled.host, sizeof(n->dialled.host));
+    return line_dial(line, &at);
+}
+
 enum err peer_line_want(struct peer_line *line)
 {
     struct peer_node *n = line->node;
@@ -180,25 +202,44 @@ enum err peer_line_want(struct peer_line *line)
     if (!peer_is_name(n->at.host)) {
         return line_dial(line, &n->at);
     }
-    return n->naming.busy ? OK : peer_name_look_up(n);
+    if (n->resolved.host[0] == '\0') {
+        return n->naming.busy ? OK : peer_name_look_up(n);
+    }
+    if (line->link.lane == PEER_CONTROL && !n->naming.busy) {
+        (void)peer_name_look_up(n); /* else with the next attempt */
+    }
+    return line_dial_resolved(line);
 }
 
 void peer_node_named(struct peer_node *n)
 {
-    struct env_endpoint at = {.port = n->at.port};
-    bool is_news = strcmp(n->naming.host, n->at.host) == 0; /* else it has moved meanwhile */
+    struct peer_line *control = &n->lines[PEER_CONTROL];
+    bool is_current = strcmp(n->naming.host, n->at.host) == 0; /* else it has another name now */
+    bool is_first = n->resolved.host[0] == '\0';
 
-    if (is_news && n->naming.err != OK) {
-        forget_messages(&n->lines[PEER_CONTROL]);
-        forget_messages(&n->lines[PEER_BULK]);
-        ended(&n->lines[PEER_CONTROL].link, n->naming.why);
+    if (is_current && n->naming.err != OK) {
+        if (is_first) { /* so there is no connection */
+            forget_messages(control);
+            forget_messages(&n->lines[PEER_BULK]);
+            ended(&control->link, n->naming.why);
+        } else if (peer_tale_news(&n->lookup_tale, n->peers->core->now_us, n->naming.why)) {
+            log_warn("host name lookup failed, using the last known address",
+                     "node=%d address=%s why=\"%s\"", n->id, n->resolved.host, n->naming.why);
+        }
         return;
     }
-    memcpy(at.host, n->naming.found.host, sizeof(n->naming.found.host));
+    if (is_current) {
+        bool has_moved = !is_first && strcmp(n->resolved.host, n->naming.found.host) != 0;
+
+        n->resolved = n->naming.found;
+        if (has_moved && control->wanted && control->link.state != PEER_LINK_OPEN) {
+            peer_node_end(n, "its host name has a new address");
+        }
+    }
     for (int i = 0; i < PEER_LANES; i++) {
         struct peer_line *line = &n->lines[i];
         if (line->wanted && line->wait == 0 && line->link.state == PEER_LINK_CLOSED) {
-            (void)(is_news ? line_dial(line, &at) : peer_line_want(line));
+            (void)(is_current ? line_dial_resolved(line) : peer_line_want(line));
         }
     }
 }

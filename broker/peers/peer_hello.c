@@ -7,6 +7,7 @@
 #include "broker/peers/peer_hello.h"
 
 #include "base/crc32c.h"
+#include "broker/peers/quorum_term.h"
 #include "protocol/wire.h"
 
 enum { FIXED_BYTES = 10, CRC_BYTES = 4, CORES_MAX = 1024, ID_SHOWN = 36 };
@@ -57,6 +58,7 @@ size_t peer_hello_write(uint8_t at[PEER_HELLO_BYTES_MAX], const struct peer_hell
     wire_put_u32(&w, h->frame_bytes_max);
     put_text(&w, h->cluster_id, PEER_CLUSTER_ID_BYTES_MAX);
     put_text(&w, h->refusal, PEER_REFUSAL_BYTES_MAX);
+    wire_put_u32(&w, h->quorum_term);
     size_t len = (size_t)(w.at - at);
     wire_store_u16(length, (uint16_t)(len - FIXED_BYTES + CRC_BYTES));
     wire_put_u32(&w, crc32c(0, (struct bytes){at, len}));
@@ -77,8 +79,9 @@ static enum err read_fields(struct wire_reader *r, struct peer_hello *out)
     out->frame_bytes_max = wire_u32(r);
     out->cluster_id = read_text(r, PEER_CLUSTER_ID_BYTES_MAX);
     out->refusal = read_text(r, PEER_REFUSAL_BYTES_MAX);
-    if (r->err != OK || out->node < 0 || out->core >= out->core_count ||
-        out->core_count > CORES_MAX) {
+    out->quorum_term = r->end - r->at >= (ptrdiff_t)sizeof(uint32_t) ? wire_u32(r) : 0;
+    if (r->err != OK || out->node < 0 || out->quorum_term > INT32_MAX ||
+        out->core >= out->core_count || out->core_count > CORES_MAX) {
         return ERR_MALFORMED;
     }
     return OK;
@@ -136,6 +139,26 @@ static enum err check_cluster(const struct peer_hello *asks, const struct peer_h
     return OK;
 }
 
+/* A node without a cluster has no metadata, so it fits any quorum. */
+static enum err check_quorum(const struct peer_hello *a, const struct peer_hello *b)
+{
+    if (a->quorum_term == b->quorum_term || a->cluster_id.len == 0 || b->cluster_id.len == 0) {
+        return OK;
+    }
+    if (quorum_generation(a->quorum_term) == quorum_generation(b->quorum_term)) {
+        return fail(
+            ERR_USAGE,
+            "the metadata quorum was rebuilt twice, for node %d and for node %d: stop the one "
+            "to keep and run 'weir raft recover' on it again",
+            a->node, b->node);
+    }
+    return fail(
+        ERR_USAGE,
+        "the metadata quorum was rebuilt without node %d, which must fetch the new metadata "
+        "(an older version cannot: upgrade it)",
+        a->quorum_term < b->quorum_term ? a->node : b->node);
+}
+
 static enum err check_features(const struct peer_hello *of, const struct peer_hello *by)
 {
     if (of->feature_level < by->features_in_use) {
@@ -171,6 +194,7 @@ enum err peer_hello_check(const struct peer_hello *mine, const struct peer_hello
                            : "two nodes have node.id %d: each needs its own",
                     mine->node);
     }
+    TRY(check_quorum(asks, is_asked));
     TRY(check_features(mine, theirs));
     return check_features(theirs, mine);
 }

@@ -34,6 +34,7 @@ struct peer_hello {
     uint32_t feature_level, features_in_use;
     uint32_t frame_bytes_max; /* that it takes */
     struct bytes cluster_id;  /* empty: not in one yet */
+    uint32_t quorum_term;     /* quorum_term.h */
     struct bytes refusal;     /* why the other must go; empty: it may stay */
 };
 

@@ -1,13 +1,17 @@
 /* broker/peers/peer_name.c: nodes whose address is a host name.
  *
- * WHY      To look up a name may take seconds, and a core must not wait: a helper does it. It is done anew for each
- *          connection, because a node that was started again elsewhere keeps its name and not its address.
+ * WHY      A lookup may take seconds, and a core must not wait: a helper does it. It is repeated for each control connection,
+ *          because a node that was restarted elsewhere keeps its name and not its address.
+ * OUTAGE   Only the first connection waits for its lookup. Later ones dial the last good address meanwhile, and a lookup that fails
+ *          closes nothing (peer_dial.c). Several run at once, so a slow one does not delay the others.
  * OWNER    The core's own lane, made when the first name is looked up. The node is not freed before its job is back.
  */
 #include "base/env.h"
 #include "broker/peers/peers_internal.h"
 
 #include <stdio.h>
+
+enum { LOOKUPS_AT_ONCE = 8 };
 
 bool peer_is_name(const char *host)
 {
@@ -38,7 +42,7 @@ enum err peer_name_look_up(struct peer_node *n)
 
     ASSERT(!naming->busy);
     if (p->names == NULL) {
-        TRY(env_lane_new(p->core->env, "names", 1, &p->names));
+        TRY(env_lane_new(p->core->env, "names", LOOKUPS_AT_ONCE, &p->names));
     }
     naming->job =
         (struct core_job){.job = {.run = look_up, .home = p->core->poller}, .done = looked_up};

@@ -131,6 +131,7 @@ enum err peers_join(struct core *c, const struct peer_cluster *cluster)
                                    .directory_id = cluster->directory_id,
                                    .feature_level = cluster->feature_level,
                                    .features_in_use = cluster->features_in_use,
+                                   .quorum_term = cluster->quorum_term,
                                    .frame_bytes_max = (uint32_t)p->frame_bytes_max,
                                    .cluster_id = {(const uint8_t *)p->cluster_id, id.len}};
     list_for_each (&p->nodes, link) {
@@ -141,6 +142,22 @@ enum err peers_join(struct core *c, const struct peer_cluster *cluster)
                       "this node joins a cluster");
     }
     return OK;
+}
+
+void peers_on_refusal(struct core *c, void (*refused)(struct core *c, const struct peer_refusal *r))
+{
+    c->peers->refused = refused;
+}
+
+void peers_tell_refusal(const struct peers *p, const struct peer_hello *theirs,
+                        const struct env_endpoint *dialled)
+{
+    if (p->refused != NULL) {
+        p->refused(p->core, &(struct peer_refusal){.node = theirs->node,
+                                                   .cluster_id = theirs->cluster_id,
+                                                   .quorum_term = theirs->quorum_term,
+                                                   .dialled = dialled});
+    }
 }
 
 static void end_if_too_old(struct peer_link *l, uint32_t level)
@@ -178,7 +195,8 @@ bool peers_cluster(const struct core *c, struct peer_cluster *out)
                                  .directory_id = h->directory_id,
                                  .incarnation = h->incarnation,
                                  .feature_level = h->feature_level,
-                                 .features_in_use = h->features_in_use};
+                                 .features_in_use = h->features_in_use,
+                                 .quorum_term = h->quorum_term};
     return true;
 }
 
@@ -209,6 +227,7 @@ enum err peers_know(struct core *c, int32_t node, const struct env_endpoint *at)
         list_add_last(&p->nodes, &n->link);
     } else {
         n->at = *at;
+        n->resolved = (struct env_address){0};
         peer_node_end(n, "it has another address now");
     }
     peers_wake(p);

@@ -59,6 +59,9 @@ enum {
     PEER_CALL_COUNT_MAX = 1024,             /* questions of a core without an answer */
     PEER_SOCKETS = 32, /* that a core is given: two lanes both ways, to and from eight nodes */
 
+    /* For peers_know(): an address at which this node does not name its cluster. A node of any cluster answers requests there. */
+    PEER_WITHOUT_CLUSTER = -1000,
+
     PEER_BEAT_US = 100 * 1000,
     /* So many without an answer: the node is not alive any more. Its partitions have other leaders within a second then, and
      * TCP has had time to send a lost packet twice more (after 200 and 600 ms). */
@@ -88,7 +91,20 @@ struct peer_cluster {
     uint64_t incarnation;     /* of the process: a random number, the same on all cores */
     uint32_t feature_level;   /* what this build can do ... */
     uint32_t features_in_use; /* ... and what a node must be able to do to come in */
+    uint32_t quorum_term;     /* quorum_term.h; nodes with different ones refuse each other */
 };
+
+/* A node that does not fit this one, as it has introduced itself. Valid during the call. */
+struct peer_refusal {
+    int32_t node;
+    struct bytes cluster_id;
+    uint32_t quorum_term;
+    const struct env_endpoint *
+        dialled; /* where this core expected that node; NULL: it dialled us, or another was expected */
+};
+/* `refused` is called for each such greeting on this core, after peers_join(). It must not call functions of this header. */
+void peers_on_refusal(struct core *c,
+                      void (*refused)(struct core *c, const struct peer_refusal *r));
 
 /* From now on this core has peers, or another cluster than before: then all connections are made anew. On every core.
  * ERR_NOMEM; ERR_USAGE: the cluster id is too long, or has characters that cannot be printed. */

@@ -64,6 +64,9 @@ struct peer_node {
     struct peer_line lines[PEER_LANES];
     bool alive, alive_told; /* to the takers */
     struct peer_naming naming;
+    struct env_address resolved; /* the last address of its host name; "": none yet */
+    struct peer_tale lookup_tale;
+    struct env_address dialled; /* by the connection for control */
 };
 
 /* A connection that another node made. It is made by the core that a client would have come to; core 0 decides whether
@@ -93,6 +96,7 @@ struct peers {
     struct core *core;
     struct peer_hello hello; /* what this node says; wanted, lane and core differ */
     char cluster_id[PEER_CLUSTER_ID_BYTES_MAX];
+    void (*refused)(struct core *c, const struct peer_refusal *r);
     struct list nodes, gone;
     struct timer tick;
     uint64_t lost_us;        /* when a node last ceased to be alive; 0: never */
@@ -118,6 +122,9 @@ struct peers {
 struct peer_node *peers_find(const struct peers *p, int32_t node);
 /* The timer of beats runs while there is somebody to hear them. */
 void peers_wake(struct peers *p);
+/* Tells peers->refused; `dialled` as in struct peer_refusal. */
+void peers_tell_refusal(const struct peers *p, const struct peer_hello *theirs,
+                        const struct env_endpoint *dialled);
 /* Is this news? Then the caller writes a line of the log. */
 bool peer_tale_news(struct peer_tale *t, uint64_t now_us, const char *why);
 

@@ -595,6 +595,28 @@ TEST(a_node_keeps_its_name_and_not_its_address)
     stage_end(&s);
 }
 
+TEST(a_name_that_cannot_be_looked_up_any_more_costs_no_connection)
+{
+    struct peers_stage s = stage_of(2, 1);
+    struct peer_call call;
+
+    know_by_name(&s, "node-1");
+    sim_run_for(s.sim, PEER_HEAL_US);
+    sim_node_name_set(s.nodes[1].machine, "");
+    for (int restarts = 0; restarts < 2; restarts++) {
+        ask(&s, &call, 1, PEER_RAFT, "well?"); /* opens the connection for large messages */
+        sim_run_for(s.sim, A_WHILE_US);
+        CHECK_OK(answer.err);
+        CHECK(stage_alive(&s, 0, 0, 1));
+        sim_node_kill(s.nodes[1].machine);
+        stage_down(&s, 1);
+        (void)sim_node_restart(s.nodes[1].machine);
+        CHECK(stage_up(&s, 1));
+        sim_run_for(s.sim, PEER_HEAL_US);
+    }
+    stage_end(&s);
+}
+
 TEST(a_name_that_is_being_looked_up_may_be_forgotten)
 {
     struct peers_stage s = stage_of(2, 1);

@@ -1,0 +1,37 @@
+/* broker/cluster/quorum_rebuild.h: rebuilding the metadata quorum from one data directory, after a majority of its voters is lost.
+ *
+ * Offline, for `weir raft recover`. Committing replaces one file, meta.properties, so a crash leaves the rebuild done or not done.
+ * The node's next start begins the new quorum (broker/metadata/metadata_rebuild.h). Nodes of the old quorum are refused when they
+ * connect, and then resynchronise (broker/cluster/rejoin.h).
+ *
+ * BLOCKS   Every function.
+ */
+#pragma once
+
+#include "base/env.h"
+#include "broker/replica/replica_id.h"
+
+struct quorum_rebuild;
+
+/* What the directory holds. Of several directories, the one with the highest last_term, then end_offset, has most. */
+struct quorum_rebuild_plan {
+    int32_t node;
+    const char *cluster_id; /* valid until quorum_rebuild_close() */
+    uint32_t last_term;
+    int64_t end_offset, committed_offset;
+    int32_t voters[REPLICA_COUNT_MAX];
+    int32_t voter_count;
+    int32_t topic_count;
+    int64_t partition_count;
+    int64_t partitions_elsewhere; /* that have no replica on this node */
+    bool is_broker_only;          /* by its last registration */
+};
+
+/* Locks the directory and reads its metadata. ERR_EXISTS: a broker is using it; ERR_NOT_FOUND: it is no data directory; ERR_USAGE:
+ * it was never in a cluster; ERR_CORRUPT; ERR_UNSUPPORTED: a newer version wrote it. */
+enum err quorum_rebuild_open(struct env *env, const char *data_dir, struct quorum_rebuild **out);
+const struct quorum_rebuild_plan *quorum_rebuild_plan(const struct quorum_rebuild *r);
+/* Durable when it returns. ERR_LIMIT: too many rebuilds; errors of the disk. */
+enum err quorum_rebuild_commit(struct quorum_rebuild *r);
+/* NULL is allowed. */
+void quorum_rebuild_close(struct quorum_rebuild *r);

@@ -1,0 +1,166 @@
+/* broker/cluster/rejoin.c: what a node does about a refused greeting.
+ *
+ * WHY      The cluster id and the quorum's term are in everything that a running node holds, so it restarts instead of changing them.
+ * PROBE    Another empty node with another list also has another cluster id. So the other node is asked whether its cluster runs, on
+ *          a connection that names no cluster, with a request that every version answers.
+ */
+#include "broker/cluster/rejoin.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/cluster/formation_wire.h"
+#include "broker/cluster/identity.h"
+#include "broker/config/config.h"
+#include "broker/metadata/metadata_members.h"
+#include "broker/peers/peers.h"
+#include "broker/peers/quorum_term.h"
+
+enum { PROBE_US = 5 * 1000 * 1000 };
+
+struct rejoin {
+    struct core *core;
+    uint32_t quorum_term; /* to adopt; 0: the cluster id is to be adopted */
+    /* The node that is probed, and its cluster. */
+    int32_t node;
+    char cluster_id[CLUSTER_ID_BYTES_MAX + 1];
+    struct env_endpoint at;
+    struct timer timer;
+    struct peer_call call;
+    bool probing;
+};
+
+static struct rejoin *rejoin_of(struct core *c)
+{
+    if (c->rejoin == NULL && (c->rejoin = mem_zalloc(1, sizeof(*c->rejoin))) != NULL) {
+        c->rejoin->core = c;
+    }
+    return c->rejoin;
+}
+
+static void restart(struct core *c)
+{
+    c->node->rejoins = true;
+    mailbox_signal(c);
+    if (c->node->options.owner != NULL) {
+        env_wake(c->env, c->node->options.owner);
+    }
+}
+
+/* ---- another cluster id ---- */
+
+static bool may_adopt_id(const struct core *c)
+{
+    const struct node *n = c->node;
+    uint64_t members[REPLICA_COUNT_MAX];
+
+    return !n->rejoins && config_text(c->config, CONFIG_CLUSTER_ID).len == 0 &&
+           (n->options.voter_count > 0 || n->options.seeds_begin != NULL) && n->quorum_term == 0 &&
+           uuid_is_zero(n->founder) && metadata_members(c, members) == 0 &&
+           image_version(c->image) == 0 && !c->admission.outside;
+}
+
+static void probe_answered(struct core *c, struct peer_call *call, enum err e, struct bytes answer)
+{
+    struct rejoin *r = CONTAINER_OF(call, struct rejoin, call);
+    struct formation_message m;
+
+    r->probing = false;
+    if (e != OK || formation_read(answer, &m) != OK || replica_node(m.replica) != r->node ||
+        (m.kind != FORMATION_NUMBER && m.kind != FORMATION_IN_CLUSTER &&
+         m.kind != FORMATION_FULL) ||
+        !may_adopt_id(c)) {
+        return;
+    }
+    log_info("adopting the id of the running cluster, and restarting", "cluster_id=%s node=%d",
+             r->cluster_id, r->node);
+    restart(c);
+}
+
+static void probe(struct timer *t)
+{
+    struct rejoin *r = CONTAINER_OF(t, struct rejoin, timer);
+    const struct node *n = r->core->node;
+    const struct formation_message m = {
+        .kind = FORMATION_ASK_NUMBER, .node = n->broker_id, .directory = n->directory_id};
+    uint8_t memory[FORMATION_BYTES_MAX];
+
+    (void)peers_know(r->core, PEER_WITHOUT_CLUSTER, &r->at); /* else the call fails */
+    r->call = (struct peer_call){.done = probe_answered};
+    peers_call(r->core, &r->call,
+               &(struct peer_message){.node = PEER_WITHOUT_CLUSTER,
+                                      .kind = PEER_FORMATION,
+                                      .head = {memory, formation_write(&m, memory)}},
+               PROBE_US);
+}
+
+static void met_other_cluster(struct core *c, const struct peer_refusal *refusal)
+{
+    struct rejoin *r = refusal->dialled == NULL || !may_adopt_id(c) ? NULL : rejoin_of(c);
+
+    if (r == NULL || r->probing ||
+        bytes_to_cstr(refusal->cluster_id, r->cluster_id, sizeof(r->cluster_id)) != OK) {
+        return;
+    }
+    r->probing = true;
+    r->node = refusal->node;
+    r->at = *refusal->dialled;
+    r->timer.fire = probe;
+    core_timer(c, &r->timer, 0);
+}
+
+void rejoin_image_changed(struct core *c, const struct image *old)
+{
+    (void)old;
+    if (c->rejoin != NULL && !may_adopt_id(c)) {
+        peers_forget(c, PEER_WITHOUT_CLUSTER);
+    }
+}
+
+/* ---- both ---- */
+
+void rejoin_refused(struct core *c, const struct peer_refusal *refusal)
+{
+    const struct node *n = c->node;
+
+    if (n->rejoins || refusal->cluster_id.len == 0) {
+        return;
+    }
+    if (!bytes_equal(refusal->cluster_id, bytes_of(n->cluster_id))) {
+        met_other_cluster(c, refusal);
+    } else if (quorum_generation(refusal->quorum_term) > quorum_generation(n->quorum_term) &&
+               rejoin_of(c) != NULL) {
+        log_warn("fenced: the metadata quorum was rebuilt; restarting to fetch its metadata",
+                 "node=%d term=%" PRIu32, refusal->node, refusal->quorum_term);
+        c->rejoin->quorum_term = refusal->quorum_term;
+        restart(c);
+    }
+}
+
+enum err rejoin_save(const struct node *n)
+{
+    const struct rejoin *r = n->cores[0]->rejoin;
+    struct identity id;
+
+    if (!n->rejoins) {
+        return OK;
+    }
+    TRY(identity_read(n->env, n->data_dir, &id));
+    if (r->quorum_term > 0) {
+        id.quorum_term = r->quorum_term;
+        id.is_quorum_source = false;
+    } else if (uuid_is_zero(id.founder)) { /* it may have agreed while it was stopping */
+        memcpy(id.cluster_id, r->cluster_id, sizeof(id.cluster_id));
+    }
+    return identity_write(n->env, n->data_dir, &id);
+}
+
+void rejoin_free(struct core *c)
+{
+    struct rejoin *r = c->rejoin;
+
+    if (r != NULL) {
+        timer_wheel_cancel(&c->timers, &r->timer);
+        mem_free(r);
+        c->rejoin = NULL;
+    }
+}
