@@ -119,15 +119,6 @@ static int not_started(enum err e)
     return e == ERR_CLOSED && env_linux_stop_asked() ? BROKER_EXIT_OK : failed("start failed", e);
 }
 
-static void wait_for_stop(struct env *env, struct env_poller *poller)
-{
-    struct env_event events[2];
-
-    while (!env_linux_stop_asked()) {
-        (void)env_poll(env, poller, events, (int)COUNT_OF(events), -1);
-    }
-}
-
 /* Starts new nodes until one finds its metadata whole. ERR_CLOSED: a stop was asked for. *n is the caller's to free. */
 static enum err start(const struct node_options *options, struct node **n)
 {
@@ -151,17 +142,41 @@ static enum err start(const struct node_options *options, struct node **n)
                 NODE_REPAIRING_STARTS_MAX);
 }
 
-/* The node has started; `poller` is the main thread's. */
-static int run(struct env *env, struct node *n, struct env_poller *poller, const char *hint,
+/* Until a stop is asked for. A node that stops in order to rejoin its cluster is replaced by a new one. Errors as start(). */
+static enum err serve(const struct node_options *options, struct node **n)
+{
+    struct env_event events[2];
+
+    while (!env_linux_stop_asked()) {
+        if (!(*n)->rejoins) {
+            (void)env_poll(options->env, options->owner, events, (int)COUNT_OF(events), -1);
+            continue;
+        }
+        TRY(node_stop(*n));
+        node_free(*n);
+        *n = NULL;
+        TRY(node_new(options, n));
+        TRY(start(options, n));
+    }
+    return OK;
+}
+
+/* The node has started. */
+static int run(const struct node_options *options, struct node **n, const char *hint,
                uint64_t began_us)
 {
-    print_ready(n, hint, env_now_us(env) - began_us);
+    struct env *env = options->env;
+
+    print_ready(*n, hint, env_now_us(env) - began_us);
     env_linux_notify("READY=1");
-    wait_for_stop(env, poller);
+    enum err e = serve(options, n);
+    if (e != OK) {
+        return not_started(e);
+    }
     uint64_t asked_us = env_now_us(env);
     env_linux_notify("STOPPING=1");
-    log_info("stopping", "cores=%d", node_core_count(n));
-    enum err e = node_stop(n);
+    log_info("stopping", "cores=%d", node_core_count(*n));
+    e = node_stop(*n);
     if (e != OK) {
         return failed("stop failed", e);
     }
@@ -186,7 +201,7 @@ static int live(const struct node_options *options, const char *hint, uint64_t b
     }
     e = env_linux_on_stop(options->env, options->owner);
     e = e == OK ? start(options, &n) : e;
-    int code = e == OK ? run(options->env, n, options->owner, hint, began_us) : not_started(e);
+    int code = e == OK ? run(options, &n, hint, began_us) : not_started(e);
     node_free(n);
     return code;
 }

@@ -18,10 +18,12 @@
 #include "broker/cluster/first_peer.h"
 #include "broker/cluster/formation.h"
 #include "broker/cluster/identity.h"
+#include "broker/cluster/rejoin.h"
 #include "broker/config/config.h"
 #include "broker/config/config_value.h"
 #include "broker/controller/auto_create.h"
 #include "broker/controller/broker_watch.h"
+#include "broker/controller/internal_growth.h"
 #include "broker/controller/readiness.h"
 #include "broker/controller/registration.h"
 #include "broker/coordinators/group_machine.h"
@@ -117,11 +119,13 @@ static const struct core_part parts[] = {
     {.free = auto_creations_free},
     {.image_changed = registration_image_changed, .free = registration_free},
     {.open = readiness_open, .image_changed = readiness_image_changed},
+    {.image_changed = internal_growth_image_changed, .free = internal_growth_free},
     {.image_changed = admission_image_changed}, /* once the rest of the core follows it */
     {.image_changed = broker_watch_image_changed,
      .stop = broker_watch_say_farewell,
      .free = broker_watch_free},
     {.image_changed = members_image_changed, .retired = members_leadership_transferred},
+    {.image_changed = rejoin_image_changed, .free = rejoin_free},
     {.free = fetch_sessions_free},
     {.free = metadata_close},
     {.free = metrics_door_free},
@@ -333,6 +337,8 @@ static enum err logs_open(struct node *n)
     n->unclean_ends = id.unclean_ends;
     n->directory_id = id.directory_id;
     n->founder = id.founder;
+    n->quorum_term = id.quorum_term;
+    n->is_quorum_source = id.is_quorum_source;
     n->incarnation = env_random(n->env);
     memcpy(n->cluster_id, id.cluster_id, sizeof(n->cluster_id));
     n->options.clustered = n->options.clustered || id.starts > 0;
@@ -538,6 +544,9 @@ enum err node_stop(struct node *n)
     if (n->ends_unsaved) {
         unclean_end_save(n);
         n->ends_unsaved = false;
+    }
+    if (rejoin_save(n) != OK) { /* the next start is refused again, and retries */
+        log_error("cannot update meta.properties", "reason=\"%s\"", err_crumb());
     }
     for (int i = 0; i < n->core_count; i++) {
         struct core *c = n->cores[i];

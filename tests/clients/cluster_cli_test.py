@@ -180,8 +180,7 @@ def a_node_is_removed_and_comes_back(cluster):
     until(lambda: rows(at, "cluster", "status")[2]["state"] == "away")
     weir(at, "cluster", "remove", "3")
     until(lambda: len(rows(at, "cluster", "status")) == NODES - 1)
-    until(lambda: [p["check"] for p in json.loads(subprocess.run(
-        [WEIR, "cluster", "health", "-b", at, "-o", "json"], capture_output=True, check=False, timeout=WAIT_S).stdout)] == ["voter"])
+    until(is_healthy, at)
     start(cluster, 3)
     until(lambda: len(rows(at, "cluster", "status")) == NODES)
     until(is_healthy, at)

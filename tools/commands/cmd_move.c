@@ -9,6 +9,7 @@
 #include "schema/elect_leaders.h"
 #include "schema/unregister_broker.h"
 #include "tools/admin/cluster.h"
+#include "tools/admin/cordon.h"
 #include "tools/admin/moves.h"
 #include "tools/admin/nodes.h"
 #include "tools/cli/partition_list.h"
@@ -105,26 +106,32 @@ static int world_of(struct cli *c, const struct cluster_nodes *n, struct plan_wo
                              .node_count = n->count,
                              .topics = &n->metadata.topics};
     for (int32_t i = 0; w->nodes != NULL && i < n->count; i++) {
+        bool up = n->at[i].state == NODE_UP, drained = up && node_is_cordoned(c, n->at[i].id);
+
         w->nodes[i] = (struct plan_node){
-            .id = n->at[i].id, .rack = n->at[i].rack, .takes = n->at[i].state == NODE_UP};
+            .id = n->at[i].id, .rack = n->at[i].rack, .takes = up && !drained, .leaves = drained};
     }
     return w->nodes == NULL ? cli_fail(c, CLI_REFUSED, "no memory for a plan") : CLI_OK;
 }
 
-static int run_plan(struct cli *c, const struct move_plan *plan, const char *why)
+/* `drained` is cordoned once the plan is confirmed; NULL: no node is. */
+static int run_plan(struct cli *c, const struct move_plan *plan, const char *why,
+                    const struct cluster_node *drained)
 {
-    if (plan->count == 0) {
-        return cli_fail(c, CLI_OK, "there is nothing to move");
-    }
-    if (!cli_has(c, CLI_OPT_DRY_RUN)) {
+    int exit = CLI_OK;
+
+    if (plan->count > 0 && !cli_has(c, CLI_OPT_DRY_RUN)) {
         struct bytes question = arena_format(c->arena, "Move replicas of %d partition%s %s%c",
                                              plan->count, plan->count == 1 ? "" : "s", why, 0);
-        int exit = question.at == NULL ? CLI_REFUSED : cli_confirm(c, (const char *)question.at);
-        if (exit != CLI_OK) {
-            return exit;
-        }
+        exit = question.at == NULL ? CLI_REFUSED : cli_confirm(c, (const char *)question.at);
     }
-    return moves_run(c, plan);
+    if (exit == CLI_OK && drained != NULL && !cli_has(c, CLI_OPT_DRY_RUN)) {
+        exit = node_cordon(c, drained->id, true);
+    }
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    return plan->count == 0 ? cli_fail(c, CLI_OK, "there is nothing to move") : moves_run(c, plan);
 }
 
 /* The one that the argument names. */
@@ -137,6 +144,7 @@ static int find_node(struct cli *c, struct cluster_nodes *n, struct cluster_node
     }
     int exit = cluster_nodes_load(c, n);
     *out = exit == CLI_OK ? cluster_node_find(n, (int32_t)id) : NULL;
+    *out = exit == CLI_OK && *out == NULL ? controller_node_find(c, n, (int32_t)id) : *out;
     return exit == CLI_OK && *out == NULL
                ? cli_fail(c, CLI_NOT_FOUND, "there is no node %" PRId64, id)
                : exit;
@@ -153,7 +161,10 @@ int command_cluster_drain(struct cli *c)
     if (exit != CLI_OK || leaving == NULL) {
         return exit;
     }
-    w.nodes[leaving - n.at].takes = false;
+    for (int32_t i = 0; i < w.node_count; i++) {
+        w.nodes[i].leaves = w.nodes[i].leaves || w.nodes[i].id == leaving->id;
+        w.nodes[i].takes = w.nodes[i].takes && !w.nodes[i].leaves;
+    }
     struct move_plan plan = plan_drain(&w);
     if (plan.stuck > 0) {
         return cli_fail(c, CLI_REFUSED,
@@ -161,7 +172,7 @@ int command_cluster_drain(struct cli *c)
                         "  add a node first, or let topics have fewer replicas",
                         plan.stuck);
     }
-    return run_plan(c, &plan, "to other nodes");
+    return run_plan(c, &plan, "to other nodes", n.count > 1 || leaving != n.at ? leaving : NULL);
 }
 
 /* The first replica of each partition is to lead it. */
@@ -213,11 +224,14 @@ static int balance(struct cli *c, const struct cluster_nodes *n, const struct cl
                             n->at[i].id);
         }
     }
-    w.only = only == NULL ? NULL : &w.nodes[only - n->at];
+    if (only != NULL) {
+        w.nodes[only - n->at].takes = true;
+        w.only = &w.nodes[only - n->at];
+    }
     struct move_plan plan = plan_balance(&w);
-    exit = run_plan(c, &plan,
-                    only == NULL ? "so that all nodes have as many"
-                                 : "so that this node has its part");
+    exit = run_plan(
+        c, &plan,
+        only == NULL ? "so that all nodes have as many" : "so that this node has its part", NULL);
     return exit == CLI_OK && !cli_has(c, CLI_OPT_DRY_RUN) ? elect_first(c) : exit;
 }
 
@@ -239,7 +253,12 @@ int command_cluster_add(struct cli *c)
         (void)fprintf(stderr, "  start it first: weir broker --seed %.*s:%d --set node.id=%.*s\n",
                       BYTES_ARG(n.at[0].host), n.at[0].port, BYTES_ARG(c->arguments[0]));
     }
-    return exit == CLI_OK ? balance(c, &n, coming) : exit;
+    if (exit == CLI_OK && coming != NULL && !cli_has(c, CLI_OPT_DRY_RUN)) {
+        exit = node_cordon(c, coming->id, false);
+    }
+    return exit == CLI_OK && coming != NULL && cluster_node_find(&n, coming->id) != NULL
+               ? balance(c, &n, coming)
+               : exit;
 }
 
 /* ---- remove ---- */
