@@ -202,6 +202,26 @@ static void heal(struct cluster_stage *s, int a, int b)
     sim_net_heal(s->brokers[b].machine, s->brokers[a].machine);
 }
 
+/* The old majority may have held any number of elections. */
+static void check_ignores_later_term(struct cluster_stage *s, int survivor, int old)
+{
+    const struct raft_group *g = takeover_group(s, survivor, 0);
+    const struct raft_message beat = {.kind = RAFT_APPEND,
+                                      .term = g->term + 1,
+                                      .from = replica_id_make(old, 0),
+                                      .to = g->config.replica_id};
+    uint8_t head[RAFT_WIRE_BYTES_MAX];
+    size_t len = raft_wire_write(&beat, &(struct raft_wire_note){0}, head);
+
+    (void)core_act_as(g->core);
+    raft_groups_take(g->core, &(struct peer_message){.node = old,
+                                                     .kind = PEER_RAFT,
+                                                     .group = g->config.key.topic_id,
+                                                     .head = {head, len}});
+    (void)core_act_as(NULL);
+    SCENARIO_CHECK(g->serving, "a replica that was replaced has deposed the survivor");
+}
+
 static void heal_brokers(struct cluster_stage *s)
 {
     for (int a = 0; a < s->count; a++) {
@@ -258,6 +278,7 @@ SCENARIO(forced_recovery_fences_the_old_majority, SIM_FEW_SEEDS)
     hide_from_readers(&s, old[1]);
     check_refused(&s, survivor, ELECTION_UNCLEAN, survivor, KAFKA_NONE);
     check_recovered(&s, survivor, &b);
+    check_ignores_later_term(&s, survivor, old[0]);
     heal(&s, survivor, old[0]);
     heal(&s, survivor, old[1]);
     sim_run_for(run->sim, OLD_MAJORITY_US);
