@@ -167,12 +167,13 @@ enum kafka_error reassignment_put(struct metadata *m, const struct reassignment 
         return error;
     }
     if (r->keep_count && target.count != count_now(old)) {
-        *message = arena_format(arena, "It has %d replica(s), and is to have %d.", count_now(old),
-                                target.count);
+        *message = arena_format(
+            arena, "The reassignment would change the replication factor from %d to %d.",
+            count_now(old), target.count);
         return KAFKA_INVALID_REPLICATION_FACTOR;
     }
     if (!plan(m, &target, old, &to)) {
-        *message = arena_format(arena, "With those that leave there are more than %d replicas.",
+        *message = arena_format(arena, "Old and new replicas together exceed the limit of %d.",
                                 PARTITION_REPLICA_COUNT_MAX);
         return KAFKA_INVALID_REPLICA_ASSIGNMENT;
     }

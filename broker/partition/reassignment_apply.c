@@ -259,7 +259,7 @@ static bool change(struct partition *p, const struct replica_member *wanted, int
     enum err e = replica_change(&p->replica, wanted, count);
 
     if (e != OK && e != ERR_NOT_LEADER) {
-        log_warn("the replicas of a partition cannot change",
+        log_warn("cannot change the replicas of a partition",
                  "topic=%.*s partition=%d error=%s: %s", BYTES_ARG(p->topic), p->key.partition,
                  err_name(e), err_crumb());
     }

@@ -334,7 +334,7 @@ void raft_group_step(struct raft_group *g, struct raft_in *in)
         step_once(g, &(struct raft_in){.kind = RAFT_IN_APPLIED, .applied.index = g->commit});
     }
     g->stepping = false;
-    if (g->broken) {
+    if (g->broken || (in->kind == RAFT_IN_TIME && raft_group_disk_hangs(g))) {
         fall_silent(g);
         raft_group_begin_later(g);
         return;
@@ -388,7 +388,7 @@ static enum err keep_members(struct raft_group *g, const uint64_t *members, int 
     }
     g->first = mem_zalloc(1, sizeof(*g->first));
     if (g->first == NULL) {
-        return fail(ERR_NOMEM, "the names of replicas");
+        return fail(ERR_NOMEM, "no memory for the list of replicas");
     }
     g->first->count = (uint32_t)count;
     for (int i = 0; i < count; i++) {
@@ -404,7 +404,7 @@ enum err raft_group_new(const struct raft_group_config *config, struct raft_grou
 
     ASSERT(config->member_count <= RAFT_MEMBER_MAX);
     if (g == NULL) {
-        return fail(ERR_NOMEM, "a replica");
+        return fail(ERR_NOMEM, "no memory for a replica");
     }
     g->config = *config;
     g->core = config->core;
@@ -515,7 +515,8 @@ void raft_group_log_moved(struct raft_group *g, enum err e)
 enum err raft_group_append(struct raft_group *g, struct bytes batches, struct plog_appended *out)
 {
     if (!may_answer(g) || g->hand_to != 0) {
-        return fail(ERR_NOT_LEADER, "another replica leads, or is about to, or none does");
+        return fail(ERR_NOT_LEADER,
+                    "this replica is not the leader, or is transferring leadership");
     }
     enum err e = plog_append(g->log, batches, (int32_t)g->term, g->core->wall_ms, out);
     if (e == ERR_IO || e == ERR_NOSPACE) {

@@ -285,13 +285,12 @@ void raft_group_begin(struct raft_group *g)
     if (lacks_note(g)) {
         g->fatal = true; /* it may have voted, and would vote again */
         g->forgot = plog_is_known(g->log) && others_suffice(g);
-        e = fail(ERR_CORRUPT, "the disk has lost what this replica promised");
+        e = fail(ERR_CORRUPT, "the replica's term and vote are missing from the disk");
     } else if (g->lives == 0 && plog_file_was_lost(g->log) && others_suffice(g)) {
         g->fatal = g->forgot = true;
         e = fail(ERR_CORRUPT,
                  "a segment is missing, and the other replicas will replace this one. If they lack "
-                 "it too, "
-                 "start again to go on without it");
+                 "it too, restart the node to continue without it");
     } else if (plog_note(g->log).len == 0 || lacks_first(g)) {
         e = become_replica(g);
     } else if (!g->damaged && lacks_entries(g) && others_suffice(g)) {
@@ -311,7 +310,7 @@ void raft_group_begin(struct raft_group *g)
         }
     }
     if (e != OK) {
-        log_error("a replica cannot begin", "topic=%s partition=%d error=%s: %s",
+        log_error("a replica cannot start", "topic=%s partition=%d error=%s: %s",
                   plog_topic(g->log), g->config.key.partition, err_name(e), err_crumb());
     }
     if (g->raft == NULL) {

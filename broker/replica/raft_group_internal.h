@@ -163,6 +163,8 @@ void raft_group_change_forget(struct raft_group *g);
 bool raft_group_orders_apply(struct raft_group *g);
 /* Was the sender replaced by a forced recovery? */
 bool raft_group_is_fenced_off(const struct raft_group *g, uint64_t sender);
+/* True: it leads one of two replicas, and must fall silent because its disk holds up every commit. */
+bool raft_group_disk_hangs(struct raft_group *g);
 /* Tells the watcher if the group is stalled. */
 void raft_group_stall_look(struct raft_group *g);
 

@@ -37,7 +37,7 @@ static enum err look_through(const struct raft_message_append *a, struct bytes b
         struct internal_batch b;
 
         if (end == NULL || w.at.term != end->term || w.at.index > end->index) {
-            return fail(ERR_MALFORMED, "entries that were not announced");
+            return fail(ERR_MALFORMED, "the entries do not match the message header");
         }
         run += w.at.index == end->index ? 1 : 0;
         if (!batch_is_internal(&w.entry.header)) {
@@ -54,7 +54,7 @@ static enum err look_through(const struct raft_message_append *a, struct bytes b
     }
     return e == ERR_NOT_FOUND && run == a->span.run_count
                ? OK
-               : fail(ERR_MALFORMED, "entries that end too early");
+               : fail(ERR_MALFORMED, "the message has fewer entries than its header says");
 }
 
 /* There is a leader, elected without this replica: what is committed is in its log, and comes from there. Until now the bytes
@@ -121,8 +121,9 @@ void raft_groups_take(struct core *on, const struct peer_message *m)
     struct raft_group *g = raft_group_of_key(on, &(struct plog_key){m->group, m->partition});
 
     if (g != NULL && (g->raft != NULL || g->forgot) && receive(g, m) != OK) {
-        log_warn("a message of another replica makes no sense", "topic=%s partition=%d node=%d: %s",
-                 plog_topic(g->log), m->partition, m->node, err_crumb());
+        log_warn("dropped a malformed message from another replica",
+                 "topic=%s partition=%d node=%d: %s", plog_topic(g->log), m->partition, m->node,
+                 err_crumb());
     }
 }
 

@@ -55,21 +55,22 @@ enum err replica_change(struct replica *r, const struct replica_member *wanted, 
     struct raft_configuration c;
 
     if (count < 1 || count > REPLICA_COUNT_MAX) {
-        return fail(ERR_LIMIT, "%d replicas: there can be 1 to %d", count, REPLICA_COUNT_MAX);
+        return fail(ERR_LIMIT, "%d replicas requested; a partition can have 1 to %d", count,
+                    REPLICA_COUNT_MAX);
     }
     to_configuration(wanted, count, &c);
     if (r->group != NULL) {
         return raft_group_change(r->group, &c);
     }
     if (!raft_configuration_valid(&c)) {
-        return fail(ERR_USAGE, "these cannot be the members of a partition");
+        return fail(ERR_USAGE, "the replica list has no voter, or has a duplicate");
     }
     if (count == 1 && wanted[0].id == r->id) {
         await_no_more(r);
         return OK;
     }
     if (r->awaited == NULL && (r->awaited = mem_zalloc(1, sizeof(c))) == NULL) {
-        return fail(ERR_NOMEM, "the names of replicas");
+        return fail(ERR_NOMEM, "no memory for the list of replicas");
     }
     *r->awaited = c;
     return replica_found_group(r);

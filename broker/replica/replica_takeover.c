@@ -2,6 +2,8 @@
  *
  * STALLED  A replica that knows no leader is stalled. So is an essential leader whose other voter is absent or does not
  *          acknowledge, for example because its disk is full. The time counts from the last commit that this replica saw.
+ * HUNG     One of two cannot commit without its own disk. A leader whose disk has lagged behind the other's for HUNG_US falls
+ *          silent until its writes are durable, so that the other replica takes over.
  * ORDERS   The group keeps the newest order and gives it to the core again after each start. The core ignores an order that
  *          it has carried out or that has expired (raft/takeover.c).
  * OWNER    The core of the replica.
@@ -11,7 +13,10 @@
 #include "base/log.h"
 #include "broker/replica/raft_group_internal.h"
 
-enum { NOTICE_US = 200 * 1000 }; /* a commit that takes less is not reported to the watcher */
+enum {
+    NOTICE_US = 200 * 1000, /* a commit that takes less is not reported to the watcher */
+    HUNG_US = 4 * 1000 * 1000,
+};
 
 /* ---- orders ---- */
 
@@ -58,17 +63,22 @@ bool raft_group_is_fenced_off(const struct raft_group *g, uint64_t sender)
 
 /* ---- stalls ---- */
 
-static void look_at_voters(const struct raft_group *g, struct replica_stall *out)
+/* Of an essential replica. */
+static void look_at_voters(const struct raft_group *g, const struct raft_view *v,
+                           struct replica_stall *out)
 {
     struct raft_peer_view p;
+    bool has_other = false;
 
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
         if ((p.roles & (RAFT_VOTER | RAFT_OUTGOING)) != 0) {
-            out->may_take_over = plog_state(g->log) == OK;
+            has_other = true;
             out->voter_is_absent = out->voter_is_absent || !is_assigned(g, p.replica_id) ||
                                    !peers_is_alive(g->core, replica_node(p.replica_id));
+            out->disk_lags = out->disk_lags || (v->role == RAFT_LEADER && p.durable > v->durable);
         }
     }
+    out->may_take_over = has_other && !out->disk_lags && plog_state(g->log) == OK;
 }
 
 static bool is_stalled(const struct raft_group *g, struct replica_stall *out)
@@ -82,10 +92,11 @@ static bool is_stalled(const struct raft_group *g, struct replica_stall *out)
     *out = (struct replica_stall){
         .has_leader = v.leader != 0, .led_last = v.vote == v.replica_id, .term = v.term};
     if (v.essential) {
-        look_at_voters(g, out);
+        look_at_voters(g, &v, out);
     }
-    bool stalled = v.leader == 0 || (v.role == RAFT_LEADER && out->may_take_over &&
-                                     (out->voter_is_absent || v.commit < v.durable));
+    bool stalled = v.leader == 0 || out->disk_lags ||
+                   (v.role == RAFT_LEADER && out->may_take_over &&
+                    (out->voter_is_absent || v.commit < v.durable));
     out->log_term = stalled ? (uint32_t)plog_term_at(g->log, v.durable) : 0;
     return stalled;
 }
@@ -116,4 +127,17 @@ void raft_group_stall_look(struct raft_group *g)
         (!s.has_leader || s.voter_is_absent || s.lasted_us >= NOTICE_US)) {
         g->orders.watcher->stalled(g->watcher_context);
     }
+}
+
+bool raft_group_disk_hangs(struct raft_group *g)
+{
+    struct replica_stall s;
+
+    if (!g->orders.enabled || !measure_stall(g, &s) || !s.disk_lags || s.voter_is_absent ||
+        s.lasted_us < HUNG_US) {
+        return false;
+    }
+    log_warn("giving up leadership because writes to the disk do not finish",
+             "topic=%s partition=%d", plog_topic(g->log), g->config.key.partition);
+    return true;
 }

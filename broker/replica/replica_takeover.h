@@ -40,6 +40,7 @@ struct replica_stall {
         may_take_over; /* it has every committed entry, its disk works, and there is another voter */
     bool
         voter_is_absent; /* another voter's node is not alive, or that replica is no longer assigned */
+    bool disk_lags;      /* it leads, and the other voter has more on disk */
     uint32_t term;
     uint32_t log_term; /* of its last durable entry */
 };

@@ -28,6 +28,7 @@ struct operator_call {
     struct kafka_link link;
     struct arena *arena;
     int8_t type;
+    int32_t partition;
     int32_t survivor; /* confirmed; -1: any */
     bool asked, answered;
     struct elect_leaders_response_partition result;
@@ -36,14 +37,13 @@ struct operator_call {
 static void ask(struct operator_call *o)
 {
     struct elect_leaders_request rq;
-    int32_t partition = 0;
 
     elect_leaders_request_init(&rq);
     rq.election_type = o->type;
     rq.timeout_ms = TIMEOUT_MS;
     rq.topic_partitions = elect_leaders_request_topic_partitions_new(o->arena, 1);
     rq.topic_partitions.at[0].topic = BYTES(NODE_TOPIC);
-    rq.topic_partitions.at[0].partitions = (struct int32_array){&partition, 1};
+    rq.topic_partitions.at[0].partitions = (struct int32_array){&o->partition, 1};
     rq.topic_partitions.at[0].weir_survivors = (struct int32_array){&o->survivor, 1};
     kafka_link_send(&o->link, API_ELECT_LEADERS, 2, &rq, 0);
     o->asked = true;
@@ -84,11 +84,13 @@ static bool is_answered(void *context)
     return ((const struct operator_call *)context)->answered;
 }
 
-/* ElectLeaders for partition 0, sent to this broker. */
-static struct elect_leaders_response_partition elect(struct cluster_stage *s, int broker,
-                                                     enum election_type type, int32_t survivor)
+/* ElectLeaders, sent to this broker. */
+static struct elect_leaders_response_partition elect_partition(struct cluster_stage *s, int broker,
+                                                               enum election_type type,
+                                                               int32_t survivor, int32_t partition)
 {
-    struct operator_call o = {.arena = s->run->arena, .type = (int8_t)type, .survivor = survivor};
+    struct operator_call o = {
+        .arena = s->run->arena, .type = (int8_t)type, .partition = partition, .survivor = survivor};
     struct env *env = sim_node_env(s->reading);
     struct env_thread *thread;
 
@@ -107,7 +109,7 @@ static struct elect_leaders_response_partition elect(struct cluster_stage *s, in
 static void check_refused(struct cluster_stage *s, int broker, enum election_type type,
                           int32_t survivor, enum kafka_error expected)
 {
-    enum kafka_error error = elect(s, broker, type, survivor).error_code;
+    enum kafka_error error = elect_partition(s, broker, type, survivor, 0).error_code;
 
     SCENARIO_CHECK(error == expected, "election of type %d: error %d, expected %d", type, error,
                    expected);
@@ -143,7 +145,7 @@ static void check_recovered(struct cluster_stage *s, int survivor, struct before
                    (long long)b->end, (long long)plog_end(g->log));
     partition_epoch_end(partition_find(g->core, &g->config.key.topic_id, 0), (int32_t)b->term,
                         &epoch, &end);
-    SCENARIO_CHECK(end == b->end && epoch <= b->log_term,
+    SCENARIO_CHECK(end == b->end && (epoch <= b->log_term || end == 0),
                    "a consumer of epoch %u is told to truncate to %lld in epoch %d", b->term,
                    (long long)end, epoch);
     cluster_stage_read_again(s);
@@ -266,7 +268,8 @@ SCENARIO(forced_recovery_fences_the_old_majority, SIM_FEW_SEEDS)
         sim_run_for(run->sim, CONTROLLER_US / 2);
     }
     struct before b = look_before(&s, survivor);
-    struct elect_leaders_response_partition plan = elect(&s, survivor, ELECTION_UNCLEAN_PLAN, -1);
+    struct elect_leaders_response_partition plan =
+        elect_partition(&s, survivor, ELECTION_UNCLEAN_PLAN, -1, 0);
 
     SCENARIO_CHECK(plan.error_code == KAFKA_NONE && plan.weir_survivor == survivor,
                    "the plan has error %d and survivor %d", plan.error_code, plan.weir_survivor);
@@ -312,6 +315,55 @@ SCENARIO(forced_recovery_keeps_the_most_complete_replica, SIM_FEW_SEEDS)
     cluster_stage_power_cut(&s, survivor);
     takeover_power_on(&s, leader);
     takeover_power_on(&s, followers[2]);
+    check_resynchronised(&s, &b);
+    cluster_stage_strike(&s);
+}
+
+/* The replica that continued alone loses its disk. The one that was left out has old records, or is lost as well, or is being
+ * reassigned away. */
+SCENARIO(forced_recovery_follows_the_loss_of_the_only_copy, SIM_FEW_SEEDS)
+{
+    enum { HAS_OLD_RECORDS, IS_LOST_TOO, IS_LEAVING, CASES };
+    uint64_t which = run->seed % CASES;
+    struct cluster_stage s = {.run = run, .count = 5, .replicas = 2};
+    int followers[CLUSTER_BROKERS_MAX];
+
+    set_stage(&s);
+    int holder = takeover_wait_whole(&s, followers), stale = followers[0];
+    int32_t target[2] = {holder, 0};
+
+    while (target[1] == holder || target[1] == stale) {
+        target[1]++;
+    }
+    takeover_wait_written(&s, SOME_VALUES);
+    takeover_power_off(&s, stale);
+    SCENARIO_CHECK(cluster_stage_wait(&s, all_is_written, TAKEOVER_PATIENCE_US), "writes fail");
+    uint32_t term = takeover_group(&s, holder, 0)->term;
+
+    cluster_stage_empty(&s, holder);
+    if (which != IS_LOST_TOO) {
+        takeover_power_on(&s, stale);
+    }
+    sim_run_for(run->sim, CONTROLLER_US);
+    if (which == IS_LEAVING) {
+        cluster_stage_move_first(&s, target, 2);
+    }
+    takeover_check_leaderless(&s);
+    int survivor = which == IS_LOST_TOO ? holder : stale;
+    struct before b = look_before(&s, survivor);
+
+    b.term = term;
+    SCENARIO_CHECK((b.end == 0) == (which == IS_LOST_TOO), "the survivor has %lld records",
+                   (long long)b.end);
+    check_refused(&s, survivor, ELECTION_UNCLEAN, survivor, KAFKA_NONE);
+    check_recovered(&s, which == IS_LEAVING ? target[0] : survivor, &b);
+    if (which == IS_LOST_TOO) {
+        takeover_power_on(&s, stale);
+    }
+    for (int32_t p = 1; p < NODE_TOPIC_PARTITIONS; p++) { /* they may have the same two brokers */
+        (void)elect_partition(&s, survivor, ELECTION_UNCLEAN, -1, p);
+    }
+    cluster_stage_read_again(&s);
     check_resynchronised(&s, &b);
     cluster_stage_strike(&s);
 }

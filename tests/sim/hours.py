@@ -28,6 +28,7 @@ SEEDS = {
     "a_replica_that_has_lost_its_files_never_takes_over": 5,
     "forced_recovery_fences_the_old_majority": 5,
     "forced_recovery_keeps_the_most_complete_replica": 5,
+    "forced_recovery_follows_the_loss_of_the_only_copy": 6,
     "unclean_elections_follow_the_setting": 5,
     "a_cluster_begins_once": 20,
     "clusters_go_on_without_one_disk": 15,

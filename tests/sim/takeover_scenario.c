@@ -13,6 +13,7 @@ enum {
     PAUSE_US_MAX = 900 * 1000,
     QUIESCED_US = 4 * 1000 * 1000,
     FAILOVER_US = 8 * 1000 * 1000, /* a controller's failover included */
+    HANG_US = 30 * 1000 * 1000,
     ROUNDS = 2,
     RACES = 8,
     RACE_US_MAX = 2500 * 1000,
@@ -41,7 +42,17 @@ static struct cluster_stage pair_stage(struct scenario_run *run, int brokers)
 
 /* ---- one fault at a time ---- */
 
-enum absence { KILLED, POWERED_OFF, WIPED, PAUSED, ISOLATED, LINK_CUT, DISK_FAILS, ABSENCES };
+enum absence {
+    KILLED,
+    POWERED_OFF,
+    WIPED,
+    PAUSED,
+    ISOLATED,
+    LINK_CUT,
+    DISK_FAILS,
+    DISK_HANGS,
+    ABSENCES
+};
 
 static bool has_single_voter(const struct raft_group *g)
 {
@@ -81,6 +92,11 @@ static void make_absent(struct cluster_stage *s, enum absence how, int victim, i
         takeover_isolate(s, victim);
     } else if (how == LINK_CUT) {
         sim_net_cut_both(machine, s->brokers[other].machine);
+    } else if (how == DISK_HANGS) {
+        sim_disk_fault_add(sim_node_disk(machine), &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
+                                                                            .nth = 1,
+                                                                            .for_ever = true,
+                                                                            .slow_us = HANG_US});
     } else {
         sim_disk_fault_add(sim_node_disk(machine),
                            &(struct sim_disk_fault){
@@ -93,12 +109,12 @@ static void lose_one(struct cluster_stage *s, bool is_idle)
     int followers[CLUSTER_BROKERS_MAX], leader = takeover_wait_whole(s, followers);
     bool loses_leader = sim_random_below(s->random, 2) == 0;
     int victim = loses_leader ? leader : followers[0];
-    /* Only a write shows that a disk has failed. */
+    /* Only a write shows that a disk has failed or hangs. */
     enum absence how = (enum absence)sim_random_below(s->random, is_idle ? DISK_FAILS : ABSENCES);
 
     make_absent(s, how, victim, loses_leader ? followers[0] : leader);
     SCENARIO_CHECK(sim_run_until(s->run->sim, one_leads_alone, s,
-                                 how == DISK_FAILS ? TAKEOVER_PATIENCE_US : FAILOVER_US),
+                                 how >= DISK_FAILS ? 2 * FAILOVER_US : FAILOVER_US),
                    "no replica continues alone: absence %d of broker %d, leader was %d", how,
                    victim, leader);
     SCENARIO_CHECK(takeover_leader(s, 0) != victim || how == LINK_CUT, "the absent replica leads");

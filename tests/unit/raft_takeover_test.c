@@ -89,8 +89,9 @@ TEST(a_leader_of_a_later_term_ends_a_takeover)
     struct single *s = started(arena, &c, false);
 
     order(s, ORDER, false);
-    single_receive(s, &(struct raft_message){
-                          .kind = RAFT_APPEND, .term = ORDER + 1, .from = 2, .append.prev = {5, 2}});
+    single_receive(s,
+                   &(struct raft_message){
+                       .kind = RAFT_APPEND, .term = ORDER + 1, .from = 2, .append.prev = {5, 2}});
     single_durable(s, s->ticket);
     CHECK(s->view.role == RAFT_FOLLOWER && s->view.leader == 2);
 }
