@@ -263,15 +263,54 @@ static int topic_by_name(const void *a, const void *b)
     return bytes_compare(x->name, y->name);
 }
 
+static const struct metadata_response_topic *topic_in(const struct metadata_response *m,
+                                                      struct bytes name)
+{
+    struct metadata_response_topic key = {.name = name};
+
+    return m->topics.len == 0
+               ? NULL
+               : bsearch(&key, m->topics.at, (size_t)m->topics.len, sizeof(key), topic_by_name);
+}
+
+/* The number of partitions of the topic of offsets[i] if that is the first of its topic, else 0. */
+static int32_t partitions_from(const struct metadata_response *m,
+                               const struct group_offset *offsets, int32_t i)
+{
+    bool first = i == 0 || !bytes_equal(offsets[i].topic, offsets[i - 1].topic);
+    const struct metadata_response_topic *t = first ? topic_in(m, offsets[i].topic) : NULL;
+
+    return t == NULL ? 0 : t->partitions.len;
+}
+
+/* Adds every partition of the topics that the group reads. */
+static enum err add_whole_topics(struct cli *c, const struct metadata_response *m,
+                                 struct group_view_group *g)
+{
+    const struct group_offset *known = g->offsets;
+    int32_t count = g->offset_count, room = count;
+
+    for (int32_t i = 0; i < count; i++) {
+        room += partitions_from(m, known, i);
+    }
+    if (!begin_offsets(c, g, room)) {
+        return fail(ERR_NOMEM, "out of memory for %d partitions", room);
+    }
+    for (int32_t i = 0; i < count; i++) {
+        g->offsets[g->offset_count++] = known[i];
+        for (int32_t p = partitions_from(m, known, i) - 1; p >= 0; p--) {
+            (void)add_offset(g, known[i].topic, p);
+        }
+    }
+    end_offsets(g);
+    return OK;
+}
+
 /* Who leads it; -1 with why not in *error. */
 static int32_t leader_in(const struct metadata_response *m, const struct group_offset *o,
                          enum kafka_error *error)
 {
-    struct metadata_response_topic key = {.name = o->topic};
-    const struct metadata_response_topic *t =
-        m->topics.len == 0
-            ? NULL
-            : bsearch(&key, m->topics.at, (size_t)m->topics.len, sizeof(*t), topic_by_name);
+    const struct metadata_response_topic *t = topic_in(m, o->topic);
 
     *error =
         t != NULL && t->error_code != KAFKA_NONE ? t->error_code : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -308,7 +347,7 @@ static enum err ask_topics(struct cli *c, const struct ends *e, struct metadata_
     return OK;
 }
 
-static void take_end(struct group_offset *o, const struct cluster_offset *q)
+static void take_end(struct group_offset *o, const struct cluster_offset *q, bool whole_topics)
 {
     o->leader = q->leader;
     o->error = q->error;
@@ -316,8 +355,9 @@ static void take_end(struct group_offset *o, const struct cluster_offset *q)
         return;
     }
     o->end = q->offset;
-    if (o->committed >= 0 && o->lag < 0) {
-        o->lag = MAX(0, o->end - o->committed);
+    o->unread = MAX(o->committed, 0);
+    if (o->lag < 0 && (o->committed >= 0 || (whole_topics && o->end > 0))) {
+        o->lag = MAX(0, o->end - o->unread);
     }
 }
 
@@ -349,7 +389,7 @@ static enum err ask_questions(struct cli *c, const struct metadata_response *m, 
     return OK;
 }
 
-enum err group_view_ends(struct cli *c, struct group_view *v)
+enum err group_view_ends(struct cli *c, struct group_view *v, bool whole_topics)
 {
     struct metadata_response m;
     struct ends e;
@@ -359,10 +399,16 @@ enum err group_view_ends(struct cli *c, struct group_view *v)
         return OK;
     }
     TRY(ask_topics(c, &e, &m));
+    for (int32_t i = 0; whole_topics && i < v->count; i++) {
+        if (has_commits(&v->groups[i], 0)) {
+            TRY(add_whole_topics(c, &m, &v->groups[i]));
+        }
+    }
+    TRY(collect(c, v, &e));
     TRY(ask_questions(c, &m, &e));
     for (int32_t i = 0, at = -1; i < e.count; i++) {
         at += i == 0 || by_place(e.all[i], e.all[i - 1]) != 0;
-        take_end(e.all[i], &e.questions[at]);
+        take_end(e.all[i], &e.questions[at], whole_topics);
     }
     return OK;
 }

@@ -1,10 +1,13 @@
-/* tools/admin/group_times.c: how old the first record is that a group has not consumed yet.
+/* tools/admin/group_times.c: reads the logs where groups lag: how much is really unread, and how old it is.
  *
  * WHY      A lag of 1000 records is a second here and a day there; what people wait for is time. The record at the
  *          committed offset says it.
  * FORMAT   A "want" is a partition of a group that lags. Wants of one partition stand together, by offset. Each round
  *          asks every leader once, each partition from its first open want on, and settles all wants that the batches
  *          reach, so a thousand groups at nearly the same place cost one answer.
+ * COUNTING A first pass subtracts from the lag what a consumer will never get: deleted records, transaction markers and
+ *          aborted records. A lag of more than EXACT_LAG_MAX is corrected only up to its first record, and the pass
+ *          ends once it has read COUNTING_BYTES_MAX. The second pass finds the timestamps.
  * OWNER    The command's arena; answers live in one of their own, for a round.
  * FAILURE  A partition that cannot be read, or a batch that cannot be unpacked, leaves its times unknown. An offset
  *          before the start of the log counts as the start.
@@ -18,6 +21,7 @@
 #include "protocol/record_batch.h"
 #include "schema/fetch.h"
 #include "tools/admin/cluster.h"
+#include "tools/client/aborted.h"
 
 #include <stdlib.h>
 
@@ -29,6 +33,8 @@ enum {
     PROBE_GROWTH = 16,
     UNPACKED_BYTES_MAX = 256 << 20,
     ROUND_BYTES_MAX = 256 << 20,
+    EXACT_LAG_MAX = 10000,
+    COUNTING_BYTES_MAX = 16 << 20,
 };
 
 struct want {
@@ -42,8 +48,10 @@ struct times {
     struct cli *cli;
     struct want *wants; /* by leader, topic, partition, offset */
     int32_t count;
-    int32_t open; /* not done */
-    bool moved;   /* a want, in this round */
+    int32_t open;  /* not done */
+    bool moved;    /* a want, in this round */
+    bool counting; /* the first pass */
+    size_t bytes;  /* of batches received in this pass */
     int32_t probe_bytes;
     struct compression *compression;
     struct buf unpacked;
@@ -72,16 +80,18 @@ static int by_leader(const void *a, const void *b)
 static void settle(struct times *t, struct want *w, int64_t age_ms)
 {
     w->done = true;
-    w->of->lag_time_ms = age_ms;
+    w->of->lag_time_ms = age_ms; /* the second pass starts over */
     t->open--;
     t->moved = true;
 }
 
 /* ---- which ---- */
 
-static bool is_behind(const struct group_offset *o)
+/* The broker computes the lag of a share group itself. */
+static bool is_wanted(const struct times *t, const struct group_view_group *g,
+                      const struct group_offset *o)
 {
-    return o->lag > 0 && o->committed >= 0 && o->leader >= 0;
+    return o->lag > 0 && o->leader >= 0 && !(t->counting && g->type == GROUP_SHARE);
 }
 
 static enum err collect(struct times *t, struct group_view *v)
@@ -92,9 +102,10 @@ static enum err collect(struct times *t, struct group_view *v)
         for (int32_t j = 0; j < v->groups[i].offset_count; j++) {
             struct group_offset *o = &v->groups[i].offsets[j];
             o->lag_time_ms = o->lag == 0 ? 0 : -1;
-            count += is_behind(o);
+            count += is_wanted(t, &v->groups[i], o);
         }
     }
+    t->count = 0;
     t->wants = ARENA_ARRAY(t->cli->arena, struct want, count);
     if (t->wants == NULL) {
         return fail(ERR_NOMEM, "no memory for %d partitions", count);
@@ -102,8 +113,8 @@ static enum err collect(struct times *t, struct group_view *v)
     for (int32_t i = 0; i < v->count; i++) {
         for (int32_t j = 0; j < v->groups[i].offset_count; j++) {
             struct group_offset *o = &v->groups[i].offsets[j];
-            if (is_behind(o)) {
-                t->wants[t->count++] = (struct want){o, o->committed, false, false};
+            if (is_wanted(t, &v->groups[i], o)) {
+                t->wants[t->count++] = (struct want){o, o->unread, false, false};
             }
         }
     }
@@ -163,13 +174,42 @@ static enum err walk_batch(struct times *t, const struct batch *b, struct want *
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-/* What lies before `offset` was looked at. */
-static void pass(struct times *t, struct want *from, const struct want *to, int64_t offset)
+/* Everything before `offset` has been looked at. With `hidden`, there was nothing in it for a consumer. */
+static void pass(struct times *t, struct want *from, const struct want *to, int64_t offset,
+                 bool hidden)
 {
     for (struct want *w = from; w < to; w++) {
-        if (!w->done && w->at < offset) {
-            w->at = offset;
-            t->moved = true;
+        if (w->done || w->at >= offset) {
+            continue;
+        }
+        if (hidden && t->counting) {
+            w->of->lag -= MIN(w->of->lag, MAX(MIN(offset, w->of->end) - w->at, 0));
+            w->of->unread = w->of->unread == w->at ? offset : w->of->unread;
+        }
+        w->at = offset;
+        t->moved = true;
+    }
+}
+
+static void count_batches(struct times *t, const struct fetch_response_partition *p,
+                          struct want *from, struct want *to)
+{
+    struct aborted_filter aborted;
+    struct bytes batches = p->records;
+    struct batch b;
+
+    t->bytes += batches.len;
+    aborted_filter_init(&aborted, p->aborted_transactions);
+    while (batch_next(&batches, &b) == OK) {
+        bool dropped = aborted_filter_drops(&aborted, &b.header);
+        pass(t, from, to, batch_next_offset(&b.header), dropped || batch_is_control(&b.header));
+    }
+    for (struct want *w = from; w < to; w++) {
+        bool found_first = w->of->unread < w->at;
+        bool large = w->of->end - w->of->unread > EXACT_LAG_MAX;
+        if (!w->done &&
+            (w->at >= MIN(w->of->end, p->last_stable_offset) || (found_first && large))) {
+            settle(t, w, -1);
         }
     }
 }
@@ -187,7 +227,7 @@ static void walk(struct times *t, struct bytes batches, struct want *from, struc
             (!batch_crc_ok(b.bytes) || walk_batch(t, &b, from, to) != OK)) {
             return;
         }
-        pass(t, from, to, batch_next_offset(&b.header));
+        pass(t, from, to, batch_next_offset(&b.header), false);
     }
 }
 
@@ -200,6 +240,10 @@ static void take_partition(struct times *t, const struct fetch_response_partitio
     }
     if (p->error_code != KAFKA_NONE) {
         reach(t, from, to, INT64_MAX, -1);
+        return;
+    }
+    if (t->counting) {
+        count_batches(t, p, from, to);
         return;
     }
     walk(t, p->records, from, to);
@@ -295,6 +339,7 @@ static enum err ask_leader(struct times *t, int32_t from, int32_t to)
     arena_reset(&t->round);
     fetch_request_init(&rq);
     rq.min_bytes = 0;
+    rq.isolation_level = t->counting ? CLUSTER_READ_COMMITTED : CLUSTER_READ_ALL;
     rq.max_bytes = FETCH_BYTES_MAX;
     rq.topics = topics_of(t, from, to);
     if (rq.topics.len == 0) {
@@ -332,7 +377,7 @@ static enum err ask_starts(struct times *t)
         }
         w->out = false;
         if (q[at].error == KAFKA_NONE && q[at].offset > w->at) {
-            pass(t, w, t->wants + partition_end(t, i), q[at].offset);
+            pass(t, w, t->wants + partition_end(t, i), q[at].offset, true);
         } else {
             settle(t, w, -1);
         }
@@ -341,10 +386,13 @@ static enum err ask_starts(struct times *t)
     return OK;
 }
 
-static enum err ask_all(struct times *t)
+static enum err run_pass(struct times *t, struct group_view *v, bool counting)
 {
+    t->counting = counting;
+    t->bytes = 0;
     t->probe_bytes = PROBE_BYTES_FIRST;
-    while (t->open > 0) {
+    TRY(collect(t, v));
+    while (t->open > 0 && t->bytes < COUNTING_BYTES_MAX) {
         t->moved = false;
         for (int32_t from = 0, to; from < t->count; from = to) {
             to = from + 1;
@@ -366,18 +414,32 @@ static enum err ask_all(struct times *t)
     return OK;
 }
 
+/* Partitions without a commit, a member or unread records are of no interest. */
+static void drop_untouched(struct group_view_group *g)
+{
+    int32_t kept = 0;
+
+    for (int32_t i = 0; i < g->offset_count; i++) {
+        const struct group_offset *o = &g->offsets[i];
+        if (o->committed >= 0 || o->member != NULL || o->lag > 0) {
+            g->offsets[kept++] = *o;
+        }
+    }
+    g->offset_count = kept;
+}
+
 enum err group_view_times(struct cli *c, struct group_view *v)
 {
     struct times t = {.cli = c};
 
-    TRY(collect(&t, v));
-    if (t.count == 0) {
-        return OK;
-    }
     TRY(compression_new(&t.compression));
     buf_init(&t.unpacked, UNPACKED_BYTES_MAX);
     arena_init(&t.round, ROUND_BYTES_MAX);
-    enum err e = ask_all(&t);
+    enum err e = run_pass(&t, v, true);
+    e = e == OK ? run_pass(&t, v, false) : e;
+    for (int32_t i = 0; i < v->count; i++) {
+        drop_untouched(&v->groups[i]);
+    }
     arena_deinit(&t.round);
     buf_deinit(&t.unpacked);
     compression_free(t.compression);

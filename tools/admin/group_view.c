@@ -367,7 +367,7 @@ static enum err look(struct cli *c, struct chosen *by, uint32_t parts, struct gr
     if ((parts & GROUP_VIEW_OFFSETS) != 0) {
         TRY(group_view_offsets(c, v));
         v->at_us = env_now_us(c->env);
-        TRY(group_view_ends(c, v));
+        TRY(group_view_ends(c, v, (parts & GROUP_VIEW_TIMES) != 0));
         v->at_ms = env_wall_ms(c->env);
     }
     if ((parts & GROUP_VIEW_TIMES) != 0) {

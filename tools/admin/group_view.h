@@ -35,14 +35,16 @@ struct group_member {
     struct bytes pattern;         /* the same by a regular expression; null: none */
 };
 
-/* A partition that the group committed, or that one of its members has. */
+/* A partition that the group committed or that is assigned to a member; with GROUP_VIEW_TIMES also any other partition
+ * of their topics that has unread records. */
 struct group_offset {
     struct bytes topic;
     int32_t partition;
     int64_t committed;     /* -1: nothing */
     struct bytes metadata; /* of the commit */
     int64_t end;           /* of the log; -1: unknown */
-    int64_t lag;           /* records; -1: unknown */
+    int64_t unread;        /* the first offset that the group has yet to read */
+    int64_t lag;           /* offsets still to read; -1: unknown */
     int64_t lag_time_ms;   /* age of the first record that is not consumed; -1: unknown */
     int32_t leader;        /* CLIENT_ANY_BROKER: unknown */
     const struct group_member *member; /* NULL: nobody has it */
@@ -67,7 +69,7 @@ enum group_view_part {
     GROUP_VIEW_MEMBERS = 1,
     GROUP_VIEW_EMPTY = 2, /* ask about the members of empty groups, too: for their epochs */
     GROUP_VIEW_OFFSETS = 4,
-    GROUP_VIEW_TIMES = 8,  /* needs OFFSETS */
+    GROUP_VIEW_TIMES = 8,  /* needs OFFSETS; reads the logs for the lag's age and exact size */
     GROUP_VIEW_QUIET = 16, /* names that are not there are counted only */
 };
 

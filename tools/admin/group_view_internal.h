@@ -23,7 +23,8 @@ struct group_view_group *group_answered(const struct group_batch *b, struct byte
 
 enum err group_view_members(struct cli *c, struct group_view *v, uint32_t parts);
 enum err group_view_offsets(struct cli *c, struct group_view *v);
-enum err group_view_ends(struct cli *c, struct group_view *v);
+/* `whole_topics`: adds the partitions without a commit. They count from offset 0 until group_view_times() has run. */
+enum err group_view_ends(struct cli *c, struct group_view *v, bool whole_topics);
 enum err group_view_times(struct cli *c, struct group_view *v);
 
 /* DeleteGroups of all of them, and a row for each: the end of a command of which `failed` things failed before, the last

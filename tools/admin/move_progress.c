@@ -8,6 +8,7 @@
 
 #include "schema/describe_log_dirs.h"
 #include "schema/dispatch.h"
+#include "tools/admin/nodes.h"
 
 enum { LOOK_AGAIN_MS = 1000, PERCENT = 100 };
 
@@ -51,16 +52,6 @@ list_moves(struct cli *c, const struct metadata_response *m,
     return p;
 }
 
-static bool has(const struct int32_array *all, int32_t one)
-{
-    for (int32_t i = 0; i < all->len; i++) {
-        if (all->at[i] == one) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* ---- sizes ---- */
 
 static void take_sizes(struct moves_progress *p, int32_t broker,
@@ -74,7 +65,7 @@ static void take_sizes(struct moves_progress *p, int32_t broker,
                 continue;
             }
             m->all += m->leader == broker ? one->partition_size * m->adding->len : 0;
-            m->copied += has(m->adding, broker) ? one->partition_size : 0;
+            m->copied += numbers_have(m->adding, broker) ? one->partition_size : 0;
         }
     }
 }

@@ -7,24 +7,42 @@
  */
 #include "tools/admin/moves.h"
 
+#include "base/env_linux.h"
 #include "schema/alter_partition_reassignments.h"
-#include "tools/admin/nodes.h"
+#include "tools/admin/cordon.h"
+#include "tools/admin/move_throttle.h"
 
 #include <stdio.h>
 
-enum { MOVES_AT_ONCE = 50, LOOK_AGAIN_MS = 200, LOOK_BYTES_MAX = 64 << 20 };
+enum { MOVES_AT_ONCE = 50, LOOK_AGAIN_MS = 200, LOOKS_PER_CHECK = 10, LOOK_BYTES_MAX = 64 << 20 };
 
 /* What became of the moves from `first` on. */
 struct portion {
     const struct move *moves;
     int32_t count;
+    bool cancels;
     enum kafka_error errors[MOVES_AT_ONCE];
     struct bytes messages[MOVES_AT_ONCE];
 };
 
+int moves_world(struct cli *c, const struct cluster_nodes *n, struct plan_world *w)
+{
+    *w = (struct plan_world){.arena = c->arena,
+                             .nodes = ARENA_ARRAY(c->arena, struct plan_node, n->count),
+                             .node_count = n->count,
+                             .topics = &n->metadata.topics};
+    for (int32_t i = 0; w->nodes != NULL && i < n->count; i++) {
+        bool up = n->at[i].state == NODE_UP, drained = up && node_is_cordoned(c, n->at[i].id);
+
+        w->nodes[i] = (struct plan_node){
+            .id = n->at[i].id, .rack = n->at[i].rack, .takes = up && !drained, .leaves = drained};
+    }
+    return w->nodes == NULL ? cli_fail(c, CLI_REFUSED, "no memory for a plan") : CLI_OK;
+}
+
 /* ---- what is moving ---- */
 
-struct list_partition_reassignments_response_topics moves_now(struct cli *c)
+enum err moves_list(struct cli *c, struct list_partition_reassignments_response_topics *out)
 {
     struct list_partition_reassignments_request rq;
     struct list_partition_reassignments_response rs;
@@ -33,26 +51,39 @@ struct list_partition_reassignments_response_topics moves_now(struct cli *c)
                                .request = &rq,
                                .response = &rs};
 
+    *out = (struct list_partition_reassignments_response_topics){0};
     list_partition_reassignments_request_init(&rq);
     rq.topics.len = -1;
-    return client_version(c->client, CLIENT_ANY_BROKER, API_LIST_PARTITION_REASSIGNMENTS) >= 0 &&
-                   client_do(c->client, &call, c->arena) == OK && rs.error_code == KAFKA_NONE
-               ? rs.topics
-               : (struct list_partition_reassignments_response_topics){0};
+    TRY(client_do(c->client, &call, c->arena));
+    if (rs.error_code != KAFKA_NONE) {
+        return fail(ERR_AGAIN, "the controller responded with %s",
+                    kafka_error_info(rs.error_code)->name);
+    }
+    *out = rs.topics;
+    return OK;
 }
 
-bool is_moving(const struct list_partition_reassignments_response_topics *now, struct bytes topic,
-               int32_t partition)
+struct list_partition_reassignments_response_topics moves_now(struct cli *c)
+{
+    struct list_partition_reassignments_response_topics now;
+
+    (void)moves_list(c, &now);
+    return now;
+}
+
+const struct list_partition_reassignments_response_partition *
+moves_find(const struct list_partition_reassignments_response_topics *now, struct bytes topic,
+           int32_t partition)
 {
     for (int32_t i = 0; i < now->len; i++) {
         for (int32_t k = 0; bytes_equal(now->at[i].name, topic) && k < now->at[i].partitions.len;
              k++) {
             if (now->at[i].partitions.at[k].partition_index == partition) {
-                return true;
+                return &now->at[i].partitions.at[k];
             }
         }
     }
-    return false;
+    return NULL;
 }
 
 /* ---- asking ---- */
@@ -74,7 +105,8 @@ static struct alter_partition_reassignments_request_topics topics_of(struct aren
         to->partitions = alter_partition_reassignments_request_partitions_new(arena, end - i);
         for (int32_t k = 0; k < to->partitions.len; k++) {
             to->partitions.at[k].partition_index = p->moves[i + k].partition;
-            to->partitions.at[k].replicas = p->moves[i + k].to;
+            to->partitions.at[k].replicas =
+                p->cancels ? (struct int32_array){NULL, -1} : p->moves[i + k].to;
         }
     }
     topics.len = len;
@@ -121,82 +153,163 @@ static int ask(struct cli *c, struct portion *p)
 
 /* ---- waiting ---- */
 
-static int32_t count_moving(struct cli *c, const struct portion *p)
-{
-    struct arena look, *arena = c->arena;
-    int32_t count = 0;
-
-    arena_init(&look, LOOK_BYTES_MAX); /* there may be thousands of looks */
-    c->arena = &look;
-    struct list_partition_reassignments_response_topics now = moves_now(c);
-    for (int32_t i = 0; i < p->count; i++) {
-        count +=
-            p->errors[i] == KAFKA_NONE && is_moving(&now, p->moves[i].topic, p->moves[i].partition);
-    }
-    c->arena = arena;
-    arena_deinit(&look);
-    return count;
-}
-
-static bool is_at(const struct metadata_response *m, const struct move *move)
-{
-    for (int32_t i = 0; i < m->topics.len; i++) {
-        const struct metadata_response_topic *t = &m->topics.at[i];
-        for (int32_t k = 0; bytes_equal(t->name, move->topic) && k < t->partitions.len; k++) {
-            const struct int32_array *now = &t->partitions.at[k].replica_nodes;
-            if (t->partitions.at[k].partition_index == move->partition) {
-                return now->len == move->to.len &&
-                       memcmp(now->at, move->to.at, (size_t)now->len * sizeof(now->at[0])) == 0;
-            }
-        }
-    }
-    return true; /* deleted meanwhile */
-}
-
-/* The controller is done; the node that is asked may hear of it a moment later, and the next command would plan with what it
- * says. */
-static void wait_for_metadata(struct cli *c, const struct portion *p)
+static enum err load_metadata(struct cli *c, const struct portion *p, struct metadata_response *out)
 {
     struct bytes names[MOVES_AT_ONCE];
-    struct metadata_response m;
     int32_t count = 0;
-    bool there;
 
     for (int32_t i = 0; i < p->count; i++) {
         if (count == 0 || !bytes_equal(names[count - 1], p->moves[i].topic)) {
             names[count++] = p->moves[i].topic;
         }
     }
-    do {
-        there = client_metadata(c->client, c->arena, names, count, &m) == OK;
-        for (int32_t i = 0; there && i < p->count; i++) {
-            there = p->errors[i] != KAFKA_NONE || is_at(&m, &p->moves[i]);
+    return client_metadata(c->client, c->arena, names, count, out);
+}
+
+/* NULL: its topic has been deleted. */
+static const struct metadata_response_partition *partition_of(const struct metadata_response *m,
+                                                              const struct move *move)
+{
+    for (int32_t i = 0; i < m->topics.len; i++) {
+        const struct metadata_response_topic *t = &m->topics.at[i];
+        for (int32_t k = 0; bytes_equal(t->name, move->topic) && k < t->partitions.len; k++) {
+            if (t->partitions.at[k].partition_index == move->partition) {
+                return &t->partitions.at[k];
+            }
         }
-    } while (!there && client_settle(c->client));
-    if (there) {
-        client_settled(c->client);
+    }
+    return NULL;
+}
+
+static bool is_listed(const struct metadata_response *m, int32_t broker)
+{
+    for (int32_t i = 0; i < m->brokers.len; i++) {
+        if (m->brokers.at[i].node_id == broker) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Why a move makes no progress; empty if metadata shows no reason. */
+static struct bytes obstacle_of(struct cli *c, const struct metadata_response *m,
+                                const struct move *move)
+{
+    const struct metadata_response_partition *p = partition_of(m, move);
+
+    if (p != NULL && !is_listed(m, p->leader_id)) {
+        return arena_format(c->arena, "%.*s[%d] has no leader, so its data cannot be copied",
+                            BYTES_ARG(move->topic), move->partition);
+    }
+    for (int32_t i = 0; i < move->to.len; i++) {
+        if (!is_listed(m, move->to.at[i])) {
+            return arena_format(c->arena, "%.*s[%d] is moving to node %d, which is down",
+                                BYTES_ARG(move->topic), move->partition, move->to.at[i]);
+        }
+    }
+    return BYTES("");
+}
+
+struct waiting {
+    int32_t moving;
+    int64_t looks;
+    uint64_t reported; /* hash of the obstacle that was printed last */
+};
+
+/* A failed request says nothing about the moves, so they count as unfinished. */
+static void look(struct cli *c, const struct portion *p, struct waiting *w)
+{
+    struct list_partition_reassignments_response_topics now;
+    struct metadata_response m;
+    struct bytes obstacle = BYTES("");
+    bool listed = moves_list(c, &now) == OK, checks = ++w->looks % LOOKS_PER_CHECK == 0;
+
+    if (!listed && checks) {
+        obstacle = BYTES("the controller does not respond");
+    }
+    checks = checks && listed && load_metadata(c, p, &m) == OK;
+    w->moving = listed ? 0 : p->count;
+    for (int32_t i = 0; i < p->count; i++) {
+        if (p->errors[i] == KAFKA_NONE &&
+            moves_find(&now, p->moves[i].topic, p->moves[i].partition) != NULL) {
+            w->moving++;
+            obstacle = checks && obstacle.len == 0 ? obstacle_of(c, &m, &p->moves[i]) : obstacle;
+        }
+    }
+    if (obstacle.len > 0 && bytes_hash(obstacle, 0) != w->reported) {
+        w->reported = bytes_hash(obstacle, 0);
+        (void)fputs(c->terminal_err ? "\r" : "", stderr);
+        (void)cli_fail(
+            c, CLI_OK,
+            "waiting: %.*s\n  'weir cluster health' says what to do; Ctrl-C stops waiting",
+            BYTES_ARG(obstacle));
     }
 }
 
-static int wait_for(struct cli *c, const struct portion *p, int32_t done, int32_t all)
+/* A cancelled partition may list its old replicas in another order. */
+static bool has_arrived(const struct metadata_response *m, const struct move *move, bool in_order)
 {
-    int32_t moving;
+    const struct metadata_response_partition *p = partition_of(m, move);
+    bool same = p == NULL || p->replica_nodes.len == move->to.len;
 
-    while ((moving = count_moving(c, p)) > 0) {
-        if (c->terminal_err) {
-            (void)fprintf(stderr, "\r%d of %d moved ", done + p->count - moving, all);
+    for (int32_t i = 0; p != NULL && same && i < move->to.len; i++) {
+        same = in_order ? p->replica_nodes.at[i] == move->to.at[i]
+                        : numbers_have(&p->replica_nodes, move->to.at[i]);
+    }
+    return same;
+}
+
+/* The controller lists the moves no more. Waits until metadata shows the result, because the next command plans with it.
+ * A move whose result never appears was cancelled by someone else. */
+static void confirm_results(struct cli *c, struct portion *p)
+{
+    struct client_retry retry = {0};
+    struct metadata_response m;
+    bool loaded, arrived;
+
+    do {
+        arrived = loaded = load_metadata(c, p, &m) == OK;
+        for (int32_t i = 0; arrived && i < p->count; i++) {
+            arrived = p->errors[i] != KAFKA_NONE || has_arrived(&m, &p->moves[i], !p->cancels);
         }
-        if (!client_wait(c->client, LOOK_AGAIN_MS)) {
-            (void)fprintf(stderr,
-                          "\nweir: what was begun goes on; 'weir partition list' shows it\n");
-            return CLI_INTERRUPTED;
+    } while (!arrived && client_retry(c->client, &retry));
+    for (int32_t i = 0; loaded && i < p->count; i++) {
+        if (p->errors[i] == KAFKA_NONE && !has_arrived(&m, &p->moves[i], false)) {
+            p->errors[i] = KAFKA_NO_REASSIGNMENT_IN_PROGRESS;
+            p->messages[i] = BYTES("the reassignment was cancelled or replaced by another one");
         }
     }
-    wait_for_metadata(c, p);
-    if (c->terminal_err) {
-        (void)fprintf(stderr, "\r%d of %d moved%s", done + p->count, all,
-                      done + p->count == all ? "\n" : "");
+}
+
+static int wait_for(struct cli *c, struct portion *p, int32_t done, int32_t all)
+{
+    struct arena scratch, *arena = c->arena;
+    struct waiting w = {0};
+
+    arena_init(&scratch, LOOK_BYTES_MAX); /* there may be thousands of looks */
+    c->arena = &scratch;
+    do {
+        arena_reset(&scratch);
+        look(c, p, &w);
+        if (c->terminal_err && !p->cancels) {
+            (void)fprintf(stderr, "\r%d of %d moved ", done + p->count - w.moving, all);
+        }
+    } while (w.moving > 0 && client_wait(c->client, LOOK_AGAIN_MS));
+    c->arena = arena;
+    arena_deinit(&scratch);
+    if (c->terminal_err && !p->cancels && (w.moving > 0 || done + p->count == all)) {
+        (void)fputc('\n', stderr);
     }
+    if (w.moving > 0) {
+        return cli_fail(c, CLI_INTERRUPTED,
+                        "the reassignments that have started continue; 'weir partition list' shows "
+                        "their progress\n"
+                        "  'weir partition move TOPIC --cancel' cancels them%s",
+                        cli_has(c, CLI_OPT_THROTTLE)
+                            ? "; after they have finished, it only removes the throttle"
+                            : "");
+    }
+    confirm_results(c, p);
     return CLI_OK;
 }
 
@@ -224,13 +337,13 @@ static int add_results(struct cli *c, struct cli_table *t, const struct portion 
                 p->errors[i], p->messages[i]);
             failed++;
         } else {
-            add_row(c, t, m, BYTES("moved"));
+            add_row(c, t, m, p->cancels ? BYTES("cancelled") : BYTES("moved"));
         }
     }
     return failed;
 }
 
-int moves_run(struct cli *c, const struct move_plan *plan)
+static int run(struct cli *c, const struct move_plan *plan, bool cancels)
 {
     static const struct cli_column columns[] = {{"TOPIC", "topic", CLI_TEXT},
                                                 {"PARTITION", "partition", CLI_NUMBER},
@@ -243,7 +356,8 @@ int moves_run(struct cli *c, const struct move_plan *plan)
 
     while (exit == CLI_OK && done < plan->count) {
         struct portion p = {.moves = plan->at + done,
-                            .count = MIN(plan->count - done, MOVES_AT_ONCE)};
+                            .count = MIN(plan->count - done, MOVES_AT_ONCE),
+                            .cancels = cancels};
         if (cli_has(c, CLI_OPT_DRY_RUN)) {
             add_row(c, t, p.moves, BYTES("planned"));
             done++;
@@ -261,4 +375,32 @@ int moves_run(struct cli *c, const struct move_plan *plan)
         return done > 0 && exit != CLI_INTERRUPTED ? CLI_PARTLY : exit;
     }
     return cli_table_end_partly(t, done - failed, failed, CLI_REFUSED);
+}
+
+int moves_run(struct cli *c, const struct move_plan *plan)
+{
+    int64_t rate;
+    int exit = move_throttle_rate(c, &rate);
+    bool throttles = rate > 0 && plan->count > 0 && !cli_has(c, CLI_OPT_DRY_RUN);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    enum err e = env_linux_on_stop(c->env, client_poller(c->client));
+    if (e != OK) {
+        return cli_fail_err(c, e, "move");
+    }
+    exit = throttles ? move_throttle_set(c, plan, rate) : CLI_OK;
+    exit = exit == CLI_OK ? run(c, plan, false) : exit;
+    if (throttles) {
+        client_ignore_stop(c->client);
+        int cleared = move_throttle_clear(c, plan);
+        exit = exit == CLI_OK && cleared != CLI_OK ? CLI_PARTLY : exit;
+    }
+    return exit;
+}
+
+int moves_cancel(struct cli *c, const struct move_plan *plan)
+{
+    return run(c, plan, true);
 }

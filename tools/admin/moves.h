@@ -3,13 +3,22 @@
 
 #include "schema/list_partition_reassignments.h"
 #include "tools/admin/move_plan.h"
+#include "tools/admin/nodes.h"
 #include "tools/cli/cli.h"
 
-/* Makes the moves of a plan, or with --dry-run shows them: a row for each. Ctrl-C ends the waiting alone; what was asked for
- * goes on. */
+/* The input of a plan: nodes that are up take replicas. */
+int moves_world(struct cli *c, const struct cluster_nodes *n, struct plan_world *w);
+/* Runs a plan under --throttle and prints a row for each move; with --dry-run only prints. Ctrl-C stops the waiting,
+ * but the reassignments that have started continue. */
 int moves_run(struct cli *c, const struct move_plan *plan);
+/* Cancels the reassignments of the plan's partitions; `to` of each move is what the partition returns to. */
+int moves_cancel(struct cli *c, const struct move_plan *plan);
 
-/* What is moving now; none when the cluster does not say. */
+/* The reassignments in progress. Errors as client_do(); ERR_AGAIN: the controller refused. */
+enum err moves_list(struct cli *c, struct list_partition_reassignments_response_topics *out);
+/* The same for displays: none after an error. */
 struct list_partition_reassignments_response_topics moves_now(struct cli *c);
-bool is_moving(const struct list_partition_reassignments_response_topics *now, struct bytes topic,
-               int32_t partition);
+/* NULL: the partition is not being reassigned. */
+const struct list_partition_reassignments_response_partition *
+moves_find(const struct list_partition_reassignments_response_topics *now, struct bytes topic,
+           int32_t partition);

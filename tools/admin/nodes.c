@@ -262,3 +262,13 @@ int cluster_nodes_load(struct cli *c, struct cluster_nodes *out)
     }
     return CLI_OK;
 }
+
+bool numbers_have(const struct int32_array *numbers, int32_t one)
+{
+    for (int32_t i = 0; i < numbers->len; i++) {
+        if (numbers->at[i] == one) {
+            return true;
+        }
+    }
+    return false;
+}

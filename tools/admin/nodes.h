@@ -52,3 +52,4 @@ bool cluster_quorum(const struct cli *c, struct describe_quorum_response_partiti
 struct cluster_node *cluster_node_find(const struct cluster_nodes *n, int32_t id);
 /* "1,2,3" */
 struct bytes numbers_text(struct arena *arena, const struct int32_array *numbers);
+bool numbers_have(const struct int32_array *numbers, int32_t one);

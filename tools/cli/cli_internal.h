@@ -38,5 +38,8 @@ void cli_help_command(const struct cli *c, const struct cli_command *command);
 /* Reference texts that the help and the man page share: one line each, then NULL. */
 extern const char *const cli_position_forms[];
 
+/* `weir topic alter -r N`; in cmd_partition_move.c. */
+int topic_alter_replicas(struct cli *c);
+
 #define COMMAND(function, ...) int function(struct cli *c);
 #include "tools/commands.def"

@@ -81,12 +81,14 @@ static struct group_progress progress_of(const struct lag *l, const struct group
 {
     struct group_progress p = {.lag = now->lag,
                                .lag_time_ms = now->lag_time_ms,
-                               .uncommitted = now->committed < 0 && now->end > 0};
+                               .uncommitted = now->committed < 0 && now->lag > 0};
 
     if (before != NULL && before->lag >= 0 && now->lag >= 0) {
         p.compared = true;
         p.lag_before = before->lag;
-        p.moved = now->committed - before->committed;
+        p.moved = now->committed < 0 ? 0
+                                     : now->committed - (before->committed < 0 ? before->unread
+                                                                               : before->committed);
         p.span_us = l->views[l->turn].at_us - l->views[1 - l->turn].at_us;
     }
     return p;
@@ -225,7 +227,7 @@ static int show(struct lag *l)
         return watch(l);
     }
     if (l->interval_ms > 0) {
-        exit = look(l, GROUP_VIEW_OFFSETS | GROUP_VIEW_QUIET);
+        exit = look(l, GROUP_VIEW_OFFSETS | GROUP_VIEW_TIMES | GROUP_VIEW_QUIET);
         if (exit == CLI_OK && l->views[l->turn].count > 0) {
             l->compared = true;
             if (!wait_ms(l, l->interval_ms)) {
@@ -245,8 +247,7 @@ static bool is_named(const struct cli *c)
     bool named = c->argument_count > 0 && !cli_has(c, CLI_OPT_REGEX);
 
     for (int i = 0; i < c->argument_count; i++) {
-        named = named && bytes_find(c->arguments[i], '*') < 0 &&
-                bytes_find(c->arguments[i], '?') < 0 && bytes_find(c->arguments[i], '[') < 0;
+        named = named && !cli_is_glob(c->arguments[i]);
     }
     return named;
 }

@@ -40,6 +40,16 @@ static bool is_past_end(const struct group_view_group *g)
     return false;
 }
 
+static bool has_commit(const struct group_view_group *g)
+{
+    for (int32_t i = 0; i < g->offset_count; i++) {
+        if (g->offsets[i].committed >= 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static const char *status_of(const struct group_view_group *g, int64_t lag, int64_t lag_time_ms)
 {
     if (g->error != KAFKA_NONE) {
@@ -54,7 +64,7 @@ static const char *status_of(const struct group_view_group *g, int64_t lag, int6
     if (g->member_count == 0) {
         return lag > 0 ? "unread" : "idle";
     }
-    if (lag < 0) {
+    if (lag < 0 || !has_commit(g)) {
         return "no commit";
     }
     return lag_time_ms >= BEHIND_MS ? "behind" : "ok";

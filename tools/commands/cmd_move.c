@@ -1,8 +1,6 @@
-/* tools/commands/cmd_move.c: replicas go to other nodes: `weir partition move` where they are told to, `weir cluster drain` away from a
- * node, `weir cluster add` to one, `weir cluster balance` to those that have less.
- * `weir cluster remove` forgets a node that has none.
+/* tools/commands/cmd_move.c: reassignments by node: `weir cluster drain`, `add`, `balance` and `remove`.
  *
- * WHY      People think of nodes that go and come; the lists of replicas that a cluster wants are worked out for them.
+ * WHY      Operators think of nodes that come and go; the replica lists that the cluster needs are computed for them.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -12,107 +10,10 @@
 #include "tools/admin/cordon.h"
 #include "tools/admin/moves.h"
 #include "tools/admin/nodes.h"
-#include "tools/cli/partition_list.h"
 
 #include <stdio.h>
 
-/* ---- move ---- */
-
-static int take_nodes(struct cli *c, struct int32_array *out)
-{
-    struct bytes rest = cli_value(c, CLI_OPT_ONTO);
-
-    if (rest.len == 0) {
-        return cli_fail(c, CLI_USAGE, "say where to: --onto 2,3,1; the first of them leads");
-    }
-    *out = int32_array_new(c->arena, (int32_t)rest.len);
-    out->len = 0;
-    while (rest.len > 0) {
-        ptrdiff_t comma = bytes_find(rest, ',');
-        size_t len = comma < 0 ? rest.len : (size_t)comma;
-        int64_t id;
-
-        if (bytes_to_i64(bytes_trim(bytes_slice(rest, 0, len)), &id) != OK || id < 0 ||
-            id > INT32_MAX) {
-            return cli_fail(c, CLI_USAGE, "--onto takes numbers of nodes, as 2,3,1");
-        }
-        out->at[out->len++] = (int32_t)id;
-        rest = bytes_slice(rest, len + 1, rest.len);
-    }
-    return CLI_OK;
-}
-
-/* The nodes in turn, so that each leads its part of the topic. */
-static struct int32_array turned(struct arena *arena, const struct int32_array *nodes, int32_t by)
-{
-    struct int32_array out = int32_array_new(arena, nodes->len);
-    int32_t count = MAX(nodes->len, 1);
-
-    for (int32_t i = 0; i < out.len; i++) {
-        out.at[i] = nodes->at[(i + by) % count];
-    }
-    return out;
-}
-
-static int take_partitions(struct cli *c, struct partition_list *out)
-{
-    struct bytes text;
-
-    *out = (struct partition_list){0};
-    for (int n = 0; cli_value_at(c, CLI_OPT_PARTITIONS, n, &text); n++) {
-        if (partition_list_add(out, text) != OK) {
-            return cli_fail(c, CLI_USAGE, "-p %.*s: %s", BYTES_ARG(text), err_reason());
-        }
-    }
-    return CLI_OK;
-}
-
-int command_partition_move(struct cli *c)
-{
-    struct metadata_response_topic topic;
-    struct partition_list wanted;
-    struct int32_array nodes = {NULL, 0};
-    struct move_plan plan = {0};
-    int exit = take_nodes(c, &nodes);
-
-    exit = exit == CLI_OK ? take_partitions(c, &wanted) : exit;
-    exit = exit == CLI_OK ? cli_connect(c) : exit;
-    exit = exit == CLI_OK ? cluster_topic(c, c->arena, c->arguments[0], &topic) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    plan.at = ARENA_ARRAY(c->arena, struct move, topic.partitions.len);
-    for (int32_t i = 0; plan.at != NULL && i < topic.partitions.len; i++) {
-        const struct metadata_response_partition *p = &topic.partitions.at[i];
-        if (partition_list_has(&wanted, p->partition_index)) {
-            plan.at[plan.count] = (struct move){topic.name, p->partition_index, p->replica_nodes,
-                                                turned(c->arena, &nodes, plan.count)};
-            plan.count++;
-        }
-    }
-    if (plan.count == 0) {
-        return cli_fail(c, CLI_NOT_FOUND, "%.*s has none of these partitions: it has 0 to %d",
-                        BYTES_ARG(topic.name), topic.partitions.len - 1);
-    }
-    return moves_run(c, &plan);
-}
-
 /* ---- drain, balance and add ---- */
-
-static int world_of(struct cli *c, const struct cluster_nodes *n, struct plan_world *w)
-{
-    *w = (struct plan_world){.arena = c->arena,
-                             .nodes = ARENA_ARRAY(c->arena, struct plan_node, n->count),
-                             .node_count = n->count,
-                             .topics = &n->metadata.topics};
-    for (int32_t i = 0; w->nodes != NULL && i < n->count; i++) {
-        bool up = n->at[i].state == NODE_UP, drained = up && node_is_cordoned(c, n->at[i].id);
-
-        w->nodes[i] = (struct plan_node){
-            .id = n->at[i].id, .rack = n->at[i].rack, .takes = up && !drained, .leaves = drained};
-    }
-    return w->nodes == NULL ? cli_fail(c, CLI_REFUSED, "no memory for a plan") : CLI_OK;
-}
 
 /* `drained` is cordoned once the plan is confirmed; NULL: no node is. */
 static int run_plan(struct cli *c, const struct move_plan *plan, const char *why,
@@ -131,7 +32,7 @@ static int run_plan(struct cli *c, const struct move_plan *plan, const char *why
     if (exit != CLI_OK) {
         return exit;
     }
-    return plan->count == 0 ? cli_fail(c, CLI_OK, "there is nothing to move") : moves_run(c, plan);
+    return plan->count == 0 ? cli_fail(c, CLI_OK, "no replicas need to move") : moves_run(c, plan);
 }
 
 /* The one that the argument names. */
@@ -157,7 +58,7 @@ int command_cluster_drain(struct cli *c)
     struct cluster_node *leaving = NULL;
     int exit = find_node(c, &n, &leaving);
 
-    exit = exit == CLI_OK ? world_of(c, &n, &w) : exit;
+    exit = exit == CLI_OK ? moves_world(c, &n, &w) : exit;
     if (exit != CLI_OK || leaving == NULL) {
         return exit;
     }
@@ -201,17 +102,45 @@ static int elect_first(struct cli *c)
         }
     }
     if (changed > 0) {
-        (void)fprintf(stderr, "%d partition%s changed the leader\n", changed,
+        (void)fprintf(stderr, "transferred leadership of %d partition%s\n", changed,
                       changed == 1 ? "" : "s");
     }
     return CLI_OK;
+}
+
+static int32_t planned_leader(const struct move_plan *plan, struct bytes topic,
+                              const struct metadata_response_partition *p)
+{
+    for (int32_t i = 0; i < plan->count; i++) {
+        if (plan->at[i].partition == p->partition_index && bytes_equal(plan->at[i].topic, topic)) {
+            return plan->at[i].to.at[0];
+        }
+    }
+    return p->replica_nodes.len > 0 ? p->replica_nodes.at[0] : p->leader_id;
+}
+
+/* What elect_first() would do after the plan. The formats for programs have no row for this. */
+static void show_elections(const struct cli *c, const struct metadata_response_topics *topics,
+                           const struct move_plan *plan)
+{
+    for (int32_t i = 0; i < topics->len; i++) {
+        for (int32_t k = 0; k < topics->at[i].partitions.len; k++) {
+            const struct metadata_response_partition *p = &topics->at[i].partitions.at[k];
+            int32_t leader = planned_leader(plan, topics->at[i].name, p);
+            if (leader != p->leader_id) {
+                (void)fprintf(c->format == CLI_TABLE ? stdout : stderr,
+                              "would transfer leadership of %.*s[%d] to node %d\n",
+                              BYTES_ARG(topics->at[i].name), p->partition_index, leader);
+            }
+        }
+    }
 }
 
 /* `only`: the one node that gets replicas; NULL: any. */
 static int balance(struct cli *c, const struct cluster_nodes *n, const struct cluster_node *only)
 {
     struct plan_world w;
-    int exit = world_of(c, n, &w);
+    int exit = moves_world(c, n, &w);
 
     if (exit != CLI_OK) {
         return exit;
@@ -232,7 +161,11 @@ static int balance(struct cli *c, const struct cluster_nodes *n, const struct cl
     exit = run_plan(
         c, &plan,
         only == NULL ? "so that all nodes have as many" : "so that this node has its part", NULL);
-    return exit == CLI_OK && !cli_has(c, CLI_OPT_DRY_RUN) ? elect_first(c) : exit;
+    if (exit == CLI_OK && cli_has(c, CLI_OPT_DRY_RUN)) {
+        show_elections(c, &n->metadata.topics, &plan);
+        return CLI_OK;
+    }
+    return exit == CLI_OK ? elect_first(c) : exit;
 }
 
 int command_cluster_balance(struct cli *c)

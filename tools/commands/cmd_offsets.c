@@ -73,7 +73,7 @@ static void cells_of_group(struct cli_table *t, const struct group_view_group *g
 
     cli_cell(t, g->name);
     group_cell(t, known ? o->committed : -1);
-    group_cell(t, known && end->error == KAFKA_NONE ? MAX(0, end->offset - o->committed) : -1);
+    group_cell(t, o == NULL ? -1 : o->lag);
 }
 
 /* Adds the rows of a topic; *failed counts partitions. */
@@ -138,7 +138,7 @@ static int load_groups(struct cli *c, struct committers *out, int *failed)
     for (int n = 0; out->groups != NULL && n < count; n++) {
         struct group_view v;
         (void)cli_value_at(c, CLI_OPT_GROUP, n, &name);
-        int exit = group_view_one(c, name, GROUP_VIEW_OFFSETS, &v);
+        int exit = group_view_one(c, name, GROUP_VIEW_OFFSETS | GROUP_VIEW_TIMES, &v);
         if (exit == CLI_OK && group_view_tell(c, &v, &exit) == 0) {
             out->groups[out->count++] = v.groups[0];
         } else {

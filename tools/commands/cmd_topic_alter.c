@@ -7,11 +7,9 @@
 
 #include "schema/incremental_alter_configs.h"
 #include "tools/admin/cluster.h"
+#include "tools/admin/configs.h"
 
 #include <stdio.h>
-
-/* The protocol's numbers. */
-enum { CONFIG_RESOURCE_TOPIC = 2, OPERATION_SET = 0, OPERATION_DELETE = 1 };
 
 static int count_of(const struct cli *c, enum cli_option option)
 {
@@ -30,7 +28,7 @@ static int take_changes(struct cli *c, struct incremental_alter_configs_request_
     int sets = count_of(c, CLI_OPT_CONFIG), unsets = count_of(c, CLI_OPT_UNSET);
 
     if (sets + unsets == 0) {
-        return cli_fail(c, CLI_USAGE, "nothing to change: say -c KEY=VALUE or --unset KEY");
+        return cli_fail(c, CLI_USAGE, "nothing to change: use -c KEY=VALUE, --unset KEY or -r N");
     }
     *out = incremental_alter_configs_request_configs_new(c->arena, sets + unsets);
     for (int32_t i = 0; i < out->len; i++) {
@@ -38,7 +36,7 @@ static int take_changes(struct cli *c, struct incremental_alter_configs_request_
         if (i >= sets) {
             (void)cli_value_at(c, CLI_OPT_UNSET, i - sets, &text);
             out->at[i].name = text;
-            out->at[i].config_operation = OPERATION_DELETE;
+            out->at[i].config_operation = CONFIGS_DELETE;
             continue;
         }
         (void)cli_value_at(c, CLI_OPT_CONFIG, i, &text);
@@ -46,7 +44,7 @@ static int take_changes(struct cli *c, struct incremental_alter_configs_request_
         if (exit != CLI_OK) {
             return exit;
         }
-        out->at[i].config_operation = OPERATION_SET;
+        out->at[i].config_operation = CONFIGS_SET;
     }
     return CLI_OK;
 }
@@ -63,7 +61,7 @@ static int make_request(struct cli *c, struct incremental_alter_configs_request 
     rq->validate_only = cli_has(c, CLI_OPT_DRY_RUN);
     rq->resources = incremental_alter_configs_request_resources_new(c->arena, c->argument_count);
     for (int32_t i = 0; i < rq->resources.len; i++) {
-        rq->resources.at[i].resource_type = CONFIG_RESOURCE_TOPIC;
+        rq->resources.at[i].resource_type = CONFIGS_TOPIC;
         rq->resources.at[i].resource_name = c->arguments[i];
         rq->resources.at[i].configs = changes;
     }
@@ -80,6 +78,15 @@ int command_topic_alter(struct cli *c)
                                .api = API_INCREMENTAL_ALTER_CONFIGS,
                                .request = &rq,
                                .response = &rs};
+    if (cli_has(c, CLI_OPT_REPLICAS)) {
+        return cli_has(c, CLI_OPT_CONFIG) || cli_has(c, CLI_OPT_UNSET)
+                   ? cli_fail(c, CLI_USAGE,
+                              "change the replication factor and the settings in separate commands")
+                   : topic_alter_replicas(c);
+    }
+    if (cli_has(c, CLI_OPT_THROTTLE)) {
+        return cli_fail(c, CLI_USAGE, "--throttle applies only together with -r");
+    }
     int exit = make_request(c, &rq), failed = 0;
 
     exit = exit == CLI_OK ? cli_connect(c) : exit;

@@ -1,0 +1,84 @@
+#!/usr/bin/env python3
+"""Replication factor, throttled and cancelled reassignments and preferred leader election, on three nodes."""
+import signal
+
+from cli import INTERRUPTED, NOT_FOUND, REFUSED, USAGE, Running, command, rows, until, weir
+from cluster_test import Cluster, create
+from node import WAIT_S, Tests
+
+
+def partitions(at, topic):
+    return rows(at, "partition", "list", topic)
+
+
+def throttles(at, topic):
+    targets = [("--topic", topic), *(("--broker", str(node)) for node in (1, 2, 3))]
+    return sorted(row["value"] for target in targets for row in rows(at, "config", "get", "*throttled*", "--changed", *target))
+
+
+def the_replication_factor_changes_without_naming_nodes(cluster):
+    at = cluster.members[0].at
+    weir(at, "topic", "create", "factor", "-p", "3", "-r", "1")
+    weir(at, "produce", "factor", "a", "b")
+    leaders = [p["replicas"] for p in partitions(at, "factor")]
+    assert "too few brokers" in weir(at, "topic", "alter", "factor", "-r", "4", expect=REFUSED)[1]
+    weir(at, "topic", "alter", "factor", "-r", "3", "--throttle", "10MiB/s")
+    assert [sorted(p["replicas"]) for p in partitions(at, "factor")] == [[1, 2, 3]] * 3 and throttles(at, "factor") == []
+    assert rows(at, "topic", "alter", "factor", "-r", "3") == []
+    assert "from 3 to 1" in weir(at, "partition", "move", "factor", "--onto", "1", "--dry-run")[1]
+    assert "--yes" in weir(at, "topic", "alter", "factor", "-r", "1", expect=USAGE)[1]
+    weir(at, "topic", "alter", "factor", "-r", "1", "--yes")
+    assert [p["replicas"] for p in partitions(at, "factor")] == leaders
+    assert weir(at, "consume", "factor", "-e")[0] == "a\nb\n"
+
+
+def a_throttled_move_can_be_cancelled(cluster):
+    at = cluster.members[0].at
+    weir(at, "topic", "create", "slow", "-p", "1", "-r", "1")
+    weir(at, "partition", "move", "slow", "--onto", "1")
+    weir(at, "produce", "slow", stdin=("x" * 9999 + "\n") * 800)
+    weir(at, "partition", "move", "slow", "--onto", "2", "--throttle", "10m", expect=USAGE)
+    with Running(command(at, "partition", "move", "slow", "--onto", "2", "--throttle", "1KiB", "--timeout", "2")) as move:
+        until(lambda: rows(at, "partition", "move", "slow", "--cancel", "--dry-run"), "the move to start")
+        assert throttles(at, "slow") == ["*"] * 2 + ["1024"] * 6
+        assert "being reassigned" in weir(at, "topic", "alter", "slow", "-r", "3", expect=REFUSED)[1]
+        assert [(r["to"], r["result"]) for r in rows(at, "partition", "move", "slow", "--cancel")] == [([1], "cancelled")]
+        assert move.process.wait(WAIT_S) == REFUSED and "was cancelled" in move.errors(), move.errors()
+    assert partitions(at, "slow")[0]["replicas"] == [1] and throttles(at, "slow") == []
+    assert "no reassignment" in weir(at, "partition", "move", "slow", "--cancel")[1]
+
+
+def a_waiting_move_says_why_and_leaders_can_be_elected(cluster):
+    at, third = cluster.members[0].at, cluster.members[2]
+    weir(at, "topic", "create", "stuck", "led", "-p", "1", "-r", "1")
+    weir(at, "partition", "move", "stuck", "--onto", "3")
+    weir(at, "partition", "move", "led", "--onto", "3,1,2")
+    third.end(signal.SIGTERM)
+    try:
+        until(lambda: partitions(at, "led")[0]["leader"] in (1, 2), "a new leader")
+        with Running(command(at, "partition", "move", "stuck", "--onto", "1")) as move:
+            until(lambda: "stuck[0] has no leader" in move.errors(), "the reason")
+            assert move.stop() == INTERRUPTED and "--cancel" in move.errors(), move.errors()
+        assert "PREFERRED_LEADER_NOT_AVAILABLE" in weir(at, "partition", "elect", "led", expect=REFUSED)[1]
+    finally:
+        third.start()
+    until(lambda: partitions(at, "led")[0]["state"] == "other leader" and partitions(at, "stuck")[0]["replicas"] == [1], "node 3")
+    assert "would transfer leadership of " in weir(at, "cluster", "balance", "--dry-run")[0]
+    assert [(r["to"], r["result"]) for r in rows(at, "partition", "elect", "l*", "--dry-run")] == [(3, "planned")]
+    assert [(r["to"], r["result"]) for r in rows(at, "partition", "elect", "led")] == [(3, "elected")]
+    until(lambda: partitions(at, "led")[0]["leader"] == 3, "the preferred leader")
+    weir(at, "partition", "elect", "absent", expect=NOT_FOUND)
+
+
+def main():
+    tests = Tests()
+    with Cluster() as cluster:
+        create(cluster, "ready")  # succeeds once all three brokers have registered
+        for test in (the_replication_factor_changes_without_naming_nodes, a_throttled_move_can_be_cancelled,
+                     a_waiting_move_says_why_and_leaders_can_be_elected):
+            tests.test(test, cluster)
+    tests.end()
+
+
+if __name__ == "__main__":
+    main()

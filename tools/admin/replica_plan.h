@@ -1,0 +1,15 @@
+/* tools/admin/replica_plan.h: chooses the nodes when a topic's replication factor changes.
+ *
+ * Existing replicas stay where they are. New ones go to a rack that the partition does not use yet, and then to the node
+ * with the fewest replicas. Replicas to remove are, in this order: out of sync or on a node that takes none, in a rack
+ * with another replica, not the preferred leader, on the node with the most replicas.
+ */
+#pragma once
+
+#include "tools/admin/move_plan.h"
+
+/* Appends a move for each partition that does not have `factor` replicas; `plan` must have room for all partitions.
+ * plan_node.replicas must be the nodes' current counts and is updated. Partitions for which there are too few nodes are
+ * counted in plan->stuck. */
+void plan_replication_factor(struct plan_world *w, const struct metadata_response_topic *topic,
+                             int32_t factor, struct move_plan *plan);
