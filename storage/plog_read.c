@@ -104,9 +104,12 @@ bool read_add_range(struct plog_read *r, struct chunk *c, struct bytes batch)
     return true;
 }
 
-/* Takes what it may of one chunk; true: go on with the next. */
-static bool collect_chunk(struct plog_read *r, struct chunk *c, size_t from, int64_t offset_end)
+/* Takes what it may of one chunk; true: go on with the next. An empty batch is taken only after a batch with records
+ * (*after_records): some clients fail on a reply without records, and kafka-go panics on two empty batches in a row. Leaving
+ * all of them out would use up the ranges after a few batches. */
+static bool collect_chunk(struct plog_read *r, struct chunk *c, size_t from, bool *after_records)
 {
+    const int64_t offset_end = MIN(r->offset_end, r->log->end.offset);
     struct bytes rest = {c->at + from, c->used - from};
     struct batch b;
 
@@ -117,9 +120,8 @@ static bool collect_chunk(struct plog_read *r, struct chunk *c, size_t from, int
         if (next <= r->next_offset) {
             continue; /* before the first, or internal */
         }
-        if (b.header.record_count == 0 && r->bytes == 0 && next <= offset_end) {
-            r->next_offset =
-                next; /* emptied by compaction: some clients stumble over a reply without records */
+        if (b.header.record_count == 0 && !*after_records && next <= offset_end) {
+            r->next_offset = next;
             continue;
         }
         if (next > offset_end ||
@@ -128,6 +130,7 @@ static bool collect_chunk(struct plog_read *r, struct chunk *c, size_t from, int
             return false;
         }
         r->next_offset = next;
+        *after_records = b.header.record_count > 0;
     }
     return rest.len == 0;
 }
@@ -141,12 +144,13 @@ static bool collect(struct plog_read *r)
     const struct plog *l = r->log;
     int64_t offset_end = MIN(r->offset_end, l->end.offset);
     struct chunk *c = chunk_of(l, r->next_offset);
+    bool after_records = false;
     int64_t begin;
 
     do {
         begin = r->next_offset;
         size_t from = c == NULL ? 0 : first_look(l, c, begin);
-        while (c != NULL && collect_chunk(r, c, from, offset_end)) {
+        while (c != NULL && collect_chunk(r, c, from, &after_records)) {
             c = read_chunk_after(l, c);
             from = 0;
         }
@@ -361,8 +365,8 @@ static void report_damage(struct store *s, struct load *d, const char *why)
     s->stats.corrupt_ranges++;
     if (!d->segment->reported) {
         d->segment->reported = true;
-        log_error("damaged bytes in a log; they are kept and not served",
-                  "offset=%" PRId64 " file=%s: %s", d->target, d->path, why);
+        log_error("a read found corrupt data; it is not served", "offset=%" PRId64 " file=%s: %s",
+                  d->target, d->path, why);
     }
 }
 
@@ -374,7 +378,7 @@ static enum err take_in(struct store *s, struct load *d, enum err e, const char 
 
     if (e == OK && !changed && !keep_fitting(l, d)) {
         e = ERR_CORRUPT;
-        why = "a leader epoch that does not fit";
+        why = "a batch has a wrong leader epoch";
         d->from = (struct damage_place){d->position + d->used, d->next_offset, true};
     }
     if (changed) {
@@ -383,8 +387,8 @@ static enum err take_in(struct store *s, struct load *d, enum err e, const char 
     if (e == ERR_CORRUPT && l->failure == OK) {
         report_damage(s, d, why);
     } else if (e == ERR_IO) {
-        log_error("a log cannot be read", "offset=%" PRId64 " file=%s: %s", d->target, d->path,
-                  why);
+        log_error("cannot read a segment file", "offset=%" PRId64 " file=%s: %s", d->target,
+                  d->path, why);
     }
     if ((e == ERR_CORRUPT || e == ERR_IO) && l->failure == OK) {
         plog_damage_met(l, d->segment, &d->from, d->target);
@@ -591,6 +595,8 @@ static bool try_read(struct plog_read_work *w, enum err *e)
     struct plog_read *r = w->read;
 
     do {
+        const int64_t before = r->next_offset;
+
         *e = judge(r);
         if (*e != ERR_AGAIN) {
             return true;
@@ -598,6 +604,9 @@ static bool try_read(struct plog_read_work *w, enum err *e)
         if (collect(r)) {
             *e = OK;
             return true;
+        }
+        if (r->next_offset > before) {
+            w->tries = 0; /* any number of segments may hold only empty batches */
         }
     } while (fetch(w, e));
     return *e != OK;

@@ -281,7 +281,7 @@ static void read_done(struct plog_read *r)
 static void read_from(struct looking *x, int64_t *at)
 {
     struct storage_host *h = x->keyed->host;
-    bool done = false, any = false;
+    bool done = false, after_records = false;
     struct plog_read r = {.log = h->logs[x->keyed->log].log,
                           .offset = *at,
                           .offset_end = x->end,
@@ -304,16 +304,20 @@ static void read_from(struct looking *x, int64_t *at)
         struct batch b;
 
         while (batch_next(&rest, &b) == OK) {
-            STORAGE_CHECK(b.header.base_offset <= *at || !any, "a gap before %" PRId64,
+            STORAGE_CHECK(b.header.base_offset <= *at || !after_records, "a gap before %" PRId64,
                           b.header.base_offset);
-            any = true;
+            STORAGE_CHECK(b.header.record_count > 0 || after_records,
+                          "the empty batch at %" PRId64 " follows no records",
+                          b.header.base_offset);
+            after_records = b.header.record_count > 0;
             *at = batch_next_offset(&b.header);
             if (!is_passed_over(x, &b)) {
                 check_batch(x, &b);
             }
         }
     }
-    STORAGE_CHECK(*at == r.next_offset, "next offset %" PRId64, r.next_offset);
+    STORAGE_CHECK(*at == r.next_offset || (!after_records && r.bytes > 0), "next offset %" PRId64,
+                  r.next_offset);
     plog_read_release(&r);
 }
 
