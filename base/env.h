@@ -234,7 +234,8 @@ static inline enum err env_rmdir(struct env *e, const char *path)
 {
     return e->v->rmdir(e, path);
 }
-/* B. Adds the names in the directory, each followed by a NUL, sorted; without "." and "..". */
+/* B. Adds the names in the directory, each followed by a NUL, sorted; without "." and "..". ERR_USAGE: the path is
+ * not a directory. */
 static inline enum err env_list(struct env *e, const char *path, struct buf *names)
 {
     return e->v->list(e, path, names);

@@ -315,7 +315,8 @@ static enum err folder_list(struct env *e, const char *path, struct buf *names)
     (void)e;
     DIR *folder = opendir(path);
     if (folder == NULL) {
-        return fail_errno(errno, "list", path);
+        return errno == ENOTDIR ? fail(ERR_USAGE, "list %s: Not a directory", path)
+                                : fail_errno(errno, "list", path);
     }
     buf_init(&raw, FOLDER_NAMES_BYTES_MAX);
     enum err result = read_names(folder, path, &raw, &count);

@@ -5,10 +5,13 @@
  *          files of a folder are those called *.log, at any depth up to DEPTH_MAX. A batch must have a checksum
  *          that fits and an offset that follows: in our logs exactly, in others (which may be compacted) at all.
  *          While a broker runs, the last batch of a log may be torn, and files go between the listing and their turn.
+ * EPOCHS   The checksum does not cover the leader epoch. As in the broker, it must be the one that the log's checkpoint records
+ *          for the offset; past the checkpoint, or without one, it must not decrease.
  * OWNER    One thread. Progress goes to standard error when that is a terminal, after a second.
  */
 #include "tools/cli/cli_internal.h"
 
+#include "storage/recovery/checkpoint.h"
 #include "tools/records/segment_file.h"
 
 #include <stdio.h>
@@ -35,7 +38,12 @@ struct verify {
     struct segment_file file;
     const char *path;
     int64_t expected; /* offset; -1: any */
+    int32_t epoch;    /* of the last good batch; -1: none */
     bool ours;
+
+    /* of its folder */
+    char checkpoint_path[ENV_PATH_BYTES];
+    struct checkpoint checkpoint; /* zeroes: there is none that verifies */
 };
 
 /* ---- telling ---- */
@@ -67,9 +75,64 @@ static void add_bad(struct verify *v, uint64_t position, uint64_t bytes, const c
     cli_cell(v->table, bytes_of(what));
 }
 
+/* ---- leader epochs ---- */
+
+static enum err read_whole(struct env *env, const char *path, struct buf *out)
+{
+    uint64_t size;
+    int file;
+
+    TRY(env_open(env, path, ENV_OPEN_READ, &file));
+    enum err e = env_size(env, file, &size);
+    e = e == OK ? buf_reserve(out, (size_t)size) : e;
+    e = e == OK && size > 0 ? env_read(env, file, out->at, (size_t)size, 0, &out->len) : e;
+    (void)env_close(env, file);
+    return e;
+}
+
+/* The checkpoint beside this segment. The broker rebuilds one that is missing or corrupt, so neither is a fault. */
+static void load_checkpoint(struct verify *v, const char *segment_path)
+{
+    const char *slash = strrchr(segment_path, '/');
+    char path[ENV_PATH_BYTES];
+    struct buf bytes;
+
+    (void)snprintf(path, sizeof(path), "%.*scheckpoint",
+                   slash == NULL ? 0 : (int)(slash + 1 - segment_path), segment_path);
+    if (strcmp(path, v->checkpoint_path) == 0) {
+        return;
+    }
+    memcpy(v->checkpoint_path, path, sizeof(path));
+    checkpoint_deinit(&v->checkpoint);
+    buf_init(&bytes, CHECKPOINT_BYTES_MAX);
+    if (read_whole(v->cli->env, path, &bytes) != OK ||
+        checkpoint_read(buf_view(&bytes), &v->checkpoint) != OK) {
+        v->checkpoint = (struct checkpoint){0};
+    }
+    v->checkpoint.raft = v->checkpoint.producers = BYTES_NULL; /* views into `bytes` */
+    buf_deinit(&bytes);
+}
+
+static bool epoch_fits(const struct verify *v, const struct batch_header *h)
+{
+    const struct checkpoint *c = &v->checkpoint;
+    uint32_t i = c->epoch_count;
+
+    while (i > 0 && c->epochs[i - 1].offset > h->base_offset) {
+        i--;
+    }
+    if (batch_is_internal(h)) {
+        return h->leader_epoch >= v->epoch;
+    }
+    if (i > 0 && h->base_offset < c->next_offset) {
+        return h->leader_epoch == c->epochs[i - 1].epoch;
+    }
+    return h->leader_epoch >= MAX(v->epoch, i > 0 ? c->epochs[i - 1].epoch : 0);
+}
+
 /* ---- one file ---- */
 
-static void check_offset(struct verify *v, uint64_t position, const struct batch *b)
+static void check_header(struct verify *v, uint64_t position, const struct batch *b)
 {
     const struct batch_header *h = &b->header;
     bool follows = v->expected < 0 || h->base_offset >= v->expected;
@@ -82,6 +145,13 @@ static void check_offset(struct verify *v, uint64_t position, const struct batch
                 !follows ? "offset goes back"
                 : gap    ? "offsets are missing"
                          : "more records than offsets");
+    } else if (v->ours && position > 0) { /* the segment header is not an entry of the log */
+        bool fits = epoch_fits(v, h);
+
+        v->epoch = fits ? h->leader_epoch : -1;
+        if (!fits) {
+            add_bad(v, position, b->bytes.len, "wrong leader epoch");
+        }
     }
     v->expected = batch_next_offset(h);
 }
@@ -118,7 +188,7 @@ static enum err check_batches(struct verify *v)
             e = skip_bad(v, e, &position);
         } else if (e == OK) {
             v->ours = v->ours || (position == 0 && batch_is_internal(&batch.header));
-            check_offset(v, position, &batch);
+            check_header(v, position, &batch);
             position += batch.bytes.len;
         }
         TRY(e);
@@ -154,8 +224,10 @@ static void check_file(struct verify *v, const char *path, bool named)
     }
     v->path = path;
     v->expected = segment_file_name_offset(bytes_of(path));
+    v->epoch = -1;
     v->ours = false;
     if (e == OK) {
+        load_checkpoint(v, path);
         v->files++;
         v->bytes += (int64_t)v->file.size;
         e = check_batches(v);
@@ -182,9 +254,12 @@ static void check_path(struct verify *v, const char *path, int depth, bool named
     struct buf names;
 
     buf_init(&names, NAMES_BYTES_MAX);
-    if (env_list(v->cli->env, path, &names) != OK) {
+    enum err e = env_list(v->cli->env, path, &names);
+    if (e != OK) {
         buf_deinit(&names);
-        if (named || ends_in(path, BYTES(".log"))) {
+        if (e != ERR_USAGE && e != ERR_NOT_FOUND) { /* it may be a folder full of segments */
+            v->exit = cli_fail_err(v->cli, e, "verify");
+        } else if (named || ends_in(path, BYTES(".log"))) {
             check_file(v, path, named);
         }
         v->journals += ends_in(path, BYTES(".journal"));
@@ -223,6 +298,7 @@ int command_log_verify(struct cli *c)
             v.exit = cli_fail(c, CLI_USAGE, "a path of %zu bytes", c->arguments[i].len);
         }
     }
+    checkpoint_deinit(&v.checkpoint);
     (void)fputs(v.shown ? "\r" : "", stderr);
     /* No head over no rows. */
     int exit =
@@ -232,8 +308,8 @@ int command_log_verify(struct cli *c)
                   (double)v.bytes / bytes_per_mib, v.bad);
     if (v.journals > 0) {
         (void)fprintf(stderr,
-                      "what the journal has for them yet is not looked at: a broker that is "
-                      "stopped has everything in its segments\n");
+                      "Records that are only in the journal were not checked. Stop the broker to "
+                      "check all records.\n");
     }
     return v.bad > 0 ? CLI_CHECK : v.exit != CLI_OK ? v.exit : exit;
 }
