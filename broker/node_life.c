@@ -52,6 +52,8 @@
 #include "broker/partition/throttle.h"
 #include "broker/peers/peers.h"
 #include "broker/replica/raft_group.h"
+#include "broker/replica/raft_group_full_disk.h"
+#include "broker/replica/raft_group_rebuild.h"
 #include "schema/dispatch.h"
 #include "storage/store.h"
 
@@ -154,6 +156,8 @@ static const struct peer_handler takers[] = {
     {.kind = PEER_REST, .take = raft_groups_quiesce_take},
     {.kind = PEER_REPAIR, .asked = raft_groups_asked},
     {.kind = PEER_REPLICA_STATE, .asked = takeover_watch_asked},
+    {.kind = PEER_REBUILD, .asked = raft_groups_rebuild_asked},
+    {.kind = PEER_DISK_FULL, .take = raft_groups_full_disk_take},
     {.kind = PEER_MARKER, .asked = marker_asked},
     {.kind = PEER_TRANSACTION, .asked = transaction_asked},
     {.kind = PEER_LEADERSHIP, .take = leadership_requested, .changed = leadership_peer_changed},
@@ -247,6 +251,8 @@ static void store_state(void *context, enum err e)
 
 static enum err store_start(struct node *n, struct core *c)
 {
+    const uint64_t scrub_rate = (uint64_t)config_i64(n->config, CONFIG_WEIR_SCRUB_RATE);
+    const uint64_t cores = (uint64_t)n->core_count;
     struct store_config config = {
         .env = n->env,
         .home = c->poller,
@@ -258,6 +264,10 @@ static enum err store_start(struct node *n, struct core *c)
         .stream_bytes = (uint64_t)config_i64(n->config, CONFIG_WEIR_STREAM_BYTES),
         .clock = n->clock.at_start,
         .upgrade = n->clock.upgrade,
+        .erases_trimmed = true,
+        .erase_delay_us = us_of_ms(config_i64(n->config, CONFIG_WEIR_ERASE_DELAY_MS)),
+        .scrub_bytes_per_second = (scrub_rate + cores - 1) / cores,
+        .scrub_interval_us = us_of_ms(config_i64(n->config, CONFIG_WEIR_SCRUB_INTERVAL_MS)),
         .recovery = n->recovery,
         .read_lane = n->read_lane,
         .slow_lane = n->slow_lane,

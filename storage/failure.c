@@ -30,6 +30,23 @@ enum err plog_cut_refusal(const struct plog *l)
     return l->failure != OK ? l->failure : reserve_refusal(l->store, PLOG_METADATA);
 }
 
+enum err plog_append_refusal(const struct plog *l, const struct appending *a)
+{
+    struct batch_header h;
+    enum err e = plog_refusal(l);
+
+    if (e == ERR_NOSPACE &&
+        (a->copy || (batch_header_read(a->batches, &h) == OK && batch_is_internal(&h)))) {
+        return plog_cut_refusal(l);
+    }
+    return e;
+}
+
+bool plog_takes_internal_entries(const struct plog *l)
+{
+    return l->damage == OK && l->store != NULL && plog_cut_refusal(l) == OK;
+}
+
 uint64_t plog_needed_from(const struct plog *l)
 {
     uint64_t oldest = l->unflushed_from == 0 ? UINT64_MAX : l->unflushed_from;
@@ -66,9 +83,10 @@ void plog_fail(struct plog *l, const char *why)
     if (why != NULL) {
         (void)snprintf(s->cause, sizeof(s->cause), "%s", why);
     }
-    log_error("a log takes nothing until the next start, which writes again what may be missing",
-              "log=%s-%" PRId32 " core=%d cause=\"%s\"", l->topic, l->key.partition, s->config.core,
-              why == NULL ? "" : why);
+    log_error(
+        "a write or fsync failed; the partition accepts no writes on this broker until it restarts",
+        "log=%s-%" PRId32 " core=%d cause=\"%s\"", l->topic, l->key.partition, s->config.core,
+        why == NULL ? "" : why);
     l->stranded_from = plog_needed_from(l);
     if (l->stranded_from != 0) {
         list_add_last(&s->stranded, &l->stranded_link);

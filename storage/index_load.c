@@ -150,8 +150,12 @@ static void index_done(struct store *s, struct store_job *j)
         index_cut(&x->index, g->summary.bytes);
         segment_index_loaded(g, s, &x->index);
     }
+    if (g->log != NULL && (j->err == ERR_NOT_FOUND || j->err == ERR_IO)) {
+        scrub_suspect(g); /* no read gets as far as to report it */
+    }
     /* Compaction or retention has taken the file away meanwhile: its readers look for their offset again. */
-    resume_all(g, g->log == NULL ? OK : j->err);
+    enum err e = j->err == ERR_NOT_FOUND ? ERR_CORRUPT : j->err; /* not "no such offset" */
+    resume_all(g, g->log == NULL ? OK : e);
     index_release(x);
 }
 

@@ -694,7 +694,7 @@ enum err plog_append_measured(struct plog *l, struct appending *a, struct plog_a
     if (a->epoch < plog_epoch(l)) {
         return fail(ERR_USAGE, "leader epoch %" PRId32 " after %" PRId32, a->epoch, plog_epoch(l));
     }
-    TRY(plog_refusal(l));
+    TRY(plog_append_refusal(l, a));
     if (!plog_has_room(l, a->batches.len)) {
         return ERR_LIMIT;
     }

@@ -196,7 +196,8 @@ struct plog_read {
         err; /* OK, ERR_CORRUPT, ERR_IO, ERR_NOT_FOUND (offset outside start..end), ERR_LIMIT */
     struct plog_range ranges[PLOG_READ_RANGES];
     int range_count;
-    size_t bytes; /* sum of the ranges; internal batches are left out, and emptied ones in front */
+    size_t
+        bytes; /* sum of the ranges; without internal batches, and empty ones that follow no records */
     int64_t next_offset;         /* after the last batch returned */
     uint64_t next_index;         /* of entries: the boundary there */
     struct plog_read_work *work; /* storage's own */

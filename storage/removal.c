@@ -68,6 +68,7 @@ enum err removal_add(const struct plog *l, const struct segment *g, int64_t dela
                           .step = g->users > 0 || g->summary.bytes <= step ? 0 : step};
     memcpy(r->path, path, strlen(path) + 1);
     add_by_time(s, r);
+    erasure_schedule(s);
     return OK;
 }
 
@@ -120,7 +121,7 @@ static void removal_done(struct store *s, struct store_job *j)
     x->file.file = -1;
     s->removal_rests_us = env_now_us(s->env) + (s->removal_late ? 0 : REST * x->took_us);
     if (j->err != OK) {
-        log_warn("old segments could not be removed; the next start tries again",
+        log_warn("cannot remove a deleted segment; will retry at the next startup",
                  "core=%d cause=\"%s\"", s->config.core, j->why);
     }
     removal_drop(j);

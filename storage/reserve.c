@@ -6,6 +6,8 @@
  *          (store_dirty_max). So after `kill -9` on a full disk the redo has room.
  * ORDER    Metadata needs a group in the journal only, and goes on while flushes fail. Committed offsets end earlier: they
  *          may not use up the last RESERVE_OWN_BYTES. Users' logs wait until the file is there again.
+ * REPLICAS Raft's own entries and notes go on like metadata. Followers may use the rest of the freed space for records that
+ *          the partition must commit before it can elect a leader or delete records (plog_borrow_reserve).
  * BACK     The file is made again when twice its size and a journal file are free. With less, the next append would find
  *          the disk full again, and producers would see errors come and go.
  */
@@ -215,4 +217,26 @@ enum err reserve_refusal(const struct store *s, enum plog_role role)
         return r->lent && r->free_bytes < RESERVE_OWN_BYTES ? ERR_NOSPACE : OK;
     }
     return r->lent ? ERR_NOSPACE : OK;
+}
+
+/* Records are written twice, to the journal and to a segment. Every core sees the same free space, so each is charged as if all
+ * of them took as much; the next measurement corrects that. */
+bool plog_borrow_reserve(struct plog *l, size_t bytes)
+{
+    struct store *s = l->store;
+    struct reserve *r = &s->reserve;
+    const uint64_t cost = 2 * (uint64_t)bytes;
+
+    if (!r->lent || r->there) {
+        return false; /* free_bytes is from before the disk was full */
+    }
+    if (store_refusal(s) != OK ||
+        r->free_bytes < RESERVE_OWN_BYTES + cost + s->chunks->dirty_bytes) {
+        if (s->journal.bytes > RESERVE_OWN_BYTES) {
+            erasure_release_journal(s);
+        }
+        return false;
+    }
+    r->free_bytes -= MIN(cost * r->cores, r->free_bytes - RESERVE_OWN_BYTES);
+    return true;
 }

@@ -15,6 +15,15 @@
 
 enum { RESERVE_SHARE = 20, RESERVE_OWN_BYTES = 1 << 20 };
 
+/* Can the log write its note and internal entries (storage/plog_raft.h)? It can on a full disk: elections and DeleteRecords need
+ * them, and they are small. */
+bool plog_takes_internal_entries(const struct plog *l);
+/* May a follower whose disk is full copy so many bytes of records? True: they are charged to the space that the reserve has
+ * freed. False: ask again later; the store tries to free its journal files meanwhile. */
+bool plog_borrow_reserve(struct plog *l, size_t bytes);
+
+/* -- internal to storage -- */
+
 struct reserve {
     char path[ENV_PATH_BYTES];
     uint64_t share_bytes; /* the most this core may keep; UINT64_MAX: not known yet */

@@ -7,11 +7,13 @@
  */
 #pragma once
 
+#include "storage/journal/erasure.h"
 #include "storage/journal/journal.h"
 #include "storage/journal/sync_set.h"
 #include "storage/plog_raft.h"
 #include "storage/recovery/checkpoint.h"
 #include "storage/reserve.h"
+#include "storage/scrub.h"
 #include "storage/segment.h"
 #include "storage/store.h"
 #include "storage/unlinked_file.h"
@@ -118,6 +120,7 @@ struct damage_met {
     bool scanned;     /* plog_scan() could not go on from `place` */
     struct segment_name segment;
     struct damage_place place;
+    uint64_t known_us; /* when it was met */
 };
 
 struct plog {
@@ -171,6 +174,10 @@ struct plog {
     int64_t clean_to;             /* compacted up to there */
     uint64_t compact_from_us;     /* monotonic time of the next try */
     int64_t compact_end;          /* of what was compacted, or is: no cut goes below */
+    struct { /* erasure of the records below the log start (storage/compaction/trimmed.c) */
+        int64_t erased_to, seen_start;
+        uint64_t seen_us;
+    } trimmed;
     bool compacting;
     bool compact_stop;     /* what is being compacted is gone */
     bool dir_made;         /* its directory exists */
@@ -250,6 +257,8 @@ struct store {
     bool memory_wanted;          /* an append was turned away because too much is dirty */
     size_t state_bytes, state_bytes_max; /* of all logs: samples, producers, segments */
     struct reserve reserve;
+    struct erasure erasure;
+    struct scrub scrub;
     struct list removals;               /* struct removal: files to be removed, by time */
     struct unlinked_file unlinked_file; /* the one that is being removed */
     uint64_t removal_rests_us;          /* until then */
@@ -500,6 +509,8 @@ void plog_fail(struct plog *l, const char *why);
 uint64_t plog_needed_from(const struct plog *l);
 /* Why it takes no append; OK: it does. */
 enum err plog_refusal(const struct plog *l);
+/* The same for this append. On a full disk internal entries are accepted, and so are copies: the follower decides. */
+enum err plog_append_refusal(const struct plog *l, const struct appending *a);
 /* Why it can't be cut. A cut frees space, so a full disk is no reason. */
 enum err plog_cut_refusal(const struct plog *l);
 /* Copies the entries of failed logs out of the journal, so that it can go on without them. */
@@ -522,6 +533,11 @@ void compaction_run(struct store *s);
 uint64_t compaction_deadline_us(const struct store *s);
 /* B. Gives up what waits for its next step. */
 void compaction_end(struct store *s);
+/* Begins to rewrite the first segment without the records below the log start, or prepares that. The store is not compacting.
+ * Errors as plog_compact(). */
+enum err compaction_erase_trimmed(struct plog *l);
+/* trimmed.c: calls that for a log whose time has come; returns when to be called again, 0 for never. */
+uint64_t trimmed_erase_due(struct store *s);
 /* What the names of the segments say: before it each key stands once. */
 int64_t compaction_clean_to(const struct plog *l);
 
@@ -558,6 +574,7 @@ enum err segment_index_want(struct segment *g, struct store *s, struct read_wait
 
 /* journal_scan.c */
 #define JOURNAL_UNFINISHED ".journal.new"
+#define JOURNAL_DAMAGED    ".journal.damaged"
 #define SEGMENT_UNFINISHED ".new" /* a segment that compaction is writing */
 
 /* Journal files of cores that do not exist. They have their name only when all of them is synced. */

@@ -174,6 +174,7 @@ void store_commit(struct store *s, uint64_t now_us)
     reserve_run(s);
     removal_run(s);
     compaction_run(s);
+    scrub_run(s);
     /* Those who are answered in this turn often send again at once: their appends join the next group. */
     s->gathering = s->group_ended && s->journal.open.entry_count > 0;
     s->group_ended = false;
@@ -181,6 +182,7 @@ void store_commit(struct store *s, uint64_t now_us)
     if (!s->gathering) {
         commit_start(s);
     }
+    erasure_run(s);
     sync_run(s);
     flush_run(s);
     if (s->journal.busy || s->journal.open.entry_count > 0) {
@@ -196,6 +198,7 @@ uint64_t store_deadline_us(const struct store *s)
     uint64_t at = MIN(s->idle_us == 0 ? UINT64_MAX : s->idle_us, reserve_deadline_us(s));
 
     at = MIN(at, MIN(removal_deadline_us(s), compaction_deadline_us(s)));
+    at = MIN(at, MIN(erasure_deadline_us(s), scrub_deadline_us(s)));
     if (s->gathering) {
         return s->now_us;
     }
@@ -262,6 +265,8 @@ enum err store_new(const struct store_config *config, struct store **out)
     (void)snprintf(s->journal_dir, sizeof(s->journal_dir), "%s", s->recovery->journal_dir);
     journal_setup(s);
     reserve_init(s);
+    erasure_init(s);
+    scrub_init(s);
     enum err e = chunk_pool_new((uint32_t)config->core, config->memory_bytes_max, &s->chunks);
     if (e == OK) {
         e = env_lane_new(s->env, "journal", 1, &s->journal_lane);
@@ -319,6 +324,7 @@ void store_free(struct store *s)
     }
     logs_detach(s);
     removals_free(s);
+    erasure_deinit(&s->erasure);
     ASSERT(list_empty(&s->files));
     if (s->lock >= 0) {
         (void)env_close(s->env, s->lock);
@@ -374,8 +380,11 @@ static enum err close_cleanly(struct store *s)
     TRY(journals_remove(s));
     return s->stats.failed_logs == 0
                ? OK
-               : fail(ERR_IO, "%s (%" PRIu64 " logs failed; the next start writes them again)",
-                      s->cause, s->stats.failed_logs);
+               : fail(
+                     ERR_IO,
+                     "%s (%" PRIu64
+                     " partitions failed; they are recovered from the journal at the next startup)",
+                     s->cause, s->stats.failed_logs);
 }
 
 enum err store_close(struct store *s)

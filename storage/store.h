@@ -37,6 +37,13 @@ struct store_config {
     uint64_t stream_bytes;
     uint64_t freed_bytes; /* of an old segment's file at a time; 0: STORE_FREED_BYTES */
     int files_max; /* descriptors of segment files, at least STORE_FILES_MIN; 0: STORE_FILES_DEFAULT */
+
+    /* storage/journal/erasure.h. The delay from a deletion until the records are erased; 0: never. */
+    uint64_t erase_delay_us;
+    bool erases_trimmed; /* also from a segment that the log start has passed only in part */
+    /* storage/scrub.h. A rate of 0: off. */
+    uint64_t scrub_bytes_per_second, scrub_interval_us;
+
     struct expiry_clock clock;       /* the store goes on with its own copy: store_now() */
     struct expiry_upgrade upgrade;   /* converts the segment ages of formats 2 and 3 */
     struct store_recovery *recovery; /* of this start; needed */

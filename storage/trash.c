@@ -9,6 +9,7 @@
  * TOPICS   The directory of a topic goes with its last log. Logs of one topic live on several cores, so another core
  *          may be making it at that moment: log_dirs_make() expects that.
  */
+#include "base/log.h"
 #include "base/mem.h"
 #include "storage/recovery/witness.h"
 #include "storage/storage_internal.h"
@@ -24,6 +25,7 @@ struct trash_job {
     bool dir;         /* the path is a directory of files */
     bool large;       /* they are */
     uint32_t counted; /* in store.closing */
+    size_t removed;   /* paths */
 };
 
 static void close_all(struct env *env, const struct buf *files)
@@ -69,19 +71,19 @@ enum err journal_remove(struct env *env, const char *dir, const char *path)
     return e == OK ? sync_once(env_sync_dir(env, dir)) : e == ERR_NOT_FOUND ? OK : e;
 }
 
-/* What cannot be removed is found again at the next start, with all journals behind it. */
+/* Stops at the first path that cannot be removed. */
 static void trash_work(struct store_job *j)
 {
-    const struct trash_job *t = CONTAINER_OF(j, struct trash_job, job);
-    enum err e = OK;
+    struct trash_job *t = CONTAINER_OF(j, struct trash_job, job);
 
     close_all(j->env, &t->files);
-    for (size_t at = 0; e == OK && at < t->paths.len;
+    for (size_t at = 0; j->err == OK && at < t->paths.len;
          at += strlen((const char *)t->paths.at + at) + 1) {
         const char *path = (const char *)t->paths.at + at;
 
-        e = t->dir ? remove_dir(j->env, path, t->large)
-                   : journal_remove(j->env, j->store->journal_dir, path);
+        j->err = t->dir ? remove_dir(j->env, path, t->large)
+                        : journal_remove(j->env, j->store->journal_dir, path);
+        t->removed += j->err == OK;
     }
 }
 
@@ -97,6 +99,10 @@ static void trash_drop(struct store_job *j)
 static void trash_done(struct store *s, struct store_job *j)
 {
     s->closing -= CONTAINER_OF(j, struct trash_job, job)->counted;
+    if (j->err != OK) {
+        log_warn("cannot remove the files of a deleted partition; will retry at the next startup",
+                 "core=%d cause=\"%s\"", s->config.core, j->why);
+    }
     trash_drop(j);
 }
 
@@ -139,27 +145,42 @@ void store_close_file(struct store *s, int file)
     store_submit(s, s->flush_lane, &t->job);
 }
 
+/* A file stays in journal.gone until it is removed, so that no newer one is removed before it. */
+static void journals_done(struct store *s, struct store_job *j)
+{
+    for (size_t n = CONTAINER_OF(j, struct trash_job, job)->removed; n > 0; n--) {
+        mem_free(CONTAINER_OF(list_take(&s->journal.gone), struct journal_file, link));
+    }
+    s->journal.removing = false;
+    if (j->err != OK) {
+        log_warn("cannot remove a journal file; will retry", "core=%d cause=\"%s\"", s->config.core,
+                 j->why);
+    } else if (s->flush_lane != NULL) {
+        trash_journals(s);
+    }
+    trash_drop(j);
+}
+
 void trash_journals(struct store *s)
 {
     char path[ENV_PATH_BYTES];
-    struct trash_job *t = list_empty(&s->journal.gone) ? NULL : trash_new(s);
+    struct trash_job *t = s->journal.removing || list_empty(&s->journal.gone) ? NULL : trash_new(s);
 
     if (t == NULL) {
         return;
     }
-    for (size_t n = s->journal.gone.len; n > 0; n--) {
-        struct journal_file *f =
-            CONTAINER_OF(list_take(&s->journal.gone), struct journal_file, link);
+    list_for_each (&s->journal.gone, link) {
+        struct journal_file *f = CONTAINER_OF(link, struct journal_file, link);
 
         journal_path(&s->journal, f->number, path);
         enum err e = f->file < 0 ? OK : trash_file(t, f->file);
         f->file = e == OK ? -1 : f->file;
         if (e != OK || trash_path(t, path) != OK) {
-            list_add_last(&s->journal.gone, &f->link); /* with the next round */
-            break;
+            break; /* with the next job */
         }
-        mem_free(f);
     }
+    t->job.done = journals_done;
+    s->journal.removing = true;
     store_submit(s, s->flush_lane, &t->job);
 }
 
@@ -170,6 +191,7 @@ void trash_log(const struct plog *l)
     struct trash_job *t =
         (l->dir_made || l->folder_lost) && s->flush_lane != NULL ? trash_new(s) : NULL;
 
+    erasure_log_deleted(l);
     if (t == NULL) {
         return;
     }

@@ -17,6 +17,7 @@
 #include "broker/image/leaders.h"
 #include "broker/partition/in_sync.h"
 #include "broker/peers/peers.h"
+#include "storage/scrub.h"
 
 enum {
     VISITS_PER_TURN = 4096,
@@ -286,11 +287,28 @@ static void begin_core(struct metrics_tour *t)
     t->topic = t->partition = 0;
 }
 
+static void copy_storage_stats(struct core *on)
+{
+    struct scrub_stats scrub;
+    struct store_stats store;
+
+    if (on->store == NULL) {
+        return;
+    }
+    store_scrub_stats(on->store, &scrub);
+    store_stats(on->store, &store);
+    on->stats.scrub_bytes = scrub.bytes;
+    on->stats.scrub_passes = scrub.passes;
+    on->stats.replicas_corrupt = scrub.corrupt_logs;
+    on->stats.replica_repairs = store.mended_ranges;
+}
+
 static bool first_visit(struct core *on, struct core_collect *tour)
 {
     struct metrics_tour *t = CONTAINER_OF(tour, struct metrics_tour, tour);
 
     if (t->coordinator == -1) {
+        copy_storage_stats(on);
         core_stats_add(&t->stats, &on->stats);
         find_oldest_transaction(on, t);
     }

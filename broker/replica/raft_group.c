@@ -17,6 +17,7 @@ enum { AGAIN_US = 200 * 1000 }; /* a log that is not ready to begin with */
 static void group_destroy(struct raft_group *g)
 {
     buf_deinit(&g->made_state);
+    mem_free(g->full_disks);
     mem_free(g->first);
     mem_free(g->wish);
     mem_free(g->raft);
@@ -517,6 +518,9 @@ enum err raft_group_append(struct raft_group *g, struct bytes batches, struct pl
     if (!may_answer(g) || g->hand_to != 0) {
         return fail(ERR_NOT_LEADER,
                     "this replica is not the leader, or is transferring leadership");
+    }
+    if (raft_group_lacks_space(g)) {
+        return fail(ERR_NOSPACE, "the disks of too many replicas are full");
     }
     enum err e = plog_append(g->log, batches, (int32_t)g->term, g->core->wall_ms, out);
     if (e == ERR_IO || e == ERR_NOSPACE) {

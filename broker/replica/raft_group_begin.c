@@ -20,6 +20,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "storage/reserve.h"
 
 enum {
     ELECTION_MS = 450, /* a leader that is cut off gives up within twice that: less than a second */
@@ -56,7 +57,7 @@ static uint32_t configurations_of(const struct raft_group *g, struct raft_config
 /* What the log holds, and all that was remembered beside it, is on the disk. */
 static bool is_settled(const struct raft_group *g)
 {
-    return (plog_state(g->log) == OK || (g->damaged && plog_end_is_hidden(g->log))) &&
+    return (plog_takes_internal_entries(g->log) || (g->damaged && plog_end_is_hidden(g->log))) &&
            plog_durable_index(g->log) == plog_bound_last(g->log).index &&
            plog_is_durable(g->log, g->note_ticket);
 }

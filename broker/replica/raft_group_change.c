@@ -242,7 +242,7 @@ static void leave_disk(struct timer *t)
 
         if (g->serving && plog_state(g->log) != OK) {
             leads = true;
-            raft_group_transfer_leadership(g, 0);
+            raft_group_leave_disk(g);
         }
     }
     if (leads) {

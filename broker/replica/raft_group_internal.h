@@ -2,6 +2,8 @@
 #pragma once
 
 #include "broker/replica/raft_group.h"
+#include "broker/replica/raft_group_full_disk.h"
+#include "broker/replica/raft_group_rebuild.h"
 #include "broker/replica/raft_wire.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_takeover.h"
@@ -115,6 +117,7 @@ struct raft_group {
     uint64_t rest_index, idle_from_ms; /* a leader's: the end of its log, and since when */
     uint32_t rest_said;                /* peers that rest, as raft_peer_get() counts them */
     /* Bytes that this disk has lost (group_repair.c). */
+    struct raft_group_rebuild rebuild;
     struct peer_call repair_call;
     struct timer repair_timer;
     uint32_t repair_asked; /* members, in the configuration's order */
@@ -129,6 +132,8 @@ struct raft_group {
     uint64_t barrier;        /* newest number given to one */
     uint64_t barrier_marked; /* newest of raft_group_confirm_mark() */
     uint64_t barrier_passed; /* a majority has answered up to it; kept while a mark waits */
+
+    struct raft_group_full_disks *full_disks; /* NULL: no disk of the group was full */
 
     struct message notification; /* what the user is to hear */
     bool news_waits, tell_moved, tell_role, freed;

@@ -29,7 +29,7 @@ enum {
 static void broken(struct raft_group *g, const char *what, enum err e)
 {
     if (!g->broken && g->cut_at == 0) {
-        log_error("a replica cannot do what was decided",
+        log_error("the replica cannot write to its log and will restart",
                   "topic=%s partition=%d what=\"%s\" error=%s: %s", plog_topic(g->log),
                   g->config.key.partition, what, err_name(e), err_text(e));
     }
@@ -84,7 +84,7 @@ enum err raft_group_load_hard_state(struct raft_group *g)
     g->noted_commit = wire_u64(&r);
     g->damaged = version == NOTE_VERSION_DAMAGED;
     if (r.err != OK || (version != NOTE_VERSION && !g->damaged) || id != g->config.replica_id) {
-        return fail(ERR_CORRUPT, "the log of partition %d is another replica's",
+        return fail(ERR_CORRUPT, "the log of partition %d belongs to another replica",
                     g->config.key.partition);
     }
     return OK;
@@ -99,7 +99,7 @@ static void hard_state(struct raft_group *g, const struct raft_out *out)
     g->ask_at_ms = g->ask_pause_ms = 0; /* enough of the others are there */
     enum err e = raft_group_save_hard_state(g, &written);
     if (e != OK) {
-        broken(g, "remember its vote", e);
+        broken(g, "save the vote", e);
     }
     give_ticket(g, 0, written);
 }
@@ -187,7 +187,7 @@ static void install(struct raft_group *g, const struct raft_snapshot *s)
     enum err e = plog_reset(g->log, &origin, &written);
     cut_tickets(g, 0);
     if (e != OK) {
-        broken(g, "take a leader's snapshot", e);
+        broken(g, "install a snapshot", e);
     }
     give_ticket(g, 0, written);
 }
@@ -424,12 +424,12 @@ void raft_group_execute(struct raft_group *g, const struct raft_out *out)
         raft_group_tell_role(g);
         break;
     case RAFT_OUT_SUSPECT:
-        log_error("a replica has lost what it had called durable", "topic=%s partition=%d node=%d",
-                  plog_topic(g->log), g->config.key.partition,
+        log_error("a follower has lost entries that it had acknowledged",
+                  "topic=%s partition=%d node=%d", plog_topic(g->log), g->config.key.partition,
                   replica_node(out->suspect.replica_id));
         break;
     case RAFT_OUT_FATAL:
-        log_error("replicas contradict each other: this one is silent from now on",
+        log_error("the replicas are inconsistent; this one is offline until the broker restarts",
                   "topic=%s partition=%d reason=\"%s\"", plog_topic(g->log),
                   g->config.key.partition, out->fatal.why);
         g->fatal = true;

@@ -4,7 +4,7 @@
  *            finds the damage, and puts them in place (storage/plog_raft.h, plog_repair()).
  * MEANWHILE  The replica goes on. Readers of that place are sent away, to ask again soon.
  * FAILURE    A replica that cannot help (away, too far behind, compacted otherwise) is followed by the next one; after all of
- *            them there is a pause of AGAIN_US.
+ *            them there is a pause of AGAIN_US. If their data did not fit, the replica is rebuilt (raft_group_rebuild.h).
  * OWNER      The partition's core, on both sides.
  */
 #include "broker/replica/raft_group_internal.h"
@@ -14,11 +14,13 @@
 #include "broker/core/node.h"
 #include "broker/replica/replica_id.h"
 #include "protocol/wire.h"
+#include "storage/scrub.h"
 
 enum {
     ANSWER_US = 10 * 1000 * 1000,
     AGAIN_US = 30 * 1000 * 1000,
-    GIVEN_BYTES = 256 << 10, /* no read after so much */
+    AGAIN_SOON_US = 3 * 1000 * 1000, /* while a rebuild is considered */
+    GIVEN_BYTES = 256 << 10,         /* no read after so much */
     GIVEN_BYTES_MAX = 16 << 20,
 };
 
@@ -37,9 +39,15 @@ static void time_came(struct timer *t)
 static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes answer)
 {
     struct raft_group *g = CONTAINER_OF(call, struct raft_group, repair_call);
+    uint64_t index;
 
     (void)on;
     g->repairing = false;
+    /* The peer has deleted what lies before the log start, but new replicas are sent all of the first segment. */
+    if (e == OK && answer.len == 0 && plog_damage(g->log, &index) &&
+        plog_offset_at(g->log, index) < plog_start(g->log)) {
+        raft_group_rebuild_note_unfit(g);
+    }
     e = e == OK && answer.len == 0 ? ERR_NOT_FOUND : e;
     e = e == OK ? plog_repair(g->log, answer) : e;
     if (e != OK && e != ERR_AGAIN) {
@@ -81,13 +89,17 @@ static void ask_next(struct raft_group *g)
     uint64_t index;
     int32_t node;
 
-    if (g->repairing || !plog_damage(g->log, &index)) {
+    if (!plog_has_corruption(g->log)) { /* its segment may have been deleted */
+        raft_group_rebuild_note_repaired(g);
+    }
+    if (g->repairing || g->forgot || !plog_damage(g->log, &index)) {
         return;
     }
     if (!next_to_ask(g, &node)) {
         timer_wheel_cancel(&g->core->timers, &g->repair_timer);
         g->repair_timer.fire = time_came;
-        core_timer(g->core, &g->repair_timer, AGAIN_US);
+        core_timer(g->core, &g->repair_timer,
+                   raft_group_rebuild_consider(g) ? AGAIN_SOON_US : AGAIN_US);
         return;
     }
     wire_put_u64(&w, index);
@@ -108,7 +120,12 @@ void raft_group_log_damaged(struct raft_group *g, enum err e)
         timer_wheel_cancel(&g->core->timers, &g->repair_timer);
         g->repair_asked = 0;
     }
-    if (e != OK) {
+    if (e == ERR_NOT_FOUND || e == ERR_IO) {
+        raft_group_rebuild_note_unfit(g);
+    }
+    if (e == OK) {
+        raft_group_rebuild_note_repaired(g);
+    } else {
         ask_next(g);
     }
 }
@@ -212,6 +229,7 @@ void raft_group_repair_stop(struct raft_group *g)
 {
     struct list_link *link;
 
+    raft_group_rebuild_stop(g);
     timer_wheel_cancel(&g->core->timers, &g->repair_timer);
     if (g->repairing) {
         peers_call_cancel(g->core, &g->repair_call);

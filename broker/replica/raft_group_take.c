@@ -99,7 +99,7 @@ static enum err receive(struct raft_group *g, const struct peer_message *m)
         g->body_delta = note.delta;
         g->body_append_ms = note.append_ms;
         give_up_hidden(g, &message);
-        in.recv.busy = plog_state(g->log) != OK || !plog_has_room(g->log, g->body.len);
+        in.recv.busy = raft_group_refuses_append(g, &message, &in);
     }
     if (message.kind == RAFT_SNAPSHOT && snapshot.bound.index > g->commit &&
         !g->config.may_begin(g->config.context, (int64_t)snapshot.log_start, m->node)) {
@@ -120,6 +120,9 @@ void raft_groups_take(struct core *on, const struct peer_message *m)
 {
     struct raft_group *g = raft_group_of_key(on, &(struct plog_key){m->group, m->partition});
 
+    if (g != NULL) {
+        raft_group_report_full_disk(g, m->node);
+    }
     if (g != NULL && (g->raft != NULL || g->forgot) && receive(g, m) != OK) {
         log_warn("dropped a malformed message from another replica",
                  "topic=%s partition=%d node=%d: %s", plog_topic(g->log), m->partition, m->node,

@@ -46,6 +46,12 @@ void clean_init(struct cleaning *c)
     buf_init(&c->rebased, UNPACKED_BYTES_MAX * 2);
 }
 
+void clean_trim(struct cleaning *c, int64_t offset)
+{
+    c->trims = c->mapped = true;
+    c->clean_to = offset;
+}
+
 static void unfinished_path(const struct cleaning *c, char out[ENV_PATH_BYTES])
 {
     segment_path(c->dir, &c->group.name, SEGMENT_UNFINISHED, out);
@@ -416,6 +422,9 @@ static bool stays(const struct cleaning *c, const struct looked *l, int64_t offs
 {
     const struct record *r = &l->record;
 
+    if (c->trims) {
+        return offset >= c->clean_to;
+    }
     if (offset == c->limit - 1) {
         return true;
     }
@@ -441,8 +450,8 @@ static enum err filter(struct cleaning *c, const struct batch_header *h, struct 
     int count = 1;
     bool set;
     int64_t horizon = horizon_of(c, h, &set);
-    bool marked = key_map_has_mark(&c->map, h->base_offset) &&
-                  key_map_has_mark(&c->map, batch_last_offset(h));
+    bool marked = c->trims || (key_map_has_mark(&c->map, h->base_offset) &&
+                               key_map_has_mark(&c->map, batch_last_offset(h)));
 
     *v = (struct verdict){.max_timestamp = BATCH_NO_TIMESTAMP};
     buf_reset(&c->records);
@@ -455,7 +464,7 @@ static enum err filter(struct cleaning *c, const struct batch_header *h, struct 
             if (stays(c, l, h->base_offset + l->record.offset_delta,
                       set && horizon <= c->now.earliest_ms)) {
                 v->kept++;
-                v->tombstones = v->tombstones || l->record.value.at == NULL;
+                v->tombstones = v->tombstones || (l->record.value.at == NULL && !c->trims);
                 v->max_timestamp = MAX(v->max_timestamp, time_of(h, &l->record));
             } else {
                 TRY(buf_add(&c->records, (struct bytes){from, (size_t)(l->raw.at - from)}));
@@ -584,7 +593,7 @@ static enum err clean_control(struct cleaning *c, const struct batch *b)
     struct verdict v = {.kept = 1, .tombstones = true, .max_timestamp = h->max_timestamp};
     bool needed, set;
 
-    if (batch_is_internal(h) || !batch_is_transactional(h) || h->record_count != 1) {
+    if (c->trims || batch_is_internal(h) || !batch_is_transactional(h) || h->record_count != 1) {
         return emit_whole(c, b);
     }
     TRY(clean_marker(&c->transactions, h, &needed));

@@ -48,6 +48,7 @@ struct cleaning {
     struct buf
         remembered; /* int64_t last offsets of batches that must stay, if only empty; rising */
     struct clean_transactions transactions;
+    bool trims; /* clean_trim() */
 
     uint64_t step_bytes; /* read and written by the last step */
     struct clean_group group;
@@ -73,6 +74,8 @@ struct cleaning {
 };
 
 void clean_init(struct cleaning *c);
+/* Before the first step: no compaction by key. All records below `offset` go, and all others stay as they are. */
+void clean_trim(struct cleaning *c, int64_t offset);
 /* B. Closes and removes what is unfinished. */
 void clean_deinit(struct cleaning *c);
 /* B. After an error nothing may be called but clean_deinit(). */

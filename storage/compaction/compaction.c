@@ -78,8 +78,14 @@ struct survey {
     int64_t end;    /* of them */
     int64_t limit;  /* up to where they might have been */
     uint64_t clean_bytes, dirty_bytes;
+    bool trims;        /* compaction_erase_trimmed() */
     int64_t oldest_ms; /* first append to the oldest dirty one */
 };
+
+static bool can_rewrite(const struct plog *l, const struct segment *g, const struct segment *next)
+{
+    return plog_is_found(l, next) && plog_is_committed(l, next) && segment_end(g) <= l->flushed_at;
+}
 
 static void look(const struct plog *l, const struct plog_compaction *c, int64_t limit,
                  struct survey *v)
@@ -92,8 +98,7 @@ static void look(const struct plog *l, const struct plog_compaction *c, int64_t 
         const struct segment *next = segment_after(l, g);
         bool dirty = next != NULL && next->summary.base_offset > l->clean_to;
 
-        if (next == NULL || next->summary.base_offset > limit || !plog_is_found(l, next) ||
-            !plog_is_committed(l, next) || segment_end(g) > l->flushed_at ||
+        if (next == NULL || next->summary.base_offset > limit || !can_rewrite(l, g, next) ||
             (dirty && MAX(now_ms - g->summary.append_ms, 0) < c->min_lag_ms)) {
             return;
         }
@@ -301,6 +306,18 @@ static void lend(struct store *s, const struct compaction *x)
     store_memory_lend(s, x->has_large_map ? grown : MIN(x->cleaning.map_bytes_max, grown));
 }
 
+/* The scrubber finds the exact place and has it repaired. */
+static void suspect_source(const struct compaction *x)
+{
+    const struct cleaning *c = &x->cleaning;
+    const struct segment *g =
+        c->at < c->count ? plog_segment_of(x->log, c->sources[c->at].name.base) : NULL;
+
+    if (g != NULL) {
+        scrub_suspect(g);
+    }
+}
+
 static void step_done(struct store *s, struct store_job *j)
 {
     struct compaction *x = CONTAINER_OF(j, struct compaction, job);
@@ -319,8 +336,16 @@ static void step_done(struct store *s, struct store_job *j)
     }
     if (e != OK) {
         l->compact_from_us = env_now_us(s->env) + FAILED_WAIT_US;
-        log_warn("a log is not compacted now", "log=%s-%" PRId32 " error=%s cause=\"%s\"", l->topic,
-                 l->key.partition, err_name(e), j->why);
+        suspect_source(x);
+        log_warn("compaction failed; will retry in 10 minutes",
+                 "log=%s-%" PRId32 " error=%s cause=\"%s\"", l->topic, l->key.partition,
+                 err_name(e), j->why);
+        finish(x);
+    } else if (x->next == CLEAN_DONE && x->cleaning.trims) {
+        l->trimmed.erased_to = x->cleaning.clean_to;
+        log_info("erased the records below the log start offset",
+                 "log=%s-%" PRId32 " offset=%" PRId64, l->topic, l->key.partition,
+                 l->trimmed.erased_to);
         finish(x);
     } else if (x->next == CLEAN_DONE) {
         log_info("compacted",
@@ -383,8 +408,12 @@ static enum err fill(struct plog *l, const struct plog_compaction *c, const stru
     TRY(producers_remembered(l->producers, &to->remembered));
     to->transactions.keeps_markers = l->must_checkpoint || c->keeps_ends;
     to->keeps_old = c->keeps_ends;
-    TRY(transactions_aborted(producers_transactions(l->producers), 0, v->end,
-                             &to->transactions.aborted));
+    if (v->trims) {
+        clean_trim(to, l->start);
+    } else {
+        TRY(transactions_aborted(producers_transactions(l->producers), 0, v->end,
+                                 &to->transactions.aborted));
+    }
     to->sources = mem_zalloc(v->count, sizeof(*to->sources));
     if (to->sources == NULL) {
         return fail(ERR_NOMEM, "segments to compact");
@@ -422,11 +451,51 @@ static enum err begin(struct plog *l, const struct plog_compaction *c, const str
     l->compacting = true;
     l->compact_end = v->end;
     x->io_bytes_per_second = c->io_bytes_per_second;
-    x->large_map_bytes = MIN(c->large_map_bytes, key_map_bytes((uint64_t)(v->end - l->clean_to)));
+    x->large_map_bytes =
+        v->trims ? 0 : MIN(c->large_map_bytes, key_map_bytes((uint64_t)(v->end - l->clean_to)));
     x->large_map_taken = c->large_map_taken;
     s->compaction = x;
     lend(s, x);
     return OK;
+}
+
+static enum err begin_after_checkpoint(struct plog *l, const struct plog_compaction *c,
+                                       const struct survey *v)
+{
+    if (l->checkpoint_end < v->end) {
+        l->must_checkpoint = true;
+        l->taken_covers = false;
+        flush_want(l);
+        return OK; /* with the next call */
+    }
+    return begin(l, c, v);
+}
+
+enum err compaction_erase_trimmed(struct plog *l)
+{
+    const struct list_link *link = list_first(&l->segments);
+
+    ASSERT(link != NULL && l->store->compaction == NULL);
+    const struct segment *first = CONTAINER_OF(link, const struct segment, link);
+    const struct segment *next = segment_after(l, first);
+
+    ASSERT(first->summary.base_offset < l->start);
+    if (next == NULL) {
+        return plog_roll(l);
+    }
+    if (next->at > l->flushed_at) {
+        flush_want(l);
+    }
+    if (next->summary.base_offset <= l->start) {
+        plog_drop_old(l);
+        return OK;
+    }
+    if (!can_rewrite(l, first, next) || !plog_is_durable(l, l->start_ticket)) {
+        return OK;
+    }
+    return begin_after_checkpoint(
+        l, &(struct plog_compaction){.map_bytes = 1},
+        &(struct survey){.count = 1, .end = next->summary.base_offset, .trims = true});
 }
 
 enum err plog_compact(struct plog *l, const struct plog_compaction *c, int64_t limit)
@@ -448,16 +517,7 @@ enum err plog_compact(struct plog *l, const struct plog_compaction *c, int64_t l
         flush_want(l); /* whole segments are in memory alone: for the next call */
     }
     look(l, c, MIN(limit, plog_durable_end(l)), &v);
-    if (!is_enough(l, c, &v)) {
-        return OK;
-    }
-    if (l->checkpoint_end < v.end) {
-        l->must_checkpoint = true;
-        l->taken_covers = false;
-        flush_want(l);
-        return OK; /* with the next call */
-    }
-    return begin(l, c, &v);
+    return is_enough(l, c, &v) ? begin_after_checkpoint(l, c, &v) : OK;
 }
 
 bool store_is_compacting(const struct store *s)

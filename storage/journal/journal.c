@@ -193,6 +193,7 @@ enum err journal_add(struct journal *j, const struct journal_entry *entry)
                                               j->open.entry_count == 0 ? 0 : j->open.entries_crc);
     j->open.len = len + bytes;
     j->open.entry_count++;
+    j->has_deletion |= entry->kind == JOURNAL_LOGSTART || entry->kind == JOURNAL_RESET;
     return OK;
 }
 
@@ -275,6 +276,17 @@ static size_t ahead_of(const struct journal_file *f, uint64_t end, size_t len)
     return end <= f->written || len > AHEAD_GROUP_BYTES_MAX ? 0 : (size_t)(upto - end);
 }
 
+/* A retired file takes no further group, as soon as a new file can give the room that journal_wants() has promised. */
+static void leave_retired(struct journal *j)
+{
+    uint64_t need = journal_padded(open_len(j)) + journal_kept_bytes(j);
+
+    if (j->current != NULL && j->current->retired && !j->busy &&
+        journal_used(j) + bytes_of_new(j, need) <= j->bytes_max) {
+        j->current = NULL;
+    }
+}
+
 enum err journal_begin(struct journal *j, bool *begun)
 {
     const struct journal_buffer *next = j->kept ? &j->flying : &j->open;
@@ -282,6 +294,7 @@ enum err journal_begin(struct journal *j, bool *begun)
     bool fresh = false;
 
     *begun = false;
+    leave_retired(j);
     if (j->busy || next->entry_count == 0 || !fits(j, need)) {
         return OK;
     }
@@ -477,6 +490,24 @@ void journal_recycle(struct journal *j, uint64_t below, bool current_too)
             list_add_last(&j->spare, link);
         }
     }
+}
+
+bool journal_retire_all(struct journal *j)
+{
+    if (j->kept || j->open.entry_count > 0) {
+        return false;
+    }
+    discard_spares(j);
+    list_for_each (&j->used, link) {
+        file_of(link)->retired = true;
+    }
+    leave_retired(j);
+    return true;
+}
+
+bool journal_is_draining(const struct journal *j)
+{
+    return !list_empty(&j->used) && file_of(list_first(&j->used))->retired;
 }
 
 uint64_t journal_used(const struct journal *j)

@@ -29,7 +29,7 @@ struct journal_file {
     uint64_t bytes;   /* that groups may fill, with the header */
     uint64_t written; /* below: all of it was written before, by groups or zeroes */
     int file;         /* -1: to be created */
-    bool retired;     /* a write or sync failed: never written again */
+    bool retired;     /* removed instead of reused: it failed, or may hold deleted records */
 };
 
 struct journal_buffer {
@@ -70,8 +70,10 @@ struct journal {
     struct list gone;             /* not to be used again: close, unlink and free them */
     uint64_t bytes;               /* of all files */
     uint64_t number_next, generation_next, sequence_next, sequence_durable;
-    bool wanted;  /* an append was turned away for lack of a file */
-    bool sparing; /* the disk is full: new files are small */
+    bool wanted;       /* an append was turned away for lack of a file */
+    bool sparing;      /* the disk is full: new files are small */
+    bool has_deletion; /* an entry that deletes records was added; erasure.c clears it */
+    bool removing;     /* a job removes the first files of `gone` */
     struct journal_buffer open, flying;
     struct journal_write write;
     uint8_t *header;    /* a page */
@@ -122,6 +124,11 @@ void journal_fail(struct journal *j, bool keep);
 /* Files of a generation below `below` are free; not the current one unless `current_too`. Those that
  * cannot be used again go to j->gone. */
 void journal_recycle(struct journal *j, uint64_t below, bool current_too);
+/* No file that exists now is reused: spare ones go to j->gone at once, the others when they are recycled. False: nothing was
+ * done, because entries in memory would reach a newer file; call again after journal_begin(). */
+bool journal_retire_all(struct journal *j);
+/* Is the oldest file in use a retired one? */
+bool journal_is_draining(const struct journal *j);
 /* Bytes of the files in use. */
 uint64_t journal_used(const struct journal *j);
 /* Gives back buffers while nothing is collected or written. True: there were some. */

@@ -12,6 +12,7 @@
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { GROUP_BYTES = 1 << 20, NAMES_BYTES_MAX = 1 << 20, KEYS_FIRST = 8 };
 
@@ -90,7 +91,7 @@ static enum err write_group(struct writer *w)
         return OK;
     }
     if (w->position + padded > w->order->bytes_max) {
-        return fail(ERR_IO, "failed logs have more in the journal than may be set aside");
+        return fail(ERR_IO, "the journal entries of failed partitions exceed weir.journal.bytes");
     }
     TRY(buf_reserve(&w->group, padded - len));
     memset(w->group.at + len, 0, padded - len);
@@ -208,6 +209,73 @@ enum err quarantine_copy(struct env *env, struct quarantine_order *o)
     }
     if (e == OK) {
         e = quarantine_write(&r, o);
+    }
+    if (r.open_file >= 0) {
+        (void)env_close(env, r.open_file);
+    }
+    recovery_maps_free(&r);
+    return e;
+}
+
+/* -- erasing -- */
+
+bool quarantine_has_name(const char *name)
+{
+    enum { DECIMAL = 10 };
+    const char *dash = strchr(name, '-');
+
+    return dash != NULL && (strtoul(dash + 1, NULL, DECIMAL) & CORE_ASIDE) != 0;
+}
+
+/* `r` has scanned one quarantine file. */
+static enum err write_without(struct store_recovery *r, const struct plog_key *keys,
+                              size_t key_count)
+{
+    const struct recovered_file *f = &r->files[0];
+    char path[ENV_PATH_BYTES];
+    struct quarantine_order order;
+    size_t logs = 0, dropped = 0;
+
+    map_for_each(&r->logs, link)
+    {
+        CONTAINER_OF(link, struct recovered_log, link)->failed = true;
+        logs++;
+    }
+    for (size_t i = 0; i < key_count; i++) {
+        struct recovered_log *l = recovery_log(r, &keys[i]);
+
+        if (l != NULL && l->failed) {
+            l->failed = false;
+            dropped++;
+        }
+    }
+    if (dropped == 0) {
+        return OK;
+    }
+    if (dropped == logs) {
+        (void)snprintf(path, sizeof(path), "%.900s/%.100s", r->journal_dir, f->name);
+        return journal_remove(r->env, r->journal_dir, path);
+    }
+    r->choosy = true; /* an entry that cannot be read is an error */
+    quarantine_order_init(&order, r->journal_dir);
+    order.incarnation = f->incarnation;
+    order.core = f->core;
+    order.number = (uint32_t)f->generation;
+    order.bytes_max = UINT64_MAX;
+    enum err e = quarantine_write(r, &order);
+    quarantine_order_deinit(&order);
+    return e;
+}
+
+enum err quarantine_drop_logs(struct env *env, const char *journal_dir, const char *name,
+                              const struct plog_key *keys, size_t key_count)
+{
+    struct store_recovery r = {.env = env, .open_file = -1, .lock = -1};
+
+    (void)snprintf(r.journal_dir, sizeof(r.journal_dir), "%s", journal_dir);
+    enum err e = recovery_scan_file(&r, name, UINT64_MAX);
+    if (e == OK) {
+        e = write_without(&r, keys, key_count);
     }
     if (r.open_file >= 0) {
         (void)env_close(env, r.open_file);

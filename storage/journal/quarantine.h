@@ -34,3 +34,10 @@ enum err quarantine_order_file(struct quarantine_order *o, const struct journal 
 enum err quarantine_copy(struct env *env, struct quarantine_order *o);
 /* B. The same with what a start has read: the entries of every log that is marked failed. */
 enum err quarantine_write(struct store_recovery *r, struct quarantine_order *o);
+
+/* Is this journal file a quarantine file, by its name? */
+bool quarantine_has_name(const char *name);
+/* B. Replaces a quarantine file with one that lacks the entries of these logs, or removes it if no others are left. After a crash
+ * there is the old file or the new one. */
+enum err quarantine_drop_logs(struct env *env, const char *journal_dir, const char *name,
+                              const struct plog_key *keys, size_t key_count);

@@ -1,7 +1,7 @@
 /* storage/journal/sync.c: when written segments are synced, and when journal files may be used again.
  *
  * WHY      A journal file is free when everything it covers stands in synced segment files. So now and then,
- *          when half of the journal is used, the logs with the oldest entries are flushed, the segments
+ *          when half of the journal is used or its oldest file is retired, the logs with the oldest entries are flushed, the segments
  *          written since the last time are synced, and what lies behind is recycled.
  * NEEDED   A generation of the journal is needed by a log with an unflushed entry in it, by a segment that was
  *          written with one and is not synced yet, and by a log that failed until its entries are set aside.
@@ -170,7 +170,7 @@ void sync_run(struct store *s)
         sync_start(s);
         return;
     }
-    if (!j->wanted && journal_used(j) <= j->bytes_max / 2 &&
+    if (!j->wanted && !journal_is_draining(j) && journal_used(j) <= j->bytes_max / 2 &&
         j->used.len <= j->bytes_max / j->file_bytes / 2) { /* small files are many */
         return;
     }

@@ -6,7 +6,7 @@
  * FOUND    A read goes by the lengths in headers and may stumble far behind the damage. So a job looks at each checksum
  *          from the last good place on.
  * FITS     What follows the new bytes in the file must be what follows them in the log, or the end of the file. A file that
- *          compaction has put together from other parts than the peer's does not fit; then the damage stays.
+ *          compaction has put together from other parts than the peer's does not fit. The broker then rebuilds the replica.
  * CRASH    Half of it on disk is damage as before.
  * HEADER   That of a segment is this log's own, and is written anew (header_repair.c), also where there is no other replica. In a
  *          sector that cannot be read it must be written with the entries there.
@@ -72,8 +72,10 @@ static enum err look_for_damage(struct repairing *m)
 
     uint64_t begin = m->place.position;
 
-    TRY(segment_scan_open(&scan, m->job.env, m->path, begin));
-    enum err e = OK;
+    enum err e = segment_scan_open(&scan, m->job.env, m->path, begin);
+    if (e != OK) { /* all of a file that is missing or cannot be opened is damaged */
+        return e == ERR_NOT_FOUND || e == ERR_IO ? OK : e;
+    }
     while (is_suspect(m, begin) && (e = segment_scan_next(&scan, &b)) == OK &&
            b.header.base_offset == m->place.offset) {
         m->place.position = scan.position;
@@ -218,19 +220,22 @@ static void repair_done(struct store *s, struct store_job *j)
     l->met.busy = false;
     if (m->headed) {
         s->stats.mended_ranges++;
-        log_info("a damaged header of a segment was written anew", "file=%s", m->path);
+        log_info("repaired a corrupt segment header", "file=%s", m->path);
     }
     if (m->entries.at == NULL) {
-        l->met.known = e == OK;
+        e = m->segment->log == NULL ? ERR_NOT_FOUND : e; /* deleted or compacted meanwhile */
+        l->met.known = m->segment->reported = e == OK;
         l->met.place = m->place;
-        m->segment->reported = m->segment->reported && e == OK;
         e = e == OK ? ERR_CORRUPT : OK;
     } else if (e == OK) {
         l->met.known = m->segment->reported = false;
         s->stats.mended_ranges++;
-        log_info("damaged bytes were replaced by those of another node",
+        log_info("repaired corrupt data with a copy from another replica",
                  "offset=%" PRId64 " file=%s position=%" PRIu64, m->place.offset, m->path,
                  m->place.position);
+        if (m->segment->log != NULL) {
+            scrub_suspect(m->segment);
+        }
     }
     if (!l->gone && l->on_damage != NULL) {
         l->on_damage(l->context, e);
@@ -257,7 +262,7 @@ static enum err repair_start(struct plog *l, struct segment *g, const struct dam
     char dir[ENV_PATH_BYTES];
 
     if (m == NULL) {
-        return fail(ERR_NOMEM, "mending a log");
+        return fail(ERR_NOMEM, "a log repair");
     }
     *m = (struct repairing){
         .job = {.work = repair_work, .done = repair_done, .drop = repair_drop, .store = l->store},
@@ -284,26 +289,6 @@ static enum err repair_start(struct plog *l, struct segment *g, const struct dam
     return OK;
 }
 
-void plog_damage_met(struct plog *l, struct segment *g, const struct damage_place *from,
-                     int64_t target)
-{
-    if (l->met.busy || (l->on_damage == NULL && (from->exact || from->position > 0))) {
-        return;
-    }
-    l->met = (struct damage_met){.segment = g->name, .known = from->exact, .place = *from};
-    if (from->exact) {
-        l->on_damage(l->context, ERR_CORRUPT);
-    } else {
-        (void)repair_start(l, g, from, target, BYTES_NULL); /* else the next read will */
-    }
-}
-
-bool plog_damage(const struct plog *l, uint64_t *index)
-{
-    *index = l->met.known ? plog_index_of(l, l->met.place.offset) : 0;
-    return l->met.known;
-}
-
 /* NULL: the file is not what it was, and a read will tell whether it still has damage. */
 static struct segment *damaged_segment(const struct plog *l)
 {
@@ -313,6 +298,34 @@ static struct segment *damaged_segment(const struct plog *l)
                    g->name.generation == l->met.segment.generation
                ? g
                : NULL;
+}
+
+void plog_damage_met(struct plog *l, struct segment *g, const struct damage_place *from,
+                     int64_t target)
+{
+    if (l->met.busy || (l->on_damage == NULL && (from->exact || from->position > 0))) {
+        return;
+    }
+    /* Readers retry, and each one would start the repair over before all peers were asked. */
+    if (l->met.known && damaged_segment(l) == g && from->position <= l->met.place.position &&
+        target >= l->met.place.offset && l->store->now_us < l->met.known_us + RETRY_US) {
+        return;
+    }
+    l->met = (struct damage_met){
+        .segment = g->name, .known = from->exact, .place = *from, .known_us = l->store->now_us};
+    if (from->exact) {
+        l->on_damage(l->context, ERR_CORRUPT);
+    } else {
+        (void)repair_start(l, g, from, target, BYTES_NULL); /* else the next read will */
+    }
+}
+
+bool plog_damage(const struct plog *l, uint64_t *index)
+{
+    bool known = l->met.known && damaged_segment(l) != NULL;
+
+    *index = known ? plog_index_of(l, l->met.place.offset) : 0;
+    return known;
 }
 
 bool plog_scan_met_damage(const struct plog *l)
@@ -339,7 +352,7 @@ enum err plog_repair(struct plog *l, struct bytes entries)
     }
     uint8_t *copy = mem_alloc(MAX(entries.len, 1));
     if (copy == NULL) {
-        return fail(ERR_NOMEM, "%zu bytes to mend a log with", entries.len);
+        return fail(ERR_NOMEM, "%zu bytes for a log repair", entries.len);
     }
     memcpy(copy, entries.at, entries.len);
     enum err e = repair_start(l, g, &l->met.place, 0, (struct bytes){copy, entries.len});

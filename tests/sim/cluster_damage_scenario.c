@@ -5,7 +5,10 @@
  */
 #include "tests/sim/cluster_stage.h"
 
+#include "broker/core/node.h"
+#include "broker/partition/partition.h"
 #include "protocol/record_batch.h"
+#include "storage/scrub.h"
 
 #include <stdio.h>
 
@@ -295,6 +298,63 @@ SCENARIO(clusters_replace_what_a_replica_has_forgotten, SIM_FEW_SEEDS)
     SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, READ_US),
                    "replicas are not replaced");
     check_use_of(&s, broker);
+    cluster_stage_check(&s);
+    cluster_stage_strike(&s);
+}
+
+/* ---- corruption that cannot be repaired in place ---- */
+
+struct rebuilding {
+    struct cluster_stage *stage;
+    int count; /* of corrupt replicas: those of partition 0 on the first brokers */
+};
+
+static bool are_rebuilt(void *context)
+{
+    const struct rebuilding *r = context;
+
+    cluster_stage_look(r->stage);
+    for (int i = 0; i < r->count; i++) {
+        struct node *n = r->stage->brokers[i].node;
+        struct uuid id = image_topic_by_name(node_core(n, 0)->image, BYTES(NODE_TOPIC))->id;
+        const struct partition *p =
+            partition_find(node_core(n, core_of_partition(n, &id, 0)), &id, 0);
+
+        if (p == NULL || replica_nonce(p->replica.id) == 0 || plog_has_corruption(p->log)) {
+            return false;
+        }
+    }
+    return cluster_stage_is_settled(r->stage);
+}
+
+/* The first segment of partition 0 disappears under one broker or two, so no peer's bytes can be written into it. With two, the
+ * replicas must be rebuilt one after the other. The scrubber finds it, unless a reader is earlier. */
+SCENARIO(clusters_rebuild_replicas_that_cannot_be_repaired, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {
+        .run = run, .count = run->seed % 4 == 0 ? 2 : 3, .pause_us_max = PAUSE_US_MAX};
+    struct buf names;
+
+    cluster_stage_set(&s);
+    cluster_stage_check(&s);
+    struct rebuilding r = {&s, (int)sim_random_range(s.random, 1, (uint64_t)s.count - 1)};
+    cluster_stage_blackout(&s); /* nothing is left in memory or open */
+    for (int i = 0; i < r.count; i++) {
+        buf_init(&names, FILE_BYTES_MAX);
+        list_segments(sim_node_disk(s.brokers[i].machine), 0, &names);
+        SCENARIO_CHECK(names.len > 0, "no segment");
+        remove_for_good(sim_node_env(s.brokers[i].machine), (const char *)names.at);
+        buf_deinit(&names);
+    }
+    if (sim_random_below(s.random, 2) == 0) {
+        cluster_stage_read_again(&s);
+    }
+    SCENARIO_CHECK(sim_run_until(run->sim, are_rebuilt, &r, 4 * (uint64_t)READ_US),
+                   "%d corrupt replicas are not rebuilt", r.count);
+    if (s.count > 2) {
+        check_use_of(&s, 0);
+    }
+    cluster_stage_read_again(&s);
     cluster_stage_check(&s);
     cluster_stage_strike(&s);
 }

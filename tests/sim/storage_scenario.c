@@ -4,6 +4,7 @@
  *          process is killed; then it comes up with another number of cores, perhaps crashing again on the
  *          way. After each start every log holds what was acknowledged, reads as the model says, and goes on.
  */
+#include "storage/storage_internal.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/sim_agreed.h"
 #include "tests/sim/sim_keyed.h"
@@ -18,7 +19,9 @@ enum {
     STARTS_MAX = 60,
     CRASH_OPS_MAX = 150,
     START_OPS_MAX = 25,
-    FREED_BYTES = 1000
+    FREED_BYTES = 1000,
+    BACKGROUND_US_MAX = 50 * 1000,
+    SCRUB_BYTES_PER_SECOND = 512 << 10,
 };
 
 _Noreturn void storage_wrong(const char *file, int line, const char *format, ...)
@@ -144,6 +147,20 @@ static void step(struct storage_host *h)
     }
 }
 
+/* Both run so often that crashes, cuts and compactions meet them at every step. */
+static void erase_and_scrub(struct storage_host *h)
+{
+    for (int i = 0; i < h->cores; i++) {
+        struct store *s = h->stores[i];
+
+        s->config.erase_delay_us = below(h, 3) == 0 ? 0 : 1 + (uint64_t)below(h, BACKGROUND_US_MAX);
+        s->config.scrub_bytes_per_second =
+            below(h, 3) == 0 ? 0 : SCRUB_BYTES_PER_SECOND / (uint64_t)h->cores;
+        s->config.scrub_interval_us = 1 + (uint64_t)below(h, BACKGROUND_US_MAX);
+        scrub_init(s);
+    }
+}
+
 static void come_up(struct storage_host *h)
 {
     struct sim_disk *d = sim_node_disk(h->node);
@@ -160,6 +177,7 @@ static void come_up(struct storage_host *h)
         power_off = true;
     }
     SCENARIO_CHECK(e == OK, "it never comes up");
+    erase_and_scrub(h);
 }
 
 SCENARIO(storage_keeps_what_it_acknowledged, 0)
@@ -192,7 +210,7 @@ SCENARIO(storage_keeps_what_it_acknowledged, 0)
 
 /* -- compaction -- */
 
-enum { KEYED_LOG = 1, KEYED_STEPS_MAX = 120 };
+enum { KEYED_LOG = 1, KEYED_STEPS_MAX = 120, TRIM_MAX = 50 };
 
 static void keyed_step(struct storage_host *h, struct keyed_log *k)
 {
@@ -215,6 +233,13 @@ static void keyed_step(struct storage_host *h, struct keyed_log *k)
         e = storage_retain(h, KEYED_LOG,
                            &(struct plog_retention){.ms = -1, .bytes = below(h, 200000)},
                            keyed_log_limit(k));
+    } else if (what == 16) {
+        int64_t room = keyed_log_limit(k) - plog_start(l);
+
+        h->stores[h->logs[KEYED_LOG].core]->config.erases_trimmed = true;
+        e = room <= 1 ? OK
+                      : storage_start_set(h, KEYED_LOG,
+                                          plog_start(l) + below(h, (int)MIN(room, TRIM_MAX)));
     } else if (what == 17) {
         storage_settle(h);
         if (alive(h)) {

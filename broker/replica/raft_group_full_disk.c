@@ -1,0 +1,284 @@
+/* broker/replica/raft_group_full_disk.c: a replicated partition whose disks are full.
+ *
+ * ENTRIES  A full replica still writes its vote and Raft's internal entries, so it takes part in elections. It refuses records.
+ * REPORT   A full follower tells the leader so, again and again. When no majority has space the leader refuses records, because
+ *          each uncommitted record stands between the partition and its next election or DeleteRecords.
+ * ADVICE   The leader answers each report. If it cannot commit its log without that follower, the follower copies records into
+ *          the space that its reserve has freed. The answer also has the log start: a follower that lags cannot reach the entry
+ *          that would give it space.
+ * LIMITS   A follower that lags by more than that space cannot catch up, and does not count for a majority until space is freed.
+ * FORMAT   u8 type. An advice goes on: u64 receiving replica, u32 term, u8 needed, u64 log start. Feature level 1.
+ */
+#include "broker/replica/raft_group_full_disk.h"
+
+#include "base/mem.h"
+#include "broker/replica/raft_group_internal.h"
+#include "protocol/wire.h"
+#include "storage/reserve.h"
+
+enum { TYPE_REPORT = 1, TYPE_ADVICE = 2 };
+enum {
+    ADVICE_BYTES = 22,
+    REPORT_EVERY_US = 200 * 1000,
+    VALID_US = 1000 * 1000, /* of a report and of an advice */
+};
+
+/* Allocated when a disk of the group is full for the first time. */
+struct raft_group_full_disks {
+    struct full_peer {
+        int32_t node;
+        uint64_t until_us;
+    } peers[PARTITION_REPLICA_COUNT_MAX];
+
+    /* Of this replica as a follower. */
+    int32_t reported_to;
+    uint64_t reported_us, needed_until_us;
+    uint32_t matched_term; /* in which the leader was told how far the logs match */
+    uint64_t matched_index;
+};
+
+/* NULL: out of memory. */
+static struct raft_group_full_disks *state_of(struct raft_group *g)
+{
+    if (g->full_disks == NULL) {
+        g->full_disks = mem_zalloc(1, sizeof(*g->full_disks));
+    }
+    return g->full_disks;
+}
+
+/* A lost message is repeated with the next report. */
+static void send_to(const struct raft_group *g, int32_t node, struct bytes head)
+{
+    (void)peers_send(g->core, PEER_CONTROL,
+                     &(struct peer_message){.node = node,
+                                            .kind = PEER_DISK_FULL,
+                                            .group = g->config.key.topic_id,
+                                            .partition = g->config.key.partition,
+                                            .head = head});
+}
+
+/* ---- the follower ---- */
+
+void raft_group_report_full_disk(struct raft_group *g, int32_t node)
+{
+    static const uint8_t report[] = {TYPE_REPORT};
+
+    if (plog_state(g->log) != ERR_NOSPACE || g->leader == g->config.replica_id ||
+        !g->core->at_level_1) {
+        return;
+    }
+    struct raft_group_full_disks *f = state_of(g);
+    if (f != NULL &&
+        (f->reported_to != node || g->core->now_us >= f->reported_us + REPORT_EVERY_US)) {
+        f->reported_to = node;
+        f->reported_us = g->core->now_us;
+        send_to(g, node, (struct bytes){report, sizeof(report)});
+    }
+}
+
+static bool has_records(struct bytes entries)
+{
+    struct batch b;
+
+    while (batch_next(&entries, &b) == OK) {
+        if (!batch_is_internal(&b.header)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Does the append begin at an entry that this log has? If not, Raft rejects it and writes nothing. */
+static bool follows_log(const struct raft_group *g, const struct raft_message_append *a)
+{
+    return a->prev.index < plog_bound_first(g->log).index ||
+           (a->prev.index <= plog_bound_last(g->log).index &&
+            (uint32_t)plog_term_at(g->log, a->prev.index) == a->prev.term);
+}
+
+/* "Busy" tells the leader nothing about this log, and moves no commit index. So when there is such news the append is taken as
+ * a heartbeat; the leader sends its entries again. */
+static bool take_as_heartbeat(struct raft_group *g, struct raft_message *m, struct raft_in *in)
+{
+    struct raft_group_full_disks *f = g->full_disks;
+    struct raft_message_append *a = &m->append;
+
+    if (f->matched_term == m->term && f->matched_index >= a->prev.index &&
+        MIN(a->commit, a->prev.index) <= g->commit) {
+        return false;
+    }
+    f->matched_term = m->term;
+    f->matched_index = a->prev.index;
+    a->span = (struct raft_span){0};
+    in->recv.configuration_count = 0;
+    g->body.len = 0;
+    return true;
+}
+
+bool raft_group_refuses_append(struct raft_group *g, struct raft_message *m, struct raft_in *in)
+{
+    if (!plog_takes_internal_entries(g->log) || !plog_has_room(g->log, g->body.len)) {
+        return true;
+    }
+    if (plog_state(g->log) == OK || !has_records(g->body) || !follows_log(g, &m->append)) {
+        return false;
+    }
+    const struct raft_group_full_disks *f = state_of(g);
+    if (f == NULL) {
+        return true;
+    }
+    if (g->core->now_us < f->needed_until_us && plog_borrow_reserve(g->log, g->body.len)) {
+        return false;
+    }
+    return !take_as_heartbeat(g, m, in);
+}
+
+static void take_advice(struct raft_group *g, int32_t node, struct wire_reader *r)
+{
+    uint64_t to = wire_u64(r), ticket;
+    uint32_t term = wire_u32(r);
+    bool needed = wire_u8(r) != 0;
+    int64_t start = wire_i64(r);
+
+    if (r->err != OK || g->full_disks == NULL || to != g->config.replica_id || term != g->term ||
+        g->leader == 0 || replica_node(g->leader) != node) {
+        return;
+    }
+    g->full_disks->needed_until_us = needed ? g->core->now_us + VALID_US : 0;
+    start = MIN(start, MIN(raft_group_committed(g), plog_written_end(g->log)));
+    if (start > plog_start(g->log) && !g->config.remembers) {
+        (void)plog_start_set(g->log, start, &ticket); /* or with the next advice */
+    }
+}
+
+/* ---- the leader ---- */
+
+static bool is_full(const struct raft_group *g, uint64_t replica_id)
+{
+    for (int i = 0; g->full_disks != NULL && i < PARTITION_REPLICA_COUNT_MAX; i++) {
+        const struct full_peer *p = &g->full_disks->peers[i];
+
+        if (p->node == replica_node(replica_id) && g->core->now_us < p->until_us) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The voters other than the leader. */
+struct census {
+    int majority;              /* of all voters */
+    int full;                  /* they have reported it */
+    int with_space;            /* and alive */
+    int full_and_ahead;        /* alive, and with more than the index asked about */
+    uint64_t best, best_match; /* of those with space, the one with the longest log; 0: none */
+};
+
+static struct census count_followers(const struct raft_group *g, uint64_t index)
+{
+    struct census c = {0};
+    struct raft_peer_view p;
+    int voters = 1;
+
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        bool alive = peers_is_alive(g->core, replica_node(p.replica_id));
+
+        if ((p.roles & RAFT_VOTER) == 0) {
+            continue;
+        }
+        voters++;
+        if (is_full(g, p.replica_id)) {
+            c.full++;
+            c.full_and_ahead += alive && p.match > index;
+        } else if (alive) {
+            c.with_space++;
+            c.best = p.match >= c.best_match ? p.replica_id : c.best;
+            c.best_match = MAX(c.best_match, p.match);
+        }
+    }
+    c.majority = voters / 2 + 1;
+    return c;
+}
+
+bool raft_group_lacks_space(const struct raft_group *g)
+{
+    if (g->full_disks == NULL || g->raft == NULL) {
+        return false;
+    }
+    struct census c = count_followers(g, 0);
+
+    return c.full > 0 && c.with_space + 1 < c.majority;
+}
+
+void raft_group_leave_disk(struct raft_group *g)
+{
+    struct census c = count_followers(g, 0);
+
+    ASSERT(g->serving);
+    if (c.full == 0 || plog_state(g->log) != ERR_NOSPACE) {
+        raft_group_transfer_leadership(g, 0);
+    } else if (c.with_space >= c.majority) {
+        raft_group_transfer_leadership(g, c.best);
+    }
+}
+
+static void note_full(struct raft_group_full_disks *f, int32_t node, uint64_t now_us)
+{
+    struct full_peer *slot = &f->peers[0];
+
+    for (int i = 0; i < PARTITION_REPLICA_COUNT_MAX; i++) {
+        if (f->peers[i].node == node && f->peers[i].until_us != 0) {
+            slot = &f->peers[i];
+            break;
+        }
+        slot = f->peers[i].until_us < slot->until_us ? &f->peers[i] : slot;
+    }
+    *slot = (struct full_peer){node, now_us + VALID_US};
+}
+
+/* Of several full followers those with the longest logs are needed: they have the least to copy. */
+static void advise(const struct raft_group *g, const struct raft_peer_view *p)
+{
+    uint8_t head[ADVICE_BYTES];
+    struct wire_writer w = wire_writer_of(head, sizeof(head));
+    struct census c = count_followers(g, p->match);
+
+    wire_put_u8(&w, TYPE_ADVICE);
+    wire_put_u64(&w, p->replica_id);
+    wire_put_u32(&w, g->term);
+    wire_put_u8(&w, (p->roles & RAFT_VOTER) != 0 && g->commit < plog_bound_last(g->log).index &&
+                        1 + c.with_space + c.full_and_ahead < c.majority);
+    wire_put_u64(&w, (uint64_t)plog_start(g->log));
+    send_to(g, replica_node(p->replica_id), (struct bytes){head, sizeof(head)});
+}
+
+static void take_report(struct raft_group *g, int32_t node)
+{
+    struct raft_peer_view p;
+
+    if (state_of(g) == NULL) {
+        return;
+    }
+    note_full(g->full_disks, node, g->core->now_us);
+    for (uint32_t i = 0; g->leader == g->config.replica_id && raft_peer_get(g->raft, i, &p); i++) {
+        if (replica_node(p.replica_id) == node) {
+            advise(g, &p);
+        }
+    }
+}
+
+void raft_groups_full_disk_take(struct core *on, const struct peer_message *m)
+{
+    struct raft_group *g = raft_group_of_key(on, &(struct plog_key){m->group, m->partition});
+    struct wire_reader r = wire_reader_of(m->head);
+    uint8_t type = wire_u8(&r);
+
+    if (g == NULL || g->raft == NULL) {
+        return;
+    }
+    if (type == TYPE_REPORT) {
+        take_report(g, m->node);
+    } else if (type == TYPE_ADVICE) {
+        take_advice(g, m->node, &r);
+    }
+}

@@ -1,0 +1,21 @@
+/* broker/replica/raft_group_full_disk.h: a replicated partition whose disks are full.
+ *
+ * Reads, elections and DeleteRecords keep working, and producers get an error until a majority has space again.
+ * Internal to broker/replica, except for the peer handler. All functions run on the partition's core.
+ */
+#pragma once
+
+#include "broker/replica/raft_group.h"
+
+/* For any Raft message from `node`, also while the replica is silent: tells that node if this disk is full. */
+void raft_group_report_full_disk(struct raft_group *g, int32_t node);
+/* Before a follower steps with an append whose entries are g->body. True: it must answer "busy". It may remove the entries from
+ * the message instead. */
+bool raft_group_refuses_append(struct raft_group *g, struct raft_message *m, struct raft_in *in);
+/* Are so many followers full that the leader could not commit more records? */
+bool raft_group_lacks_space(const struct raft_group *g);
+/* The leader's log takes no records: transfers leadership if another replica could commit them. */
+void raft_group_leave_disk(struct raft_group *g);
+
+/* Handler of PEER_DISK_FULL. */
+void raft_groups_full_disk_take(struct core *on, const struct peer_message *m);

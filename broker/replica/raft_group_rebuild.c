@@ -1,0 +1,180 @@
+/* broker/replica/raft_group_rebuild.c: replaces a replica whose corrupt data cannot be repaired in place.
+ *
+ * WHEN     Only after peers have sent data that did not fit, for UNFIT_US. A peer that is away or lags is no reason to copy a
+ *          whole partition.
+ * CONSENT  A rebuild deletes a copy, and the other copies may be corrupt too. So the leader decides. It agrees if it knows of no
+ *          corruption in its own log, all other voters are in sync, the members are not changing, and it has not just agreed to
+ *          another replica's rebuild.
+ * HOW      The replica falls silent and asks for a new replica id, as one that has lost its vote does (raft_group_begin.c). If the
+ *          broker restarts before the controller has decided, the replica goes on as it was.
+ * FORMAT   Request: u64 replica, u32 term. Answer: u8, 1 for consent. Feature level 1.
+ */
+#include "broker/replica/raft_group_rebuild.h"
+
+#include "base/log.h"
+#include "broker/replica/raft_group_internal.h"
+#include "protocol/wire.h"
+#include "storage/scrub.h"
+
+enum {
+    REQUEST_BYTES = 12,
+    UNFIT_US = 2 * 1000 * 1000,
+    TRANSFER_EVERY_US = 5 * 1000 * 1000, /* all replicas may be corrupt */
+    ANSWER_US = 2 * 1000 * 1000,
+    GRANT_US = 60 * 1000 * 1000, /* until the members are seen to change */
+    IN_SYNC_MS = 2000,
+};
+
+/* ---- the corrupt replica ---- */
+
+void raft_group_rebuild_note_unfit(struct raft_group *g)
+{
+    struct raft_group_rebuild *r = &g->rebuild;
+
+    r->unfit_last_us = g->core->now_us;
+    r->unfit_first_us = r->unfit_first_us == 0 ? r->unfit_last_us : r->unfit_first_us;
+}
+
+void raft_group_rebuild_note_repaired(struct raft_group *g)
+{
+    g->rebuild.unfit_first_us = g->rebuild.unfit_last_us = 0;
+}
+
+static void give_up(struct raft_group *g)
+{
+    log_warn("corrupt data cannot be repaired in place; rebuilding the replica from the leader",
+             "topic=%s partition=%d leader=%d", plog_topic(g->log), g->config.key.partition,
+             replica_node(g->leader));
+    g->core->stats.replica_rebuilds++;
+    g->fatal = g->forgot = g->wants_new_name = true;
+    g->broken = true; /* the step does nothing but silence the replica */
+    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_TIME});
+}
+
+static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes answer)
+{
+    struct raft_group *g = CONTAINER_OF(call, struct raft_group, rebuild.call);
+
+    (void)on;
+    g->rebuild.asking = false;
+    if (e == OK && answer.len > 0 && answer.at[0] == 1 && g->raft != NULL && g->leader != 0 &&
+        g->term == g->rebuild.asked_in_term && plog_has_corruption(g->log)) {
+        give_up(g);
+    }
+}
+
+static void ask_leader(struct raft_group *g)
+{
+    uint8_t head[REQUEST_BYTES];
+    struct wire_writer w = wire_writer_of(head, sizeof(head));
+
+    wire_put_u64(&w, g->config.replica_id);
+    wire_put_u32(&w, g->term);
+    g->rebuild.asking = true;
+    g->rebuild.asked_in_term = g->term;
+    g->rebuild.call = (struct peer_call){.done = answered};
+    peers_call(g->core, &g->rebuild.call,
+               &(struct peer_message){.node = replica_node(g->leader),
+                                      .kind = PEER_REBUILD,
+                                      .group = g->config.key.topic_id,
+                                      .partition = g->config.key.partition,
+                                      .head = {head, sizeof(head)}},
+               ANSWER_US);
+}
+
+/* At random: the best follower may be corrupt too, and would hand leadership back. 0: none is alive. */
+static uint64_t any_other_voter(const struct raft_group *g)
+{
+    struct raft_peer_view p;
+    uint64_t chosen = 0, count = 0;
+
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        if ((p.roles & RAFT_VOTER) != 0 && peers_is_alive(g->core, replica_node(p.replica_id)) &&
+            env_random(g->core->env) % ++count == 0) {
+            chosen = p.replica_id;
+        }
+    }
+    return chosen;
+}
+
+bool raft_group_rebuild_consider(struct raft_group *g)
+{
+    struct raft_group_rebuild *r = &g->rebuild;
+    const uint64_t now_us = g->core->now_us;
+
+    if (r->unfit_first_us == 0 || g->config.remembers || g->fatal) {
+        return false;
+    }
+    if (g->serving && (r->transferred_us == 0 || now_us >= r->transferred_us + TRANSFER_EVERY_US)) {
+        r->transferred_us = now_us;
+        raft_group_transfer_leadership(g, any_other_voter(g));
+    } else if (g->leader != 0 && g->leader != g->config.replica_id && !r->asking &&
+               r->unfit_last_us >= r->unfit_first_us + UNFIT_US && g->core->at_level_1) {
+        ask_leader(g);
+    }
+    return true;
+}
+
+void raft_group_rebuild_stop(struct raft_group *g)
+{
+    if (g->rebuild.asking) {
+        peers_call_cancel(g->core, &g->rebuild.call);
+        g->rebuild.asking = false;
+    }
+}
+
+/* ---- the leader ---- */
+
+static bool others_are_in_sync(const struct raft_group *g, uint64_t without)
+{
+    struct raft_peer_view p;
+    int voters = 1, remaining = 1;
+
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        if ((p.roles & RAFT_VOTER) == 0) {
+            continue;
+        }
+        voters++;
+        if (p.replica_id == without) {
+            continue;
+        }
+        if (p.caught_up_at_ms == 0 || raft_group_now_ms(g) - p.caught_up_at_ms > IN_SYNC_MS ||
+            !peers_is_alive(g->core, replica_node(p.replica_id))) {
+            return false;
+        }
+        remaining++;
+    }
+    return remaining * 2 > voters || g->orders.enabled; /* one of two goes on by a takeover */
+}
+
+static bool may_rebuild(const struct raft_group *g, uint64_t replica_id)
+{
+    const struct raft_group_rebuild *r = &g->rebuild;
+    struct raft_configuration members;
+    bool settled;
+
+    if (!g->serving || g->hand_to != 0 || g->config.remembers || plog_has_corruption(g->log) ||
+        (r->granted_us != 0 && r->granted_to != replica_id &&
+         g->core->now_us < r->granted_us + GRANT_US)) {
+        return false;
+    }
+    raft_group_members(g, &members, &settled);
+    return settled && others_are_in_sync(g, replica_id);
+}
+
+void raft_groups_rebuild_asked(struct core *on, const struct peer_message *m,
+                               struct peer_request *q)
+{
+    struct raft_group *g = raft_group_of_key(on, &(struct plog_key){m->group, m->partition});
+    struct wire_reader r = wire_reader_of(m->head);
+    uint64_t replica_id = wire_u64(&r);
+    uint32_t term = wire_u32(&r);
+    uint8_t consent = g != NULL && r.err == OK && term == g->term &&
+                      replica_node(replica_id) == m->node && may_rebuild(g, replica_id);
+
+    if (consent) {
+        g->rebuild.granted_us = on->now_us;
+        g->rebuild.granted_to = replica_id;
+    }
+    peers_answer(on, q, (struct bytes){&consent, sizeof(consent)});
+}

@@ -1,0 +1,33 @@
+/* broker/replica/raft_group_rebuild.h: replaces a replica whose corrupt data cannot be repaired in place.
+ *
+ * Compaction runs on each replica by itself, so a peer's copy of a compacted range may not fit into this replica's file. Such a
+ * replica gives up leadership. Then, with the leader's consent, it is deleted and copied again under a new replica id.
+ * Internal to broker/replica, except for the peer handler. All functions run on the partition's core.
+ */
+#pragma once
+
+#include "broker/replica/raft_group.h"
+
+/* Part of struct raft_group. Times are the core's; 0: never. */
+struct raft_group_rebuild {
+    uint64_t unfit_first_us,
+        unfit_last_us;               /* a peer's data could not be used, since the last repair */
+    uint64_t transferred_us;         /* this replica tried to give up leadership */
+    uint64_t granted_us, granted_to; /* as the leader, it let that replica be rebuilt */
+    uint32_t asked_in_term;
+    bool asking;
+    struct peer_call call;
+};
+
+/* A peer's data did not fit or could not be written. */
+void raft_group_rebuild_note_unfit(struct raft_group *g);
+/* The corruption is gone. */
+void raft_group_rebuild_note_repaired(struct raft_group *g);
+/* All peers were asked for the data, in vain. True: a rebuild is due or may be soon, so the next round should not wait long. */
+bool raft_group_rebuild_consider(struct raft_group *g);
+/* Before the group is freed. */
+void raft_group_rebuild_stop(struct raft_group *g);
+
+/* Handler of PEER_REBUILD. */
+void raft_groups_rebuild_asked(struct core *on, const struct peer_message *m,
+                               struct peer_request *q);

@@ -1,0 +1,37 @@
+/* storage/journal/erasure.h: removes deleted records from the files in the journal directory.
+ *
+ * Every record is written to a journal file first, and stays readable there until the file is overwritten. On a quiet broker
+ * that never happens. So config.erase_delay_ms after a deletion the store replaces all of its journal files, removes journal
+ * files that were kept because they are corrupt, and removes deleted logs from quarantine files. Without a deletion it does
+ * nothing and needs no timer.
+ *
+ * Internal to storage. All functions run on the store's core.
+ */
+#pragma once
+
+#include "base/bytes.h"
+#include "storage/plog.h"
+
+struct erasure {
+    uint64_t due_us;         /* of the next round; 0: nothing was deleted since the last one */
+    uint64_t poll_us;        /* next check whether the retired files are gone; 0: they are */
+    uint64_t trimmed_us;     /* next call of trimmed_erase_due(); 0: never */
+    bool retire_wanted;      /* retire all journal files as soon as the open group is empty */
+    bool busy;               /* a job works on corrupt journal files and quarantine files */
+    struct buf deleted_keys; /* struct plog_key of failed logs that were deleted */
+};
+
+void erasure_init(struct store *s);
+void erasure_deinit(struct erasure *e);
+
+/* Records were deleted: schedules a round, unless one is scheduled. */
+void erasure_schedule(struct store *s);
+/* The same for a log that is deleted as a whole. */
+void erasure_log_deleted(const struct plog *l);
+/* Replaces all journal files now, to give their space back. */
+void erasure_release_journal(struct store *s);
+
+/* Once per turn, after commit_start(). */
+void erasure_run(struct store *s);
+/* When erasure_run() has something to do; UINT64_MAX for never. */
+uint64_t erasure_deadline_us(const struct store *s);

@@ -1,0 +1,51 @@
+/* storage/scrub.h: reads all segment files slowly in the background, to find corruption before a consumer does.
+ *
+ * A pass checks every batch of every log of the store: checksum, offset and leader epoch. It reads past the page cache, at
+ * config.scrub_bytes_per_second. What it finds is repaired like corruption that a read finds (storage/recovery/plog_repair.c).
+ * The position is in memory only; after a restart the first pass begins with a random log.
+ *
+ * All functions run on the store's core.
+ */
+#pragma once
+
+#include "storage/segment.h"
+#include "storage/store.h"
+
+/* Does the log have corrupt bytes that were found and are not repaired yet? Takes time in proportion to its segments. */
+bool plog_has_corruption(const struct plog *l);
+
+struct scrub_stats {
+    uint64_t bytes;        /* verified since startup */
+    uint64_t passes;       /* completed since startup */
+    uint64_t corrupt_logs; /* now: plog_has_corruption() */
+};
+void store_scrub_stats(const struct store *s, struct scrub_stats *out);
+
+/* -- internal to storage -- */
+
+/* The next batch to verify. */
+struct scrub_cursor {
+    struct plog_key key;
+    struct segment_name segment;
+    uint64_t position;  /* 0: the segment is begun */
+    int64_t offset;     /* that the batch must have */
+    uint32_t cut_count; /* of the log; after a truncation the position may be inside a batch */
+};
+
+struct scrub {
+    struct scrub_cursor pass, suspect;
+    size_t logs_left;        /* of this pass, from the head of store.logs; 0: between passes */
+    uint64_t pass_began_us;  /* of the latest one */
+    uint64_t due_us;         /* of the next step of the pass; UINT64_MAX: never */
+    uint64_t suspect_due_us; /* UINT64_MAX: no segment is suspect */
+    bool busy;
+    uint64_t bytes, passes;
+};
+
+void scrub_init(struct store *s);
+/* Verifies this segment soon and without throttling, also when scrubbing is off. Replaces an earlier request. */
+void scrub_suspect(const struct segment *g);
+/* Once per turn. */
+void scrub_run(struct store *s);
+/* When scrub_run() has something to do; UINT64_MAX for never. */
+uint64_t scrub_deadline_us(const struct store *s);

@@ -1,0 +1,111 @@
+#!/usr/bin/env python3
+"""Three nodes on small file systems, all full. Every partition can be read: at once, after kill -9 of all nodes, and without one
+of them. DeleteRecords and topic deletion work, and then producers go on.
+
+    cluster_full_disk_test.py [MiB of each of the three disks]
+"""
+import contextlib
+import os
+import shutil
+import signal
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from ask import Client, Refused, accept
+from batch import base_offsets, batch, record
+from cluster_test import NODES, PATIENCE_S, Cluster, kill, weir
+from disk.mounted import inside
+from node import Tests, run
+from rebuild_test import configure, on_leader
+
+PARTITIONS, FULL_FOR_S = 6, 2
+BATCH = batch(records=record(value=b"x" * 100_000))
+
+
+@contextlib.contextmanager
+def cluster_on_disks(mebibytes):
+    cluster = Cluster()
+    folders = [f"{cluster.folder}/{member.number}" for member in cluster.members]
+    for member, folder, size in zip(cluster.members, folders, mebibytes):
+        configure(member, "weir.cores=2\n")
+        os.mkdir(folder)
+        run("mount", "-t", "tmpfs", "-o", f"size={size}m", "weir-test", folder)
+    try:
+        for member in cluster.members:
+            member.start()
+        yield cluster
+    finally:
+        for member in cluster.members:
+            if member.process is not None:
+                member.end(signal.SIGKILL)
+        run("umount", *folders)
+        shutil.rmtree(cluster.folder)
+
+
+def produce(client, topic, partition):
+    answer = client.call("produce", 9, acks=-1, timeout_ms=3000, topic_data=[{
+        "name": topic, "partition_data": [{"index": partition, "records": BATCH}]}])
+    return accept(answer["responses"][0]["partition_responses"][0], "produce")["base_offset"]
+
+
+def fill(cluster, topic, acked):
+    """Writes to all partitions until none has accepted a record for a while. acked: {partition: last offset}"""
+    def fill_partition(partition):
+        begin = last = time.monotonic()
+        while time.monotonic() < last + FULL_FOR_S:
+            assert time.monotonic() < begin + PATIENCE_S, "the disks do not fill up"
+            for member in cluster.members:
+                with Client(member.at) as client, contextlib.suppress(Refused):
+                    while True:
+                        acked[partition], last = produce(client, topic, partition), time.monotonic()
+            time.sleep(0.05)
+
+    with ThreadPoolExecutor(PARTITIONS) as pool:
+        list(pool.map(fill_partition, range(PARTITIONS)))
+
+
+def check_readable(cluster, topic, acked):
+    for partition, offset in acked.items():
+        data = on_leader(cluster, lambda c, p=partition, o=offset: c.fetch(topic, p, o))["records"]
+        assert base_offsets(data)[0][0] == offset, f"partition {partition} lacks offset {offset}"
+
+
+def check_writable(cluster, topic):
+    for partition in range(PARTITIONS):
+        on_leader(cluster, lambda c, p=partition: produce(c, topic, p))
+
+
+def full_disks_can_be_read_and_emptied(mebibytes):
+    with cluster_on_disks(mebibytes) as cluster:
+        for topic in "old", "new":
+            weir(cluster, "topic", "create", topic, "-p", str(PARTITIONS), "-r", str(NODES))
+        check_writable(cluster, "old")
+        acked = {}
+        for _ in range(2):  # a restart frees the journal files
+            fill(cluster, "old", acked)
+            check_readable(cluster, "old", acked)
+            kill(cluster.members)
+            check_readable(cluster, "old", acked)
+        fill(cluster, "old", acked)
+        cluster.members[0].end(signal.SIGKILL)
+        check_readable(cluster, "old", acked)
+        cluster.members[0].start()
+        for partition in range(PARTITIONS):
+            assert on_leader(cluster, lambda c, p=partition: c.trim("old", p)) > acked[partition]
+        check_writable(cluster, "new")
+        fill(cluster, "old", acked)
+        weir(cluster, "topic", "delete", "old", "--yes")
+        check_writable(cluster, "new")
+
+
+def main():
+    tests, obstacle = Tests(), inside((), ())
+    if obstacle:
+        tests.skip("full disks in a cluster", obstacle)
+        tests.end()
+    tests.test(full_disks_can_be_read_and_emptied, [int(size) for size in sys.argv[1:]] or [60] * NODES)
+    tests.end()
+
+
+main()

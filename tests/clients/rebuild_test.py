@@ -1,0 +1,163 @@
+#!/usr/bin/env python3
+"""A bit flips in a compacted segment of one replica, while the other replicas compact further. Their data does not fit into that
+file, so the replica is rebuilt: after a read has found the corruption, or the scrubber without any read."""
+import glob
+import json
+import os
+import signal
+import time
+import urllib.request
+
+from ask import Client, Refused, patiently
+from batch import batch, record, records
+from cluster_test import NODES, PATIENCE_S, Cluster, weir
+from damage_test import turn_bit, verifies
+from node import Tests, free_port
+
+KEYS, GROUP, OFFSETS = 60, "g", "__consumer_offsets"
+SETTINGS = """log.cleaner.backoff.ms=100
+log.cleaner.max.compaction.lag.ms=200
+offsets.topic.num.partitions=1
+"""
+
+
+def configure(member, text):
+    with open(f"{member.folder}/{member.number}.properties", "a", encoding="utf-8") as file:
+        file.write(text)
+
+
+def wait_for(what, condition):
+    end = time.monotonic() + PATIENCE_S
+    while not (result := condition()):
+        assert time.monotonic() < end, f"timed out: {what}"
+        time.sleep(0.1)
+    return result
+
+
+def on_leader(cluster, action):
+    """Tries all running nodes until one is the leader or coordinator for it."""
+    def try_all():
+        for member in cluster.members:
+            if member.process.poll() is None:
+                try:
+                    with Client(member.at) as client:
+                        return [action(client)]
+                except Refused:
+                    pass
+        return None
+    return wait_for("a leader that serves the request", try_all)[0]
+
+
+def write(cluster, keys, version):
+    """One batch for each key, in the topic and in the group's offsets."""
+    def to_topic(client):
+        for key in keys:
+            client.produce("t", 0, batch(records=record(key=b"%d" % key, value=f"value-{version}-{key}.".encode())))
+
+    def to_offsets(client):
+        for key in keys:
+            client.commit(f"{GROUP}{key}", "t", {0: version}, metadata=f"value-{version}-{key}.")
+
+    on_leader(cluster, to_topic)
+    on_leader(cluster, to_offsets)
+
+
+def compacted_file_with(member, topic, text):
+    for path in glob.glob(f"{member.folder}/{member.number}/topics/{topic}/*-0/*c.log"):
+        try:
+            with open(path, "rb") as file:
+                if text.encode() in file.read():
+                    return path
+        except FileNotFoundError:
+            pass
+    return None
+
+
+def metric(port, name):
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=PATIENCE_S) as page:
+        return next(int(line.split()[-1]) for line in page.read().decode().splitlines() if line.startswith(name))
+
+
+def read_topic(client):
+    offset, end, values = 0, client.end_of("t", 0), {}
+    while offset < end:
+        found = records(client.fetch("t", 0, offset)["records"])
+        values.update({int(key): value.decode() for _, key, value in found})
+        offset = found[-1][0] + 1
+    return values
+
+
+def corrupt_first_node(cluster):
+    """Returns the corrupt files. The node is stopped."""
+    victim, last, paths = cluster.members[0], KEYS - 1, []
+    weir(cluster, "topic", "create", "t", "-p", "1", "-r", str(NODES), "-c", "cleanup.policy=compact")
+    with Client(victim.at) as client:
+        patiently(client.coordinator, GROUP)
+    write(cluster, range(KEYS), 1)
+    for topic in "t", OFFSETS:
+        wait_for("compaction", lambda t=topic: compacted_file_with(victim, t, f"value-1-{last}."))
+    assert victim.end(signal.SIGTERM) == 0
+    write(cluster, range(5, KEYS), 2)
+    for topic in "t", OFFSETS:
+        for member in cluster.members[1:]:
+            wait_for("more compaction", lambda m=member, t=topic: compacted_file_with(m, t, f"value-2-{last}."))
+        paths.append(compacted_file_with(victim, topic, "value-1-10."))
+        assert turn_bit(paths[-1], "value-1-10.")
+    return paths
+
+
+def corrupt_replicas_are_rebuilt(found_by):
+    cluster, port = Cluster(), free_port()
+    victim = cluster.members[0]
+    for member in cluster.members:
+        configure(member, SETTINGS)
+    with cluster:
+        paths = corrupt_first_node(cluster)
+        configure(victim, f"log.cleaner.enable=false\nweir.metrics.listener=127.0.0.1:{port}\n" +
+                  ("weir.scrub.interval.ms=200\n" if found_by == "the scrubber" else "weir.scrub.rate=0\n"))
+        victim.start()
+        versions = {key: 1 if key < 5 else 2 for key in range(KEYS)}
+        expected = {key: f"value-{version}-{key}." for key, version in versions.items()}
+        if found_by == "a read":
+            def read_as_leader():
+                make_leader(cluster, victim)
+                assert on_leader(cluster, read_topic) == expected
+                return metric(port, "weir_replicas_corrupt") + metric(port, "weir_replica_rebuilds") >= len(paths)
+            wait_for("the corruption is found", read_as_leader)
+        wait_for("the corrupt files are removed", lambda: not any(map(os.path.exists, paths)))
+        wait_for("the replicas are in sync", lambda: all(len(partition_of(cluster, t)["isr"]) == NODES for t in ("t", OFFSETS)))
+        assert (metric(port, "weir_replica_rebuilds"), metric(port, "weir_replicas_corrupt")) == (len(paths), 0)
+        assert (metric(port, "weir_scrub_passes") > 0) == (found_by == "the scrubber")
+        wait_for("the node leads", lambda: make_leader(cluster, victim))
+        with Client(victim.at) as client:
+            assert patiently(read_topic, client) == expected
+            for key, version in versions.items():
+                assert patiently(client.committed, f"{GROUP}{key}") == {("t", 0): (version, expected[key])}
+        assert verifies(f"{cluster.folder}/{victim.number}/topics")
+
+
+def partition_of(cluster, topic):
+    return json.loads(weir(cluster, "topic", "describe", topic, "-o", "json"))[0]["partitions"][0]
+
+
+def make_leader(cluster, member):
+    """Of both topics. True if it is already."""
+    others = [t for t in ("t", OFFSETS) if partition_of(cluster, t)["leader"] != member.number]
+    replicas = [member.number] + [m.number for m in cluster.members if m is not member]
+    for topic in others:
+        with Client(member.at) as client:
+            client.call("alter_partition_reassignments", 0, timeout_ms=5000, topics=[
+                {"name": topic, "partitions": [{"partition_index": 0, "replicas": replicas}]}])
+            client.call("elect_leaders", 2, election_type=0, timeout_ms=1000, topic_partitions=[{"topic": topic, "partitions": [0]}])
+    return not others
+
+
+def main():
+    tests = Tests()
+    for found_by in "the scrubber", "a read":
+        tests.test(corrupt_replicas_are_rebuilt, found_by)
+    tests.end()
+
+
+if __name__ == "__main__":
+    main()

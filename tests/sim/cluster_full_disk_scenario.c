@@ -1,0 +1,133 @@
+/* tests/sim/cluster_full_disk_scenario.c: the disks of all brokers fill up, one after the other.
+ *
+ * PROMISE  Every partition keeps a leader, can be read and commits a new log start: with all disks full, after all brokers have
+ *          restarted, and without one of them. Writers go on when there is space again, and nothing is lost.
+ */
+#include "tests/sim/cluster_stage.h"
+
+#include "broker/core/node.h"
+#include "broker/partition/partition.h"
+
+enum {
+    PAUSE_US_MAX = 800 * 1000,
+    VALUE_BYTES_MAX = 8000,
+    FREE_BYTES = 3 << 20, /* less than a journal file */
+    BETWEEN_US_MAX = 2 * 1000 * 1000,
+    SETTLE_US = 3 * 1000 * 1000,
+    WAIT_US = 30 * 1000 * 1000,
+};
+
+/* A broker that has just started finds no room for its reserve. */
+static void fill_disk(struct cluster_stage *s, int broker)
+{
+    struct sim_disk *d = sim_node_disk(s->brokers[broker].machine);
+
+    sim_disk_faults_clear(d);
+    sim_disk_fault_add(d, &(struct sim_disk_fault){.op = SIM_DISK_ALLOCATE,
+                                                   .path_part = "/reserve-",
+                                                   .nth = 1,
+                                                   .for_ever = true,
+                                                   .err = ERR_NOSPACE});
+    sim_disk_capacity_set(d, sim_disk_used(d) + FREE_BYTES);
+}
+
+static bool acked_is_read(void *stage)
+{
+    const struct cluster_stage *s = stage;
+
+    cluster_stage_look(s);
+    for (int i = 0; i < CLUSTER_WRITERS; i++) {
+        if (node_reader_end(s->readers[i]) < node_writer_acked(s->writers[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static struct partition *leader_of_partition(const struct cluster_stage *s, int32_t partition)
+{
+    for (int i = 0; i < s->count; i++) {
+        struct node *n = s->brokers[i].node;
+        const struct image_topic *topic =
+            n == NULL ? NULL : image_topic_by_name(node_core(n, 0)->image, BYTES(NODE_TOPIC));
+        struct partition *p =
+            topic == NULL
+                ? NULL
+                : partition_find(node_core(n, core_of_partition(n, &topic->id, partition)),
+                                 &topic->id, partition);
+
+        if (p != NULL && p->replica.role.serving) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
+/* A trim to offset 0 takes the way of any other, and leaves the readers their records. */
+static bool trim_is_committed(struct cluster_stage *s, int32_t partition)
+{
+    struct partition *p = leader_of_partition(s, partition);
+    enum err e = ERR_NOT_LEADER;
+    uint64_t mark = 0;
+    int32_t epoch = -1;
+
+    if (p != NULL) {
+        (void)core_act_as(p->core);
+        p->core->now_us = env_now_us(p->core->env);
+        epoch = p->replica.role.epoch;
+        e = replica_start_set(&p->replica, 0, &mark);
+        (void)core_act_as(NULL);
+        env_wake(p->core->env, p->core->poller);
+    }
+    sim_run_for(s->run->sim, SETTLE_US / 2);
+    return e == OK && p->replica.role.epoch == epoch && replica_start_holds(&p->replica, 0, mark);
+}
+
+static void check_usable(struct cluster_stage *s, const char *when)
+{
+    enum { TRIM_TRIES = 20 };
+
+    sim_run_for(s->run->sim, SETTLE_US);
+    cluster_stage_read_again(s);
+    SCENARIO_CHECK(cluster_stage_wait(s, acked_is_read, WAIT_US), "%s: records cannot be read",
+                   when);
+    int32_t partition = (int32_t)sim_random_below(s->random, CLUSTER_WRITERS);
+    for (int tries = 0; !trim_is_committed(s, partition); tries++) {
+        SCENARIO_CHECK(tries < TRIM_TRIES, "%s: partition %d cannot be trimmed", when, partition);
+    }
+}
+
+SCENARIO(clusters_stay_usable_when_all_disks_are_full, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {
+        .run = run, .count = 3, .pause_us_max = PAUSE_US_MAX, .value_bytes_max = VALUE_BYTES_MAX};
+
+    cluster_stage_set(&s);
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, WAIT_US), "there is no topic");
+    for (int i = 0; i < s.count;
+         i++) { /* the first one lags, the last one has uncommitted records */
+        sim_run_for(run->sim, sim_random_below(s.random, BETWEEN_US_MAX));
+        cluster_stage_power_cut(&s, i);
+        fill_disk(&s, i);
+    }
+    check_usable(&s, "all disks are full");
+
+    cluster_stage_blackout(&s);
+    check_usable(&s, "after a restart");
+
+    int away = (int)sim_random_below(s.random, (uint64_t)s.count);
+    sim_node_power_off(s.brokers[away].machine);
+    cluster_stage_down(&s, away);
+    check_usable(&s, "without one broker");
+    (void)sim_node_restart(s.brokers[away].machine);
+    (void)cluster_stage_up(&s, away);
+
+    for (int i = 0; i < s.count; i++) {
+        struct sim_disk *d = sim_node_disk(s.brokers[i].machine);
+
+        sim_disk_faults_clear(d);
+        sim_disk_capacity_set(d, sim_profile_of(run->sim)->capacity_bytes);
+    }
+    cluster_stage_check(&s);
+    cluster_stage_strike(&s);
+}

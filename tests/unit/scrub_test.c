@@ -1,0 +1,103 @@
+/* tests/unit/scrub_test.c: the scrubber finds any corrupt byte that a read would find, and keeps to its rate. */
+#include "storage/storage_internal.h"
+#include "tests/harness/test.h"
+#include "tests/unit/store_work.h"
+
+enum { SECOND_US = 1000 * 1000, TICK_US = 20 * 1000, LOG = 1, INTERVAL_S = 100 };
+
+static void ignore_damage(void *context, enum err e)
+{
+    (void)context;
+    (void)e;
+}
+
+static void run_for(struct storage_host *h, uint64_t us)
+{
+    for (uint64_t end_us = env_now_us(h->env) + us; env_now_us(h->env) < end_us;) {
+        (void)storage_turn(h);
+        sim_run_for(h->sim, TICK_US);
+    }
+}
+
+/* A log whose records are in files alone; the first pass starts now. */
+static struct storage_host *scrubbing(struct sim **sim, int batches, int64_t segment_bytes,
+                                      uint64_t bytes_per_second)
+{
+    struct sim_profile profile = work_forgetful();
+    struct storage_host *h = work_host(sim, 4, &profile);
+
+    h->logs[LOG].settings.segment_bytes = segment_bytes;
+    h->expect_damage = true;
+    CHECK_OK(storage_start(h, 1));
+    for (int i = 0; i < batches; i++) {
+        CHECK_OK(
+            storage_append(h, LOG,
+                           &(struct storage_sent){
+                               .records = 5, .value_bytes = 4000, .epoch = i / 2, .producer = -1}));
+        storage_settle(h);
+    }
+    CHECK_OK(storage_stop(h));
+    CHECK_OK(storage_start(h, 1));
+    struct store *s = h->stores[0];
+    s->config.scrub_bytes_per_second = bytes_per_second;
+    s->config.scrub_interval_us = (uint64_t)INTERVAL_S * SECOND_US;
+    s->scrub.due_us = 0;
+    h->logs[LOG].log->on_damage = ignore_damage;
+    return h;
+}
+
+static struct scrub_stats stats_of(const struct storage_host *h)
+{
+    struct scrub_stats stats;
+
+    store_scrub_stats(h->stores[0], &stats);
+    return stats;
+}
+
+TEST(a_pass_reads_every_byte_once_and_keeps_to_its_rate)
+{
+    struct sim *sim;
+    struct storage_host *h = scrubbing(&sim, 200, 3 << 20, 256 << 10); /* 4 MB: 16 seconds */
+
+    run_for(h, 6 * SECOND_US);
+    CHECK(stats_of(h).passes == 0 && stats_of(h).bytes < 5 << 19);
+    run_for(h, 20 * SECOND_US);
+    CHECK(stats_of(h).passes == 1 && stats_of(h).corrupt_logs == 0);
+    CHECK_EQ(stats_of(h).bytes, plog_bytes(h->logs[LOG].log));
+    CHECK(store_deadline_us(h->stores[0]) > env_now_us(h->env) + INTERVAL_S / 2 * SECOND_US);
+    run_for(h, INTERVAL_S * SECOND_US);
+    CHECK_EQ(stats_of(h).passes, 2);
+    work_end(h, sim);
+}
+
+TEST(a_corrupt_field_or_an_unreadable_sector_is_found_at_its_batch)
+{
+    /* Base offset, length, leader epoch, magic, checksum, a record; -1: a bad sector. */
+    static const int places[] = {7, 9, 11, 15, 16, 18, 10000, -1};
+
+    for (size_t i = 0; i < COUNT_OF(places); i++) {
+        struct sim *sim;
+        struct storage_host *h = scrubbing(&sim, 6, 50000, 1 << 20);
+        struct plog *l = h->logs[LOG].log;
+        const struct model_batch *b = &h->logs[LOG].model.batches[3]; /* the last of its segment */
+        const struct segment *g = plog_segment_of(l, b->base_offset);
+        char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
+        uint64_t position = g->summary.bytes - b->len, index;
+
+        plog_dir(l, dir);
+        segment_path(dir, &g->name, ".log", path);
+        CHECK(places[i] < 0
+                  ? sim_disk_bad_sector(sim_node_disk(h->node), path, position + 8192, 512)
+                  : sim_disk_flip(sim_node_disk(h->node), path, position + (uint64_t)places[i], 4));
+        CHECK(!plog_has_corruption(l));
+        run_for(h, SECOND_US);
+        CHECK_SAYS(stats_of(h).corrupt_logs == 1 && stats_of(h).passes == 1, "byte %d", places[i]);
+        CHECK(plog_damage(l, &index));
+        CHECK_EQ(index, b->base_offset);
+
+        CHECK_OK(storage_start_set(h, LOG, plog_end(l) - 1)); /* its segment is deleted */
+        run_for(h, SECOND_US);
+        CHECK(!plog_has_corruption(l) && !plog_damage(l, &index));
+        work_end(h, sim);
+    }
+}
