@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Everything at once against a broker on a real disk: topics that come, grow, change and go under the same names, groups of
-both protocols, long polls, connections cut in the middle of requests, idempotent producers; while the broker is stopped,
+both protocols, long polls, connections cut in the middle of requests, idempotent producers, Kafka's Java clients with
+transactions (JavaWorkload.java); while the broker is stopped,
 killed and started again with another number of cores. Afterwards everything that was acknowledged is there, every topic is
 usable, and the broker is as quiet and as small as a fresh one.
 
@@ -9,6 +10,7 @@ usable, and the broker is as quiet and as small as a fresh one.
 One chapter takes some seconds, times its size, and ends with all checks; the seed of the next one is one higher. What a seed
 repeats is what is asked for and when the broker is ended, not how the machine divides its time.
 """
+import contextlib
 import os
 import random
 import sys
@@ -20,6 +22,7 @@ from churn.groups import ClassicMember, ConsumerMember, Ledger
 from churn.topics import Maker, Sweeper
 from churn.world import World, connected
 from churn.writers import Reader, Writer
+from java_workload import NO_JAVA, JavaWorkload, has_java
 from node import Node, Tests
 
 SECONDS, SEED = 0, 4711
@@ -49,19 +52,29 @@ def restart(world, dice):
     world.node.start()
 
 
-def chapter(seed, size):
+def churn(world, dice, size, java):
+    """java: the Java clients, or None."""
+    for late in ((), (Sweeper(world, "wide", WIDE_PARTITIONS),)):
+        if java:
+            java.wait_for_progress()
+        world.begin(*late)
+        for _ in range(RESTARTS):
+            world.wait_for(size * dice.randrange(*DONE_EACH))
+            restart(world, dice)
+        world.wait_for(size * LAST)
+    if java:
+        java.finish()
+
+
+def chapter(seed, size, with_java):
     dice = random.Random(seed)
     with Node(*SETTINGS, f"weir.cores={dice.randrange(1, CORES_MAX + 1)}", descriptors=DESCRIPTORS) as node:
         memory_max = idle.memory_max(node, MEMORY_BYTES)
         world = World(node, seed)
         ledgers = begin(world)
         try:
-            for late in ((), (Sweeper(world, "wide", WIDE_PARTITIONS),)):
-                world.begin(*late)
-                for _ in range(RESTARTS):
-                    world.wait_for(size * dice.randrange(*DONE_EACH))
-                    restart(world, dice)
-                world.wait_for(size * LAST)
+            with JavaWorkload(node.at) if with_java else contextlib.nullcontext() as java:
+                churn(world, dice, size, java)
         except Exception as error:  # noqa: BLE001 - whatever it is, the run has failed
             world.fail("the broker", error)
         world.end()
@@ -78,8 +91,10 @@ def main():
     # What a build with sanitizers keeps of freed memory would hide what the broker keeps.
     os.environ["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=4"
     tests, begin = Tests(), time.monotonic()
+    if not (with_java := has_java()):
+        tests.skip("Java clients in the churn", NO_JAVA)
     while tests.failed == 0 and (tests.passed == 0 or time.monotonic() - begin < seconds):
-        tests.test(chapter, seed, size)
+        tests.test(chapter, seed, size, with_java)
         if tests.failed:
             print(f"to repeat it: churn_test.py 0 {seed} {size}")
         seed += 1

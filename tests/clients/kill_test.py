@@ -2,7 +2,8 @@
 """kill -9 under load: a librdkafka producer writes on, the broker is killed and started again; afterwards every
 acknowledged record is at the offset it was acknowledged at, once, and the order of each partition is the
 order of writing. That goes for topics with relaxed durability too. With acks=1 a record may be there twice, as the
-producer is not idempotent then, but none that was acknowledged is missing.
+producer is not idempotent then, but none that was acknowledged is missing. Kafka's Java clients go through the same with
+transactions and consumer groups (JavaWorkload.java).
 
     kill_test.py [rounds [records]]
 """
@@ -12,6 +13,7 @@ import subprocess
 import sys
 import threading
 
+from java_workload import NO_JAVA, JavaWorkload, has_java
 from node import Node, Tests, WEIR, run
 
 RDKAFKA = os.path.join(os.path.dirname(WEIR), "weir_rdkafka")
@@ -109,6 +111,17 @@ def acks_one_loses_nothing(node, rounds, count):
     assert not lost, f"{len(lost)} acknowledged records lost or moved, the first: {lost[0]}"
 
 
+def java_clients_survive(node, rounds):
+    dice = random.Random(4711)
+    with JavaWorkload(node.at) as java:
+        for _ in range(rounds):
+            java.wait_for_progress(dice.randrange(2, 6))
+            node.kill9()
+            node.start()
+        java.wait_for_progress()
+        java.finish()
+
+
 def main():
     rounds = int(sys.argv[1]) if len(sys.argv) > 1 else 6
     count = int(sys.argv[2]) if len(sys.argv) > 2 else 4000
@@ -121,6 +134,11 @@ def main():
         tests.test(what_was_acknowledged_survives, node, "relaxed", rounds, count,
                    "-c", "weir.durability=relaxed")
         tests.test(acks_one_loses_nothing, node, rounds, count)
+    if has_java():
+        with Node("group.initial.rebalance.delay.ms=0") as node:
+            tests.test(java_clients_survive, node, max(rounds // 2, 1))
+    else:
+        tests.skip("Java clients with kill -9", NO_JAVA)
     tests.end()
 
 

@@ -52,21 +52,30 @@ int *ledger_server(struct ledger_producer *p)
     return &p->servers[PLACE_TRANSACTIONS];
 }
 
-static void send(struct ledger_producer *p, int16_t api, int16_t v, const void *request)
+/* False: it is delayed. No broker can keep the order of an old producer's first batches if it never sees one of them. */
+static bool send_tagged(struct ledger_producer *p, int16_t api, int16_t v, const void *request,
+                        uint64_t tag)
 {
     uint64_t now_us = env_now_us(p->link.env);
+    bool in_order = api == API_PRODUCE && p->java && !p->new_protocol;
 
-    if (!p->finishing && sim_random_chance(&p->random, LATE_PPM)) {
+    if (!p->finishing && !in_order && sim_random_chance(&p->random, LATE_PPM)) {
         bool soon = sim_random_below(&p->random, 3) == 0;
 
         ledger_late_add(p->options.late[*ledger_server(p)], api, v, request,
                         now_us + sim_random_below(&p->random, soon ? SOON_US_MAX : LATE_US_MAX));
         p->wait_us = now_us + sim_random_below(&p->random, soon ? SOON_US_MAX : IN_VAIN_US_MAX);
         p->doubts = true;
-        return;
+        return false;
     }
-    kafka_link_send(&p->link, api, v, request, 0);
+    kafka_link_send(&p->link, api, v, request, tag);
     p->asked = true;
+    return true;
+}
+
+static void send(struct ledger_producer *p, int16_t api, int16_t v, const void *request)
+{
+    (void)send_tagged(p, api, v, request, 0);
 }
 
 static void ask_topic(struct ledger_producer *p)
@@ -137,10 +146,22 @@ static void ask_partition(struct ledger_producer *p)
     send(p, API_ADD_PARTITIONS_TO_TXN, version(p, 0, 3), &rq);
 }
 
-static struct bytes batch_bytes(struct ledger_producer *p)
+/* Records of the batches before this one that are not booked yet. */
+static int32_t records_before(const struct ledger_producer *p, int32_t index)
 {
-    const struct ledger_batch *batch = &p->batches[p->batch];
-    int32_t first = p->options.ledger->at[p->number].records[batch->partition];
+    int32_t count = 0;
+
+    for (int32_t i = p->batch; i < index; i++) {
+        count += p->batches[i].count;
+    }
+    return count;
+}
+
+static struct bytes batch_bytes(struct ledger_producer *p, int32_t index)
+{
+    const struct ledger_batch *batch = &p->batches[index];
+    int32_t before = records_before(p, index);
+    int32_t first = p->options.ledger->at[p->number].records[batch->partition] + before;
     struct batch_builder_options o = batch_builder_options_default();
     struct batch_builder b;
     struct buf out;
@@ -156,7 +177,7 @@ static struct bytes batch_bytes(struct ledger_producer *p)
     o.attributes = BATCH_TRANSACTIONAL;
     o.producer_id = p->producer_id;
     o.producer_epoch = p->epoch;
-    o.base_sequence = p->sequence[batch->partition];
+    o.base_sequence = p->sequence[batch->partition] + before;
     buf_init(&out, BATCH_BYTES_MAX);
     ASSERT(batch_builder_finish(&b, &o, &out) == OK);
     struct bytes copy = arena_copy(&p->arena, buf_view(&out));
@@ -165,10 +186,11 @@ static struct bytes batch_bytes(struct ledger_producer *p)
     return copy;
 }
 
-static void ask_records(struct ledger_producer *p)
+bool ledger_ask_batch(struct ledger_producer *p, int32_t index)
 {
     struct produce_request rq;
 
+    arena_reset(&p->arena);
     produce_request_init(&rq);
     rq.transactional_id = bytes_of(p->name);
     rq.acks = -1;
@@ -177,8 +199,14 @@ static void ask_records(struct ledger_producer *p)
     rq.topic_data.at[0].name = BYTES(LEDGER_TOPIC);
     rq.topic_data.at[0].partition_data = produce_request_partitions_new(&p->arena, 1);
     rq.topic_data.at[0].partition_data.at[0].index = p->batches[p->batch].partition;
-    rq.topic_data.at[0].partition_data.at[0].records = batch_bytes(p);
-    send(p, API_PRODUCE, p->new_protocol ? 12 : version(p, 3, 11), &rq);
+    rq.topic_data.at[0].partition_data.at[0].records = batch_bytes(p, index);
+    return send_tagged(p, API_PRODUCE, p->new_protocol ? 12 : version(p, 3, 11), &rq,
+                       (uint64_t)index);
+}
+
+static void ask_records(struct ledger_producer *p)
+{
+    (void)ledger_ask_batch(p, p->batch);
 }
 
 static void ask_group(struct ledger_producer *p)

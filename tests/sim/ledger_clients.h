@@ -2,7 +2,7 @@
  *
  * PRODUCER A process with a transactional id, which other processes may have as well: then the newest one fences the others. It
  *          writes a transaction after the other, with offsets of a group in some; commits, aborts, dies in the middle, or
- *          is silent until the time is up.
+ *          is silent until the time is up. Half of them behave like Kafka's Java producer (tests/sim/ledger_producer.c).
  * READER   A consumer of committed records, which keeps every one.
  * LATE     Requests that a producer gave up, and that arrive all the same, when it has long gone on.
  */
@@ -38,6 +38,9 @@ struct ledger_producer_options {
     int32_t owner;             /* of which transactional id */
     uint32_t pause_us_max;     /* before each request */
     uint64_t seed;
+    /* As if other producers had used the id up to this epoch; it may do nothing. */
+    void (*use_epochs)(void *context, const char *transactional_id, int16_t epoch);
+    void *context;
 };
 
 struct ledger_producer *ledger_producer_new(struct env *e,

@@ -4,6 +4,10 @@
  * DOUBT    A request that was not answered is sent again, as it was; or the transaction is given up. Either may come late, and
  *          could then become part of the next transaction. So the next one gets a new epoch: with transaction version 2 each
  *          does anyway, else the producer asks for one (KIP-360).
+ * JAVA     Half of the lives behave like Kafka's Java producer. They go from one request to the next without a pause, and send the
+ *          batches of a transaction to the next partition in a pipeline (ledger_pipeline.c). When a batch is refused for its
+ *          epoch, they abort and continue. Most start in one of the last epochs, so that the producer id is soon replaced and
+ *          every partition is new to them. At peace they let a transaction time out, and must recover.
  * REFUSED  Being fenced is right when another process came, when the time was up, or when an old InitProducerId came late.
  *          ledger.at_peace says that none of that is so.
  */
@@ -28,6 +32,10 @@ enum {
     REST_MS_MAX = 20000,
     RECORDS_MAX = 5,
     LAST_COMMITS = 2,
+    LAST_COMMITS_JAVA = 5,
+    EPOCH_LAST = INT16_MAX - 1,
+    EPOCHS_LEFT_MAX = 4,
+    TIMED_OUT_MS = PEACE_TIMEOUT_MS + 1000,
     UNREACHED_US = 600000,
 };
 
@@ -48,11 +56,18 @@ static void wait_up_to(struct ledger_producer *p, uint64_t us)
     p->wait_us = now_us(p) + sim_random_below(&p->random, us + 1);
 }
 
+static bool is_pipelined(const struct ledger_producer *p)
+{
+    return p->java && p->want == WANT_RECORDS;
+}
+
 /* ---- lives ---- */
 
 static void life_begin(struct ledger_producer *p)
 {
-    p->new_protocol = one_in(p, 3);
+    p->java = one_in(p, 2);
+    p->new_protocol = p->java ? !one_in(p, 4) : one_in(p, 3);
+    p->has_timed_out = p->times_out = false;
     p->timeout_ms = p->finishing
                         ? PEACE_TIMEOUT_MS
                         : (int32_t)sim_random_range(&p->random, TIMEOUT_MS_MIN, TIMEOUT_MS_MAX);
@@ -87,6 +102,11 @@ static void want_next_batch(struct ledger_producer *p)
 /* 0: it does not. */
 static int32_t steps_to_stumble(struct ledger_producer *p)
 {
+    if (p->java && p->finishing) {
+        p->times_out = !p->has_timed_out && one_in(p, p->epoch == EPOCH_LAST ? 2 : 8);
+        p->has_timed_out = p->has_timed_out || p->times_out;
+        return p->times_out ? 2 * LEDGER_BATCHES_MAX : 0; /* before its end */
+    }
     return one_in(p, p->finishing ? 2 : 5)
                ? (int32_t)sim_random_range(&p->random, 1, 2 * LEDGER_BATCHES_MAX)
                : 0;
@@ -103,8 +123,13 @@ static void transaction_begin(struct ledger_producer *p)
     }
     p->batch_count = (int32_t)sim_random_range(&p->random, 1, LEDGER_BATCHES_MAX);
     for (int32_t i = 0; i < p->batch_count; i++) {
-        p->batches[i].partition = (int32_t)sim_random_below(&p->random, LEDGER_PARTITIONS);
-        p->batches[i].count = (int32_t)sim_random_range(&p->random, 1, RECORDS_MAX);
+        int32_t partition = (int32_t)sim_random_below(&p->random, LEDGER_PARTITIONS);
+
+        if (p->java && !one_in(p, LEDGER_BATCHES_MAX)) {
+            partition = i == 0 ? p->number % LEDGER_PARTITIONS : p->batches[i - 1].partition;
+        }
+        p->batches[i] = (struct ledger_batch){
+            .partition = partition, .count = (int32_t)sim_random_range(&p->random, 1, RECORDS_MAX)};
     }
     p->keys = (uint32_t)sim_random_below(&p->random, 1 << LEDGER_KEYS);
     p->commits = p->finishing || !one_in(p, 4);
@@ -121,13 +146,25 @@ static void transaction_end(struct ledger_producer *p, enum ledger_outcome outco
     ledger_end(p->options.ledger, p->number, outcome);
     p->to_commit -= outcome == LEDGER_COMMITTED ? 1 : 0;
     p->number = 0;
+    p->times_out = false;
     if (p->doubts && !p->new_protocol) {
         p->renews = true;
         p->want = WANT_ID;
-    } else if (one_in(p, 3) || p->finishing) {
+    } else if (one_in(p, 3) || (p->finishing && !p->java)) {
         p->want = WANT_COMMITTED;
     } else {
         transaction_begin(p);
+    }
+}
+
+/* The coordinator has aborted it. With the old protocol only InitProducerId gives the producer its next epoch. */
+static void recover(struct ledger_producer *p)
+{
+    p->commits = false;
+    p->doubts = true;
+    p->want = WANT_END;
+    if (!p->new_protocol) {
+        transaction_end(p, LEDGER_ABORTED);
     }
 }
 
@@ -175,6 +212,16 @@ static void wrote_batch(struct ledger_producer *p)
     p->sequence[b->partition] += b->count;
 }
 
+static void wrote_batches(struct ledger_producer *p)
+{
+    if (!p->java) {
+        wrote_batch(p);
+    }
+    while (p->batch < p->batch_count && p->batches[p->batch].state == BATCH_ACKNOWLEDGED) {
+        wrote_batch(p);
+    }
+}
+
 static void go_on(struct ledger_producer *p, const struct ledger_answer *a)
 {
     switch (p->want) {
@@ -185,6 +232,11 @@ static void go_on(struct ledger_producer *p, const struct ledger_answer *a)
         p->want = WANT_GROUPS;
         return;
     case WANT_GROUPS:
+        if (p->java && !one_in(p, 4)) {
+            p->options.use_epochs(
+                p->options.context, p->name,
+                (int16_t)(EPOCH_LAST - sim_random_below(&p->random, EPOCHS_LEFT_MAX + 1)));
+        }
         p->want = p->finishing && p->task == LEDGER_LOOK ? WANT_COMMITTED : WANT_ID;
         return;
     case WANT_ID:
@@ -200,7 +252,6 @@ static void go_on(struct ledger_producer *p, const struct ledger_answer *a)
         p->want = WANT_RECORDS;
         return;
     case WANT_RECORDS:
-        wrote_batch(p);
         want_next_batch(p);
         return;
     case WANT_GROUP:
@@ -235,6 +286,10 @@ static void fenced(struct ledger_producer *p, enum kafka_error e)
         ledger_wrong(p->options.ledger, "fenced, and nothing is wrong: error, process", e,
                      p->options.id);
     }
+    if (is_pipelined(p) && e == KAFKA_INVALID_PRODUCER_EPOCH) {
+        recover(p);
+        return;
+    }
     life_end(p);
     wait_up_to(p, DEAD_US_MAX);
 }
@@ -258,6 +313,13 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
     sim_note(sim_of(p->link.env), "producer %d of id %d, epoch %d, transaction %d: %s: %s",
              p->options.id, p->options.owner, p->epoch, p->number, ledger_producer_wants(p),
              kafka_error_info(a.error)->name);
+    bool goes_on = !is_pipelined(p) || ledger_pipeline_answer(p, (int32_t)asked->tag, &a.error);
+    if (p->want == WANT_RECORDS && (p->java || a.error == KAFKA_NONE)) {
+        wrote_batches(p);
+    }
+    if (!goes_on) {
+        return;
+    }
     if (nothing_there) {
         p->doubts = true;
         transaction_end(p, LEDGER_ABORTED);
@@ -266,7 +328,7 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
     bool timed_out = p->want == WANT_END && p->new_protocol && a.error == KAFKA_INVALID_TXN_STATE;
     switch (timed_out ? FENCED : verdict_of(a.error)) {
     case GOOD:
-        wait_up_to(p, p->options.pause_us_max);
+        wait_up_to(p, p->java ? 0 : p->options.pause_us_max);
         go_on(p, &a);
         break;
     case AGAIN:
@@ -296,6 +358,7 @@ static void down(void *context)
 {
     struct ledger_producer *p = context;
 
+    ledger_pipeline_down(p);
     if (p->asked) {
         p->asked = false;
         p->doubts = true;
@@ -308,7 +371,10 @@ static void down(void *context)
  * could, and its own time is not up. */
 static void stumble(struct ledger_producer *p)
 {
-    if (p->finishing) {
+    if (p->times_out) {
+        p->wait_us = now_us(p) + 1000 * (uint64_t)TIMED_OUT_MS;
+        recover(p);
+    } else if (p->finishing) {
         p->wait_us = now_us(p) + 1000 * sim_random_range(&p->random, REST_MS_MIN, REST_MS_MAX);
     } else if (p->falls_silent) {
         p->wait_us = now_us(p) + 1000 * sim_random_below(&p->random, 2 * (uint64_t)p->timeout_ms);
@@ -327,7 +393,7 @@ static void finish(struct ledger_producer *p)
     life_end(p);
     kafka_link_drop(&p->link);
     p->wait_us = 0;
-    p->to_commit = p->task == LEDGER_COMMIT ? LAST_COMMITS : 0;
+    p->to_commit = p->task != LEDGER_COMMIT ? 0 : p->java ? LAST_COMMITS_JAVA : LAST_COMMITS;
     if (p->task != LEDGER_COMMIT) {
         p->want = p->task == LEDGER_LOOK ? WANT_GROUPS : WANT_NOTHING;
     }
@@ -336,9 +402,17 @@ static void finish(struct ledger_producer *p)
 /* What is to stumble does so at the latest before its end. */
 static void go_on_asking(struct ledger_producer *p)
 {
+    if (is_pipelined(p) && p->batches[p->batch].state != BATCH_NEW) {
+        ledger_pipeline_send(p); /* a retry is no step */
+        return;
+    }
     if (p->number > 0 && p->steps_left > 0 && (--p->steps_left == 0 || p->want == WANT_END)) {
         p->steps_left = 0;
         stumble(p);
+        return;
+    }
+    if (is_pipelined(p)) {
+        ledger_pipeline_send(p);
         return;
     }
     ledger_ask(p);
@@ -359,7 +433,7 @@ static bool step(void *context)
 {
     struct ledger_producer *p = context;
 
-    kafka_link_poll(&p->link, p->asked || p->wait_us <= now_us(p)
+    kafka_link_poll(&p->link, p->wait_us <= now_us(p)
                                   ? STEP_US
                                   : (int64_t)MIN(p->wait_us - now_us(p), (uint64_t)STEP_US));
     if (p->told) {
@@ -367,6 +441,9 @@ static bool step(void *context)
     }
     if (sim_random_chance(&p->random, DROP_PPM) && p->link.connected) {
         kafka_link_drop(&p->link); /* out of patience, for no reason */
+    }
+    if (p->asked && is_pipelined(p)) {
+        ledger_pipeline_send(p);
     }
     if (p->asked || p->want == WANT_NOTHING || now_us(p) < p->wait_us ||
         p->options.ledger->wrong != NULL) {

@@ -1,5 +1,5 @@
-/* tests/sim/ledger_producer_internal.h: what the two files of the transactional producer share: ledger_producer.c decides what
- * it wants, ledger_ask.c puts that into a request and reads the answer.
+/* tests/sim/ledger_producer_internal.h: what the files of the transactional producer share: ledger_producer.c decides what
+ * it wants, ledger_ask.c puts that into a request and reads the answer, ledger_pipeline.c sends batches as Java's producer does.
  */
 #pragma once
 
@@ -31,8 +31,19 @@ enum ledger_place {
     PLACE_COUNT = PLACE_PARTITIONS + LEDGER_PARTITIONS,
 };
 
+enum ledger_batch_state {
+    BATCH_NEW,
+    BATCH_IN_FLIGHT,
+    BATCH_LOST, /* it did not reach this broker, and the producer knows that only at due_us */
+    BATCH_REFUSED,
+    BATCH_ACKNOWLEDGED,
+};
+
 struct ledger_batch {
     int32_t partition, count;
+    /* Of a Java producer. */
+    enum ledger_batch_state state;
+    uint64_t backoff_us, due_us;
 };
 
 struct ledger_producer {
@@ -52,7 +63,9 @@ struct ledger_producer {
     uint64_t served_us;       /* when a connection last stood */
 
     /* of this life */
-    bool new_protocol; /* transaction version 2 (KIP-890) */
+    bool new_protocol;  /* transaction version 2 (KIP-890) */
+    bool java;          /* no pauses, batches in a pipeline, recovery from a timeout */
+    bool has_timed_out; /* on purpose, once while the ledger is at peace */
     int32_t timeout_ms;
     int64_t producer_id;
     int16_t epoch;
@@ -70,6 +83,9 @@ struct ledger_producer {
     int32_t ends_asked;
     int32_t steps_left; /* until it dies or falls silent; 0: it does not */
     bool falls_silent;
+    bool times_out; /* on purpose */
+    enum kafka_error failed,
+        oldest_error; /* of the batches in flight: the first fatal one; the oldest batch's */
     int32_t committed_before[LEDGER_KEYS]; /* WANT_COMMITTED: when it asked */
 };
 
@@ -85,5 +101,16 @@ struct ledger_answer {
 int *ledger_server(struct ledger_producer *p);
 /* Asks for p->want. The link can send. */
 void ledger_ask(struct ledger_producer *p);
+/* Sends p->batches[index]; those from p->batch on are of the same partition. False: it is delayed, and no answer will come. */
+bool ledger_ask_batch(struct ledger_producer *p, int32_t index);
 struct ledger_answer ledger_answer_read(struct ledger_producer *p,
                                         const struct kafka_link_waiting *asked, struct bytes body);
+
+/* ---- ledger_pipeline.c ---- */
+
+/* Sends the batches that may leave now. */
+void ledger_pipeline_send(struct ledger_producer *p);
+/* Takes the answer for one batch. True: none is in flight any more, and *error is the answer for all of them. */
+bool ledger_pipeline_answer(struct ledger_producer *p, int32_t index, enum kafka_error *error);
+/* The connection broke. */
+void ledger_pipeline_down(struct ledger_producer *p);

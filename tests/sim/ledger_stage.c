@@ -5,6 +5,9 @@
  */
 #include "tests/sim/ledger_stage.h"
 
+#include "broker/coordinators/transactions/transaction_machine.h"
+#include "broker/coordinators/transactions/txns_internal.h"
+#include "broker/core/node.h"
 #include "tests/sim/sim_mem.h"
 
 #include <stdio.h>
@@ -12,6 +15,7 @@
 enum {
     SETTLED_US = 120 * 1000 * 1000,
     ON_THE_WAY_US = 3 * 1000 * 1000,
+    EPOCH_LOW = 30000,
 };
 
 static void readers_new(struct ledger_stage *l, bool from_leader)
@@ -33,6 +37,33 @@ static void readers_free(struct ledger_stage *l)
 {
     for (int32_t i = 0; i < LEDGER_PARTITIONS; i++) {
         ledger_reader_free(l->readers[i]);
+    }
+}
+
+static void use_epochs_on(const struct core *c, struct bytes id, int16_t epoch)
+{
+    for (const struct machine *m = machine_next(c, &transaction_machine, NULL); m != NULL;
+         m = machine_next(c, &transaction_machine, m)) {
+        struct txn *one = machine_is_active(m) ? txn_find(transaction_machine_txns(m), id) : NULL;
+
+        if (one != NULL && !list_linked(&one->open) && one->value.producer_epoch < EPOCH_LOW) {
+            one->value.producer_epoch = epoch;
+            one->last_epoch = TXN_NO_EPOCH;
+        }
+    }
+}
+
+/* 32,000 requests would take too long, so the coordinator's memory is changed. Its next record has the epoch. */
+static void use_epochs(void *context, const char *transactional_id, int16_t epoch)
+{
+    const struct ledger_stage *l = context;
+
+    for (int i = 0; i < l->options.server_count; i++) {
+        const struct node *n = *l->options.nodes[i];
+
+        for (int k = 0; n != NULL && k < n->core_count; k++) {
+            use_epochs_on(n->cores[k], bytes_of(transactional_id), epoch);
+        }
     }
 }
 
@@ -60,7 +91,9 @@ void ledger_stage_set(struct ledger_stage *l, const struct ledger_stage_options 
                                               .id = i,
                                               .owner = i % l->owner_count,
                                               .pause_us_max = options->pause_us_max,
-                                              .seed = options->seed});
+                                              .seed = options->seed,
+                                              .use_epochs = use_epochs,
+                                              .context = l});
     }
     readers_new(l, false);
 }

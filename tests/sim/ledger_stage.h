@@ -15,14 +15,17 @@
 #include "tests/sim/ledger_clients.h"
 #include "tests/sim/scenario.h"
 
+struct node;
+
 enum { LEDGER_PRODUCERS_MAX = 6, LEDGER_SERVERS_MAX = 5 };
 
 struct ledger_stage_options {
     struct sim *sim;
     uint64_t seed;
     uint16_t port;
-    int server_count;      /* at 10.0.0.1 and up */
-    uint32_t pause_us_max; /* of producers */
+    int server_count;                              /* at 10.0.0.1 and up */
+    uint32_t pause_us_max;                         /* of producers */
+    struct node *const *nodes[LEDGER_SERVERS_MAX]; /* where each is kept; NULL there: it is down */
 };
 
 struct ledger_stage {

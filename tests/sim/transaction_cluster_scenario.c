@@ -51,13 +51,16 @@ static void set(struct transaction_cluster *t, struct scenario_run *run)
     for (int i = 0; i < BROKERS; i++) {
         t->machines[i] = t->cluster.brokers[i].machine;
     }
-    ledger_stage_set(&t->ledger,
-                     &(struct ledger_stage_options){.sim = run->sim,
-                                                    .seed = run->seed,
-                                                    .port = PORT,
-                                                    .server_count = BROKERS,
-                                                    .pause_us_max = (uint32_t)sim_random_below(
-                                                        t->cluster.random, THROTTLE_US_MAX)});
+    ledger_stage_set(
+        &t->ledger,
+        &(struct ledger_stage_options){
+            .sim = run->sim,
+            .seed = run->seed,
+            .port = PORT,
+            .server_count = BROKERS,
+            .nodes = {&t->cluster.brokers[0].node, &t->cluster.brokers[1].node,
+                      &t->cluster.brokers[2].node},
+            .pause_us_max = (uint32_t)sim_random_below(t->cluster.random, THROTTLE_US_MAX)});
 }
 
 static void check(struct transaction_cluster *t)

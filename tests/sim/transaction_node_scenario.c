@@ -25,6 +25,7 @@ static void set(struct scenario_run *run, struct node_stage *s, struct ledger_st
                                                        .seed = run->seed,
                                                        .port = PORT,
                                                        .server_count = 1,
+                                                       .nodes = {&s->node},
                                                        .pause_us_max = (uint32_t)sim_random_below(
                                                            s->random, THROTTLE_US_MAX)});
 }
