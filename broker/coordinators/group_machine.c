@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/config/config_value.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/coordinators/host.h"
 #include "broker/core/node.h"
@@ -118,6 +119,39 @@ void group_machine_run(struct machine *m, struct coordinator_call *call, group_o
     call->refuse(call, machine_is_elsewhere(m) ? KAFKA_NOT_COORDINATOR
                                                : KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     call->answer(call);
+}
+
+struct group_request {
+    struct coordinator_request request;
+    group_operation *operation;
+};
+
+static void run(struct machine *m, struct coordinator_request *r)
+{
+    group_machine_run(m, &r->call, CONTAINER_OF(r, struct group_request, request)->operation);
+}
+
+struct coordinator_request *group_request_new(struct request *rq, const void *in, void *out,
+                                              group_operation *operation)
+{
+    struct group_request *r = ARENA_NEW(rq->arena, struct group_request);
+
+    if (r == NULL) {
+        return NULL;
+    }
+    coordinator_request_init(&r->request, rq, in, out);
+    r->request.topic = OFFSETS_TOPIC;
+    r->request.run = run;
+    r->operation = operation;
+    return &r->request;
+}
+
+enum kafka_error group_consumer_protocol_refusal(const struct request *rq)
+{
+    struct bytes protocols =
+        config_text(rq->core->node->config, CONFIG_GROUP_COORDINATOR_REBALANCE_PROTOCOLS);
+
+    return config_list_has(protocols, BYTES("consumer")) ? KAFKA_NONE : KAFKA_UNSUPPORTED_VERSION;
 }
 
 const struct groups *group_machine_groups(const struct machine *m)

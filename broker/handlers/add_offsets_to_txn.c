@@ -3,12 +3,12 @@
  */
 #include "schema/add_offsets_to_txn.h"
 #include "broker/controller/auto_create.h"
-#include "broker/coordinators/transactions/transaction_visit.h"
+#include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/handlers/handler.h"
 
-static struct bytes id_of_offsets(const struct group_visit *v)
+static struct bytes id_of_offsets(const struct coordinator_request *r)
 {
-    return ((const struct add_offsets_to_txn_request *)v->call.in)->transactional_id;
+    return ((const struct add_offsets_to_txn_request *)r->call.in)->transactional_id;
 }
 
 static void refuse_add_offsets(struct coordinator_call *c, enum kafka_error error)
@@ -19,14 +19,14 @@ static void refuse_add_offsets(struct coordinator_call *c, enum kafka_error erro
 void handle_add_offsets_to_txn(struct request *rq, const struct add_offsets_to_txn_request *in,
                                struct add_offsets_to_txn_response *out)
 {
-    struct group_visit *v = transaction_visit_new(rq, in, out, txn_add_offsets);
+    struct coordinator_request *r = transaction_request_new(rq, in, out, txn_add_offsets);
 
     offsets_topic_create(
         rq->core); /* a group may commit before a client has asked for its coordinator */
-    if (v != NULL) {
-        v->group_of = id_of_offsets;
-        v->refuse = refuse_add_offsets;
-        v->writes = true;
-        group_visit_start(v);
+    if (r != NULL) {
+        r->key_of = id_of_offsets;
+        r->refuse = refuse_add_offsets;
+        r->writes = true;
+        coordinator_request_start(r);
     }
 }

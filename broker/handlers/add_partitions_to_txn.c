@@ -2,17 +2,17 @@
  * (broker/coordinators/transactions/txn_partitions.c). Before version 4 one transaction, then any number.
  */
 #include "schema/add_partitions_to_txn.h"
-#include "broker/coordinators/transactions/transaction_visit.h"
+#include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/handlers/handler.h"
 
 enum { BATCHED_FROM = 4 };
 
-static struct bytes id_of_adding(const struct group_visit *v)
+static struct bytes id_of_adding(const struct coordinator_request *r)
 {
-    const struct add_partitions_to_txn_request *in = v->call.in;
+    const struct add_partitions_to_txn_request *in = r->call.in;
 
-    return v->call.version < BATCHED_FROM ? in->v3_and_below_transactional_id
-                                          : in->transactions.at[v->call.at].transactional_id;
+    return r->call.version < BATCHED_FROM ? in->v3_and_below_transactional_id
+                                          : in->transactions.at[r->call.at].transactional_id;
 }
 
 static void refuse_add_partitions(struct coordinator_call *c, enum kafka_error error)
@@ -50,17 +50,17 @@ void handle_add_partitions_to_txn(struct request *rq,
                                   const struct add_partitions_to_txn_request *in,
                                   struct add_partitions_to_txn_response *out)
 {
-    struct group_visit *v = transaction_visit_new(rq, in, out, txn_add_partitions);
+    struct coordinator_request *r = transaction_request_new(rq, in, out, txn_add_partitions);
 
     if (rq->version >= BATCHED_FROM) {
         out->results_by_transaction =
             add_partitions_to_txn_response_transactions_new(rq->arena, in->transactions.len);
     }
-    if (v != NULL && !rq->arena->exhausted) {
-        v->count = rq->version < BATCHED_FROM ? 1 : in->transactions.len;
-        v->group_of = id_of_adding;
-        v->refuse = refuse_add_partitions;
-        v->writes = rq->version < BATCHED_FROM; /* later ones are brokers', to verify */
-        group_visit_start(v);
+    if (r != NULL && !rq->arena->exhausted) {
+        r->count = rq->version < BATCHED_FROM ? 1 : in->transactions.len;
+        r->key_of = id_of_adding;
+        r->refuse = refuse_add_partitions;
+        r->writes = rq->version < BATCHED_FROM; /* later ones are brokers', to verify */
+        coordinator_request_start(r);
     }
 }

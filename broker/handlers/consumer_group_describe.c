@@ -4,12 +4,12 @@
  * WHY      Clients that describe a group ask this first, and DescribeGroups when it is not found here.
  */
 #include "schema/consumer_group_describe.h"
-#include "broker/coordinators/group_visit.h"
+#include "broker/coordinators/group_machine.h"
 #include "broker/handlers/handler.h"
 
-static struct bytes group_of_consumer_group_describe(const struct group_visit *v)
+static struct bytes group_of_consumer_group_describe(const struct coordinator_request *r)
 {
-    return ((const struct consumer_group_describe_request *)v->call.in)->group_ids.at[v->call.at];
+    return ((const struct consumer_group_describe_request *)r->call.in)->group_ids.at[r->call.at];
 }
 
 static void refuse_consumer_group_describe(struct coordinator_call *c, enum kafka_error error)
@@ -30,16 +30,15 @@ void handle_consumer_group_describe(struct request *rq,
                                     const struct consumer_group_describe_request *in,
                                     struct consumer_group_describe_response *out)
 {
-    struct group_visit *v = group_visit_new(rq, in, out);
+    struct coordinator_request *r = group_request_new(rq, in, out, group_consumer_describe);
 
-    if (v == NULL) {
+    if (r == NULL) {
         return;
     }
     out->groups = consumer_group_describe_response_groups_new(rq->arena, in->group_ids.len);
-    v->count = out->groups.len;
-    v->operation = group_consumer_describe;
-    v->consumer_protocol = true;
-    v->group_of = group_of_consumer_group_describe;
-    v->refuse = refuse_consumer_group_describe;
-    group_visit_start(v);
+    r->count = out->groups.len;
+    r->refusal = group_consumer_protocol_refusal(rq);
+    r->key_of = group_of_consumer_group_describe;
+    r->refuse = refuse_consumer_group_describe;
+    coordinator_request_start(r);
 }

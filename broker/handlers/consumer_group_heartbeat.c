@@ -4,12 +4,12 @@
  * WHY      The only call of a consumer group: it joins, stays and leaves by it, so the answer never waits for others.
  */
 #include "schema/consumer_group_heartbeat.h"
-#include "broker/coordinators/group_visit.h"
+#include "broker/coordinators/group_machine.h"
 #include "broker/handlers/handler.h"
 
-static struct bytes group_of_consumer_group_heartbeat(const struct group_visit *v)
+static struct bytes group_of_consumer_group_heartbeat(const struct coordinator_request *r)
 {
-    return ((const struct consumer_group_heartbeat_request *)v->call.in)->group_id;
+    return ((const struct consumer_group_heartbeat_request *)r->call.in)->group_id;
 }
 
 static void refuse_consumer_group_heartbeat(struct coordinator_call *c, enum kafka_error error)
@@ -24,14 +24,13 @@ void handle_consumer_group_heartbeat(struct request *rq,
                                      const struct consumer_group_heartbeat_request *in,
                                      struct consumer_group_heartbeat_response *out)
 {
-    struct group_visit *v = group_visit_new(rq, in, out);
+    struct coordinator_request *r = group_request_new(rq, in, out, group_consumer_heartbeat);
 
-    if (v != NULL) {
-        v->operation = group_consumer_heartbeat;
-        v->consumer_protocol = true;
-        v->group_of = group_of_consumer_group_heartbeat;
-        v->refuse = refuse_consumer_group_heartbeat;
-        v->writes = in->member_epoch <= 0; /* it joins or leaves */
-        group_visit_start(v);
+    if (r != NULL) {
+        r->refusal = group_consumer_protocol_refusal(rq);
+        r->key_of = group_of_consumer_group_heartbeat;
+        r->refuse = refuse_consumer_group_heartbeat;
+        r->writes = in->member_epoch <= 0; /* it joins or leaves */
+        coordinator_request_start(r);
     }
 }

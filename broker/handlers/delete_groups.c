@@ -5,12 +5,12 @@
  */
 #include "schema/delete_groups.h"
 #include "broker/controller/names.h"
-#include "broker/coordinators/group_visit.h"
+#include "broker/coordinators/group_machine.h"
 #include "broker/handlers/handler.h"
 
-static struct bytes group_of_delete_groups(const struct group_visit *v)
+static struct bytes group_of_delete_groups(const struct coordinator_request *r)
 {
-    return ((const struct delete_groups_request *)v->call.in)->groups_names.at[v->call.at];
+    return ((const struct delete_groups_request *)r->call.in)->groups_names.at[r->call.at];
 }
 
 static void refuse_delete_groups(struct coordinator_call *c, enum kafka_error error)
@@ -58,16 +58,15 @@ void handle_delete_groups(struct request *rq, const struct delete_groups_request
                           struct delete_groups_response *out)
 {
     const struct delete_groups_request *once = names_once(rq->arena, in);
-    struct group_visit *v = group_visit_new(rq, once, out);
+    struct coordinator_request *r = group_request_new(rq, once, out, group_delete);
 
-    if (v == NULL || once == NULL) {
+    if (r == NULL || once == NULL) {
         return;
     }
     out->results = delete_groups_response_results_new(rq->arena, once->groups_names.len);
-    v->count = out->results.len;
-    v->operation = group_delete;
-    v->group_of = group_of_delete_groups;
-    v->refuse = refuse_delete_groups;
-    v->writes = true;
-    group_visit_start(v);
+    r->count = out->results.len;
+    r->key_of = group_of_delete_groups;
+    r->refuse = refuse_delete_groups;
+    r->writes = true;
+    coordinator_request_start(r);
 }

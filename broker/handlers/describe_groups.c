@@ -4,12 +4,12 @@
  *          ConsumerGroupDescribe first.
  */
 #include "schema/describe_groups.h"
-#include "broker/coordinators/group_visit.h"
+#include "broker/coordinators/group_machine.h"
 #include "broker/handlers/handler.h"
 
-static struct bytes group_of_describe_groups(const struct group_visit *v)
+static struct bytes group_of_describe_groups(const struct coordinator_request *r)
 {
-    return ((const struct describe_groups_request *)v->call.in)->groups.at[v->call.at];
+    return ((const struct describe_groups_request *)r->call.in)->groups.at[r->call.at];
 }
 
 static void refuse_describe_groups(struct coordinator_call *c, enum kafka_error error)
@@ -29,15 +29,14 @@ static void refuse_describe_groups(struct coordinator_call *c, enum kafka_error 
 void handle_describe_groups(struct request *rq, const struct describe_groups_request *in,
                             struct describe_groups_response *out)
 {
-    struct group_visit *v = group_visit_new(rq, in, out);
+    struct coordinator_request *r = group_request_new(rq, in, out, group_describe);
 
-    if (v == NULL) {
+    if (r == NULL) {
         return;
     }
     out->groups = describe_groups_response_groups_new(rq->arena, in->groups.len);
-    v->count = out->groups.len;
-    v->operation = group_describe;
-    v->group_of = group_of_describe_groups;
-    v->refuse = refuse_describe_groups;
-    group_visit_start(v);
+    r->count = out->groups.len;
+    r->key_of = group_of_describe_groups;
+    r->refuse = refuse_describe_groups;
+    coordinator_request_start(r);
 }

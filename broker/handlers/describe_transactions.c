@@ -2,13 +2,13 @@
  * (broker/coordinators/transactions/txn_describe.c).
  */
 #include "schema/describe_transactions.h"
-#include "broker/coordinators/transactions/transaction_visit.h"
+#include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/handlers/handler.h"
 
-static struct bytes id_of_describe(const struct group_visit *v)
+static struct bytes id_of_describe(const struct coordinator_request *r)
 {
-    return ((const struct describe_transactions_request *)v->call.in)
-        ->transactional_ids.at[v->call.at];
+    return ((const struct describe_transactions_request *)r->call.in)
+        ->transactional_ids.at[r->call.at];
 }
 
 static void refuse_describe_transactions(struct coordinator_call *c, enum kafka_error error)
@@ -24,14 +24,14 @@ void handle_describe_transactions(struct request *rq,
                                   const struct describe_transactions_request *in,
                                   struct describe_transactions_response *out)
 {
-    struct group_visit *v = transaction_visit_new(rq, in, out, txn_describe);
+    struct coordinator_request *r = transaction_request_new(rq, in, out, txn_describe);
 
     out->transaction_states =
         describe_transactions_response_transaction_states_new(rq->arena, in->transactional_ids.len);
-    if (v != NULL) {
-        v->count = out->transaction_states.len;
-        v->group_of = id_of_describe;
-        v->refuse = refuse_describe_transactions;
-        group_visit_start(v);
+    if (r != NULL) {
+        r->count = out->transaction_states.len;
+        r->key_of = id_of_describe;
+        r->refuse = refuse_describe_transactions;
+        coordinator_request_start(r);
     }
 }

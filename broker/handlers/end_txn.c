@@ -3,7 +3,7 @@
  */
 #include "schema/end_txn.h"
 #include "broker/controller/producer_ids.h"
-#include "broker/coordinators/transactions/transaction_visit.h"
+#include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/handlers/handler.h"
 
 struct ending {
@@ -12,9 +12,9 @@ struct ending {
     struct end_txn_response *out;
 };
 
-static struct bytes id_of_end(const struct group_visit *v)
+static struct bytes id_of_end(const struct coordinator_request *r)
 {
-    return ((const struct end_txn_request *)v->call.in)->transactional_id;
+    return ((const struct end_txn_request *)r->call.in)->transactional_id;
 }
 
 static void refuse_end(struct coordinator_call *c, enum kafka_error error)
@@ -26,16 +26,16 @@ static void refuse_end(struct coordinator_call *c, enum kafka_error error)
     out->producer_epoch = -1;
 }
 
-static void visit(struct request *rq, const struct end_txn_request *in,
-                  struct end_txn_response *out)
+static void submit(struct request *rq, const struct end_txn_request *in,
+                   struct end_txn_response *out)
 {
-    struct group_visit *v = transaction_visit_new(rq, in, out, txn_end);
+    struct coordinator_request *r = transaction_request_new(rq, in, out, txn_end);
 
-    if (v != NULL) {
-        v->group_of = id_of_end;
-        v->refuse = refuse_end;
-        v->writes = true;
-        group_visit_start(v);
+    if (r != NULL) {
+        r->key_of = id_of_end;
+        r->refuse = refuse_end;
+        r->writes = true;
+        coordinator_request_start(r);
     }
 }
 
@@ -48,7 +48,7 @@ static void have_id(struct producer_id_wish *w)
         return;
     }
     e->out->producer_id = w->id;
-    visit(w->rq, e->in, e->out);
+    submit(w->rq, e->in, e->out);
 }
 
 void handle_end_txn(struct request *rq, const struct end_txn_request *in,
@@ -57,7 +57,7 @@ void handle_end_txn(struct request *rq, const struct end_txn_request *in,
     struct ending *e;
 
     if (!txn_end_needs_id(rq->version, in->producer_epoch)) {
-        visit(rq, in, out);
+        submit(rq, in, out);
         return;
     }
     e = ARENA_NEW(rq->arena, struct ending);

@@ -5,12 +5,12 @@
  *          that it is not.
  */
 #include "schema/heartbeat.h"
-#include "broker/coordinators/group_visit.h"
+#include "broker/coordinators/group_machine.h"
 #include "broker/handlers/handler.h"
 
-static struct bytes group_of_heartbeat(const struct group_visit *v)
+static struct bytes group_of_heartbeat(const struct coordinator_request *r)
 {
-    return ((const struct heartbeat_request *)v->call.in)->group_id;
+    return ((const struct heartbeat_request *)r->call.in)->group_id;
 }
 
 static void refuse_heartbeat(struct coordinator_call *c, enum kafka_error error)
@@ -24,12 +24,11 @@ static void refuse_heartbeat(struct coordinator_call *c, enum kafka_error error)
 void handle_heartbeat(struct request *rq, const struct heartbeat_request *in,
                       struct heartbeat_response *out)
 {
-    struct group_visit *v = group_visit_new(rq, in, out);
+    struct coordinator_request *r = group_request_new(rq, in, out, group_heartbeat);
 
-    if (v != NULL) {
-        v->operation = group_heartbeat;
-        v->group_of = group_of_heartbeat;
-        v->refuse = refuse_heartbeat;
-        group_visit_start(v);
+    if (r != NULL) {
+        r->key_of = group_of_heartbeat;
+        r->refuse = refuse_heartbeat;
+        coordinator_request_start(r);
     }
 }

@@ -6,7 +6,7 @@
  */
 #include "schema/init_producer_id.h"
 #include "broker/controller/producer_ids.h"
-#include "broker/coordinators/transactions/transaction_visit.h"
+#include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/handlers/handler.h"
 
 struct initiation {
@@ -15,9 +15,9 @@ struct initiation {
     struct init_producer_id_response *out;
 };
 
-static struct bytes id_of_init(const struct group_visit *v)
+static struct bytes id_of_init(const struct coordinator_request *r)
 {
-    return ((const struct init_producer_id_request *)v->call.in)->transactional_id;
+    return ((const struct init_producer_id_request *)r->call.in)->transactional_id;
 }
 
 static void refuse_init(struct coordinator_call *c, enum kafka_error error)
@@ -42,13 +42,14 @@ static void have_id(struct producer_id_wish *w)
         i->out->producer_epoch = 0;
         return;
     }
-    struct group_visit *v = transaction_visit_new(w->rq, i->in, i->out, txn_init_producer);
+    struct coordinator_request *r =
+        transaction_request_new(w->rq, i->in, i->out, txn_init_producer);
 
-    if (v != NULL) {
-        v->group_of = id_of_init;
-        v->refuse = refuse_init;
-        v->writes = true;
-        group_visit_start(v);
+    if (r != NULL) {
+        r->key_of = id_of_init;
+        r->refuse = refuse_init;
+        r->writes = true;
+        coordinator_request_start(r);
     }
 }
 

@@ -2,12 +2,12 @@
  * (broker/coordinators/groups/classic_join.c).
  */
 #include "schema/join_group.h"
-#include "broker/coordinators/group_visit.h"
+#include "broker/coordinators/group_machine.h"
 #include "broker/handlers/handler.h"
 
-static struct bytes group_of_join_group(const struct group_visit *v)
+static struct bytes group_of_join_group(const struct coordinator_request *r)
 {
-    return ((const struct join_group_request *)v->call.in)->group_id;
+    return ((const struct join_group_request *)r->call.in)->group_id;
 }
 
 static void refuse_join_group(struct coordinator_call *c, enum kafka_error error)
@@ -22,12 +22,11 @@ static void refuse_join_group(struct coordinator_call *c, enum kafka_error error
 void handle_join_group(struct request *rq, const struct join_group_request *in,
                        struct join_group_response *out)
 {
-    struct group_visit *v = group_visit_new(rq, in, out);
+    struct coordinator_request *r = group_request_new(rq, in, out, group_join);
 
-    if (v != NULL) {
-        v->operation = group_join;
-        v->group_of = group_of_join_group;
-        v->refuse = refuse_join_group;
-        group_visit_start(v);
+    if (r != NULL) {
+        r->key_of = group_of_join_group;
+        r->refuse = refuse_join_group;
+        coordinator_request_start(r);
     }
 }

@@ -2,12 +2,12 @@
  * (broker/coordinators/groups/classic_leave.c).
  */
 #include "schema/leave_group.h"
-#include "broker/coordinators/group_visit.h"
+#include "broker/coordinators/group_machine.h"
 #include "broker/handlers/handler.h"
 
-static struct bytes group_of_leave_group(const struct group_visit *v)
+static struct bytes group_of_leave_group(const struct coordinator_request *r)
 {
-    return ((const struct leave_group_request *)v->call.in)->group_id;
+    return ((const struct leave_group_request *)r->call.in)->group_id;
 }
 
 static void refuse_leave_group(struct coordinator_call *c, enum kafka_error error)
@@ -21,12 +21,11 @@ static void refuse_leave_group(struct coordinator_call *c, enum kafka_error erro
 void handle_leave_group(struct request *rq, const struct leave_group_request *in,
                         struct leave_group_response *out)
 {
-    struct group_visit *v = group_visit_new(rq, in, out);
+    struct coordinator_request *r = group_request_new(rq, in, out, group_leave);
 
-    if (v != NULL) {
-        v->operation = group_leave;
-        v->group_of = group_of_leave_group;
-        v->refuse = refuse_leave_group;
-        group_visit_start(v);
+    if (r != NULL) {
+        r->key_of = group_of_leave_group;
+        r->refuse = refuse_leave_group;
+        coordinator_request_start(r);
     }
 }

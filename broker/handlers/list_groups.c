@@ -6,13 +6,15 @@
  *          all, so that nobody takes a part for the whole.
  */
 #include "schema/list_groups.h"
-#include "broker/coordinators/group_visit.h"
+#include "broker/coordinators/group_machine.h"
+#include "broker/core/collect.h"
 #include "broker/handlers/handler.h"
 
 enum { GROUPS_FIRST = 64 };
 
 struct groups_listing {
-    struct group_tour tour;
+    struct core_collect collect;
+    struct request *rq;
     const struct list_groups_request *in;
     struct list_groups_response *out;
     int32_t room; /* in out->groups */
@@ -50,10 +52,10 @@ static bool has_room(struct arena *a, struct groups_listing *l)
     return true;
 }
 
-static void each(struct group_tour *t, const struct group_listing *in)
+static void each(void *context, const struct group_listing *in)
 {
-    struct groups_listing *l = CONTAINER_OF(t, struct groups_listing, tour);
-    struct arena *a = t->rq->arena;
+    struct groups_listing *l = context;
+    struct arena *a = l->rq->arena;
 
     if (!passes(&l->in->states_filter, in->state, true) ||
         !passes(&l->in->types_filter, in->type, false) || !has_room(a, l)) {
@@ -66,14 +68,29 @@ static void each(struct group_tour *t, const struct group_listing *in)
     out->group_type = arena_copy(a, in->type);
 }
 
-static void done(struct group_tour *t)
+static bool visit(struct core *on, struct core_collect *collect)
 {
-    struct groups_listing *l = CONTAINER_OF(t, struct groups_listing, tour);
+    struct groups_listing *l = CONTAINER_OF(collect, struct groups_listing, collect);
 
-    l->out->error_code = t->error;
-    if (t->error != KAFKA_NONE) {
+    for (const struct machine *at = machine_next(on, &group_machine, NULL); at != NULL;
+         at = machine_next(on, &group_machine, at)) {
+        if (group_machine_groups(at) != NULL) {
+            groups_list(group_machine_groups(at), each, l);
+        } else if (!machine_is_elsewhere(at)) {
+            l->out->error_code = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+        }
+    }
+    return false;
+}
+
+static void done(struct core_collect *collect)
+{
+    struct groups_listing *l = CONTAINER_OF(collect, struct groups_listing, collect);
+
+    if (l->out->error_code != KAFKA_NONE) {
         l->out->groups.len = 0;
     }
+    request_release(l->rq);
 }
 
 void handle_list_groups(struct request *rq, const struct list_groups_request *in,
@@ -85,6 +102,7 @@ void handle_list_groups(struct request *rq, const struct list_groups_request *in
         return;
     }
     *l = (struct groups_listing){
-        .tour = {.rq = rq, .each = each, .done = done}, .in = in, .out = out, .room = 0};
-    group_tour_start(&l->tour);
+        .collect = {.visit = visit, .done = done}, .rq = rq, .in = in, .out = out};
+    request_hold(rq);
+    core_collect_start(rq->core, &l->collect);
 }

@@ -3,12 +3,12 @@
  * FAILURE  The answer has no place for an error of the group: each partition has it.
  */
 #include "schema/offset_commit.h"
-#include "broker/coordinators/group_visit.h"
+#include "broker/coordinators/group_machine.h"
 #include "broker/handlers/handler.h"
 
-static struct bytes group_of_offset_commit(const struct group_visit *v)
+static struct bytes group_of_offset_commit(const struct coordinator_request *r)
 {
-    return ((const struct offset_commit_request *)v->call.in)->group_id;
+    return ((const struct offset_commit_request *)r->call.in)->group_id;
 }
 
 static void refuse_offset_commit(struct coordinator_call *c, enum kafka_error error)
@@ -34,13 +34,12 @@ static void refuse_offset_commit(struct coordinator_call *c, enum kafka_error er
 void handle_offset_commit(struct request *rq, const struct offset_commit_request *in,
                           struct offset_commit_response *out)
 {
-    struct group_visit *v = group_visit_new(rq, in, out);
+    struct coordinator_request *r = group_request_new(rq, in, out, group_offset_commit);
 
-    if (v != NULL) {
-        v->operation = group_offset_commit;
-        v->group_of = group_of_offset_commit;
-        v->refuse = refuse_offset_commit;
-        v->writes = true;
-        group_visit_start(v);
+    if (r != NULL) {
+        r->key_of = group_of_offset_commit;
+        r->refuse = refuse_offset_commit;
+        r->writes = true;
+        coordinator_request_start(r);
     }
 }

@@ -3,12 +3,12 @@
  * FAILURE  An error of the group is the answer's, and no topic is named then.
  */
 #include "schema/offset_delete.h"
-#include "broker/coordinators/group_visit.h"
+#include "broker/coordinators/group_machine.h"
 #include "broker/handlers/handler.h"
 
-static struct bytes group_of_offset_delete(const struct group_visit *v)
+static struct bytes group_of_offset_delete(const struct coordinator_request *r)
 {
-    return ((const struct offset_delete_request *)v->call.in)->group_id;
+    return ((const struct offset_delete_request *)r->call.in)->group_id;
 }
 
 static void refuse_offset_delete(struct coordinator_call *c, enum kafka_error error)
@@ -22,13 +22,12 @@ static void refuse_offset_delete(struct coordinator_call *c, enum kafka_error er
 void handle_offset_delete(struct request *rq, const struct offset_delete_request *in,
                           struct offset_delete_response *out)
 {
-    struct group_visit *v = group_visit_new(rq, in, out);
+    struct coordinator_request *r = group_request_new(rq, in, out, group_offset_delete);
 
-    if (v != NULL) {
-        v->operation = group_offset_delete;
-        v->group_of = group_of_offset_delete;
-        v->refuse = refuse_offset_delete;
-        v->writes = true;
-        group_visit_start(v);
+    if (r != NULL) {
+        r->key_of = group_of_offset_delete;
+        r->refuse = refuse_offset_delete;
+        r->writes = true;
+        coordinator_request_start(r);
     }
 }

@@ -4,16 +4,16 @@
  * FAILURE  From version 8 on each group has an error; in 2 to 7 the answer has one; in version 1 each partition.
  */
 #include "schema/offset_fetch.h"
-#include "broker/coordinators/group_visit.h"
+#include "broker/coordinators/group_machine.h"
 #include "broker/handlers/handler.h"
 
 enum { ERROR_FROM = 2, GROUPS_FROM = 8, OFFSET_NONE = -1 };
 
-static struct bytes group_of_offset_fetch(const struct group_visit *v)
+static struct bytes group_of_offset_fetch(const struct coordinator_request *r)
 {
-    const struct offset_fetch_request *in = v->call.in;
+    const struct offset_fetch_request *in = r->call.in;
 
-    return v->call.version < GROUPS_FROM ? in->group_id : in->groups.at[v->call.at].group_id;
+    return r->call.version < GROUPS_FROM ? in->group_id : in->groups.at[r->call.at].group_id;
 }
 
 static void refuse_partitions(struct coordinator_call *c, enum kafka_error error)
@@ -58,18 +58,17 @@ static void refuse_offset_fetch(struct coordinator_call *c, enum kafka_error err
 void handle_offset_fetch(struct request *rq, const struct offset_fetch_request *in,
                          struct offset_fetch_response *out)
 {
-    struct group_visit *v = group_visit_new(rq, in, out);
+    struct coordinator_request *r = group_request_new(rq, in, out, group_offset_fetch);
 
-    if (v == NULL) {
+    if (r == NULL) {
         return;
     }
     if (rq->version >= GROUPS_FROM) {
         out->groups = offset_fetch_response_groups_new(rq->arena, in->groups.len);
-        v->count = out->groups.len;
+        r->count = out->groups.len;
     }
-    v->operation = group_offset_fetch;
-    v->confirms = true;
-    v->group_of = group_of_offset_fetch;
-    v->refuse = refuse_offset_fetch;
-    group_visit_start(v);
+    r->confirms = true;
+    r->key_of = group_of_offset_fetch;
+    r->refuse = refuse_offset_fetch;
+    coordinator_request_start(r);
 }

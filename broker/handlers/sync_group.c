@@ -2,12 +2,12 @@
  * (broker/coordinators/groups/classic_sync.c).
  */
 #include "schema/sync_group.h"
-#include "broker/coordinators/group_visit.h"
+#include "broker/coordinators/group_machine.h"
 #include "broker/handlers/handler.h"
 
-static struct bytes group_of_sync_group(const struct group_visit *v)
+static struct bytes group_of_sync_group(const struct coordinator_request *r)
 {
-    return ((const struct sync_group_request *)v->call.in)->group_id;
+    return ((const struct sync_group_request *)r->call.in)->group_id;
 }
 
 static void refuse_sync_group(struct coordinator_call *c, enum kafka_error error)
@@ -21,13 +21,12 @@ static void refuse_sync_group(struct coordinator_call *c, enum kafka_error error
 void handle_sync_group(struct request *rq, const struct sync_group_request *in,
                        struct sync_group_response *out)
 {
-    struct group_visit *v = group_visit_new(rq, in, out);
+    struct coordinator_request *r = group_request_new(rq, in, out, group_sync);
 
-    if (v != NULL) {
-        v->operation = group_sync;
-        v->group_of = group_of_sync_group;
-        v->refuse = refuse_sync_group;
-        v->writes = in->assignments.len > 0; /* the leader's */
-        group_visit_start(v);
+    if (r != NULL) {
+        r->key_of = group_of_sync_group;
+        r->refuse = refuse_sync_group;
+        r->writes = in->assignments.len > 0; /* the leader's */
+        coordinator_request_start(r);
     }
 }

@@ -7,7 +7,6 @@
 #include "schema/txn_offset_commit.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/coordinators/group_machine.h"
-#include "broker/coordinators/group_visit.h"
 #include "broker/coordinators/groups/group_partition.h"
 #include "broker/coordinators/transactions/transaction_check.h"
 #include "broker/handlers/handler.h"
@@ -21,9 +20,9 @@ struct txn_offsets {
     struct txn_offset_commit_response *out;
 };
 
-static struct bytes group_of_txn_offset_commit(const struct group_visit *v)
+static struct bytes group_of_txn_offset_commit(const struct coordinator_request *r)
 {
-    return ((const struct txn_offset_commit_request *)v->call.in)->group_id;
+    return ((const struct txn_offset_commit_request *)r->call.in)->group_id;
 }
 
 static void refuse_txn_offset_commit(struct coordinator_call *c, enum kafka_error error)
@@ -52,43 +51,43 @@ static enum kafka_error error_of(enum kafka_error error)
     return error == KAFKA_NOT_ENOUGH_REPLICAS ? KAFKA_COORDINATOR_NOT_AVAILABLE : error;
 }
 
-static void run_checked(struct machine *m, struct group_visit *v)
+static void run_checked(struct machine *m, struct coordinator_request *r)
 {
-    const struct txn_offsets *t = v->context;
+    const struct txn_offsets *t = r->context;
     enum kafka_error error = machine_check_stand(m, t->in->producer_id, t->check.look.stand);
 
     if (error == KAFKA_NONE) {
-        group_machine_run(m, &v->call, v->operation);
+        group_machine_run(m, &r->call, group_txn_offset_commit);
         return;
     }
     if (error == KAFKA_NOT_ENOUGH_REPLICAS &&
         !machine_producer_ok(m, t->in->producer_id, t->in->producer_epoch)) {
         error = KAFKA_INVALID_PRODUCER_EPOCH; /* the marker that came meanwhile fenced it */
     }
-    v->refuse(&v->call,
+    r->refuse(&r->call,
               error == KAFKA_NOT_LEADER_OR_FOLLOWER ? KAFKA_NOT_COORDINATOR : error_of(error));
-    v->call.answer(&v->call);
+    r->call.answer(&r->call);
 }
 
 static void checked(struct transaction_checks *all)
 {
     struct txn_offsets *t = CONTAINER_OF(all, struct txn_offsets, checks);
-    struct group_visit *v = group_visit_new(all->rq, t->in, t->out);
+    struct coordinator_request *r =
+        group_request_new(all->rq, t->in, t->out, group_txn_offset_commit);
 
-    if (v == NULL) {
+    if (r == NULL) {
         return;
     }
     if (t->check.error != KAFKA_NONE) {
-        refuse_txn_offset_commit(&v->call, error_of(t->check.error));
+        refuse_txn_offset_commit(&r->call, error_of(t->check.error));
         return;
     }
-    v->operation = group_txn_offset_commit;
-    v->group_of = group_of_txn_offset_commit;
-    v->refuse = refuse_txn_offset_commit;
-    v->writes = true;
-    v->run = run_checked;
-    v->context = t;
-    group_visit_start(v);
+    r->key_of = group_of_txn_offset_commit;
+    r->refuse = refuse_txn_offset_commit;
+    r->writes = true;
+    r->run = run_checked;
+    r->context = t;
+    coordinator_request_start(r);
 }
 
 void handle_txn_offset_commit(struct request *rq, const struct txn_offset_commit_request *in,
@@ -110,7 +109,7 @@ void handle_txn_offset_commit(struct request *rq, const struct txn_offset_commit
         .in = in,
         .out = out,
     };
-    if (topic != NULL) { /* else the visit is refused */
+    if (topic != NULL) { /* else the request is refused */
         t->check.topic = topic;
         t->check.partition = group_partition_of(in->group_id, topic->partition_count);
         t->check.producer_id = in->producer_id;

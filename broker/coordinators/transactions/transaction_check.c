@@ -15,7 +15,7 @@
 
 #include "broker/controller/topic_plan.h"
 #include "broker/coordinators/groups/group_partition.h"
-#include "broker/coordinators/transactions/transaction_visit.h"
+#include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/core/node.h"
 #include "broker/image/leaders.h"
 
@@ -70,9 +70,9 @@ static enum kafka_error error_for(const struct transaction_checks *all, enum kaf
                                             : error;
 }
 
-static struct bytes id_of_check(const struct group_visit *v)
+static struct bytes id_of_check(const struct coordinator_request *r)
 {
-    return ((const struct add_partitions_to_txn_request *)v->call.in)
+    return ((const struct add_partitions_to_txn_request *)r->call.in)
         ->transactions.at[0]
         .transactional_id;
 }
@@ -119,9 +119,9 @@ static void take_answer(struct transaction_checks *all, int32_t epoch,
     }
 }
 
-static void visited(struct group_visit *v)
+static void answered_here(struct coordinator_request *r)
 {
-    take_answer(v->context, v->txn_epoch, v->call.out);
+    take_answer(r->context, r->epoch, r->call.out);
 }
 
 static void called(struct transaction_call *t)
@@ -178,7 +178,7 @@ static bool is_elsewhere(const struct transaction_checks *all, struct transactio
 static void ask_here(struct transaction_checks *all, const struct add_partitions_to_txn_request *in,
                      struct add_partitions_to_txn_response *out)
 {
-    struct group_visit *v = transaction_visit_new(all->rq, in, out, txn_add_partitions);
+    struct coordinator_request *r = transaction_request_new(all->rq, in, out, txn_add_partitions);
 
     out->results_by_transaction =
         add_partitions_to_txn_response_transactions_new(all->rq->arena, 1);
@@ -186,12 +186,12 @@ static void ask_here(struct transaction_checks *all, const struct add_partitions
         finish(all);
         return;
     }
-    v->call.version = all->adds ? ADDS : VERIFIES;
-    v->group_of = id_of_check;
-    v->refuse = refuse_check;
-    v->done = visited;
-    v->context = all;
-    group_visit_start(v);
+    r->call.version = all->adds ? ADDS : VERIFIES;
+    r->key_of = id_of_check;
+    r->refuse = refuse_check;
+    r->done = answered_here;
+    r->context = all;
+    coordinator_request_start(r);
 }
 
 static void ask(struct transaction_checks *all, int32_t count)

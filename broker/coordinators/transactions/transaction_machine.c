@@ -1,6 +1,8 @@
 /* broker/coordinators/transactions/transaction_machine.c: transactions, called as a machine is; and the way from a decision to markers.
  *
  * EPOCH    Markers carry the leader epoch of this partition: it rises with every coordinator that takes over.
+ * REPLACED A coordinator that was replaced without knowing may still have the previous transaction, in the same epoch. It would say
+ *          that a partition is in it already, and write nothing. So a majority confirms every answer that wrote nothing.
  * OWNER    The partition's core.
  */
 #include "broker/coordinators/transactions/transaction_machine.h"
@@ -141,6 +143,33 @@ void transaction_machine_run(struct machine *m, struct coordinator_call *call,
     call->refuse(call, machine_is_elsewhere(m) ? KAFKA_NOT_COORDINATOR
                                                : KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     call->answer(call);
+}
+
+struct transaction_request {
+    struct coordinator_request request;
+    txn_operation *operation;
+};
+
+static void run(struct machine *m, struct coordinator_request *r)
+{
+    transaction_machine_run(m, &r->call,
+                            CONTAINER_OF(r, struct transaction_request, request)->operation);
+}
+
+struct coordinator_request *transaction_request_new(struct request *rq, const void *in, void *out,
+                                                    txn_operation *operation)
+{
+    struct transaction_request *r = ARENA_NEW(rq->arena, struct transaction_request);
+
+    if (r == NULL) {
+        return NULL;
+    }
+    coordinator_request_init(&r->request, rq, in, out);
+    r->request.topic = TRANSACTIONS_TOPIC;
+    r->request.run = run;
+    r->request.confirms = true;
+    r->operation = operation;
+    return &r->request;
 }
 
 const struct txns *transaction_machine_txns(const struct machine *m)

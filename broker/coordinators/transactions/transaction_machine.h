@@ -3,10 +3,15 @@
  */
 #pragma once
 
+#include "broker/coordinators/coordinator_request.h"
 #include "broker/coordinators/transactions/txns.h"
 #include "broker/partition/machine.h"
 
 extern const struct machine_kind transaction_machine;
+
+/* A request for the coordinator of a transactional id. NULL: the request's arena is exhausted. */
+struct coordinator_request *transaction_request_new(struct request *rq, const void *in, void *out,
+                                                    txn_operation *operation);
 
 /* Serves a call, now or later; refuses it while loading. */
 void transaction_machine_run(struct machine *m, struct coordinator_call *call,

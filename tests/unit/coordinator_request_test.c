@@ -1,4 +1,4 @@
-/* tests/unit/group_visit_test.c: requests about groups that reach no coordinator. */
+/* tests/unit/coordinator_request_test.c: requests about groups that reach no coordinator. */
 #include "schema/consumer_group_describe.h"
 #include "schema/consumer_group_heartbeat.h"
 
