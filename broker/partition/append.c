@@ -25,12 +25,11 @@
 #include "broker/partition/append.h"
 
 #include "base/log.h"
-#include "broker/config/config.h"
 #include "broker/partition/in_sync.h"
+#include "storage/store.h"
 
 enum {
     ROOM_RETRY_US = 2000,
-    PRODUCERS_EXPIRED_PER_APPEND = 2,
     APPEND_TIME_BACK_MS_MAX = 60 * 1000, /* more: the machine's clock was set back */
     TAKEOVER_US = 10 * 1000 * 1000, /* requests of before a change of leader may still arrive */
     LEAD_WAIT_US = 3 * 1000 * 1000, /* some elections */
@@ -57,7 +56,8 @@ static void append_finish(struct append *a, enum kafka_error error)
         a->log_append_time_ms = -1;
     }
     if (kafka_error_info(error)->retriable && a->op.at != NULL) {
-        producers_refused(plog_producers(a->op.at->log), &a->header, a->op.at->core->wall_ms);
+        producers_refused(plog_producers(a->op.at->log), &a->header,
+                          store_now(a->op.at->core->store).latest_ms);
     }
     partition_op_finish(&a->op);
 }
@@ -87,14 +87,6 @@ static void appended(struct append *a, struct partition *p)
         replica_write_soon(&p->replica);
         wait_in(&p->write_waiting, a);
     }
-}
-
-static void forget_idle_producers(struct partition *p)
-{
-    int64_t idle_ms = config_i64(p->core->config, CONFIG_PRODUCER_ID_EXPIRATION_MS);
-
-    producers_expire(plog_producers(p->log), p->core->wall_ms - idle_ms,
-                     PRODUCERS_EXPIRED_PER_APPEND);
 }
 
 /* The request's core stamped its own time, and cores differ by the length of a turn. The time of a partition does not
@@ -228,7 +220,6 @@ static bool try_append(struct append *a, struct partition *p)
         refuse(a, p, KAFKA_POLICY_VIOLATION);
         return true;
     }
-    forget_idle_producers(p);
     keep_time_rising(a, p);
 
     enum err e = replica_append(&p->replica, a->batch, &at);
