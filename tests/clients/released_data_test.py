@@ -19,6 +19,7 @@ import format_1 as made
 import format_2
 import format_3
 import format_3_cluster
+import format_4
 import three_nodes
 
 # What ages by the calendar must not age here: the archive gets older every day.
@@ -263,6 +264,7 @@ def main():
     format_3_opens_whole(tests)
     # With default settings: however old the archive is, its data keeps the time that it had left.
     tests.test(a_cluster_opens_whole_and_goes_on, format_3_cluster.ARCHIVE)
+    tests.test(a_cluster_opens_whole_and_goes_on, format_4.ARCHIVE, format_4.AGELESS, format_4.check)
     tests.end()
 
 
