@@ -329,6 +329,11 @@ enum err checkpoint_take(struct plog *l)
     return e;
 }
 
+size_t store_flushes_waiting(const struct store *s)
+{
+    return s->flush_queue.len;
+}
+
 static void checkpoint_if_due(struct plog *l)
 {
     if (list_empty(&l->segments) && l->raft == NULL) {

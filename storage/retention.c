@@ -84,8 +84,9 @@ static void save_stamps(struct plog *l, const struct plog_retention *r, struct e
     int64_t quiet_ms = r->ms < 0 ? QUIET_MS_MAX : MAX(r->ms / QUIET_PART, QUIET_MS_MIN);
     bool quiet =
         now.latest_ms - plog_last_segment(l)->summary.append_ms > MIN(quiet_ms, QUIET_MS_MAX);
+    bool appended = l->end.offset > MAX(l->checkpoint_end, l->checkpoint_taken_end);
 
-    if (l->stamps_unsaved || (quiet && l->end.at != l->checkpoint_at)) {
+    if (l->stamps_unsaved || (quiet && appended)) {
         l->must_checkpoint = true;
         l->taken_covers = false;
         flush_want(l);

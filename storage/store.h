@@ -100,6 +100,8 @@ int64_t store_accepted_ms(struct store *s);
 
 /* Do appends wait for space on the disk? */
 bool store_is_full(const struct store *s);
+/* How many logs wait for their turn to write segments or a checkpoint. */
+size_t store_flushes_waiting(const struct store *s);
 /* Is a log of it being compacted? */
 bool store_is_compacting(const struct store *s);
 /* The compaction under way may take the whole disk, or no longer. Each begins gently. */

@@ -23,6 +23,7 @@ enum {
     PARTITIONS_PER_RUN = 32,
     FIRST_ROUND_MS = 30000,
     COMPACTING_US = 100 * 1000,
+    FLUSHING_US = 100 * 1000,
     FULL_DISK_US = 1000 * 1000,
     IN_SYNC_US = 500 * 1000,
     ALONE_US = 10 * 1000 * 1000,
@@ -72,8 +73,9 @@ static void delete_old(struct partition *p)
     enum err e = plog_retain(p->log, &r, partition_high_watermark(p));
 
     if (e != OK) {
-        log_debug("old records stay until the next round", "topic=%.*s partition=%d error=%s",
-                  BYTES_ARG(p->topic), p->key.partition, err_name(e));
+        log_debug("retention failed; it is retried at the next check",
+                  "topic=%.*s partition=%d error=%s", BYTES_ARG(p->topic), p->key.partition,
+                  err_name(e));
     } else if (plog_start(p->log) != before) {
         log_info("old records deleted",
                  "topic=%.*s partition=%d from=%" PRId64 " to=%" PRId64 " retention.ms=%" PRId64
@@ -97,7 +99,8 @@ static uint64_t retain_some(struct core *c, struct core_chore *chore)
         }
         delete_old(CONTAINER_OF(link, struct partition, retention_link));
     }
-    return 0;
+    /* A round can ask for a checkpoint of every log. Producers' flushes must not queue behind thousands of them. */
+    return store_flushes_waiting(c->store) >= PARTITIONS_PER_RUN ? FLUSHING_US : 0;
 }
 
 /* ---- idle producers ---- */
@@ -171,8 +174,9 @@ static void compact(struct partition *p)
     enum err e = plog_compact(p->log, &how, partition_last_stable(p));
 
     if (e != OK) {
-        log_debug("not compacted before the next round", "topic=%.*s partition=%d error=%s",
-                  BYTES_ARG(p->topic), p->key.partition, err_name(e));
+        log_debug("compaction did not start; it is retried at the next check",
+                  "topic=%.*s partition=%d error=%s", BYTES_ARG(p->topic), p->key.partition,
+                  err_name(e));
     }
 }
 

@@ -177,12 +177,12 @@ enum err checkpoint_read(struct bytes file, struct checkpoint *out)
 
     if (file.len < HEADER_BYTES || memcmp(file.at, magic, sizeof(magic)) != 0 ||
         wire_load_u32(file.at + CRC_AT) != crc32c(0, bytes_slice(file, CRC_FROM, SIZE_MAX))) {
-        return fail(ERR_CORRUPT, "a checkpoint that does not verify");
+        return fail(ERR_CORRUPT, "checkpoint checksum mismatch");
     }
     (void)wire_take(&r, CRC_FROM);
     int version = wire_u16(&r);
     if (version != VERSION && version != VERSION_RAFT) {
-        return fail(ERR_UNSUPPORTED, "a checkpoint of another version");
+        return fail(ERR_UNSUPPORTED, "unsupported checkpoint version");
     }
     c.has_ages = (wire_u16(&r) & FLAG_WALL_CLOCK) == 0;
     c.segment_count = wire_u32(&r);
@@ -195,7 +195,7 @@ enum err checkpoint_read(struct bytes file, struct checkpoint *out)
     uint64_t need = (uint64_t)c.segment_count * SEGMENT_BYTES +
                     (uint64_t)c.epoch_count * EPOCH_BYTES + (uint64_t)c.sample_count * SAMPLE_BYTES;
     if (need > wire_left(&r) || c.sample_count > INDEX_SAMPLES_MAX) {
-        return fail(ERR_CORRUPT, "a checkpoint whose counts do not fit");
+        return fail(ERR_CORRUPT, "checkpoint counts exceed its size");
     }
     enum err e = arrays_new(&c);
     if (e == OK) {
@@ -204,7 +204,7 @@ enum err checkpoint_read(struct bytes file, struct checkpoint *out)
         c.producers = wire_bytes(&r, wire_left(&r));
         e = r.err == OK && (version == VERSION) == (c.raft.len == 0) && rises(&c)
                 ? OK
-                : fail(ERR_CORRUPT, "a checkpoint out of order");
+                : fail(ERR_CORRUPT, "checkpoint entries are out of order");
     }
     if (e != OK) {
         checkpoint_deinit(&c);

@@ -12,7 +12,7 @@
 void opening_report(struct opening *o, int64_t base, uint64_t position, const char *what)
 {
     o->log->store->stats.corrupt_ranges++;
-    log_error("damage in a log; it is kept and not served",
+    log_error("a segment is corrupt; the range is kept but not served",
               "file=%s/%020" PRId64 ".log position=%" PRIu64 ": %s", o->dir, base, position, what);
 }
 
@@ -156,7 +156,7 @@ static bool repair_header(struct opening *o, struct segment *g, uint64_t size)
     if (e == OK) {
         o->headed = g;
         l->store->stats.mended_ranges++;
-        log_warn("a damaged header of a segment was written anew", "file=%s", path);
+        log_warn("rewrote a corrupt segment header", "file=%s", path);
     }
     return e == OK;
 }
@@ -188,7 +188,7 @@ static enum err bad_batch(struct opening *o, struct segment *g, struct segment_s
         return OK;
     }
     opening_report(o, g->summary.base_offset, position,
-                   c->position >= c->size ? "the file ends" : err_crumb());
+                   c->position >= c->size ? "unexpected end of file" : err_crumb());
     if (behind == NULL && is_followed(o, g, &after)) {
         behind = &after;
     }

@@ -75,7 +75,7 @@ static enum err load_checkpoint(struct opening *o)
         return e;
     }
     if (e != OK && e != ERR_NOT_FOUND) {
-        log_warn("a checkpoint is not usable; all of the log is scanned", "dir=%s: %s", o->dir,
+        log_warn("the checkpoint is unusable; scanning the whole log", "dir=%s: %s", o->dir,
                  err_crumb());
     }
     o->there = e != ERR_NOT_FOUND;
@@ -595,7 +595,7 @@ enum err plog_renew(struct plog *l)
     plog_free(again);
     return end == l->stable.offset
                ? OK
-               : fail(ERR_IO, "written anew, it ends at %" PRId64 " and not at %" PRId64, end,
+               : fail(ERR_IO, "the rewritten log ends at %" PRId64 ", not at %" PRId64, end,
                       l->stable.offset);
 }
 
@@ -643,7 +643,7 @@ static enum err scan_to(struct plog *l, const struct segment *g, int64_t offset,
 
         e = segment_scan_next(&c, &b);
         if (e == OK && b.header.base_offset != expect) {
-            e = fail(ERR_CORRUPT, "offset %" PRId64 " where %" PRId64 " must be",
+            e = fail(ERR_CORRUPT, "offset %" PRId64 " found, expected %" PRId64,
                      b.header.base_offset, expect);
         }
         if (e == ERR_CORRUPT || e == ERR_IO) {

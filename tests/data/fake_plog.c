@@ -191,6 +191,12 @@ bool store_is_full(const struct store *s)
     return false;
 }
 
+size_t store_flushes_waiting(const struct store *s)
+{
+    (void)s;
+    return 0;
+}
+
 size_t store_state_bytes(const struct store *s)
 {
     (void)s;
