@@ -87,7 +87,7 @@ static enum err meet_servers(struct env *env, const struct config *config,
         } else if (!controls) {
             return fail(ERR_USAGE,
                         "controller.quorum.bootstrap.servers names this node (%s:%u), and "
-                        "process.roles says that it is no controller: name the controllers, or "
+                        "process.roles does not include controller: name the controllers, or "
                         "write process.roles=broker,controller",
                         out->seeds[i].host, (unsigned)out->seeds[i].port);
         }

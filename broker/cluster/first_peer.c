@@ -35,8 +35,8 @@ static void joined(struct core_round *r)
 {
     struct first_peer *f = CONTAINER_OF(r, struct first_peer, round);
 
-    log_info("other nodes may come in", "cluster_id=%s node=%d", f->core->node->cluster_id,
-             f->core->node->broker_id);
+    log_info("accepting connections from other nodes", "cluster_id=%s node=%d",
+             f->core->node->cluster_id, f->core->node->broker_id);
 }
 
 static void join(struct core *on, struct core_round *r)
@@ -48,7 +48,8 @@ static void join(struct core *on, struct core_round *r)
         (void)leadership_open(on);
         core_image_set(on, on->image); /* all modules look at it with other eyes now */
     } else {
-        log_error("this core cannot speak to other nodes", "core=%d: %s", on->index, err_crumb());
+        log_error("cannot set up connections to other nodes", "core=%d: %s", on->index,
+                  err_crumb());
     }
     core_round_answer(on, r);
 }
@@ -68,7 +69,8 @@ static void noted(struct core *c, struct core_job *job)
     struct first_peer *f = CONTAINER_OF(job, struct first_peer, job);
 
     if (f->err != OK) {
-        log_warn("another node cannot come in yet", "error=%s", err_name(f->err));
+        log_warn("cannot accept another node: meta.properties was not updated", "error=%s",
+                 err_name(f->err));
         f->under_way = false;
         return;
     }

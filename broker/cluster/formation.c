@@ -200,7 +200,7 @@ static void found(struct formation *f)
     }
     if (metadata_found(f->core, members, f->count + 1) == OK) {
         f->founded = true;
-        log_info("a new cluster begins", "cluster_id=%s nodes=%d", f->core->node->cluster_id,
+        log_info("created a new cluster", "cluster_id=%s nodes=%d", f->core->node->cluster_id,
                  f->count + 1);
     }
 }
@@ -521,7 +521,7 @@ enum err formation_open(struct core *c)
     }
     struct formation *f = mem_zalloc(1, sizeof(*f));
     if (f == NULL) {
-        return fail(ERR_NOMEM, "the beginning of a cluster");
+        return fail(ERR_NOMEM, "no memory to join a cluster");
     }
     c->formation = f;
     f->core = c;

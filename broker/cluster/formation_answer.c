@@ -169,7 +169,8 @@ static void word_written(struct core *c, struct core_job *job)
     if (d->agreed == OK) {
         c->node->founder = d->founder;
     } else {
-        log_warn("this node cannot agree to begin a cluster yet", "error=%s", err_name(d->agreed));
+        log_warn("cannot create a cluster yet: meta.properties was not updated", "error=%s",
+                 err_name(d->agreed));
     }
     answer(c, q, standing_to(c->node, d->founder));
 }

@@ -199,7 +199,7 @@ static enum err check(const struct identity *id, int32_t node_id, struct bytes c
     if (id->node_id != node_id) {
         return fail(ERR_USAGE,
                     "the data directory belongs to node.id %" PRId32 ", not %" PRId32
-                    ": set that number, or name another directory",
+                    ": set that id, or use another directory",
                     id->node_id, node_id);
     }
     if (cluster_id.len > 0 && !bytes_equal(cluster_id, bytes_of(id->cluster_id))) {
@@ -275,8 +275,8 @@ enum err identity_count_start(struct env *env, const char *data_dir, struct iden
 
     if (next.starts == STARTS_MAX) {
         return fail(ERR_LIMIT,
-                    "this data directory was started %d times in a cluster, which is all "
-                    "that can be told apart: let the node join anew with an empty one",
+                    "this data directory was started %d times in a cluster, which is the "
+                    "maximum: let the node join again with an empty one",
                     STARTS_MAX);
     }
     next.starts++;
@@ -296,7 +296,7 @@ enum err identity_agree(struct env *env, const char *data_dir, struct uuid found
         return OK;
     }
     if (!uuid_is_zero(id.founder)) {
-        return fail(ERR_EXISTS, "this node has agreed to another beginning of its cluster");
+        return fail(ERR_EXISTS, "this node has already agreed to another founder of its cluster");
     }
     id.founder = founder;
     return identity_write(env, data_dir, &id);

@@ -132,7 +132,7 @@ static enum err ask_seeds(struct node *n, struct asking *a, const struct env_end
     (void)core_act_as(NULL);
     while (e == OK && !a->done) {
         (void)core_turn(c);
-        e = stop->is_stopped() ? fail(ERR_CLOSED, "it is to stop before a seed has answered") : OK;
+        e = stop->is_stopped() ? fail(ERR_CLOSED, "stopped before a seed answered") : OK;
     }
     return e;
 }
@@ -158,11 +158,10 @@ static enum err ask_for_number(struct env *env, struct config *config,
                     NODE_COUNT_MAX);
     }
     if (e == OK && a->node < 0) {
-        return fail(
-            ERR_USAGE,
-            "node.id=%d belongs to a node of the cluster that is there: set another number, "
-            "or leave it out",
-            a->wanted);
+        return fail(ERR_USAGE,
+                    "node.id=%d belongs to a node of the cluster that is running: set another id, "
+                    "or leave it out",
+                    a->wanted);
     }
     return e;
 }
@@ -205,6 +204,6 @@ enum err seeds_settle(struct env *env, struct config *config, struct bytes data_
         return OK; /* broker/cluster/formation.h: it has a number of its own */
     }
     TRY(ask_for_number(env, config, bootstrap_config->seeds, stop, &a));
-    log_info("this node joins a cluster", "node=%d cluster_id=%s", a.node, a.cluster_id);
+    log_info("joining a cluster", "node=%d cluster_id=%s", a.node, a.cluster_id);
     return set_identity(config, a.node, a.cluster_id);
 }

@@ -23,7 +23,7 @@ static enum err parse(struct bytes element, struct node_voter *out)
         id > INT32_MAX || !config_take_port(&host, &out->at.port) || out->at.port == 0 ||
         host.len == 0 || bytes_to_cstr(host, out->at.host, sizeof(out->at.host)) != OK) {
         return fail(ERR_USAGE,
-                    "controller.quorum.voters: %.*s is no node: write id@host:port, as in "
+                    "controller.quorum.voters: %.*s is not valid: write id@host:port, as in "
                     "1@localhost:9093",
                     BYTES_ARG(bytes_slice(element, 0, ENV_HOST_BYTES)));
     }
@@ -112,7 +112,7 @@ static void add_address(void *context, struct bytes element)
     }
     if (!config_take_port(&host, &one.port) || one.port == 0 || host.len == 0 ||
         bytes_to_cstr(host, one.host, sizeof(one.host)) != OK) {
-        s->err = fail(ERR_USAGE, "%s: %.*s is no address: write host:port", s->setting,
+        s->err = fail(ERR_USAGE, "%s: %.*s is not an address: write host:port", s->setting,
                       BYTES_ARG(bytes_slice(element, 0, ENV_HOST_BYTES)));
     } else if (s->count == SEED_COUNT_MAX) {
         s->err = fail(ERR_USAGE, "%s names more than %d addresses", s->setting, SEED_COUNT_MAX);

@@ -27,13 +27,13 @@ static struct bytes why_not(const struct request *rq, const struct image *now,
 
     if (rq->version >= TYPES_FROM &&
         (!upgrade && (u->upgrade_type < UPGRADE || u->upgrade_type > UNSAFE_DOWNGRADE))) {
-        return arena_format(rq->arena, "%d is no kind of update", u->upgrade_type);
+        return arena_format(rq->arena, "%d is not a valid upgrade type", u->upgrade_type);
     }
     if (f == NULL) {
-        return BYTES("there is no such feature here");
+        return BYTES("the feature is not supported");
     }
     if (u->max_version_level < f->lowest || u->max_version_level > f->highest) {
-        return arena_format(rq->arena, "level %d cannot be had: it is served at levels %d to %d",
+        return arena_format(rq->arena, "level %d is not supported, only levels %d to %d",
                             u->max_version_level, f->lowest, f->highest);
     }
     if (bytes_equal(f->name, WEIR_FEATURE_LEVEL) && u->max_version_level != feature_level(f, now)) {
@@ -43,8 +43,9 @@ static struct bytes why_not(const struct request *rq, const struct image *now,
     }
     bool lower = u->max_version_level < feature_level(f, now);
     bool may_lower = rq->version >= TYPES_FROM ? !upgrade : u->allow_downgrade;
-    return lower && !may_lower ? BYTES("it is at a higher level, and this is no downgrade")
-                               : BYTES_NULL;
+    return lower && !may_lower
+               ? BYTES("it is at a higher level, and the request does not allow a downgrade")
+               : BYTES_NULL;
 }
 
 static bool is_refused(const struct update *u, const struct image *now)
@@ -105,7 +106,7 @@ static void updated(struct metadata_change *change)
 
     if (change->err != OK) {
         u->out->error_code = metadata_error_of(change->err);
-        u->out->error_message = BYTES("The metadata log did not take it.");
+        u->out->error_message = BYTES("The change could not be written to the metadata log.");
     }
     answer(u);
     request_release(u->rq);

@@ -451,7 +451,7 @@ static enum err load(struct metadata *m, struct bytes cluster_id)
 /* No other node can say how this one has voted, or how far its log went. */
 static enum err fail_damaged(void)
 {
-    log_error("the metadata of this node are damaged", "cause=\"%s\"", err_reason());
+    log_error("the metadata of this node is damaged", "cause=\"%s\"", err_reason());
     return fail(ERR_CORRUPT, "damaged metadata: " METADATA_LOST_ADVICE);
 }
 

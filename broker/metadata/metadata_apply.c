@@ -180,7 +180,7 @@ static enum err apply_partition_change(struct metadata_applier *a, const void *r
 
     if (!open_topic(a, r->topic_id) || r->partition_id < 0 ||
         r->partition_id >= now->topic.partition_count) {
-        return fail(ERR_CORRUPT, "metadata: partition %d is changed and not there",
+        return fail(ERR_CORRUPT, "metadata: partition %d is changed but does not exist",
                     r->partition_id);
     }
     if (a->arena->exhausted) {

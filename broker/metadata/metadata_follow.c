@@ -66,7 +66,7 @@ static void retry_fired(struct timer *t)
 
 static void failed(struct metadata *m, enum err e)
 {
-    log_error("metadata cannot be followed, trying again", "offset=%" PRId64 " error=%s: %s",
+    log_error("cannot apply the metadata log, retrying", "offset=%" PRId64 " error=%s: %s",
               image_version(m->durable), err_name(e), err_crumb());
     if (!timer_pending(&m->retry)) {
         m->retry.fire = retry_fired;

@@ -66,6 +66,7 @@ struct metadata {
     struct {
         struct metadata_change change;
         struct timer timer;
+        int32_t logged_limit; /* the node that was last named for holding the level back */
         bool under_way;
         bool unlogged; /* the image of a single node has a level that no record has yet */
     } level;           /* metadata_level.c */

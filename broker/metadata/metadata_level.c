@@ -23,19 +23,38 @@ static int16_t supported_by(const struct core *c, const struct image *image, int
     return b == NULL ? 0 : b->feature_level;
 }
 
-static int16_t supported_by_all(const struct core *c, const struct image *image)
+/* A node that supports the lowest level; this node, unless another one supports less. */
+static int32_t limiting_node(const struct core *c, const struct image *image)
 {
     uint64_t members[REPLICA_COUNT_MAX];
     int count = metadata_members(c, members);
-    int16_t level = feature_level_supported(c->config);
+    int32_t lowest = c->node->broker_id;
 
-    for (int i = 0; i < count; i++) {
-        level = MIN(level, supported_by(c, image, replica_node(members[i])));
+    for (int32_t i = 0; i < count + image_broker_count(image); i++) {
+        int32_t node = i < count ? replica_node(members[i]) : image_broker_at(image, i - count)->id;
+
+        lowest = supported_by(c, image, node) < supported_by(c, image, lowest) ? node : lowest;
     }
-    for (int32_t i = 0; i < image_broker_count(image); i++) {
-        level = MIN(level, supported_by(c, image, image_broker_at(image, i)->id));
+    return lowest;
+}
+
+static int16_t supported_by_all(const struct core *c, const struct image *image)
+{
+    return supported_by(c, image, limiting_node(c, image));
+}
+
+/* Once for each node in turn. One that has not registered yet is about to. */
+static void log_limit(struct metadata *m)
+{
+    if (image_feature_level(m->draft) >= FEATURE_LEVEL_LATEST) {
+        return;
     }
-    return level;
+    const struct image_broker *b = image_broker_find(m->draft, limiting_node(m->core, m->draft));
+    if (b != NULL && b->epoch >= 0 && b->id != m->level.logged_limit) {
+        m->level.logged_limit = b->id;
+        log_info("the feature level is held back by an older version or weir.feature.level.max",
+                 "level=%d node=%d", image_feature_level(m->draft), b->id);
+    }
 }
 
 static bool is_due(const struct metadata *m)
@@ -80,7 +99,11 @@ static void decided(struct metadata_change *change)
 
 void metadata_level_review(struct metadata *m)
 {
-    if (!m->deciding || m->level.under_way || timer_pending(&m->level.timer) || !is_due(m)) {
+    if (!m->deciding || m->level.under_way || timer_pending(&m->level.timer)) {
+        return;
+    }
+    if (!is_due(m)) {
+        log_limit(m);
         return;
     }
     m->level.under_way = true;
@@ -100,6 +123,7 @@ enum err metadata_level_open(struct metadata *m, struct image_edit *edit)
                     own, level);
     }
     m->level.timer.fire = timer_fired;
+    m->level.logged_limit = -1;
     if (m->replica.group == NULL && level < supported_by_all(m->core, image)) {
         image_edit_feature_level(edit, supported_by_all(m->core, image));
         m->level.unlogged = true;

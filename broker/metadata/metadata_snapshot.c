@@ -225,7 +225,7 @@ enum err metadata_snapshots_open(struct core *core_0, const struct metadata_log 
     e = e == OK ? plog_scan(s->log, s->last, replay_log, &(struct replay){s, w, from->end}) : e;
     s->lacks = s->lacks || (!from->alone && plog_scan_met_damage(s->log));
     if (s->lacks) {
-        log_error("the metadata of this node are damaged, other nodes are asked for them",
+        log_error("the metadata of this node is damaged, fetching it from other nodes",
                   "cause=\"%s\"", err_reason());
     } else if (e != OK) {
         metadata_snapshots_close(s);

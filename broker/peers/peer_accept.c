@@ -218,7 +218,7 @@ void peer_inbound_tick(struct peer_inbound *g)
     int silent = peer_link_tick(&g->link);
 
     if (silent >= most) {
-        peer_link_end(&g->link, "nothing comes any more");
+        peer_link_end(&g->link, "timed out");
     } else if (silent == 0 && g->link.lane == PEER_BULK) {
         peer_link_sign(&g->link, PEER_FRAME_ECHO);
     }
@@ -250,7 +250,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     enum err e = peer_hello_check(&h, theirs, false);
     e = e == OK && theirs->cluster_id.len > 0 ? check_twin(p, theirs) : e;
     if (e == OK && theirs->lane >= PEER_LANES) {
-        e = fail(ERR_USAGE, "it wants a lane that this version does not have");
+        e = fail(ERR_USAGE, "it requests a connection type that this version does not support");
     }
     if (e != OK) {
         (void)bytes_to_cstr(bytes_slice(bytes_of(err_reason()), 0, sizeof(why) - 1), why,

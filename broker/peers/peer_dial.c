@@ -278,10 +278,10 @@ static void line_tick(struct peer_line *line)
     int most = bulk ? PEER_BULK_SILENT_BEATS : PEER_SILENT_BEATS;
     if (silent >= (l->state == PEER_LINK_OPEN ? most : PEER_GREETING_BEATS)) {
         peer_link_end(l, l->state == PEER_LINK_OPEN ? "it does not answer"
-                                                    : "no answer to a greeting");
+                                                    : "connection or handshake timed out");
     } else if (bulk && ++line->idle >= PEER_BULK_IDLE_BEATS) {
         line->wanted = false;
-        peer_link_end(l, "it is not needed");
+        peer_link_end(l, "idle");
     } else if (list_empty(&l->out.sheets) || !bulk) {
         peer_link_sign(l, PEER_FRAME_BEAT);
     }

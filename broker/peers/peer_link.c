@@ -180,7 +180,7 @@ enum err peer_link_say(struct peer_link *l, const struct peer_hello *h)
         struct env_slice slice = {at + done, len - done};
 
         if (env_send(l->core->env, l->socket.socket, &slice, 1, &sent) != OK || sent == 0) {
-            peer_link_end(l, "the connection does not take a greeting");
+            peer_link_end(l, "cannot send the handshake");
             return ERR_CLOSED;
         }
         done += sent;
@@ -194,7 +194,7 @@ static void look_at_hello(struct peer_link *l)
     enum err e = peer_hello_read((struct bytes){l->hello, l->hello_len}, &h);
 
     if (e == ERR_MALFORMED || (e == ERR_AGAIN && l->hello_len == sizeof(l->hello))) {
-        peer_link_end(l, "it does not greet as a node does");
+        peer_link_end(l, "the handshake is not that of a Weir node");
     } else if (e == OK) {
         l->user->greeted(l, &h);
     }
@@ -210,7 +210,7 @@ static void receive_hello(struct peer_link *l)
         l->hello_len += got;
         look_at_hello(l);
     } else if (e != ERR_AGAIN) {
-        peer_link_end(l, "it closed the connection instead of greeting");
+        peer_link_end(l, "it closed the connection during the handshake");
     }
 }
 

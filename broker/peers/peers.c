@@ -246,7 +246,7 @@ void peers_forget(struct core *c, int32_t node)
     }
     list_remove(&p->nodes, &n->link);
     list_add_last(&p->gone, &n->link); /* one of its links may be what calls us */
-    peer_node_end(n, "it is forgotten");
+    peer_node_end(n, "the node was removed");
     n->lines[PEER_CONTROL].wanted = false;
 }
 

@@ -76,6 +76,7 @@ def a_node_that_is_down_holds_the_level(folder):
         third.end(signal.SIGKILL)
         restart(first, WEIR)
         assert level_after_a_change(first, "held") == 0
+        wait_until(lambda: any("level=0 node=3" in log_of(node) for node in nodes), "no log says which node holds the level")
         third.command = third.command[:6]
         third.begin().wait()
         wait_until(lambda: [level(node) for node in nodes] == [1, 1, 1], "the level does not rise")

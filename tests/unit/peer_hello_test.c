@@ -1,5 +1,6 @@
 /* tests/unit/peer_hello_test.c: which nodes go together, and what they are told when they do not. */
 #include "broker/peers/peer_hello.h"
+#include "broker/peers/quorum_term.h"
 #include "tests/harness/test.h"
 
 #include "base/crc32c.h"
@@ -144,6 +145,11 @@ TEST(nodes_are_told_why_they_do_not_go_together)
     check_both(&one, &other, "reaches itself");
     one.wanted = 2;
     other = two;
+    other.quorum_term = quorum_term_after(7, 1);
+    check_both(&one, &other, "rebuilt without node 1");
+    one.quorum_term = quorum_term_after(9, 2);
+    check_both(&one, &other, "rebuilt twice");
+    one.quorum_term = other.quorum_term;
     other.features_in_use = 6;
     check_both(&one, &other, "node 1 supports feature level 5");
 }
