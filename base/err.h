@@ -48,17 +48,28 @@ const char *err_name(enum err e);
 enum err err_note(enum err e, const char *file, int line, const char *format, ...)
     PRINTF_LIKE(4, 5) COLD;
 
-/* The text of this thread's newest breadcrumb, "" when there is none: what went wrong, for a person.
- * Valid until the thread's next fail(). */
+/* Why a call returned `e`, for a log line: the newest breadcrumb if it has that code, else err_text(e). Use this wherever the
+ * code is at hand, because a stored or bare code leaves no breadcrumb and the newest one may be about something else. Valid
+ * until the thread's next fail(). */
+const char *err_cause(enum err e);
+
+/* Makes a cause that was kept with its code, for example by a job on another thread, the newest breadcrumb again. */
+void err_cause_restore(enum err e, const char *cause);
+
+/* The newest breadcrumb of the current event, "" if there is none. Only right after a call that always uses fail(). Same
+ * validity. */
 const char *err_crumb(void);
 
 /* The same without the place in the source: for people who use the program, and to be quoted by another fail(). */
 const char *err_reason(void);
 
-/* The breadcrumb `age` fail()s before the newest, "" when there are not so many. Same validity. */
+/* For crash reports: the breadcrumb `age` fail()s before the newest, of any event; "" when there are not so many. */
 const char *err_crumb_at(unsigned age);
 
-/* Forget this thread's breadcrumbs (at the start of a request or job). */
+/* A new event begins on this thread (a timer, message, socket or job): earlier breadcrumbs explain nothing in it. */
+void err_event_begin(void);
+
+/* The same, and crash reports forget them too. */
 void err_crumbs_reset(void);
 
 /* The only macro allowed to hide a return. Use it only where nothing needs releasing. */

@@ -18,6 +18,8 @@
  */
 #include "base/timer_wheel.h"
 
+#include "base/err.h"
+
 enum {
     TICK_US = 1000,
     LOOKED_AT_MAX = 8, /* timers of a slot, to find the first */
@@ -167,6 +169,7 @@ int timer_wheel_run(struct timer_wheel *w, uint64_t now_us, int max)
         struct timer *t = CONTAINER_OF(list_first(&w->due), struct timer, link);
         take(w, t);
         w->len--;
+        err_event_begin();
         t->fire(t);
         fired++;
     }

@@ -110,7 +110,7 @@ static void print_ready(const struct node *n, const char *hint, uint64_t took_us
 
 static int failed(const char *what, enum err e)
 {
-    log_error(what, "error=%s reason=\"%s\"", err_name(e), err_crumb());
+    log_error(what, "error=%s reason=\"%s\"", err_name(e), err_cause(e));
     return e == ERR_USAGE || e == ERR_EXISTS ? BROKER_EXIT_USAGE : BROKER_EXIT_FAILED;
 }
 

@@ -239,9 +239,9 @@ static void store_state(void *context, enum err e)
         c->disk_why[0] = '\0';
         log_warn("disk works again", "core=%d", c->index);
     } else {
-        (void)snprintf(c->disk_why, sizeof(c->disk_why), "%s", err_crumb());
+        (void)snprintf(c->disk_why, sizeof(c->disk_why), "%s", err_cause(e));
         log_error("disk failed", "core=%d error=%s detail=\"%s\"", c->index, err_name(e),
-                  err_crumb());
+                  err_cause(e));
         if (e == ERR_NOSPACE) {
             maintenance_make_room(c);
         }
@@ -536,7 +536,7 @@ static enum err store_stop(struct core *c)
     enum err e = store_close(c->store);
     c->store = NULL;
     if (e != OK && c->disk_why[0] == '\0') {
-        (void)snprintf(c->disk_why, sizeof(c->disk_why), "%s", err_crumb());
+        (void)snprintf(c->disk_why, sizeof(c->disk_why), "%s", err_cause(e));
     }
     return e;
 }

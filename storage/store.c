@@ -29,7 +29,7 @@ static void store_job_run(struct env_job *job)
     err_crumbs_reset();
     j->work(j);
     if (j->err != OK) {
-        (void)snprintf(j->why, sizeof(j->why), "%s", err_crumb());
+        (void)snprintf(j->why, sizeof(j->why), "%s", err_cause(j->err));
     }
 }
 
@@ -38,6 +38,7 @@ static void note_cause(struct store *s, const struct store_job *j)
 {
     if (j->err != OK) {
         (void)snprintf(s->cause, sizeof(s->cause), "%s", j->why);
+        err_cause_restore(j->err, j->why);
     }
 }
 
@@ -140,7 +141,7 @@ void store_state_changed(struct store *s, const char *what)
     } else {
         log_error("appends refused", "core=%d after=%s error=%s cause=\"%s\"", s->config.core, what,
                   err_name(e), s->cause);
-        (void)fail(e, "%s", s->cause); /* the crumb is for on_state */
+        err_cause_restore(e, s->cause); /* for on_state */
     }
     if (s->config.on_state != NULL) {
         s->config.on_state(s->config.context, e);

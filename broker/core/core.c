@@ -119,6 +119,8 @@ static void run_chores(struct core *c)
     for (int left = CHORES_PER_TURN; left > 0 && !list_empty(&c->chores); left--) {
         struct list_link *link = list_take_first(&c->chores);
         struct core_chore *chore = CONTAINER_OF(link, struct core_chore, link);
+
+        err_event_begin();
         uint64_t delay_us = chore->run(c, chore);
         c->again = true; /* it may have left something to commit or to send */
         if (list_linked(&chore->link) || timer_pending(&chore->timer)) {
@@ -363,6 +365,7 @@ static int poll_events(struct core *c, struct env_event *events)
 
 static void handle_event(struct core *c, const struct env_event *event)
 {
+    err_event_begin();
     if (event->kind == ENV_EVENT_SOCKET) {
         struct core_socket *s = event->tag;
         s->ready(c, s, event->ready);
@@ -382,10 +385,12 @@ static void finish_turn(struct core *c)
 
     for (int i = 0; i < n->part_count; i++) {
         if (n->parts[i].turn != NULL) {
+            err_event_begin();
             n->parts[i].turn(c);
         }
     }
     if (c->store != NULL) {
+        err_event_begin();
         store_commit(c->store, c->now_us);
     }
     (void)mailbox_flush(c); /* others begin while we send */

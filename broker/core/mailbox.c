@@ -190,6 +190,7 @@ static int drain_ring(struct core *c, struct ring *r, int max)
     for (; n < max && head != tail; n++) {
         struct message *m = r->slots[head & SLOT_MASK];
         head++;
+        err_event_begin();
         m->run(c, m);
     }
     if (n > 0) {
@@ -218,6 +219,7 @@ int mailbox_run_local(struct core *c)
     c->mailbox.local_first = c->mailbox.local_last = NULL;
     for (; m != NULL; n++) {
         struct message *next = m->next;
+        err_event_begin();
         m->run(c, m);
         m = next;
     }

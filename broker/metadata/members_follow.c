@@ -260,7 +260,7 @@ static void look(struct core *c)
     enum err e = replica_change(&m->replica, w.at, w.count);
     if (e != OK && e != ERR_NOT_LEADER) {
         log_warn("cannot change the members of the metadata quorum", "error=%s: %s", err_name(e),
-                 err_crumb());
+                 err_cause(e));
     }
 }
 

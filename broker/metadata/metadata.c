@@ -56,21 +56,29 @@ static void change_send_home(struct metadata *m, struct metadata_change *c, enum
     mailbox_send(m->core, c->from->index, &c->message);
 }
 
-static bool is_confirmed(const struct metadata *m, const struct metadata_change *c)
-{
-    return !c->confirms || replica_is_confirmed(&m->replica, c->wait_mark);
-}
-
 static void changes_answer(struct metadata *m)
 {
     list_for_each (&m->waiting, link) {
         struct metadata_change *c = CONTAINER_OF(link, struct metadata_change, link);
-        if (c->wait_version > m->published_version || !is_confirmed(m, c)) {
+        if (c->wait_version > m->published_version || !c->is_confirmed) {
             break;
         }
         list_remove(&m->waiting, link);
         change_send_home(m, c, OK);
     }
+}
+
+static void leadership_confirmed(struct replica_confirmation *confirmation, bool leads)
+{
+    struct metadata_change *c = CONTAINER_OF(confirmation, struct metadata_change, confirmation);
+    struct metadata *m = node_core(c->from->node, 0)->metadata;
+
+    c->is_confirmed = leads;
+    if (!leads) {
+        list_remove(&m->waiting, &c->link);
+        change_send_home(m, c, ERR_NOT_LEADER);
+    }
+    changes_answer(m);
 }
 
 static void delivered(struct core_round *r)
@@ -151,7 +159,8 @@ static void pending_failed(struct metadata *m, enum err err)
     m->producer_id_next = m->producer_id_durable_end; /* ids given out meanwhile stay unused */
     list_for_each (&m->waiting, at) {
         struct metadata_change *c = CONTAINER_OF(at, struct metadata_change, link);
-        if (c->wait_version > image_version(m->durable) || !is_confirmed(m, c)) {
+        if (c->wait_version > image_version(m->durable) || !c->is_confirmed) {
+            replica_confirm_cancel(&m->replica, &c->confirmation);
             list_remove(&m->waiting, at);
             change_send_home(m, c, err);
         }
@@ -165,7 +174,6 @@ static void log_moved(void *context, enum err err)
     if (err == OK) {
         pending_done(m, replica_promised(&m->replica));
         metadata_follow(m);
-        changes_answer(m); /* those that waited to be confirmed */
         metadata_level_review(m);
     } else {
         pending_failed(m, err);
@@ -243,8 +251,12 @@ static void change_arrived(struct core *on, struct message *message)
         return;
     }
     c->wait_version = image_version(m->draft);
-    c->wait_mark = c->confirms ? replica_confirm_mark(&m->replica) : 0;
-    if (c->wait_version <= m->published_version && is_confirmed(m, c)) {
+    c->is_confirmed = !c->confirms || !replica_is_replicated(&m->replica);
+    c->confirmation = (struct replica_confirmation){.done = leadership_confirmed};
+    if (!c->is_confirmed) {
+        replica_confirm(&m->replica, &c->confirmation);
+    }
+    if (c->wait_version <= m->published_version && c->is_confirmed) {
         change_send_home(m, c, OK);
     } else {
         list_add_last(&m->waiting, &c->link);
@@ -358,7 +370,8 @@ void metadata_put_own(const struct metadata *m, struct image_edit *edit, struct 
     const struct node *n = m->core->node;
     struct image_endpoint endpoints[OWN_ENDPOINTS_MAX];
 
-    image_edit_cluster(edit, cluster_id, m->replica.group == NULL ? n->broker_id : NO_CONTROLLER);
+    image_edit_cluster(edit, cluster_id,
+                       replica_is_replicated(&m->replica) ? NO_CONTROLLER : n->broker_id);
     if (image_broker_find(image_edit_image(edit), n->broker_id) != NULL) {
         return;
     }
@@ -429,10 +442,11 @@ enum err metadata_open_log(struct core *core_0)
 static enum err load(struct metadata *m, struct bytes cluster_id)
 {
     TRY(metadata_rebuild_prepare(m));
-    const struct metadata_log log = {
-        .log = m->replica.log,
-        .end = m->replica.group == NULL ? plog_end(m->replica.log) : replica_committed(&m->replica),
-        .alone = m->replica.group == NULL};
+    const struct metadata_log log = {.log = m->replica.log,
+                                     .end = replica_is_replicated(&m->replica)
+                                                ? replica_committed(&m->replica)
+                                                : plog_end(m->replica.log),
+                                     .alone = !replica_is_replicated(&m->replica)};
     enum err e = metadata_snapshots_open(m->core, &log, &m->writer, &m->snapshots);
     if (e == OK) {
         m->core->node->repairs = metadata_snapshots_lack(m->snapshots) || m->repair.resynchronises;
@@ -468,7 +482,7 @@ enum err metadata_open(struct core *core_0, struct bytes cluster_id)
     m->draft = image_ref(m->durable);
     m->published = image_ref(m->durable);
     m->published_version = image_version(m->durable);
-    m->deciding = m->replica.group == NULL;
+    m->deciding = !replica_is_replicated(&m->replica);
     m->producer_id_block_end = m->producer_id_durable_end = m->producer_id_next;
     core_0->image = image_ref(m->durable);
     metadata_snapshots_grown(m->snapshots, 0, m->durable, m->producer_id_next);

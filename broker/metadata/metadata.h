@@ -15,6 +15,7 @@
 
 #include "broker/core/core.h"
 #include "broker/image/image.h"
+#include "broker/replica/replica.h"
 #include "schema/errors.h"
 
 struct metadata;
@@ -39,7 +40,8 @@ struct metadata_change {
      * is still the controller. */
     bool confirms;
     int64_t wait_version; /* metadata's own from here on */
-    uint64_t wait_mark;
+    struct replica_confirmation confirmation;
+    bool is_confirmed; /* or it need not be */
     struct list_link link;
 };
 

@@ -241,7 +241,7 @@ void metadata_adopt(struct metadata *m)
     }
     if (e != OK) {
         log_error("a fetched snapshot cannot be used; the next start reads it", "error=%s: %s",
-                  err_name(e), err_crumb());
+                  err_name(e), err_cause(e));
     }
     metadata_writer_drop(&f->writer);
 }

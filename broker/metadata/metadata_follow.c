@@ -67,7 +67,7 @@ static void retry_fired(struct timer *t)
 static void failed(struct metadata *m, enum err e)
 {
     log_error("cannot apply the metadata log, retrying", "offset=%" PRId64 " error=%s: %s",
-              image_version(m->durable), err_name(e), err_crumb());
+              image_version(m->durable), err_name(e), err_cause(e));
     if (!timer_pending(&m->retry)) {
         m->retry.fire = retry_fired;
         core_timer(m->core, &m->retry, RETRY_US);

@@ -124,7 +124,7 @@ enum err metadata_level_open(struct metadata *m, struct image_edit *edit)
     }
     m->level.timer.fire = timer_fired;
     m->level.logged_limit = -1;
-    if (m->replica.group == NULL && level < supported_by_all(m->core, image)) {
+    if (!replica_is_replicated(&m->replica) && level < supported_by_all(m->core, image)) {
         image_edit_feature_level(edit, supported_by_all(m->core, image));
         m->level.unlogged = true;
         core_timer(m->core, &m->level.timer, 0);

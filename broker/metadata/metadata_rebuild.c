@@ -41,7 +41,8 @@ enum err metadata_survey(struct metadata *m, struct metadata_survey *out)
     struct metadata_snapshot_id newest;
 
     TRY(metadata_snapshot_find(n->env, n->data_dir, INT64_MAX, &newest));
-    if (m->replica.group == NULL || (plog_end(m->replica.log) == 0 && newest.end_offset == 0)) {
+    if (!replica_is_replicated(&m->replica) ||
+        (plog_end(m->replica.log) == 0 && newest.end_offset == 0)) {
         return fail(ERR_USAGE, "this directory has no metadata of a cluster");
     }
     uint32_t log_term = (uint32_t)plog_bound_last(m->replica.log).term;
@@ -80,7 +81,7 @@ enum err metadata_rebuild_prepare(struct metadata *m)
     bool log_is_old = (uint32_t)last.term < n->quorum_term;
     struct metadata_snapshot_id first;
 
-    if (n->quorum_term == 0 || m->replica.group == NULL) {
+    if (n->quorum_term == 0 || !replica_is_replicated(&m->replica)) {
         return OK;
     }
     TRY(metadata_snapshot_supersede(n->env, n->data_dir, (int32_t)n->quorum_term, &first));

@@ -64,7 +64,7 @@ static void write_one(struct env_job *job)
         s->err = metadata_snapshot_keep(s->core->env, data_dir, s->now.id.end_offset, s->last);
     }
     if (s->err != OK) {
-        (void)snprintf(s->why, sizeof(s->why), "%s", err_crumb());
+        (void)snprintf(s->why, sizeof(s->why), "%s", err_cause(s->err));
     }
 }
 
@@ -206,7 +206,7 @@ static enum err load_snapshot(struct metadata_snapshots *s, struct metadata_writ
             return e;
         }
         log_error("metadata snapshot is damaged, trying the one before",
-                  "end_offset=%" PRId64 " reason=\"%s\"", id.end_offset, err_crumb());
+                  "end_offset=%" PRId64 " reason=\"%s\"", id.end_offset, err_cause(e));
     }
 }
 

@@ -126,7 +126,7 @@ static enum kafka_error error_of_read(enum err e)
 static void read_ended(struct fetch_part *part, struct fetch_data *d)
 {
     part->error = error_of_read(d->read.err);
-    if (d->read.err == ERR_CORRUPT && d->partition->replica.group != NULL) {
+    if (d->read.err == ERR_CORRUPT && replica_is_replicated(&d->partition->replica)) {
         part->error = KAFKA_STORAGE_ERROR; /* the bytes come from another replica: ask again */
     }
     if (d->read.err == OK && d->read.bytes > 0) {
@@ -298,14 +298,16 @@ static void answer(struct fetch_part *part, struct partition *p)
      * consumer to another offset nor show it an end that goes back. */
     bool in_doubt = part->error == KAFKA_OFFSET_OUT_OF_RANGE ||
                     (part->error == KAFKA_NONE && part->offset > part->high_watermark);
-    if (in_doubt && p->replica.group != NULL && p->replica.role.serving && !part->confirmed) {
+    if (in_doubt && replica_is_replicated(&p->replica) && p->replica.role.serving &&
+        !part->confirmed) {
         part->confirmation.done = confirmed;
         replica_confirm(&p->replica, &part->confirmation);
         return;
     }
 
     bool good = part->error == KAFKA_NONE && part->diverging_epoch == -1;
-    if (good && part->rack.len > 0 && p->replica.group != NULL && p->replica.role.serving) {
+    if (good && part->rack.len > 0 && replica_is_replicated(&p->replica) &&
+        p->replica.role.serving) {
         part->near = near_replica(p, part->rack, part->offset);
     }
 

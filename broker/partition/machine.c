@@ -61,9 +61,9 @@ static void retry_fired(struct timer *t)
 
 static void load_failed(struct machine *m, enum err e)
 {
-    log_error("state of a partition cannot be loaded, trying again",
+    log_error("cannot load coordinator state, retrying",
               "topic=%.*s partition=%d offset=%" PRId64 " error=%s: %s", BYTES_ARG(m->kind->topic),
-              m->partition->key.partition, m->next_offset, err_name(e), err_crumb());
+              m->partition->key.partition, m->next_offset, err_name(e), err_cause(e));
     forget_state(m);
     m->retry.fire = retry_fired;
     core_timer(m->core, &m->retry, RETRY_US);
@@ -183,7 +183,7 @@ static void piece_read(struct machine *m)
 
     m->reading = m->ready = false;
     if (e == OK && r->next_offset <= m->next_offset) {
-        e = fail(ERR_CORRUPT, "the log gives nothing at %" PRId64, m->next_offset);
+        e = fail(ERR_CORRUPT, "no batch at offset %" PRId64, m->next_offset);
     }
     if (e == OK) {
         m->next_offset = r->next_offset;
@@ -220,7 +220,7 @@ static void load_begin(struct machine *m)
     m->end_offset = plog_end(m->partition->log);
     enum err e = plog_is_known(m->partition->log)
                      ? m->kind->create(m, &m->state)
-                     : fail(ERR_IO, "what its log holds is not known before the next start");
+                     : fail(ERR_IO, "its log could not be read at startup; restart the broker");
     if (e != OK) {
         load_failed(m, e);
         return;

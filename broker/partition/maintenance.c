@@ -149,7 +149,7 @@ bool maintenance_may_lack(const struct partition *p)
     const struct core *c = p->core;
     const struct image_topic *topic = image_topic_by_id(c->followed, p->key.topic_id);
 
-    return p->replica.group != NULL &&
+    return replica_is_replicated(&p->replica) &&
            (topic == NULL || replicas_behind(topic, p->key.partition) != 0 ||
             c->now_us - p->opened_us < (uint64_t)news_ms(c) * US_PER_MS);
 }
@@ -159,7 +159,7 @@ static void compact(struct partition *p)
     const struct topic_settings *s = &p->settings;
     const struct core *c = p->core;
     int64_t keys_bytes = config_i64(c->config, CONFIG_LOG_CLEANER_DEDUPE_BUFFER_SIZE);
-    int64_t retention_ms_min = p->replica.group == NULL ? 0 : news_ms(c);
+    int64_t retention_ms_min = replica_is_replicated(&p->replica) ? news_ms(c) : 0;
     struct plog_compaction how = {
         .min_lag_ms = s->min_compaction_lag_ms,
         .max_lag_ms = s->max_compaction_lag_ms,

@@ -420,6 +420,7 @@ static void let_go(struct partition *p, enum kafka_error error)
     map_remove(&p->core->partitions, &p->link);
     maintenance_remove(p->core, p);
     p->deleted = true;
+    replica_confirm_cancel(&p->replica, &p->confirmation);
     partition_enter(p);
     appends_refuse(p, error);
     trims_refuse(p, error);
@@ -470,7 +471,7 @@ static enum err open_new(struct following *f, const struct image_topic *topic, i
 
     if (e != OK && f->may_open) {
         log_error("cannot open partition, retrying", "topic=%.*s partition=%d error=%s: %s",
-                  BYTES_ARG(topic->name), partition, err_name(e), err_crumb());
+                  BYTES_ARG(topic->name), partition, err_name(e), err_cause(e));
     }
     return e;
 }

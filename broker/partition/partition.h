@@ -60,9 +60,9 @@ struct partition {
     /* Of this lead: the controller is to be asked, has been asked, has named the epoch that the image must have at least. */
     enum { EPOCH_UNKNOWN, EPOCH_WANTED, EPOCH_ASKED, EPOCH_KNOWN } epoch_state;
     int32_t image_epoch_min;
-    /* The members are as wanted, and are asked whether this replica still leads: replica_confirm_mark(). */
-    bool confirming;
-    uint64_t confirm_mark;
+    /* The members are as wanted, and are asked whether this replica still leads. */
+    enum { CONFIRM_NONE, CONFIRM_ASKED, CONFIRM_DONE } confirm_state;
+    struct replica_confirmation confirmation;
     bool lead_offered; /* it leads, and is to leave: another one was asked to take over first */
     bool deleted;      /* gone from the image and the map; freed when the last op has left */
     int ops;           /* visits under way, reads not given back */

@@ -261,7 +261,7 @@ static bool change(struct partition *p, const struct replica_member *wanted, int
     if (e != OK && e != ERR_NOT_LEADER) {
         log_warn("cannot change the replicas of a partition",
                  "topic=%.*s partition=%d error=%s: %s", BYTES_ARG(p->topic), p->key.partition,
-                 err_name(e), err_crumb());
+                 err_name(e), err_cause(e));
     }
     return e == OK && are_members(&p->replica, wanted, count);
 }
@@ -324,13 +324,33 @@ static bool is_up_to_date(struct partition *p)
     return p->epoch_state == EPOCH_KNOWN && p->image_epoch >= p->image_epoch_min;
 }
 
+static void confirmed(struct replica_confirmation *c, bool leads)
+{
+    struct partition *p = CONTAINER_OF(c, struct partition, confirmation);
+
+    p->confirm_state = leads ? CONFIRM_DONE : CONFIRM_NONE;
+    if (leads && p->reassigning) {
+        reassignment_apply_continue(p);
+    }
+}
+
+static void forget_confirmation(struct partition *p)
+{
+    replica_confirm_cancel(&p->replica, &p->confirmation);
+    p->confirm_state = CONFIRM_NONE;
+    p->reassigned = false;
+}
+
 static void confirm_and_tell(struct partition *p)
 {
-    if (!p->confirming) {
-        p->confirming = true;
-        p->confirm_mark = replica_confirm_mark(&p->replica);
+    if (!replica_is_replicated(&p->replica)) {
+        p->confirm_state = CONFIRM_DONE;
+    } else if (p->confirm_state == CONFIRM_NONE) {
+        p->confirm_state = CONFIRM_ASKED;
+        p->confirmation.done = confirmed;
+        replica_confirm(&p->replica, &p->confirmation);
     }
-    if (!p->reassigned && replica_is_confirmed(&p->replica, p->confirm_mark)) {
+    if (!p->reassigned && p->confirm_state == CONFIRM_DONE) {
         p->reassigned = tell_soon(p->core);
     }
 }
@@ -373,12 +393,12 @@ void reassignment_apply_role_changed(struct partition *p)
         (void)tell_soon(p->core);
     }
     p->epoch_state = EPOCH_UNKNOWN;
-    p->confirming = p->reassigned = false;
+    forget_confirmation(p);
     if (!p->replica.role.serving) {
         return;
     }
     p->lead_offered = false;
-    p->reassigning = p->reassigning || p->replica.group != NULL;
+    p->reassigning = p->reassigning || replica_is_replicated(&p->replica);
     if (p->reassigning) {
         reassignment_apply_continue(p);
     }
@@ -389,7 +409,8 @@ void reassignment_apply_follow(struct partition *p, const struct image_partition
     takeover_watch_follow(p, now);
     leadership_follow(p, now);
     if (p->image_epoch != now->epoch) {
-        p->confirming = p->reassigned = p->lead_offered = false;
+        forget_confirmation(p);
+        p->lead_offered = false;
         p->reassigning = true;
     }
     p->image_epoch = now->epoch;

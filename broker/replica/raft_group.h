@@ -63,8 +63,7 @@ struct raft_group_role raft_group_role(const struct raft_group *g);
 void raft_group_in_sync(const struct raft_group *g, uint64_t lag_ms, struct replica_sync *out);
 /* broker/replica/replica.h */
 void raft_group_confirm(struct raft_group *g, struct replica_confirmation *c);
-uint64_t raft_group_confirm_mark(struct raft_group *g);
-bool raft_group_is_confirmed(const struct raft_group *g, uint64_t mark);
+void raft_group_confirm_cancel(struct raft_group *g, struct replica_confirmation *c);
 /* All below this offset is committed and on the disks of at least `copies` voters; 0 unless this replica serves. While the
  * result is below raft_group_committed(), moved() is also called when only a follower's disk makes progress. */
 int64_t raft_group_copied_end(struct raft_group *g, int copies);

@@ -312,7 +312,7 @@ void raft_group_begin(struct raft_group *g)
     }
     if (e != OK) {
         log_error("a replica cannot start", "topic=%s partition=%d error=%s: %s",
-                  plog_topic(g->log), g->config.key.partition, err_name(e), err_crumb());
+                  plog_topic(g->log), g->config.key.partition, err_name(e), err_cause(e));
     }
     if (g->raft == NULL) {
         raft_group_begin_later(g);

@@ -51,21 +51,22 @@ enum err raft_group_change(struct raft_group *g, const struct raft_configuration
     struct raft_configuration now;
 
     if (!g->serving) {
-        return fail(ERR_NOT_LEADER, "only the leader changes the members");
+        return fail(ERR_NOT_LEADER, "only the leader can change the replicas");
     }
     if (!raft_configuration_valid(wanted) || raft_configuration_joint(wanted)) {
-        return fail(ERR_USAGE, "these cannot be the members of a partition");
+        return fail(ERR_USAGE, "invalid replica set: it needs a voter, and no replica twice");
     }
     raft_configuration_get(g->raft, &now);
     if (raft_configuration_same(g->wish != NULL ? g->wish : &now, wanted)) {
         return OK;
     }
     if (count_both(&now, wanted) > RAFT_MEMBER_MAX) {
-        return fail(ERR_LIMIT, "more than %d replicas, with those that leave", RAFT_MEMBER_MAX);
+        return fail(ERR_LIMIT, "more than %d replicas, counting those being removed",
+                    RAFT_MEMBER_MAX);
     }
     bool other = g->wish != NULL;
     if (!other && (g->wish = mem_zalloc(1, sizeof(*g->wish))) == NULL) {
-        return fail(ERR_NOMEM, "the names of replicas");
+        return fail(ERR_NOMEM, "the replica set of a reassignment");
     }
     *g->wish = *wanted;
     if (other) {
@@ -85,7 +86,7 @@ void raft_group_wish(struct raft_group *g, struct raft_configuration *wanted)
 void raft_group_change_ended(struct raft_group *g, enum raft_reason reason)
 {
     if (reason == RAFT_NOT_CAUGHT_UP) {
-        log_warn("a new replica does not catch up, it is tried again", "topic=%s partition=%d",
+        log_warn("a new replica has not caught up yet, retrying", "topic=%s partition=%d",
                  plog_topic(g->log), g->config.key.partition);
     }
     raft_group_tell_moved(g, OK);
@@ -203,7 +204,7 @@ void raft_group_transfer_leadership_ended(struct raft_group *g, enum raft_reason
         return; /* after this step another one is to take it */
     }
     if (reason != RAFT_DONE && reason != RAFT_LOST) {
-        log_info("the lead stays where it is", "topic=%s partition=%d reason=%s",
+        log_info("leadership transfer failed", "topic=%s partition=%d reason=%s",
                  plog_topic(g->log), g->config.key.partition, raft_reason_name(reason));
     }
     g->hand_to = 0;

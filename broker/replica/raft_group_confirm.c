@@ -1,15 +1,16 @@
 /* broker/replica/raft_group_confirm.c: does this replica still lead?
  *
- * WHY      A leader that is cut off goes on for a while with a state that others have overruled. Answers that end what a client
- *          does must not come from there. Raft's read barrier asks a majority, and no clock.
- * ORDER    Answers come in the order of the questions, in a turn of their own.
+ * WHY      A leader that is cut off keeps serving for a while from state that a newer leader has replaced. It must not give a
+ *          client a fatal answer from that state. Raft's read barrier asks a majority and needs no clock.
+ * ORDER    Answers are delivered in the order of the requests, in a later turn.
  */
 #include "broker/replica/raft_group_internal.h"
 #include "broker/replica/replica.h"
 
 void raft_group_confirm(struct raft_group *g, struct replica_confirmation *c)
 {
-    c->leads = false;
+    ASSERT(c->done != NULL && !list_linked(&c->link));
+    c->leads = c->is_answered = false;
     c->ticket = ++g->barrier;
     list_add_last(&g->confirming, &c->link);
     if (g->raft == NULL) {
@@ -19,36 +20,26 @@ void raft_group_confirm(struct raft_group *g, struct replica_confirmation *c)
     raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_BARRIER, .barrier.ticket = c->ticket});
 }
 
-uint64_t raft_group_confirm_mark(struct raft_group *g)
+void raft_group_confirm_cancel(struct raft_group *g, struct replica_confirmation *c)
 {
-    uint64_t mark = g->barrier_marked = ++g->barrier;
-
-    if (g->raft != NULL) {
-        raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_BARRIER, .barrier.ticket = mark});
-    }
-    return mark;
-}
-
-bool raft_group_is_confirmed(const struct raft_group *g, uint64_t mark)
-{
-    return g->barrier_passed >= mark;
+    ASSERT(c->ticket != 0 && c->ticket <= g->barrier);
+    list_remove(c->is_answered ? &g->confirmed : &g->confirming, &c->link);
 }
 
 void raft_group_confirmed(struct raft_group *g, uint64_t ticket, bool leads)
 {
     struct list_link *link;
 
-    if (leads && g->barrier_passed < g->barrier_marked) {
-        g->barrier_passed = ticket;
-        raft_group_tell_moved(g, OK);
-    }
+    ASSERT(!leads || ticket <= g->barrier);
     while ((link = list_first(&g->confirming)) != NULL) {
         struct replica_confirmation *c = CONTAINER_OF(link, struct replica_confirmation, link);
 
         if (c->ticket > ticket) {
             break;
         }
+        ASSERT(!c->is_answered);
         c->leads = leads;
+        c->is_answered = true;
         list_remove(&g->confirming, link);
         list_add_last(&g->confirmed, link);
         raft_group_tell(g);

@@ -129,9 +129,7 @@ struct raft_group {
 
     /* struct replica_confirmation: for Raft to answer; answered, to be told */
     struct list confirming, confirmed;
-    uint64_t barrier;        /* newest number given to one */
-    uint64_t barrier_marked; /* newest of raft_group_confirm_mark() */
-    uint64_t barrier_passed; /* a majority has answered up to it; kept while a mark waits */
+    uint64_t barrier; /* newest number given to one */
 
     struct raft_group_full_disks *full_disks; /* NULL: no disk of the group was full */
 

@@ -203,7 +203,7 @@ enum err replica_append(struct replica *r, struct bytes batches, struct plog_app
         return OK;
     }
     if (r->awaited != NULL) {
-        return fail(ERR_NOT_LEADER, "it is to have other replicas in a moment");
+        return fail(ERR_NOT_LEADER, "replicas are being added to this partition");
     }
     TRY(plog_append(r->log, batches, r->role.epoch, r->core->wall_ms, out));
     if (r->acks.relaxed) {
@@ -250,14 +250,12 @@ void replica_confirm(struct replica *r, struct replica_confirmation *c)
     raft_group_confirm(r->group, c);
 }
 
-uint64_t replica_confirm_mark(struct replica *r)
+void replica_confirm_cancel(struct replica *r, struct replica_confirmation *c)
 {
-    return r->group == NULL ? 0 : raft_group_confirm_mark(r->group);
-}
-
-bool replica_is_confirmed(const struct replica *r, uint64_t mark)
-{
-    return r->group == NULL || raft_group_is_confirmed(r->group, mark);
+    if (list_linked(&c->link)) {
+        ASSERT(r->group != NULL);
+        raft_group_confirm_cancel(r->group, c);
+    }
 }
 
 void replica_sync(const struct replica *r, uint64_t lag_ms, struct replica_sync *out)

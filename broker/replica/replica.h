@@ -158,20 +158,19 @@ void replica_write_soon(struct replica *r);
 /* False: an append of so many bytes would fail now. */
 bool replica_has_room(const struct replica *r, size_t bytes);
 
-/* Is it still the one that serves? A leader may have been replaced without knowing. */
+/* Asks a majority whether this replica is still the leader; it may have been replaced without knowing. */
 struct replica_confirmation {
-    /* Never inside replica_confirm(); soon, for a leader without a majority steps down. Not when the node ends. */
+    /* Called once, never inside replica_confirm(), and soon, because a leader without a majority steps down. Not called when
+     * the node shuts down. */
     void (*done)(struct replica_confirmation *c, bool leads);
     struct list_link link; /* the replica's own from here on */
     uint64_t ticket;
-    bool leads;
+    bool leads, is_answered;
 };
-/* Of a replica among others. The partition must not go before the answer. */
+/* Only if replica_is_replicated(). The replica must stay open until done() or replica_confirm_cancel(). */
 void replica_confirm(struct replica *r, struct replica_confirmation *c);
-/* The same question, for a user that looks again after each moved(). The mark is void once the role has changed. */
-uint64_t replica_confirm_mark(struct replica *r);
-/* It still led when the mark was given. A replica alone always did. */
-bool replica_is_confirmed(const struct replica *r, uint64_t mark);
+/* done() will not be called. Does nothing if `c` is zeroed or already done. */
+void replica_confirm_cancel(struct replica *r, struct replica_confirmation *c);
 /* A leader's: who has all, or had it at most `lag_ms` ago. */
 void replica_sync(const struct replica *r, uint64_t lag_ms, struct replica_sync *out);
 /* Asks for these members, this replica's name among them if it is to stay. They come in one after another: each gets the log

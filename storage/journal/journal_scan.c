@@ -511,7 +511,7 @@ enum err recovery_scan(struct store_recovery *r)
     }
     if (saved != OK) {
         r->last_unsaved = true;
-        (void)snprintf(r->unsaved_why, sizeof(r->unsaved_why), "%s", err_crumb());
+        (void)snprintf(r->unsaved_why, sizeof(r->unsaved_why), "%s", err_cause(saved));
     }
     sort_files(r);
     for (uint32_t i = 0; i < r->file_count; i++) {

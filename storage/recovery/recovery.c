@@ -353,7 +353,7 @@ static void write_anew(struct store_recovery *r)
             enum err e =
                 l->log == NULL ? fail(ERR_IO, "it was closed meanwhile") : plog_renew(l->log);
             if (e != OK) {
-                give_up(l, err_crumb());
+                give_up(l, err_cause(e));
             }
         }
     }

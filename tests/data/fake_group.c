@@ -91,16 +91,10 @@ void raft_group_in_sync(const struct raft_group *g, uint64_t lag_ms, struct repl
     UNREACHABLE();
 }
 
-uint64_t raft_group_confirm_mark(struct raft_group *g)
+void raft_group_confirm_cancel(struct raft_group *g, struct replica_confirmation *c)
 {
     (void)g;
-    UNREACHABLE();
-}
-
-bool raft_group_is_confirmed(const struct raft_group *g, uint64_t mark)
-{
-    (void)g;
-    (void)mark;
+    (void)c;
     UNREACHABLE();
 }
 

@@ -131,8 +131,8 @@ static void answer(struct coordinator_call *c)
 {
     struct asked *a = CONTAINER_OF(c, struct asked, call);
 
-    if (a->at != NULL && a->at->replica.group != NULL && a->out.results_by_transaction.len > 0 &&
-        denies(a)) {
+    if (a->at != NULL && replica_is_replicated(&a->at->replica) &&
+        a->out.results_by_transaction.len > 0 && denies(a)) {
         a->confirmation.done = confirmed;
         replica_confirm(&a->at->replica, &a->confirmation);
     } else {
