@@ -121,7 +121,7 @@ void coordinator_begin(struct coordinator *c)
 bool coordinator_take(struct coordinator *c, struct coordinator_call *call)
 {
     call->link = call->waiter = (struct list_link){0};
-    call->wrote = false;
+    call->wrote = call->early = false;
     if (c->state == COORDINATOR_LOST) {
         refuse_now(call, KAFKA_NOT_COORDINATOR);
         return false;
@@ -260,7 +260,7 @@ void coordinator_end(struct coordinator *c)
         struct coordinator_call *call = CONTAINER_OF(link, struct coordinator_call, waiter);
 
         call->wrote = wrote;
-        call->wait_offset = wrote ? c->end_offset : call->wait_offset;
+        call->wait_offset = call->early ? 0 : wrote ? c->end_offset : call->wait_offset;
         waiter_add(c, call);
     }
     waiters_answer(c);

@@ -71,6 +71,9 @@ struct coordinator_call {
     void (*answer)(struct coordinator_call *c);
 
     bool wrote; /* the operation that ended it: the answer rests on records of its own */
+    /* Set by the operation: the answer holds even if no record becomes durable and this coordinator was replaced. It is sent as soon
+     * as the operation's batch is appended. */
+    bool early;
     /* The coordinator's own. */
     int64_t wait_offset;
     struct list_link link;   /* in the calls under way */
