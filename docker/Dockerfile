@@ -1,17 +1,17 @@
-# An image that takes the place of apache/kafka: the same port, variables, paths and user; no Java, no Debian.
+# A drop-in replacement for the apache/kafka image: the same port, variables, paths and user, without Java or a distribution.
 #
 #   docker build -f docker/Dockerfile -t weir .
-#   docker run -p 9092:9092 weir
+#   docker buildx build -f docker/Dockerfile --platform linux/amd64,linux/arm64 -t weir .
 #
-# BUILD_IMAGE is any Debian 12.
+# The build stage runs on the builder's own platform and cross-compiles, so nothing is emulated. BUILD_IMAGE is any Debian 12.
+# The legacy builder sets neither BUILDPLATFORM nor TARGETARCH, and builds for its own platform.
 ARG BUILD_IMAGE=debian:12-slim
-FROM ${BUILD_IMAGE} AS build
-RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-    gcc g++ libc6-dev cmake ninja-build python3 pkg-config busybox-static \
-    zlib1g-dev libzstd-dev liblz4-dev libsnappy-dev libpcre2-dev libjansson-dev
+FROM --platform=${BUILDPLATFORM:-linux} ${BUILD_IMAGE} AS build
+ARG TARGETARCH
+COPY docker/build /build-step
+RUN /build-step packages ${TARGETARCH}
 COPY . /source
-RUN cmake -S /source -B /build -G Ninja -DWEIR_TESTS=OFF -DWEIR_STATIC=ON && ninja -C /build weir
-RUN /source/docker/image /build/weir /image
+RUN /build-step compile ${TARGETARCH}
 
 FROM scratch
 COPY --from=build /image /

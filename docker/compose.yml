@@ -1,9 +1,10 @@
-# Three nodes that replicate each other, and lose nothing when one of them dies:
+# A three-node cluster that loses no acknowledged record when one node fails:
 #
 #   docker compose -f docker/compose.yml up -d
 #   weir produce orders "first record" -b localhost:9092,localhost:9093,localhost:9094
 #
-# Services in the same network reach them at weir-1:9092, weir-2:9092 and weir-3:9092.
+# Containers in the same network connect to weir-1:9092, weir-2:9092 and weir-3:9092.
+# For clients on other machines, set WEIR_HOST to the name or address by which they reach this machine.
 version: "3.8"
 
 x-node: &node
@@ -12,25 +13,37 @@ x-node: &node
   restart: unless-stopped
   healthcheck: {test: [CMD, /etc/kafka/docker/health], interval: 5s, timeout: 5s, start_period: 30s}
 
+# PLAINTEXT is for the nodes and other containers. HOST is behind the published ports.
 x-cluster: &cluster
+  KAFKA_LISTENERS: PLAINTEXT://:9092,HOST://:19092
+  KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@weir-1:9092,2@weir-2:9092,3@weir-3:9092
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
 
 services:
   weir-1:
     <<: *node
-    environment: {<<: *cluster, KAFKA_NODE_ID: 1, KAFKA_WEIR_PUBLISHED_PORT: 9092}
-    ports: ["9092:9092"]
+    environment:
+      <<: *cluster
+      KAFKA_NODE_ID: 1
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://weir-1:9092,HOST://${WEIR_HOST:-localhost}:9092
+    ports: ["9092:19092"]
     volumes: ["data-1:/var/lib/kafka/data"]
   weir-2:
     <<: *node
-    environment: {<<: *cluster, KAFKA_NODE_ID: 2, KAFKA_WEIR_PUBLISHED_PORT: 9093}
-    ports: ["9093:9092"]
+    environment:
+      <<: *cluster
+      KAFKA_NODE_ID: 2
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://weir-2:9092,HOST://${WEIR_HOST:-localhost}:9093
+    ports: ["9093:19092"]
     volumes: ["data-2:/var/lib/kafka/data"]
   weir-3:
     <<: *node
-    environment: {<<: *cluster, KAFKA_NODE_ID: 3, KAFKA_WEIR_PUBLISHED_PORT: 9094}
-    ports: ["9094:9092"]
+    environment:
+      <<: *cluster
+      KAFKA_NODE_ID: 3
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://weir-3:9092,HOST://${WEIR_HOST:-localhost}:9094
+    ports: ["9094:19092"]
     volumes: ["data-3:/var/lib/kafka/data"]
 
 volumes: {data-1: , data-2: , data-3: }

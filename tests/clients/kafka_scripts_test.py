@@ -1,0 +1,119 @@
+#!/usr/bin/env python3
+"""The image's kafka-*.sh scripts (docker/kafka-tool) against a real node, in the image's shell if that is installed."""
+import os
+import pathlib
+import shlex
+import subprocess
+
+from ask import BROKER, TOPIC, Client
+from node import WAIT_S, WEIR, Node, Tests, missing
+
+SCRIPT = pathlib.Path(__file__).resolve().parents[2] / "docker" / "kafka-tool"
+SHELL = ["sh"] if missing("busybox") else ["busybox", "sh"]
+
+
+def call(node, line, stdin=""):
+    tool, *words = shlex.split(line)
+    link = pathlib.Path(node.data, f"kafka-{tool}.sh")
+    if not link.exists():
+        link.symlink_to(SCRIPT)
+    if tool != "storage":
+        words += ["--bootstrap-server", f":{node.port}"]
+    return subprocess.run([*SHELL, link, *words], input=stdin, capture_output=True, text=True, check=False, timeout=WAIT_S,
+                          cwd=node.data, env={**os.environ, "PATH": f"{os.path.dirname(WEIR)}:{os.environ['PATH']}"})
+
+
+def kafka(node, line, stdin=""):
+    done = call(node, line, stdin)
+    assert done.returncode == 0, done
+    return done.stdout
+
+
+def topics_are_created_described_and_deleted(node):
+    assert kafka(node, "topics --describe") == ""
+    for _ in range(2):
+        kafka(node, "topics --create --if-not-exists --topic=a --partitions 2 --config retention.ms=5000000")
+    assert call(node, "topics --create --topic a").returncode != 0
+    kafka(node, "topics --alter --topic a --partitions 3")
+    described = kafka(node, "topics --describe")
+    assert "3 partitions" in described and "retention.ms=5000000" in described, described
+    kafka(node, "leader-election --election-type PREFERRED --all-topic-partitions")
+    for _ in range(2):
+        kafka(node, "topics --delete --if-exists --topic a")
+    assert kafka(node, "topics --list --exclude-internal") == ""
+
+
+def records_have_keys_and_kafkas_format(node):
+    kafka(node, "console-producer --topic keyed --property parse.key=true --property key.separator=% --producer-property acks=-1",
+          "k%v w\n")
+    kafka(node, "console-producer --topic keyed", "bare\n")
+    read = "console-consumer --from-beginning --max-messages 2"
+    assert kafka(node, f"{read} --topic keyed --property print.key=true") == "k\tv w\nnull\tbare\n"
+    assert kafka(node, f"{read} --include 'key.*' --property print.offset=true --property print.value=false") == \
+        "Offset:0\nOffset:1\n"
+    assert kafka(node, "console-consumer --topic keyed --partition 0 --offset 1 --max-messages 1") == "bare\n"
+    assert kafka(node, "console-consumer --topic keyed --timeout-ms 100") == ""
+    assert kafka(node, "get-offsets --topic keyed --time latest") == "keyed:0:2\n"
+    assert kafka(node, "get-offsets --topic keyed --time -2") == "keyed:0:0\n"
+    assert kafka(node, "get-offsets --topic keyed --time 1700000000000") == "keyed:0:0\n"
+
+
+def a_group_commits_and_is_reset(node):
+    kafka(node, "console-producer --topic jobs", "1\n2\n3\n")
+    read = "console-consumer --topic jobs --from-beginning --max-messages 1"
+    reset = "consumer-groups --group g --reset-offsets"
+    assert kafka(node, f"{read} --group g") == "1\n"
+    kafka(node, f"{reset} --all-topics --to-earliest")  # a dry run, as in Kafka
+    assert kafka(node, f"{read} --consumer-property group.id=g") == "2\n"
+    kafka(node, f"{reset} --topic jobs:0 --shift-by -2 --execute")
+    assert kafka(node, f"{read} --group g") == "1\n"
+    kafka(node, f"{reset} --all-topics --to-offset 2 --execute")
+    assert kafka(node, f"{read} --group g") == "3\n"
+    assert "jobs" in kafka(node, "consumer-groups --describe --all-groups")
+    kafka(node, "consumer-groups --delete --group g")
+    assert kafka(node, "consumer-groups --list") == ""
+
+
+def settings_are_changed(node):
+    kafka(node, "topics --create --topic c")
+    topic = "configs --entity-type topics --entity-name c"
+    kafka(node, f"{topic} --alter --add-config 'cleanup.policy=[compact,delete],retention.ms=7'")
+    kafka(node, f"{topic} --alter --delete-config retention.ms")
+    kafka(node, "configs --entity-type brokers --entity-default --alter --add-config message.max.bytes=2000000")
+    with Client(node.at) as client:
+        assert client.settings(TOPIC, "c")["cleanup.policy"][0] == "compact,delete"
+        assert client.settings(BROKER, "")["message.max.bytes"][0] == "2000000"
+    described = kafka(node, "configs --topic c --describe")
+    assert "cleanup.policy" in described and "retention.ms" not in described, described
+
+
+def health_checks_pass(node):
+    assert kafka(node, "cluster cluster-id") == "Cluster ID: scripts\n"
+    kafka(node, "broker-api-versions")
+    kafka(node, "metadata-quorum describe --status")
+    assert len(kafka(node, "storage random-uuid").strip()) == 22
+
+
+def anything_else_is_refused_by_name(node):
+    pathlib.Path(node.data, "client.properties").write_text("# comment\nsecurity.protocol = SASL_SSL\n", encoding="utf-8")
+    for line, name in (("topics --create --topic x --replica-assignment 1", "--replica-assignment"),
+                       ("topics --list --group g", "--group"),
+                       ("topics --list --delete", "--delete"),
+                       ("topics --list --command-config client.properties", "security.protocol"),
+                       ("console-consumer --topic x --property print.headers=true", "print.headers"),
+                       ("console-producer --topic x --producer-property transactional.id=t", "transactional.id"),
+                       ("consumer-groups --group g --reset-offsets --all-topics --by-duration PT1H", "--by-duration"),
+                       ("configs --entity-type users --entity-name u --describe", "users"),
+                       ("get-offsets --time max-timestamp", "max-timestamp"),
+                       ("leader-election --election-type unclean --all-topic-partitions", "partition recover"),
+                       ("storage format -t id --add-scram x", "--add-scram")):
+        done = call(node, line)
+        assert done.returncode == 2 and name in done.stderr, done
+
+
+tests = Tests()
+with Node("cluster.id=scripts", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1") as broker:
+    for test in (topics_are_created_described_and_deleted, records_have_keys_and_kafkas_format, a_group_commits_and_is_reset,
+                 settings_are_changed, health_checks_pass, anything_else_is_refused_by_name):
+        tests.test(test, broker)
+tests.end()
