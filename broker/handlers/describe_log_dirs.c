@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/partition/maintenance.h"
+#include "storage/scrub.h"
 #include "storage/store.h"
 
 enum { VERSION_WITH_SPACE = 4 };
@@ -16,7 +17,8 @@ struct sizing {
     struct partition_op op;
     struct request *rq;
     int64_t bytes, next_deletion_ms; /* INT64_MAX: none */
-    bool next_by_size, asks_next_deletion;
+    bool next_by_size, asks_next_deletion, asks_fault;
+    struct bytes fault; /* null: none */
     struct describe_log_dirs_response_partition *out;
 };
 
@@ -28,12 +30,26 @@ struct room {
     struct describe_log_dirs_response_result *out;
 };
 
+static struct bytes fault_of(const struct plog *log)
+{
+    enum err state = plog_state(log);
+
+    if (state == ERR_CORRUPT || plog_has_corruption(log)) {
+        return BYTES("corrupt");
+    }
+    if (state == ERR_NOSPACE) {
+        return BYTES("full");
+    }
+    return state == OK ? BYTES_NULL : BYTES("failed");
+}
+
 static void log_dir_at_owner(struct partition_op *op, struct partition *p)
 {
     struct sizing *s = CONTAINER_OF(op, struct sizing, op);
 
     s->bytes = p == NULL ? 0 : (int64_t)plog_bytes(p->log);
     s->next_deletion_ms = p == NULL ? INT64_MAX : maintenance_next_deletion_ms(p, &s->next_by_size);
+    s->fault = p != NULL && s->asks_fault ? fault_of(p->log) : BYTES_NULL;
     partition_op_finish(op);
 }
 
@@ -42,6 +58,7 @@ static void log_dir_back_home(struct partition_op *op)
     const struct sizing *s = CONTAINER_OF(op, struct sizing, op);
 
     s->out->partition_size = s->bytes;
+    s->out->weir_fault = s->fault;
     if (s->asks_next_deletion && s->next_deletion_ms != INT64_MAX) {
         s->out->weir_next_deletion_by =
             s->next_by_size ? BYTES("retention.bytes") : BYTES("retention.ms");
@@ -64,6 +81,7 @@ static void size_one(struct request *rq, const struct describe_log_dirs_request 
                                     .done = log_dir_back_home},
                              .rq = rq,
                              .asks_next_deletion = in->weir_next_deletion,
+                             .asks_fault = in->weir_faults,
                              .out = out};
         request_hold(rq);
         partition_op_submit(rq->core, &s->op);

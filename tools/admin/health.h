@@ -1,0 +1,38 @@
+/* tools/admin/health.h: the checks of `weir cluster health`. Each adds one finding per problem and nothing otherwise.
+ *
+ * Programs rely on the names of the checks:
+ *
+ *     controller  the metadata quorum has no leader
+ *     node        a node is away, unreachable from here, or has not joined yet
+ *     disk        a disk is almost full
+ *     voter       a voter of the metadata quorum does not replicate
+ *     storage     replicas on a node are corrupt, or cannot be written
+ *     leader      partitions have no leader
+ *     min_isr     partitions refuse acks=all
+ *     replica     replicas are out of sync
+ *     factor      an internal topic has fewer replicas than configured
+ *     rack        partitions use fewer racks than they could
+ *
+ * What a cluster does not report (Apache Kafka, older builds) is not checked.
+ */
+#pragma once
+
+#include "tools/admin/nodes.h"
+#include "tools/cli/findings.h"
+
+/* controller, node, disk, storage, voter. */
+void health_check_nodes(struct findings *f, const struct cluster_nodes *n);
+/* leader, min_isr, replica. */
+void health_check_partitions(struct findings *f, const struct cluster_nodes *n);
+/* factor, rack. */
+void health_check_placement(struct findings *f, const struct cluster_nodes *n);
+
+/* Partitions that have the same problem. Starts as {0}. */
+struct health_problem {
+    int32_t count;
+    struct bytes names; /* of the first few */
+};
+void health_problem_add(struct arena *arena, struct health_problem *p, struct bytes topic,
+                        int32_t partition);
+/* Adds the finding "<what>: 2 partitions (a[0], a[1])" unless there are none. */
+void health_problem_report(struct findings *f, const struct health_problem *p, struct finding as);

@@ -1,0 +1,192 @@
+/* tools/admin/health_nodes.c: checks of the nodes, their disks and the metadata quorum.
+ *
+ * WHY      A script that restarts or replaces nodes one by one waits for "healthy" between them. So a node counts only when it
+ *          serves requests and replicates the metadata; accepting connections is not enough.
+ */
+#include "tools/admin/health.h"
+
+#include "schema/describe_log_dirs.h"
+
+enum { FREE_PERCENT_MIN = 5, PERCENT = 100, MIB = 1 << 20, SILENT_MS = 10 * 1000 };
+/* Less than the controller waits before it replaces the replica of a lost disk. */
+enum { LOST_REPLICA_MS = 2000 };
+
+static void check_controller(struct findings *f, const struct cluster_nodes *n)
+{
+    if (!n->decides) {
+        finding_add(
+            f, &(struct finding){
+                   .check = "controller",
+                   .wrong = true,
+                   .what = BYTES(
+                       "the cluster has no controller, so topics and settings cannot be changed"),
+                   .advice = BYTES(
+                       "start the missing nodes: a majority of the voters must be up. If their "
+                       "disks are lost, see 'weir raft recover --help'")});
+    }
+}
+
+static void check_reachable(struct findings *f, const struct cluster_node *n)
+{
+    struct arena *arena = f->cli->arena;
+    struct finding one = {.check = "node", .wrong = true, .since_ms = n->heard_ms};
+
+    if (n->state == NODE_AWAY) {
+        one.what =
+            arena_format(arena, "node %d at %.*s:%d is away", n->id, BYTES_ARG(n->host), n->port);
+        one.advice =
+            n->replicas > 0
+                ? BYTES(
+                      "start it; the end of its log says why it stopped. If it is running, check "
+                      "its "
+                      "network link to the controller")
+                : arena_format(arena, "start it, or unregister it: 'weir cluster remove %d'",
+                               n->id);
+        finding_add(f, &one);
+    } else if (n->state == NODE_SILENT) {
+        one.what = arena_format(arena, "node %d does not answer from here: %s", n->id, n->why);
+        one.advice = BYTES("start it; if it is running, check its address with 'weir doctor'");
+        finding_add(f, &one);
+    }
+}
+
+static void check_disk(struct findings *f, const struct cluster_node *n)
+{
+    if (n->disk > 0 && n->disk_free < n->disk / PERCENT * FREE_PERCENT_MIN) {
+        finding_add(
+            f, &(struct finding){.check = "disk",
+                                 .wrong = true,
+                                 .what = arena_format(f->cli->arena,
+                                                      "node %d has %" PRId64 " of %" PRId64
+                                                      " MiB of disk space left",
+                                                      n->id, n->disk_free / MIB, n->disk / MIB),
+                                 .advice = BYTES("shorten retention (weir topic alter TOPIC -c "
+                                                 "retention.ms=1d), or enlarge the disk")});
+    }
+}
+
+/* ---- replicas on a node ---- */
+
+/* By the value of weir_fault in DescribeLogDirs. */
+static const struct fault {
+    const char *name, *what, *advice;
+} faults[] = {
+    {"corrupt", "has corrupt data that is not repaired yet",
+     "it is repaired from another replica, so keep the others running. With only one replica, "
+     "restore the "
+     "files that the node's log names, or skip the damage with 'weir topic trim'"},
+    {"failed", "cannot write after a disk error",
+     "check the disk and the node's log, then restart the node"},
+    {"full", "cannot write because its disk is full",
+     "free space with 'weir topic trim' or a shorter retention, or enlarge the disk"},
+};
+
+static void report_fault(struct findings *f, int32_t node,
+                         const struct describe_log_dirs_response_result *dir,
+                         const struct fault *fault)
+{
+    struct arena *arena = f->cli->arena;
+    struct health_problem found = {0};
+
+    for (int32_t i = 0; i < dir->topics.len; i++) {
+        const struct describe_log_dirs_response_topic *t = &dir->topics.at[i];
+
+        for (int32_t k = 0; k < t->partitions.len; k++) {
+            if (bytes_equal(t->partitions.at[k].weir_fault, bytes_of(fault->name))) {
+                health_problem_add(arena, &found, t->name, t->partitions.at[k].partition_index);
+            }
+        }
+    }
+    health_problem_report(
+        f, &found,
+        (struct finding){.check = "storage",
+                         .what = arena_format(arena, "node %d %s", node, fault->what),
+                         .advice = bytes_of(fault->advice)});
+}
+
+/* A node that has not joined its cluster answers ApiVersions, and holds or closes everything else. */
+static void check_storage(struct findings *f, const struct cluster_node *n)
+{
+    struct cli *c = f->cli;
+    struct describe_log_dirs_request rq;
+    struct describe_log_dirs_response rs;
+    struct client_call call = {
+        .broker = n->id, .api = API_DESCRIBE_LOG_DIRS, .request = &rq, .response = &rs};
+
+    if (n->state != NODE_UP || client_version(c->client, n->id, API_DESCRIBE_LOG_DIRS) < 0) {
+        return;
+    }
+    describe_log_dirs_request_init(&rq);
+    rq.topics.len = -1;
+    rq.weir_faults = true;
+    if (client_do(c->client, &call, c->arena) != OK) {
+        finding_add(
+            f,
+            &(struct finding){
+                .check = "node",
+                .wrong = true,
+                .what = arena_format(
+                    c->arena, "node %d accepts connections but does not serve requests", n->id),
+                .advice = BYTES("a starting node does once it has joined; otherwise see its log")});
+        return;
+    }
+    for (int32_t i = 0; i < rs.results.len; i++) {
+        for (size_t k = 0; k < COUNT_OF(faults); k++) {
+            report_fault(f, n->id, &rs.results.at[i], &faults[k]);
+        }
+    }
+}
+
+/* ---- the metadata quorum ---- */
+
+/* Only what check_reachable() does not report: a voter that is not a broker, and a node with a new disk, which serves clients
+ * a moment before it votes again. Losing one more disk in that time costs the majority. */
+static void check_voter(struct findings *f, const struct cluster_node *node,
+                        const struct describe_quorum_response_replica_state *v, int64_t now_ms)
+{
+    struct arena *arena = f->cli->arena;
+    struct finding one = {.check = "voter", .wrong = true, .since_ms = v->last_fetch_timestamp};
+    bool is_up = node != NULL && node->state == NODE_UP;
+    bool is_unconfirmed =
+        v->log_end_offset < 0; /* its node has reconnected, and the replica has not answered */
+
+    if (node == NULL && (is_unconfirmed || v->last_fetch_timestamp < now_ms - SILENT_MS)) {
+        one.what = arena_format(arena, "node %d is a voter of the metadata quorum, and is away",
+                                v->replica_id);
+        one.advice =
+            BYTES("start it: without a majority of the voters the cluster has no controller");
+        finding_add(f, &one);
+    } else if (is_up && (is_unconfirmed || v->last_fetch_timestamp < now_ms - LOST_REPLICA_MS)) {
+        one.what = arena_format(arena, "node %d is up, but does not vote in the metadata quorum",
+                                v->replica_id);
+        one.advice = BYTES(
+            "after a restart or with a new disk this takes a few seconds; do not stop another "
+            "node until then. If it lasts, see the node's log");
+        finding_add(f, &one);
+    }
+}
+
+static void check_voters(struct findings *f, const struct cluster_nodes *n)
+{
+    const struct describe_quorum_response_replica_states *voters = &n->quorum.current_voters;
+    int32_t count = n->has_quorum ? voters->len : 0;
+    int64_t now_ms = 0; /* the newest is the leader's own: its clock, not this machine's */
+
+    for (int32_t i = 0; i < count; i++) {
+        now_ms = MAX(now_ms, voters->at[i].last_fetch_timestamp);
+    }
+    for (int32_t i = 0; i < count; i++) {
+        check_voter(f, cluster_node_find(n, voters->at[i].replica_id), &voters->at[i], now_ms);
+    }
+}
+
+void health_check_nodes(struct findings *f, const struct cluster_nodes *n)
+{
+    check_controller(f, n);
+    for (int32_t i = 0; i < n->count; i++) {
+        check_reachable(f, &n->at[i]);
+        check_disk(f, &n->at[i]);
+        check_storage(f, &n->at[i]);
+    }
+    check_voters(f, n);
+}

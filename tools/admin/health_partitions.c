@@ -1,0 +1,114 @@
+/* tools/admin/health_partitions.c: checks of leaders and in-sync replicas.
+ *
+ * WHY      The right advice depends on which replicas are on nodes that are up, so partitions are grouped by that.
+ */
+#include "tools/admin/health.h"
+
+#include "tools/admin/min_isr.h"
+
+enum { NAMED_MAX = 5 };
+
+void health_problem_add(struct arena *arena, struct health_problem *p, struct bytes topic,
+                        int32_t partition)
+{
+    if (p->count++ < NAMED_MAX) {
+        p->names = arena_format(arena, "%.*s%s%.*s[%d]", BYTES_ARG(p->names),
+                                p->count == 1 ? "" : ", ", BYTES_ARG(topic), partition);
+    }
+}
+
+void health_problem_report(struct findings *f, const struct health_problem *p, struct finding as)
+{
+    if (p->count > 0) {
+        as.wrong = true;
+        as.what = arena_format(f->cli->arena, "%.*s: %d partition%s (%.*s%s)", BYTES_ARG(as.what),
+                               p->count, p->count == 1 ? "" : "s", BYTES_ARG(p->names),
+                               p->count > NAMED_MAX ? ", ..." : "");
+        finding_add(f, &as);
+    }
+}
+
+enum condition {
+    ALL_LOST,
+    MAJORITY_LOST,
+    NOT_ELECTED,
+    BELOW_MINIMUM,
+    REPLICA_DOWN,
+    CATCHING_UP,
+    WELL
+};
+
+static const struct {
+    const char *check, *what, *advice;
+} conditions[WELL] = {
+    [ALL_LOST] = {"leader", "offline, because no node with a replica is up",
+                  "start the missing nodes; no other node has this data"},
+    [MAJORITY_LOST] =
+        {"leader", "offline, because too few replicas are up to elect a leader",
+         "start the missing nodes. If their disks are lost, 'weir partition recover' makes a "
+         "surviving replica the leader; it needs a controller, and first shows what may be lost"},
+    [NOT_ELECTED] =
+        {"leader", "offline, although a majority of the replicas' nodes is up",
+         "an election takes about a second. If it lasts, check the network between the nodes; "
+         "'weir partition recover --dry-run' shows whether replicas have lost their data"},
+    [BELOW_MINIMUM] =
+        {"min_isr",
+         "acks=all is refused, because fewer than min.insync.replicas replicas are in sync",
+         "start the missing nodes, or lower min.insync.replicas; 'weir partition list --unhealthy' "
+         "lists the partitions"},
+    [REPLICA_DOWN] =
+        {"replica", "replicas are out of sync, because their nodes are down",
+         "start the missing nodes, or move their replicas with 'weir cluster drain NODE'"},
+    [CATCHING_UP] =
+        {"replica", "replicas are catching up",
+         "do not stop a node until they are in sync. If that takes long, see the logs of the nodes "
+         "that 'weir cluster status' shows as behind"},
+};
+
+static enum condition condition_of(const struct cluster_nodes *n,
+                                   const struct metadata_response_partition *p, int64_t minimum)
+{
+    int32_t count = p->replica_nodes.len, up = 0;
+
+    for (int32_t i = 0; i < count; i++) {
+        const struct cluster_node *node = cluster_node_find(n, p->replica_nodes.at[i]);
+
+        up += node != NULL && node->state == NODE_UP;
+    }
+    if (p->leader_id < 0) {
+        return up == 0 ? ALL_LOST : up * 2 <= count ? MAJORITY_LOST : NOT_ELECTED;
+    }
+    if (p->isr_nodes.len < MIN(minimum, count)) {
+        return BELOW_MINIMUM;
+    }
+    if (p->isr_nodes.len < count) {
+        return up < count ? REPLICA_DOWN : CATCHING_UP;
+    }
+    return WELL;
+}
+
+void health_check_partitions(struct findings *f, const struct cluster_nodes *n)
+{
+    struct health_problem found[WELL] = {0};
+    struct min_isr minimums = min_isr_ask(f->cli, &n->metadata.topics, true);
+
+    for (int32_t i = 0; i < n->metadata.topics.len; i++) {
+        const struct metadata_response_topic *t = &n->metadata.topics.at[i];
+        int64_t minimum = min_isr_of(&minimums, t->name);
+
+        for (int32_t k = 0; k < t->partitions.len; k++) {
+            enum condition is = condition_of(n, &t->partitions.at[k], minimum);
+
+            if (is != WELL) {
+                health_problem_add(f->cli->arena, &found[is], t->name,
+                                   t->partitions.at[k].partition_index);
+            }
+        }
+    }
+    for (size_t i = 0; i < COUNT_OF(found); i++) {
+        health_problem_report(f, &found[i],
+                              (struct finding){.check = conditions[i].check,
+                                               .what = bytes_of(conditions[i].what),
+                                               .advice = bytes_of(conditions[i].advice)});
+    }
+}
