@@ -451,22 +451,18 @@ TEST(a_coordinator_that_is_gone_hears_of_no_marker)
 
     for (int when = 0; when < 3; when++) {
         struct rig *rig = rig_new(arena, 2);
-        struct txn_marking m = decision(topics, 1);
+        struct txn_marking m = decision(topics, when < 2 ? 1 : 0); /* 2: done, and not said yet */
         struct ended e = {0};
         const struct marker_sender_order order = {4, ended, &e};
 
         rig_topic(rig, "t", 3, NULL);
         CHECK(marker_sender_start(&rig->cores[0], &m, &order));
-        if (when > 0) {
+        if (when == 1) {
             rig_wait(rig, 1000);
         }
-        if (when < 2) {
-            marker_sender_forget(&m);
-        }
+        marker_sender_forget(&m);
+        rig_run(rig);
         sync_three(rig);
-        if (when == 2) {
-            marker_sender_forget(&m); /* all is done, and not said yet */
-        }
         rig_wait(rig, 1000 * 1000);
         CHECK_EQ(e.count, 0);
         CHECK_EQ(rig->cores[0].markings.len, 0);
