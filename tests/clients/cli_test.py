@@ -73,15 +73,16 @@ def every_command_has_help_and_an_example(_):
 
 def plurals_and_short_verbs_are_understood(node):
     assert out(node, "topics", "ls") == out(node, "topic", "list")
+    assert out(None, "topic", "consume", "--help") == out(None, "consume", "--help")
 
 
 def a_wrong_command_line_is_told_so(node):
-    for arguments, said in [(["nonsense"], "there is no command 'nonsense'"),
+    for arguments, said in [(["nonsense"], "unknown command 'nonsense'"),
                             (["topic"], "needs one of: list create describe alter trim delete add-partitions"),
                             (["help", "topic", "crate"], "weir topic needs one of: list create"),
-                            (["help", "nonsense"], "there is no command 'nonsense'"),
+                            (["help", "nonsense"], "unknown command 'nonsense'"),
                             (["version", "-o", "json"], "see 'weir help version'\n"),
-                            (["topic", "list", "--nope"], "there is no option --nope"),
+                            (["topic", "list", "--nope"], "unknown option --nope"),
                             (["topic", "list", "--key", "x"], "does not take -k"),
                             (["topic", "create"], "usage: weir topic create TOPIC"),
                             (["topic", "list", "-o"], "needs a value"),
@@ -91,7 +92,7 @@ def a_wrong_command_line_is_told_so(node):
                             (["consume", "x", "--from", "noon"], "'noon' is not a position"),
                             (["produce", "x", "--acks", "2"], "all, 1 or 0"),
                             (["produce", "x", "-z", "rar"], "none, gzip, snappy"),
-                            (["offsets", "x", "--at", "12"], "--at 12: a time")]:
+                            (["offsets", "x", "--at", "12"], "--at 12: expected a time")]:
         err = weir(node, *arguments, expect=USAGE)[1]
         assert said in err, (arguments, err)
 
@@ -204,7 +205,7 @@ def data_has_one_place_whatever_folder_a_broker_starts_in(_):
             line = read_line(broker).decode()
             broker.send_signal(signal.SIGTERM)
             err = broker.communicate(timeout=WAIT_S)[1].decode()
-        assert line.endswith("  data weir-data\n") and "using weir-data of this folder" in err, (line, err)
+        assert line.endswith("  data weir-data\n") and "using the existing data in ./weir-data" in err, (line, err)
 
 
 def dev_keeps_its_data_below_the_home_folder(_):
@@ -355,7 +356,7 @@ def a_wrong_line_ends_the_reading_and_keeps_what_came_before(node):
     out(node, "topic", "create", "wrong")
     done, err = weir(node, "produce", "wrong", "--input", "jsonl", stdin=b'{"value":"good"}\n{"vlaue":1}\n{"value":2}\n',
                      expect=PARTLY)
-    assert "record 2: a record has no \"vlaue\": it has \"key\"" in err and done == "wrong[0] @ 0\n", (done, err)
+    assert "record 2: unknown field \"vlaue\": a record has \"key\"" in err and done == "wrong[0] @ 0\n", (done, err)
     assert "has no partition 5: it has 0 to 0" in weir(node, "produce", "wrong", "x", "-p", "5", expect=USAGE)[1]
     assert out(node, "consume", "wrong", "-e") == "good\n"
     err = weir(node, "produce", "wrong", "--input", "jsonl", stdin=b'{"partition":5,"value":"far"}\n', expect=USAGE)[1]
@@ -372,7 +373,7 @@ def files_are_read_as_editors_save_them(node):
                                                   expect=USAGE)[1]
     assert "not UTF-8" in weir(node, "produce", "saved", "--input", "jsonl", stdin='{"value":"\xfc"}'.encode("cp1252"),
                                expect=USAGE)[1]
-    assert "one a line" in weir(node, "produce", "saved", "--input", "jsonl", stdin=b'[]', expect=USAGE)[1]
+    assert "one per line" in weir(node, "produce", "saved", "--input", "jsonl", stdin=b'[]', expect=USAGE)[1]
     for pretty in (b'[\n{"value":1}\n]', b'{\n  "value": 1\n}'):
         assert "one whole object on one line" in weir(node, "produce", "saved", "--input", "jsonl", stdin=pretty,
                                                       expect=USAGE)[1]
@@ -387,9 +388,9 @@ def lines_are_cut_into_fields_by_the_pattern_that_prints_them(node):
     out(node, "produce", "fields", "--input", "%T|%p|%k{base64}:%v", "5000|0|AAE=:c|d")
     last = json.loads(out(node, "consume", "fields", "--from", "-1", "-e", "-o", "jsonl"))
     assert (last["key"], last["value"], last["timestamp"]) == ("\0\1", "c|d", 5000), last
-    for pattern, line, said in (("%k %v", "alone", "there is no ' ' behind the key"),
-                                ("%k\\t\\x01%v", "x", "there is no '\\t\\x01' behind"), ("%k%v", "x", "some text"),
-                                ("%s", "x", "cannot be read"), ("%h %v", "x y", "not name=value"),
+    for pattern, line, said in (("%k %v", "alone", "there is no ' ' after the key"),
+                                ("%k\\t\\x01%v", "x", "there is no '\\t\\x01' after"), ("%k%v", "x", "need a separator"),
+                                ("%s", "x", "is not an input field"), ("%h %v", "x y", "not name=value"),
                                 ("%p %v", "x y", "not a number"), ("<%v", "x", "does not begin with '<'")):
         assert said in weir(node, "produce", "fields", line, "--input", pattern, expect=USAGE)[1], pattern
 
@@ -407,7 +408,7 @@ def a_time_in_seconds_is_pointed_out(node):
     out(node, "topic", "create", "seconds")
     lines = "".join(f'{{"timestamp":{t}}}\n' for t in (1763800000000, 1763800000, 1763800001))
     err = weir(node, "produce", "seconds", "--input", "jsonl", stdin=lines.encode())[1]
-    assert err.count("Milliseconds are meant") == 1 and err.startswith("record 2: "), err
+    assert err.count("not seconds") == 1 and err.startswith("record 2: "), err
     assert "Milliseconds" not in weir(node, "produce", "seconds", "--input", "%T %v", stdin=b"5000 x\n")[1]
 
 
@@ -633,7 +634,7 @@ def damage_is_found_and_ends_with_seven(node):
     weir(None, "log", "dump", "/nowhere", expect=NOT_FOUND)
     folder = os.path.dirname(file)
     _, err = weir(None, "log", "dump", folder, expect=USAGE)
-    assert err.startswith(f"weir: {folder} is a folder; give one of its files: {folder}/0") and ".log" in err, err
+    assert err.startswith(f"weir: {folder} is a directory; give one of its files: {folder}/0") and ".log" in err, err
     _, err = weir(None, "log", "dump", f"{node.data}/data", expect=USAGE)
     assert f"weir log verify {node.data}/data" in err, err
 

@@ -218,12 +218,12 @@ def without_a_majority_commands_say_what_is_missing(cluster):
     until(nobody_leads, at)
     for arguments, status in ((("offsets", "orders"), PARTLY), (("consume", "orders", "-e"), REFUSED)):
         err = weir(at, *arguments, expect=status)[1]
-        assert re.search(r"orders: no node leads partitions 0, 1, 2, 3", err), err
+        assert re.search(r"orders: no leader for partitions 0, 1, 2, 3", err), err
     assert "their groups are not shown" in weir(at, "group", "list", expect=REFUSED)[1]
     assert "no controller" in weir(at, "topic", "create", "new", "--timeout", "2", expect=NO_SERVER)[1]
     found = {p["check"] for p in rows(at, "cluster", "health", expect=CHECK)}
     assert {"controller", "node", "leader"} <= found, found
-    assert "no leader of the metadata log" in weir(at, "raft", "status", expect=NO_SERVER)[1]
+    assert "the metadata quorum has no reachable leader" in weir(at, "raft", "status", expect=NO_SERVER)[1]
     start(cluster, 2, 3)
     assert len(rows(cluster.at, "group", "list")) == GROUPS
 
@@ -238,7 +238,6 @@ def main():
         tests.test(health_names_the_node_that_is_missing_and_what_lacks_it, cluster)
         tests.test(a_node_without_most_others_sends_clients_elsewhere, cluster)
         tests.test(without_a_majority_commands_say_what_is_missing, cluster)
-        tests.test(cluster)
         tests.test(replicas_move_and_keep_every_record, cluster)
         tests.test(a_node_is_drained_and_gets_its_part_again, cluster)
         tests.test(a_node_is_removed_and_comes_back, cluster)

@@ -48,7 +48,7 @@ def a_killed_node_comes_back_and_all_end_together(folder):
     with Dev(folder, "--port", "0") as dev:
         run(WEIR, "produce", "hello", "one", "-b", dev.at)
         os.kill(dev.last_node, signal.SIGKILL)
-        assert "node 3 ended with status 137" in dev.process.stdout.readline()
+        assert "node 3 exited with status 137" in dev.process.stdout.readline()
         run(WEIR, "produce", "hello", "two", "-b", dev.at)
         assert re.fullmatch(r"node 3 is back, as process \d+\n", dev.process.stdout.readline())
         assert run(WEIR, "consume", "hello", "-e", "-o", "%v\\n", "-b", dev.at.split(",")[2]) == b"one\ntwo\n"
@@ -72,13 +72,13 @@ def a_port_that_is_taken_is_named(folder):
         port = int(dev.at.rpartition(":")[2])
         done = subprocess.run([WEIR, "dev", "--nodes", "2", "--port", str(port - 1), "--data", f"{folder}/2"],
                               capture_output=True, text=True, timeout=WAIT_S, check=False)
-        assert done.returncode == 2 and re.search(r"port \d+ is not free", done.stderr), done
+        assert done.returncode == 2 and re.search(r"port \d+ is in use", done.stderr), done
 
 
 def a_node_that_cannot_start_ends_the_command(folder):
     done = subprocess.run([WEIR, "dev", "--nodes", "3", "--port", "0", "--data", f"{folder}/3",
                            "--set", "num.partitions=none"], capture_output=True, text=True, timeout=WAIT_S, check=False)
-    assert done.returncode == 2 and "node 1 does not start" in done.stderr and "num.partitions" in done.stderr, done
+    assert done.returncode == 2 and "node 1 failed to start" in done.stderr and "num.partitions" in done.stderr, done
 
 
 def main():

@@ -42,7 +42,7 @@ def the_wrong_advertised_address_is_found_and_the_right_one_said():
 def an_address_where_another_cluster_answers_is_found():
     with Node("cluster.id=other") as other, Node(f"advertised.listeners=PLAINTEXT://{other.at}", "cluster.id=ours") as node:
         found = doctor(node.at, CHECK)
-        assert "another cluster answers (other)" in found["address"]["what"], found
+        assert "belongs to another cluster (other)" in found["address"]["what"], found
 
 
 def a_topic_that_refuses_every_producer_is_found_and_its_cure_works():
@@ -58,7 +58,7 @@ def a_port_where_nothing_listens_is_said():
     with socket.socket() as held:
         at = f"127.0.0.1:{deaf_port(held)}"
         done = subprocess.run([WEIR, "doctor", "-b", at], capture_output=True, text=True, check=False, timeout=WAIT_S)
-        assert done.returncode == CHECK and f"1.  {at} does not answer" in done.stdout, done
+        assert done.returncode == CHECK and f"1.  {at} does not respond" in done.stdout, done
 
 
 def main():

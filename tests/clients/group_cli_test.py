@@ -93,17 +93,17 @@ def nothing_is_there_at_first(node):
 
 def a_wrong_command_line_is_told_so(node):
     for arguments, said in [(["group"], "needs one of: list describe members lag seek delete prune events"),
-                            (["group", "lag", "--fail-if", "lag"], "is no condition"),
-                            (["group", "lag", "--fail-if", "lag>1", "--fail-if", "lag>2"], "one condition"),
+                            (["group", "lag", "--fail-if", "lag"], "is not a condition"),
+                            (["group", "lag", "--fail-if", "lag>1", "--fail-if", "lag>2"], "only once"),
                             (["group", "lag", "--fail-if", "lag>soon"], "'soon' is not a number"),
-                            (["group", "lag", "--watch=often"], "a time is needed"),
+                            (["group", "lag", "--watch=often"], "expected a duration"),
                             (["group", "lag", "--watch", "-o", "json"], "-o jsonl"),
                             (["group", "list", "-r", "("], "not a regular expression"),
                             (["group", "seek", "g"], "exactly one of --to POSITION"),
                             (["group", "seek", "g", "--to", "noon"], "is not a position"),
-                            (["group", "seek", "g", "--to", "end", "-p", "x"], "names no partitions"),
-                            (["group", "seek", "g", "--undo", "f", "-t", "t"], "--undo puts back all"),
-                            (["group", "prune", "--older-than", "old"], "a time is needed"),
+                            (["group", "seek", "g", "--to", "end", "-p", "x"], "not a list of partitions"),
+                            (["group", "seek", "g", "--undo", "f", "-t", "t"], "--undo restores the whole file"),
+                            (["group", "prune", "--older-than", "old"], "expected a duration"),
                             (["topic", "list", "-r", "."], "does not take -r"),
                             (["offsets"], "usage: weir offsets TOPIC"),
                             (["offsets", "-g", "g", "--at", "@1"], "--at and --group")]:
@@ -223,7 +223,7 @@ def a_seek_can_be_undone(node):
     with open(f"{node.folder}/{file}", encoding="utf-8") as undo:
         assert [json.loads(line) for line in undo] == [
             {"group": "billing", "topic": "orders", "partition": p, "offset": 60, "metadata": ""} for p in (1, 2)]
-    assert "of group billing, not of slow" in weir(node, "group", "seek", "slow", "--undo", file, "--yes",
+    assert "for group billing, not for slow" in weir(node, "group", "seek", "slow", "--undo", file, "--yes",
                                                    expect=USAGE)[1]
     text = out(node, "group", "seek", "billing", "--undo", file, "--yes")
     assert re.search(r"^orders +1 +0 +60 +60$", text, re.M), text
@@ -239,7 +239,7 @@ def a_seek_can_be_undone(node):
                                               expect=REFUSED)[1]
     with open(f"{node.folder}/wrong", "w", encoding="utf-8") as wrong:
         wrong.write('{"group":"billing","topic":"orders","partition":0,"ofset":1}\n')
-    assert 'line 1: there is no "ofset"' in weir(node, "group", "seek", "billing", "--undo", "wrong", "--yes",
+    assert 'line 1: unknown field "ofset"' in weir(node, "group", "seek", "billing", "--undo", "wrong", "--yes",
                                                  expect=REFUSED)[1]
     weir(node, "group", "seek", "billing", "--undo", "nowhere", "--yes", expect=NOT_FOUND)
 
@@ -289,7 +289,7 @@ def more_committed_than_there_is_is_told(node):
             undo.write(json.dumps({"group": "lost", "topic": "orders", "partition": partition, "offset": offset}) + "\n")
     out(node, "group", "seek", "lost", "--undo", "past", "--yes")
     told = rows(node, "group", "lag", "lost", "--interval", "0")
-    assert [(r["lag"], r["trend"]) for r in told] == [(0, "past the end"), (0, "caught up")], told
+    assert [(r["lag"], r["trend"]) for r in told] == [(0, "past the end"), (0, "caught up"), (100, None)], told
     assert state(node, "lost")["status"] == "past end"
     out(node, "group", "delete", "lost", "--yes")
 

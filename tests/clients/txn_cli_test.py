@@ -48,9 +48,9 @@ def nothing_is_there_at_first(node):
     for verb in (["describe"], ["abort", "--yes"]):
         assert "there is no transactional id pay" in weir(node, "txn", *verb, "pay", expect=NOT_FOUND)[1]
         assert "producer 7" in weir(node, "txn", *verb, "--producer", "7", expect=NOT_FOUND)[1]
-    assert "say which one" in weir(node, "txn", "abort", expect=USAGE)[1]
+    assert "name the transaction" in weir(node, "txn", "abort", expect=USAGE)[1]
     assert "needs one of: list describe abort" in weir(node, "txn", expect=USAGE)[1]
-    assert "a time is needed" in weir(node, "txn", "list", "--hanging", "long", expect=USAGE)[1]
+    assert "expected a duration" in weir(node, "txn", "list", "--hanging", "long", expect=USAGE)[1]
 
 
 def an_open_transaction_is_shown_with_what_waits_for_it(node):
@@ -72,7 +72,7 @@ def an_open_transaction_is_shown_with_what_waits_for_it(node):
         assert [(p["topic"], p["partition"], p["first_offset"], p["blocks"], p["timeout_ms"]) for p in places] == [
             ("pay", 0, 0, 2, 60000), ("pay", 2, 0, 2, 60000)], places
         told = out(node, "txn", "describe", "payer")
-        assert told.startswith("payer: Ongoing since 20") and "time-out 1m00s" in told and "LAST-WRITE" in told, told
+        assert told.startswith("payer: Ongoing since 20") and "timeout 1m00s" in told and "LAST-WRITE" in told, told
         assert [r["transactional_id"] for r in rows(node, "txn", "list", "pay*")] == ["payer"]
         assert rows(node, "txn", "list", "ship*") == []
         assert row(node, "payer", "--hanging", "0s") is None, "its time-out is not over"
@@ -86,7 +86,7 @@ def an_operator_aborts_one(node):
         producer = Producer(client, "stuck")
         producer.send("pay", 1, b"never")
         assert "--yes" in weir(node, "txn", "abort", "stuck", expect=USAGE)[1]
-        assert out(node, "txn", "abort", "stuck", "--dry-run") == "stuck: Ongoing, 1 partition, 1 records wait for its end\n"
+        assert out(node, "txn", "abort", "stuck", "--dry-run") == "stuck: Ongoing, 1 partition, 1 record blocked\n"
         assert row(node, "stuck")["state"] == "Ongoing"
         assert rows(node, "txn", "abort", "stuck", "--yes") == [
             {"transactional_id": "stuck", "producer_id": producer.id, "result": "aborted"}]

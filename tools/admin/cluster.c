@@ -58,22 +58,24 @@ int cluster_topic(struct cli *c, struct arena *arena, struct bytes name,
         return exit;
     }
     if (m.topics.len != 1) {
-        return cli_fail(c, CLI_REFUSED, "%.*s: the answer names %d topics", BYTES_ARG(name),
-                        m.topics.len);
+        return cli_fail(c, CLI_REFUSED,
+                        "%.*s: the metadata response lists %d topics instead of one",
+                        BYTES_ARG(name), m.topics.len);
     }
     *out = m.topics.at[0];
     if (out->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
         return cli_fail(
             c, CLI_NOT_FOUND,
             "there is no topic %.*s\n"
-            "  'weir topic list' shows those there are, 'weir topic create %.*s' makes it",
+            "  list topics with 'weir topic list', or create it with 'weir topic create %.*s'",
             BYTES_ARG(name), BYTES_ARG(name));
     }
     if (out->error_code != KAFKA_NONE) {
         return cli_fail_kafka(c, name, out->error_code, BYTES_NULL);
     }
     if (out->partitions.len == 0) {
-        return cli_fail(c, CLI_REFUSED, "%.*s: the answer names no partitions", BYTES_ARG(name));
+        return cli_fail(c, CLI_REFUSED, "%.*s: the metadata response lists no partitions",
+                        BYTES_ARG(name));
     }
     qsort(out->partitions.at, (size_t)out->partitions.len, sizeof(*out->partitions.at), by_number);
     return CLI_OK;
@@ -345,12 +347,11 @@ int cluster_tell_leaderless(const struct cli *c, const struct cluster_offset *an
         }
     }
     if (found > 0) {
-        (void)cli_fail(
-            c, CLI_REFUSED,
-            "%.*s: no node leads partition%s %.*s%s, so nothing can be read or written there\n"
-            "  'weir cluster health' says which nodes are missing",
-            BYTES_ARG(answers[0].topic), found == 1 ? "" : "s", BYTES_ARG(text),
-            found > TOLD_MAX ? " ..." : "");
+        (void)cli_fail(c, CLI_REFUSED,
+                       "%.*s: no leader for partition%s %.*s%s, so reads and writes fail\n"
+                       "  'weir cluster health' shows which nodes are down",
+                       BYTES_ARG(answers[0].topic), found == 1 ? "" : "s", BYTES_ARG(text),
+                       found > TOLD_MAX ? " ..." : "");
     }
     return found;
 }

@@ -33,7 +33,7 @@ static enum err add_event(struct group_history *h, struct arena *arena, const st
         int32_t room = MAX(2 * h->room, ROOM_FIRST);
         struct group_event *events = ARENA_ARRAY(arena, struct group_event, room);
         if (events == NULL) {
-            return fail(ERR_NOMEM, "no memory for %d events", room);
+            return fail(ERR_NOMEM, "out of memory for %d events", room);
         }
         if (h->count > 0) {
             memcpy(events, h->events, (size_t)h->count * sizeof(*events));
@@ -89,7 +89,7 @@ static enum err add_member(struct group_history *h, struct arena *arena,
         int32_t room = MAX(2 * h->member_room, ROOM_FIRST);
         struct group_record_member *members = ARENA_ARRAY(arena, struct group_record_member, room);
         if (members == NULL) {
-            return fail(ERR_NOMEM, "no memory for %d members", room);
+            return fail(ERR_NOMEM, "out of memory for %d members", room);
         }
         if (h->member_count > 0) {
             memcpy(members, h->members, (size_t)h->member_count * sizeof(*members));

@@ -33,7 +33,7 @@ static int choose(struct group_log *l, struct bytes group)
 
     l->partitions = ARENA_ARRAY(c->arena, struct consumer_partition, all);
     if (starts == NULL || ends == NULL || l->partitions == NULL) {
-        return cli_fail(c, CLI_REFUSED, "no memory for %d partitions", all);
+        return cli_fail(c, CLI_REFUSED, "out of memory for %d partitions", all);
     }
     enum err e = cluster_offsets(c->client, c->arena, starts, all, CLUSTER_READ_ALL);
     e = e == OK ? cluster_offsets(c->client, c->arena, ends, all, CLUSTER_READ_ALL) : e;

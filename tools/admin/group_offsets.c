@@ -140,7 +140,7 @@ static enum err ask_commits(struct cli *c, const struct group_batch *b)
 
     if (version >= 0 && version < OFFSET_FETCH_FIRST) {
         return fail(ERR_UNSUPPORTED,
-                    "the broker does not tell of many groups at once; Kafka does from 3.0 on");
+                    "the broker is too old: listing group offsets needs Kafka 3.0 or later");
     }
     offset_fetch_request_init(&rq);
     rq.groups = offset_fetch_request_groups_new(c->arena, b->count);
@@ -243,7 +243,7 @@ static enum err collect(struct cli *c, struct group_view *v, struct ends *out)
     *out = (struct ends){.all = ARENA_ARRAY(c->arena, struct group_offset *, count),
                          .questions = ARENA_ARRAY(c->arena, struct cluster_offset, count)};
     if (out->all == NULL || out->questions == NULL) {
-        return fail(ERR_NOMEM, "no memory for %d partitions", count);
+        return fail(ERR_NOMEM, "out of memory for %d partitions", count);
     }
     for (int32_t i = 0; i < v->count; i++) {
         for (int32_t j = 0; j < v->groups[i].offset_count; j++) {
@@ -331,7 +331,7 @@ static enum err ask_topics(struct cli *c, const struct ends *e, struct metadata_
     int32_t count = 0;
 
     if (names == NULL) {
-        return fail(ERR_NOMEM, "no memory for topics");
+        return fail(ERR_NOMEM, "out of memory for topics");
     }
     for (int32_t i = 0; i < e->count; i++) {
         if (count == 0 || !bytes_equal(names[count - 1], e->all[i]->topic)) {
@@ -339,7 +339,7 @@ static enum err ask_topics(struct cli *c, const struct ends *e, struct metadata_
         }
     }
     if (cluster_topics(c, c->arena, names, count, out) != CLI_OK) {
-        return fail(ERR_CLOSED, "the metadata of %d topics cannot be had", count);
+        return fail(ERR_CLOSED, "cannot get the metadata of %d topics", count);
     }
     if (out->topics.len > 0) {
         qsort(out->topics.at, (size_t)out->topics.len, sizeof(*out->topics.at), topic_by_name);
@@ -367,7 +367,7 @@ static enum err ask_questions(struct cli *c, const struct metadata_response *m, 
     enum kafka_error *errors = ARENA_ARRAY(c->arena, enum kafka_error, e->count);
 
     if (errors == NULL) {
-        return fail(ERR_NOMEM, "no memory for %d partitions", e->count);
+        return fail(ERR_NOMEM, "out of memory for %d partitions", e->count);
     }
     for (int32_t i = 0; i < e->count; i++) {
         const struct group_offset *o = e->all[i];

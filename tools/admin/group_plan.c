@@ -19,7 +19,7 @@ enum err group_plan_add(struct arena *arena, struct group_plan *p, const struct 
         int32_t room = MAX(2 * p->room, ROOM_FIRST);
         struct group_move *moves = ARENA_ARRAY(arena, struct group_move, room);
         if (moves == NULL) {
-            return fail(ERR_NOMEM, "no memory for %d partitions", room);
+            return fail(ERR_NOMEM, "out of memory for %d partitions", room);
         }
         if (p->count > 0) {
             memcpy(moves, p->moves, (size_t)p->count * sizeof(*moves));

@@ -150,7 +150,7 @@ static enum err parse_value(struct bytes text, size_t measure, double *out)
 
     if (strcmp(measures[measure].name, "lag_time") == 0) {
         if (duration_parse(text, &ms) != OK) {
-            return fail(ERR_USAGE, "'%.*s' is not a time, as 60s or 5m", BYTES_ARG(text));
+            return fail(ERR_USAGE, "'%.*s' is not a duration, such as 60s or 5m", BYTES_ARG(text));
         }
         *out = (double)ms;
         return OK;
@@ -183,9 +183,10 @@ enum err group_condition_parse(struct bytes text, struct group_condition *out)
             }
         }
     }
-    return fail(ERR_USAGE,
-                "'%.*s' is no condition: lag>1000, lag_time>60s, lag_seconds>60 or rate<1",
-                BYTES_ARG(text));
+    return fail(
+        ERR_USAGE,
+        "'%.*s' is not a condition; examples: lag>1000, lag_time>60s, lag_seconds>60 or rate<1",
+        BYTES_ARG(text));
 }
 
 static bool holds(double a, enum group_relation relation, double b)

@@ -18,7 +18,7 @@ enum { VERSION_BYTES = 2, JAVA_FACTOR = 31, SUPPLEMENTARY = 0x10000 };
 static enum err take_number(struct bytes *b, int16_t *out)
 {
     if (b->len < VERSION_BYTES) {
-        return fail(ERR_MALFORMED, "a key or value of %zu bytes", b->len);
+        return fail(ERR_MALFORMED, "a key or value is too short (%zu bytes)", b->len);
     }
     *out = (int16_t)(uint16_t)(b->at[0] << 8 | b->at[1]);
     *b = bytes_slice(*b, VERSION_BYTES, b->len);
@@ -73,7 +73,7 @@ enum err group_record_key(struct arena *arena, struct bytes key, struct group_re
     case GROUP_RECORD_CURRENT:
         return read_member_key(arena, key, out);
     default:
-        return fail(ERR_UNSUPPORTED, "a record of kind %d", out->kind);
+        return fail(ERR_UNSUPPORTED, "unknown record type %d", out->kind);
     }
 }
 

@@ -108,7 +108,7 @@ static enum err collect(struct times *t, struct group_view *v)
     t->count = 0;
     t->wants = ARENA_ARRAY(t->cli->arena, struct want, count);
     if (t->wants == NULL) {
-        return fail(ERR_NOMEM, "no memory for %d partitions", count);
+        return fail(ERR_NOMEM, "out of memory for %d partitions", count);
     }
     for (int32_t i = 0; i < v->count; i++) {
         for (int32_t j = 0; j < v->groups[i].offset_count; j++) {
@@ -367,7 +367,7 @@ static enum err ask_starts(struct times *t)
         }
     }
     if (q == NULL || count == 0) {
-        return q == NULL ? fail(ERR_NOMEM, "no memory for %d partitions", t->count) : OK;
+        return q == NULL ? fail(ERR_NOMEM, "out of memory for %d partitions", t->count) : OK;
     }
     (void)cluster_offsets(t->cli->client, &t->round, q, count, CLUSTER_READ_ALL);
     for (int32_t i = 0, at = 0; i < t->count && at < count; i++) {

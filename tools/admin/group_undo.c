@@ -112,11 +112,11 @@ enum err group_undo_write(struct cli *c, const struct group_plan *p, struct byte
 static enum err take_text(struct arena *arena, const char *name, json_t *from, struct bytes *out)
 {
     if (!json_is_string(from)) {
-        return fail(ERR_MALFORMED, "\"%s\" is no string", name);
+        return fail(ERR_MALFORMED, "\"%s\" must be a string", name);
     }
     *out = arena_copy(
         arena, (struct bytes){(const uint8_t *)json_string_value(from), json_string_length(from)});
-    return out->at == NULL ? fail(ERR_NOMEM, "no memory for a line") : OK;
+    return out->at == NULL ? fail(ERR_NOMEM, "out of memory for a line") : OK;
 }
 
 static enum err take_field(struct arena *arena, const char *name, json_t *from, struct bytes *group,
@@ -137,7 +137,7 @@ static enum err take_field(struct arena *arena, const char *name, json_t *from, 
     }
     bool partition = strcmp(name, "partition") == 0;
     if (!partition && strcmp(name, "offset") != 0) {
-        return fail(ERR_MALFORMED, "there is no \"%s\"", name);
+        return fail(ERR_MALFORMED, "unknown field \"%s\"", name);
     }
     if (!partition && json_is_null(from)) {
         m->to = -1;
@@ -145,7 +145,7 @@ static enum err take_field(struct arena *arena, const char *name, json_t *from, 
     }
     json_int_t n = json_integer_value(from);
     if (!json_is_integer(from) || n < 0 || (partition && n > INT32_MAX)) {
-        return fail(ERR_MALFORMED, "\"%s\" is not a number that fits", name);
+        return fail(ERR_MALFORMED, "\"%s\" is not a valid number", name);
     }
     m->partition = partition ? (int32_t)n : m->partition;
     m->to = partition ? m->to : n;
@@ -179,10 +179,10 @@ static enum err take_line(struct arena *arena, struct bytes line, struct group_p
     json_decref(tree);
     TRY(e);
     if (group.at == NULL || m.topic.at == NULL || m.partition < 0) {
-        return fail(ERR_MALFORMED, "group, topic and partition are needed");
+        return fail(ERR_MALFORMED, "group, topic and partition are required");
     }
     if (out->count > 0 && !bytes_equal(group, out->group)) {
-        return fail(ERR_MALFORMED, "there is more than one group");
+        return fail(ERR_MALFORMED, "the file contains more than one group");
     }
     out->group = group;
     return group_plan_add(arena, out, &m);
@@ -195,7 +195,7 @@ enum err group_undo_read(struct cli *c, struct bytes name, struct group_plan *ou
     TRY(read_whole_file(c, name, UNDO_BYTES_MAX, &text));
     const char *wide = text_wide_encoding(text);
     if (wide != NULL) {
-        return fail(ERR_MALFORMED, "it is %s: save it as UTF-8", wide);
+        return fail(ERR_MALFORMED, "the input is %s: save it as UTF-8", wide);
     }
     text = text_without_mark(text);
     for (int number = 1; text.len > 0; number++) {
@@ -209,5 +209,5 @@ enum err group_undo_read(struct cli *c, struct bytes name, struct group_plan *ou
         }
         text = bytes_slice(text, len + 1, text.len);
     }
-    return out->count > 0 ? OK : fail(ERR_MALFORMED, "there is nothing in it");
+    return out->count > 0 ? OK : fail(ERR_MALFORMED, "the file is empty");
 }

@@ -149,7 +149,8 @@ static void tell_missing(struct cli *c, struct bytes name, uint32_t parts)
 {
     if ((parts & GROUP_VIEW_QUIET) == 0) {
         (void)cli_fail(c, CLI_NOT_FOUND,
-                       "there is no group %.*s\n  'weir group list' shows those there are",
+                       "there is no group %.*s\n"
+                       "  list groups with 'weir group list'",
                        BYTES_ARG(name));
     }
 }
@@ -278,7 +279,7 @@ static enum err list(struct cli *c, struct chosen *by, struct group_view *v)
         if (passes(told[i].error_code)) {
             v->unsettled = true;
         } else if (told[i].error_code != KAFKA_NONE) {
-            return fail(ERR_UNSUPPORTED, "groups cannot be listed: %s",
+            return fail(ERR_UNSUPPORTED, "cannot list groups: %s",
                         kafka_error_info(told[i].error_code)->name);
         }
         room += (size_t)told[i].groups.len;
@@ -286,7 +287,7 @@ static enum err list(struct cli *c, struct chosen *by, struct group_view *v)
     }
     v->groups = ARENA_ARRAY(c->arena, struct group_view_group, room);
     if (told == NULL || v->groups == NULL) {
-        return fail(ERR_NOMEM, "no memory for %zu groups", room);
+        return fail(ERR_NOMEM, "out of memory for %zu groups", room);
     }
     for (int32_t i = 0; i < m.brokers.len; i++) {
         take_groups(c, v, by, m.brokers.at[i].node_id, &told[i]);
@@ -305,7 +306,7 @@ enum err group_batches(struct cli *c, struct group_view *v, group_wanted *wanted
                             .groups = ARENA_ARRAY(c->arena, struct group_view_group *, v->count)};
 
     if (taken == NULL || b.groups == NULL) {
-        return fail(ERR_NOMEM, "no memory for %d groups", v->count);
+        return fail(ERR_NOMEM, "out of memory for %d groups", v->count);
     }
     for (int32_t first = 0; first < v->count; first++) {
         if (taken[first] || !wanted(&v->groups[first], parts)) {
@@ -373,7 +374,7 @@ static enum err look(struct cli *c, struct chosen *by, uint32_t parts, struct gr
     if ((parts & GROUP_VIEW_TIMES) != 0) {
         TRY(group_view_times(c, v));
     }
-    return c->arena->exhausted ? fail(ERR_NOMEM, "no memory for %d groups", v->count) : OK;
+    return c->arena->exhausted ? fail(ERR_NOMEM, "out of memory for %d groups", v->count) : OK;
 }
 
 static int load(struct cli *c, struct bytes one, uint32_t parts, struct group_view *out)
@@ -417,10 +418,10 @@ int group_view_tell(struct cli *c, const struct group_view *v, int *exit)
     *exit = v->missing > 0 ? CLI_NOT_FOUND : CLI_OK;
     if (v->homeless) {
         failed++;
-        *exit =
-            cli_fail(c, CLI_REFUSED,
-                     "partitions of __consumer_offsets have no leader: their groups are not shown\n"
-                     "  'weir cluster health' says which nodes are missing");
+        *exit = cli_fail(
+            c, CLI_REFUSED,
+            "partitions of __consumer_offsets have no leader, so their groups are not shown\n"
+            "  'weir cluster health' shows which nodes are down");
     }
     for (int32_t i = 0; i < v->count; i++) {
         if (v->groups[i].error != KAFKA_NONE) {

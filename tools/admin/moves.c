@@ -37,7 +37,7 @@ int moves_world(struct cli *c, const struct cluster_nodes *n, struct plan_world 
         w->nodes[i] = (struct plan_node){
             .id = n->at[i].id, .rack = n->at[i].rack, .takes = up && !drained, .leaves = drained};
     }
-    return w->nodes == NULL ? cli_fail(c, CLI_REFUSED, "no memory for a plan") : CLI_OK;
+    return w->nodes == NULL ? cli_fail(c, CLI_REFUSED, "out of memory for a plan") : CLI_OK;
 }
 
 /* ---- what is moving ---- */

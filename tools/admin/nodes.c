@@ -237,7 +237,7 @@ int cluster_nodes_load(struct cli *c, struct cluster_nodes *out)
         take_brokers(c, out);
     }
     if (out->count == 0) {
-        return cli_fail(c, CLI_REFUSED, "the cluster names no nodes");
+        return cli_fail(c, CLI_REFUSED, "the cluster reports no brokers");
     }
     qsort(out->at, (size_t)out->count, sizeof(*out->at), by_id);
     if (out->metadata.topics.len > 0) {

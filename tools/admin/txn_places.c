@@ -148,7 +148,7 @@ static enum err ask_leader(struct cli *c, const struct held *h, int32_t leader,
     ask_for(c, h, leader, &rq);
     TRY(client_do(c->client, &call, c->arena));
     if (!grow(c, out, &rs)) {
-        return fail(ERR_NOMEM, "no memory for producers");
+        return fail(ERR_NOMEM, "out of memory for producers");
     }
     for (int32_t i = 0; i < rs.topics.len; i++) {
         for (int32_t k = 0; k < rs.topics.at[i].partitions.len; k++) {
@@ -199,7 +199,7 @@ int txn_places_find(struct cli *c, struct txn_places *out)
     struct cluster_offset *stable = questions_of(c->arena, &m, &count);
     struct cluster_offset *ends = questions_of(c->arena, &m, &count);
     if (stable == NULL || ends == NULL) {
-        return cli_fail(c, CLI_REFUSED, "no memory for %d partitions", count);
+        return cli_fail(c, CLI_REFUSED, "out of memory for %d partitions", count);
     }
     /* What has no answer has an error. */
     (void)cluster_offsets(c->client, c->arena, stable, count, CLUSTER_READ_COMMITTED);
@@ -213,7 +213,7 @@ int txn_places_find(struct cli *c, struct txn_places *out)
         }
         enum err e = leads ? ask_leader(c, &held, m.brokers.at[i].node_id, out) : OK;
         if (e == ERR_UNSUPPORTED) {
-            return cli_fail_err(c, e, "where transactions are open");
+            return cli_fail_err(c, e, "cannot list open transactions");
         }
         out->unknown += e != OK;
     }

@@ -32,7 +32,7 @@ static enum err ask_for_ids(struct cli *c, int32_t broker, struct list_transacti
     } while (e == OK && rs->error_code == KAFKA_COORDINATOR_LOAD_IN_PROGRESS &&
              client_retry(c->client, &retry));
     if (e == OK && rs->error_code != KAFKA_NONE) {
-        return fail(ERR_UNSUPPORTED, "broker %d says %s", broker,
+        return fail(ERR_UNSUPPORTED, "broker %d responded with %s", broker,
                     kafka_error_info(rs->error_code)->name);
     }
     return e;
@@ -99,7 +99,7 @@ static enum err look_at_ids(struct cli *c, struct txn_view *v)
         if (e == ERR_CLOSED) {
             v->unknown += led_by(&m, broker);
         } else if (!add_ids(c, v, broker, &rs)) {
-            return fail(ERR_NOMEM, "no memory for transactional ids");
+            return fail(ERR_NOMEM, "out of memory for transactional ids");
         }
     }
     return OK;
@@ -308,12 +308,12 @@ static void tell_unknown(struct cli *c, const struct txn_view *v, const struct t
 {
     if (v->unknown > 0) {
         (void)cli_fail(c, CLI_PARTLY,
-                       "not every coordinator answers: some transactions are missing\n"
-                       "  'weir cluster health' says which nodes are");
+                       "some transactions are missing because a coordinator does not respond\n"
+                       "  'weir cluster health' shows which nodes are down");
     }
     if (open->unknown > 0) {
         (void)cli_fail(c, CLI_PARTLY,
-                       "%d partition%s could not be asked: what is open there is missing\n"
+                       "%d partition%s did not respond, so open transactions may be missing\n"
                        "  'weir partition list --unhealthy' shows those without a leader",
                        open->unknown, open->unknown == 1 ? "" : "s");
     }
@@ -372,7 +372,7 @@ int txn_not_found(struct cli *c)
 
     return cli_fail(c, CLI_NOT_FOUND,
                     "there is no %s %.*s\n"
-                    "  'weir txn list' shows those there are",
+                    "  list transactions with 'weir txn list'",
                     producer.at != NULL ? "transaction of producer" : "transactional id",
                     BYTES_ARG(cli_plain(c->arena, name)));
 }

@@ -144,7 +144,7 @@ int cli_fail_err(const struct cli *c, enum err e, const char *doing)
     if (e == ERR_CLOSED && lacks_controller(c)) {
         return cli_fail(c, exit_of(e),
                         "%s: the cluster has no controller, because too few nodes are up\n"
-                        "  'weir cluster health' says which are missing",
+                        "  'weir cluster health' shows which nodes are down",
                         doing);
     }
     return cli_fail(c, exit_of(e), "%s: %.*s", doing, BYTES_ARG(why));
@@ -218,7 +218,7 @@ static int parse_option(struct cli *c, int argc, char **argv, int *at)
     enum cli_option o = cli_option_find(name);
 
     if (o == CLI_OPT_COUNT_OF) {
-        return cli_fail(c, CLI_USAGE, "there is no option %.*s; see 'weir help'", BYTES_ARG(name));
+        return cli_fail(c, CLI_USAGE, "unknown option %.*s; see 'weir help'", BYTES_ARG(name));
     }
     if (len < text.len) {
         value = bytes_slice(text, equals >= 0 ? len + 1 : len, text.len);
@@ -283,11 +283,10 @@ int cli_fail_unknown(const struct cli *c, struct bytes noun)
             (void)buf_add_format(&verbs, " %s", cli_commands[i].verb);
         }
     }
-    int exit =
-        verbs.len == 0
-            ? cli_fail(c, CLI_USAGE, "there is no command '%.*s'; see 'weir help'", BYTES_ARG(noun))
-            : cli_fail(c, CLI_USAGE, "weir %.*s needs one of:%.*s", BYTES_ARG(noun),
-                       BYTES_ARG(buf_view(&verbs)));
+    int exit = verbs.len == 0 ? cli_fail(c, CLI_USAGE, "unknown command '%.*s'; see 'weir help'",
+                                         BYTES_ARG(noun))
+                              : cli_fail(c, CLI_USAGE, "weir %.*s needs one of:%.*s",
+                                         BYTES_ARG(noun), BYTES_ARG(buf_view(&verbs)));
     buf_deinit(&verbs);
     return exit;
 }
@@ -302,9 +301,11 @@ static int choose_command(struct cli *c)
         drop_arguments(c, 2);
         return CLI_OK;
     }
-    c->command = cli_command_find(noun, BYTES(""));
+    bool as_in_rpk = bytes_equal(plain_noun(noun), BYTES("topic")) &&
+                     (bytes_equal(verb, BYTES("produce")) || bytes_equal(verb, BYTES("consume")));
+    c->command = cli_command_find(as_in_rpk ? verb : noun, BYTES(""));
     if (c->command != NULL) {
-        drop_arguments(c, 1);
+        drop_arguments(c, as_in_rpk ? 2 : 1);
         return CLI_OK;
     }
     if (cli_has(c, CLI_OPT_HELP) && c->argument_count == 1 && cli_help_noun(plain_noun(noun))) {
@@ -397,7 +398,7 @@ bool cli_number(const struct cli *c, enum cli_option o, int64_t otherwise, int64
     if (value.at == NULL || bytes_to_i64(value, out) == OK) {
         return true;
     }
-    (void)cli_fail(c, CLI_USAGE, "%s %.*s: a whole number is needed", cli_options[o].names[0],
+    (void)cli_fail(c, CLI_USAGE, "%s %.*s: expected an integer", cli_options[o].names[0],
                    BYTES_ARG(value));
     return false;
 }
@@ -410,7 +411,7 @@ bool cli_duration(const struct cli *c, enum cli_option o, int64_t otherwise, int
     if (value.at == NULL || duration_parse(value, out) == OK) {
         return true;
     }
-    (void)cli_fail(c, CLI_USAGE, "%s %.*s: a time is needed, as 500ms, 2s, 5m, 12h or 30d",
+    (void)cli_fail(c, CLI_USAGE, "%s %.*s: expected a duration, such as 500ms, 2s, 5m, 12h or 30d",
                    cli_options[o].names[0], BYTES_ARG(value));
     return false;
 }
@@ -453,7 +454,7 @@ int cli_confirm(const struct cli *c, const char *what)
     }
     (void)fprintf(stderr, "%s? [y/N] ", what);
     if (fgets(answer, sizeof(answer), stdin) == NULL || (answer[0] != 'y' && answer[0] != 'Y')) {
-        return cli_fail(c, CLI_USAGE, "nothing was done");
+        return cli_fail(c, CLI_USAGE, "cancelled; nothing was changed");
     }
     return CLI_OK;
 }
@@ -503,7 +504,7 @@ int cli_connect_within(struct cli *c, int64_t timeout_ms, int64_t patience_ms)
     }
     return cli_fail(c, exit,
                     "cannot connect to a broker at %.*s: %s\n"
-                    "  start one with 'weir dev', or name another with -b HOST:PORT",
+                    "  start one with 'weir dev', or give another address with -b HOST:PORT",
                     BYTES_ARG(bootstrap), err_reason());
 }
 

@@ -393,7 +393,7 @@ int cli_table_end(struct cli_table *t)
     }
     arena_deinit(&t->arena);
     if (!whole) {
-        return cli_fail(t->cli, CLI_REFUSED, "no memory for all rows");
+        return cli_fail(t->cli, CLI_REFUSED, "out of memory for all rows");
     }
     return fflush(stdout) == 0 ? CLI_OK : CLI_REFUSED;
 }

@@ -148,7 +148,7 @@ enum err duration_parse(struct bytes text, int64_t *out_ms)
     int64_t span;
 
     if (!parse_span(text, SECOND_MS, &span)) {
-        return fail(ERR_MALFORMED, "'%.*s' is not a span of time", BYTES_ARG(text));
+        return fail(ERR_MALFORMED, "'%.*s' is not a duration", BYTES_ARG(text));
     }
     *out_ms = span;
     return OK;

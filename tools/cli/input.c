@@ -28,7 +28,7 @@ enum err input_new(struct env *env, struct env_poller *poller, struct input **ou
     struct input *in = mem_zalloc(1, sizeof(*in));
 
     if (in == NULL) {
-        return fail(ERR_NOMEM, "no memory for the input");
+        return fail(ERR_NOMEM, "out of memory for the input");
     }
     in->env = env;
     in->poller = poller;
@@ -74,7 +74,7 @@ static enum err read_more(struct input *in)
         in->at = 0;
     }
     if (in->buf.len > INPUT_LINE_BYTES_MAX) {
-        return fail(ERR_LIMIT, "a line of more than %d bytes", INPUT_LINE_BYTES_MAX);
+        return fail(ERR_LIMIT, "a line is longer than %d bytes", INPUT_LINE_BYTES_MAX);
     }
     TRY(buf_reserve(&in->buf, READ_BYTES));
     TRY(env_linux_read_input(in->buf.at + in->buf.len, READ_BYTES, &got));
@@ -101,7 +101,7 @@ static enum err wait_more(struct input *in, int64_t wait_us, bool (*is_stopped)(
     } while (!ready && wait_us < 0 && !is_stopped());
     env_unwatch(in->env, in->poller, input);
     if (is_stopped()) {
-        return fail(ERR_CLOSED, "told to stop");
+        return fail(ERR_CLOSED, "interrupted");
     }
     return ready ? OK : ERR_AGAIN;
 }
@@ -113,7 +113,7 @@ static enum err check_begin(struct input *in, struct bytes *line)
 
     in->begun = true;
     if (wide != NULL) {
-        return fail(ERR_USAGE, "it is %s: save it as UTF-8", wide);
+        return fail(ERR_USAGE, "the input is %s: save it as UTF-8", wide);
     }
     *line = text_without_mark(*line);
     return OK;

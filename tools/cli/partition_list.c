@@ -14,7 +14,7 @@ static enum err add_range(struct partition_list *l, struct bytes text)
 
     if (bytes_to_i64(low, &first) != OK || bytes_to_i64(high, &last) != OK || first < 0 ||
         first > last || last > INT32_MAX) {
-        return fail(ERR_USAGE, "'%.*s' names no partitions: write them as 0,2,5-7",
+        return fail(ERR_USAGE, "'%.*s' is not a list of partitions, such as 0,2,5-7",
                     BYTES_ARG(text));
     }
     if (l->count == PARTITION_RANGES_MAX) {

@@ -65,7 +65,7 @@ static enum err wait_watched(struct client *c, struct client_connection *conn, u
 
     for (uint64_t now = env_now_us(c->env); now < deadline_us; now = env_now_us(c->env)) {
         if (c->options.is_stopped != NULL && c->options.is_stopped()) {
-            return fail(ERR_CLOSED, "told to stop");
+            return fail(ERR_CLOSED, "interrupted");
         }
         int n = env_poll(c->env, c->poller, events, CLIENT_EVENTS, (int64_t)(deadline_us - now));
         for (int i = 0; i < n; i++) {
@@ -74,7 +74,8 @@ static enum err wait_watched(struct client *c, struct client_connection *conn, u
             }
         }
     }
-    return fail(ERR_CLOSED, "%s:%u did not answer in time", conn->address.host, conn->address.port);
+    return fail(ERR_CLOSED, "%s:%u did not respond in time", conn->address.host,
+                conn->address.port);
 }
 
 /* Until the socket is ready for `interest`, or the time is over. Watched only meanwhile, so that one that nobody
@@ -130,8 +131,10 @@ static enum err receive_frame(struct client *c, struct client_connection *conn,
     TRY(receive_all(c, conn, FRAME_LENGTH_BYTES, deadline_us));
     uint32_t len = wire_load_u32(c->frame.at);
     if (len > CLIENT_RESPONSE_BYTES_MAX) {
-        return fail(ERR_MALFORMED, "%s:%u does not speak Kafka (a response of %u bytes)",
-                    conn->address.host, conn->address.port, len);
+        return fail(
+            ERR_MALFORMED,
+            "%s:%u does not use the plaintext Kafka protocol (it announced a response of %u bytes)",
+            conn->address.host, conn->address.port, len);
     }
     buf_reset(&c->frame);
     return receive_all(c, conn, len, deadline_us);
@@ -153,7 +156,7 @@ static enum err exchange(struct client *c, struct client_connection *conn,
     uint8_t *at = arena_alloc(arena, bytes);
 
     if (at == NULL) {
-        return fail(ERR_NOMEM, "no memory for a request of %zu bytes", bytes);
+        return fail(ERR_NOMEM, "out of memory for a request of %zu bytes", bytes);
     }
     struct wire_writer w = wire_writer_of(at, bytes);
     frame_write_request(&w, &rq, body);
@@ -166,12 +169,12 @@ static enum err exchange(struct client *c, struct client_connection *conn,
     struct bytes frame = arena_copy(arena, buf_view(&c->frame));
     struct frame_response rs;
     if (frame.at == NULL) {
-        return fail(ERR_NOMEM, "no memory for a response of %zu bytes", c->frame.len);
+        return fail(ERR_NOMEM, "out of memory for a response of %zu bytes", c->frame.len);
     }
     TRY(frame_read_response(frame, api, call->version, &rs));
     if (rs.correlation_id != rq.correlation_id) {
-        return fail(ERR_MALFORMED, "%s:%u answered another request", conn->address.host,
-                    conn->address.port);
+        return fail(ERR_MALFORMED, "%s:%u sent a response with the wrong correlation id",
+                    conn->address.host, conn->address.port);
     }
     struct wire_reader r = wire_reader_of(rs.body);
     return message_read(&r, arena, api->response, call->version, call->response);
@@ -211,7 +214,7 @@ static enum err ask_versions(struct client *c, struct client_connection *conn)
         e = exchange(c, conn, api, &call, &arena);
     }
     if (e == OK && rs.error_code != KAFKA_NONE) {
-        e = fail(ERR_UNSUPPORTED, "%s:%u does not say what it speaks", conn->address.host,
+        e = fail(ERR_UNSUPPORTED, "%s:%u refused the ApiVersions request", conn->address.host,
                  conn->address.port);
     }
     if (e == OK) {
@@ -255,7 +258,7 @@ static struct client_connection *connection_of(struct client *c, int32_t broker)
 /* Any broker: the one that answered last, or the next that can be reached. */
 static enum err connect_any(struct client *c, struct client_connection **out)
 {
-    enum err e = fail(ERR_CLOSED, "no broker is known");
+    enum err e = fail(ERR_CLOSED, "no broker address is known");
 
     for (int i = 0; i < c->connection_count; i++) {
         *out = &c->connections[c->any];
@@ -274,7 +277,7 @@ static enum err connect_broker(struct client *c, int32_t broker, struct client_c
         return connect_any(c, out);
     }
     *out = connection_of(c, broker);
-    return *out == NULL ? fail(ERR_NOT_FOUND, "broker %d is not known", broker)
+    return *out == NULL ? fail(ERR_NOT_FOUND, "broker %d is not in the cluster's metadata", broker)
                         : connect_to(c, *out);
 }
 
@@ -351,12 +354,12 @@ static enum err choose_version(const struct client_connection *conn, const struc
     if (api->key == API_METADATA && conn->versions[API_DESCRIBE_QUORUM].last >= 0 &&
         (last < theirs.first || last < api->first)) {
         return fail(ERR_UNSUPPORTED,
-                    "%s:%u is the listener of a controller, which knows no clients of topics: give "
-                    "the address of a broker",
+                    "%s:%u is a controller listener, which does not serve clients: give the "
+                    "address of a broker",
                     conn->address.host, conn->address.port);
     }
     if (last < theirs.first || last < api->first) {
-        return fail(ERR_UNSUPPORTED, "%s:%u does not serve %s in a version known here",
+        return fail(ERR_UNSUPPORTED, "%s:%u supports no version of %s that this program can use",
                     conn->address.host, conn->address.port, api->name);
     }
     *out = last;
@@ -567,7 +570,7 @@ enum err client_new(const struct client_options *options, struct client **out)
     struct client *c = mem_zalloc(1, sizeof(*c));
 
     if (c == NULL) {
-        return fail(ERR_NOMEM, "no memory for a client");
+        return fail(ERR_NOMEM, "out of memory for a client");
     }
     c->options = *options;
     c->env = options->env;

@@ -54,7 +54,7 @@ static bool is_done(const struct consumer_partition *p)
 
 static enum err refused(const struct consumer *c)
 {
-    return fail(ERR_USAGE, "partition %d is refused", c->refusal.partition->index);
+    return fail(ERR_USAGE, "the broker refused partition %d", c->refusal.partition->index);
 }
 
 /* ---- asking ---- */
@@ -256,7 +256,7 @@ static enum err open_batch(struct consumer *c)
     int codec = batch_codec(&c->batch.header);
 
     if (!batch_crc_ok(c->batch.bytes)) {
-        return fail(ERR_CORRUPT, "partition %d: the batch at offset %" PRId64 " does not verify",
+        return fail(ERR_CORRUPT, "partition %d: the batch at offset %" PRId64 " has a bad checksum",
                     c->now->index, c->batch.header.base_offset);
     }
     if (codec != CODEC_NONE) {
@@ -383,7 +383,7 @@ enum err topic_reader_new(const struct consumer_options *options, struct consume
 
     ASSERT(options->partition_count > 0);
     if (c == NULL) {
-        return fail(ERR_NOMEM, "no memory for a consumer");
+        return fail(ERR_NOMEM, "out of memory for a consumer");
     }
     c->options = *options;
     c->leader = -1;

@@ -99,7 +99,7 @@ static enum err make_batch(struct producer *p, struct part *t, struct bytes *out
     enum err e = batch_builder_finish(from, &o, &batch);
     if (e == OK) {
         *out = arena_copy(&p->arena, buf_view(&batch));
-        e = out->at == NULL ? fail(ERR_NOMEM, "no memory for a batch") : OK;
+        e = out->at == NULL ? fail(ERR_NOMEM, "out of memory for a batch") : OK;
     }
     buf_deinit(&batch);
     return e;
@@ -189,7 +189,7 @@ static enum err make_request(struct producer *p, int32_t leader, int16_t version
     rq->timeout_ms = (int32_t)MIN(client_timeout_ms(p->client), INT32_MAX);
     rq->topic_data = produce_request_topics_new(&p->arena, 1);
     if (rq->topic_data.len == 0) {
-        return fail(ERR_NOMEM, "no memory for a request");
+        return fail(ERR_NOMEM, "out of memory for a request");
     }
     struct produce_request_topic *topic = &rq->topic_data.at[0];
     if (version >= VERSION_WITH_ID) {
@@ -342,7 +342,7 @@ enum err producer_flush(struct producer *p)
         }
         if (again && !client_retry(p->client, &retry)) {
             fail_pending(p, e == OK ? BYTES_NULL : bytes_of(err_reason()));
-            return e == OK ? fail(ERR_CLOSED, "not stored in time") : e;
+            return e == OK ? fail(ERR_CLOSED, "not acknowledged before the timeout") : e;
         }
         if (again) {
             refresh(p);
@@ -422,7 +422,7 @@ static enum err ask_id(struct producer *p)
              client_retry(p->client, &retry));
     TRY(e);
     if (rs.error_code != KAFKA_NONE) {
-        return fail(ERR_UNSUPPORTED, "the broker gives no producer id: %s",
+        return fail(ERR_UNSUPPORTED, "cannot get a producer id: %s",
                     kafka_error_info(rs.error_code)->name);
     }
     p->producer_id = rs.producer_id;
@@ -436,7 +436,7 @@ static enum err start(struct producer *p)
     p->parts = mem_zalloc((size_t)p->part_count, sizeof(*p->parts));
     if (p->parts == NULL) {
         p->part_count = 0;
-        return fail(ERR_NOMEM, "no memory for partitions");
+        return fail(ERR_NOMEM, "out of memory for partitions");
     }
     for (int32_t i = 0; i < p->part_count; i++) {
         batch_builder_init(&p->parts[i].pending, RECORDS_BYTES_MAX);
@@ -454,7 +454,7 @@ enum err producer_new(const struct producer_options *options, struct producer **
 
     ASSERT(options->topic->partitions.len > 0);
     if (p == NULL) {
-        return fail(ERR_NOMEM, "no memory for a producer");
+        return fail(ERR_NOMEM, "out of memory for a producer");
     }
     p->options = *options;
     p->client = options->client;

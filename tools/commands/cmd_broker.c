@@ -69,8 +69,7 @@ static int take_sets(struct cli *c, struct config *config)
     for (int i = 0; cli_value_at(c, CLI_OPT_SET, i, &assignment); i++) {
         ptrdiff_t equals = bytes_find(assignment, '=');
         if (equals <= 0) {
-            return cli_fail(c, CLI_USAGE, "--set %.*s: write it as key=value",
-                            BYTES_ARG(assignment));
+            return cli_fail(c, CLI_USAGE, "--set %.*s: expected KEY=VALUE", BYTES_ARG(assignment));
         }
         enum err e = config_set(config, bytes_slice(assignment, 0, (size_t)equals),
                                 bytes_slice(assignment, (size_t)equals + 1, assignment.len),
@@ -111,7 +110,7 @@ static int take_options(struct cli *c, struct config *config, const char *host)
         return CLI_USAGE;
     }
     if (port < 0 || port > UINT16_MAX) {
-        return cli_fail(c, CLI_USAGE, "--port %" PRId64 ": 0 to %d", port, UINT16_MAX);
+        return cli_fail(c, CLI_USAGE, "--port %" PRId64 ": expected 0 to %d", port, UINT16_MAX);
     }
     bool told = config_is_set(config, CONFIG_LISTENERS);
     if (cli_has(c, CLI_OPT_PORT) || (host[0] != 0 && !told)) {
@@ -155,8 +154,8 @@ static struct bytes usual_folder(struct cli *c)
     if (env_open(c->env, "weir-data/meta.properties", ENV_OPEN_READ, &file) == OK) {
         (void)env_close(c->env, file);
         (void)fprintf(stderr,
-                      "using weir-data of this folder, which has data: name it in log.dirs "
-                      "to start from any other\n");
+                      "using the existing data in ./weir-data; set log.dirs to its full path to "
+                      "start from another directory\n");
         return BYTES("weir-data");
     }
     return geteuid() == 0 ? BYTES("/var/lib/weir") : home_folder(c, "broker");
@@ -169,7 +168,9 @@ static int choose_data(struct cli *c, struct config *config, bool dev, struct by
         config_text(config, CONFIG_LOG_DIR).len == 0) {
         *data = dev ? home_folder(c, "dev") : usual_folder(c);
         if (data->at == NULL) {
-            return cli_fail(c, CLI_USAGE, "there is no home folder: say where with --data FOLDER");
+            return cli_fail(
+                c, CLI_USAGE,
+                "there is no home directory: choose a data directory with --data DIRECTORY");
         }
     }
     if (data->at == NULL) {
@@ -215,7 +216,8 @@ int command_dev(struct cli *c)
         return CLI_USAGE;
     }
     if (nodes < 1 || nodes > DEV_NODES_MAX) {
-        return cli_fail(c, CLI_USAGE, "--nodes %" PRId64 ": 1 to %d", nodes, DEV_NODES_MAX);
+        return cli_fail(c, CLI_USAGE, "--nodes %" PRId64 ": expected 1 to %d", nodes,
+                        DEV_NODES_MAX);
     }
     if (nodes > 1) {
         return dev_cluster(c, (int)nodes);

@@ -43,7 +43,7 @@ static void check_given(struct doctor *d, struct bytes address)
         d->working = d->working.at == NULL ? address : d->working;
     } else {
         one.what =
-            arena_format(c->arena, "%.*s does not answer: %s", BYTES_ARG(address), err_reason());
+            arena_format(c->arena, "%.*s does not respond: %s", BYTES_ARG(address), err_reason());
         one.advice = BYTES(
             "is the broker running, and is this its port? A container's port must be "
             "published (-p 9092:9092)");
@@ -111,21 +111,21 @@ static void check_told(struct doctor *d, int32_t at)
     const struct metadata_response_broker *other = same_address(&d->metadata, at);
     struct metadata_response theirs;
     struct finding one = {.check = "address", .wrong = true};
-    struct bytes told = arena_format(c->arena, "node %d: clients are told %.*s:%d", b->node_id,
+    struct bytes told = arena_format(c->arena, "node %d advertises %.*s:%d", b->node_id,
                                      BYTES_ARG(b->host), b->port);
 
     if (other != NULL) {
-        one.what = arena_format(c->arena, "%.*s, and so they are for node %d", BYTES_ARG(told),
-                                other->node_id);
+        one.what =
+            arena_format(c->arena, "%.*s, and so does node %d", BYTES_ARG(told), other->node_id);
     } else if (ask_node(c, b->node_id, &theirs) != OK) {
-        one.what = arena_format(c->arena, "%.*s, which does not answer from here: %s",
+        one.what = arena_format(c->arena, "%.*s, which is not reachable from here: %s",
                                 BYTES_ARG(told), err_reason());
     } else if (!bytes_equal(theirs.cluster_id, d->metadata.cluster_id)) {
-        one.what = arena_format(c->arena, "%.*s, where another cluster answers (%.*s)",
+        one.what = arena_format(c->arena, "%.*s, which belongs to another cluster (%.*s)",
                                 BYTES_ARG(told), BYTES_ARG(theirs.cluster_id));
     } else {
         one.wrong = false;
-        one.what = arena_format(c->arena, "%.*s, which answers", BYTES_ARG(told));
+        one.what = arena_format(c->arena, "%.*s, which is reachable", BYTES_ARG(told));
     }
     one.advice = one.wrong ? advice_for(d, b) : BYTES_NULL;
     finding_add(&d->findings, &one);
@@ -147,7 +147,7 @@ static void check_controller(struct doctor *d)
             .what = wrong ? BYTES("the cluster has no controller")
                           : arena_format(d->cli->arena, "node %d is the controller", log.leader_id),
             .advice =
-                wrong ? BYTES("'weir cluster health' says which nodes are missing") : BYTES_NULL});
+                wrong ? BYTES("'weir cluster health' shows which nodes are down") : BYTES_NULL});
 }
 
 /* Topics that the death of one node takes away, although there are nodes enough. */
@@ -159,16 +159,18 @@ static void check_copies(struct doctor *d)
         const struct metadata_response_topic *t = &d->metadata.topics.at[i];
 
         if (t->is_internal && cluster_replicas(t) == 1) {
-            finding_add(&d->findings,
-                        &(struct finding){
-                            .check = "copies",
-                            .wrong = true,
-                            .what = arena_format(c->arena,
-                                                 "%.*s has one replica: when its node goes, "
-                                                 "consumer groups stand still",
-                                                 BYTES_ARG(t->name)),
-                            .advice = BYTES("give it three with kafka-reassign-partitions; it was "
-                                            "made with offsets.topic.replication.factor=1")});
+            finding_add(
+                &d->findings,
+                &(struct finding){.check = "copies",
+                                  .wrong = true,
+                                  .what = arena_format(c->arena,
+                                                       "%.*s has one replica: consumer groups or "
+                                                       "transactions stop when its node is down",
+                                                       BYTES_ARG(t->name)),
+                                  .advice = arena_format(
+                                      c->arena,
+                                      "raise its replication factor: weir topic alter %.*s -r 3",
+                                      BYTES_ARG(t->name))});
         }
     }
 }
@@ -210,8 +212,7 @@ static void check_cluster(struct doctor *d)
                     &(struct finding){.check = "address",
                                       .wrong = true,
                                       .what = arena_format(c->arena,
-                                                           "%.*s does not tell of its "
-                                                           "cluster: %s",
+                                                           "%.*s returned no cluster metadata: %s",
                                                            BYTES_ARG(d->working), err_reason()),
                                       .advice = BYTES_NULL});
         return;

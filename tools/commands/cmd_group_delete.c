@@ -202,8 +202,8 @@ int command_group_delete(struct cli *c)
         print_plan(c, &v, stderr);
     }
     int confirmed =
-        cli_confirm(c, cli_has(c, CLI_OPT_TOPIC) ? "Delete what was committed for the topic"
-                                                 : "Delete the groups with all they committed");
+        cli_confirm(c, cli_has(c, CLI_OPT_TOPIC) ? "Delete the committed offsets for the topic"
+                                                 : "Delete the groups and their committed offsets");
     if (confirmed != CLI_OK) {
         return confirmed;
     }

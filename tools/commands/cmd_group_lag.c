@@ -258,7 +258,7 @@ static int take_options(struct lag *l)
     struct bytes condition = cli_value(c, CLI_OPT_FAIL_IF), second;
 
     if (cli_value_at(c, CLI_OPT_FAIL_IF, 1, &second)) {
-        return cli_fail(c, CLI_USAGE, "--fail-if: one condition at a time");
+        return cli_fail(c, CLI_USAGE, "--fail-if can be given only once");
     }
     l->watches = cli_has(c, CLI_OPT_WATCH);
     l->has_condition = condition.at != NULL;
@@ -267,10 +267,10 @@ static int take_options(struct lag *l)
     }
     bool needs_two = l->has_condition ? l->condition.measure == GROUP_MEASURE_RATE : is_named(c);
     if (l->watches && cli_has(c, CLI_OPT_INTERVAL)) {
-        return cli_fail(c, CLI_USAGE, "--watch and --interval: --watch=2s says both");
+        return cli_fail(c, CLI_USAGE, "--watch and --interval cannot be combined; use --watch=2s");
     }
     if (l->watches && (c->format == CLI_JSON || c->format == CLI_CSV)) {
-        return cli_fail(c, CLI_USAGE, "--watch goes on and on: use a table or -o jsonl");
+        return cli_fail(c, CLI_USAGE, "--watch prints repeatedly: use a table or -o jsonl");
     }
     bool good = l->watches ? cli_duration(c, CLI_OPT_WATCH, WATCH_MS, &l->interval_ms)
                            : cli_duration(c, CLI_OPT_INTERVAL, needs_two ? INTERVAL_MS : 0,
@@ -286,7 +286,7 @@ int command_group_lag(struct cli *c)
 
     exit = exit == CLI_OK ? cli_connect(c) : exit;
     if (exit == CLI_OK && env_linux_on_stop(c->env, client_poller(c->client)) != OK) {
-        exit = cli_fail(c, CLI_REFUSED, "stop signals cannot be caught: %s", err_reason());
+        exit = cli_fail(c, CLI_REFUSED, "cannot install signal handlers: %s", err_reason());
     }
     if (exit != CLI_OK) {
         return exit;

@@ -85,8 +85,8 @@ static int print_plan(struct prune *p)
     static const struct cli_column columns[] = {{"GROUP", "group", CLI_TEXT},
                                                 {"TYPE", "type", CLI_TEXT},
                                                 {"TOPICS", "topics", CLI_NUMBER},
-                                                {"LAST-SIGN", "last_sign", CLI_TIME},
-                                                {"WHY", "why", CLI_TEXT}};
+                                                {"LAST-ACTIVITY", "last_sign", CLI_TIME},
+                                                {"REASON", "why", CLI_TEXT}};
     struct cli_table *t = cli_table_begin(p->cli, columns, COUNT_OF(columns));
 
     for (int32_t i = 0; i < p->view.count; i++) {
@@ -112,7 +112,7 @@ static int load(struct prune *p, int64_t older_ms)
     }
     p->signs = ARENA_ARRAY(p->cli->arena, int64_t, p->view.count);
     if (p->signs == NULL) {
-        return cli_fail(p->cli, CLI_REFUSED, "no memory for %d groups", p->view.count);
+        return cli_fail(p->cli, CLI_REFUSED, "out of memory for %d groups", p->view.count);
     }
     for (int32_t i = 0; i < p->view.count; i++) {
         p->signs[i] = -1;
@@ -142,6 +142,7 @@ int command_group_prune(struct cli *c)
     if (!cli_has(c, CLI_OPT_YES) && c->terminal_in) {
         exit = print_plan(&p);
     }
-    exit = exit == CLI_OK ? cli_confirm(c, "Delete these groups with all they committed") : exit;
+    exit =
+        exit == CLI_OK ? cli_confirm(c, "Delete these groups and their committed offsets") : exit;
     return exit == CLI_OK ? group_delete_all(c, &p.view, 0, CLI_OK) : exit;
 }

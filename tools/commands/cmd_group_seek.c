@@ -33,7 +33,7 @@ struct seek {
 
 static int no_memory(struct seek *s)
 {
-    return cli_fail(s->cli, CLI_REFUSED, "no memory for the plan");
+    return cli_fail(s->cli, CLI_REFUSED, "out of memory for the plan");
 }
 
 static const struct group_offset *committed_at(const struct seek *s, struct bytes topic,
@@ -107,7 +107,7 @@ static int add_committed(struct seek *s)
             continue;
         }
         if (o->leader < 0) {
-            (void)cli_fail(s->cli, CLI_PARTLY, "%.*s[%d] is left out: %s", BYTES_ARG(o->topic),
+            (void)cli_fail(s->cli, CLI_PARTLY, "%.*s[%d] is skipped: %s", BYTES_ARG(o->topic),
                            o->partition, kafka_error_info(o->error)->name);
         } else if (add_move(s, o->topic, o->partition, o->leader) != OK) {
             return no_memory(s);
@@ -186,8 +186,8 @@ static int plan_position(struct seek *s)
 
     if (exit == CLI_OK && s->plan.count == 0) {
         return cli_fail(s->cli, CLI_NOT_FOUND,
-                        "%.*s has committed nothing that could be moved\n"
-                        "  --topic TOPIC names partitions that it shall begin with",
+                        "%.*s has no committed offsets to reset\n"
+                        "  use --topic TOPIC to set its offsets for a topic",
                         BYTES_ARG(s->group));
     }
     return exit == CLI_OK ? resolve_all(s) : exit;
@@ -203,8 +203,8 @@ static int plan_undo(struct seek *s)
         return cli_fail_err(s->cli, e, doing.at == NULL ? "--undo" : (const char *)doing.at);
     }
     if (!bytes_equal(p->group, s->group)) {
-        return cli_fail(s->cli, CLI_USAGE, "%.*s is of group %.*s, not of %.*s", BYTES_ARG(s->undo),
-                        BYTES_ARG(p->group), BYTES_ARG(s->group));
+        return cli_fail(s->cli, CLI_USAGE, "%.*s was saved for group %.*s, not for %.*s",
+                        BYTES_ARG(s->undo), BYTES_ARG(p->group), BYTES_ARG(s->group));
     }
     for (int32_t i = 0; i < p->count; i++) {
         const struct group_offset *o = committed_at(s, p->moves[i].topic, p->moves[i].partition);
@@ -244,7 +244,7 @@ static int tell_active(const struct seek *s)
 {
     return cli_fail(s->cli, CLI_REFUSED,
                     "%.*s has %.*s: stop them, then seek again\n"
-                    "  'weir group members %.*s' shows who they are; nothing was moved",
+                    "  'weir group members %.*s' lists them; no offsets were changed",
                     BYTES_ARG(s->group), BYTES_ARG(group_hosts_text(s->cli->arena, s->found)),
                     BYTES_ARG(s->group));
 }
@@ -298,7 +298,7 @@ static int go(struct seek *s)
     if (exit != CLI_OK || dry) {
         return exit;
     }
-    exit = cli_confirm(s->cli, "Move what the group committed");
+    exit = cli_confirm(s->cli, "Reset the group's offsets");
     return exit == CLI_OK ? apply(s) : exit;
 }
 
@@ -317,7 +317,8 @@ static int take_options(struct seek *s)
                         "give exactly one of --to POSITION, --shift N and --undo FILE");
     }
     if (s->undo.at != NULL && (cli_has(c, CLI_OPT_TOPIC) || cli_has(c, CLI_OPT_PARTITIONS))) {
-        return cli_fail(c, CLI_USAGE, "--undo puts back all of its file, without --topic and -p");
+        return cli_fail(c, CLI_USAGE,
+                        "--undo restores the whole file and cannot be combined with --topic or -p");
     }
     if (cli_partitions(c, &s->partitions) != CLI_OK ||
         !cli_number(c, CLI_OPT_SHIFT, 0, &s->shift)) {
@@ -357,7 +358,7 @@ int command_group_seek(struct cli *c)
     struct seek *s = ARENA_NEW(c->arena, struct seek);
 
     if (s == NULL) {
-        return cli_fail(c, CLI_REFUSED, "no memory");
+        return cli_fail(c, CLI_REFUSED, "out of memory");
     }
     s->cli = c;
     int exit = take_options(s);

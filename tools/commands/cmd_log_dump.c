@@ -228,11 +228,12 @@ static int refuse_folder(const struct cli *c, const char *path, struct bytes nam
     }
     return newest == NULL
                ? cli_fail(c, CLI_USAGE,
-                          "%s is a folder; give a segment file, as topics/TOPIC/ID-PARTITION/*.log "
-                          "in the data directory, or check all files: weir log verify %s",
+                          "%s is a directory; give a segment file, such as "
+                          "topics/TOPIC/ID-PARTITION/*.log in the data directory, or check all "
+                          "files: weir log verify %s",
                           path, path)
-               : cli_fail(c, CLI_USAGE, "%s is a folder; give one of its files: %s/%s", path, path,
-                          newest);
+               : cli_fail(c, CLI_USAGE, "%s is a directory; give one of its files: %s/%s", path,
+                          path, newest);
 }
 
 int command_log_dump(struct cli *c)
@@ -244,7 +245,7 @@ int command_log_dump(struct cli *c)
                      .metadata = record_text_is_metadata(c->arguments[0])};
 
     if (bytes_to_cstr(c->arguments[0], path, sizeof(path)) != OK) {
-        return cli_fail(c, CLI_USAGE, "a path of %zu bytes", c->arguments[0].len);
+        return cli_fail(c, CLI_USAGE, "the path is too long (%zu bytes)", c->arguments[0].len);
     }
     buf_init(&names, NAMES_BYTES_MAX);
     int refused =
@@ -255,7 +256,7 @@ int command_log_dump(struct cli *c)
     }
     enum err e = segment_file_open(c->env, path, &d.file);
     if (e != OK) {
-        return cli_fail_err(c, e, "the file cannot be read");
+        return cli_fail_err(c, e, "cannot read the file");
     }
     arena_init(&d.arena, BATCH_ARENA_BYTES_MAX);
     buf_init(&d.unpacked, UNPACKED_BYTES_MAX);

@@ -41,7 +41,7 @@ static int find_node(struct cli *c, struct cluster_nodes *n, struct cluster_node
     int64_t id;
 
     if (bytes_to_i64(c->arguments[0], &id) != OK || id < 0 || id > INT32_MAX) {
-        return cli_fail(c, CLI_USAGE, "name the node by its number, as 'weir cluster status' does");
+        return cli_fail(c, CLI_USAGE, "expected a node id; 'weir cluster status' lists them");
     }
     int exit = cluster_nodes_load(c, n);
     *out = exit == CLI_OK ? cluster_node_find(n, (int32_t)id) : NULL;
@@ -69,9 +69,10 @@ int command_cluster_drain(struct cli *c)
     struct move_plan plan = plan_drain(&w);
     if (plan.stuck > 0) {
         return cli_fail(c, CLI_REFUSED,
-                        "%d replicas have no other node to go to\n"
-                        "  add a node first, or let topics have fewer replicas",
-                        plan.stuck);
+                        "no other node can take %d replica%s\n"
+                        "  add a node first, or lower the replication factor with 'weir topic "
+                        "alter TOPIC -r N'",
+                        plan.stuck, plan.stuck == 1 ? "" : "s");
     }
     return run_plan(c, &plan, "to other nodes", n.count > 1 || leaving != n.at ? leaving : NULL);
 }
@@ -147,10 +148,10 @@ static int balance(struct cli *c, const struct cluster_nodes *n, const struct cl
     }
     for (int32_t i = 0; i < n->count; i++) {
         if (n->at[i].state != NODE_UP) {
-            return cli_fail(c, CLI_REFUSED,
-                            "node %d does not answer: start it, or drain it, before the others are "
-                            "balanced",
-                            n->at[i].id);
+            return cli_fail(
+                c, CLI_REFUSED,
+                "node %d does not respond: start it, or drain and remove it, before balancing",
+                n->at[i].id);
         }
     }
     if (only != NULL) {
@@ -158,9 +159,8 @@ static int balance(struct cli *c, const struct cluster_nodes *n, const struct cl
         w.only = &w.nodes[only - n->at];
     }
     struct move_plan plan = plan_balance(&w);
-    exit = run_plan(
-        c, &plan,
-        only == NULL ? "so that all nodes have as many" : "so that this node has its part", NULL);
+    exit = run_plan(c, &plan,
+                    only == NULL ? "to balance the cluster" : "to give this node its share", NULL);
     if (exit == CLI_OK && cli_has(c, CLI_OPT_DRY_RUN)) {
         show_elections(c, &n->metadata.topics, &plan);
         return CLI_OK;
@@ -211,14 +211,15 @@ int command_cluster_remove(struct cli *c)
     }
     if (leaving->replicas > 0) {
         return cli_fail(c, CLI_REFUSED,
-                        "node %d has replicas of %d partitions\n"
+                        "node %d still has %d replica%s\n"
                         "  'weir cluster drain %d' moves them to other nodes",
-                        leaving->id, leaving->replicas, leaving->id);
+                        leaving->id, leaving->replicas, leaving->replicas == 1 ? "" : "s",
+                        leaving->id);
     }
     if (leaving->state != NODE_AWAY) {
         return cli_fail(c, CLI_REFUSED,
-                        "node %d is still in service: stop it, and try again when "
-                        "'weir cluster status' says that it is away",
+                        "node %d is still running: stop it, and try again when 'weir cluster "
+                        "status' shows it as away",
                         leaving->id);
     }
     unregister_broker_request_init(&rq);
@@ -231,7 +232,7 @@ int command_cluster_remove(struct cli *c)
         return cli_fail_kafka(c, arena_format(c->arena, "node %d", leaving->id), rs.error_code,
                               rs.error_message);
     }
-    (void)fprintf(stderr, "node %d is no longer of the cluster; started again, it comes back\n",
+    (void)fprintf(stderr, "node %d unregistered; it registers again if it is restarted\n",
                   leaving->id);
     return CLI_OK;
 }

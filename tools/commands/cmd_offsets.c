@@ -86,7 +86,7 @@ static int add_bounds(struct cli *c, struct cli_table *t,
     const struct cluster_offset *ends = ask(c, topic, CLUSTER_OFFSET_END, CLUSTER_READ_ALL);
 
     if (starts == NULL || stable == NULL || ends == NULL) {
-        return cli_fail(c, CLI_REFUSED, "no memory for offsets");
+        return cli_fail(c, CLI_REFUSED, "out of memory for offsets");
     }
     for (int32_t i = 0; i < topic->partitions.len * MAX(by->count, 1); i++) {
         int32_t at = i / MAX(by->count, 1);
@@ -109,7 +109,7 @@ static int add_moments(struct cli *c, struct cli_table *t,
     const struct cluster_offset *q = ask(c, topic, at, CLUSTER_READ_ALL);
 
     if (q == NULL) {
-        return cli_fail(c, CLI_REFUSED, "no memory for offsets");
+        return cli_fail(c, CLI_REFUSED, "out of memory for offsets");
     }
     for (int32_t i = 0; i < topic->partitions.len; i++) {
         cli_cell(t, topic->name);
@@ -230,13 +230,14 @@ int command_offsets(struct cli *c)
                         c->command->examples[0]);
     }
     if (text.at != NULL && cli_has(c, CLI_OPT_GROUP)) {
-        return cli_fail(c, CLI_USAGE, "--at and --group: one of them at a time");
+        return cli_fail(c, CLI_USAGE, "--at and --group cannot be combined");
     }
     if (text.at != NULL && !cli_position(c, text, &at)) {
         return CLI_USAGE;
     }
     if (text.at != NULL && at.kind != CLI_POSITION_TIME) {
-        return cli_fail(c, CLI_USAGE, "--at %.*s: a time, as @2026-11-22T08:00Z or @-1h",
+        return cli_fail(c, CLI_USAGE,
+                        "--at %.*s: expected a time, such as @2026-11-22T08:00Z or @-1h",
                         BYTES_ARG(text));
     }
     int exit = cli_connect(c);

@@ -6,7 +6,7 @@
  *            moving         replicas are on their way to other nodes
  *            behind         replicas are not in sync
  *            offline        no replica leads: it can be neither read nor written
- *          COPIED and LEFT are of partitions that move: percent of the bytes, and the time for the rest. The table has them while
+ *          COPIED and ETA are of partitions that move: percent of the bytes, and the time for the rest. The table has them while
  *          something moves.
  */
 #include "tools/cli/cli_internal.h"
@@ -126,7 +126,7 @@ int command_partition_list(struct cli *c)
         {"LEADER", "leader", CLI_NUMBER},      {"EPOCH", "leader_epoch", CLI_NUMBER},
         {"REPLICAS", "replicas", CLI_NUMBERS}, {"ISR", "isr", CLI_NUMBERS},
         {"STATE", "state", CLI_TEXT},          {"COPIED", "copied_percent", CLI_NUMBER},
-        {"LEFT", "left_ms", CLI_DURATION}};
+        {"ETA", "left_ms", CLI_DURATION}};
     struct metadata_response m;
     int exit = cluster_nodes_connect(c);
 

@@ -66,7 +66,7 @@ static int take_partition(struct produce *p)
     if (bytes_equal(text, BYTES("auto"))) {
         n = PARTITION_AUTO;
     } else if (text.at != NULL && (bytes_to_i64(text, &n) != OK || n < 0 || n > INT32_MAX)) {
-        return cli_fail(p->cli, CLI_USAGE, "-p %.*s: the number of a partition, or auto",
+        return cli_fail(p->cli, CLI_USAGE, "-p %.*s: expected a partition number or auto",
                         BYTES_ARG(text));
     }
     p->partition = (int32_t)n;
@@ -80,7 +80,7 @@ static int take_headers(struct produce *p)
     for (int i = 0; cli_value_at(p->cli, CLI_OPT_HEADER, i, &text); i++) {
         ptrdiff_t equals = bytes_find(text, '=');
         if (equals < 0) {
-            return cli_fail(p->cli, CLI_USAGE, "-H %.*s: write it as name=value", BYTES_ARG(text));
+            return cli_fail(p->cli, CLI_USAGE, "-H %.*s: expected NAME=VALUE", BYTES_ARG(text));
         }
         if (i == HEADERS_MAX) {
             return cli_fail(p->cli, CLI_USAGE, "more than %d headers", HEADERS_MAX);
@@ -104,7 +104,7 @@ static int take_acks(struct cli *c, int16_t *out)
     if (acks.at == NULL || bytes_equal(acks, BYTES("all")) || bytes_equal(acks, BYTES("-1"))) {
         return CLI_OK;
     }
-    return cli_fail(c, CLI_USAGE, "--acks %.*s: all, 1 or 0", BYTES_ARG(acks));
+    return cli_fail(c, CLI_USAGE, "--acks %.*s: expected all, 1 or 0", BYTES_ARG(acks));
 }
 
 static int take_options(struct produce *p, struct producer_options *o)
@@ -120,12 +120,13 @@ static int take_options(struct produce *p, struct producer_options *o)
             return cli_fail(p->cli, CLI_USAGE, "--input %.*s: %s", BYTES_ARG(input), err_reason());
         }
     } else if (input.at != NULL && !p->json && !bytes_equal(input, BYTES("lines"))) {
-        return cli_fail(p->cli, CLI_USAGE, "--input %.*s: lines, jsonl or a pattern as '%%k %%v'",
+        return cli_fail(p->cli, CLI_USAGE,
+                        "--input %.*s: expected lines, jsonl or a pattern such as '%%k %%v'",
                         BYTES_ARG(input));
     }
     o->codec = CODEC_NONE;
     if (codec.at != NULL && codec_of_name(codec, &o->codec) != OK) {
-        return cli_fail(p->cli, CLI_USAGE, "-z %.*s: none, gzip, snappy, lz4 or zstd",
+        return cli_fail(p->cli, CLI_USAGE, "-z %.*s: expected none, gzip, snappy, lz4 or zstd",
                         BYTES_ARG(codec));
     }
     for (int i = 1; p->tombstones && input.at == NULL && i < p->cli->argument_count; i++) {
@@ -168,7 +169,7 @@ static void check_time(struct produce *p, int64_t timestamp_ms)
         p->told_seconds = true;
         (void)fprintf(stderr,
                       "record %" PRId64 ": the timestamp %" PRId64
-                      " is a time in 1970: is it in seconds? Milliseconds are meant\n",
+                      " is in 1970; timestamps are in milliseconds, not seconds\n",
                       p->line_count, timestamp_ms);
     }
 }
@@ -207,8 +208,9 @@ static enum err add(struct produce *p, struct bytes text)
 
     if (e == ERR_USAGE && json.partition >= 0 && !cli_has(p->cli, CLI_OPT_PARTITIONS)) {
         return fail(ERR_USAGE,
-                    "%s\n  '-p auto' chooses partitions by key; 'weir topic add-partitions' makes "
-                    "more, which keeps them as they are",
+                    "%s\n"
+                    "  use '-p auto' to partition by key, or 'weir topic add-partitions' to keep "
+                    "the input's partition numbers",
                     err_reason());
     }
     return e;
@@ -381,7 +383,7 @@ static int run(struct produce *p)
     int exit = CLI_OK;
 
     if ((e == ERR_MALFORMED || e == ERR_USAGE || e == ERR_LIMIT) && p->line_count == 0) {
-        exit = cli_fail(p->cli, CLI_USAGE, "the input cannot be read: %s", err_reason());
+        exit = cli_fail(p->cli, CLI_USAGE, "cannot read the input: %s", err_reason());
         e = OK;
     } else if (e == ERR_MALFORMED || e == ERR_USAGE || e == ERR_LIMIT) {
         exit = cli_fail(p->cli, CLI_USAGE, "record %" PRId64 ": %s", p->line_count, err_reason());
@@ -400,7 +402,7 @@ int command_produce(struct cli *c)
     struct produce *p = ARENA_NEW(c->arena, struct produce);
 
     if (p == NULL) {
-        return cli_fail(c, CLI_REFUSED, "no memory");
+        return cli_fail(c, CLI_REFUSED, "out of memory");
     }
     p->cli = c;
     int exit = take_options(p, &o);
@@ -413,7 +415,8 @@ int command_produce(struct cli *c)
     o.topic = &p->topic;
     o.context = p;
     p->stored = ARENA_ARRAY(c->arena, struct stored, p->topic.partitions.len);
-    enum err e = p->stored == NULL ? fail(ERR_NOMEM, "no memory") : producer_new(&o, &p->producer);
+    enum err e =
+        p->stored == NULL ? fail(ERR_NOMEM, "out of memory") : producer_new(&o, &p->producer);
     if (e != OK) {
         return cli_fail_err(c, e, "produce");
     }

@@ -1,6 +1,6 @@
 /* tools/commands/cmd_raft.c: `weir raft status`: the replicas of the metadata log, by which the nodes agree on what there is.
  *
- * FORMAT   SILENT: how long ago the leader heard it; BEHIND: for how long it has lacked something, 0 when it has all.
+ * FORMAT   LAST-CONTACT: time since the leader last heard from the replica. BEHIND: time since it was last caught up.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -59,7 +59,7 @@ int command_raft_status(struct cli *c)
                                                 {"COMMITTED", "committed", CLI_NUMBER},
                                                 {"END", "end", CLI_NUMBER},
                                                 {"LAG", "lag", CLI_NUMBER},
-                                                {"SILENT", "silent_ms", CLI_DURATION},
+                                                {"LAST-CONTACT", "silent_ms", CLI_DURATION},
                                                 {"BEHIND", "behind_ms", CLI_DURATION}};
     struct describe_quorum_response_partition log;
     int exit = cluster_nodes_connect(c);
@@ -68,12 +68,12 @@ int command_raft_status(struct cli *c)
         return exit;
     }
     if (client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) < 0) {
-        return cli_fail(c, CLI_REFUSED, "the cluster does not tell of its metadata log");
+        return cli_fail(c, CLI_REFUSED, "the broker does not support DescribeQuorum");
     }
     if (!cluster_quorum(c, &log)) {
         return cli_fail(c, CLI_NO_SERVER,
-                        "no leader of the metadata log answers\n"
-                        "  'weir cluster health' says which nodes are missing");
+                        "the metadata quorum has no reachable leader\n"
+                        "  'weir cluster health' shows which nodes are down");
     }
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     add_replicas(c, t, &log, true);

@@ -58,11 +58,13 @@ static int64_t record_count(struct cli *c, const struct metadata_response_topic 
 
 int command_topic_list(struct cli *c)
 {
-    static const struct cli_column columns[] = {
-        {"TOPIC", "topic", CLI_TEXT},         {"PARTITIONS", "partitions", CLI_NUMBER},
-        {"REPLICAS", "replicas", CLI_NUMBER}, {"ID", "id", CLI_TEXT},
-        {"SIZE", "bytes", CLI_SIZE},          {"DELETES-IN", "next_deletion_ms", CLI_DURATION},
-        {"BY", "next_deletion_by", CLI_TEXT}};
+    static const struct cli_column columns[] = {{"TOPIC", "topic", CLI_TEXT},
+                                                {"PARTITIONS", "partitions", CLI_NUMBER},
+                                                {"REPLICAS", "replicas", CLI_NUMBER},
+                                                {"ID", "id", CLI_TEXT},
+                                                {"SIZE", "bytes", CLI_SIZE},
+                                                {"DELETES-IN", "next_deletion_ms", CLI_DURATION},
+                                                {"DELETE-REASON", "next_deletion_by", CLI_TEXT}};
     struct metadata_response m;
     char id[UUID_TEXT_BYTES + 1];
     int exit = cli_connect(c);
@@ -104,7 +106,7 @@ int topic_setting(struct cli *c, struct bytes text, struct bytes *name, struct b
     ptrdiff_t equals = bytes_find(text, '=');
 
     if (equals <= 0) {
-        return cli_fail(c, CLI_USAGE, "-c %.*s: write it as key=value", BYTES_ARG(text));
+        return cli_fail(c, CLI_USAGE, "-c %.*s: expected KEY=VALUE", BYTES_ARG(text));
     }
     *name = bytes_slice(text, 0, (size_t)equals);
     *value = bytes_slice(text, (size_t)equals + 1, text.len);
@@ -145,7 +147,7 @@ static int make_create(struct cli *c, struct create_topics_request *rq)
     }
     if (partitions > INT32_MAX || partitions < INT32_MIN || replicas > INT16_MAX ||
         replicas < INT16_MIN) {
-        return cli_fail(c, CLI_USAGE, "so many partitions or replicas cannot be asked for");
+        return cli_fail(c, CLI_USAGE, "the number of partitions or replicas is out of range");
     }
     int exit = take_configs(c, &configs);
     create_topics_request_init(rq);
@@ -260,16 +262,15 @@ static int ask(struct cli *c)
         return CLI_OK;
     }
     if (!c->terminal_in) {
-        return cli_fail(
-            c, CLI_USAGE,
-            "topics and everything in them would be deleted: confirm with --yes, or see "
-            "what would go with --dry-run");
+        return cli_fail(c, CLI_USAGE,
+                        "this deletes the topics and all their records: confirm with --yes, or "
+                        "preview with --dry-run");
     }
     int exit = print_plan(c, stderr);
     if (exit != CLI_OK) {
         return exit;
     }
-    (void)fprintf(stderr, "Delete with everything in them? [y/N] ");
+    (void)fprintf(stderr, "Delete these topics and all their records? [y/N] ");
     if (fgets(answer, sizeof(answer), stdin) == NULL || (answer[0] != 'y' && answer[0] != 'Y')) {
         return cli_fail(c, CLI_USAGE, "nothing was deleted");
     }
@@ -349,7 +350,7 @@ int command_topic_add_partitions(struct cli *c)
     int64_t count;
 
     if (bytes_to_i64(c->arguments[1], &count) != OK || count < 1 || count > INT32_MAX) {
-        return cli_fail(c, CLI_USAGE, "'%.*s' is not a count of partitions",
+        return cli_fail(c, CLI_USAGE, "'%.*s' is not a valid number of partitions",
                         BYTES_ARG(c->arguments[1]));
     }
     int exit = cli_connect(c);

@@ -70,7 +70,7 @@ static void ask_configs(struct cli *c, struct description *d)
         keep_set(&d->configs);
         return;
     }
-    (void)fprintf(stderr, "weir: the settings of %.*s cannot be had\n", BYTES_ARG(d->topic.name));
+    (void)fprintf(stderr, "weir: cannot get the settings of %.*s\n", BYTES_ARG(d->topic.name));
 }
 
 static int ask_all(struct cli *c, struct bytes name, struct description *d)
@@ -84,11 +84,11 @@ static int ask_all(struct cli *c, struct bytes name, struct description *d)
     struct cluster_offset *starts = cluster_offsets_of(c->arena, &d->topic, CLUSTER_OFFSET_START);
     struct cluster_offset *ends = cluster_offsets_of(c->arena, &d->topic, CLUSTER_OFFSET_END);
     if (starts == NULL || ends == NULL) {
-        return cli_fail(c, CLI_REFUSED, "no memory for %d partitions", count);
+        return cli_fail(c, CLI_REFUSED, "out of memory for %d partitions", count);
     }
     if (cluster_offsets(c->client, c->arena, starts, count, CLUSTER_READ_ALL) != OK ||
         cluster_offsets(c->client, c->arena, ends, count, CLUSTER_READ_ALL) != OK) {
-        (void)fprintf(stderr, "weir: some offsets cannot be had: %s\n", err_reason());
+        (void)fprintf(stderr, "weir: cannot get some offsets: %s\n", err_reason());
     }
     d->starts = starts;
     d->ends = ends;
@@ -241,7 +241,7 @@ static struct cli_table *begin(struct cli *c)
         {"START", "start", CLI_NUMBER},
         {"END", "end", CLI_NUMBER},
         {"DELETES-IN", "next_deletion_ms", CLI_DURATION},
-        {"BY", "next_deletion_by", CLI_TEXT},
+        {"DELETE-REASON", "next_deletion_by", CLI_TEXT},
     };
 
     return cli_table_begin(c, columns, COUNT_OF(columns));

@@ -35,7 +35,7 @@ static int ask(struct cli *c, const struct metadata_response_topic *topic, int64
                struct cluster_offset **out)
 {
     *out = cluster_offsets_of(c->arena, topic, at);
-    enum err e = *out == NULL ? fail(ERR_NOMEM, "no memory for offsets")
+    enum err e = *out == NULL ? fail(ERR_NOMEM, "out of memory for offsets")
                               : cluster_offsets(c->client, c->arena, *out, topic->partitions.len,
                                                 CLUSTER_READ_ALL);
 
@@ -105,7 +105,7 @@ static int plan(struct trimming *t)
     }
     t->cuts = ARENA_ARRAY(c->arena, struct cut, count);
     if (topics == NULL || t->cuts == NULL) {
-        return cli_fail(c, CLI_REFUSED, "no memory for the plan");
+        return cli_fail(c, CLI_REFUSED, "out of memory for the plan");
     }
     for (int i = 0; i < c->argument_count; i++) {
         int exit = plan_topic(t, &topics[i]);
@@ -113,7 +113,7 @@ static int plan(struct trimming *t)
             return exit;
         }
     }
-    return t->count > 0 ? CLI_OK : cli_fail(c, CLI_NOT_FOUND, "there are no such partitions");
+    return t->count > 0 ? CLI_OK : cli_fail(c, CLI_NOT_FOUND, "none of these partitions exist");
 }
 
 static int confirm(const struct trimming *t)
@@ -124,7 +124,7 @@ static int confirm(const struct trimming *t)
     for (int32_t i = 0; i < t->count; i++) {
         records += t->cuts[i].to - t->cuts[i].start;
     }
-    (void)snprintf(question, sizeof(question), "Delete up to %" PRId64 " record%s for good",
+    (void)snprintf(question, sizeof(question), "Permanently delete up to %" PRId64 " record%s",
                    records, records == 1 ? "" : "s");
     return cli_confirm(t->cli, question);
 }
@@ -233,7 +233,7 @@ static int take_options(struct trimming *t)
 
     if (text.at == NULL) {
         return cli_fail(c, CLI_USAGE,
-                        "up to where? --to POSITION names the first record to stay\n"
+                        "--to POSITION is required: it names the first record to keep\n"
                         "  for example: %s",
                         c->command->examples[0]);
     }

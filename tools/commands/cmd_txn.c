@@ -148,7 +148,7 @@ static int print_for_eyes(struct cli *c, const struct txn_view_one *one)
     }
     if (one->timeout_ms >= 0) {
         duration_text(one->timeout_ms, timeout);
-        (void)printf(", time-out %s", timeout);
+        (void)printf(", timeout %s", timeout);
     }
     (void)printf("\n");
     if (one->place_count == 0) {

@@ -120,9 +120,10 @@ static void print_plan(struct cli *c, const struct txn_view *v, FILE *to)
     for (int32_t i = 0; i < v->count; i++) {
         const struct txn_view_one *one = &v->at[i];
 
-        (void)fprintf(to, "%.*s: %.*s, %d partition%s, %" PRId64 " records wait for its end\n",
+        (void)fprintf(to, "%.*s: %.*s, %d partition%s, %" PRId64 " record%s blocked\n",
                       BYTES_ARG(txn_name(c, one)), BYTES_ARG(cli_plain(c->arena, one->state)),
-                      one->place_count, one->place_count == 1 ? "" : "s", one->waiting);
+                      one->place_count, one->place_count == 1 ? "" : "s", one->waiting,
+                      one->waiting == 1 ? "" : "s");
     }
 }
 
@@ -141,12 +142,11 @@ static int keep_open(struct cli *c, struct txn_view *v)
         if (is_ongoing(one)) {
             v->at[kept++] = *one;
         } else {
-            (void)cli_fail(
-                c, CLI_REFUSED,
-                one->since_ms >= 0
-                    ? "%.*s: it is decided already, and ends when all its partitions have heard"
-                    : "%.*s: it has no open transaction",
-                BYTES_ARG(txn_name(c, one)));
+            (void)cli_fail(c, CLI_REFUSED,
+                           one->since_ms >= 0 ? "%.*s: it is already being committed or aborted, "
+                                                "and ends when all its markers are written"
+                                              : "%.*s: it has no open transaction",
+                           BYTES_ARG(txn_name(c, one)));
             refused++;
         }
     }
@@ -185,8 +185,8 @@ int command_txn_abort(struct cli *c)
 
     if (c->argument_count == 0 && !cli_has(c, CLI_OPT_PRODUCER)) {
         return cli_fail(c, CLI_USAGE,
-                        "say which one: weir txn abort TXN-ID, or --producer ID\n"
-                        "  'weir txn list' shows those there are");
+                        "name the transaction: weir txn abort TXN-ID, or --producer ID\n"
+                        "  list transactions with 'weir txn list'");
     }
     int exit = cli_connect(c);
     exit = exit == CLI_OK ? txn_view_load(c, &v) : exit;
@@ -204,6 +204,6 @@ int command_txn_abort(struct cli *c)
     if (!cli_has(c, CLI_OPT_YES) && c->terminal_in) {
         print_plan(c, &v, stderr);
     }
-    exit = cli_confirm(c, "Abort what is open, and shut out its producers");
+    exit = cli_confirm(c, "Abort the open transactions and fence their producers");
     return exit == CLI_OK ? abort_all(c, &v, refused) : exit;
 }

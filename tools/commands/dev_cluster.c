@@ -54,7 +54,8 @@ static int choose_ports(struct dev_nodes *d)
         return CLI_USAGE;
     }
     if (first < 0 || first > UINT16_MAX - d->count) {
-        return cli_fail(c, CLI_USAGE, "--port %" PRId64 ": 0 to %d", first, UINT16_MAX - d->count);
+        return cli_fail(c, CLI_USAGE, "--port %" PRId64 ": expected 0 to %d", first,
+                        UINT16_MAX - d->count);
     }
     for (; taken < d->count && e == OK; taken += e == OK) {
         struct env_endpoint at = {.host = "localhost",
@@ -65,12 +66,12 @@ static int choose_ports(struct dev_nodes *d)
     while (taken > 0) {
         env_close_socket(c->env, sockets[--taken]);
     }
-    return e == OK ? CLI_OK
-                   : cli_fail(c, CLI_USAGE,
-                              "port %" PRId64
-                              " is not free (%s): --port N takes N to N+%d, "
-                              "--port 0 any that are free",
-                              first + missing, err_reason(), d->count - 1);
+    return e == OK
+               ? CLI_OK
+               : cli_fail(c, CLI_USAGE,
+                          "port %" PRId64
+                          " is in use (%s): --port N uses N to N+%d, and --port 0 picks free ports",
+                          first + missing, err_reason(), d->count - 1);
 }
 
 static int choose_data(struct dev_nodes *d)
@@ -82,7 +83,9 @@ static int choose_data(struct dev_nodes *d)
     d->data = cli_value(c, CLI_OPT_DATA);
     d->data = d->data.at == NULL ? home_folder(c, name) : d->data;
     if (d->data.at == NULL) {
-        return cli_fail(c, CLI_USAGE, "there is no home folder: say where with --data FOLDER");
+        return cli_fail(
+            c, CLI_USAGE,
+            "there is no home directory: choose a data directory with --data DIRECTORY");
     }
     return make_folders(c, d->data);
 }
@@ -194,7 +197,7 @@ static int start(struct dev_nodes *d, int at)
     e = e == OK && got > 0 ? env_watch(d->cli->env, d->poller, n->child.output, ENV_READABLE, n)
                            : e;
     if (e != OK) {
-        return cli_fail_err(d->cli, e, "a node cannot be started");
+        return cli_fail_err(d->cli, e, "cannot start a node");
     }
     if (got > 0) {
         return CLI_OK;
@@ -202,7 +205,7 @@ static int start(struct dev_nodes *d, int at)
     int status = env_linux_child_wait(&n->child);
     show_log(d, n);
     return cli_fail(d->cli, status == CLI_USAGE ? CLI_USAGE : CLI_REFUSED,
-                    "node %d does not start: see %s", at + 1, n->log);
+                    "node %d failed to start: see %s", at + 1, n->log);
 }
 
 static void stop_all(struct dev_nodes *d)
@@ -228,7 +231,7 @@ static void ended(struct dev_nodes *d, struct dev_node *n)
     env_unwatch(d->cli->env, d->poller, n->child.output);
     int status = env_linux_child_wait(&n->child);
     n->again_us = env_now_us(d->cli->env) + AGAIN_US;
-    (void)printf("node %d ended with status %d; it starts again in %d s\n", (int)(n - d->at) + 1,
+    (void)printf("node %d exited with status %d; restarting it in %d s\n", (int)(n - d->at) + 1,
                  status, AGAIN_US / (1000 * US_PER_MS));
     (void)fflush(stdout);
 }
@@ -246,7 +249,7 @@ static int64_t start_due(struct dev_nodes *d)
                 (void)printf("node %d is back, as process %d\n", i + 1,
                              (int)d->at[i].child.process);
             } else {
-                (void)printf("node %d does not come back\n", i + 1);
+                (void)printf("node %d failed to restart\n", i + 1);
             }
             (void)fflush(stdout);
         } else if (due_us != 0 && (wait_us < 0 || (int64_t)(due_us - now_us) < wait_us)) {
@@ -308,7 +311,7 @@ static void print_ready(const struct dev_nodes *d, uint64_t took_us)
                  " ms  kafka %.*s  data %.*s\n"
                  "try   %s produce hello \"first record\"%s\n"
                  "      %s consume hello -e%s\n"
-                 "      kill -9 %d    node %d dies, and the others go on\n"
+                 "      kill -9 %d    node %d dies, and the others take over\n"
                  "stop  Ctrl-C\n",
                  took_us / US_PER_MS, BYTES_ARG(list_of(d, ",", false)), BYTES_ARG(d->data),
                  program, at, program, at, d->at[d->count - 1].child.process, d->count);
@@ -327,7 +330,7 @@ static int run(struct dev_nodes *d)
     if (exit == CLI_OK && !wait_formed(d) && !env_linux_stop_asked()) {
         show_log(d, &d->at[0]);
         exit =
-            cli_fail(d->cli, CLI_REFUSED, "the nodes do not form a cluster: see %s", d->at[0].log);
+            cli_fail(d->cli, CLI_REFUSED, "the nodes did not form a cluster: see %s", d->at[0].log);
     }
     if (exit == CLI_OK && !env_linux_stop_asked()) {
         print_ready(d, env_now_us(d->cli->env) - began_us);

@@ -44,12 +44,12 @@ static const char *name_of(char letter)
 static enum err add_field(struct record_form *f, const struct record_piece *piece)
 {
     if (f->count > 0 && f->fields[f->count - 1].end.len == 0) {
-        return fail(ERR_USAGE, "between %%%c and %%%c there must be some text",
+        return fail(ERR_USAGE, "%%%c and %%%c need a separator between them",
                     f->fields[f->count - 1].letter, piece->letter);
     }
     if (name_of(piece->letter) == NULL || bytes_equal(piece->option, BYTES("hex")) ||
         bytes_equal(piece->option, BYTES("iso"))) {
-        return fail(ERR_USAGE, "%%%c%s%.*s%s cannot be read: there are %%k %%v %%h %%T %%p",
+        return fail(ERR_USAGE, "%%%c%s%.*s%s is not an input field; use %%k %%v %%h %%T %%p",
                     piece->letter, piece->option.at == NULL ? "" : "{", BYTES_ARG(piece->option),
                     piece->option.at == NULL ? "" : "}");
     }
@@ -68,7 +68,7 @@ static enum err add_text(struct record_form *f, struct arena *arena, struct byte
     uint8_t *joined = ARENA_ARRAY(arena, uint8_t, end->len + text.len);
 
     if (joined == NULL) {
-        return fail(ERR_NOMEM, "no memory for a pattern");
+        return fail(ERR_NOMEM, "out of memory for a pattern");
     }
     if (end->len > 0) {
         memcpy(joined, end->at, end->len);
@@ -94,7 +94,7 @@ enum err record_form_new(struct arena *arena, struct bytes pattern, struct recor
     struct record_piece piece;
 
     if (f == NULL) {
-        return fail(ERR_NOMEM, "no memory for a pattern");
+        return fail(ERR_NOMEM, "out of memory for a pattern");
     }
     f->begin = BYTES("");
     while (pattern.len > 0) {
@@ -106,7 +106,7 @@ enum err record_form_new(struct arena *arena, struct bytes pattern, struct recor
         }
     }
     if (f->count == 0) {
-        return fail(ERR_USAGE, "a pattern needs a field, as %%k or %%v");
+        return fail(ERR_USAGE, "a pattern needs a field, such as %%k or %%v");
     }
     drop_line_end(f);
     *out = f;
@@ -147,8 +147,7 @@ static enum err take_number(struct bytes text, const char *name, int64_t max, in
 {
     return bytes_to_i64(text, out) == OK && *out >= 0 && *out <= max
                ? OK
-               : fail(ERR_MALFORMED, "the %s '%.*s' is not a number that fits", name,
-                      BYTES_ARG(text));
+               : fail(ERR_MALFORMED, "the %s '%.*s' is not a valid number", name, BYTES_ARG(text));
 }
 
 /* "a=b,c=d" */
@@ -161,7 +160,7 @@ static enum err take_headers(struct arena *arena, struct bytes text, struct reco
     }
     struct record_header *headers = ARENA_ARRAY(arena, struct record_header, count);
     if (headers == NULL) {
-        return fail(ERR_NOMEM, "no memory for %zu headers", count);
+        return fail(ERR_NOMEM, "out of memory for %zu headers", count);
     }
     for (size_t i = 0; i < count; i++) {
         ptrdiff_t comma = bytes_find(text, ',');
@@ -220,7 +219,7 @@ enum err record_form_read(const struct record_form *f, struct arena *arena, stru
         const struct field *field = &f->fields[i];
         ptrdiff_t end = field->end.len == 0 ? (ptrdiff_t)line.len : find(line, field->end);
         if (end < 0) {
-            return fail(ERR_MALFORMED, "there is no '%s' behind the %s", written(field->end, text),
+            return fail(ERR_MALFORMED, "there is no '%s' after the %s", written(field->end, text),
                         name_of(field->letter));
         }
         TRY(take_field(field, arena, bytes_slice(line, 0, (size_t)end), out));

@@ -28,7 +28,7 @@ static enum err print_bytes(FILE *to, struct arena *arena, const char *name, str
     }
     struct bytes text = base64_encode(arena, b);
     if (text.at == NULL) {
-        return fail(ERR_NOMEM, "no memory for a %s of %zu bytes", name, b.len);
+        return fail(ERR_NOMEM, "out of memory for a %s of %zu bytes", name, b.len);
     }
     (void)fprintf(to, "\"%s_base64\":\"%.*s\"", name, BYTES_ARG(text));
     return OK;
@@ -74,13 +74,13 @@ static enum err take_plain(struct arena *arena, struct part from, struct bytes *
                ? arena_copy(arena, (struct bytes){(const uint8_t *)json_string_value(from.tree),
                                                   json_string_length(from.tree)})
                : json_source_compact(arena, from.text);
-    return out->at == NULL ? fail(ERR_NOMEM, "no memory for a record") : OK;
+    return out->at == NULL ? fail(ERR_NOMEM, "out of memory for a record") : OK;
 }
 
 static enum err take_base64(struct arena *arena, const char *name, json_t *from, struct bytes *out)
 {
     if (!json_is_string(from)) {
-        return fail(ERR_MALFORMED, "\"%s\" is no string", name);
+        return fail(ERR_MALFORMED, "\"%s\" must be a string", name);
     }
     struct bytes text = {(const uint8_t *)json_string_value(from), json_string_length(from)};
     enum err e = base64_decode(arena, text, out);
@@ -150,7 +150,7 @@ static enum err take_headers(struct arena *arena, struct part from, struct recor
     struct json_source texts = json_source_of(from.text);
 
     if (headers == NULL) {
-        return fail(ERR_NOMEM, "no memory for %zu headers", count);
+        return fail(ERR_NOMEM, "out of memory for %zu headers", count);
     }
     out->headers = headers;
     out->header_count = (int32_t)count;
@@ -163,7 +163,7 @@ static enum err take_headers(struct arena *arena, struct part from, struct recor
     for (size_t i = 0; i < count; i++) {
         struct part header = {json_array_get(from.tree, i), json_source_next(&texts)};
         if (!json_is_object(header.tree)) {
-            return fail(ERR_MALFORMED, "a header is an object with \"key\" and \"value\"");
+            return fail(ERR_MALFORMED, "a header must be an object with \"key\" and \"value\"");
         }
         TRY(take_header(arena, header, &headers[i]));
     }
@@ -191,19 +191,20 @@ static enum err take_field(struct arena *arena, const char *name, struct part va
         return take_headers(arena, value, out);
     }
     if (strcmp(name, "partition") == 0) {
-        TRY(take_integer(value, INT32_MAX, "\"partition\" is a whole number", &number));
+        TRY(take_integer(value, INT32_MAX, "\"partition\" must be an integer", &number));
         out->partition = (int32_t)number;
         return OK;
     }
     if (strcmp(name, "timestamp") == 0) {
-        return take_integer(value, INT64_MAX, "\"timestamp\" is whole milliseconds since 1970",
+        return take_integer(value, INT64_MAX,
+                            "\"timestamp\" must be an integer (milliseconds since 1970)",
                             &out->timestamp_ms);
     }
     if (strcmp(name, "topic") == 0 || strcmp(name, "offset") == 0) {
         return OK;
     }
     return fail(ERR_MALFORMED,
-                "a record has no \"%s\": it has \"key\", \"value\", \"headers\", \"partition\" "
+                "unknown field \"%s\": a record has \"key\", \"value\", \"headers\", \"partition\" "
                 "and \"timestamp\"; to send whole lines, leave out --input",
                 name);
 }
@@ -237,7 +238,7 @@ enum err record_json_parse(struct arena *arena, struct bytes line, struct record
     }
     *out = (struct record_json){.partition = -1, .offset = -1, .timestamp_ms = -1};
     if (!json_is_object(tree)) {
-        e = fail(ERR_MALFORMED, "not a JSON object: one a line is wanted, as {\"value\":1}");
+        e = fail(ERR_MALFORMED, "not a JSON object: expected one per line, such as {\"value\":1}");
     }
     json_object_foreach(tree, name, value)
     {

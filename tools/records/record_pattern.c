@@ -37,7 +37,7 @@ static enum err take_escape(struct bytes *rest, struct record_piece *out)
         out->escaped[0] = (char)(hex_digit(rest->at[2]) * 16 + hex_digit(rest->at[3]));
         drop(rest, 4);
     } else {
-        return fail(ERR_USAGE, "after a backslash: n, t, r, 0, xHH or another backslash");
+        return fail(ERR_USAGE, "after a backslash, expected n, t, r, 0, xHH or another backslash");
     }
     out->text = (struct bytes){(const uint8_t *)out->escaped, 1};
     return OK;
@@ -48,7 +48,8 @@ static enum err take_letter(struct bytes *rest, struct record_piece *out)
     uint8_t c = rest->len > 1 ? rest->at[1] : 0;
 
     if (c == 0 || strchr("tpoTkvhsS%", c) == NULL) {
-        return fail(ERR_USAGE, "after a percent sign: t p o T k v h s S or another percent sign");
+        return fail(ERR_USAGE,
+                    "after a percent sign, expected t p o T k v h s S or another percent sign");
     }
     out->letter = (char)c;
     drop(rest, 2);
@@ -66,7 +67,7 @@ static enum err take_letter(struct bytes *rest, struct record_piece *out)
                  : (c == 'k' || c == 'v') && (bytes_equal(out->option, BYTES("hex")) ||
                                               bytes_equal(out->option, BYTES("base64")));
     return known ? OK
-                 : fail(ERR_USAGE, "%%%c{%.*s}: there are %%T{iso}, %%T{ms}, %%k{hex}, %%k{base64}",
+                 : fail(ERR_USAGE, "%%%c{%.*s}: expected %%T{iso}, %%T{ms}, %%k{hex}, %%k{base64}",
                         c, BYTES_ARG(out->option));
 }
 
@@ -129,7 +130,7 @@ static enum err print_bytes(FILE *to, struct arena *arena, struct bytes option, 
     if (option.at != NULL && b.len > 0) {
         b = base64_encode(arena, b);
         if (b.at == NULL) {
-            return fail(ERR_NOMEM, "no memory for base64");
+            return fail(ERR_NOMEM, "out of memory for base64");
         }
     }
     print(to, b);

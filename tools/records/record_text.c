@@ -17,7 +17,7 @@ enum { TEXT_BYTES_MAX = 512 << 20, METADATA_FRAME_VERSION = 1, CONTROL_KEY_BYTES
 
 static enum err no_memory(void)
 {
-    return fail(ERR_NOMEM, "no memory for the text of a record");
+    return fail(ERR_NOMEM, "out of memory for the text of a record");
 }
 
 static enum err keep(struct arena *arena, const struct buf *text, struct bytes *out)
