@@ -50,7 +50,7 @@ static void append_finish(struct append *a, enum kafka_error error)
 {
     a->error = error;
     a->disk_full = error == KAFKA_STORAGE_ERROR && a->op.at != NULL &&
-                   plog_state(a->op.at->log) == ERR_NOSPACE;
+                   (a->disk_full || plog_state(a->op.at->log) == ERR_NOSPACE);
     if (error != KAFKA_NONE) {
         a->base_offset = -1;
         a->log_append_time_ms = -1;
@@ -228,6 +228,7 @@ static bool try_append(struct append *a, struct partition *p)
         return false;
     }
     if (e != OK) {
+        a->disk_full = e == ERR_NOSPACE; /* also the disks of the followers */
         append_finish(a, e == ERR_NOT_LEADER ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_STORAGE_ERROR);
         return true;
     }
