@@ -243,7 +243,7 @@ static void set(struct config *c, const char *key, const char *value)
 static void place_add(struct world *w, int at)
 {
     struct place *p = &w->places[at];
-    char host[16], id[16], listeners[64];
+    char host[24], id[16], listeners[64];
 
     (void)snprintf(host, sizeof(host), "10.0.0.%d", at + 1);
     (void)snprintf(id, sizeof(id), "%d", at % NODES);
