@@ -455,7 +455,7 @@ static enum err threads_start(struct node *n)
     enum err e = OK;
 
     for (int i = 0; i < n->core_count && e == OK; i++) {
-        char thread[16];
+        char thread[24];
         (void)snprintf(thread, sizeof(thread), "core %d", i);
         e = env_thread_start(n->env, thread, core_turn, n->cores[i], &n->threads[i]);
     }

@@ -130,7 +130,7 @@ struct storage_host *storage_host_new(struct sim *sim, struct sim_node *node)
     for (int i = 0; i < STORAGE_LOGS; i++) {
         struct storage_log *g = &h->logs[i];
 
-        (void)snprintf(g->topic, sizeof(g->topic), "topic-%d", i / 2);
+        (void)snprintf(g->topic, sizeof(g->topic), "topic-%hhu", (unsigned char)(i / 2));
         if (i > 0) { /* the first one is the node's own */
             g->key.topic_id = uuid_random(0x1234567890abcdefu + (uint64_t)i / 2, 42);
         }
