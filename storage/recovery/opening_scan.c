@@ -29,7 +29,7 @@ static enum err check_header(struct opening *o, struct segment *g, struct bytes 
     if (!uuid_equal(h.topic_id, l->key.topic_id) || h.partition != l->key.partition) {
         return fail(ERR_CORRUPT, "a segment of another log");
     }
-    o->header_ms = h.created_ms;
+    o->header_ms = MAX(h.created_ms, 0);
     o->start = MAX(o->start, MIN(h.log_start_offset, g->summary.base_offset));
     if (list_first(&l->segments) == &g->link) {
         TRY(h.delta < 0 || h.delta > INTERNAL_ENTRIES_MAX ? fail(ERR_CORRUPT, "delta") : OK);

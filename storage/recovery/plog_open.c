@@ -306,7 +306,7 @@ static enum err check_files(struct opening *o)
 static int64_t stamp_of(const struct opening *o, int64_t stored_ms)
 {
     if (!o->checkpoint.has_ages) {
-        return stored_ms;
+        return MAX(stored_ms, 0);
     }
     int64_t ms = expiry_stamp_of_age(o->log->store->config.upgrade, stored_ms);
     o->log->stamps_unsaved = o->log->stamps_unsaved || ms < 0;
