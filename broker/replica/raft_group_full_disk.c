@@ -6,11 +6,14 @@
  * ADVICE   The leader answers each report. If it cannot commit its log without that follower, the follower copies records into
  *          the space that its reserve has freed. The answer also has the log start: a follower that lags cannot reach the entry
  *          that would give it space.
+ * STUCK    A new leader may have more uncommitted records than the full followers can copy. It would never serve. So it falls
+ *          silent for a moment, and they elect one of themselves. The uncommitted records are lost, as in any failover.
  * LIMITS   A follower that lags by more than that space cannot catch up, and does not count for a majority until space is freed.
  * FORMAT   u8 type. An advice goes on: u64 receiving replica, u32 term, u8 needed, u64 log start. Feature level 1.
  */
 #include "broker/replica/raft_group_full_disk.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/replica/raft_group_internal.h"
 #include "protocol/wire.h"
@@ -20,7 +23,9 @@ enum { TYPE_REPORT = 1, TYPE_ADVICE = 2 };
 enum {
     ADVICE_BYTES = 22,
     REPORT_EVERY_US = 200 * 1000,
-    VALID_US = 1000 * 1000, /* of a report and of an advice */
+    VALID_US = 1000 * 1000,      /* of a report and of an advice */
+    STUCK_US = 5 * 1000 * 1000,  /* without progress of any follower */
+    SILENT_US = 3 * 1000 * 1000, /* time for a few elections */
 };
 
 /* Allocated when a disk of the group is full for the first time. */
@@ -29,6 +34,10 @@ struct raft_group_full_disks {
         int32_t node;
         uint64_t until_us;
     } peers[PARTITION_REPLICA_COUNT_MAX];
+
+    /* Of this replica as a leader that does not serve yet: since when the followers' logs have this total length. */
+    uint32_t stuck_term;
+    uint64_t stuck_match_sum, stuck_us;
 
     /* Of this replica as a follower. */
     int32_t reported_to;
@@ -252,6 +261,39 @@ static void advise(const struct raft_group *g, const struct raft_peer_view *p)
     send_to(g, replica_node(p->replica_id), (struct bytes){head, sizeof(head)});
 }
 
+static bool is_stuck(struct raft_group *g)
+{
+    struct raft_group_full_disks *f = g->full_disks;
+    struct census c = count_followers(g, 0);
+    struct raft_peer_view p;
+    uint64_t match_sum = 0;
+
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        match_sum += p.match;
+    }
+    if (g->serving || g->config.remembers || f->stuck_term != g->term ||
+        f->stuck_match_sum != match_sum || !raft_group_lacks_space(g) ||
+        c.with_space + c.full_and_ahead < c.majority) {
+        f->stuck_term = g->term;
+        f->stuck_match_sum = match_sum;
+        f->stuck_us = g->core->now_us;
+    }
+    return g->core->now_us - f->stuck_us >= STUCK_US;
+}
+
+static void step_aside(struct raft_group *g)
+{
+    log_warn(
+        "the followers' disks are too full to copy this replica's uncommitted records; giving up "
+        "leadership",
+        "topic=%s partition=%d", plog_topic(g->log), g->config.key.partition);
+    g->broken = true; /* the step silences the replica, and sets the timer that restarts it */
+    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_TIME});
+    ASSERT(g->raft == NULL && timer_pending(&g->timer));
+    timer_wheel_cancel(&g->core->timers, &g->timer);
+    core_timer(g->core, &g->timer, SILENT_US);
+}
+
 static void take_report(struct raft_group *g, int32_t node)
 {
     struct raft_peer_view p;
@@ -260,10 +302,16 @@ static void take_report(struct raft_group *g, int32_t node)
         return;
     }
     note_full(g->full_disks, node, g->core->now_us);
-    for (uint32_t i = 0; g->leader == g->config.replica_id && raft_peer_get(g->raft, i, &p); i++) {
+    if (g->leader != g->config.replica_id) {
+        return;
+    }
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
         if (replica_node(p.replica_id) == node) {
             advise(g, &p);
         }
+    }
+    if (is_stuck(g)) {
+        step_aside(g);
     }
 }
 

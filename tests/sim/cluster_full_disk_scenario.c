@@ -11,14 +11,15 @@
 enum {
     PAUSE_US_MAX = 800 * 1000,
     VALUE_BYTES_MAX = 8000,
-    FREE_BYTES = 3 << 20, /* less than a journal file */
+    FREE_BYTES = 3 << 20,     /* less than a journal file */
+    SCARCE_BYTES = 700 << 10, /* less than followers must leave free */
     BETWEEN_US_MAX = 2 * 1000 * 1000,
     SETTLE_US = 3 * 1000 * 1000,
     WAIT_US = 30 * 1000 * 1000,
 };
 
 /* A broker that has just started finds no room for its reserve. */
-static void fill_disk(struct cluster_stage *s, int broker)
+static void fill_disk(struct cluster_stage *s, int broker, uint64_t free_bytes)
 {
     struct sim_disk *d = sim_node_disk(s->brokers[broker].machine);
 
@@ -28,7 +29,17 @@ static void fill_disk(struct cluster_stage *s, int broker)
                                                    .nth = 1,
                                                    .for_ever = true,
                                                    .err = ERR_NOSPACE});
-    sim_disk_capacity_set(d, sim_disk_used(d) + FREE_BYTES);
+    sim_disk_capacity_set(d, sim_disk_used(d) + free_bytes);
+}
+
+static void free_disks(struct cluster_stage *s)
+{
+    for (int i = 0; i < s->count; i++) {
+        struct sim_disk *d = sim_node_disk(s->brokers[i].machine);
+
+        sim_disk_faults_clear(d);
+        sim_disk_capacity_set(d, sim_profile_of(s->run->sim)->capacity_bytes);
+    }
 }
 
 static bool acked_is_read(void *stage)
@@ -108,7 +119,7 @@ SCENARIO(clusters_stay_usable_when_all_disks_are_full, SIM_FEW_SEEDS)
          i++) { /* the first one lags, the last one has uncommitted records */
         sim_run_for(run->sim, sim_random_below(s.random, BETWEEN_US_MAX));
         cluster_stage_power_cut(&s, i);
-        fill_disk(&s, i);
+        fill_disk(&s, i, FREE_BYTES);
     }
     check_usable(&s, "all disks are full");
 
@@ -122,12 +133,49 @@ SCENARIO(clusters_stay_usable_when_all_disks_are_full, SIM_FEW_SEEDS)
     (void)sim_node_restart(s.brokers[away].machine);
     (void)cluster_stage_up(&s, away);
 
-    for (int i = 0; i < s.count; i++) {
-        struct sim_disk *d = sim_node_disk(s.brokers[i].machine);
+    free_disks(&s);
+    cluster_stage_check(&s);
+    cluster_stage_strike(&s);
+}
 
-        sim_disk_faults_clear(d);
-        sim_disk_capacity_set(d, sim_profile_of(run->sim)->capacity_bytes);
+/* Another program takes whatever the first two brokers free. */
+static bool acked_is_read_while_squeezed(void *stage)
+{
+    struct cluster_stage *s = stage;
+
+    for (int i = 0; i < 2; i++) {
+        struct sim_disk *d = sim_node_disk(s->brokers[i].machine);
+
+        sim_disk_capacity_set(d, sim_disk_used(d) + SCARCE_BYTES);
     }
+    return acked_is_read(s);
+}
+
+/* The third broker has space, and records that the other two cannot copy. If it wins an election it cannot commit anything. */
+SCENARIO(clusters_elect_a_leader_that_full_disks_can_follow, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run,
+                              .count = 3,
+                              .pause_us_max = PAUSE_US_MAX / 4,
+                              .value_bytes_max = VALUE_BYTES_MAX};
+
+    cluster_stage_set(&s);
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, WAIT_US), "there is no topic");
+    for (int i = 0; i < 2; i++) {
+        sim_run_for(run->sim, BETWEEN_US_MAX / 2);
+        cluster_stage_power_cut(&s, i);
+        fill_disk(&s, i, SCARCE_BYTES);
+    }
+    sim_run_for(run->sim, BETWEEN_US_MAX);
+    free_disks(&s);
+    cluster_stage_blackout(&s);
+    for (int i = 0; i < 2; i++) {
+        fill_disk(&s, i, SCARCE_BYTES);
+    }
+    cluster_stage_read_again(&s);
+    SCENARIO_CHECK(cluster_stage_wait(&s, acked_is_read_while_squeezed, 2 * (uint64_t)WAIT_US),
+                   "records cannot be read");
+    free_disks(&s);
     cluster_stage_check(&s);
     cluster_stage_strike(&s);
 }
