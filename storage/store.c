@@ -137,9 +137,9 @@ void store_state_changed(struct store *s, const char *what)
     }
     s->state_told = e;
     if (e == OK) {
-        log_info("appends accepted again", "core=%d", s->config.core);
+        log_info("accepting writes again", "core=%d", s->config.core);
     } else {
-        log_error("appends refused", "core=%d after=%s error=%s cause=\"%s\"", s->config.core, what,
+        log_error("refusing writes", "core=%d after=%s error=%s cause=\"%s\"", s->config.core, what,
                   err_name(e), s->cause);
         err_cause_restore(e, s->cause); /* for on_state */
     }
@@ -375,7 +375,7 @@ static enum err close_cleanly(struct store *s)
     TRY(store_refusal(s));
     TRY(stream_close(s));
     if (s->journal.open.entry_count > 0) {
-        return fail(ERR_LIMIT, "the journal has no room for its last group");
+        return fail(ERR_LIMIT, "the journal has no room for the last writes before shutdown");
     }
     TRY(flush_all_now(s));
     TRY(journals_remove(s));

@@ -12,6 +12,8 @@
  */
 #include "storage/storage_internal.h"
 
+#include <stdio.h>
+
 /* The log's end goes back to what it holds whatever becomes of the group. Its files are cut when the journal has its state. */
 static void take_back(struct store *s, struct plog *l)
 {
@@ -150,6 +152,7 @@ static void journal_done(struct store *s, struct store_job *j)
     s->stats.group_bytes += s->journal.write.len;
     journal_end(&s->journal);
     if (s->journal.write.was_full) {
+        (void)snprintf(s->cause, sizeof(s->cause), "no space for a new journal file");
         reserve_lend(s);
         store_state_changed(s, "journal");
     }

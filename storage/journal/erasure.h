@@ -2,8 +2,8 @@
  *
  * Every record is written to a journal file first, and stays readable there until the file is overwritten. On a quiet broker
  * that never happens. So config.erase_delay_ms after a deletion the store replaces all of its journal files, removes journal
- * files that were kept because they are corrupt, and removes deleted logs from quarantine files. Without a deletion it does
- * nothing and needs no timer.
+ * files that were kept because they are corrupt, and removes deleted logs from quarantine files. Each round also looks for
+ * segments that were trimmed in part (storage/compaction/trimmed.c). Without a deletion no timer runs.
  *
  * Internal to storage. All functions run on the store's core.
  */

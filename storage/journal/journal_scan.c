@@ -434,9 +434,8 @@ static void check_ends(struct store_recovery *r)
         if (r->files[i].damaged) {
             r->damaged_count++;
             log_error(
-                "a journal file is damaged; its good entries are used, and records that only its "
-                "bad "
-                "ones held are lost",
+                "a journal file is corrupt; its valid entries are recovered, and records that were "
+                "only in the corrupt part are lost on this broker",
                 "file=%s/%s", r->journal_dir, r->files[i].name);
         }
     }

@@ -19,7 +19,7 @@ from disk.mounted import inside
 from node import Tests, run
 from rebuild_test import configure, on_leader
 
-PARTITIONS, FULL_FOR_S = 6, 2
+PARTITIONS, FULL_FOR_S = 6, 1
 BATCH = batch(records=record(value=b"x" * 100_000))
 
 

@@ -5,6 +5,7 @@ import glob
 import json
 import os
 import signal
+import subprocess
 import time
 import urllib.request
 
@@ -12,7 +13,7 @@ from ask import Client, Refused, patiently
 from batch import batch, record, records
 from cluster_test import NODES, PATIENCE_S, Cluster, weir
 from damage_test import turn_bit, verifies
-from node import Tests, free_port
+from node import WEIR, Node, Tests, free_port
 
 KEYS, GROUP, OFFSETS = 60, "g", "__consumer_offsets"
 SETTINGS = """log.cleaner.backoff.ms=100
@@ -136,6 +137,24 @@ def corrupt_replicas_are_rebuilt(found_by):
         assert verifies(f"{cluster.folder}/{victim.number}/topics")
 
 
+def corruption_that_cannot_be_repaired_shows_in_health():
+    with Node("weir.scrub.interval.ms=200") as node:
+        with Client(node.at) as client:
+            client.create("t", 1)
+            for value in b"early value", b"late value":
+                patiently(client.produce, "t", 0, batch(records=record(value=value)))
+        node.stop()
+        assert turn_bit(glob.glob(f"{node.data}/data/topics/t/*/*.log")[0], "early value")
+        node.start()
+
+        def health_names_it():
+            done = subprocess.run([WEIR, "cluster", "health", "-b", node.at], capture_output=True, text=True, check=False,
+                                  timeout=PATIENCE_S)
+            return done.returncode != 0 and "corrupt" in done.stdout
+
+        wait_for("health reports the corruption", health_names_it)
+
+
 def partition_of(cluster, topic):
     return json.loads(weir(cluster, "topic", "describe", topic, "-o", "json"))[0]["partitions"][0]
 
@@ -156,6 +175,7 @@ def main():
     tests = Tests()
     for found_by in "the scrubber", "a read":
         tests.test(corrupt_replicas_are_rebuilt, found_by)
+    tests.test(corruption_that_cannot_be_repaired_shows_in_health)
     tests.end()
 
 
