@@ -1,7 +1,8 @@
 /* broker/partition/in_sync.c: what a leader knows of those that follow it, for producers and for people.
  *
- * WHY      Nothing is kept but what was told last: it is worked out when it is asked, from what the replicas have said
- *          (broker/replica/raft_group_in_sync.c).
+ * WHY      The list is computed on demand from what the replicas have reported (broker/replica/raft_group_in_sync.c).
+ * DISKS    A follower whose disk hangs still receives records into memory. So the high watermark is noted, and once the note is
+ *          replica.lag.time.max.ms old, a follower must have that much on disk. It is out after one to two such periods.
  */
 #include "broker/partition/in_sync.h"
 
@@ -13,11 +14,27 @@
 
 enum { FAILOVER_US = 5 * 1000 * 1000 }; /* a leader elected this soon after a node was lost */
 
+static uint64_t lag_ms(const struct partition *p)
+{
+    return (uint64_t)MAX(config_i64(p->core->config, CONFIG_REPLICA_LAG_TIME_MAX_MS), 0);
+}
+
 static void find(const struct partition *p, struct replica_sync *out)
 {
-    int64_t lag_ms = config_i64(p->core->config, CONFIG_REPLICA_LAG_TIME_MAX_MS);
+    replica_sync(&p->replica, (struct replica_lag){lag_ms(p), p->disks.due_end}, out);
+}
 
-    replica_sync(&p->replica, (uint64_t)MAX(lag_ms, 0), out);
+static void note_high_watermark(struct partition *p)
+{
+    struct partition_disks *d = &p->disks;
+
+    if (d->noted_end > d->due_end && (p->core->now_us - d->noted_us) / US_PER_MS >= lag_ms(p)) {
+        d->due_end = d->noted_end;
+    }
+    if (d->noted_end <= d->due_end) {
+        d->noted_end = partition_high_watermark(p);
+        d->noted_us = p->core->now_us;
+    }
 }
 
 int in_sync_minimum(const struct image_topic *topic, int32_t partition)
@@ -68,6 +85,7 @@ static bool follows_failover(const struct core *c)
 void in_sync_begin(struct partition *p, const struct image_topic *topic)
 {
     ASSERT(p->replica.role.serving);
+    p->disks = (struct partition_disks){0};
     p->behind = replicas_behind(topic, p->key.partition);
     if (topic == NULL || p->key.partition >= topic->partition_count) {
         return;
@@ -125,6 +143,7 @@ bool in_sync_look(struct partition *p)
     if (topic == NULL || p->key.partition >= topic->partition_count) {
         return false;
     }
+    note_high_watermark(p);
     find(p, &s);
     publish(p, topic, &s);
     if (s.in_sync < p->replica.acks.copies && p->replica.acks.copies > 1) {

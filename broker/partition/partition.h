@@ -30,6 +30,11 @@ struct partition {
     struct machine *machine; /* of an internal topic; broker/partition/machine.h; NULL: none */
     struct topic_settings settings;
     uint32_t behind; /* a leader's: what it told of the others; broker/image/leaders.h */
+    struct partition_disks {
+        int64_t due_end;   /* a follower is in sync only with this much on disk */
+        int64_t noted_end; /* the next due_end: the high watermark at noted_us */
+        uint64_t noted_us;
+    } disks; /* a leader's; broker/partition/in_sync.c */
     uint64_t opened_us;
     /* broker/partition/leader_updates.h: since when this replica knows no leader, and whether other nodes were told. */
     enum { LEADER_KNOWN, LEADER_MISSING, LEADER_MISSING_TOLD } leader_state;

@@ -14,6 +14,7 @@
 #include "storage/plog.h"
 
 struct raft_group;
+struct replica_lag;
 struct replica_sync;
 struct replica_confirmation;
 struct replica_throttle;
@@ -60,7 +61,8 @@ struct raft_group_role {
 };
 struct raft_group_role raft_group_role(const struct raft_group *g);
 /* A leader's; broker/replica/replica.h. */
-void raft_group_in_sync(const struct raft_group *g, uint64_t lag_ms, struct replica_sync *out);
+void raft_group_in_sync(const struct raft_group *g, const struct replica_lag *lag,
+                        struct replica_sync *out);
 /* broker/replica/replica.h */
 void raft_group_confirm(struct raft_group *g, struct replica_confirmation *c);
 void raft_group_confirm_cancel(struct raft_group *g, struct replica_confirmation *c);

@@ -2,9 +2,9 @@
  *
  * WHY      Raft commits with any majority. Operators and min.insync.replicas need more: which replicas could take over now.
  *          Nothing here affects what is committed.
- * IN SYNC  A voter is in sync if it recently had the leader's whole log, its node is alive, and it has answered since that
- *          node last connected. The last rule matters for idle partitions: a node may come back with an empty disk, and what
- *          its old replica reported says nothing about that disk.
+ * IN SYNC  A voter is in sync if it recently had the leader's whole log, its disk keeps up, its node is alive, and it has
+ *          answered since that node last connected. The last rule matters for idle partitions: a node may come back with an
+ *          empty disk, and what its old replica reported says nothing about that disk.
  */
 #include "broker/replica/raft_group_internal.h"
 #include "broker/replica/replica.h"
@@ -15,14 +15,20 @@ static bool is_voter(const struct raft_peer_view *p)
     return (p->roles & (RAFT_VOTER | RAFT_OUTGOING)) != 0;
 }
 
-static bool keeps_up(const struct raft_group *g, const struct raft_peer_view *p, uint64_t lag_ms)
+static bool keeps_up(const struct raft_group *g, const struct raft_peer_view *p,
+                     const struct replica_lag *lag)
 {
+    bool is_on_disk = lag->durable_end <= plog_start(g->log) ||
+                      (p->durable >= plog_bound_first(g->log).index &&
+                       plog_offset_at(g->log, p->durable) >= lag->durable_end);
+
     ASSERT(p->caught_up_at_ms <= raft_group_now_ms(g));
-    return p->caught_up_at_ms != 0 && raft_group_now_ms(g) - p->caught_up_at_ms <= lag_ms &&
-           !p->unconfirmed && peers_is_alive(g->core, replica_node(p->replica_id));
+    return p->caught_up_at_ms != 0 && raft_group_now_ms(g) - p->caught_up_at_ms <= lag->ms &&
+           is_on_disk && !p->unconfirmed && peers_is_alive(g->core, replica_node(p->replica_id));
 }
 
-void raft_group_in_sync(const struct raft_group *g, uint64_t lag_ms, struct replica_sync *out)
+void raft_group_in_sync(const struct raft_group *g, const struct replica_lag *lag,
+                        struct replica_sync *out)
 {
     struct raft_peer_view p;
 
@@ -32,7 +38,7 @@ void raft_group_in_sync(const struct raft_group *g, uint64_t lag_ms, struct repl
     }
     out->in_sync = 1;
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
-        if (is_voter(&p) && keeps_up(g, &p, lag_ms)) {
+        if (is_voter(&p) && keeps_up(g, &p, lag)) {
             out->in_sync++;
         } else {
             ASSERT(out->behind_count < REPLICA_COUNT_MAX);

@@ -258,11 +258,11 @@ void replica_confirm_cancel(struct replica *r, struct replica_confirmation *c)
     }
 }
 
-void replica_sync(const struct replica *r, uint64_t lag_ms, struct replica_sync *out)
+void replica_sync(const struct replica *r, struct replica_lag lag, struct replica_sync *out)
 {
     *out = (struct replica_sync){.in_sync = 1};
     if (r->group != NULL) {
-        raft_group_in_sync(r->group, lag_ms, out);
+        raft_group_in_sync(r->group, &lag, out);
     }
 }
 

@@ -69,6 +69,12 @@ struct replica_acks {
 /* How long a leader acknowledges acks=1 ahead of the commit point: one election timeout. */
 enum { REPLICA_LEASE_US = 450 * 1000 };
 
+/* How far a replica may lag and still be in sync. */
+struct replica_lag {
+    uint64_t ms;         /* it had all of the leader's log at most this long ago */
+    int64_t durable_end; /* and its disk has everything below this offset */
+};
+
 struct replica_config {
     struct plog_key key;
     struct bytes topic; /* copied */
@@ -171,8 +177,8 @@ struct replica_confirmation {
 void replica_confirm(struct replica *r, struct replica_confirmation *c);
 /* done() will not be called. Does nothing if `c` is zeroed or already done. */
 void replica_confirm_cancel(struct replica *r, struct replica_confirmation *c);
-/* A leader's: who has all, or had it at most `lag_ms` ago. */
-void replica_sync(const struct replica *r, uint64_t lag_ms, struct replica_sync *out);
+/* Only on a leader. */
+void replica_sync(const struct replica *r, struct replica_lag lag, struct replica_sync *out);
 /* Asks for these members, this replica's name among them if it is to stay. They come in one after another: each gets the log
  * first, and counts when it has caught up; those that leave go last, this one too, which then leads no more. moved() tells
  * of each step, replica_members() how far it is. Asked again for the same, it does nothing; for something else, it turns

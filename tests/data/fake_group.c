@@ -83,10 +83,11 @@ void raft_group_start_tell(struct raft_group *g)
     UNREACHABLE();
 }
 
-void raft_group_in_sync(const struct raft_group *g, uint64_t lag_ms, struct replica_sync *out)
+void raft_group_in_sync(const struct raft_group *g, const struct replica_lag *lag,
+                        struct replica_sync *out)
 {
     (void)g;
-    (void)lag_ms;
+    (void)lag;
     (void)out;
     UNREACHABLE();
 }

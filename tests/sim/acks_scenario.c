@@ -17,8 +17,8 @@ enum {
     CUT_ROUNDS_MAX = 5000,
 };
 
-static const struct script_batch acks_all = {"t", 0, ALL, VALUE_BYTES};
-static const struct script_batch acks_one = {"t", 0, 1, VALUE_BYTES};
+static const struct script_batch acks_all = {"t", 0, ALL, VALUE_BYTES, 1};
+static const struct script_batch acks_one = {"t", 0, 1, VALUE_BYTES, 1};
 
 static int copies_of(const struct script_client *c, int brokers, int64_t offset)
 {
@@ -144,11 +144,13 @@ SCENARIO(flush_messages_bounds_what_is_acknowledged_before_the_sync, SIM_FEW_SEE
             "t", 1, {0}, 1, {"flush.messages", limits[limit - 1], "weir.durability", "relaxed"}});
     slow_down_syncs(&s, 0);
     for (int i = 0; i < ROUNDS; i++) {
-        struct script_ack ack = script_produce(c, 0, i % 2 == 0 ? &acks_one : &acks_all);
+        const struct script_batch b = {"t", 0, i % 2 == 0 ? 1 : ALL, VALUE_BYTES, 1 + i / 2 % 4};
+        struct script_ack ack = script_produce(c, 0, &b);
 
         SCENARIO_CHECK(ack.error == KAFKA_NONE, "error %d", ack.error);
-        most = MAX(most, ack.offset + 1 - plog_durable_end(script_replica(c, 0, "t", 0)->log));
+        most =
+            MAX(most, ack.offset + b.records - plog_durable_end(script_replica(c, 0, "t", 0)->log));
     }
-    SCENARIO_CHECK(most < limit, "%" PRId64 " acknowledged records were not synced", most);
+    SCENARIO_CHECK(most == limit - 1, "%" PRId64 " acknowledged records were not synced", most);
     script_client_end(c);
 }

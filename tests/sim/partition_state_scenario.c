@@ -13,10 +13,11 @@ enum {
     NOTICE_US = 3 * 1000 * 1000,
     POLL_US = 20 * 1000,
     POLLS_MAX = 1000,
+    LAG_US = 30 * 1000 * 1000,    /* replica.lag.time.max.ms */
     FENCED_US = 11 * 1000 * 1000, /* broker.session.timeout.ms and a little */
 };
 
-static const struct script_batch one_record = {"t", 0, -1, 10};
+static const struct script_batch one_record = {"t", 0, -1, 10, 1};
 
 static bool has(struct int32_array brokers, int32_t broker)
 {
@@ -63,6 +64,37 @@ SCENARIO(an_empty_disk_is_never_in_sync, SIM_FEW_SEEDS)
 
     SCENARIO_CHECK(p != NULL && plog_durable_end(p->log) == 1,
                    "broker %d is in sync after %d polls, without the record", replaced, polls);
+    script_client_end(c);
+}
+
+/* It keeps answering the leader, and holds the record in memory. */
+SCENARIO(a_follower_whose_disk_hangs_falls_out_of_sync, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = REPLICAS};
+    struct script_client *c = script_client_begin(&s);
+
+    script_create(c, &(struct script_topic){"t", 1, {0, 1, 2}, REPLICAS, {NULL}});
+    cluster_stage_check(&s); /* the stage's own writers are done */
+    int leader = script_leader(c, "t", 0), hung = (leader + 1) % REPLICAS;
+
+    sim_disk_fault_add(
+        sim_node_disk(s.brokers[hung].machine),
+        &(struct sim_disk_fault){
+            .op = SIM_DISK_SYNC, .nth = 1, .for_ever = true, .slow_us = 3 * (uint64_t)LAG_US});
+    SCENARIO_CHECK(script_produce(c, leader, &one_record).error == KAFKA_NONE, "no record");
+    sim_run_for(run->sim, NOTICE_US);
+    SCENARIO_CHECK(has(script_describe(c, leader, "t", 0).isr_nodes, hung),
+                   "out of sync too early");
+    sim_run_for(run->sim, LAG_US);
+    struct int32_array in_sync = script_describe(c, leader, "t", 0).isr_nodes;
+
+    SCENARIO_CHECK(in_sync.len == REPLICAS - 1 && !has(in_sync, hung), "%d replicas are in sync",
+                   in_sync.len);
+    sim_disk_faults_clear(sim_node_disk(s.brokers[hung].machine));
+    cluster_stage_power_cut(&s, hung);
+    sim_run_for(run->sim, IDLE_US);
+    SCENARIO_CHECK(has(script_describe(c, leader, "t", 0).isr_nodes, hung),
+                   "it does not come back");
     script_client_end(c);
 }
 

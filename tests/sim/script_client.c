@@ -219,19 +219,20 @@ void script_reassign(struct script_client *c, const struct script_topic *t)
         "topic %s is not reassigned", t->name);
 }
 
-static struct bytes batch_of(struct script_client *c, size_t value_bytes)
+static struct bytes batch_of(struct script_client *c, const struct script_batch *batch)
 {
     const struct batch_builder_options options = batch_builder_options_default();
     const struct batch_builder_record record = {
-        .timestamp_ms = 1, .value = arena_format(c->arena, "%*s", (int)value_bytes, "")};
+        .timestamp_ms = 1, .value = arena_format(c->arena, "%*s", (int)batch->value_bytes, "")};
     struct batch_builder b;
     struct buf out;
 
     batch_builder_init(&b, BATCH_BYTES_MAX);
     buf_init(&out, BATCH_BYTES_MAX);
-    SCENARIO_CHECK(batch_builder_add(&b, &record) == OK &&
-                       batch_builder_finish(&b, &options, &out) == OK,
-                   "no batch");
+    for (int i = 0; i < batch->records; i++) {
+        SCENARIO_CHECK(batch_builder_add(&b, &record) == OK, "no record");
+    }
+    SCENARIO_CHECK(batch_builder_finish(&b, &options, &out) == OK, "no batch");
     struct bytes copy = arena_copy(c->arena, buf_view(&out));
 
     buf_deinit(&out);
@@ -253,7 +254,7 @@ struct script_ack script_produce(struct script_client *c, int broker, const stru
     to->name = bytes_of(b->topic);
     to->partition_data = produce_request_partitions_new(c->arena, 1);
     to->partition_data.at[0].index = b->partition;
-    to->partition_data.at[0].records = batch_of(c, b->value_bytes);
+    to->partition_data.at[0].records = batch_of(c, b);
     if (!script_call(c, broker, API_PRODUCE, &rq, &rs)) {
         return (struct script_ack){KAFKA_NETWORK_EXCEPTION, -1};
     }

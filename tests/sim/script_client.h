@@ -2,7 +2,7 @@
  *
  *     struct script_client *c = script_client_begin(&stage);
  *     script_create(c, &(struct script_topic){.name = "t", .partitions = 1, .brokers = {0, 1, 2}, .replicas = 3});
- *     struct script_ack ack = script_produce(c, script_leader(c, "t", 0), &(struct script_batch){"t", 0, -1, 10});
+ *     struct script_ack ack = script_produce(c, script_leader(c, "t", 0), &(struct script_batch){"t", 0, -1, 10, 1});
  *     script_client_end(c);
  *
  * Every call runs the world until the answer is there. Answers live in the scenario's arena.
@@ -42,7 +42,8 @@ struct script_batch {
     const char *topic;
     int32_t partition;
     int16_t acks;
-    size_t value_bytes; /* of its one record */
+    size_t value_bytes; /* of each record */
+    int records;
 };
 struct script_ack {
     enum kafka_error error; /* NETWORK_EXCEPTION: no answer */

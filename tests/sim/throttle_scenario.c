@@ -57,7 +57,7 @@ SCENARIO(the_throttle_holds_for_any_number_of_partitions, SIM_FEW_SEEDS)
                                            "*"}};
         script_create(c, &topics[t]);
         for (int32_t i = 0; i < BATCHES; i++) {
-            const struct script_batch b = {names[t], i % partitions, 1, BATCH_BYTES};
+            const struct script_batch b = {names[t], i % partitions, 1, BATCH_BYTES, 1};
 
             SCENARIO_CHECK(script_produce(c, topics[t].brokers[0], &b).error == KAFKA_NONE,
                            "no record");
@@ -69,7 +69,9 @@ SCENARIO(the_throttle_holds_for_any_number_of_partitions, SIM_FEW_SEEDS)
         topics[t].replicas = 2;
         script_reassign(c, &topics[t]);
     }
-    for (int64_t bytes = 0; bytes < (int64_t)TOPICS * TOPIC_BYTES; bytes = copied(c, partitions)) {
+    for (int64_t bytes = 0; bytes < (int64_t)TOPICS * TOPIC_BYTES;) {
+        sim_run_for(run->sim, POLL_US);
+        bytes = copied(c, partitions);
         int64_t passed_us = (int64_t)(sim_now(run->sim) - begun_us);
 
         /* Each leader may be one second's worth ahead. */
@@ -78,7 +80,6 @@ SCENARIO(the_throttle_holds_for_any_number_of_partitions, SIM_FEW_SEEDS)
                        "%" PRId64 " bytes after %" PRId64 " us", bytes, passed_us);
         SCENARIO_CHECK(passed_us <= bytes * (int64_t)US_PER_S / RATE + SLACK_US,
                        "only %" PRId64 " bytes after %" PRId64 " us", bytes, passed_us);
-        sim_run_for(run->sim, POLL_US);
     }
     script_client_end(c);
 }
