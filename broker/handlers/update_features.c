@@ -29,6 +29,10 @@ static struct bytes why_not(const struct request *rq, const struct image *now,
         (!upgrade && (u->upgrade_type < UPGRADE || u->upgrade_type > UNSAFE_DOWNGRADE))) {
         return arena_format(rq->arena, "%d is not a valid upgrade type", u->upgrade_type);
     }
+    if (bytes_equal(u->feature, BYTES("eligible.leader.replicas.version")) &&
+        u->max_version_level == 0) {
+        return BYTES_NULL; /* Kafka has it and Weir does not, so it is off already */
+    }
     if (f == NULL) {
         return BYTES("the feature is not supported");
     }
