@@ -243,7 +243,9 @@ bool describe_other_config(const struct config_view *v, bool for_all, int32_t at
         .read_only = true,
         .sensitive = info == NULL || info->type == CONFIG_PASSWORD,
         .type = info == NULL ? 0 : type_numbers[info->type],
-        .documentation = BYTES("Kept for compatibility; has no effect here."),
+        .documentation = config_is_listener_limit(parts)
+                             ? bytes_of(config_info(parts.key)->text)
+                             : BYTES("Kept for compatibility; has no effect here."),
     };
     enum config_level first = for_all ? CONFIG_LEVEL_CLUSTER : CONFIG_LEVEL_BROKER;
     enum config_level last = for_all ? CONFIG_LEVEL_CLUSTER : CONFIG_LEVEL_DEFAULT;
