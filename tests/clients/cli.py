@@ -37,7 +37,7 @@ class Running:
     """A process in the background whose output can be read while it runs."""
 
     def __init__(self, arguments):
-        self.out, self.err = tempfile.TemporaryFile(), tempfile.TemporaryFile()
+        self.out, self.err = tempfile.TemporaryFile(), tempfile.TemporaryFile()  # noqa: SIM115 (closed in __exit__)
         self.process = subprocess.Popen(arguments, stdin=subprocess.DEVNULL, stdout=self.out, stderr=self.err)
 
     def lines(self):

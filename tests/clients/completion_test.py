@@ -28,6 +28,8 @@ def options_of_the_command(node):
     assert completed(node, "topic", "create", "--re") == ["--replicas"]
     assert completed(node, "topic", "describe", "--re") == []
     assert completed(node, "consume", "orders", "-o", "js") == ["json", "jsonl"]
+    assert completed(node, "config", "set", "--topic", "orders", "retention.m") == ["retention.ms="]
+    assert completed(node, "config", "get", "num.parti") == ["num.partitions"]
 
 
 def names_of_the_broker(node):

@@ -94,6 +94,9 @@ def profiles_can_be_edited_by_hand(at, folder):
     assert "security.protocol is not supported" in weir(None, "cluster", "id", "--profile", "tls", env=env, expect=USAGE)[1]
     weir(None, "profile", "clear", env=env)
     assert file.read_text() == f"[a]\n# note\n bootstrap.servers={at} \n[tls]\nsecurity.protocol=SSL\nbootstrap.servers = {at}\n"
+    file.write_text("current = b\n[a]\n")
+    assert "current profile 'b' does not exist" in weir(None, "profile", "list", env=env)[1]
+    weir(None, "cluster", "id", env=env, expect=NOT_FOUND)
     for content, said in [(b"[a]\n[a]\n", "line 2: profile a is defined twice"), (b"[a]\nsecret\n", "line 2: expected"),
                           ("[a]\n".encode("utf-16"), "save it as UTF-8")]:
         file.write_bytes(content)

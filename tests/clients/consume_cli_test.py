@@ -6,7 +6,17 @@ import pty
 import subprocess
 
 from ask import Client
-from cli import INTERRUPTED, NOT_FOUND, REFUSED, USAGE, Running, command, rows, until, weir
+from cli import (
+    INTERRUPTED,
+    NOT_FOUND,
+    REFUSED,
+    USAGE,
+    Running,
+    command,
+    rows,
+    until,
+    weir,
+)
 from node import WAIT_S, Node, Tests, missing
 from transaction_test import Producer, repeat, stable_end
 

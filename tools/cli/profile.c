@@ -145,7 +145,7 @@ int profile_apply(struct cli *c)
     }
     int exit = load(c, name.at == NULL, &f);
     name = name.at == NULL ? profile_file_get(&f, BYTES(""), PROFILE_CURRENT) : name;
-    if (exit != CLI_OK || name.at == NULL) {
+    if (exit != CLI_OK || (name.len == 0 && !cli_has(c, CLI_OPT_PROFILE))) {
         return exit;
     }
     exit = profiles_require(c, &f, name);

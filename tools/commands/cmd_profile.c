@@ -158,6 +158,12 @@ int command_profile_list(struct cli *c)
     if (exit != CLI_OK) {
         return exit;
     }
+    if (current_of(&f).len > 0 && !profile_file_has(&f, current_of(&f))) {
+        (void)cli_fail(c, CLI_OK,
+                       "warning: the current profile '%.*s' does not exist; choose one with 'weir "
+                       "profile use'",
+                       BYTES_ARG(current_of(&f)));
+    }
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (const struct profile_line *l = f.first; l != NULL; l = l->next) {
         int64_t ms;
