@@ -105,6 +105,12 @@ def corruption_that_cannot_be_repaired_is_reported():
         assert "rotten[0]" in finding(node.at, "storage", "corrupt")["what"]
 
 
+def status_shows_the_feature_level(level):
+    with Node(f"weir.feature.level.max={level}") as node:
+        heading = weir(node.at, "cluster", "status", "-o", "table")[0].splitlines()[0]
+        assert heading.endswith(f" (feature level {level})"), heading
+
+
 def main():
     tests = Tests()
     with Cluster() as cluster:
@@ -113,6 +119,8 @@ def main():
         tests.test(replicas_in_one_rack_are_reported_until_they_are_spread, cluster)
     tests.test(an_internal_topic_is_reported_only_if_its_factor_was_asked_for)
     tests.test(corruption_that_cannot_be_repaired_is_reported)
+    tests.test(status_shows_the_feature_level, 0)
+    tests.test(status_shows_the_feature_level, 1)
     tests.end()
 
 

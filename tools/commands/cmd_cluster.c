@@ -4,6 +4,7 @@
  */
 #include "tools/cli/cli_internal.h"
 
+#include "schema/api_versions.h"
 #include "tools/admin/health.h"
 #include "tools/admin/move_progress.h"
 #include "tools/admin/moves.h"
@@ -12,6 +13,8 @@
 #include "tools/cli/findings.h"
 
 #include <stdio.h>
+
+#define FEATURE_LEVEL_NAME BYTES("weir.feature.level")
 
 static void cell_known(struct cli_table *t, int64_t number)
 {
@@ -63,6 +66,34 @@ static void print_moves(struct cli *c, const struct metadata_response *m)
     }
 }
 
+/* " (feature level 1)", or "" if the node does not support feature levels. */
+static struct bytes feature_level_text(struct cli *c)
+{
+    struct api_versions_request rq;
+    struct api_versions_response rs;
+    struct client_call call = {
+        .broker = CLIENT_ANY_BROKER, .api = API_API_VERSIONS, .request = &rq, .response = &rs};
+    bool is_supported = false;
+    int level = 0; /* not listed as finalized */
+
+    api_versions_request_init(&rq);
+    rq.client_software_name = BYTES("weir");
+    rq.client_software_version = BYTES(WEIR_VERSION);
+    if (client_do(c->client, &call, c->arena) != OK) {
+        return BYTES("");
+    }
+    for (int32_t i = 0; i < rs.supported_features.len; i++) {
+        is_supported =
+            is_supported || bytes_equal(rs.supported_features.at[i].name, FEATURE_LEVEL_NAME);
+    }
+    for (int32_t i = 0; i < rs.finalized_features.len; i++) {
+        if (bytes_equal(rs.finalized_features.at[i].name, FEATURE_LEVEL_NAME)) {
+            level = rs.finalized_features.at[i].max_version_level;
+        }
+    }
+    return is_supported ? arena_format(c->arena, " (feature level %d)", level) : BYTES("");
+}
+
 int command_cluster_status(struct cli *c)
 {
     static const char *const states[] = {"up", "no answer", "away"};
@@ -79,7 +110,9 @@ int command_cluster_status(struct cli *c)
         return exit;
     }
     if (c->format == CLI_TABLE) {
-        (void)printf("cluster %.*s\n", BYTES_ARG(n.metadata.cluster_id));
+        struct bytes level = feature_level_text(c);
+
+        (void)printf("cluster %.*s%.*s\n", BYTES_ARG(n.metadata.cluster_id), BYTES_ARG(level));
         print_moves(c, &n.metadata);
     }
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
