@@ -391,7 +391,7 @@ def lines_are_cut_into_fields_by_the_pattern_that_prints_them(node):
     for pattern, line, said in (("%k %v", "alone", "there is no ' ' after the key"),
                                 ("%k\\t\\x01%v", "x", "there is no '\\t\\x01' after"), ("%k%v", "x", "need a separator"),
                                 ("%s", "x", "is not an input field"), ("%h %v", "x y", "not name=value"),
-                                ("%p %v", "x y", "not a number"), ("<%v", "x", "does not begin with '<'")):
+                                ("%p %v", "x y", "not a valid number"), ("<%v", "x", "does not begin with '<'")):
         assert said in weir(node, "produce", "fields", line, "--input", pattern, expect=USAGE)[1], pattern
 
 

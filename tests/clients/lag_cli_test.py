@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Lag is what a group still has to read; `weir group seek` can always be undone; `weir topic trim` explains a refusal."""
+import pathlib
 import re
 import tempfile
 
@@ -59,6 +60,12 @@ def a_seek_is_undone_from_a_read_only_directory(at):
         assert client.committed("seek") == {("seek", 0): (3, "a\0b")}
         err = weir(at, "group", "seek", "seek", "--shift", "99", "--yes", folder="/proc", env={"XDG_DATA_HOME": "/proc"})[1]
         assert '"offset":3' in err and client.committed("seek") == {("seek", 0): (5, "")}, err
+        commit(at, "seek", "seek", {0: 3}, metadata=b"\xff")
+        for move in (("--to", "start"), ("--undo", "saved")):
+            saved = weir(at, "group", "seek", "seek", *move, "--yes", folder=home)[1].split()[-1]
+            pathlib.Path(home, saved).rename(pathlib.Path(home, "saved"))
+        assert weir(at, "group", "seek", "seek", "--to", "end", "--yes", folder="/proc", env={"XDG_DATA_HOME": "/proc"})[1].count(
+            '"offset":3,"metadata_base64":"/w=="') == 1, "metadata that is not UTF-8 is restored too"
     assert "no committed offset" in weir(at, "group", "seek", "seek", "--shift", "1", "-t", "some", "--yes", expect=NOT_FOUND)[1]
 
 
