@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Compaction leaves batches without records. A fetch never has two of them in a row (kafka-go panics on that), never begins with
 one, and a consumer still gets to the end."""
+import itertools
 import struct
 import time
 
@@ -27,7 +28,7 @@ def read_all(client, topic):
         data = client.fetch(topic, 0, offset)["records"]
         counts = record_counts(data)
         assert counts and counts[0] > 0, f"no progress at offset {offset}: {counts}"
-        assert (0, 0) not in zip(counts, counts[1:]), f"record counts from offset {offset}: {counts}"
+        assert (0, 0) not in itertools.pairwise(counts), f"record counts from offset {offset}: {counts}"
         keys += [key for _, key, _ in records(data)]
         offset = records(data)[-1][0] + 1
     return keys
