@@ -22,7 +22,7 @@ import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
-CLOSING_LINE = re.compile(r"^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$", re.M)
+CLOSING_LINE = re.compile(r"^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$", re.MULTILINE)
 STEP_SECONDS_MAX = 1500
 SCRIPTS_PER_CORE_MAX = 3
 BUSY_SHARE_MAX = 0.7  # of all cores, used at normal priority; above it no further script starts
@@ -56,7 +56,7 @@ class Totals:
 def test_files(folder: str, text: str) -> list[str]:
     """The C test files of a folder whose path, or one of whose tests, contains the text."""
     return [path.name for path in sorted(Path("tests", folder).glob("*_test.c"))
-            if text in str(path) or any(text in name for name in re.findall(r"^TEST\(\w+", path.read_text(), re.M))]
+            if text in str(path) or any(text in name for name in re.findall(r"^TEST\(\w+", path.read_text(), re.MULTILINE))]
 
 
 def compute_steps(build: Path, text: str) -> list[Step]:
@@ -147,7 +147,7 @@ class Run:
         self.totals.passed += passed
         self.totals.failed += failed
         self.totals.skipped += skipped
-        self.totals.skip_reasons += [f"{step.name}: {why}" for why in re.findall(r"^skipped:? +(.*)", output, re.M)]
+        self.totals.skip_reasons += [f"{step.name}: {why}" for why in re.findall(r"^skipped:? +(.*)", output, re.MULTILINE)]
         if failed:
             self.totals.failed_steps.append(step.name)
             print("\n".join(output.splitlines()[-FAILURE_LINES_SHOWN:]))

@@ -71,7 +71,7 @@ def either_replica_continues_alone(cluster, writer_class, count):
                 wait_until(lambda c=client, gone=member.number: all(
                     p["leader_id"] not in (-1, gone) and gone not in p["isr_nodes"] for p in partitions_of(c, topic)), "no takeover")
                 for p in partitions_of(client, topic):
-                    wait_until(lambda p=p: confirms(cluster, other, topic, p["partition_index"]), "a leader does not serve")
+                    wait_until(lambda p=p, other=other: confirms(cluster, other, topic, p["partition_index"]), "a leader does not serve")
             took = time.monotonic() - began
             print(f"        {how.name} of node {member.number}: all partitions serve after {took:.1f} s")
             assert took < FAILOVER_S

@@ -8,7 +8,16 @@ from ask import TOPIC, Client, accept, api, patiently
 from batch import batch, record
 from cluster_test import NODES, Cluster, create, wait_for_replicas
 from node import Node, Tests
-from transaction_test import NewProducer, Producer, committed, described, refused, repeat, stable_end, wait_until
+from transaction_test import (
+    NewProducer,
+    Producer,
+    committed,
+    described,
+    refused,
+    repeat,
+    stable_end,
+    wait_until,
+)
 
 BACK_TO_BACK, IN_FLIGHT, TRANSACTIONAL, MAX_TIMESTAMP = 60, 5, 16, -3
 
