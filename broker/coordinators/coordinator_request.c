@@ -41,7 +41,7 @@ static void answered(struct coordinator_call *call)
 {
     struct coordinator_request *r = CONTAINER_OF(call, struct coordinator_request, call);
 
-    if (r->confirms && !call->wrote && replica_is_replicated(&r->op.at->replica)) {
+    if (r->confirms && !call->wrote && !call->early && replica_is_replicated(&r->op.at->replica)) {
         r->confirmation.done = confirmed;
         replica_confirm(&r->op.at->replica, &r->confirmation);
     } else {

@@ -47,7 +47,10 @@ static enum kafka_error refusal(const struct partition *p, struct marker *m)
     if (producers_coordinator_epoch(producers, m->end.producer_id) > m->end.coordinator_epoch) {
         return KAFKA_TRANSACTION_COORDINATOR_FENCED;
     }
-    return is_late(p, m) ? KAFKA_CONCURRENT_TRANSACTIONS : KAFKA_NONE;
+    m->next_is_open = m->bumped &&
+                      producers_epoch(producers, m->end.producer_id) == m->end.producer_epoch &&
+                      transactions_begun_at(partition_transactions(p), m->end.producer_id) >= 0;
+    return !m->next_is_open && is_late(p, m) ? KAFKA_CONCURRENT_TRANSACTIONS : KAFKA_NONE;
 }
 
 static enum err append(struct partition *p, struct marker *m)
@@ -74,7 +77,7 @@ static void at_owner(struct partition_op *op, struct partition *p)
     struct marker *m = CONTAINER_OF(op, struct marker, op);
     enum kafka_error error = p == NULL ? KAFKA_NOT_LEADER_OR_FOLLOWER : refusal(p, m);
 
-    if (error != KAFKA_NONE) {
+    if (error != KAFKA_NONE || m->next_is_open) {
         finish(m, error);
         return;
     }
@@ -116,7 +119,7 @@ void markers_advance(struct partition *p, enum err e)
 
 void marker_submit(struct core *from, struct marker *m)
 {
-    m->unneeded = false;
+    m->unneeded = m->next_is_open = false;
     m->op.run = at_owner;
     m->op.done = back_home;
     partition_op_submit(from, &m->op);

@@ -22,10 +22,14 @@ struct marker {
     void *context;
     bool only_at; /* `stand` */
     struct producer_fence stand;
+    /* The transaction ran in the epoch before end.producer_epoch. If one is open in that epoch, it is the next one, which began
+     * after this marker was committed: nothing is written, and the answer is KAFKA_NONE with next_is_open. */
+    bool bumped;
 
     enum kafka_error error;
     /* INVALID_PRODUCER_EPOCH, and the producer has no open transaction here: there is nothing to end. */
     bool unneeded;
+    bool next_is_open;
 
     /* marker.c's own. */
     struct list_link link; /* partition.markers_waiting */

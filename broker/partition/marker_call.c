@@ -6,8 +6,11 @@
  *          (struct producer_fence). The first question names none that there is, and is told the right one.
  * FORMAT   Numbers big-endian. Bytes behind the last field are of a newer version, and mean nothing here.
  *
- *              question: 1 commit, 8 producer id, 2 its epoch, 4 coordinator epoch, 12 stand
- *              answer:   2 error, 12 stand               stand: 4 leader epoch, 8 offset of the producer's last marker
+ *              question: 1 commit, 8 producer id, 2 its epoch, 4 coordinator epoch, 12 stand, 1 bumped
+ *              answer:   2 error, 12 stand, 1 next is open
+ *              stand:    4 leader epoch, 8 offset of the producer's last marker
+ *
+ *          Nodes of feature level 0 neither send nor read the last byte of either.
  *
  * OWNER    There the partition's core, here the one that asks.
  */
@@ -17,7 +20,7 @@
 #include "broker/core/node.h"
 #include "protocol/wire.h"
 
-enum { QUESTION_BYTES = 27, ANSWER_BYTES = 14, ANSWER_US = 10 * 1000 * 1000 };
+enum { QUESTION_BYTES = 28, ANSWER_BYTES = 15, ANSWER_US = 10 * 1000 * 1000 };
 
 static void put_stand(struct wire_writer *w, struct producer_fence s)
 {
@@ -31,6 +34,12 @@ static struct producer_fence take_stand(struct wire_reader *r)
 
     s.last_end = wire_i64(r);
     return s;
+}
+
+/* False if the message ends before it. */
+static bool take_flag(struct wire_reader *r)
+{
+    return r->at < r->end && wire_u8(r) == 1;
 }
 
 static enum kafka_error error_for_coordinator(const struct marker *m)
@@ -59,6 +68,7 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
             return;
         }
         m->marker.error = r.err == OK ? error : m->marker.error;
+        m->marker.next_is_open = m->marker.bumped && r.err == OK && take_flag(&r);
     }
     m->done(m);
 }
@@ -74,6 +84,7 @@ static void ask(struct marker_call *m)
     wire_put_i16(&w, end->producer_epoch);
     wire_put_i32(&w, end->coordinator_epoch);
     put_stand(&w, m->marker.stand);
+    wire_put_u8(&w, m->marker.bumped ? 1 : 0);
     ASSERT(w.at == w.end);
     m->call = (struct peer_call){.done = answered};
     peers_call(m->core, &m->call,
@@ -126,6 +137,7 @@ static void answer(struct core *on, struct peer_request *q, const struct marker 
 
     wire_put_i16(&w, (int16_t)error_for_coordinator(m));
     put_stand(&w, m->stand);
+    wire_put_u8(&w, m->next_is_open ? 1 : 0);
     peers_answer(on, q, (struct bytes){bytes, sizeof(bytes)});
 }
 
@@ -151,6 +163,7 @@ static bool read_question(const struct peer_message *from, struct marker *out)
     out->end.producer_epoch = wire_i16(&r);
     out->end.coordinator_epoch = wire_i32(&r);
     out->stand = take_stand(&r);
+    out->bumped = take_flag(&r);
     return r.err == OK && out->end.producer_id >= 0 && out->end.producer_epoch >= 0;
 }
 

@@ -490,3 +490,29 @@ TEST(a_coordinator_that_was_replaced_ends_nothing)
     CHECK_EQ(rig->cores[0].markings.len, 0);
     rig_end(rig);
 }
+
+/* The marker has epoch 1. A transaction that is open in epoch 0 is its own, in epoch 1 the next one; in epoch 2 it is refused. */
+TEST(a_marker_with_a_new_epoch_ends_only_its_own_transaction)
+{
+    static const struct txn_topic topics[] = {{BYTES("t"), first_three, 1}};
+
+    for (int16_t epoch = 0; epoch <= 2; epoch++) {
+        struct rig *rig = rig_with_topic(arena);
+        struct txn_marking m = decision(topics, 1);
+        struct ended e = {0};
+        const struct marker_sender_order order = {4, ended, &e};
+
+        put(rig, rig_batch(rig, (struct rig_batch){.producer_id = 5,
+                                                   .producer_epoch = epoch,
+                                                   .attributes = BATCH_TRANSACTIONAL}));
+        m.bumped = true;
+        CHECK(marker_sender_start(&rig->cores[0], &m, &order));
+        sync_all(rig);
+        rig_wait(rig, 1000 * 1000);
+        CHECK_EQ(e.count, epoch < 2 ? 1 : 0);
+        CHECK_EQ(m.next_is_open, epoch == 1);
+        CHECK_EQ(plog_end(rig_log(rig, "t", 0)), epoch == 0 ? 2 : 1);
+        marker_sender_forget(&m);
+        rig_end(rig);
+    }
+}

@@ -1,5 +1,6 @@
 /* tests/groups/txn_recovery_test.c: the transaction coordinator between two transactions: waiting for markers, recovery from a
  * timeout, and the last epoch of a producer id. */
+#include "broker/image/image_edit.h"
 #include "tests/groups/txn_rig.h"
 
 enum { TIMED_OUT_MS = 61 * 1000 };
@@ -203,6 +204,82 @@ TEST(a_transaction_that_an_earlier_build_left_in_the_highest_epoch_gets_valid_ma
         CHECK_EQ(r->markings[0]->producer_epoch, TXN_EPOCH_MAX);
         txn_marked(r);
         check_commits(r, p);
+        txn_rig_end(r);
+    }
+}
+
+/* The markers of a commit in partition 2 are written, and nothing becomes durable from now on. */
+static struct txn_given marked_at(struct txn_rig *r, enum feature_level level, int16_t epoch)
+{
+    const struct image *old = r->host->image;
+    struct image_edit *e;
+
+    CHECK_OK(image_edit_new(old, &e));
+    image_edit_feature_level(e, (int16_t)level);
+    CHECK_OK(image_edit_finish(e, ++r->host->image_version, &r->host->image));
+    image_unref(old);
+    r->add = txn_add_for_batch;
+    struct txn_given p = open_in(r, epoch);
+    CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE);
+    r->host->slow = true;
+    txn_marked(r);
+    return p;
+}
+
+TEST(a_first_batch_waits_for_the_log_unless_the_previous_transaction_covers_it)
+{
+    static const struct {
+        txn_operation *add;
+        enum feature_level level;
+        int32_t partition, pause_ms;
+        int16_t epoch, version;
+        bool early;
+    } rows[] = {
+        {txn_add_for_batch, FEATURE_LEVEL_1, 2, 0, 0, 5, true},
+        {txn_add_partitions, FEATURE_LEVEL_1, 2, 0, 0, 5, false},
+        {txn_add_for_batch, FEATURE_LEVEL_0, 2, 0, 0, 5, false},
+        {txn_add_for_batch, FEATURE_LEVEL_1, 1, 0, 0, 5, false},
+        {txn_add_for_batch, FEATURE_LEVEL_1, 2, TXN_LINGER_MS + 1, 0, 5, false},
+        {txn_add_for_batch, FEATURE_LEVEL_1, 2, 0, TXN_EPOCH_LAST, 5, false},
+        {txn_add_for_batch, FEATURE_LEVEL_1, 2, 0, 0, 4, false},
+    };
+
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        struct txn_rig *r = txn_rig_new(arena);
+
+        r->end_version = rows[i].version;
+        struct txn_given p = marked_at(r, rows[i].level, rows[i].epoch);
+        r->add = rows[i].add;
+        fake_wait(r->host, rows[i].pause_ms);
+        struct fake_call *c = txn_add_call(r, "id", p, rows[i].partition);
+        CHECK_EQ(fake_answered(c), rows[i].early);
+        CHECK_EQ(fake_answered(txn_add_call(r, "id", p, rows[i].partition)), rows[i].early);
+        CHECK(!fake_answered(txn_add_call(r, "id", p, 3)));
+        fake_sync(r->host);
+        CHECK_EQ(txn_add_error(c), KAFKA_NONE);
+        txn_rig_end(r);
+    }
+}
+
+TEST(a_transaction_whose_records_were_lost_is_adopted_if_a_partition_has_it)
+{
+    for (int open = 0; open <= 1; open++) {
+        struct txn_rig *r = txn_rig_new(arena);
+        struct txn_given p = marked_at(r, FEATURE_LEVEL_1, 0);
+
+        CHECK_EQ(txn_add_error(txn_add_call(r, "id", p, 2)), KAFKA_NONE);
+        fake_restart(r->host);
+        r->host->slow = false;
+        CHECK(r->marker_sender_count == 1 && r->markings[0]->bumped);
+        r->markings[0]->next_is_open = open == 1;
+        txn_marked(r);
+        fake_wait(r->host, TXN_LINGER_MS + 1);
+        fake_restart(r->host);
+        CHECK_EQ(txn_state_of(r, "id"), open == 1 ? TXN_ONGOING : TXN_COMPLETE_COMMIT);
+        fake_wait(r->host, TIMED_OUT_MS);
+        CHECK_EQ(r->marker_sender_count, open);
+        CHECK(open == 0 ||
+              (!r->markings[0]->commit && r->markings[0]->topics[0].partitions[0] == 2));
         txn_rig_end(r);
     }
 }

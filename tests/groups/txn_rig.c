@@ -71,6 +71,7 @@ struct txn_rig *txn_rig_new(struct arena *arena)
     r->host->others = r;
     r->fresh_id = 1000;
     r->end_version = 5;
+    r->add = txn_add_partitions;
     fake_topic(r->host, "t", 4);
     fake_topic(r->host, "__consumer_offsets", 50);
     r->host->other = &transactions;
@@ -150,7 +151,7 @@ static struct fake_call *ask_call(struct txn_rig *r, const char *id, struct txn_
 
     add_partitions_to_txn_request_init(&in);
     in.transactions = (struct add_partitions_to_txn_request_transactions){&one, 1};
-    return call(r, txn_add_partitions,
+    return call(r, r->add,
                 &(struct fake_request){.request = &add_partitions_to_txn_request_message,
                                        .response = &add_partitions_to_txn_response_message,
                                        .version = r->end_version >= 5 ? 5 : 4,

@@ -26,6 +26,7 @@ struct txn_rig {
     int64_t fresh_id;
     struct txn_marking *markings[TXN_MARKINGS_MAX];
     int marker_sender_count;
+    txn_operation *add;  /* txn_add_partitions or txn_add_for_batch */
     int16_t end_version; /* of EndTxn: from 5 on each end gives a new epoch */
 };
 

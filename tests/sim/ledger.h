@@ -38,6 +38,8 @@ struct ledger_transaction {
 struct ledger {
     int32_t count; /* numbers begin at 1 */
     bool settled;  /* ledger_settle() was called */
+    bool
+        steady; /* until it is at peace, all producers are Java's of version 2, and stay in one partition */
     bool moves;    /* partitions get other replicas */
     bool at_peace; /* no fault any more, one producer for each id: nothing is refused */
     struct ledger_transaction at[LEDGER_TRANSACTIONS_MAX];

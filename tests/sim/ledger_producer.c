@@ -5,7 +5,7 @@
  *          could then become part of the next transaction. So the next one gets a new epoch: with transaction version 2 each
  *          does anyway, else the producer asks for one (KIP-360).
  * JAVA     Half of the lives behave like Kafka's Java producer. They go from one request to the next without a pause, and send the
- *          batches of a transaction to the next partition in a pipeline (ledger_pipeline.c). When a batch is refused for its
+ *          batches of a transaction to the next partition, or always the same, in a pipeline (ledger_pipeline.c). When a batch is refused for its
  *          epoch, they abort and continue. Most start in one of the last epochs, so that the producer id is soon replaced and
  *          every partition is new to them. At peace they let a transaction time out, and must recover.
  * REFUSED  Being fenced is right when another process came, when the time was up, or when an old InitProducerId came late.
@@ -66,7 +66,11 @@ static bool is_pipelined(const struct ledger_producer *p)
 static void life_begin(struct ledger_producer *p)
 {
     p->java = one_in(p, 2);
+    p->stays = one_in(p, 2);
     p->new_protocol = p->java ? !one_in(p, 4) : one_in(p, 3);
+    if (p->options.ledger->steady && !p->finishing) {
+        p->java = p->stays = p->new_protocol = true;
+    }
     p->has_timed_out = p->times_out = false;
     p->timeout_ms = p->finishing
                         ? PEACE_TIMEOUT_MS
@@ -126,7 +130,8 @@ static void transaction_begin(struct ledger_producer *p)
         int32_t partition = (int32_t)sim_random_below(&p->random, LEDGER_PARTITIONS);
 
         if (p->java && !one_in(p, LEDGER_BATCHES_MAX)) {
-            partition = i == 0 ? p->number % LEDGER_PARTITIONS : p->batches[i - 1].partition;
+            partition = i == 0 ? (p->stays ? p->options.id : p->number) % LEDGER_PARTITIONS
+                               : p->batches[i - 1].partition;
         }
         p->batches[i] = (struct ledger_batch){
             .partition = partition, .count = (int32_t)sim_random_range(&p->random, 1, RECORDS_MAX)};
@@ -326,6 +331,10 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
         return;
     }
     bool timed_out = p->want == WANT_END && p->new_protocol && a.error == KAFKA_INVALID_TXN_STATE;
+    if (timed_out && p->number > 0) {
+        ledger_end(p->options.ledger, p->number, LEDGER_ABORTED);
+        p->number = 0;
+    }
     switch (timed_out ? FENCED : verdict_of(a.error)) {
     case GOOD:
         wait_up_to(p, p->java ? 0 : p->options.pause_us_max);

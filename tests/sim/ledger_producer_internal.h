@@ -65,6 +65,7 @@ struct ledger_producer {
     /* of this life */
     bool new_protocol;  /* transaction version 2 (KIP-890) */
     bool java;          /* no pauses, batches in a pipeline, recovery from a timeout */
+    bool stays;         /* a Java producer that begins each transaction in the same partition */
     bool has_timed_out; /* on purpose, once while the ledger is at peace */
     int32_t timeout_ms;
     int64_t producer_id;

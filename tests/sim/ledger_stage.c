@@ -40,31 +40,63 @@ static void readers_free(struct ledger_stage *l)
     }
 }
 
-static void use_epochs_on(const struct core *c, struct bytes id, int16_t epoch)
+static struct txn *find_on(const struct core *c, const char *id, const struct txns **at)
 {
-    for (const struct machine *m = machine_next(c, &transaction_machine, NULL); m != NULL;
-         m = machine_next(c, &transaction_machine, m)) {
-        struct txn *one = machine_is_active(m) ? txn_find(transaction_machine_txns(m), id) : NULL;
+    const struct machine *m = NULL;
 
-        if (one != NULL && !list_linked(&one->open) && one->value.producer_epoch < EPOCH_LOW) {
-            one->value.producer_epoch = epoch;
-            one->last_epoch = TXN_NO_EPOCH;
+    while ((m = machine_next(c, &transaction_machine, m)) != NULL) {
+        *at = transaction_machine_txns(m);
+        if (machine_is_active(m) && txn_find(*at, bytes_of(id)) != NULL) {
+            return txn_find(*at, bytes_of(id));
         }
     }
+    return NULL;
+}
+
+/* The state of a transactional id at a coordinator; NULL: none has it. */
+static struct txn *find_txn(const struct ledger_stage *l, const char *id, const struct txns **at)
+{
+    struct txn *one = NULL;
+
+    for (int i = 0; i < l->options.server_count; i++) {
+        const struct node *n = *l->options.nodes[i];
+
+        for (int k = 0; one == NULL && n != NULL && k < n->core_count; k++) {
+            one = find_on(n->cores[k], id, at);
+        }
+    }
+    return one;
 }
 
 /* 32,000 requests would take too long, so the coordinator's memory is changed. Its next record has the epoch. */
 static void use_epochs(void *context, const char *transactional_id, int16_t epoch)
 {
-    const struct ledger_stage *l = context;
+    const struct txns *at;
+    struct txn *one = find_txn(context, transactional_id, &at);
 
-    for (int i = 0; i < l->options.server_count; i++) {
-        const struct node *n = *l->options.nodes[i];
-
-        for (int k = 0; n != NULL && k < n->core_count; k++) {
-            use_epochs_on(n->cores[k], bytes_of(transactional_id), epoch);
-        }
+    if (one != NULL && !list_linked(&one->open) && one->value.producer_epoch < EPOCH_LOW) {
+        one->value.producer_epoch = epoch;
+        one->last_epoch = TXN_NO_EPOCH;
     }
+}
+
+bool ledger_stage_is_ahead(void *stage)
+{
+    const struct ledger_stage *l = stage;
+    const struct ledger_transaction *t = &l->ledger->at[l->ledger->count];
+    const struct txns *at;
+    char id[ENV_HOST_BYTES];
+    int32_t records = 0;
+
+    for (int i = 0; i < LEDGER_PARTITIONS; i++) {
+        records += t->records[i];
+    }
+    if (records == 0 || t->outcome != LEDGER_UNKNOWN) {
+        return false;
+    }
+    (void)snprintf(id, sizeof(id), "owner-%d", t->owner);
+    const struct txn *one = find_txn(l, id, &at);
+    return one != NULL && one->covered && one->subject.end_offset > at->base.durable_offset;
 }
 
 void ledger_stage_set(struct ledger_stage *l, const struct ledger_stage_options *options)
@@ -73,6 +105,7 @@ void ledger_stage_set(struct ledger_stage *l, const struct ledger_stage_options 
                                .random = sim_random(options->sim),
                                .clients = sim_node_add(options->sim, "10.0.3.1"),
                                .ledger = sim_alloc(sizeof(*l->ledger))};
+    l->ledger->steady = options->steady;
     for (int i = 0; i < options->server_count; i++) {
         char host[ENV_HOST_BYTES];
 
@@ -80,7 +113,8 @@ void ledger_stage_set(struct ledger_stage *l, const struct ledger_stage_options 
         l->late[i] = ledger_late_new(sim_node_env(l->clients), host, options->port);
     }
     l->owner_count = (int)sim_random_range(l->random, 1, LEDGER_OWNERS_MAX);
-    l->producer_count = l->owner_count + (int)sim_random_below(l->random, 3);
+    l->producer_count =
+        l->owner_count + (options->steady ? 0 : (int)sim_random_below(l->random, 3));
     for (int i = 0; i < l->producer_count; i++) {
         l->producers[i] = ledger_producer_new(
             sim_node_env(l->clients),

@@ -24,6 +24,7 @@ struct ledger_stage_options {
     uint64_t seed;
     uint16_t port;
     int server_count;                              /* at 10.0.0.1 and up */
+    bool steady;                                   /* struct ledger */
     uint32_t pause_us_max;                         /* of producers */
     struct node *const *nodes[LEDGER_SERVERS_MAX]; /* where each is kept; NULL there: it is down */
 };
@@ -42,6 +43,8 @@ struct ledger_stage {
 void ledger_stage_set(struct ledger_stage *l, const struct ledger_stage_options *options);
 /* Has no client seen anything wrong? Ends the seed otherwise. */
 void ledger_stage_look(const struct ledger_stage *l);
+/* For sim_run_until(): a batch is acknowledged although its coordinator has no durable record of its transaction. */
+bool ledger_stage_is_ahead(void *stage);
 void ledger_stage_finish(struct ledger_stage *l);
 void ledger_stage_check(struct ledger_stage *l);
 void ledger_stage_strike(struct ledger_stage *l);

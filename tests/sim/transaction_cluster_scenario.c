@@ -17,6 +17,9 @@ enum {
     LAST_US_MAX = 4 * 1000 * 1000,
     PAUSE_US_MAX = 400 * 1000,
     THROTTLE_US_MAX = 100 * 1000,
+    AHEAD_COUNT = 3,
+    AHEAD_US_MAX = 6 * 1000 * 1000,
+    SLOW_US = 100 * 1000,
     MOVE_US_MAX = 4 * 1000 * 1000,
     SETTLED_US = 120 * 1000 * 1000,
 };
@@ -43,7 +46,7 @@ static void up(void *context, struct sim_node *machine)
     }
 }
 
-static void set(struct transaction_cluster *t, struct scenario_run *run)
+static void set(struct transaction_cluster *t, struct scenario_run *run, bool steady)
 {
     log_level_set(LOG_ERROR);
     t->cluster = (struct cluster_stage){.run = run, .count = BROKERS, .pause_us_max = PAUSE_US_MAX};
@@ -58,6 +61,7 @@ static void set(struct transaction_cluster *t, struct scenario_run *run)
             .seed = run->seed,
             .port = PORT,
             .server_count = BROKERS,
+            .steady = steady,
             .nodes = {&t->cluster.brokers[0].node, &t->cluster.brokers[1].node,
                       &t->cluster.brokers[2].node},
             .pause_us_max = (uint32_t)sim_random_below(t->cluster.random, THROTTLE_US_MAX)});
@@ -78,7 +82,7 @@ SCENARIO(transactions_in_a_cluster_are_whole_when_all_is_well, SIM_FEW_SEEDS)
 {
     struct transaction_cluster t;
 
-    set(&t, run);
+    set(&t, run, false);
     sim_run_for(run->sim, CALM_US_MAX);
     check(&t);
 }
@@ -100,7 +104,7 @@ SCENARIO(transactions_in_a_cluster_are_whole_or_not_there, SIM_WITH_NET_ERRORS |
 {
     struct transaction_cluster t;
 
-    set(&t, run);
+    set(&t, run, false);
     sim_run_for(run->sim, sim_random_below(t.cluster.random, CALM_US_MAX));
     struct nemesis *m = trouble_new(&t);
     sim_run_for(run->sim, TROUBLE_US);
@@ -124,7 +128,7 @@ SCENARIO(transactions_whose_partitions_move_are_whole_or_not_there,
 {
     struct transaction_cluster t;
 
-    set(&t, run);
+    set(&t, run, false);
     sim_run_for(run->sim, sim_random_below(t.cluster.random, CALM_US_MAX));
     struct nemesis *m = trouble_new(&t);
     t.ledger.ledger->moves = true;
@@ -136,4 +140,32 @@ SCENARIO(transactions_whose_partitions_move_are_whole_or_not_there,
                    "partitions do not get the replicas that they are to have");
     check(&t);
     nemesis_free(m);
+}
+
+/* One core's journal is slow on every broker, so a batch can be committed before the coordinator's record is on any disk. */
+SCENARIO(transactions_ahead_of_their_coordinator_survive_a_blackout, SIM_FEW_SEEDS)
+{
+    struct transaction_cluster t;
+
+    set(&t, run, true);
+    for (int i = 0; i < AHEAD_COUNT; i++) {
+        const char *journal =
+            sim_random_below(t.cluster.random, 2) == 0 ? "-0-1.journal" : "-1-1.journal";
+
+        for (int k = 0; k < BROKERS; k++) {
+            sim_disk_fault_add(sim_node_disk(t.machines[k]),
+                               &(struct sim_disk_fault){.op = SIM_DISK_SYNC,
+                                                        .path_part = journal,
+                                                        .nth = 1,
+                                                        .for_ever = true,
+                                                        .slow_us = SLOW_US});
+        }
+        (void)sim_run_until(run->sim, ledger_stage_is_ahead, &t.ledger, AHEAD_US_MAX);
+        for (int k = 0; k < BROKERS; k++) {
+            sim_disk_faults_clear(sim_node_disk(t.machines[k]));
+        }
+        cluster_stage_blackout(&t.cluster);
+        ledger_stage_look(&t.ledger);
+    }
+    check(&t);
 }

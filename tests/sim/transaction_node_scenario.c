@@ -15,9 +15,10 @@ enum {
     TROUBLE_EVERY_US = 3000000,
     THROTTLE_US_MAX = 100000,
     SLOW_US_MAX = 300000,
+    AHEAD_COUNT = 6,
 };
 
-static void set(struct scenario_run *run, struct node_stage *s, struct ledger_stage *l)
+static void set(struct scenario_run *run, struct node_stage *s, struct ledger_stage *l, bool steady)
 {
     log_level_set(LOG_ERROR);
     node_stage_set(s);
@@ -25,6 +26,7 @@ static void set(struct scenario_run *run, struct node_stage *s, struct ledger_st
                                                        .seed = run->seed,
                                                        .port = PORT,
                                                        .server_count = 1,
+                                                       .steady = steady,
                                                        .nodes = {&s->node},
                                                        .pause_us_max = (uint32_t)sim_random_below(
                                                            s->random, THROTTLE_US_MAX)});
@@ -42,7 +44,7 @@ static void check(struct node_stage *s, struct ledger_stage *l)
 }
 
 /* Cores have journals of their own: what one has written may last, and what it rests on, in the journal of another, may not. */
-static void cut_power_in_slow_sync(struct node_stage *s)
+static void slow_down_one_journal(struct node_stage *s)
 {
     static const char *const journals[] = {"-0-1.journal", "-1-1.journal"};
     struct sim_disk *disk = sim_node_disk(s->machine);
@@ -53,9 +55,14 @@ static void cut_power_in_slow_sync(struct node_stage *s)
                                        .nth = 1,
                                        .for_ever = true,
                                        .slow_us = sim_random_range(s->random, 1, SLOW_US_MAX)});
+}
+
+static void cut_power_in_slow_sync(struct node_stage *s)
+{
+    slow_down_one_journal(s);
     sim_run_for(s->sim, sim_random_below(s->random, 2 * SLOW_US_MAX));
     node_stage_power_off(s);
-    sim_disk_faults_clear(disk);
+    sim_disk_faults_clear(sim_node_disk(s->machine));
 }
 
 SCENARIO(transactions_at_a_node_are_whole_or_not_there, SIM_WITH_NET_ERRORS)
@@ -63,7 +70,7 @@ SCENARIO(transactions_at_a_node_are_whole_or_not_there, SIM_WITH_NET_ERRORS)
     struct node_stage s = {.sim = run->sim, .seed = run->seed, .writer_count = 1};
     struct ledger_stage l;
 
-    set(run, &s, &l);
+    set(run, &s, &l, false);
     for (int i = (int)sim_random_below(s.random, TROUBLE_COUNT_MAX + 1); i > 0; i--) {
         sim_run_for(s.sim, sim_random_below(s.random, TROUBLE_EVERY_US));
         ledger_stage_look(&l);
@@ -86,12 +93,28 @@ SCENARIO(transactions_on_a_failing_disk_are_whole_or_not_there, SIM_WITH_NET_ERR
                            .stop_may_fail = true};
     struct ledger_stage l;
 
-    set(run, &s, &l);
+    set(run, &s, &l, false);
     for (int i = (int)sim_random_range(s.random, 1, DISK_TROUBLE_COUNT_MAX); i > 0; i--) {
         sim_run_for(s.sim, sim_random_below(s.random, TROUBLE_EVERY_US));
         ledger_stage_look(&l);
         node_trouble_disk(&s);
     }
     node_trouble_heal(&s);
+    check(&s, &l);
+}
+
+SCENARIO(transactions_ahead_of_their_coordinator_survive_power_loss, SIM_FEW_SEEDS)
+{
+    struct node_stage s = {.sim = run->sim, .seed = run->seed, .writer_count = 1};
+    struct ledger_stage l;
+
+    set(run, &s, &l, true);
+    for (int i = 0; i < AHEAD_COUNT; i++) {
+        slow_down_one_journal(&s);
+        (void)sim_run_until(s.sim, ledger_stage_is_ahead, &l, TROUBLE_EVERY_US);
+        node_stage_power_off(&s);
+        sim_disk_faults_clear(sim_node_disk(s.machine));
+        ledger_stage_look(&l);
+    }
     check(&s, &l);
 }

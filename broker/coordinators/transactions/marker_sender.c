@@ -96,6 +96,7 @@ static void came_back(struct marker_call *call)
         }
         return;
     }
+    w->of->next_is_open = w->of->next_is_open || marker->next_is_open;
     if (marker->error == KAFKA_INVALID_PRODUCER_EPOCH && !part->reported) {
         part->reported = true;
         log_warn(
@@ -165,7 +166,8 @@ static void fill(struct marker_sender *w, const struct txn_marking *m)
                                     .end = {.commit = m->commit,
                                             .coordinator_epoch = w->order.coordinator_epoch,
                                             .producer_id = m->producer_id,
-                                            .producer_epoch = m->producer_epoch}},
+                                            .producer_epoch = m->producer_epoch},
+                                    .bumped = m->bumped},
                          .done = came_back},
                 .all = w,
                 .topic = m->topics[i].name};

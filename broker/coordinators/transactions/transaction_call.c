@@ -189,7 +189,7 @@ void transaction_asked(struct core *on, const struct peer_message *m, struct pee
         a->at = p;
         partition_enter(p);
         a->epoch = machine_epoch(p->machine);
-        transaction_machine_run(p->machine, &a->call, txn_add_partitions);
+        transaction_machine_run(p->machine, &a->call, txn_add_for_batch);
     }
 }
 

@@ -178,7 +178,7 @@ static bool is_elsewhere(const struct transaction_checks *all, struct transactio
 static void ask_here(struct transaction_checks *all, const struct add_partitions_to_txn_request *in,
                      struct add_partitions_to_txn_response *out)
 {
-    struct coordinator_request *r = transaction_request_new(all->rq, in, out, txn_add_partitions);
+    struct coordinator_request *r = transaction_request_new(all->rq, in, out, txn_add_for_batch);
 
     out->results_by_transaction =
         add_partitions_to_txn_response_transactions_new(all->rq->arena, 1);

@@ -40,7 +40,9 @@ void txns_list(const struct txns *t, void (*each)(void *context, const struct tx
 
         each(context, &(struct txn_listing){
                           .transactional_id = one->id,
-                          .state = one->value.transaction_status,
+                          .state = !one->marked          ? one->value.transaction_status
+                                   : one->marking.commit ? TXN_COMPLETE_COMMIT
+                                                         : TXN_COMPLETE_ABORT,
                           .producer_id = one->value.producer_id,
                           .start_ms = one->value.transaction_start_timestamp_ms,
                       });
@@ -71,7 +73,7 @@ void txn_describe(struct txns *t, struct coordinator_call *c)
     const struct describe_transactions_request *in = c->in;
     struct describe_transactions_response_transaction_state *out =
         &((struct describe_transactions_response *)c->out)->transaction_states.at[c->at];
-    const struct txn *one = txn_find(t, in->transactional_ids.at[c->at]);
+    const struct txn *one = txn_settle(t, txn_find(t, in->transactional_ids.at[c->at]));
 
     out->transactional_id = in->transactional_ids.at[c->at];
     if (out->transactional_id.len == 0) {

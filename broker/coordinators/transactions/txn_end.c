@@ -9,6 +9,9 @@
  * EPOCHS   With clients of transaction version 2 (KIP-890) every end gives the producer its next epoch, which the markers
  *          have already: so a late request of an ended transaction can't become part of the next one. A retry is known by the
  *          epoch before the current one.
+ * LINGER   Their COMPLETE_* record waits a moment for the next transaction, whose first batch can then be appended without
+ *          waiting for the coordinator's log (txn_partitions.c). If a coordinator finds that transaction open while it writes the
+ *          markers again, its records were lost: it adopts the transaction with all partitions of the previous one.
  * NOTHING  Such a client may also abort without having begun: it does not know whether its first request arrived.
  */
 #include "broker/coordinators/transactions/txns_internal.h"
@@ -65,14 +68,56 @@ void txn_changed(struct txns *t, struct txn *one)
                                 MIN(left_ms, (int64_t)v->transaction_timeout_ms), timed_out);
     }
     if (txn_is_prepared(one) && !one->marks && !list_linked(&one->decided)) {
-        one->marking = (struct txn_marking){.transactional_id = one->id,
-                                            .producer_id = v->producer_id,
-                                            .producer_epoch = v->producer_epoch,
-                                            .commit = v->transaction_status == TXN_PREPARE_COMMIT,
-                                            .topics = one->topics,
-                                            .topic_count = one->topic_count};
+        one->marking =
+            (struct txn_marking){.transactional_id = one->id,
+                                 .producer_id = v->producer_id,
+                                 .producer_epoch = v->producer_epoch,
+                                 .commit = v->transaction_status == TXN_PREPARE_COMMIT,
+                                 .bumped = v->client_transaction_version >= TXN_BUMPS_EPOCH &&
+                                           v->producer_epoch < TXN_EPOCH_MAX,
+                                 .topics = one->topics,
+                                 .topic_count = one->topic_count};
         list_add_last(&t->decided, &one->decided);
     }
+}
+
+struct txn *txn_settle(struct txns *t, struct txn *one)
+{
+    if (one == NULL || !one->marked) {
+        return one;
+    }
+    struct transaction_log_value v = txn_value(t, one);
+    v.transaction_status = one->marking.commit ? TXN_COMPLETE_COMMIT : TXN_COMPLETE_ABORT;
+    v.transaction_partitions = (struct transaction_log_value_transaction_partitions){0};
+    v.transaction_last_update_timestamp_ms = txns_wall_ms(t);
+    if (v.next_producer_id != -1) {
+        txn_rotate(&v, v.next_producer_id);
+    }
+    (void)txns_put(t, one->id, &v);
+    return one;
+}
+
+static void lingered(struct coordinator *c, struct coordinator_timer *timer)
+{
+    (void)txn_settle(txns_of(c), CONTAINER_OF(timer, struct txn, timeout));
+}
+
+/* The previous transaction needs no Complete record: this one replaces its Prepare record just the same. */
+static void adopt_next(struct txns *t, struct txn *one)
+{
+    struct transaction_log_value v = txn_value(t, one);
+
+    v.transaction_status = TXN_ONGOING;
+    v.transaction_start_timestamp_ms = v.transaction_last_update_timestamp_ms = txns_wall_ms(t);
+    one->last_epoch = TXN_NO_EPOCH;
+    (void)txns_put(t, one->id, &v);
+}
+
+/* A coordinator of feature level 0 would not adopt the next transaction. */
+bool txn_may_cover(const struct txns *t, const struct txn *one)
+{
+    return one->marked && one->marking.bumped &&
+           image_allows(t->base.host.image(t->base.host.context), FEATURE_LEVEL_1);
 }
 
 void txns_marked(struct txns *t, struct txn_marking *m)
@@ -80,20 +125,22 @@ void txns_marked(struct txns *t, struct txn_marking *m)
     struct txn *one = CONTAINER_OF(m, struct txn, marking);
 
     ASSERT(one->marks && txn_is_prepared(one));
+    ASSERT(m->bumped || !m->next_is_open);
     one->marks = false;
     if (t->base.state != COORDINATOR_ACTIVE) {
         return; /* the next coordinator of this log writes them again */
     }
     coordinator_begin(&t->base);
-    struct transaction_log_value v = txn_value(t, one);
-    v.transaction_status = m->commit ? TXN_COMPLETE_COMMIT : TXN_COMPLETE_ABORT;
-    v.transaction_partitions = (struct transaction_log_value_transaction_partitions){0};
-    v.transaction_last_update_timestamp_ms = txns_wall_ms(t);
-    if (v.next_producer_id != -1) {
-        txn_rotate(&v, v.next_producer_id);
+    one->marked = true;
+    if (m->next_is_open) {
+        adopt_next(t, one);
     }
-    (void)txns_put(t, one->id, &v);
     txn_resume(t, one);
+    if (txn_may_cover(t, one)) {
+        coordinator_timer_start(&t->base, &one->timeout, TXN_LINGER_MS, lingered);
+    } else {
+        (void)txn_settle(t, one);
+    }
     coordinator_end(&t->base);
 }
 
@@ -219,7 +266,7 @@ static enum kafka_error end(struct txns *t, struct txn *one, const struct ending
 void txn_end(struct txns *t, struct coordinator_call *c)
 {
     const struct end_txn_request *in = c->in;
-    struct txn *one = txn_find(t, in->transactional_id);
+    struct txn *one = txn_settle(t, txn_find(t, in->transactional_id));
     struct ending e = {.commit = in->committed,
                        .bumps = c->version >= BUMPS_FROM,
                        .producer_id = in->producer_id,

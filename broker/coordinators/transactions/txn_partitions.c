@@ -4,7 +4,12 @@
  *          before the first batch goes there.
  * VERIFY   A partition that gets a batch of an old client asks whether it is part of the transaction: else a late batch would
  *          begin one that is never ended.
- * EARLY    A request that adds partitions while the previous transaction is ending waits for its markers (txn_wait.c).
+ * WAITING  A request that adds partitions while the previous transaction is ending waits for its markers (txn_wait.c).
+ * COVERED  A version 2 producer usually writes to the same partitions again. If the previous transaction's Prepare record names
+ *          them and is still the last record, Complete and Ongoing are written as one batch, and the partition's leader is answered
+ *          before that is durable. This saves one of four syncs in a row. It is safe: if the batch is lost, the next coordinator
+ *          writes the previous markers again. At each partition that marker either finds the new transaction open, which is then
+ *          adopted (txn_end.c), or it changes the producer's fence and coordinator epoch, which voids the early answer.
  * UNKNOWN  One topic or partition that does not exist, and none is added: the others are OPERATION_NOT_ATTEMPTED.
  */
 #include "broker/controller/topic_plan.h"
@@ -228,16 +233,21 @@ static struct adding adding_of(const struct coordinator_call *c)
                            .bumps = c->version >= IMPLICIT_FROM};
 }
 
-void txn_add_partitions(struct txns *t, struct coordinator_call *c)
+static void add_partitions(struct txns *t, struct coordinator_call *c, txn_operation *operation)
 {
     struct add_partitions_to_txn_response *out = c->out;
     struct adding a = adding_of(c);
     struct txn *one = txn_find(t, a.id);
+    bool covered = one != NULL && a.bumps && !a.verify && txn_may_cover(t, one) && has_all(one, &a);
 
+    (void)txn_settle(t, one);
     a.error = all_exist(t, &a) ? add(t, one, &a) : KAFKA_OPERATION_NOT_ATTEMPTED;
-    if (a.error == KAFKA_CONCURRENT_TRANSACTIONS && !a.verify &&
-        txn_wait(t, one, c, txn_add_partitions)) {
+    if (a.error == KAFKA_CONCURRENT_TRANSACTIONS && !a.verify && txn_wait(t, one, c, operation)) {
         return;
+    }
+    if (a.error == KAFKA_NONE && a.bumps && !a.verify) {
+        one->covered = one->covered || covered;
+        c->early = one->covered && operation == txn_add_for_batch;
     }
     if (a.error == KAFKA_PRODUCER_FENCED && c->version < FENCED_FROM) {
         a.error = KAFKA_INVALID_PRODUCER_EPOCH;
@@ -252,6 +262,16 @@ void txn_add_partitions(struct txns *t, struct coordinator_call *c)
     coordinator_call_end(&t->base, one == NULL ? NULL : &one->subject, c);
 }
 
+void txn_add_partitions(struct txns *t, struct coordinator_call *c)
+{
+    add_partitions(t, c, txn_add_partitions);
+}
+
+void txn_add_for_batch(struct txns *t, struct coordinator_call *c)
+{
+    add_partitions(t, c, txn_add_for_batch);
+}
+
 /* ---- AddOffsetsToTxn ---- */
 
 void txn_add_offsets(struct txns *t, struct coordinator_call *c)
@@ -260,7 +280,7 @@ void txn_add_offsets(struct txns *t, struct coordinator_call *c)
     struct add_offsets_to_txn_response *out = c->out;
     const struct image *image = t->base.host.image(t->base.host.context);
     const struct image_topic *offsets = image_topic_by_name(image, OFFSETS_TOPIC);
-    struct txn *one = txn_find(t, in->transactional_id);
+    struct txn *one = txn_settle(t, txn_find(t, in->transactional_id));
 
     if (offsets == NULL) {
         out->error_code =

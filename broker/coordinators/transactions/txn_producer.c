@@ -75,7 +75,7 @@ void txn_init_producer(struct txns *t, struct coordinator_call *c)
 {
     const struct init_producer_id_request *in = c->in;
     int64_t longest_ms = config_i64(t->base.host.config, CONFIG_TRANSACTION_MAX_TIMEOUT_MS);
-    struct txn *one = txn_find(t, in->transactional_id);
+    struct txn *one = txn_settle(t, txn_find(t, in->transactional_id));
 
     if (in->transactional_id.len == 0) {
         answer(t, one, c, KAFKA_INVALID_REQUEST);

@@ -31,6 +31,9 @@ struct txn_marking {
     int64_t producer_id;
     int16_t producer_epoch;
     bool commit;
+    /* The markers bring a new epoch. A partition with an open transaction in that epoch has its marker already. */
+    bool bumped;
+    bool next_is_open; /* set by the host: it has found such a partition */
     const struct txn_topic *topics;
     int32_t topic_count;
     void *context; /* the host's own; NULL at first */
@@ -85,8 +88,10 @@ void txns_list(const struct txns *t, void (*each)(void *context, const struct tx
 txn_operation txn_init_producer; /* InitProducerId; out->producer_id: a fresh one */
 txn_operation
     txn_add_partitions; /* AddPartitionsToTxn *: from version 4 on, out->results_by_transaction.at[at] */
-txn_operation txn_add_offsets; /* AddOffsetsToTxn */
-txn_operation txn_end;         /* EndTxn; out->producer_id: a fresh one, if txn_end_needs_id() */
+/* The same, asked by the leader of the partitions before it appends a batch. It may be answered early (txn_partitions.c). */
+txn_operation txn_add_for_batch; /* AddPartitionsToTxn * */
+txn_operation txn_add_offsets;   /* AddOffsetsToTxn */
+txn_operation txn_end;           /* EndTxn; out->producer_id: a fresh one, if txn_end_needs_id() */
 
 txn_operation txn_describe; /* DescribeTransactions *: out->transaction_states.at[at] */
 

@@ -41,11 +41,15 @@ struct txn {
      * bumped it, or a timeout. With it the producer can recover. TXN_NO_EPOCH: nobody may. */
     int16_t last_epoch;
     int64_t idle_stamp_ms;            /* of the last change, by the expiry clock */
-    struct coordinator_timer timeout; /* while ongoing */
+    struct coordinator_timer timeout; /* while ongoing or marked */
     struct list_link open;            /* txns->open, until all partitions know how it ended */
     struct list_link decided;         /* txns->decided, until the decision is durable */
     struct txn_marking marking;
-    bool marks;          /* the host has `marking` */
+    bool marks; /* the host has `marking` */
+    /* Prepared, and all markers are written. The Complete record is held back for TXN_LINGER_MS, or until the next request. */
+    bool marked;
+    /* Ongoing, and all its partitions are in the previous transaction's Prepare record, which directly precedes its records. */
+    bool covered;
     bool resuming;       /* txn_resume() is running */
     struct list waiting; /* calls that wait for the markers */
     struct coordinator_timer wait_timer;
@@ -100,6 +104,12 @@ int64_t txns_wall_ms(const struct txns *t);
 
 /* ---- txn_end.c ---- */
 
+enum { TXN_LINGER_MS = 10 };
+
+/* Inside an operation: writes the Complete record if it was held back. `one` may be NULL; it is returned. */
+struct txn *txn_settle(struct txns *t, struct txn *one);
+/* Its Complete record is held back, and its Prepare record may cover the next transaction. */
+bool txn_may_cover(const struct txns *t, const struct txn *one);
 /* Its record has just become the state: timers and markers follow. */
 void txn_changed(struct txns *t, struct txn *one);
 /* Aborts the ongoing transaction with the next epoch. may_recover: its producer may continue with that epoch; otherwise it is fenced
