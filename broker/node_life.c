@@ -376,6 +376,7 @@ static enum err logs_open(struct node *n)
         }
         TRY(parts_open(c));
     }
+    rejoin_set_aside(n, &id);
     return OK;
 }
 

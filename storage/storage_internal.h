@@ -659,6 +659,8 @@ struct recovered_log *recovery_log(const struct store_recovery *r, const struct 
 /* ERR_NOMEM. The directory of this key is not a stray one. */
 enum err recovery_known(struct store_recovery *r, const struct plog_key *key);
 bool recovery_is_known(const struct store_recovery *r, const struct plog_key *key);
+/* B. Appends the directory of every log that was not opened, each with a NUL. */
+enum err recovery_find_strays(const struct store_recovery *r, struct buf *strays);
 /* The log is freed while the node starts. No recovery: nothing to do. */
 void recovery_forget(struct store_recovery *r, const struct plog *l);
 /* B. Appends the payload of an entry of this log. ERR_NOT_FOUND: the disk never had it, and it is a TRUNCATE now, as what

@@ -62,6 +62,9 @@ bool store_recover_unclean(const struct store_recovery *r);
 /* Before store_recover_end(), in a start that does not open all logs: the others keep their directories and their entries in
  * the journals for the next start. */
 void store_recover_keep_others(struct store_recovery *r);
+/* B. After all logs are opened and before store_recover_end(): moves the directories of unknown logs to <data>/<folder>/<topic>/,
+ * durably, and logs each. After an error of the disk the remaining ones stay where they are: this start removes none. */
+enum err store_recover_set_aside(struct store_recovery *r, const char *folder);
 /* B. Frees it in any case. Directories of unknown logs are removed only when a log of the node itself was
  * opened and held something: without metadata nothing is known to be unknown. */
 enum err store_recover_end(struct store_recovery *r);

@@ -32,7 +32,7 @@ enum {
 static const char name[] = "meta.properties";
 static const char crc_key[] = "crc32c=", ends_key[] = "unclean.ends=", starts_key[] = "starts=",
                   founder_key[] = "founder.directory.id=", term_key[] = "quorum.term=",
-                  source_key[] = "quorum.source=";
+                  source_key[] = "quorum.source=", set_aside_key[] = "quorum.set.aside.term=";
 
 /* The value of a line "key=value"; BYTES_NULL when there is none. */
 static struct bytes value_of(struct bytes text, const char *key)
@@ -96,7 +96,7 @@ static enum err parse(const char *path, struct bytes text, struct identity *out)
 {
     struct bytes cluster_id = value_of(text, "cluster.id=");
     int64_t version = 0, node_id = -1;
-    int32_t term = 0, source = 0;
+    int32_t term = 0, source = 0, set_aside_term = 0;
 
     if (is_kafkas(text)) {
         return fail(
@@ -114,12 +114,14 @@ static enum err parse(const char *path, struct bytes text, struct identity *out)
         !parse_count(text, ends_key, UNCLEAN_ENDS_MAX, &out->unclean_ends) ||
         !parse_count(text, starts_key, STARTS_MAX, &out->starts) ||
         !parse_count(text, term_key, INT32_MAX, &term) ||
+        !parse_count(text, set_aside_key, INT32_MAX, &set_aside_term) ||
         !parse_count(text, source_key, 1, &source) || !parse_founder(text, &out->founder)) {
         return fail(ERR_CORRUPT, "%s is damaged", path);
     }
     out->node_id = (int32_t)node_id;
     out->quorum_term = (uint32_t)term;
     out->is_quorum_source = source == 1;
+    out->set_aside_term = (uint32_t)set_aside_term;
     return OK;
 }
 
@@ -161,6 +163,10 @@ static int print(const struct identity *id, char text[FILE_BYTES_MAX])
     if (id->quorum_term > 0) {
         len += snprintf(text + len, (size_t)(FILE_BYTES_MAX - len), "%s%" PRIu32 "\n%s%d\n",
                         term_key, id->quorum_term, source_key, id->is_quorum_source);
+    }
+    if (id->set_aside_term > 0) {
+        len += snprintf(text + len, (size_t)(FILE_BYTES_MAX - len), "%s%" PRIu32 "\n",
+                        set_aside_key, id->set_aside_term);
     }
     len += snprintf(text + len, (size_t)(FILE_BYTES_MAX - len), "%s%08" PRIx32 "\n", crc_key,
                     crc32c(0, (struct bytes){(const uint8_t *)text, (size_t)len}));

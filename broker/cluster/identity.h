@@ -17,8 +17,9 @@ struct identity {
     int32_t starts; /* 0: it was never in a cluster */
     /* Directory of the node that begins the cluster: this one has agreed to it, and to no other. Zero: to none. */
     struct uuid founder;
-    uint32_t quorum_term;  /* broker/peers/quorum_term.h */
-    bool is_quorum_source; /* that quorum was rebuilt from this directory */
+    uint32_t quorum_term;    /* broker/peers/quorum_term.h */
+    bool is_quorum_source;   /* that quorum was rebuilt from this directory */
+    uint32_t set_aside_term; /* of the last quorum for which unassigned replicas were set aside */
 };
 
 /* B. Before anything is written: is the directory fresh, or this node's? It need not exist, and nothing in it is

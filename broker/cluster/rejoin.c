@@ -14,8 +14,11 @@
 #include "broker/metadata/metadata_members.h"
 #include "broker/peers/peers.h"
 #include "broker/peers/quorum_term.h"
+#include "storage/store.h"
 
-enum { PROBE_US = 5 * 1000 * 1000 };
+#include <stdio.h>
+
+enum { PROBE_US = 5 * 1000 * 1000, FOLDER_BYTES = 32 };
 
 struct rejoin {
     struct core *core;
@@ -152,6 +155,25 @@ enum err rejoin_save(const struct node *n)
         memcpy(id.cluster_id, r->cluster_id, sizeof(id.cluster_id));
     }
     return identity_write(n->env, n->data_dir, &id);
+}
+
+void rejoin_set_aside(const struct node *n, struct identity *id)
+{
+    char folder[FOLDER_BYTES];
+
+    if (n->repairs || id->set_aside_term == id->quorum_term) {
+        return;
+    }
+    (void)snprintf(folder, sizeof(folder), "set-aside-%" PRIu32, id->quorum_term);
+    enum err e = store_recover_set_aside(n->recovery, folder);
+    if (e == OK) {
+        id->set_aside_term = id->quorum_term;
+        e = identity_write(n->env, n->data_dir, id);
+    }
+    if (e != OK) {
+        log_error("cannot set aside unassigned replicas; will retry at the next startup",
+                  "error=%s: %s", err_name(e), err_cause(e));
+    }
 }
 
 void rejoin_free(struct core *c)

@@ -16,6 +16,7 @@
 
 #include "broker/core/core.h"
 
+struct identity;
 struct peer_refusal;
 
 /* For peers_on_refusal(). */
@@ -23,4 +24,7 @@ void rejoin_refused(struct core *c, const struct peer_refusal *refusal);
 void rejoin_image_changed(struct core *c, const struct image *old);
 /* B. No core runs, and the directory is still locked. Does nothing unless the node has stopped in order to rejoin. */
 enum err rejoin_save(const struct node *n);
+/* B. At startup, when all partitions are open. The first start with the metadata of a rebuilt quorum moves the replicas that it
+ * does not assign to this node to <data>/set-aside-<term>/. A failure is logged, and the next start tries again. */
+void rejoin_set_aside(const struct node *n, struct identity *id);
 void rejoin_free(struct core *c);

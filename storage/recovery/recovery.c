@@ -299,7 +299,7 @@ static enum err find_strays_of(const struct store_recovery *r, const char *topic
     return e;
 }
 
-static enum err find_strays(const struct store_recovery *r, struct buf *strays)
+enum err recovery_find_strays(const struct store_recovery *r, struct buf *strays)
 {
     char path[ENV_PATH_BYTES];
     struct buf topics;
@@ -439,7 +439,7 @@ static enum err strays_go(const struct store_recovery *r, struct store *home)
     }
     x->job = (struct store_job){.work = strays_work, .done = strays_done, .drop = strays_drop};
     buf_init(&x->dirs, NAMES_BYTES_MAX);
-    enum err e = find_strays(r, &x->dirs);
+    enum err e = recovery_find_strays(r, &x->dirs);
     if (e != OK || x->dirs.len == 0) {
         strays_drop(&x->job);
         return e;

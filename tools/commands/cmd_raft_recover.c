@@ -43,8 +43,9 @@ static void print_consequences(const struct quorum_rebuild_plan *p)
         "Do this on one node only: the one with the highest TERM, then the highest OFFSET.\n\n"
         "What may be lost:\n"
         "  - Changes that this node has not received: topics, settings, reassignments.\n"
-        "    Nodes that come back delete every replica that this metadata does not assign to "
-        "them.\n",
+        "    Nodes that come back stop serving replicas that this metadata does not assign to "
+        "them,\n"
+        "    and move their files to set-aside-* in the data directory.\n",
         p->node, p->end_offset);
     if (p->partitions_elsewhere > 0) {
         (void)fprintf(stderr,
