@@ -2,12 +2,18 @@
  *
  * FLOW     Things that stand twice are refused here; the others are planned in one metadata decision
  *          (broker/controller/alter_config.c), against the newest state there is.
+ * LOGGERS  A log level is not metadata. The node that was asked changes it at once, even without a controller.
  * FAILURE  The metadata log does not take the change: then nothing was changed, and each thing is told so.
  */
 #include "broker/controller/alter_config.h"
 
 #include "broker/controller/loggers.h"
 #include "broker/controller/names.h"
+
+static bool is_for_metadata(const struct config_alteration *a)
+{
+    return a->error == KAFKA_NONE && a->type != RESOURCE_LOGGER;
+}
 
 static void decide_alterations(struct metadata *m, struct metadata_change *change)
 {
@@ -16,16 +22,13 @@ static void decide_alterations(struct metadata *m, struct metadata_change *chang
 
     for (int32_t i = 0; i < all->count && !arena->exhausted; i++) {
         struct config_alteration *a = &all->items[i];
-        if (a->error == KAFKA_NONE) {
+        if (is_for_metadata(a)) {
             alter_config_plan(a, metadata_draft(m), metadata_core(m)->config, arena);
         }
     }
     for (int32_t i = 0; i < all->count && !all->validate_only && !arena->exhausted; i++) {
         const struct config_alteration *a = &all->items[i];
-        if (a->error == KAFKA_NONE && a->type == RESOURCE_LOGGER) {
-            loggers_set(a->alters, a->count);
-        }
-        for (int32_t k = 0; a->error == KAFKA_NONE && k < a->put_count; k++) {
+        for (int32_t k = 0; is_for_metadata(a) && k < a->put_count; k++) {
             metadata_put_config(m, (enum image_resource_type)a->type, a->name, &a->puts[k]);
         }
     }
@@ -37,7 +40,7 @@ static void alterations_decided(struct metadata_change *change)
 
     for (int32_t i = 0; change->err != OK && i < all->count; i++) {
         struct config_alteration *a = &all->items[i];
-        if (a->error == KAFKA_NONE) {
+        if (is_for_metadata(a)) {
             a->error = metadata_error_of(change->err);
             a->message = BYTES("The change could not be written to the metadata log.");
         }
@@ -70,12 +73,36 @@ static bool refuse_doubles(struct config_alterations *all)
     return true;
 }
 
+static void alter_logger(const struct config_alterations *all, struct config_alteration *a)
+{
+    struct request *rq = all->rq;
+
+    alter_config_plan(a, rq->image, rq->core->config, rq->arena);
+    if (a->error == KAFKA_NONE && !all->validate_only && !rq->arena->exhausted) {
+        loggers_set(a->alters, a->count);
+    }
+}
+
 void alter_configs_start(struct config_alterations *all)
 {
-    if (refuse_doubles(all)) {
-        all->change =
-            (struct metadata_change){.decide = decide_alterations, .done = alterations_decided};
-        request_hold(all->rq);
-        metadata_submit(all->rq->core, &all->change);
+    bool needs_metadata = false;
+
+    if (!refuse_doubles(all)) {
+        return;
     }
+    for (int32_t i = 0; i < all->count; i++) {
+        struct config_alteration *a = &all->items[i];
+        if (a->error == KAFKA_NONE && a->type == RESOURCE_LOGGER) {
+            alter_logger(all, a);
+        }
+        needs_metadata = needs_metadata || is_for_metadata(a);
+    }
+    if (!needs_metadata) {
+        all->done(all);
+        return;
+    }
+    all->change =
+        (struct metadata_change){.decide = decide_alterations, .done = alterations_decided};
+    request_hold(all->rq);
+    metadata_submit(all->rq->core, &all->change);
 }
