@@ -231,6 +231,15 @@ static bool others_suffice(const struct raft_group *g)
     return !g->config.remembers && voters > others_min;
 }
 
+/* It has taken over, and the replica that was left out still has a log. */
+static bool leads_for_another(const struct raft_group *g)
+{
+    struct raft_configuration known[2] = {0};
+    uint64_t index[2];
+
+    return g->orders.term != 0 && configurations_of(g, known, index) > 0 && known[0].count > 1;
+}
+
 static bool lacks_note(const struct raft_group *g)
 {
     return plog_note_lost(g->log) ||
@@ -292,6 +301,11 @@ void raft_group_begin(struct raft_group *g)
         e = fail(ERR_CORRUPT,
                  "a segment is missing, and the other replicas will replace this one. If they lack "
                  "it too, restart the node to continue without it");
+    } else if (g->lives == 0 && plog_file_was_lost(g->log) && leads_for_another(g)) {
+        g->fatal = true;
+        e = fail(ERR_CORRUPT,
+                 "a segment is missing on the only in-sync replica. Restart the node to go on "
+                 "without it, or run `weir partition recover` to use the other replica");
     } else if (plog_note(g->log).len == 0 || lacks_first(g)) {
         e = become_replica(g);
     } else if (!g->damaged && lacks_entries(g) && others_suffice(g)) {

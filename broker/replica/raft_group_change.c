@@ -92,6 +92,27 @@ void raft_group_change_ended(struct raft_group *g, enum raft_reason reason)
     raft_group_tell_moved(g, OK);
 }
 
+/* A full replica must not become the second of two voters: nothing could be committed until the next takeover. */
+static bool wish_pairs_with_full_disk(const struct raft_group *g)
+{
+    struct raft_peer_view p;
+
+    if (g->wish->count != 2) {
+        return false;
+    }
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        for (uint32_t k = 0; k < g->wish->count; k++) {
+            const struct raft_member *m = &g->wish->members[k];
+
+            if (m->replica_id == p.replica_id && m->roles == RAFT_VOTER &&
+                p.roles == RAFT_LEARNER && raft_group_peer_is_full(g, p.replica_id)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* The next change, when the one before has ended. */
 static void change(struct raft_group *g)
 {
@@ -107,6 +128,9 @@ static void change(struct raft_group *g)
         mem_free(g->wish);
         g->wish = NULL;
         raft_group_tell_moved(g, OK);
+        return;
+    }
+    if (wish_pairs_with_full_disk(g)) {
         return;
     }
     struct raft_configuration target = *g->wish; /* the wish may go during the step */

@@ -8,6 +8,8 @@
  *          that would give it space.
  * STUCK    A new leader may have more uncommitted records than the full followers can copy. It would never serve. So it falls
  *          silent for a moment, and they elect one of themselves. The uncommitted records are lost, as in any failover.
+ * PAIRS    Of two voters a full follower counts as absent, so the leader continues alone (replica_takeover.c). The follower votes
+ *          again when it has space.
  * LIMITS   A follower that lags by more than that space cannot catch up, and does not count for a majority until space is freed.
  * FORMAT   u8 type. An advice goes on: u64 receiving replica, u32 term, u8 needed, u64 log start. Feature level 1.
  */
@@ -162,7 +164,7 @@ static void take_advice(struct raft_group *g, int32_t node, struct wire_reader *
 
 /* ---- the leader ---- */
 
-static bool is_full(const struct raft_group *g, uint64_t replica_id)
+bool raft_group_peer_is_full(const struct raft_group *g, uint64_t replica_id)
 {
     for (int i = 0; g->full_disks != NULL && i < PARTITION_REPLICA_COUNT_MAX; i++) {
         const struct full_peer *p = &g->full_disks->peers[i];
@@ -196,7 +198,7 @@ static struct census count_followers(const struct raft_group *g, uint64_t index)
             continue;
         }
         voters++;
-        if (is_full(g, p.replica_id)) {
+        if (raft_group_peer_is_full(g, p.replica_id)) {
             c.full++;
             c.full_and_ahead += alive && p.match > index;
         } else if (alive) {
@@ -313,6 +315,7 @@ static void take_report(struct raft_group *g, int32_t node)
     if (is_stuck(g)) {
         step_aside(g);
     }
+    raft_group_stall_look(g);
 }
 
 void raft_groups_full_disk_take(struct core *on, const struct peer_message *m)

@@ -12,6 +12,8 @@ void raft_group_report_full_disk(struct raft_group *g, int32_t node);
 /* Before a follower steps with an append whose entries are g->body. True: it must answer "busy". It may remove the entries from
  * the message instead. */
 bool raft_group_refuses_append(struct raft_group *g, struct raft_message *m, struct raft_in *in);
+/* Has this other replica reported a full disk within the last second? */
+bool raft_group_peer_is_full(const struct raft_group *g, uint64_t replica_id);
 /* Are so many followers full that the leader could not commit more records? */
 bool raft_group_lacks_space(const struct raft_group *g);
 /* The leader's log takes no records: transfers leadership if another replica could commit them. */

@@ -74,7 +74,8 @@ static void look_at_voters(const struct raft_group *g, const struct raft_view *v
         if ((p.roles & (RAFT_VOTER | RAFT_OUTGOING)) != 0) {
             has_other = true;
             out->voter_is_absent = out->voter_is_absent || !is_assigned(g, p.replica_id) ||
-                                   !peers_is_alive(g->core, replica_node(p.replica_id));
+                                   !peers_is_alive(g->core, replica_node(p.replica_id)) ||
+                                   raft_group_peer_is_full(g, p.replica_id);
             out->disk_lags = out->disk_lags || (v->role == RAFT_LEADER && p.durable > v->durable);
         }
     }
