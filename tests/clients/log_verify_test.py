@@ -55,6 +55,18 @@ def a_folder_that_cannot_be_read_is_reported(folder):
     assert done.returncode != 0 and str(folder) in done.stderr and "Permission denied" in done.stderr, done
 
 
+def text_logs_are_not_segments():
+    with tempfile.TemporaryDirectory(prefix="weir-test-") as top:
+        for name, lines in ("1.log", 100), ("2.log", 1), ("3.log", 0):
+            pathlib.Path(top, name).write_text("info ready\n" * lines, encoding="ascii")
+        assert run(WEIR, "log", "verify", top).startswith(b"0 segments")
+        run(WEIR, "log", "verify", f"{top}/1.log", expect=CHECK_FAILED)
+        for name in f"{0:020}.log", f"{0:020}-{9:020}-1c.log":
+            os.replace(f"{top}/1.log", f"{top}/{name}")
+            run(WEIR, "log", "verify", top, expect=CHECK_FAILED)
+            os.replace(f"{top}/{name}", f"{top}/1.log")
+
+
 def main():
     tests = Tests()
     with Node() as node:
@@ -65,6 +77,7 @@ def main():
             tests.skip("a folder that cannot be read", "setpriv is not installed")
         else:
             tests.test(a_folder_that_cannot_be_read_is_reported, folder)
+    tests.test(text_logs_are_not_segments)
     tests.end()
 
 

@@ -18,6 +18,7 @@
 
 enum {
     DEPTH_MAX = 8,
+    NAME_DIGITS = 20, /* with which the name of a segment begins */
     NAMES_BYTES_MAX = 64 << 20,
     PROGRESS_FIRST_US = 1000000,
     PROGRESS_EACH_US = 250000,
@@ -214,6 +215,16 @@ static bool is_deleted(const struct verify *v, const char *path)
     return deleted;
 }
 
+/* A folder may also hold text logs. A file without a segment's name is taken for one if it begins with a batch. */
+static bool is_segment(struct verify *v)
+{
+    bool has_name = strspn(strrchr(v->path, '/') + 1, "0123456789") == NAME_DIGITS;
+    struct batch first;
+    enum err e = has_name ? OK : segment_file_batch(&v->file, 0, &first);
+
+    return e != ERR_MALFORMED && e != ERR_AGAIN && e != ERR_NOT_FOUND;
+}
+
 /* `named`: on the command line, so that it must be there. */
 static void check_file(struct verify *v, const char *path, bool named)
 {
@@ -226,7 +237,9 @@ static void check_file(struct verify *v, const char *path, bool named)
     v->expected = segment_file_name_offset(bytes_of(path));
     v->epoch = -1;
     v->ours = false;
-    if (e == OK) {
+    if (e == OK && !named && !is_segment(v)) {
+        segment_file_close(&v->file);
+    } else if (e == OK) {
         load_checkpoint(v, path);
         v->files++;
         v->bytes += (int64_t)v->file.size;
