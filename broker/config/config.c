@@ -275,7 +275,7 @@ enum err config_set(struct config *c, struct bytes name, struct bytes value,
         return set_unknown(c, name, value, from);
     }
     arena_init(&arena, CONFIG_ARENA_BYTES);
-    struct bytes why, plain = config_without_units(broker_keys[key].type, value, &arena);
+    struct bytes why, plain = config_without_units(&broker_keys[key], value, &arena);
     enum err e = config_check_value(&broker_keys[key], plain, &arena, &why);
     if (e != OK) {
         e = fail(ERR_USAGE, "%.*s=%.*s: %.*s", BYTES_ARG(name), BYTES_ARG(value), BYTES_ARG(why));

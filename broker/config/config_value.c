@@ -40,23 +40,42 @@ bool config_number(enum config_type type, struct bytes text, int64_t *out)
     return true;
 }
 
-static const struct {
-    const char *name;
+struct unit {
+    const char *name; /* NULL ends a table */
     int64_t factor;
-} units[] = {
-    {"ms", 1},       {"s", 1000},      {"m", 60000},       {"h", 3600000},
-    {"d", 86400000}, {"w", 604800000}, {"k", 1 << 10},     {"KiB", 1 << 10},
-    {"M", 1 << 20},  {"MiB", 1 << 20}, {"G", 1 << 30},     {"GiB", 1 << 30},
-    {"kB", 1000},    {"MB", 1000000},  {"GB", 1000000000}, {"B", 1},
 };
 
-struct bytes config_without_units(enum config_type type, struct bytes text, struct arena *arena)
+static const struct unit time_units[] = {{"ms", 1},      {"s", 1000},     {"m", 60000},
+                                         {"h", 3600000}, {"d", 86400000}, {"w", 604800000},
+                                         {NULL, 0}};
+
+static const struct unit size_units[] = {{"B", 1},         {"k", 1 << 10},     {"KiB", 1 << 10},
+                                         {"kB", 1000},     {"m", 1 << 20},     {"M", 1 << 20},
+                                         {"MiB", 1 << 20}, {"MB", 1000000},    {"G", 1 << 30},
+                                         {"GiB", 1 << 30}, {"GB", 1000000000}, {NULL, 0}};
+
+/* The last word of a setting's name says in which unit it counts time. */
+static const struct unit time_suffixes[] = {{".ms", 1},          {".millis", 1},
+                                            {".seconds", 1000},  {".minutes", 60000},
+                                            {".hours", 3600000}, {NULL, 0}};
+
+/* 0: the table has no such unit. */
+static int64_t factor_of(const struct unit *table, struct bytes name)
+{
+    while (table->name != NULL && !bytes_equal(name, bytes_of(table->name))) {
+        table++;
+    }
+    return table->factor;
+}
+
+struct bytes config_without_units(const struct config_info *info, struct bytes text,
+                                  struct arena *arena)
 {
     size_t digits = 0;
     int64_t n;
 
     text = bytes_trim(text);
-    if (type != CONFIG_INT && type != CONFIG_SHORT && type != CONFIG_LONG) {
+    if (info->type != CONFIG_INT && info->type != CONFIG_SHORT && info->type != CONFIG_LONG) {
         return text;
     }
     while (digits < text.len && text.at[digits] >= '0' && text.at[digits] <= '9') {
@@ -65,14 +84,16 @@ struct bytes config_without_units(enum config_type type, struct bytes text, stru
     if (digits == 0 || digits == text.len || bytes_to_i64(bytes_slice(text, 0, digits), &n) != OK) {
         return text;
     }
-    struct bytes unit = bytes_trim(bytes_slice(text, digits, text.len));
-    for (size_t i = 0; i < COUNT_OF(units); i++) {
-        if (bytes_equal(unit, bytes_of(units[i].name)) &&
-            !__builtin_mul_overflow(n, units[i].factor, &n)) {
-            return arena_format(arena, "%" PRId64, n);
-        }
+    const char *suffix = strrchr(info->name, '.');
+    int64_t step_ms = suffix == NULL ? 0 : factor_of(time_suffixes, bytes_of(suffix));
+    int64_t factor = factor_of(step_ms != 0 ? time_units : size_units,
+                               bytes_trim(bytes_slice(text, digits, text.len)));
+    int64_t step = MAX(step_ms, 1);
+
+    if (factor == 0 || __builtin_mul_overflow(n, factor, &n) || n % step != 0) {
+        return text;
     }
-    return text;
+    return arena_format(arena, "%" PRId64, n / step);
 }
 
 void config_list_each(struct bytes list, void (*fn)(void *context, struct bytes element),

@@ -9,9 +9,11 @@ enum { CONFIG_ARENA_BYTES = 64 << 10 };
  * without a number give true and leave `out` alone. */
 bool config_number(enum config_type type, struct bytes text, int64_t *out);
 
-/* "7d" -> "604800000", "512MiB" -> "536870912", "1k" -> "1024"; what has no unit comes back as it is.
- * Times (ms s m h d w) give milliseconds, sizes (k KiB M MiB G GiB, kB MB GB) bytes. */
-struct bytes config_without_units(enum config_type type, struct bytes text, struct arena *arena);
+/* Converts a value with a unit to the plain number that the setting takes. A time setting (*.ms, *.seconds, *.minutes, *.hours)
+ * accepts ms s m h d w, and any other B k KiB kB m M MiB MB G GiB GB. So "7d" is 604800000 for retention.ms and 168 for
+ * log.retention.hours. Any other text comes back unchanged, for config_check_value() to reject. */
+struct bytes config_without_units(const struct config_info *info, struct bytes text,
+                                  struct arena *arena);
 
 /* As Kafka checks: type first, then the `valid` text of the table. `why` is a sentence's end in Kafka's
  * manner; made in the arena. ERR_USAGE. */

@@ -110,6 +110,21 @@ TEST(units_become_plain_numbers)
     config_free(c);
 }
 
+TEST(a_unit_is_read_by_the_kind_of_its_setting)
+{
+    struct config *c = config_or_die();
+
+    CHECK_OK(config_set(c, BYTES("log.retention.bytes"), BYTES("500m"), CONFIG_FROM_SET));
+    CHECK_EQ(config_i64(c, CONFIG_LOG_RETENTION_BYTES), 500 << 20);
+    CHECK_OK(config_set(c, BYTES("log.retention.hours"), BYTES("7d"), CONFIG_FROM_SET));
+    CHECK_EQ(config_i64(c, CONFIG_LOG_RETENTION_HOURS), 168);
+    CHECK_ERR(config_set(c, BYTES("log.retention.hours"), BYTES("90m"), CONFIG_FROM_SET),
+              ERR_USAGE);
+    CHECK_ERR(config_set(c, BYTES("log.retention.bytes"), BYTES("7d"), CONFIG_FROM_SET), ERR_USAGE);
+    CHECK_ERR(config_set(c, BYTES("log.retention.ms"), BYTES("6M"), CONFIG_FROM_SET), ERR_USAGE);
+    config_free(c);
+}
+
 TEST(a_file_sets_keys_and_a_bad_line_is_told_by_its_number)
 {
     struct config *c = config_or_die();

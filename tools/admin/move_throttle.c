@@ -21,9 +21,9 @@ int move_throttle_rate(const struct cli *c, int64_t *out)
     if (text.len > 2 && bytes_equal(bytes_slice(text, text.len - 2, 2), BYTES("/s"))) {
         text.len -= 2;
     }
-    bool is_time = text.len > 0 && bytes_find(BYTES("smhdw"), text.at[text.len - 1]) >= 0;
-    if (is_time || bytes_to_i64(config_without_units(CONFIG_LONG, text, c->arena), out) != OK ||
-        *out <= 0) {
+    text =
+        config_without_units(config_info(CONFIG_LEADER_REPLICATION_THROTTLED_RATE), text, c->arena);
+    if (bytes_to_i64(text, out) != OK || *out <= 0) {
         return cli_fail(c, CLI_USAGE, "--throttle %.*s: expected bytes per second, such as 50MiB",
                         BYTES_ARG(given));
     }

@@ -266,7 +266,7 @@ static int prepare(struct cli *c, const struct configs_target *t,
     if (t->resource == CONFIGS_LOGGERS) {
         change->value = upper_case(c->arena, change->value);
     } else if (info != NULL) {
-        change->value = config_without_units(info->type, change->value, c->arena);
+        change->value = config_without_units(info, change->value, c->arena);
         if (info->use != CONFIG_HONOURED) {
             (void)cli_fail(c, CLI_OK, "warning: %s has no effect on Weir brokers", info->name);
         }

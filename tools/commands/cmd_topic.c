@@ -112,7 +112,7 @@ int topic_setting(struct cli *c, struct bytes text, struct bytes *name, struct b
     *value = bytes_slice(text, (size_t)equals + 1, text.len);
     enum topic_config_key key = topic_config_find(*name);
     if (key != TOPIC_CONFIG_KEY_COUNT) {
-        *value = config_without_units(topic_config_info(key)->type, *value, c->arena);
+        *value = config_without_units(topic_config_info(key), *value, c->arena);
     }
     return CLI_OK;
 }
