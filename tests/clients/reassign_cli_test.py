@@ -47,7 +47,7 @@ def a_throttled_move_can_be_cancelled(cluster):
     weir(at, "topic", "create", "slow", "-p", "1", "-r", "1")
     weir(at, "partition", "move", "slow", "--onto", "1")
     weir(at, "produce", "slow", stdin=("x" * 9999 + "\n") * 800)
-    weir(at, "partition", "move", "slow", "--onto", "2", "--throttle", "10m", expect=USAGE)
+    weir(at, "partition", "move", "slow", "--onto", "2", "--throttle", "10s", expect=USAGE)
     with Running(command(at, "partition", "move", "slow", "--onto", "2", "--throttle", "1KiB", "--timeout", "2")) as move:
         until(lambda: rows(at, "partition", "move", "slow", "--cancel", "--dry-run"), "the move to start")
         assert throttles(at, "slow") == ["*"] * 2 + ["1024"] * 6
