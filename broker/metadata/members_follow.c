@@ -92,7 +92,8 @@ static void put(struct wanted *w, const struct replica_member *member)
 {
     for (int i = 0; i < w->count; i++) {
         if (replica_node(w->at[i].id) == replica_node(member->id)) {
-            if (w->renewed < REPLICA_COUNT_MAX - NODE_COUNT_MAX) { /* else soon: it asks again */
+            if (w->at[i].id != member->id &&
+                w->renewed < REPLICA_COUNT_MAX - NODE_COUNT_MAX) { /* else soon: it asks again */
                 w->renewed++;
                 w->at[i].id = member->id;
                 w->at[i].voter = w->at[i].voter || member->voter;
@@ -214,6 +215,21 @@ static void choose_voters(const struct core *c, struct wanted *w)
     }
 }
 
+/* A member whose disk is gone never catches up. Waiting to make it a voter would block the change that replaces it. */
+static void skip_replaced(const struct metadata *m, struct wanted *w)
+{
+    for (int i = 0; i < w->count; i++) {
+        for (int k = 0; k < m->asked_count && !w->voted[i]; k++) {
+            const struct metadata_asked *a = &m->asked[k];
+
+            if (a->granted && replica_node(a->id) == replica_node(w->at[i].id) &&
+                a->id != w->at[i].id) {
+                w->at[i].voter = false;
+            }
+        }
+    }
+}
+
 static bool may_take_over(const struct core *c, int32_t node)
 {
     return is_up(c, node) && is_steady(c, node) && !cordon_is_set(c->image, node) &&
@@ -246,8 +262,11 @@ static void look(struct core *c)
     struct metadata *m = c->metadata;
     struct wanted w = {.most = node_count_max(c)};
 
-    if (c->index != 0 || m == NULL || c->image == NULL || c->peers == NULL ||
-        !m->replica.role.serving) {
+    if (c->index != 0 || m == NULL || c->image == NULL || c->peers == NULL) {
+        return;
+    }
+    if (!m->replica.role.serving) {
+        m->asked_count = 0; /* another controller may replace those disks again */
         return;
     }
     list_members(m, &w);
@@ -256,6 +275,7 @@ static void look(struct core *c)
     } else {
         choose_voters(c, &w);
     }
+    skip_replaced(m, &w);
     relieve_drained(c, &w);
     enum err e = replica_change(&m->replica, w.at, w.count);
     if (e != OK && e != ERR_NOT_LEADER) {

@@ -96,6 +96,11 @@ void metadata_write_partition_change(struct metadata_writer *w, const struct ima
 {
     struct partition_change_record r;
 
+    if (w->err == OK && now->takeover.term != topic->partitions[partition].takeover.term &&
+        !image_allows(image_edit_image(metadata_writer_edit(w)), FEATURE_LEVEL_1)) {
+        w->err = fail(ERR_UNSUPPORTED, "cannot record a takeover: " FEATURE_LEVEL_ADVICE);
+        return;
+    }
     message_init(&partition_change_record_message, &r);
     r.topic_id = topic->id;
     r.partition_id = partition;

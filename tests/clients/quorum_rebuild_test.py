@@ -1,0 +1,136 @@
+#!/usr/bin/env python3
+"""`weir raft recover` from a directory with old metadata, in a quorum of five, and from a node that was only a broker."""
+import pathlib
+import signal
+
+from ask import Client
+from join_test import nodes_of, voters, wait_until
+from membership_test import Nodes, listed_cluster, recover, start_broker, start_controller
+from node import WEIR, Tests, run
+from takeover_test import create
+
+
+def create_on(nodes, topic, homes, value):
+    nodes.members = [nodes[homes[0]]]
+    create(nodes, topic, [homes])
+    nodes.weir(homes[0], "produce", topic, value)
+
+
+def wait_until_known(nodes, number, topic):
+    wait_until(lambda: len(nodes.replicas(number, topic)) == 1, f"node {number} does not know {topic}")
+
+
+def consume(nodes, number, topic):
+    return run(WEIR, "consume", topic, "-e", "-b", nodes.at(number))
+
+
+def set_aside(nodes, number):
+    """The records in each folder that was set aside, by topic."""
+    return {folder.parent.name: b"".join(run(WEIR, "log", "dump", str(file), "--records") for file in sorted(folder.glob("*.log")))
+            for folder in pathlib.Path(nodes[number].folder).glob("set-aside-*/*/*")}
+
+
+def replicas_that_the_recovered_metadata_lacks_are_set_aside(nodes):
+    listed_cluster(nodes)
+    create_on(nodes, "known", [1, 2, 3], "old")
+    wait_until_known(nodes, 3, "known")
+    nodes[3].end(signal.SIGKILL)
+    create_on(nodes, "unknown", [1, 2], "precious")
+    nodes[1].end(signal.SIGKILL)  # its record is only in a journal; node 2 goes on running
+    recover(nodes, 3, "--yes")
+    for number in (3, 1):
+        nodes[number].begin().wait()
+    nodes.wait_for(1, 2, 3)
+    nodes.weir(3, "cluster", "health")
+    assert consume(nodes, 3, "known") == b"old\n"
+    for number in (1, 2):
+        kept = set_aside(nodes, number)
+        assert list(kept) == ["unknown"] and b"precious" in kept["unknown"], kept
+        assert f"path={nodes[number].folder}/set-aside-" in nodes.log(number)
+
+    create_on(nodes, "deleted", [1], "secret")  # later starts remove what is unassigned, as before
+    assert nodes[1].end() == 0
+    nodes.weir(3, "topic", "delete", "deleted", "--yes")
+    nodes[1].begin().wait()
+    wait_until(lambda: not pathlib.Path(nodes[1].folder, "topics", "deleted").exists(), "a deleted topic stays")
+    assert list(set_aside(nodes, 1)) == ["unknown"]
+
+
+def a_quorum_of_five_is_rebuilt_from_one_of_two_survivors(nodes):
+    everyone = (1, 2, 3, 4, 5)
+    for number in everyone:
+        nodes.start(number, *nodes.listed(*everyone)).wait()
+    nodes.wait_for(*everyone)
+    create_on(nodes, "minority", [1, 2, 4], "a")
+    create_on(nodes, "pair", [3, 5], "b")
+    for topic in ("minority", "pair"):
+        wait_until_known(nodes, 4, topic)
+    for number in (1, 2, 3):
+        nodes.wipe(number)
+    nodes[4].end(signal.SIGKILL)
+    assert recover(nodes, 4, "--yes")["voters"] == list(everyone)
+    nodes[4].begin().wait()
+    nodes.weir(4, "produce", "pair", "c")  # by a takeover
+    assert consume(nodes, 4, "pair") == b"b\nc\n"
+    wait_until(lambda: nodes.weir(4, "partition", "recover", "minority", "--yes") or leader(nodes, 4, "minority") == 4, "no recovery")
+    assert consume(nodes, 4, "minority") == b"a\n"
+    for number in (1, 2, 3):
+        nodes[number].begin().wait()
+    nodes.wait_for(*everyone)
+    nodes.weir(1, "cluster", "health")
+
+
+def four_of_five_voters_return_with_empty_disks(nodes):
+    everyone = (1, 2, 3, 4, 5)
+    for number in everyone:
+        nodes.start(number, *nodes.listed(*everyone)).wait()
+    nodes.wait_for(*everyone)
+    wait_until(lambda: nodes_of(nodes.at(5)) == list(everyone), "node 5 does not know the others")
+    nodes[5].end(signal.SIGKILL)
+    for number in everyone[:-1]:
+        nodes.wipe(number)
+    recover(nodes, 5, "--yes")
+    for number in reversed(everyone):
+        nodes[number].begin().wait()
+    nodes.wait_for(*everyone)
+
+
+def leader(nodes, number, topic):
+    with Client(nodes.at(number)) as client:
+        [found] = client.call("metadata", 12, topics=[{"name": topic}], allow_auto_topic_creation=False)["topics"]
+    return found["partitions"][0]["leader_id"]
+
+
+def a_quorum_is_rebuilt_from_a_broker(nodes):
+    start_controller(nodes, 9, 9)
+    for number in (1, 2):
+        start_broker(nodes, number, [9])
+    wait_until(lambda: nodes_of(nodes.at(1)) == [1, 2], "the brokers do not join")
+    create_on(nodes, "t", [1, 2], "a")
+    wait_until_known(nodes, 1, "t")
+    nodes.wipe(9)
+    assert nodes[1].end() == nodes[2].end() == 0
+    recover(nodes, 1, "--yes")
+    nodes.start(1, *nodes.listed(1)).wait()
+    start_broker(nodes, 2, [1])
+    wait_until(lambda: voters(nodes.at(1)) == [1], "the broker does not become the voter")
+    nodes.weir(1, "cluster", "remove", "9")
+    nodes.weir(2, "topic", "create", "new")
+    nodes.weir(2, "cluster", "health")
+    assert consume(nodes, 2, "t") == b"a\n"
+
+
+def main():
+    tests = Tests()
+    for test in (replicas_that_the_recovered_metadata_lacks_are_set_aside, a_quorum_of_five_is_rebuilt_from_one_of_two_survivors,
+                 four_of_five_voters_return_with_empty_disks, a_quorum_is_rebuilt_from_a_broker):
+        with Nodes() as nodes:
+            failed = tests.failed
+            tests.test(test, nodes)
+            if tests.failed > failed:
+                nodes.show_logs()
+    tests.end()
+
+
+if __name__ == "__main__":
+    main()
