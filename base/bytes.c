@@ -144,7 +144,7 @@ enum err bytes_to_cstr(struct bytes b, char *out, size_t out_bytes)
         return fail(ERR_LIMIT, "a name of %zu bytes is too long", b.len);
     }
     if (bytes_find(b, 0) >= 0) {
-        return fail(ERR_MALFORMED, "a name holds a NUL byte");
+        return fail(ERR_MALFORMED, "a name contains a NUL byte");
     }
     if (b.len > 0) {
         memcpy(out, b.at, b.len);
@@ -175,7 +175,7 @@ enum err buf_reserve(struct buf *b, size_t more)
     size_t need;
 
     if (__builtin_add_overflow(b->len, more, &need) || need > b->max) {
-        return fail(ERR_LIMIT, "a buffer would pass its ceiling of %zu bytes", b->max);
+        return fail(ERR_LIMIT, "a buffer would exceed its limit of %zu bytes", b->max);
     }
     if (need <= b->cap) {
         return OK;

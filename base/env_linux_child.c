@@ -73,7 +73,7 @@ enum err env_linux_child_read(const struct env_child *c, void *to, size_t len, s
         n = read(c->output, to, len);
     } while (n < 0 && errno == EINTR);
     if (n < 0) {
-        return fail_errno(errno, "read", "what a process prints");
+        return fail_errno(errno, "read", "the output of a child process");
     }
     *got = (size_t)n;
     return OK;

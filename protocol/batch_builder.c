@@ -51,10 +51,10 @@ enum err batch_builder_add_record(struct batch_builder *b, int64_t timestamp_ms,
     int64_t base = b->count == 0 ? timestamp_ms : b->base_timestamp;
 
     if (timestamp_ms < 0 && timestamp_ms != BATCH_NO_TIMESTAMP) {
-        return fail(ERR_USAGE, "a negative timestamp");
+        return fail(ERR_USAGE, "the timestamp is negative");
     }
     if (b->count == INT32_MAX) {
-        return fail(ERR_LIMIT, "a batch is full of records");
+        return fail(ERR_LIMIT, "the batch has the maximum number of records");
     }
     copy.attributes = 0;
     copy.offset_delta = b->count;
@@ -116,7 +116,7 @@ static enum err finish(const struct batch_builder *b, const struct batch_builder
     }
     size_t size = out->len - from;
     if (size > INT32_MAX) {
-        return fail(ERR_LIMIT, "a batch of %zu bytes", size);
+        return fail(ERR_LIMIT, "a batch of %zu bytes is too large", size);
     }
     h.length = (int32_t)(size - BATCH_OVERHEAD_BYTES);
     batch_header_write(out->at + from, &h);
@@ -176,7 +176,8 @@ enum err batch_end_transaction_parse(const struct batch *b, struct batch_end_tra
     if (batch_codec(h) != CODEC_NONE || record_next(&reader, &r) != OK ||
         r.key.len < MARKER_KEY_BYTES || r.value.len < MARKER_VALUE_BYTES ||
         wire_load_u16(r.key.at + 2) > MARKER_COMMIT) {
-        return fail(ERR_MALFORMED, "no marker of a transaction at %" PRId64, h->base_offset);
+        return fail(ERR_MALFORMED, "no valid transaction marker at offset %" PRId64,
+                    h->base_offset);
     }
     *out = (struct batch_end_transaction){
         .commit = wire_load_u16(r.key.at + 2) == MARKER_COMMIT,

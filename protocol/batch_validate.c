@@ -112,14 +112,15 @@ static bool refuse_frame(struct batch_check *c, enum frame frame)
 {
     if (frame == FRAME_CORRUPT) {
         return batch_refuse(c, KAFKA_CORRUPT_MESSAGE,
-                            BYTES("The batch has an impossible length or magic."));
+                            BYTES("The batch has an invalid length or magic byte."));
     }
     if (frame == FRAME_UNREADABLE) {
         return batch_refuse(c, KAFKA_UNKNOWN_SERVER_ERROR,
-                            BYTES("The batch has an impossible length."));
+                            BYTES("The batch has an invalid length."));
     }
-    return batch_refuse(c, KAFKA_INVALID_RECORD,
-                        BYTES("A partition of a Produce request needs one whole record batch."));
+    return batch_refuse(
+        c, KAFKA_INVALID_RECORD,
+        BYTES("Each partition in a Produce request must contain one complete record batch."));
 }
 
 static bool check_codec_of_version(struct batch_check *c)
@@ -131,7 +132,7 @@ static bool check_codec_of_version(struct batch_check *c)
     }
     if (!codec_known(codec)) {
         return batch_refuse(c, KAFKA_UNKNOWN_SERVER_ERROR,
-                            BYTES("The batch has an unknown codec."));
+                            BYTES("The batch has an unknown compression type."));
     }
     if (codec == CODEC_ZSTD) {
         return batch_refuse(c, KAFKA_UNSUPPORTED_COMPRESSION_TYPE,
@@ -152,7 +153,7 @@ static bool check_frames(struct batch_check *c)
     if (c->batch.at[MAGIC_AT] != BATCH_MAGIC) {
         return batch_refuse(
             c, KAFKA_INVALID_RECORD,
-            BYTES("Only record batches of magic 2 are taken from this version on."));
+            BYTES("This version of the Produce request accepts only record batches with magic 2."));
     }
     if (!check_codec_of_version(c)) {
         return false;
@@ -164,7 +165,7 @@ static bool check_frames(struct batch_check *c)
     if (frame == FRAME_WHOLE) {
         return batch_refuse(
             c, KAFKA_INVALID_RECORD,
-            BYTES("A partition of a Produce request may hold one record batch only."));
+            BYTES("Each partition in a Produce request must contain exactly one record batch."));
     }
     return refuse_frame(c, frame);
 }
@@ -173,8 +174,10 @@ bool batch_refuse_size(struct batch_check *c, size_t size)
 {
     return batch_refuse(
         c, KAFKA_MESSAGE_TOO_LARGE,
-        arena_format(c->in->arena, "The record batch has %zu bytes, this topic takes %" PRId64 ".",
-                     size, c->in->rules->batch_bytes_max));
+        arena_format(
+            c->in->arena,
+            "The record batch has %zu bytes, but max.message.bytes of the topic is %" PRId64 ".",
+            size, c->in->rules->batch_bytes_max));
 }
 
 /* Size and checksum: is it what its sender sent? */
@@ -196,7 +199,7 @@ static bool check_bytes(struct batch_check *c)
     }
     if (!codec_known(batch_codec(&c->header))) {
         return batch_refuse(c, KAFKA_UNKNOWN_SERVER_ERROR,
-                            BYTES("The batch has an unknown codec."));
+                            BYTES("The batch has an unknown compression type."));
     }
     return true;
 }
@@ -208,7 +211,7 @@ static bool check_header(struct batch_check *c)
 
     if (h->record_count <= 0 || (int64_t)h->last_offset_delta + 1 != h->record_count) {
         return batch_refuse(c, KAFKA_INVALID_RECORD,
-                            BYTES("The record count of the batch does not fit its offsets."));
+                            BYTES("The record count of the batch does not match its offsets."));
     }
     if (client && batch_is_control(h)) {
         return batch_refuse(c, KAFKA_INVALID_RECORD,
@@ -225,7 +228,7 @@ static bool check_segment(struct batch_check *c)
 {
     if ((int64_t)c->out->batch.len > c->in->rules->segment_bytes) {
         return batch_refuse(c, KAFKA_RECORD_LIST_TOO_LARGE,
-                            BYTES("The record batch is larger than a segment."));
+                            BYTES("The record batch is larger than segment.bytes of the topic."));
     }
     return true;
 }
@@ -242,7 +245,7 @@ enum err batch_validate(const struct batch_submission *in, struct batch_verdict 
     bool passed = check_frames(&c) && check_bytes(&c) && check_header(&c) &&
                   batch_check_records(&c) && check_segment(&c);
     if (c.nomem || in->arena->exhausted) {
-        return fail(ERR_NOMEM, "no memory to look at a batch");
+        return fail(ERR_NOMEM, "out of memory for validating a batch");
     }
     if (!passed) {
         out->batch = BYTES_NULL;

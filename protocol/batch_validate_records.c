@@ -75,9 +75,9 @@ static bool check_listed(struct batch_check *c)
     }
     return batch_refuse(c, c->wrong_time ? KAFKA_INVALID_TIMESTAMP : KAFKA_INVALID_RECORD,
                         arena_format(c->in->arena,
-                                     "%" PRId32 " of %" PRId32 " records are refused%s.",
+                                     "%" PRId32 " of %" PRId32 " records were rejected%s.",
                                      c->wrong_records, c->header.record_count,
-                                     c->wrong_time ? ", some for their timestamp" : ""));
+                                     c->wrong_time ? ", some because of their timestamp" : ""));
 }
 
 /* The reader stopped at a record's length that goes on for more than five bytes: Kafka has no code. */
@@ -95,7 +95,7 @@ static bool refuse_records(struct batch_check *c, bool unreadable)
 {
     c->out->record_error_count = 0; /* it is not about single records */
     return batch_refuse(c, unreadable ? KAFKA_UNKNOWN_SERVER_ERROR : KAFKA_INVALID_RECORD,
-                        BYTES("The records of the batch do not fit its header."));
+                        BYTES("The records of the batch do not match its header."));
 }
 
 /* Walks uncompressed records; with a builder, packs them anew. */
@@ -143,9 +143,9 @@ static bool refuse_codec(struct batch_check *c, enum err e)
     }
     if (e == ERR_LIMIT) {
         return batch_refuse(c, KAFKA_INVALID_RECORD,
-                            BYTES("The batch decompresses to too many bytes."));
+                            BYTES("The batch is too large after decompression."));
     }
-    return batch_refuse(c, KAFKA_UNKNOWN_SERVER_ERROR, BYTES("The batch can not be decompressed."));
+    return batch_refuse(c, KAFKA_UNKNOWN_SERVER_ERROR, BYTES("The batch cannot be decompressed."));
 }
 
 /* Walks compressed records that may stay as they are. */
@@ -211,8 +211,9 @@ static bool check_producer(struct batch_check *c)
 
     if ((batch_is_transactional(h) && !producer) ||
         (producer && (h->producer_epoch == -1 || h->base_sequence < 0))) {
-        return batch_refuse(c, KAFKA_UNKNOWN_SERVER_ERROR,
-                            BYTES("The producer id, epoch and sequence of the batch do not fit."));
+        return batch_refuse(
+            c, KAFKA_UNKNOWN_SERVER_ERROR,
+            BYTES("The producer id, epoch and sequence number of the batch are inconsistent."));
     }
     return true;
 }

@@ -49,7 +49,7 @@ enum err codec_of_name(struct bytes name, enum codec *out)
             return OK;
         }
     }
-    return fail(ERR_NOT_FOUND, "there is no codec '%.*s'", BYTES_ARG(name));
+    return fail(ERR_NOT_FOUND, "unknown compression type '%.*s'", BYTES_ARG(name));
 }
 
 int codec_level_default(enum codec codec)
@@ -96,7 +96,7 @@ enum err compression_window(struct compression *c)
     if (c->window == NULL) {
         c->window = mem_alloc(COMPRESSION_WINDOW_BYTES);
     }
-    return c->window == NULL ? fail(ERR_NOMEM, "no memory for a window") : OK;
+    return c->window == NULL ? fail(ERR_NOMEM, "out of memory for a decompression window") : OK;
 }
 
 enum err compression_pack(struct compression *c, enum codec codec, int level, struct bytes in,
@@ -162,7 +162,7 @@ enum err compression_read(struct compression *c, struct bytes *out)
     TRY(read_piece(c, &piece));
     if (piece.len > c->left) {
         c->ended = true;
-        c->next = fail(ERR_LIMIT, "more comes out of a compressed batch than is allowed");
+        c->next = fail(ERR_LIMIT, "the decompressed batch exceeds the size limit");
         return c->next;
     }
     c->left -= piece.len;

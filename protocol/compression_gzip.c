@@ -135,7 +135,7 @@ static enum err step(struct compression *c, z_stream *z, size_t *got)
             0; /* Java's reader loses what the failing step had made; so records are not looked at */
     }
     if (status != Z_OK || (c->in.len == 0 && z->avail_out > 0)) {
-        return fail(ERR_MALFORMED, "not gzip, or cut off");
+        return fail(ERR_MALFORMED, "the gzip data is invalid or truncated");
     }
     return OK;
 }

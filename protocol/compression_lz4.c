@@ -103,7 +103,8 @@ static enum err lz4_read_start(struct compression *c)
         return fail(ERR_MALFORMED, "not an lz4 frame");
     }
     if ((p[FLAGS_AT] & FLAG_INDEPENDENT) == 0 || (p[FLAGS_AT] & FLAGS_REFUSED) != 0) {
-        return fail(ERR_MALFORMED, "an lz4 frame of blocks that need each other or a dictionary");
+        return fail(ERR_MALFORMED,
+                    "lz4 frames with dependent blocks or a dictionary are not supported");
     }
     TRY(compression_window(c));
     if (c->large) {
@@ -125,7 +126,7 @@ static enum err lz4_fail(struct compression *c, size_t code)
     lz4_free(c);
     c->ended = true;
     return nomem ? fail(ERR_NOMEM, "no memory for lz4")
-                 : fail(ERR_MALFORMED, "not lz4, or cut off");
+                 : fail(ERR_MALFORMED, "the lz4 data is invalid or truncated");
 }
 
 /* One step of the library: some input in, some output out, or the end of the frame. */

@@ -72,7 +72,7 @@ static enum err snappy_read_start(struct compression *c)
         snappy_free(c);
     }
     if (c->in.len == 0) {
-        return fail(ERR_MALFORMED, "no snappy bytes");
+        return fail(ERR_MALFORMED, "the snappy data is empty");
     }
     c->framed = begins_with_head(c->in);
     if (c->framed) {
@@ -105,7 +105,7 @@ static enum err unpack_block(struct compression *c, struct bytes block, struct b
         return fail(ERR_MALFORMED, "not a snappy block");
     }
     if (len > c->left) {
-        return fail(ERR_LIMIT, "a snappy block of %zu bytes is more than allowed", len);
+        return fail(ERR_LIMIT, "a snappy block of %zu bytes exceeds the size limit", len);
     }
     TRY(reserve_block(c, MAX(len, (size_t)1)));
     if (snappy_uncompress(at, block.len, (char *)c->block, &len) != SNAPPY_OK) {
@@ -128,7 +128,7 @@ static enum err next_block(struct compression *c, struct bytes *out)
     size_t len = wire_load_u32(c->in.at);
     struct bytes rest = bytes_slice(c->in, LENGTH_BYTES, SIZE_MAX);
     if (len > rest.len) {
-        return fail(ERR_MALFORMED, "a snappy block is cut off");
+        return fail(ERR_MALFORMED, "a snappy block is truncated");
     }
     c->in = bytes_slice(rest, len, SIZE_MAX);
     return unpack_block(c, bytes_slice(rest, 0, len), out);

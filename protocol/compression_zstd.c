@@ -116,7 +116,7 @@ static enum err zstd_fail(struct compression *c, size_t code)
     free_reader(c);
     c->ended = true;
     return nomem ? fail(ERR_NOMEM, "no memory for zstd")
-                 : fail(ERR_MALFORMED, "not zstd, or cut off");
+                 : fail(ERR_MALFORMED, "the zstd data is invalid or truncated");
 }
 
 /* One step of the library: some input in, some output out, or the end. */

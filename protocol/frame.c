@@ -84,7 +84,7 @@ enum err frame_read_request(struct bytes frame, struct frame_request *out)
         rq.body = rest(&r);
     }
     if (r.err != OK) {
-        return fail(r.err, "a request header does not parse");
+        return fail(r.err, "the request header is malformed");
     }
     *out = rq;
     return OK;
@@ -129,7 +129,7 @@ enum err frame_read_response(struct bytes frame, const struct api_info *api, int
     }
     rs.body = rest(&r);
     if (r.err != OK) {
-        return fail(r.err, "the header of an answer to %s does not parse", api->name);
+        return fail(r.err, "the header of a %s response is malformed", api->name);
     }
     *out = rs;
     return OK;

@@ -52,17 +52,17 @@ enum err base64_decode(struct arena *a, struct bytes text, struct bytes *out)
         pad++;
     }
     if (text.len % GROUP_DIGITS != 0) {
-        return fail(ERR_MALFORMED, "base64 comes in groups of four characters");
+        return fail(ERR_MALFORMED, "the length of base64 text must be a multiple of four");
     }
     uint8_t *at = arena_array(a, text.len / GROUP_DIGITS, GROUP_BYTES);
     if (at == NULL) {
-        return fail(ERR_NOMEM, "base64");
+        return fail(ERR_NOMEM, "out of memory for base64");
     }
     uint32_t bits = 0;
     for (size_t i = 0; i < text.len; i++) {
         const char *digit = memchr(digits, text.at[i], sizeof(digits) - 1);
         if (digit == NULL && i < text.len - pad) {
-            return fail(ERR_MALFORMED, "'%c' is not a character of base64", text.at[i]);
+            return fail(ERR_MALFORMED, "'%c' is not a base64 character", text.at[i]);
         }
         bits = bits << DIGIT_BITS | (digit == NULL ? 0 : (uint32_t)(digit - digits));
         if (i % GROUP_DIGITS == GROUP_DIGITS - 1) {
@@ -249,7 +249,7 @@ static enum err struct_from_json(struct from_json *c, const struct struct_info *
 
 static enum err wrong(const struct field_info *f, const char *wanted)
 {
-    return fail(ERR_MALFORMED, "%s: %s is wanted here", f->name, wanted);
+    return fail(ERR_MALFORMED, "%s: expected %s", f->name, wanted);
 }
 
 static struct bytes text_of(const json_t *j)
@@ -260,7 +260,7 @@ static struct bytes text_of(const json_t *j)
 static enum err copy_of(struct from_json *c, struct bytes b, struct bytes *out)
 {
     *out = arena_copy(c->arena, b);
-    return out->at == NULL ? fail(ERR_NOMEM, "a string") : OK;
+    return out->at == NULL ? fail(ERR_NOMEM, "out of memory for a string") : OK;
 }
 
 static enum err string_from_json(struct from_json *c, const struct field_info *f, json_t *j,
@@ -361,7 +361,7 @@ static enum err array_from_json(struct from_json *c, const struct field_info *f,
         TRY(value_from_json(c, f, json_array_get(j, (size_t)i),
                             (uint8_t *)out->at + (size_t)i * bytes));
     }
-    return c->arena->exhausted ? fail(ERR_NOMEM, "an array") : OK;
+    return c->arena->exhausted ? fail(ERR_NOMEM, "out of memory for an array") : OK;
 }
 
 static enum err field_from_json(struct from_json *c, const struct field_info *f, json_t *j,
@@ -388,7 +388,7 @@ static enum err field_from_json(struct from_json *c, const struct field_info *f,
     }
     void *to = arena_alloc(c->arena, f->of->bytes);
     if (to == NULL) {
-        return fail(ERR_NOMEM, "a struct");
+        return fail(ERR_NOMEM, "out of memory for a struct");
     }
     *(const void **)at = to;
     return struct_from_json(c, f->of, j, to);
@@ -404,11 +404,11 @@ static enum err tags_from_json(struct from_json *c, json_t *j, struct message_ta
         const json_t *tag = json_object_get(one, "tag"), *data = json_object_get(one, "data");
         struct message_tag *t = ARENA_NEW(c->arena, struct message_tag);
         if (t == NULL) {
-            return fail(ERR_NOMEM, "a tagged field");
+            return fail(ERR_NOMEM, "out of memory for a tagged field");
         }
         if (!json_is_integer(tag) || !json_is_string(data) || json_integer_value(tag) < 0 ||
             json_integer_value(tag) > INT32_MAX) {
-            return fail(ERR_MALFORMED, "%s: tag and data are wanted here", unknown_key);
+            return fail(ERR_MALFORMED, "%s: expected tag and data", unknown_key);
         }
         t->tag = (uint32_t)json_integer_value(tag);
         TRY(base64_decode(c->arena, text_of(data), &t->data));
@@ -437,7 +437,7 @@ static enum err struct_from_json(struct from_json *c, const struct struct_info *
 
     memcpy(at, s->normal, s->bytes);
     if (!json_is_object(j)) {
-        return fail(ERR_MALFORMED, "%s: an object is wanted here", s->name);
+        return fail(ERR_MALFORMED, "%s: expected an object", s->name);
     }
     json_object_foreach(j, name, value)
     {

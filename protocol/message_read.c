@@ -306,7 +306,7 @@ static enum err read_message(struct reading *c, const struct message_info *m, vo
     c->budget = wire_left(c->r) * DECODE_FACTOR + ARENA_SLACK_BYTES;
     read_struct(c, m->body, out);
     if (c->r->err != OK) {
-        return fail(c->r->err, "%s version %d does not parse", m->name, c->version);
+        return fail(c->r->err, "%s version %d is malformed", m->name, c->version);
     }
     return OK;
 }

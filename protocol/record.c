@@ -79,14 +79,16 @@ enum err record_next(struct record_reader *r, struct record *out)
     int32_t len;
 
     if (r->left == 0) {
-        return r->at == r->end ? ERR_NOT_FOUND : fail(ERR_MALFORMED, "bytes after the last record");
+        return r->at == r->end
+                   ? ERR_NOT_FOUND
+                   : fail(ERR_MALFORMED, "the batch has extra bytes after its last record");
     }
     if (r->left < 0 || !varint_take(&v, &len) || len < 0 || len > v.end - v.at) {
         return fail(ERR_MALFORMED, "a record does not fit in its batch");
     }
     v.end = v.at + len;
     if (!take_body(&v, out)) {
-        return fail(ERR_MALFORMED, "the fields of a record do not fit its length");
+        return fail(ERR_MALFORMED, "the fields of a record do not match its length");
     }
     out->body_bytes = len;
     r->at = v.end;
@@ -149,7 +151,7 @@ enum err record_write(struct buf *out, const struct record *r)
 
     ASSERT(r->header_count >= 0);
     if (r->key.len > INT32_MAX || r->value.len > INT32_MAX || size > INT32_MAX) {
-        return fail(ERR_LIMIT, "a record of %zu bytes", size);
+        return fail(ERR_LIMIT, "a record of %zu bytes is too large", size);
     }
     TRY(buf_reserve(out, size));
     uint8_t *to = varlong_put(out->at + out->len, (int64_t)body);
@@ -172,7 +174,7 @@ enum err record_headers_write(struct buf *out, const struct record_header *heade
     for (int32_t i = 0; i < count; i++) {
         ASSERT(headers[i].key.at != NULL);
         if (headers[i].key.len > INT32_MAX || headers[i].value.len > INT32_MAX) {
-            return fail(ERR_LIMIT, "a header of more than 2 GiB");
+            return fail(ERR_LIMIT, "a record header is larger than 2 GiB");
         }
         size += field_size(headers[i].key) + field_size(headers[i].value);
     }

@@ -119,7 +119,7 @@ enum err batch_header_read(struct bytes at, struct batch_header *out)
     const uint8_t *p = at.at;
 
     if (at.len < BATCH_HEADER_BYTES) {
-        return fail(ERR_MALFORMED, "%zu bytes are less than a batch header", at.len);
+        return fail(ERR_MALFORMED, "%zu bytes are too few for a batch header", at.len);
     }
     struct batch_header h = {
         .base_offset = load_i64(p + AT_BASE_OFFSET),
@@ -137,11 +137,11 @@ enum err batch_header_read(struct bytes at, struct batch_header *out)
         .record_count = load_i32(p + AT_RECORD_COUNT),
     };
     if (h.magic != BATCH_MAGIC) {
-        return fail(ERR_MALFORMED, "a batch of magic %d", h.magic);
+        return fail(ERR_MALFORMED, "a batch has unsupported magic %d", h.magic);
     }
     if (h.length < BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES ||
         h.length > INT32_MAX - BATCH_OVERHEAD_BYTES) {
-        return fail(ERR_MALFORMED, "a batch of length %" PRId32, h.length);
+        return fail(ERR_MALFORMED, "a batch has invalid length %" PRId32, h.length);
     }
     *out = h;
     return OK;
@@ -251,7 +251,7 @@ enum err internal_batch_build(struct buf *out, const struct internal_batch *in)
     wire_store_u16(key + 2, (uint16_t)(INTERNAL_TYPE + in->kind));
     size_t size = BATCH_HEADER_BYTES + record_size(&r);
     if (size > INT32_MAX) {
-        return fail(ERR_LIMIT, "an internal batch of %zu bytes", size);
+        return fail(ERR_LIMIT, "an internal batch of %zu bytes is too large", size);
     }
     TRY(buf_reserve(out, size));
     struct batch_header h = {.base_offset = in->base_offset,
@@ -288,12 +288,12 @@ enum err internal_batch_parse(struct bytes batch, struct internal_batch *out)
     TRY(record_next(&reader, &r));
     if (record_next(&reader, &(struct record){0}) != ERR_NOT_FOUND || r.offset_delta != -1 ||
         r.key.len != INTERNAL_KEY_BYTES || r.value.at == NULL) {
-        return fail(ERR_MALFORMED, "an internal batch without its one record");
+        return fail(ERR_MALFORMED, "an internal batch does not contain exactly one record");
     }
     int type = wire_load_u16(r.key.at + 2);
     if (wire_load_u16(r.key.at) != 0 || (type & ~INTERNAL_TYPE_KIND) != INTERNAL_TYPE ||
         type == INTERNAL_TYPE) {
-        return fail(ERR_MALFORMED, "an internal batch of type %d", type);
+        return fail(ERR_MALFORMED, "an internal batch has unexpected type %d", type);
     }
     *out = (struct internal_batch){.kind = type & INTERNAL_TYPE_KIND,
                                    .base_offset = h.base_offset,
@@ -367,7 +367,7 @@ enum err segment_header_parse(struct bytes payload, struct segment_header *out)
 
     if (!(version == SEGMENT_HEADER_VERSION && payload.len == SEGMENT_HEADER_PAYLOAD_BYTES) &&
         !(version == SEGMENT_HEADER_WITH_CONFIGURATION && payload.len > SEGMENT_AT_CONFIGURATION)) {
-        return fail(ERR_MALFORMED, "a segment header of another version or size");
+        return fail(ERR_MALFORMED, "a segment header has an unsupported version or size");
     }
     struct segment_header h = {
         .base_raft_index = load_i64(p + SEGMENT_AT_RAFT_INDEX),

@@ -156,7 +156,7 @@ static enum err stopped(const struct record_stream *s)
     if (s->codec_err != OK) {
         return s->codec_err;
     }
-    return fail(ERR_MALFORMED, "what a batch decompresses to are no records");
+    return fail(ERR_MALFORMED, "the decompressed batch does not contain valid records");
 }
 
 enum err record_stream_next(struct record_stream *s, struct record_facts *out)

@@ -18,7 +18,7 @@ enum err chunk_pool_new(uint32_t core, size_t bytes_max, struct chunk_pool **out
     struct chunk_pool *p = mem_zalloc(1, sizeof(*p));
 
     if (p == NULL) {
-        return fail(ERR_NOMEM, "a pool of chunks");
+        return fail(ERR_NOMEM, "out of memory for a pool of chunks");
     }
     p->core = core;
     p->bytes_max = bytes_max;

@@ -110,7 +110,7 @@ enum err index_copy(struct index *x, const struct index_sample *at, uint32_t cou
         struct index_sample *room = mem_realloc(x->at, count * sizeof(*room));
 
         if (room == NULL) {
-            return fail(ERR_NOMEM, "%" PRIu32 " index samples", count);
+            return fail(ERR_NOMEM, "out of memory for %" PRIu32 " index samples", count);
         }
         x->at = room;
         x->cap = count;
@@ -216,12 +216,12 @@ enum err index_read(struct bytes file, int64_t segment_base, uint64_t segment_by
     struct index_sample last = {.offset = segment_base};
 
     if (!head_fits(file, segment_base, segment_bytes)) {
-        return fail(ERR_CORRUPT, "an index that does not verify or fit");
+        return fail(ERR_CORRUPT, "the index is corrupt or does not match its segment");
     }
     uint32_t count = wire_load_u32(file.at + AT_COUNT);
     x.at = count == 0 ? NULL : mem_alloc(count * sizeof(*x.at));
     if (count > 0 && x.at == NULL) {
-        return fail(ERR_NOMEM, "%" PRIu32 " index samples", count);
+        return fail(ERR_NOMEM, "out of memory for %" PRIu32 " index samples", count);
     }
     x.cap = count;
     for (uint32_t i = 0; i < count; i++) {
@@ -229,7 +229,7 @@ enum err index_read(struct bytes file, int64_t segment_base, uint64_t segment_by
 
         if (s.offset < last.offset || s.position <= last.position) {
             index_deinit(&x);
-            return fail(ERR_CORRUPT, "an index whose samples do not rise");
+            return fail(ERR_CORRUPT, "the index entries are out of order");
         }
         last = s;
         if (s.position < segment_bytes) {

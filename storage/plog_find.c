@@ -61,7 +61,7 @@ static enum err search_records(struct plog_find_work *w, const struct batch_head
             return OK;
         }
     }
-    return e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "a batch whose records do not parse");
+    return e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "a batch has malformed records");
 }
 
 static enum err search_batch(struct plog_find_work *w)
@@ -75,7 +75,7 @@ static enum err search_batch(struct plog_find_work *w)
         return search_records(w, &h, batch_records(w->batch));
     }
     if (!codec_known(batch_codec(&h))) {
-        return fail(ERR_CORRUPT, "a batch of codec %d", batch_codec(&h));
+        return fail(ERR_CORRUPT, "a batch has unknown compression type %d", batch_codec(&h));
     }
     TRY(compression_new(&c));
     buf_init(&plain, DECOMPRESSED_MAX);
@@ -371,7 +371,7 @@ bool plog_find_start(struct plog_find *f)
     enum err e;
 
     if (l->blind || w == NULL) {
-        f->err = l->blind ? ERR_IO : fail(ERR_NOMEM, "a search by time");
+        f->err = l->blind ? ERR_IO : fail(ERR_NOMEM, "out of memory for a timestamp lookup");
         mem_free(w);
         return true;
     }

@@ -16,7 +16,8 @@
 #include "broker/peers/peers.h"
 #include "schema/apis.h"
 
-static const char not_in_yet[] = "this node is not in the cluster yet, others serve";
+static const char not_in_yet[] =
+    "this node has not joined the cluster yet; the client should try another broker";
 
 struct waiting {
     struct list_link link; /* core->admission.waiting */
@@ -111,7 +112,9 @@ bool admission_wait(struct exchange *e, struct bytes frame)
     struct waiting *w;
 
     if (should_ask_elsewhere(e)) {
-        send_away(e, "this node is cut off from most brokers, others may know the leaders");
+        send_away(e,
+                  "this node cannot reach a majority of the brokers; the client should try another "
+                  "broker");
         return true;
     }
     if (!c->admission.closed || e->rq.api_key == API_API_VERSIONS ||

@@ -290,7 +290,7 @@ enum err connections_new(struct core *c, const struct connection_limits *limits)
     struct connections *cs = mem_zalloc(1, sizeof(*cs));
 
     if (cs == NULL) {
-        return fail(ERR_NOMEM, "connections of core %d", c->index);
+        return fail(ERR_NOMEM, "out of memory for connections of core %d", c->index);
     }
     cs->core = c;
     cs->limits = *limits;

@@ -52,7 +52,9 @@ static void stalls_look(struct timer *t)
         bool holds = c->frame.at != NULL || c->output_bytes > 0;
         if (holds && c->moved - c->moved_seen < CONNECTION_STALL_BYTES) {
             cs->core->stats.connections_stalled_closed++;
-            connection_end(c, "it holds memory that others wait for, and does not move");
+            connection_end(c,
+                           "the connection is stalled and holds memory that other connections are "
+                           "waiting for");
         }
         c->moved_seen = c->moved;
     }

@@ -210,8 +210,7 @@ static const char *decode(struct exchange *e, struct bytes body)
     message_init(api->response, rq->out);
     enum err err = message_read(&r, &e->arena, api->request, rq->version, rq->in);
     if (err != OK) {
-        return err == ERR_NOMEM ? "the request needs too much memory"
-                                : "the request does not parse";
+        return err == ERR_NOMEM ? "the request needs too much memory" : "the request is malformed";
     }
     return NULL;
 }
@@ -248,7 +247,7 @@ void dispatch_request(struct exchange *e, struct bytes frame)
     rq->core->stats.requests_running++;
     rq->finish = request_finished;
     if (frame_read_request(frame, &f) != OK) {
-        refuse_request(e, "the request's header does not parse");
+        refuse_request(e, "the request header is malformed");
         return;
     }
     rq->api_key = f.key;
@@ -258,8 +257,7 @@ void dispatch_request(struct exchange *e, struct bytes frame)
     e->row = rq->core->node->options.api_find(f.key);
     if (e->row == NULL || !request_may_use(rq, e->row->api)) {
         refuse_request(e, rq->to_controller
-                              ? "controllers do not serve this API: clients of topics "
-                                "need a broker's address"
+                              ? "controllers do not serve this API: connect the client to a broker"
                               : "unknown API key");
         return;
     }
@@ -268,7 +266,7 @@ void dispatch_request(struct exchange *e, struct bytes frame)
         if (rq->api_key == API_API_VERSIONS) {
             answer_api_versions_0(e);
         } else {
-            refuse_request(e, "version of the API is not served");
+            refuse_request(e, "unsupported API version");
         }
         return;
     }

@@ -46,7 +46,8 @@ static bool accept_one(struct acceptor *a)
     if (e == OK) {
         a->take(a, socket, &peer, &local);
     } else if (e == ERR_LIMIT || e == ERR_NOMEM) {
-        log_warn("accepting paused", "port=%u reason=\"%s\"", (unsigned)a->port, err_crumb());
+        log_warn("paused accepting connections", "port=%u reason=\"%s\"", (unsigned)a->port,
+                 err_crumb());
         a->core->stats.accepts_paused++;
         core_timer(a->core, &a->pause, ACCEPTOR_PAUSE_US);
         return false;
@@ -72,8 +73,9 @@ enum err acceptor_open(struct acceptor *a, struct core *c, const struct env_endp
     a->pause.fire = pause_over;
     enum err e = env_listen(c->env, at, &a->socket.socket, &a->port);
     if (e == ERR_EXISTS) {
-        return fail(e, "port %u is taken by another program: stop that one, or choose another port",
-                    (unsigned)at->port);
+        return fail(
+            e, "port %u is taken by another program: stop that program, or choose another port",
+            (unsigned)at->port);
     }
     TRY(e);
     a->open = true;

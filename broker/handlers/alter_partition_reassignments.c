@@ -27,7 +27,7 @@ static void reassign_one(struct metadata *m, struct reassignments *a,
 
     if (r.topic == NULL || r.partition < 0 || r.partition >= r.topic->partition_count) {
         out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-        out->error_message = BYTES("There is no such partition.");
+        out->error_message = BYTES("The partition does not exist.");
         return;
     }
     r.brokers = r.count == 0 ? &none : r.brokers;
@@ -53,7 +53,7 @@ static void reassignments_decided(struct metadata_change *change)
 
     if (change->err != OK) {
         a->out->error_code = metadata_error_of(change->err);
-        a->out->error_message = BYTES("The metadata log did not take it.");
+        a->out->error_message = BYTES("The change could not be written to the metadata log.");
     }
     request_release(a->rq);
 }

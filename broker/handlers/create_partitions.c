@@ -41,19 +41,21 @@ static bool count_ok(const struct image_topic *topic,
                      struct create_partitions_response_result *out, struct arena *arena)
 {
     if (in->count <= topic->partition_count) {
-        refuse_create_partitions(
-            out, KAFKA_INVALID_PARTITIONS,
-            arena_format(arena, "The topic has %d partition(s) already; %d is not more.",
-                         topic->partition_count, in->count));
+        refuse_create_partitions(out, KAFKA_INVALID_PARTITIONS,
+                                 arena_format(arena,
+                                              "The topic already has %d partition(s); the "
+                                              "requested count of %d is not an increase.",
+                                              topic->partition_count, in->count));
     } else if (in->count - topic->partition_count > TOPIC_PARTITIONS_MAX) {
         refuse_create_partitions(out, KAFKA_INVALID_PARTITIONS,
-                                 arena_format(arena, "One request may make at most %d partitions.",
+                                 arena_format(arena,
+                                              "One request can create at most %d partitions.",
                                               TOPIC_PARTITIONS_MAX));
     } else if (in->assignments.len >= 0 &&
                in->assignments.len != in->count - topic->partition_count) {
         refuse_create_partitions(
             out, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-            arena_format(arena, "%d partition(s) are added, but %d are assigned.",
+            arena_format(arena, "The request adds %d partition(s), but has assignments for %d.",
                          in->count - topic->partition_count, in->assignments.len));
     }
     return out->error_code == KAFKA_NONE;
@@ -71,7 +73,7 @@ static void grow_one(struct metadata *m, struct growth *g, int32_t at)
     }
     if (topic == NULL) {
         refuse_create_partitions(out, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
-                                 BYTES("There is no such topic."));
+                                 BYTES("The topic does not exist."));
         return;
     }
     if (!count_ok(topic, in, out, g->rq->arena)) {
@@ -121,7 +123,7 @@ static void grown(struct metadata_change *change)
     for (int32_t i = 0; change->err != OK && i < g->out->results.len; i++) {
         if (g->out->results.at[i].error_code == KAFKA_NONE) {
             refuse_create_partitions(&g->out->results.at[i], metadata_error_of(change->err),
-                                     BYTES("The metadata log did not take it."));
+                                     BYTES("The change could not be written to the metadata log."));
         }
     }
     wait_for_leaders(g);
@@ -144,7 +146,7 @@ static bool answers_new(struct growth *g)
         g->out->results.at[i].name = names[i].name;
         if (names[i].twice) {
             refuse_create_partitions(&g->out->results.at[i], KAFKA_INVALID_REQUEST,
-                                     BYTES("The request names it twice."));
+                                     BYTES("The topic appears more than once in the request."));
         }
     }
     return true;

@@ -118,7 +118,8 @@ static void created(struct metadata_change *change)
             out->topic_id = (struct uuid){{0}};
             out->num_partitions = out->replication_factor = -1;
             out->configs = (struct create_topics_response_configs){NULL, 0};
-            answer(out, metadata_error_of(change->err), BYTES("The metadata log did not take it."));
+            answer(out, metadata_error_of(change->err),
+                   BYTES("The change could not be written to the metadata log."));
         }
     }
     wait_for_leaders(c);
@@ -147,7 +148,8 @@ static bool answers_new(struct creation *c)
         c->rows[kept++] = names[i].at;
         out->name = names[i].name;
         if (names[i].twice) {
-            answer(out, KAFKA_INVALID_REQUEST, BYTES("The request names it twice."));
+            answer(out, KAFKA_INVALID_REQUEST,
+                   BYTES("The topic appears more than once in the request."));
         }
     }
     c->out->topics.len = kept;
@@ -172,7 +174,8 @@ void handle_create_topics(struct request *rq, const struct create_topics_request
     if (partitions_wanted(in) > TOPIC_PARTITIONS_MAX) {
         for (int32_t i = 0; i < out->topics.len; i++) {
             answer(&out->topics.at[i], KAFKA_POLICY_VIOLATION,
-                   BYTES("The request asks for too many partitions at once."));
+                   BYTES("The request would create too many partitions. Split it into smaller "
+                         "requests."));
         }
         return;
     }

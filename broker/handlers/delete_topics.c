@@ -44,7 +44,7 @@ static void decide_delete_topics(struct metadata *m, struct metadata_change *cha
             refuse_delete_topics(out,
                                  out->name.at == NULL ? KAFKA_UNKNOWN_TOPIC_ID
                                                       : KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
-                                 BYTES("There is no such topic."));
+                                 BYTES("The topic does not exist."));
             continue;
         }
         out->topic_id = topic->id;
@@ -60,7 +60,7 @@ static void deleted(struct metadata_change *change)
     for (int32_t i = 0; change->err != OK && i < d->out->responses.len; i++) {
         if (d->out->responses.at[i].error_code == KAFKA_NONE) {
             refuse_delete_topics(&d->out->responses.at[i], metadata_error_of(change->err),
-                                 BYTES("The metadata log did not take it."));
+                                 BYTES("The change could not be written to the metadata log."));
         }
     }
     request_release(d->rq);
@@ -81,7 +81,8 @@ static void answers_new(struct deletion *d, const struct delete_topics_request *
         }
         out->topic_id = in->topics.at[i].topic_id;
         if ((out->name.at == NULL) == uuid_is_zero(out->topic_id)) {
-            refuse_delete_topics(out, KAFKA_INVALID_REQUEST, BYTES("Give either a name or an id."));
+            refuse_delete_topics(out, KAFKA_INVALID_REQUEST,
+                                 BYTES("Specify either a topic name or a topic id."));
         }
     }
 }
@@ -115,7 +116,7 @@ static void refuse_doubles(struct deletion *d)
     for (int32_t i = 0; i < count; i++) {
         if (names[i].twice) {
             refuse_delete_topics(&d->out->responses.at[i], KAFKA_INVALID_REQUEST,
-                                 BYTES("The request names it twice."));
+                                 BYTES("The topic appears more than once in the request."));
         }
     }
 }
@@ -133,8 +134,9 @@ void handle_delete_topics(struct request *rq, const struct delete_topics_request
     answers_new(d, in);
     if (!config_bool(rq->core->config, CONFIG_DELETE_TOPIC_ENABLE)) {
         for (int32_t i = 0; i < out->responses.len; i++) {
-            refuse_delete_topics(&out->responses.at[i], KAFKA_TOPIC_DELETION_DISABLED,
-                                 BYTES("delete.topic.enable is false."));
+            refuse_delete_topics(
+                &out->responses.at[i], KAFKA_TOPIC_DELETION_DISABLED,
+                BYTES("Topic deletion is disabled: delete.topic.enable is false."));
         }
         return;
     }

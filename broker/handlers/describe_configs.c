@@ -95,8 +95,9 @@ static bool is_here(const struct description *d)
     }
     refuse_describe_configs(d, KAFKA_INVALID_REQUEST,
                             arena_format(d->rq->arena,
-                                         "This is broker %" PRId64 ", not %.*s: ask that one.", id,
-                                         BYTES_ARG(name)));
+                                         "This is broker %" PRId64
+                                         ", not %.*s. Send the request to that broker.",
+                                         id, BYTES_ARG(name)));
     return false;
 }
 
@@ -157,7 +158,7 @@ static void describe_group(const struct description *d)
     struct own_configs own;
 
     if (d->resource->resource_name.len == 0) {
-        refuse_describe_configs(d, KAFKA_INVALID_REQUEST, BYTES("A group needs a name."));
+        refuse_describe_configs(d, KAFKA_INVALID_REQUEST, BYTES("The group id is empty."));
         return;
     }
     own.at = image_group_configs(d->rq->image, d->resource->resource_name, &own.len);
@@ -194,10 +195,9 @@ void handle_describe_configs(struct request *rq, const struct describe_configs_r
         } else if (d.resource->resource_type == RESOURCE_LOGGER) {
             describe_loggers(&d);
         } else {
-            refuse_describe_configs(
-                &d, KAFKA_INVALID_REQUEST,
-                BYTES("Only topics (2), brokers (4), loggers (8) and groups (32) have settings "
-                      "here."));
+            refuse_describe_configs(&d, KAFKA_INVALID_REQUEST,
+                                    BYTES("Unsupported resource type. Supported types are topic "
+                                          "(2), broker (4), broker logger (8) and group (32)."));
         }
     }
 }

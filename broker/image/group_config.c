@@ -89,11 +89,13 @@ static enum err check_text(const struct config_view *v, enum group_config_key ke
     struct bytes assignors = config_view_text(v, CONFIG_GROUP_STREAMS_ASSIGNORS, &from);
 
     if (key == GROUP_CONFIG_SHARE_AUTO_OFFSET_RESET && !is_reset_policy(value)) {
-        *why = BYTES("It must be 'earliest', 'latest' or 'by_duration:' and a time like PT1H30M");
+        *why = BYTES(
+            "Value must be 'earliest', 'latest', or 'by_duration:' followed by a duration such as "
+            "PT1H30M");
         return ERR_USAGE;
     }
     if (key == GROUP_CONFIG_STREAMS_ASSIGNOR_NAME && !config_list_has(assignors, value)) {
-        *why = arena_format(arena, "The brokers have these assignors: %.*s", BYTES_ARG(assignors));
+        *why = arena_format(arena, "Supported assignors are: %.*s", BYTES_ARG(assignors));
         return ERR_USAGE;
     }
     return OK;
@@ -111,13 +113,11 @@ enum err group_config_check(const struct config_view *v, enum group_config_key k
     bool right = config_number(info->type, value, &number);
     ASSERT(right);
     if (number < least) {
-        *why =
-            arena_format(arena, "The brokers want at least %" PRId64 " (%s)", least, info->least);
+        *why = arena_format(arena, "Value must be at least %" PRId64 " (%s)", least, info->least);
         return ERR_USAGE;
     }
     if (number > most) {
-        *why = arena_format(arena, "The brokers allow no more than %" PRId64 " (%s)", most,
-                            info->most);
+        *why = arena_format(arena, "Value must be no more than %" PRId64 " (%s)", most, info->most);
         return ERR_USAGE;
     }
     return OK;

@@ -187,7 +187,7 @@ static enum err put(struct fetch_sessions *s, struct fetch_session *one,
         t = add_topic(s, one, &key);
     }
     if (t == NULL) {
-        return fail(ERR_NOMEM, "topic of a fetch session");
+        return fail(ERR_NOMEM, "out of memory for a topic of a fetch session");
     }
 
     struct session_partition *p = find_partition(s, one, t, entry->question->partition);
@@ -196,7 +196,7 @@ static enum err put(struct fetch_sessions *s, struct fetch_session *one,
         p = s->partitions < FETCH_SESSION_PARTITIONS_MAX ? mem_zalloc(1, sizeof(*p)) : NULL;
         if (p == NULL) {
             drop_topic_if_empty(one, t);
-            return fail(ERR_LIMIT, "partition of a fetch session");
+            return fail(ERR_LIMIT, "out of memory for a partition of a fetch session");
         }
         p->topic = t;
         map_add(&one->partitions, partition_hash(s, t, entry->question->partition), &p->link);

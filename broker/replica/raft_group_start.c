@@ -17,7 +17,7 @@ enum err raft_group_start_set(struct raft_group *g, int64_t offset, uint64_t *ma
     struct plog_appended at;
 
     if (!raft_group_role(g).serving || g->hand_to != 0) {
-        return fail(ERR_NOT_LEADER, "another replica leads, or none does");
+        return fail(ERR_NOT_LEADER, "this replica is not the leader");
     }
     ASSERT(offset <= raft_group_committed(g));
     TRY(plog_append_start(g->log, offset, (int32_t)g->term, g->core->wall_ms, &at));

@@ -157,7 +157,7 @@ enum err key_map_init(struct key_map *m, uint64_t keys, size_t bytes_max, const 
     for (int i = 0; i < KEY_MAP_PARTS; i++) {
         if (!resize(m, &m->parts[i], PART_SLOTS_FIRST)) {
             key_map_deinit(m);
-            return fail(ERR_NOMEM, "slots for keys");
+            return fail(ERR_NOMEM, "out of memory for the compaction key map");
         }
     }
     size_t mark_bytes = (size_t)MIN(keys / CHAR_BIT, bytes_max / MARKS_MEMORY_PART) + 1;

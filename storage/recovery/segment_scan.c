@@ -59,7 +59,7 @@ static enum err move_up(struct segment_scan *c, size_t from, size_t bytes)
     uint8_t *to = bytes > c->piece_bytes ? mem_pages(bytes) : c->piece;
 
     if (to == NULL) {
-        return fail(ERR_NOMEM, "%zu bytes of a segment", bytes);
+        return fail(ERR_NOMEM, "out of memory for reading %zu bytes of a segment", bytes);
     }
     c->have -= from;
     if (c->piece != NULL) {
@@ -91,7 +91,7 @@ static enum err refill(struct segment_scan *c, size_t want)
         c->have += got;
         want = got < len ? c->have : want;
     }
-    return c->have < c->at ? fail(ERR_CORRUPT, "a segment has become shorter") : OK;
+    return c->have < c->at ? fail(ERR_CORRUPT, "a segment was truncated while it was read") : OK;
 }
 
 enum err segment_scan_next(struct segment_scan *c, struct batch *out)
@@ -107,7 +107,7 @@ enum err segment_scan_next(struct segment_scan *c, struct batch *out)
 
         if (e == OK) {
             if (!batch_crc_ok(out->bytes)) {
-                return fail(ERR_CORRUPT, "a checksum at position %" PRIu64, c->position);
+                return fail(ERR_CORRUPT, "checksum mismatch at position %" PRIu64, c->position);
             }
             c->at += out->bytes.len;
             c->position += out->bytes.len;
@@ -124,5 +124,5 @@ enum err segment_scan_next(struct segment_scan *c, struct batch *out)
         }
         TRY(refill(c, want));
     }
-    return fail(ERR_CORRUPT, "no batch at position %" PRIu64, c->position);
+    return fail(ERR_CORRUPT, "no valid batch at position %" PRIu64, c->position);
 }

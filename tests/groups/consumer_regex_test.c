@@ -83,7 +83,7 @@ TEST(a_topic_that_comes_later_and_matches_is_read)
     CHECK_BYTES_EQ(topics_of_last(h), BYTES("t two"));
     CHECK_BYTES_EQ(
         fake_header(fake_record_last(h, &consumer_group_metadata_key_message), "weir.reason"),
-        BYTES("a regular expression stands for other topics"));
+        BYTES("the topics that match a regular expression changed"));
     fake_topic_remove(h, "two");
     fake_wait(h, 2000);
     CHECK_EQ(BEAT(h, .member = "a", .epoch = 3)->error_code, KAFKA_NONE);

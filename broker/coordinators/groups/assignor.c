@@ -48,14 +48,14 @@ static enum err number_slots(struct assignor_work *w)
         w->first_slot[t] = (int32_t)slots;
         slots += w->subscribers[t] > 0 ? g->topics[t].partition_count : 0;
         if (slots > INT32_MAX) {
-            return fail(ERR_NOMEM, "a group of more partitions than can be counted");
+            return fail(ERR_NOMEM, "the group subscribes to too many partitions");
         }
     }
     w->first_slot[g->topic_count] = (int32_t)slots;
     w->slot_count = (int32_t)slots;
     w->owner = ARENA_ARRAY(w->arena, int32_t, slots);
     if (!w->owner) {
-        return fail(ERR_NOMEM, "an assignment of %" PRId64 " partitions", slots);
+        return fail(ERR_NOMEM, "out of memory for an assignment of %" PRId64 " partitions", slots);
     }
     memset(w->owner, 0xff, (size_t)slots * sizeof(*w->owner));
     return OK;
@@ -74,7 +74,7 @@ enum err assignor_work_init(struct assignor_work *w, struct assignor_group *g, s
         .count = ARENA_ARRAY(a, int32_t, g->member_count),
     };
     if (a->exhausted) {
-        return fail(ERR_NOMEM, "an assignment for %d members", g->member_count);
+        return fail(ERR_NOMEM, "out of memory for an assignment for %d members", g->member_count);
     }
     for (int32_t m = 0; m < g->member_count; m++) {
         w->members[m] = &g->members[m];
@@ -134,7 +134,7 @@ enum err assignor_finish(struct assignor_work *w)
     struct assignor_part **end = ARENA_ARRAY(w->arena, struct assignor_part *, w->member_count);
 
     if (!parts || !end) {
-        return fail(ERR_NOMEM, "an assignment of %d partitions", w->slot_count);
+        return fail(ERR_NOMEM, "out of memory for an assignment of %d partitions", w->slot_count);
     }
     for (int32_t place = 0; place < w->member_count; place++) {
         w->members[place]->assigned = end[place] = parts;

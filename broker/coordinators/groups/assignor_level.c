@@ -72,7 +72,8 @@ static enum err level_init(struct level *l, struct assignor_work *w)
         .settled = ARENA_ARRAY(a, bool, members),
         .chain = ARENA_ARRAY(a, int32_t, 2 * (int64_t)members),
     };
-    return a->exhausted ? fail(ERR_NOMEM, "levelling %d subscriptions", edges) : OK;
+    return a->exhausted ? fail(ERR_NOMEM, "out of memory for balancing %d subscriptions", edges)
+                        : OK;
 }
 
 static void number_edges(struct level *l)
@@ -110,7 +111,7 @@ static enum err list_kept(struct level *l)
     int32_t *edge_of = ARENA_ARRAY(w->arena, int32_t, w->member_count);
 
     if (!edge_of) {
-        return fail(ERR_NOMEM, "levelling %d members", w->member_count);
+        return fail(ERR_NOMEM, "out of memory for balancing %d members", w->member_count);
     }
     for (int32_t t = 0; t < w->topic_count; t++) {
         for (int32_t r = l->first_reader[t]; r < l->first_reader[t + 1]; r++) {
@@ -202,7 +203,7 @@ static enum err hand_out(struct level *l)
     struct heap h = {.level = l, .at = ARENA_ARRAY(w->arena, int32_t, w->member_count)};
 
     if (!ranks || !h.at) {
-        return fail(ERR_NOMEM, "handing out %d topics", w->topic_count);
+        return fail(ERR_NOMEM, "out of memory for assigning %d topics", w->topic_count);
     }
     for (int32_t t = 0; t < w->topic_count; t++) {
         ranks[t] = (struct rank){w->subscribers[t], t};

@@ -15,7 +15,7 @@ static enum err assign_range(struct assignor_group *g, struct arena *a)
     int32_t *next = ARENA_ARRAY(a, int32_t, g->topic_count); /* partition behind the last range */
 
     if (!served || !next) {
-        return fail(ERR_NOMEM, "ranges of %d topics", g->topic_count);
+        return fail(ERR_NOMEM, "out of memory for ranges of %d topics", g->topic_count);
     }
     for (int32_t place = 0; place < w.member_count; place++) {
         const struct assignor_member *m = w.members[place];

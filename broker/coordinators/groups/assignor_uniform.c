@@ -43,7 +43,7 @@ static enum err assign_evenly(struct assignor_work *w)
     int32_t *share = ARENA_ARRAY(w->arena, int32_t, w->member_count);
 
     if (!share) {
-        return fail(ERR_NOMEM, "shares of %d members", w->member_count);
+        return fail(ERR_NOMEM, "out of memory for the assignments of %d members", w->member_count);
     }
     share_out(w, share);
     for (int32_t slot = w->slot_count - 1; slot >= 0; slot--) { /* the last ones go */

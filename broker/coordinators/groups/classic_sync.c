@@ -76,7 +76,7 @@ static void give_up(struct groups *g, struct group *group)
             classic_session_start(g, m);
         }
     }
-    classic_prepare(g, group, BYTES("the assignments were too large to keep"));
+    classic_prepare(g, group, BYTES("the assignments were too large to store"));
 }
 
 /* The leader has spoken. */

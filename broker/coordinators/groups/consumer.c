@@ -305,7 +305,7 @@ enum err consumer_new(struct groups *g, struct group *group)
     group->consumer = group_take(g, sizeof(*group->consumer));
     if (group->consumer == NULL) {
         groups_break(g);
-        return fail(ERR_NOMEM, "a group");
+        return fail(ERR_NOMEM, "out of memory for a group");
     }
     group->consumer->group = group;
     group->consumer->epoch = CONSUMER_FIRST_EPOCH;

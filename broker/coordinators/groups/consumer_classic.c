@@ -140,7 +140,7 @@ static void join_serve(struct groups *g, struct coordinator_call *c, struct cons
     }
     consumer_bump_if_changed(g, group, changed,
                              arena_format(&g->base.scratch, "%.*s %s", BYTES_ARG(m->id),
-                                          is_new ? "joined" : "subscribes anew"));
+                                          is_new ? "joined" : "changed its subscription"));
     bool down = replaces && consumer_may_downgrade(g, group, NULL, 0);
     if (!down) {
         consumer_target_update(g, group);
@@ -158,9 +158,10 @@ static void join_serve(struct groups *g, struct coordinator_call *c, struct cons
     consumer_rebalance_start(g, m); /* until it asks for its assignment */
     join_answer(g, group, c, m);
     if (down) {
-        consumer_downgrade(g, group,
-                           &(struct consumer_downgrade){
-                               .reason = BYTES("the last consumer came back as a classic member")});
+        consumer_downgrade(
+            g, group,
+            &(struct consumer_downgrade){.reason = BYTES("the last member on the consumer protocol "
+                                                         "rejoined with the classic protocol")});
     }
     group_call_end(g, group, c);
 }

@@ -287,10 +287,9 @@ static bool refuse_without_memory(const struct beat *b)
     if (b->in->member_epoch != EPOCH_JOIN || known || !groups_are_full(b->g)) {
         return false;
     }
-    refuse_beat(
-        b, KAFKA_GROUP_MAX_SIZE_REACHED,
-        BYTES("The broker has no memory for new members of groups: raise the container's memory "
-              "or weir.memory.limit.bytes, or delete groups."));
+    refuse_beat(b, KAFKA_GROUP_MAX_SIZE_REACHED,
+                BYTES("The broker has no memory for new group members: raise the container's "
+                      "memory or weir.memory.limit.bytes, or delete groups."));
     return true;
 }
 
@@ -302,8 +301,9 @@ static bool refuse_regex(const struct beat *b)
         consumer_regex_is_resolved(b->group, b->in->subscribed_topic_regex)) {
         return false;
     }
-    refuse_beat(b, KAFKA_INVALID_REGULAR_EXPRESSION,
-                BYTES("The members of this group subscribe by too many regular expressions."));
+    refuse_beat(
+        b, KAFKA_INVALID_REGULAR_EXPRESSION,
+        BYTES("The members of this group subscribe with too many different regular expressions."));
     return true;
 }
 
@@ -381,7 +381,7 @@ static void upgrade_finish(struct beat *b)
     bool short_of = cg->epoch == cg->target_epoch && !consumer_target_is_whole(b->g, b->group);
 
     consumer_bump_if_changed(b->g, b->group, cg->epoch == 0 || short_of,
-                             BYTES("not all partitions had a reader"));
+                             BYTES("some partitions were unassigned"));
 }
 
 static void serve(struct beat *b, struct consumer_member *m, struct consumer_owned owned)
@@ -406,7 +406,7 @@ static void serve(struct beat *b, struct consumer_member *m, struct consumer_own
     }
     consumer_bump_if_changed(g, b->group, changed,
                              arena_format(&g->base.scratch, "%.*s %s", BYTES_ARG(m->id),
-                                          is_new ? "joined" : "subscribes anew"));
+                                          is_new ? "joined" : "changed its subscription"));
     if (m->regex.len > 0 && !g->base.broken) {
         /* Who also names topics gets these first, as with Kafka, and the others with a later heartbeat. */
         if (m->names.len == 0) {

@@ -19,7 +19,7 @@ static enum err take(struct arena *a, struct bytes from, const struct message_in
     int16_t version = consumer_protocol_version(from);
 
     if (version < m->first) {
-        return fail(ERR_MALFORMED, "%s of version %d", m->name, version);
+        return fail(ERR_MALFORMED, "%s has unsupported version %d", m->name, version);
     }
     struct wire_reader r = wire_reader_of(bytes_slice(from, VERSION_BYTES, from.len));
     return message_read(&r, a, m, MIN(version, m->last), out);

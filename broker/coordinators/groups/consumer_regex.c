@@ -136,7 +136,7 @@ void consumer_regex_refresh(struct groups *g, struct group *group)
     }
     cg->regex_us = groups_now_us(g);
     consumer_bump_if_changed(g, group, changed,
-                             BYTES("a regular expression stands for other topics"));
+                             BYTES("the topics that match a regular expression changed"));
 }
 
 static void regex_due(struct coordinator *c, struct coordinator_timer *t)

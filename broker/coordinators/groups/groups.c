@@ -170,7 +170,7 @@ enum err groups_new(const struct coordinator_host *host, int32_t partition, stru
     struct groups *g = mem_zalloc(1, sizeof(*g));
 
     if (g == NULL) {
-        return fail(ERR_NOMEM, "group coordinator of partition %d", partition);
+        return fail(ERR_NOMEM, "out of memory for group coordinator of partition %d", partition);
     }
     coordinator_init(&g->base, host, "groups", partition);
     host->random(host->context, &g->seed, sizeof(g->seed));

@@ -301,7 +301,7 @@ enum err subscription_topic_hash(struct arena *a, const struct subscription_topi
     struct bytes *racks = ARENA_ARRAY(a, struct bytes, size.racks_max);
 
     if (!all || !units || !racks) {
-        return fail(ERR_NOMEM, "%zu bytes to hash a topic", size.bytes);
+        return fail(ERR_NOMEM, "out of memory: %zu bytes are needed to hash a topic", size.bytes);
     }
     struct pen pen = {all, all + size.bytes};
     put(&pen, &format, sizeof(format));

@@ -60,7 +60,7 @@ static enum err compile(struct bytes text, pcre2_general_context *memory, pcre2_
     size_t at = 0;
 
     if (!context) {
-        return fail(ERR_NOMEM, "a pattern of %zu bytes", text.len);
+        return fail(ERR_NOMEM, "out of memory for a pattern of %zu bytes", text.len);
     }
     (void)pcre2_set_newline(context, PCRE2_NEWLINE_LF);
     *out = pcre2_compile(text.at, text.len, options, &code, &at, context);
@@ -94,12 +94,12 @@ enum err topic_pattern_new(struct bytes text, struct topic_pattern **out)
     struct buf judged;
 
     if (text.len > TOPIC_PATTERN_BYTES_MAX) {
-        return fail(ERR_LIMIT, "a pattern of %zu bytes, more than %d", text.len,
+        return fail(ERR_LIMIT, "the pattern has %zu bytes; the limit is %d", text.len,
                     TOPIC_PATTERN_BYTES_MAX);
     }
     struct topic_pattern *p = mem_zalloc(1, sizeof(*p));
     if (!p) {
-        return fail(ERR_NOMEM, "a pattern of %zu bytes", text.len);
+        return fail(ERR_NOMEM, "out of memory for a pattern of %zu bytes", text.len);
     }
     p->allowance = TOPIC_PATTERN_ALLOWANCE_MAX;
     buf_init(&judged, TOPIC_PATTERN_GROWTH * TOPIC_PATTERN_BYTES_MAX + SLACK_BYTES);
@@ -140,7 +140,7 @@ enum err topic_pattern_match(struct topic_pattern *p, struct bytes name, bool *o
         result = match_within(p, name, TOPIC_PATTERN_STEPS_LONG);
     }
     if (result == PCRE2_ERROR_NOMEMORY) {
-        return fail(ERR_NOMEM, "matching a topic's name");
+        return fail(ERR_NOMEM, "out of memory for matching a topic name");
     }
     *out = result >= 0; /* below: no match, out of its budget, or a name that is not UTF-8 */
     return OK;

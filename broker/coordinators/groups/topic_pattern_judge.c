@@ -62,7 +62,7 @@ static void emit_item(struct judge *j, struct bytes text)
 static void emit_code_point(struct judge *j, uint32_t c)
 {
     if (c > CODE_POINT_MAX) {
-        judge_refuse(j, "there is no such character");
+        judge_refuse(j, "invalid character code");
     }
     if (j->err == OK) {
         j->err = buf_add_format(j->out, "\\x{%x}", c);
@@ -133,7 +133,7 @@ static void take_hex(struct judge *j)
         c = MIN(c * 16 + (uint32_t)hex_value(peek(j, 0)), CODE_POINT_MAX + 1u);
     }
     if (braces ? digits == 0 || peek(j, 0) != '}' : digits != 2) {
-        judge_refuse(j, "\\x wants two hexadecimal digits, or some in braces");
+        judge_refuse(j, "\\x must be followed by two hexadecimal digits, or by digits in braces");
     }
     j->at += braces;
     emit_code_point(j, c);
@@ -158,7 +158,7 @@ static void take_escaped(struct judge *j)
     } else if (c >= 0 && !is_letter(c) && !is_digit(c)) {
         take_literal(j);
     } else {
-        judge_refuse(j, c < 0 ? "a backslash at the end" : "no such escape");
+        judge_refuse(j, c < 0 ? "trailing backslash" : "invalid escape sequence");
     }
 }
 
@@ -172,7 +172,7 @@ static void take_property(struct judge *j)
     ptrdiff_t end = bytes_find(rest(j), '}');
 
     if (braces ? end < 0 : peek(j, 1) < 0) {
-        judge_refuse(j, "\\p wants a letter, or a name in braces");
+        judge_refuse(j, "\\p must be followed by a letter, or by a name in braces");
         return;
     }
     struct bytes name =
@@ -192,7 +192,7 @@ static void take_property(struct judge *j)
         script &= is_letter(name.at[i]) || name.at[i] == '_';
     }
     if (!category && !script) {
-        judge_refuse(j, "no such class of characters");
+        judge_refuse(j, "unknown character class");
     }
     /* PCRE2 applies (?i) to no class, RE2J to this one. L& has either case. */
     if (j->folds && bytes_equal(name, BYTES("Lu"))) {
@@ -295,14 +295,14 @@ static bool take_named_class(struct judge *j)
             return true;
         }
     }
-    judge_refuse(j, "no such class of characters");
+    judge_refuse(j, "unknown character class");
     return true;
 }
 
 static void take_class_character(struct judge *j)
 {
     if (peek(j, 0) < 0) {
-        judge_refuse(j, "a class without its end");
+        judge_refuse(j, "missing closing ]");
     } else if (peek(j, 0) == '\\') {
         j->at++;
         take_escaped(j);
@@ -352,7 +352,7 @@ static void enter_group(struct judge *j, bool folds)
     j->before = BEFORE_NOTHING;
     if (j->depth == TOPIC_PATTERN_DEPTH_MAX) {
         j->err = j->err != OK ? j->err
-                              : fail(ERR_LIMIT, "a pattern with groups more than %d deep",
+                              : fail(ERR_LIMIT, "groups are nested more than %d levels deep",
                                      TOPIC_PATTERN_DEPTH_MAX);
         return;
     }
@@ -370,17 +370,17 @@ static void take_name(struct judge *j)
         j->at++;
     }
     if (name.len == 0 || peek(j, 0) != '>') {
-        judge_refuse(j, "a group's name is of letters, digits and _, and ends with >");
+        judge_refuse(j, "a group name must consist of letters, digits and _, and end with >");
         return;
     }
     for (int i = 0; i < j->name_count; i++) {
         if (bytes_equal(j->names[i], name)) {
-            judge_refuse(j, "two groups of one name");
+            judge_refuse(j, "duplicate group name");
         }
     }
     if (j->name_count == TOPIC_PATTERN_NAMES_MAX) {
         j->err =
-            fail(ERR_LIMIT, "a pattern with more than %d named groups", TOPIC_PATTERN_NAMES_MAX);
+            fail(ERR_LIMIT, "the pattern has more than %d named groups", TOPIC_PATTERN_NAMES_MAX);
         return;
     }
     j->names[j->name_count++] = name;
@@ -402,7 +402,7 @@ static void take_flags(struct judge *j)
     }
     int end = peek(j, 0);
     if (minus > 1 || last == '-' || (end != ')' && end != ':')) {
-        judge_refuse(j, "no such kind of group");
+        judge_refuse(j, "unsupported group syntax");
         return;
     }
     if (j->at > from || end == ':') {
@@ -436,7 +436,7 @@ static void take_group(struct judge *j)
 static void take_end_of_group(struct judge *j)
 {
     if (j->depth == 0) {
-        judge_refuse(j, "a ) without its (");
+        judge_refuse(j, "unmatched )");
     } else {
         j->folds = j->folds_outside[--j->depth];
     }
@@ -449,7 +449,7 @@ static void take_repetition(struct judge *j, size_t len)
 {
     if (j->before != BEFORE_ITEM) {
         judge_refuse(j, j->before == BEFORE_NOTHING ? "nothing to repeat"
-                                                    : "a repetition of a repetition");
+                                                    : "nested repetition operator");
     }
     len += peek(j, len) == '?';
     emit(j, bytes_slice(rest(j), 0, len));
@@ -486,7 +486,7 @@ static void take_brace(struct judge *j)
         return;
     }
     if (least > TOPIC_PATTERN_REPEAT_MAX || most > TOPIC_PATTERN_REPEAT_MAX || most < least) {
-        judge_refuse(j, "a repetition counts to 1000, and upwards");
+        judge_refuse(j, "invalid repeat count: expected min <= max <= 1000");
     }
     take_repetition(j, len + 1);
 }
@@ -544,7 +544,7 @@ enum err topic_pattern_judge(struct bytes text, struct buf *out)
         take(&j);
     }
     if (j.depth > 0) {
-        judge_refuse(&j, "a ( without its )");
+        judge_refuse(&j, "missing closing )");
     }
     return j.err;
 }
