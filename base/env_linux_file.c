@@ -220,7 +220,7 @@ static enum err file_size(struct env *e, int file, uint64_t *out)
 
     (void)e;
     if (fstat(file, &s) != 0) {
-        return file_error(errno, "ask for the size of", file);
+        return file_error(errno, "get the size of", file);
     }
     *out = (uint64_t)s.st_size;
     return OK;
@@ -254,7 +254,7 @@ static enum err path_mkdir(struct env *e, const char *path)
     if (number == EEXIST && stat(path, &s) == 0 && S_ISDIR(s.st_mode)) {
         return OK;
     }
-    return fail_errno(number, "make the directory", path);
+    return fail_errno(number, "create the directory", path);
 }
 
 static enum err path_rmdir(struct env *e, const char *path)
@@ -357,7 +357,7 @@ static enum err path_space(struct env *e, const char *path, struct env_disk_spac
 
     (void)e;
     if (statvfs(path, &s) != 0) {
-        return fail_errno(errno, "ask for the space at", path);
+        return fail_errno(errno, "get the free space of", path);
     }
     out->free_bytes = (uint64_t)s.f_bavail * s.f_frsize;
     out->total_bytes = (uint64_t)s.f_blocks * s.f_frsize;

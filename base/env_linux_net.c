@@ -93,7 +93,7 @@ static enum err resolve_name(const struct env_endpoint *a, union sock_address *o
         return OK;
     }
     if (failed != 0) {
-        return fail(ERR_NOT_FOUND, "no address of host '%s': %s", a->host, gai_strerror(failed));
+        return fail(ERR_NOT_FOUND, "cannot resolve host '%s': %s", a->host, gai_strerror(failed));
     }
     const struct addrinfo *best = NULL;
     for (const struct addrinfo *i = found; i != NULL; i = i->ai_next) {
@@ -109,7 +109,7 @@ static enum err resolve_name(const struct env_endpoint *a, union sock_address *o
         memcpy(&out->room, best->ai_addr, best->ai_addrlen);
     }
     freeaddrinfo(found);
-    return known ? OK : fail(ERR_UNSUPPORTED, "host '%s' has no internet address", a->host);
+    return known ? OK : fail(ERR_UNSUPPORTED, "host '%s' has no IP address", a->host);
 }
 
 static enum err resolve(const struct env_endpoint *a, union sock_address *out)
@@ -181,7 +181,7 @@ static enum err net_resolve(struct env *e, const char *host, struct env_address 
     }
     l->name = name;
     if (!look_up_unless_stopped(l)) {
-        return fail(ERR_NOT_FOUND, "no address of host '%s': the process is stopping", host);
+        return fail(ERR_NOT_FOUND, "cannot resolve host '%s': the process is stopping", host);
     }
     enum err result = l->err == OK ? OK : fail(l->err, "%s", l->why);
     if (result == OK) {
@@ -249,7 +249,7 @@ static enum err net_listen(struct env *e, const struct env_endpoint *at, int *ou
     TRY(resolve(at, &a));
     int s = is_everywhere(&a) ? open_listener_everywhere(&a, at->port) : open_listener(&a);
     if (s < 0) {
-        return fail_errno(errno, "listen at", say(at, text));
+        return fail_errno(errno, "listen on", say(at, text));
     }
     int failed = getsockname(s, &a.any, &bytes);
     ASSERT(failed == 0);
@@ -309,7 +309,7 @@ static enum err net_connect(struct env *e, const struct env_endpoint *to, int *o
     TRY(resolve(to, &a));
     int s = socket(a.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (s < 0) {
-        return fail_errno(errno, "make a socket for", say(to, text));
+        return fail_errno(errno, "create a socket for", say(to, text));
     }
     set_option(s, IPPROTO_TCP, TCP_NODELAY, 1);
     set_option(s, SOL_SOCKET, SO_KEEPALIVE, 1);
@@ -351,7 +351,7 @@ static enum err net_receive(struct env *e, int socket, void *to, size_t len, siz
         return errno == EAGAIN ? ERR_AGAIN : fail_errno(errno, "receive from", "the peer");
     }
     if (n == 0) {
-        return fail(ERR_CLOSED, "the peer ended the connection");
+        return fail(ERR_CLOSED, "the peer closed the connection");
     }
     *got = (size_t)n;
     return OK;

@@ -12,21 +12,21 @@
 
 #include "base/base.h"
 
-#define ERR_LIST(X)                                         \
-    X(OK, "ok")                                             \
-    X(ERR_NOMEM, "out of memory")                           \
-    X(ERR_LIMIT, "a configured limit was reached")          \
-    X(ERR_MALFORMED, "bytes from a peer do not parse")      \
-    X(ERR_CORRUPT, "bytes from our own disk do not verify") \
-    X(ERR_IO, "the operating system reported an error")     \
-    X(ERR_NOSPACE, "the disk is full")                      \
-    X(ERR_AGAIN, "not now: it would block")                 \
-    X(ERR_CLOSED, "the other side closed the connection")   \
-    X(ERR_NOT_FOUND, "there is no such thing")              \
-    X(ERR_EXISTS, "it exists already")                      \
-    X(ERR_UNSUPPORTED, "not supported here")                \
-    X(ERR_NOT_LEADER, "another node leads, or none does")   \
-    X(ERR_USAGE, "wrong use or setting")
+#define ERR_LIST(X)                                       \
+    X(OK, "ok")                                           \
+    X(ERR_NOMEM, "out of memory")                         \
+    X(ERR_LIMIT, "a configured limit was reached")        \
+    X(ERR_MALFORMED, "malformed data was received")       \
+    X(ERR_CORRUPT, "data on the disk is corrupt")         \
+    X(ERR_IO, "the operating system reported an error")   \
+    X(ERR_NOSPACE, "the disk is full")                    \
+    X(ERR_AGAIN, "the operation would block")             \
+    X(ERR_CLOSED, "the other side closed the connection") \
+    X(ERR_NOT_FOUND, "not found")                         \
+    X(ERR_EXISTS, "already exists")                       \
+    X(ERR_UNSUPPORTED, "not supported")                   \
+    X(ERR_NOT_LEADER, "this node is not the leader")      \
+    X(ERR_USAGE, "invalid argument or setting")
 
 #define X(name, text) name,
 enum MUST_CHECK err { ERR_LIST(X) };

@@ -51,9 +51,9 @@ static void follow(struct expiry_clock *c, int64_t now_ms, int64_t offset_ms)
         c->stepped = true;
         c->stepped_offset_ms = offset_ms;
         c->stepped_since_ms = now_ms;
-        report(c, "expiry waits until the new time has held (normal after a long shutdown)");
+        report(c, "expiry waits until the new time has been stable (normal after a long shutdown)");
     } else if (now_ms - c->stepped_since_ms >= hold_ms(c)) {
-        report(c, "the new time has held, and expiry uses it from now on");
+        report(c, "the new time has been stable, and expiry uses it from now on");
         c->offset_ms = offset_ms;
         c->since_ms = c->stepped_since_ms;
         c->stepped = false;

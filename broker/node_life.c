@@ -176,7 +176,7 @@ static enum err cores_new(struct node *n)
     for (int i = 0; i < n->core_count; i++) {
         struct core *c = mem_zalloc(1, sizeof(*c));
         if (c == NULL) {
-            return fail(ERR_NOMEM, "core %d", i);
+            return fail(ERR_NOMEM, "out of memory for core %d", i);
         }
         n->cores[i] = c;
         c->index = i;
@@ -193,7 +193,7 @@ enum err node_new(const struct node_options *options, struct node **out)
 
     ASSERT(options->core_count >= 1 && options->core_count <= CORE_COUNT_MAX);
     if (n == NULL) {
-        return fail(ERR_NOMEM, "a node");
+        return fail(ERR_NOMEM, "out of memory for a node");
     }
     n->env = options->env;
     n->config = options->config;
@@ -237,7 +237,7 @@ static void store_state(void *context, enum err e)
 
     if (e == OK) {
         c->disk_why[0] = '\0';
-        log_warn("disk works again", "core=%d", c->index);
+        log_warn("disk recovered", "core=%d", c->index);
     } else {
         (void)snprintf(c->disk_why, sizeof(c->disk_why), "%s", err_cause(e));
         log_error("disk failed", "core=%d error=%s detail=\"%s\"", c->index, err_name(e),
@@ -289,8 +289,10 @@ static enum err unclean_end_count(struct node *n, struct identity *id)
     }
     id->unclean_ends++;
     n->ends_unsaved = true;
-    log_warn("the disk is full: that leader epochs are raised is written at the stop", "dir=%s",
-             n->data_dir);
+    log_warn(
+        "the disk is full: the leader epoch increase after an unclean shutdown will be saved at "
+        "shutdown",
+        "dir=%s", n->data_dir);
     return OK;
 }
 
@@ -303,10 +305,8 @@ static void unclean_end_save(const struct node *n)
 
     e = e == OK ? identity_count_unclean_end(n->env, n->data_dir, &id) : e;
     if (e != OK) {
-        log_warn(
-            "that leader epochs were raised is not saved: consumers that run on may have to "
-            "be started again",
-            "reason=\"%s\"", err_crumb());
+        log_warn("cannot save the leader epoch increase: running consumers may need a restart",
+                 "reason=\"%s\"", err_crumb());
     }
 }
 
@@ -389,7 +389,7 @@ static enum err data_open(struct node *n)
     enum err e = store_recover(n->env, n->data_dir, &n->recovery);
     if (e == ERR_EXISTS) {
         return fail(e,
-                    "another broker uses the data directory %s: stop that one, or name another "
+                    "another broker uses the data directory %s: stop it, or choose another "
                     "directory with --data",
                     n->data_dir);
     }

@@ -284,7 +284,7 @@ static enum err take(const struct plog *l, struct checkpoint *c, struct buf *raf
     TRY(l->raft == NULL ? OK : raft_write(l, raft));
     c->segments = mem_zalloc(l->segments.len + 1, sizeof(*c->segments));
     if (c->segments == NULL) {
-        return fail(ERR_NOMEM, "a checkpoint's segments");
+        return fail(ERR_NOMEM, "out of memory for a checkpoint's segments");
     }
     list_for_each (&l->segments, link) {
         c->segments[i++] = CONTAINER_OF(link, struct segment, link)->summary;

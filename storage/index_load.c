@@ -67,7 +67,7 @@ static enum err rebuild(struct env *env, struct index_job *x, const char *path)
 
     w.piece = mem_alloc(PIECE_BYTES);
     if (w.piece == NULL) {
-        return fail(ERR_NOMEM, "a piece of a segment");
+        return fail(ERR_NOMEM, "out of memory for reading a segment");
     }
     enum err e = env_open(env, path, ENV_OPEN_READ, &w.file);
     if (e == OK) {
@@ -168,7 +168,7 @@ enum err segment_index_want(struct segment *g, struct store *s, struct read_wait
     }
     struct index_job *x = mem_zalloc(1, sizeof(*x));
     if (x == NULL) {
-        return fail(ERR_NOMEM, "a job that loads an index");
+        return fail(ERR_NOMEM, "out of memory for a job that loads an index");
     }
     x->job =
         (struct store_job){.work = index_work, .done = index_done, .drop = index_drop, .store = s};

@@ -47,7 +47,7 @@ enum err plog_make(struct store *s, const struct plog_config *config, struct plo
     struct plog *l = mem_zalloc(1, sizeof(*l));
 
     if (l == NULL) {
-        return fail(ERR_NOMEM, "a log's state");
+        return fail(ERR_NOMEM, "out of memory for a log's state");
     }
     enum err e = bytes_to_cstr(config->topic, l->topic, sizeof(l->topic));
     if (e == OK) {
@@ -331,7 +331,7 @@ enum err plog_epoch_add(struct plog *l, const struct epoch_run *run)
         struct epoch_run *at = mem_realloc(l->epochs, cap * sizeof(*at));
 
         if (at == NULL) {
-            return fail(ERR_NOMEM, "epochs of a log");
+            return fail(ERR_NOMEM, "out of memory for epochs of a log");
         }
         l->epochs = at;
         l->epoch_cap = cap;
@@ -499,16 +499,16 @@ static enum err check_batches(const struct plog *l, struct bytes rest)
 
     while (e == OK && (e = batch_next(&rest, &b)) == OK) {
         if (b.header.last_offset_delta < 0) {
-            return fail(ERR_MALFORMED, "a batch with last offset delta %" PRId32,
+            return fail(ERR_MALFORMED, "a batch has invalid last offset delta %" PRId32,
                         b.header.last_offset_delta);
         }
         offsets += (int64_t)b.header.last_offset_delta + 1;
     }
     if (e != ERR_NOT_FOUND) {
-        return fail(ERR_MALFORMED, "an append that is not whole batches");
+        return fail(ERR_MALFORMED, "the appended data does not consist of complete batches");
     }
     if (offsets > INT64_MAX - l->end.offset) {
-        return fail(ERR_LIMIT, "no offsets are left");
+        return fail(ERR_LIMIT, "the log has reached the maximum offset");
     }
     return OK;
 }
@@ -657,7 +657,7 @@ static enum err append_with(struct plog *l, struct appending *a, struct buf *hea
     a->bytes = header->len + a->batches.len;
     struct chunk *c = room_for(l, a);
     if (c == NULL) {
-        return fail(ERR_NOMEM, "a chunk for %zu bytes", a->bytes);
+        return fail(ERR_NOMEM, "out of memory for a chunk for %zu bytes", a->bytes);
     }
     enum err e = append_to(l, a, buf_view(header), c);
     if (e != OK) {

@@ -51,7 +51,8 @@ enum err plog_start_set(struct plog *l, int64_t offset, uint64_t *ticket)
                                   .offset = offset};
 
     if (offset < l->start || offset > plog_written_end(l)) {
-        return fail(ERR_USAGE, "a log start of %" PRId64 ", outside of the log", offset);
+        return fail(ERR_USAGE, "invalid log start offset %" PRId64 ": it is outside the log",
+                    offset);
     }
     TRY(plog_cut_refusal(l));
     l->must_checkpoint = true;
@@ -88,8 +89,9 @@ static enum err find_in(const struct plog *l, const struct chunk *c, uint64_t in
             continue;
         }
         if (entry.begin != index) {
-            return entry.begin > index ? ERR_NOT_FOUND
-                                       : fail(ERR_USAGE, "%" PRIu64 " is within an entry", index);
+            return entry.begin > index
+                       ? ERR_NOT_FOUND
+                       : fail(ERR_USAGE, "%" PRIu64 " is not at an entry boundary", index);
         }
         *out = (struct mark){.offset = b.header.base_offset,
                              .at = c->log_at + (uint64_t)(b.bytes.at - c->at),
@@ -236,7 +238,7 @@ enum err plog_truncate_index(struct plog *l, uint64_t index, uint64_t *ticket)
     struct mark to = l->end;
 
     if (index < plog_index_of(l, MAX(l->start, l->compact_end)) || index > mark_index(&l->end)) {
-        return fail(ERR_USAGE, "an end of %" PRIu64 ", outside of the log", index);
+        return fail(ERR_USAGE, "invalid end index %" PRIu64 ": it is outside the log", index);
     }
     TRY(plog_cut_refusal(l));
     if (index < mark_index(&l->end)) {

@@ -197,8 +197,9 @@ enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,
 
     ASSERT(is_entry(entry->kind));
     if (len > payload_max(entry->kind) || l->end.delta >= INTERNAL_ENTRIES_MAX) {
-        return fail(ERR_LIMIT, "an internal entry of %zu bytes after %" PRId64 " others", len,
-                    l->end.delta);
+        return fail(ERR_LIMIT,
+                    "limit exceeded by an internal entry of %zu bytes after %" PRId64 " others",
+                    len, l->end.delta);
     }
     buf_init(&batch, len + SEGMENT_HEADER_BATCH_BYTES_MAX);
     enum err e = build_entry(l, entry, &batch);
@@ -271,7 +272,7 @@ static enum err check_batch(const struct batch *b, struct copying *c)
                     h->record_count, h->last_offset_delta);
     }
     if (!batch_crc_ok(b->bytes)) {
-        return fail(ERR_MALFORMED, "offset %" PRId64 " does not verify", h->base_offset);
+        return fail(ERR_MALFORMED, "offset %" PRId64 " is corrupt", h->base_offset);
     }
     if (internal) {
         TRY(check_internal(b, c));
@@ -298,7 +299,7 @@ enum err plog_append_copy(struct plog *l, struct bytes batches, int64_t append_t
         a.epoch = a.epoch < 0 ? b.header.leader_epoch : a.epoch;
     }
     if (e != ERR_NOT_FOUND || batches.len == 0) {
-        return fail(ERR_MALFORMED, "entries that are not whole batches");
+        return fail(ERR_MALFORMED, "the entries do not consist of complete batches");
     }
     return plog_append_measured(l, &a, out);
 }

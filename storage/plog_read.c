@@ -237,7 +237,7 @@ static enum err keep(struct load *d, size_t from, size_t len)
     }
     memmove(d->chunk->at, d->chunk->at + from, d->used);
     if (!has_wanted(d)) {
-        return fail(ERR_CORRUPT, "%s: the batch at position %" PRIu64 " does not verify", d->path,
+        return fail(ERR_CORRUPT, "%s: the batch at position %" PRIu64 " is corrupt", d->path,
                     d->position);
     }
     return OK;
@@ -250,7 +250,7 @@ static enum err need_more(struct load *d, size_t len)
     if (len < BATCH_HEADER_BYTES ||
         batch_header_read((struct bytes){d->chunk->at, len}, &h) != OK ||
         batch_size(&h) > d->limit - d->position || batch_size(&h) <= len) {
-        return fail(ERR_CORRUPT, "%s: no whole batch at position %" PRIu64, d->path, d->position);
+        return fail(ERR_CORRUPT, "%s: incomplete batch at position %" PRIu64, d->path, d->position);
     }
     d->need = batch_size(&h);
     return ERR_LIMIT;
@@ -263,7 +263,8 @@ static enum err load_pieces(struct env *env, struct load *d, read_piece *read_so
 
         TRY(read_some(env, d->file, d->chunk->at, len, d->position, &got));
         if (got < len) {
-            return fail(ERR_CORRUPT, "%s ends at %" PRIu64, d->path, d->position + got);
+            return fail(ERR_CORRUPT, "%s is truncated at position %" PRIu64, d->path,
+                        d->position + got);
         }
         enum err e = find_target(d, len, &found);
         if (e != OK && e != ERR_AGAIN && e != ERR_NOT_FOUND) {
@@ -278,7 +279,7 @@ static enum err load_pieces(struct env *env, struct load *d, read_piece *read_so
         }
         d->position += found; /* again, with the batch at the beginning of the piece */
     }
-    return fail(ERR_CORRUPT, "%s: offset %" PRId64 " is not found", d->path, d->target);
+    return fail(ERR_CORRUPT, "%s: offset %" PRId64 " was not found", d->path, d->target);
 }
 
 static void load_work(struct store_job *j)
@@ -524,11 +525,13 @@ static enum err load_start(struct plog_read_work *w, struct segment *g, bool *ca
         return OK;
     }
     if (w->log->flushed_at <= g->at) {
-        return fail(ERR_CORRUPT, "offset %" PRId64 " is in no file", w->read->next_offset);
+        return fail(ERR_CORRUPT, "offset %" PRId64 " is not in any segment file",
+                    w->read->next_offset);
     }
     struct load *d = load_new(w, g);
     if (d == NULL) { /* what a failed log never flushed is in no file */
-        return w->log->failure != OK ? w->log->failure : fail(ERR_NOMEM, "a piece of a log");
+        return w->log->failure != OK ? w->log->failure
+                                     : fail(ERR_NOMEM, "out of memory for reading a log");
     }
     segment_file_touch(g, s);
     w->log->files_read_us = s->now_us;
@@ -677,7 +680,7 @@ bool plog_read_start(struct plog_read *r)
     }
     struct plog_read_work *w = mem_zalloc(1, sizeof(*w));
     if (w == NULL) {
-        r->err = fail(ERR_NOMEM, "a cold read");
+        r->err = fail(ERR_NOMEM, "out of memory for a disk read");
         return true;
     }
     w->wait.resume = resume;

@@ -28,7 +28,7 @@ void reset_lose(struct plog *l, enum err e)
 {
     wait_for(l, UINT64_MAX);
     if (e != ERR_NOSPACE) {
-        plog_fail(l, "the journal failed before it had the log's new beginning");
+        plog_fail(l, "the journal failed before the log reset was written");
     }
 }
 
@@ -174,7 +174,7 @@ enum err plog_reset(struct plog *l, const struct plog_origin *o, uint64_t *ticke
     TRY(check_origin(o));
     b = mem_zalloc(1, sizeof(*b));
     if (b == NULL) {
-        return fail(ERR_NOMEM, "a log's new beginning");
+        return fail(ERR_NOMEM, "out of memory for a log reset");
     }
     list_init(&b->log.segments);
     buf_init(&b->producers, CHECKPOINT_BYTES_MAX);
@@ -241,7 +241,7 @@ static enum err read_entry(struct plog *l, struct recovered_log *from, size_t i,
         e = checkpoint_read(buf_view(bytes), c);
     }
     return e == ERR_CORRUPT || e == ERR_UNSUPPORTED
-               ? fail(ERR_IO, "a journal's entry does not say where the log begins")
+               ? fail(ERR_IO, "a log reset entry in the journal has no valid start position")
                : e;
 }
 

@@ -39,7 +39,7 @@ enum {
 enum err raft_get(struct plog *l)
 {
     if (l->raft == NULL && (l->raft = mem_zalloc(1, sizeof(*l->raft))) == NULL) {
-        return fail(ERR_NOMEM, "the replication state of a log");
+        return fail(ERR_NOMEM, "out of memory for the replication state of a log");
     }
     return OK;
 }
@@ -104,7 +104,7 @@ static enum err internal_add(struct plog_raft *r, uint64_t index)
         uint64_t *at = mem_realloc(r->internal, cap * sizeof(*at));
 
         if (at == NULL) {
-            return fail(ERR_NOMEM, "internal entries of a log");
+            return fail(ERR_NOMEM, "out of memory for internal entries of a log");
         }
         r->internal = at;
         r->internal_cap = cap;
@@ -164,7 +164,7 @@ static enum err configuration_room(struct plog_raft *r)
     uint32_t cap = MAX(r->configuration_cap * 2, 2U);
     struct raft_entry *at = mem_realloc(r->configurations, cap * sizeof(*at));
     if (at == NULL) {
-        return fail(ERR_NOMEM, "configurations of a log");
+        return fail(ERR_NOMEM, "out of memory for configurations of a log");
     }
     r->configurations = at;
     r->configuration_cap = cap;
@@ -180,7 +180,7 @@ static enum err configuration_put(struct plog_raft *r, uint64_t index, struct by
     TRY(configuration_room(r));
     uint8_t *copy = mem_alloc(MAX(payload.len, (size_t)1));
     if (copy == NULL) {
-        return fail(ERR_NOMEM, "a configuration");
+        return fail(ERR_NOMEM, "out of memory for a configuration");
     }
     if (payload.len > 0) {
         memcpy(copy, payload.at, payload.len);
@@ -214,8 +214,8 @@ enum err raft_read_start(const struct internal_batch *in, int64_t *out)
     *out = wire_i64(&r);
     return r.err == OK && wire_left(&r) == 0 && *out >= 0 && *out <= in->base_offset
                ? OK
-               : fail(ERR_MALFORMED, "a log start of %" PRId64 " at offset %" PRId64, *out,
-                      in->base_offset);
+               : fail(ERR_MALFORMED, "invalid log start offset %" PRId64 " at offset %" PRId64,
+                      *out, in->base_offset);
 }
 
 enum err raft_note_internal(struct plog *l, const struct batch *b)
@@ -366,7 +366,7 @@ static enum err read_head(const struct checkpoint *c, struct saved *out)
                     (uint64_t)CONFIGURATION_HEADER_BYTES * out->configuration_count;
     return r.err == OK && out->note.len <= PLOG_NOTE_BYTES_MAX && need <= wire_left(&r)
                ? OK
-               : fail(ERR_CORRUPT, "a replication state whose counts do not fit");
+               : fail(ERR_CORRUPT, "the counts in the replication state do not match its size");
 }
 
 /* All of them: which ones the segments need is not known before these are. */
@@ -377,11 +377,12 @@ static enum err read_configurations(struct plog *l, uint32_t count, struct wire_
         struct bytes payload = wire_bytes(r, wire_u32(r));
 
         if (r->err != OK || payload.len > PLOG_CONFIGURATION_BYTES_MAX) {
-            return fail(ERR_CORRUPT, "a configuration of %zu bytes", payload.len);
+            return fail(ERR_CORRUPT, "a replica configuration has an invalid size of %zu bytes",
+                        payload.len);
         }
         TRY(configuration_put(l->raft, index, payload));
     }
-    return wire_left(r) == 0 ? OK : fail(ERR_CORRUPT, "a replication state that goes on");
+    return wire_left(r) == 0 ? OK : fail(ERR_CORRUPT, "the replication state has trailing bytes");
 }
 
 static enum err read_note(struct plog *l, const struct checkpoint *c)
@@ -457,7 +458,7 @@ enum err raft_read(struct plog *l, struct checkpoint *c)
         uint64_t index = wire_u64(&s.rest);
 
         if (index <= before || index > (uint64_t)(c->next_offset + c->delta)) {
-            return fail(ERR_CORRUPT, "internal entries out of order");
+            return fail(ERR_CORRUPT, "internal entries are out of order");
         }
         before = index;
         TRY(internal_add(l->raft, index));
@@ -470,7 +471,7 @@ enum err raft_read(struct plog *l, struct checkpoint *c)
 enum err raft_note_put(struct plog *l, struct bytes note)
 {
     if (note.len > PLOG_NOTE_BYTES_MAX) {
-        return fail(ERR_LIMIT, "a note of %zu bytes", note.len);
+        return fail(ERR_LIMIT, "a replica state record of %zu bytes is too large", note.len);
     }
     TRY(raft_get(l));
     if (note.len > 0) {
@@ -494,7 +495,7 @@ enum err plog_note_set(struct plog *l, struct bytes note, uint64_t *ticket)
 {
     TRY(plog_cut_refusal(l));
     if (note.len > PLOG_NOTE_BYTES_MAX) {
-        return fail(ERR_LIMIT, "a note of %zu bytes", note.len);
+        return fail(ERR_LIMIT, "a replica state record of %zu bytes is too large", note.len);
     }
     TRY(raft_get(l));
     l->must_checkpoint = true;

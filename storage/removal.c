@@ -59,7 +59,7 @@ enum err removal_add(const struct plog *l, const struct segment *g, int64_t dela
     segment_path(dir, &g->name, ".log", path);
     struct removal *r = mem_alloc(sizeof(*r) + strlen(path) + 1);
     if (r == NULL) {
-        return fail(ERR_NOMEM, "the removal of a segment");
+        return fail(ERR_NOMEM, "out of memory for the removal of a segment");
     }
     uint64_t delay_us = (uint64_t)MIN(MAX(delay_ms, 0), DELAY_MS_MAX) * US_PER_MS;
     uint64_t step =

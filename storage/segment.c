@@ -25,7 +25,7 @@ enum err segment_new(struct plog *l, const struct segment_summary *summary, uint
     struct segment *g = mem_zalloc(1, sizeof(*g));
 
     if (g == NULL) {
-        return fail(ERR_NOMEM, "a segment's state");
+        return fail(ERR_NOMEM, "out of memory for a segment's state");
     }
     g->log = l;
     g->summary = *summary;

@@ -44,7 +44,7 @@ enum err store_space_ask(struct store *s, struct store_space *asked)
     struct space_job *x = mem_zalloc(1, sizeof(*x));
 
     if (x == NULL) {
-        return fail(ERR_NOMEM, "a question for the disk");
+        return fail(ERR_NOMEM, "out of memory for a free space check");
     }
     x->asked = asked;
     x->job =

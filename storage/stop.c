@@ -49,7 +49,7 @@ static bool is_precious(const struct plog *l)
 
 static void checkpoint_failed(const struct plog *l, const char *why)
 {
-    log_warn("a checkpoint could not be written; the next start scans more",
+    log_warn("cannot write a checkpoint; the next startup will scan more of the log",
              "log=%s-%" PRId32 ": %s", l->topic, l->key.partition, why == NULL ? "" : why);
 }
 
@@ -150,7 +150,7 @@ enum err flush_all_now(struct store *s)
     quarantine_run(s);
     TRY(store_refusal(s));
     if (sync_oldest_needed(s) != UINT64_MAX) {
-        return fail(ERR_NOMEM, "a log could not be flushed");
+        return fail(ERR_NOMEM, "cannot flush a log");
     }
     checkpoint_all(s);
     return OK;

@@ -252,7 +252,7 @@ enum err store_new(const struct store_config *config, struct store **out)
     struct store *s = mem_zalloc(1, sizeof(*s));
 
     if (s == NULL) {
-        return fail(ERR_NOMEM, "a store");
+        return fail(ERR_NOMEM, "out of memory for a store");
     }
     lists_init(s);
     s->config = *config;

@@ -273,7 +273,7 @@ void stream_run(struct store *s)
 
         if (l->stream.broken) {
             l->stream.broken = false;
-            plog_fail(l, "no memory to cut its files");
+            plog_fail(l, "out of memory for truncating its files");
         }
         if (l->stream.way == STREAM_LOST) {
             part(l);
@@ -308,7 +308,7 @@ enum err stream_close(struct store *s)
     ASSERT(s->inline_jobs);
     for (int tries = 0; any_waits(s); tries++) {
         if (tries == CLOSE_ROUNDS_MAX) {
-            return fail(ERR_LIMIT, "a log's last appends found no room");
+            return fail(ERR_LIMIT, "the journal has no room for the last appends of a log");
         }
         stream_run(s);
         commit_start(s);

@@ -320,7 +320,7 @@ enum err listeners_open(struct core *zero, const struct listener_config *at, int
 
     ASSERT(zero->index == 0 && count >= 1 && count <= LISTENER_COUNT_MAX);
     if (ls == NULL) {
-        return fail(ERR_NOMEM, "listeners");
+        return fail(ERR_NOMEM, "out of memory for listeners");
     }
     zero->listeners = ls;
     ls->core = zero;

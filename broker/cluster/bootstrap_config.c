@@ -86,9 +86,9 @@ static enum err meet_servers(struct env *env, const struct config *config,
             out->seeds[others++] = out->seeds[i];
         } else if (!controls) {
             return fail(ERR_USAGE,
-                        "controller.quorum.bootstrap.servers names this node (%s:%u), and "
-                        "process.roles does not include controller: name the controllers, or "
-                        "write process.roles=broker,controller",
+                        "controller.quorum.bootstrap.servers lists this node (%s:%u), but "
+                        "process.roles does not include controller: name the controllers instead, "
+                        "or set process.roles=broker,controller",
                         out->seeds[i].host, (unsigned)out->seeds[i].port);
         }
     }

@@ -128,12 +128,12 @@ static const char *why_not(const struct other *o)
     if (o->standing == FORMATION_AGREED_ELSE) {
         return !is_founder(o->formation)
                    ? NULL
-                   : "it agreed to a founder whose data directory is gone: nothing was stored yet, "
-                     "so empty the data directories of all nodes and start them again";
+                   : "the node chosen to create the cluster has lost its data directory: nothing "
+                     "was stored yet, so empty the data directories of all nodes and restart them";
     }
     if (o->standing == FORMATION_OTHER_VOTERS) {
         return "its controller.quorum.voters or controller.quorum.bootstrap.servers names other "
-               "nodes: write the same list on all";
+               "nodes: use the same list on all nodes";
     }
     if (o->full) {
         return "its cluster has the maximum number of nodes: unregister unused ones with 'weir "

@@ -99,12 +99,11 @@ static enum err parse(const char *path, struct bytes text, struct identity *out)
     int32_t term = 0, source = 0, set_aside_term = 0;
 
     if (is_kafkas(text)) {
-        return fail(
-            ERR_USAGE,
-            "log.dirs is a directory of Apache Kafka, whose files are not read here: name a "
-            "new one, and copy the topics over the network. Nothing was changed "
-            "(%s, cluster.id %.*s)",
-            path, BYTES_ARG(bytes_trim(cluster_id)));
+        return fail(ERR_USAGE,
+                    "log.dirs is a directory of Apache Kafka, whose files Weir cannot read: use a "
+                    "new directory, and copy the topics over the network. Nothing was changed (%s, "
+                    "cluster.id %.*s)",
+                    path, BYTES_ARG(bytes_trim(cluster_id)));
     }
     if (!crc_right(text) || bytes_to_i64(value_of(text, "version="), &version) != OK ||
         version != VERSION || bytes_to_i64(value_of(text, "node.id="), &node_id) != OK ||
@@ -194,7 +193,7 @@ static enum err make(struct env *env, int32_t node_id, struct bytes cluster_id,
     }
     if (bytes_find(cluster_id, '\n') >= 0 ||
         bytes_to_cstr(cluster_id, out->cluster_id, sizeof(out->cluster_id)) != OK) {
-        return fail(ERR_USAGE, "cluster.id is not a name of at most %d bytes",
+        return fail(ERR_USAGE, "cluster.id is invalid: expected a name of at most %d bytes",
                     CLUSTER_ID_BYTES_MAX);
     }
     return OK;
@@ -302,7 +301,8 @@ enum err identity_agree(struct env *env, const char *data_dir, struct uuid found
         return OK;
     }
     if (!uuid_is_zero(id.founder)) {
-        return fail(ERR_EXISTS, "this node has already agreed to another founder of its cluster");
+        return fail(ERR_EXISTS,
+                    "this node has already agreed that another node creates the cluster");
     }
     id.founder = founder;
     return identity_write(env, data_dir, &id);

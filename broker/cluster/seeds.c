@@ -132,7 +132,9 @@ static enum err ask_seeds(struct node *n, struct asking *a, const struct env_end
     (void)core_act_as(NULL);
     while (e == OK && !a->done) {
         (void)core_turn(c);
-        e = stop->is_stopped() ? fail(ERR_CLOSED, "stopped before a seed answered") : OK;
+        e = stop->is_stopped()
+                ? fail(ERR_CLOSED, "the node was stopped before a seed node responded")
+                : OK;
     }
     return e;
 }
@@ -193,11 +195,10 @@ enum err seeds_settle(struct env *env, struct config *config, struct bytes data_
         return OK;
     }
     if (e == OK && !bootstrap_config->begins) {
-        return fail(
-            ERR_USAGE,
-            "this data directory is of a node that ran alone, and cannot join the cluster at "
-            "%s:%u: name an empty one",
-            bootstrap_config->seeds[0].host, (unsigned)bootstrap_config->seeds[0].port);
+        return fail(ERR_USAGE,
+                    "this data directory belongs to a single-node cluster and cannot join the "
+                    "cluster at %s:%u: use an empty directory",
+                    bootstrap_config->seeds[0].host, (unsigned)bootstrap_config->seeds[0].port);
     }
     TRY(e == ERR_NOT_FOUND ? OK : e);
     if (bootstrap_config->begins) {

@@ -215,7 +215,8 @@ static bool apply(struct plan *p, const struct config_alter *c)
     if (c->operation != ALTER_SET && (info == NULL || info->type != CONFIG_LIST)) {
         return refuse_alteration(
             p, KAFKA_INVALID_CONFIG,
-            arena_format(p->arena, "%.*s is not a list: it can only be set.", BYTES_ARG(c->key)));
+            arena_format(p->arena, "%.*s is not a list, so APPEND and SUBTRACT are not allowed.",
+                         BYTES_ARG(c->key)));
     }
     if (c->operation != ALTER_SET) {
         value = list_altered(p, at < p->count ? p->at[at].value : default_of(p, c->key), c);

@@ -114,7 +114,7 @@ static void decide_auto_create(struct metadata *m, struct metadata_change *chang
 static void log_refused(struct bytes topic, enum kafka_error error, struct bytes message)
 {
     if (error != KAFKA_NONE && error != KAFKA_TOPIC_ALREADY_EXISTS) {
-        log_warn("topic not created on first use", "topic=%.*s reason=\"%.*s\"", BYTES_ARG(topic),
+        log_warn("automatic topic creation failed", "topic=%.*s reason=\"%.*s\"", BYTES_ARG(topic),
                  BYTES_ARG(message));
     }
 }
@@ -124,7 +124,7 @@ static void created(struct metadata_change *change)
     struct auto_creation *a = CONTAINER_OF(change, struct auto_creation, change);
 
     if (change->err != OK) {
-        log_warn("topics not created on first use", "first=%.*s error=%s",
+        log_warn("automatic creation of topics failed", "first=%.*s error=%s",
                  BYTES_ARG(a->first->name), err_name(change->err));
     }
     for (const struct auto_topic *t = a->first; change->err == OK && t != NULL; t = t->next) {
@@ -141,8 +141,8 @@ static void controller_answered(struct controller_call *call, struct bytes answe
     struct create_topics_response out;
 
     if (!controller_answer(&a->arena, API_CREATE_TOPICS, answer, &out)) {
-        log_warn("topics not created on first use", "first=%.*s reason=\"no controller answers\"",
-                 BYTES_ARG(a->first->name));
+        log_warn("automatic creation of topics failed",
+                 "first=%.*s reason=\"no controller is reachable\"", BYTES_ARG(a->first->name));
         out.topics.len = 0;
     }
     for (int32_t i = 0; i < out.topics.len; i++) {

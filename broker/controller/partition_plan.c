@@ -103,15 +103,15 @@ static void plan_chosen(struct topic_plan *plan, const struct image *image,
     if (in->replication_factor > placement_count(p)) {
         (void)refuse_partitions(
             plan, KAFKA_INVALID_REPLICATION_FACTOR,
-            arena_format(arena, "Replication factor %d is larger than the %d broker(s) here%s.",
-                         in->replication_factor, placement_count(p),
-                         placement_count(p) < image_host_count(image) ? " that are not drained"
-                                                                      : ""));
+            arena_format(
+                arena, "Replication factor %d is larger than the %d broker(s) in the cluster%s.",
+                in->replication_factor, placement_count(p),
+                placement_count(p) < image_host_count(image) ? " that are not drained" : ""));
         return;
     }
     if (placement_live_count(p) == 0) {
         (void)refuse_partitions(plan, KAFKA_INVALID_REPLICATION_FACTOR,
-                                BYTES("No broker that may get replicas is online."));
+                                BYTES("No broker that is eligible for new replicas is online."));
         return;
     }
     for (int32_t i = 0; i < plan->topic.partition_count; i++) {
@@ -151,7 +151,8 @@ void topic_plan_partitions(struct topic_plan *plan, const struct image *image,
         plan_chosen(plan, image, in, partitions, arena);
     }
     if (plan->error == KAFKA_NONE && arena->exhausted) {
-        (void)refuse_partitions(plan, KAFKA_UNKNOWN_SERVER_ERROR,
-                                BYTES("There is no memory for a request of this size."));
+        (void)refuse_partitions(
+            plan, KAFKA_UNKNOWN_SERVER_ERROR,
+            BYTES("The broker does not have enough memory for a request of this size."));
     }
 }

@@ -105,7 +105,7 @@ static enum kafka_error check(struct metadata *m, const struct reassignment *r, 
                               struct bytes *message)
 {
     if (r->count <= 0) {
-        *message = BYTES("A partition needs a replica.");
+        *message = BYTES("A partition needs at least one replica.");
         return KAFKA_INVALID_REPLICA_ASSIGNMENT;
     }
     for (int32_t i = 0; i < r->count; i++) {
@@ -116,7 +116,7 @@ static enum kafka_error check(struct metadata *m, const struct reassignment *r, 
             return KAFKA_INVALID_REPLICA_ASSIGNMENT;
         }
         if (is_in(r->brokers, i, r->brokers[i])) {
-            *message = arena_format(arena, "Broker %d is named twice.", r->brokers[i]);
+            *message = arena_format(arena, "Broker %d is listed twice.", r->brokers[i]);
             return KAFKA_INVALID_REPLICA_ASSIGNMENT;
         }
     }

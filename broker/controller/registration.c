@@ -236,7 +236,7 @@ static void answered(struct controller_call *call, struct bytes answer)
 
     ended(r, controller_answer(&r->arena, API_BROKER_REGISTRATION, answer, &out)
                  ? why_of(out.error_code)
-                 : "no controller answers");
+                 : "no controller is reachable");
 }
 
 static bool is_registered(const struct core *c, const struct peer_cluster *cluster)

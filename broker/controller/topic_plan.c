@@ -34,7 +34,7 @@ static bool name_character(uint8_t c)
 bool topic_name_ok(struct bytes name, struct arena *arena, struct bytes *message)
 {
     if (name.len == 0) {
-        *message = BYTES("A topic needs a name.");
+        *message = BYTES("The topic name is empty.");
         return false;
     }
     if (bytes_equal(name, BYTES(".")) || bytes_equal(name, BYTES(".."))) {
@@ -42,8 +42,9 @@ bool topic_name_ok(struct bytes name, struct arena *arena, struct bytes *message
         return false;
     }
     if (name.len > TOPIC_NAME_BYTES_MAX) {
-        *message = arena_format(arena, "A topic name has at most %d characters, this one %zu.",
-                                TOPIC_NAME_BYTES_MAX, name.len);
+        *message = arena_format(
+            arena, "A topic name can have at most %d characters, but this one has %zu.",
+            TOPIC_NAME_BYTES_MAX, name.len);
         return false;
     }
     for (size_t i = 0; i < name.len; i++) {
@@ -128,7 +129,7 @@ enum kafka_error topic_configs_check(const struct config_view *view, struct own_
     if (right && number_of(view, own, TOPIC_CONFIG_REMOTE_STORAGE_ENABLE, arena) != 0) {
         right = refuse_plan(
             &plan, KAFKA_INVALID_CONFIG,
-            BYTES("There is no tiered storage here: remote.storage.enable must be false."));
+            BYTES("Tiered storage is not supported: remote.storage.enable must be false."));
     }
     if (right && number_of(view, own, TOPIC_CONFIG_MIN_COMPACTION_LAG_MS, arena) >
                      number_of(view, own, TOPIC_CONFIG_MAX_COMPACTION_LAG_MS, arena)) {
@@ -182,7 +183,7 @@ static bool manual_rows(struct topic_plan *plan, const struct create_topics_requ
         if (partition < 0 || partition >= count) {
             return refuse_plan(
                 plan, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                BYTES("Partitions of a manual assignment must be numbered from 0 on."));
+                BYTES("Partitions of a manual assignment must be numbered consecutively from 0."));
         }
         if (named[partition]) {
             return refuse_plan(
@@ -240,7 +241,7 @@ static void plan_counts(struct topic_plan *plan, const struct image *image,
         in->num_partitions == -1 ? config_i64(config, CONFIG_NUM_PARTITIONS) : in->num_partitions;
     if (count > TOPIC_PARTITIONS_MAX) {
         (void)refuse_plan(plan, KAFKA_POLICY_VIOLATION,
-                          arena_format(arena, "One request may make at most %d partitions.",
+                          arena_format(arena, "One request can create at most %d partitions.",
                                        TOPIC_PARTITIONS_MAX));
         return;
     }
@@ -281,13 +282,13 @@ void topic_plan_check_memory(struct topic_plan *plan, const struct metadata *m, 
 
     if (plan->error == KAFKA_NONE && !topic_name_is_internal(plan->topic.name) &&
         have + plan->topic.partition_count > most) {
-        (void)refuse_plan(
-            plan, KAFKA_POLICY_VIOLATION,
-            arena_format(arena,
-                         "The broker has memory for %" PRId64 " partitions; there are %" PRId64
-                         ", and %d more are asked for. Raise the container's memory or "
-                         "weir.memory.limit.bytes, or delete topics.",
-                         most, have, plan->topic.partition_count));
+        (void)refuse_plan(plan, KAFKA_POLICY_VIOLATION,
+                          arena_format(arena,
+                                       "The broker has memory for %" PRId64
+                                       " partitions; there are %" PRId64
+                                       ", and %d more were requested. Raise the container's memory "
+                                       "or weir.memory.limit.bytes, or delete topics.",
+                                       most, have, plan->topic.partition_count));
     }
 }
 

@@ -24,8 +24,9 @@ static void decide(struct metadata *m, struct metadata_change *change)
                arena_format(arena, "%s %d is not registered.",
                             u->controller ? "Controller" : "Broker", u->node));
     } else if (u->controller && !b->only_controls) {
-        refuse(u, KAFKA_INVALID_REQUEST,
-               arena_format(arena, "Node %d is a broker as well: unregister that.", u->node));
+        refuse(
+            u, KAFKA_INVALID_REQUEST,
+            arena_format(arena, "Node %d is also a broker: unregister it as a broker.", u->node));
     } else {
         /* A later node with this id starts without the cordon. */
         metadata_put_config(m, RESOURCE_BROKER, arena_format(arena, "%d", u->node),

@@ -30,7 +30,7 @@ static void quorum_known(struct quorum_question *q)
     bool is_voter = votes(q, v->node);
 
     if (q->count == 0) {
-        refuse(v, KAFKA_NOT_LEADER_OR_FOLLOWER, BYTES("There is no controller now."));
+        refuse(v, KAFKA_NOT_LEADER_OR_FOLLOWER, BYTES("There is no active controller."));
     } else if (v->joins && is_voter) {
         refuse(v, KAFKA_DUPLICATE_VOTER,
                arena_format(arena, "Node %d is already a voter.", v->node));
@@ -56,7 +56,8 @@ void voter_change_answer(struct voter_change *v)
 {
     if (v->cluster_id.at != NULL && !bytes_equal(v->cluster_id, image_cluster_id(v->rq->image))) {
         refuse(v, KAFKA_INCONSISTENT_CLUSTER_ID,
-               arena_format(v->rq->arena, "This is cluster %.*s.",
+               arena_format(v->rq->arena,
+                            "The cluster id in the request is wrong: this is cluster %.*s.",
                             BYTES_ARG(image_cluster_id(v->rq->image))));
         return;
     }

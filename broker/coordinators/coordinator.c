@@ -104,8 +104,8 @@ void coordinator_break(struct coordinator *c)
 
 static void lose(struct coordinator *c, const char *why)
 {
-    log_warn("coordinator starts anew from its log", "of=%s partition=%d calls=%zu why=%s", c->name,
-             c->partition, c->calls.len, why);
+    log_warn("reloading the coordinator from its log", "of=%s partition=%d calls=%zu why=%s",
+             c->name, c->partition, c->calls.len, why);
     c->state = COORDINATOR_LOST;
     calls_refuse(c);
     c->host.lost(c->host.context);
@@ -323,7 +323,7 @@ void coordinator_durable(struct coordinator *c, int64_t end_offset)
 void coordinator_append_lost(struct coordinator *c)
 {
     if (c->state == COORDINATOR_ACTIVE) {
-        lose(c, "what was written could not be made durable");
+        lose(c, "a write to its log could not be committed");
     }
 }
 

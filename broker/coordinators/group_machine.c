@@ -25,7 +25,8 @@ static enum err create(struct machine *m, void **state)
     struct hosted_groups *h = mem_zalloc(1, sizeof(*h));
 
     if (h == NULL) {
-        return fail(ERR_NOMEM, "group coordinator of partition %d", machine_partition(m));
+        return fail(ERR_NOMEM, "out of memory for group coordinator of partition %d",
+                    machine_partition(m));
     }
     h->machine = m;
     h->begun_us = machine_core(m)->now_us;

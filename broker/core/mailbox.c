@@ -60,7 +60,7 @@ enum err mailbox_init(struct core *c, struct core *const *peers, int count)
     uint8_t *memory = mem_zalloc(1, bytes + CACHE_LINE_BYTES);
 
     if (memory == NULL) {
-        return fail(ERR_NOMEM, "mailbox of core %d", c->index);
+        return fail(ERR_NOMEM, "out of memory for mailbox of core %d", c->index);
     }
     size_t past_line = (uintptr_t)memory % CACHE_LINE_BYTES;
     void *aligned = memory + (past_line == 0 ? 0 : CACHE_LINE_BYTES - past_line);

@@ -102,7 +102,7 @@ static void part_ended(struct producing *p)
         failed = failed || p->parts[i].out->error_code != KAFKA_NONE;
     }
     if (failed && p->in->acks == 0) {
-        request_close(p->rq, "a produce request without acknowledgement failed");
+        request_close(p->rq, "a produce request with acks=0 failed");
     } else if (failed) {
         write_hints(p);
     }
@@ -148,8 +148,8 @@ static void appended(struct append *a)
     part->out->error_code = has_overtaken(part) ? KAFKA_NOT_LEADER_OR_FOLLOWER : a->error;
     if (a->disk_full) {
         part->out->error_message = BYTES(
-            "The disk of the broker is full. Delete records or a topic, or free space: then "
-            "producers are served again by themselves.");
+            "The disk of the broker is full. Delete records or a topic, or free disk space; writes "
+            "then resume automatically.");
     } else if (a->unverified && a->error == KAFKA_NOT_ENOUGH_REPLICAS) {
         part->out->error_message =
             BYTES("The transaction coordinator is not available yet. Retry the request.");

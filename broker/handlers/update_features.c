@@ -42,7 +42,7 @@ static struct bytes why_not(const struct request *rq, const struct image *now,
     }
     if (bytes_equal(f->name, WEIR_FEATURE_LEVEL) && u->max_version_level != feature_level(f, now)) {
         return BYTES(
-            "it rises by itself when all nodes support the next level and none has "
+            "it is raised automatically when all nodes support the next level and none has "
             "weir.feature.level.max set; it cannot be lowered");
     }
     bool lower = u->max_version_level < feature_level(f, now);

@@ -27,8 +27,9 @@ static void add_synonym(struct described_config *d, struct bytes name, struct by
 
 static struct bytes documentation(const struct config_info *info)
 {
-    return info->text[0] != 0 ? bytes_of(info->text)
-                              : BYTES("Accepted and kept for compatibility; has no effect here.");
+    return info->text[0] != 0
+               ? bytes_of(info->text)
+               : BYTES("Accepted and stored for compatibility; has no effect in Weir.");
 }
 
 static struct described_config description_of(const struct config_info *info)
@@ -245,7 +246,7 @@ bool describe_other_config(const struct config_view *v, bool for_all, int32_t at
         .type = info == NULL ? 0 : type_numbers[info->type],
         .documentation = config_is_listener_limit(parts)
                              ? bytes_of(config_info(parts.key)->text)
-                             : BYTES("Kept for compatibility; has no effect here."),
+                             : BYTES("Kept for compatibility; has no effect in Weir."),
     };
     enum config_level first = for_all ? CONFIG_LEVEL_CLUSTER : CONFIG_LEVEL_BROKER;
     enum config_level last = for_all ? CONFIG_LEVEL_CLUSTER : CONFIG_LEVEL_DEFAULT;

@@ -393,12 +393,10 @@ static enum err check_alone(const struct metadata *m)
     const struct plog *l = m->replica.log;
 
     if (node_has_others(m->core->node) && plog_note(l).len == 0 && plog_end(l) > 0) {
-        return fail(
-            ERR_USAGE,
-            "this data directory has topics of a node that ran alone, which cannot be taken "
-            "into a cluster: name an empty one and copy the topics over the network, or start this "
-            "node "
-            "alone, and the others with --seed and its address");
+        return fail(ERR_USAGE,
+                    "this data directory has topics of a single-node cluster and cannot join "
+                    "another cluster: use an empty directory and copy the topics over the network, "
+                    "or start this node by itself and the others with --seed and its address");
     }
     return OK;
 }
@@ -431,7 +429,7 @@ enum err metadata_open_log(struct core *core_0)
 
     TRY(replica_open(&m->replica, m->core, &config));
     if (plog_note_is_missing(m->replica.log)) { /* it would take itself for a node alone */
-        return fail(ERR_CORRUPT, "term and vote are lost");
+        return fail(ERR_CORRUPT, "the Raft term and vote are missing from the disk");
     }
     if (plog_end_was_lost(m->replica.log)) { /* the files of later topics would be removed */
         return fail(ERR_CORRUPT, "the end of the metadata log is missing");

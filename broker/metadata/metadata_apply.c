@@ -160,7 +160,7 @@ static enum err apply_partition(struct metadata_applier *a, const void *record)
     struct image_partition p;
 
     if (!open_topic(a, r->topic_id) || r->partition_id != now->topic.partition_count) {
-        return fail(ERR_CORRUPT, "metadata: partition %d does not follow", r->partition_id);
+        return fail(ERR_CORRUPT, "metadata: partition %d is out of sequence", r->partition_id);
     }
     if (now->topic.partition_count == now->partition_room) {
         now->partition_room = MAX(8, now->partition_room * 2);

@@ -42,7 +42,7 @@ static void ask(struct metadata_fetch *f);
 
 static void give_up(struct metadata_fetch *f, enum err e, const char *what)
 {
-    log_warn("metadata snapshot not fetched, trying again", "node=%d error=%s: %s", f->node,
+    log_warn("cannot fetch a metadata snapshot, retrying", "node=%d error=%s: %s", f->node,
              err_name(e), what);
     metadata_writer_drop(&f->writer);
     f->busy = false;
@@ -56,7 +56,7 @@ static void submit(struct metadata_fetch *f, void (*run)(struct env_job *job),
 
     f->job = (struct core_job){.job = {.run = run, .home = c->poller}, .done = done};
     if (!metadata_snapshots_submit(f->metadata->snapshots, &f->job)) {
-        give_up(f, ERR_CLOSED, "the node stops");
+        give_up(f, ERR_CLOSED, "the node is shutting down");
     }
 }
 
@@ -88,7 +88,7 @@ static void all_taken(struct core *c, struct core_job *job)
 
     (void)c;
     if (f->err != OK) {
-        give_up(f, f->err, "what was fetched is not a whole snapshot");
+        give_up(f, f->err, "the fetched snapshot is incomplete or corrupt");
         return;
     }
     f->ready = f->metadata->repair.has_fetched = true;
@@ -112,7 +112,7 @@ static void piece_taken(struct core *c, struct core_job *job)
     (void)c;
     f->at += f->piece.len;
     if (f->err != OK) {
-        give_up(f, f->err, "a piece could not be written");
+        give_up(f, f->err, "a snapshot chunk could not be written");
     } else if (f->at < f->size) {
         ask(f);
     } else {
@@ -146,17 +146,17 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
     if (e != OK || piece.len == 0 || id.end_offset <= 0 || id.epoch < 0 ||
         id.end_offset != f->id.end_offset || id.epoch != f->id.epoch || size != f->size ||
         piece.len > size - f->at) {
-        give_up(f, e == OK ? ERR_AGAIN : e, "the node has no such piece");
+        give_up(f, e == OK ? ERR_AGAIN : e, "the node does not have the requested snapshot chunk");
         return;
     }
     if (!is_newer(f->metadata, id)) {
-        give_up(f, ERR_AGAIN, "the node has only an older one");
+        give_up(f, ERR_AGAIN, "the node has only an older snapshot");
         return;
     }
     buf_reset(&f->piece);
     e = buf_add(&f->piece, piece);
     if (e != OK) {
-        give_up(f, e, "no memory for a piece");
+        give_up(f, e, "out of memory for a snapshot chunk");
         return;
     }
     submit(f, take_piece, piece_taken);
@@ -234,14 +234,14 @@ void metadata_adopt(struct metadata *m)
     if (image != NULL) {
         m->producer_id_durable_end =
             MAX(m->producer_id_durable_end, metadata_writer_next_producer_id(&f->writer));
-        log_info("metadata taken from a snapshot", "offset=%" PRId64 " before=%" PRId64,
+        log_info("loaded the metadata from a snapshot", "offset=%" PRId64 " before=%" PRId64,
                  f->id.end_offset, image_version(m->durable));
         metadata_take_image(m, image);
         metadata_deliver(m);
     }
     if (e != OK) {
-        log_error("a fetched snapshot cannot be used; the next start reads it", "error=%s: %s",
-                  err_name(e), err_cause(e));
+        log_error("cannot load a fetched snapshot; it will be read at the next startup",
+                  "error=%s: %s", err_name(e), err_cause(e));
     }
     metadata_writer_drop(&f->writer);
 }

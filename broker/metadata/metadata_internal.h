@@ -73,8 +73,8 @@ struct metadata {
 };
 
 #define METADATA_LOST_ADVICE                                                                       \
-    "start with the same node.id, an empty data directory, and --seed unless settings name other " \
-    "nodes. Keep the old directory until all is copied"
+    "start with the same node.id, an empty data directory, and --seed unless settings list other " \
+    "nodes. Keep the old directory until it has caught up"
 
 /* ---- metadata.c ---- */
 

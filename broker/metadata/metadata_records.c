@@ -197,7 +197,7 @@ static enum err replay_record(struct metadata_writer *w, struct bytes value)
     const struct message_info *m = metadata_record_type(key);
 
     if (r.err != OK || frame < METADATA_FRAME_VERSION || key > INT16_MAX || version > INT16_MAX) {
-        return fail(ERR_CORRUPT, "metadata: the header of a record does not parse");
+        return fail(ERR_CORRUPT, "metadata: a record header is malformed");
     }
     if (frame > METADATA_FRAME_VERSION || m == NULL || (int16_t)version > m->last) {
         return fail(ERR_UNSUPPORTED,
@@ -211,7 +211,7 @@ static enum err replay_record(struct metadata_writer *w, struct bytes value)
     }
     enum err e = message_read(&r, &w->arena, m, (int16_t)version, record);
     if (e != OK) {
-        return e == ERR_NOMEM ? e : fail(ERR_CORRUPT, "metadata: a %s does not parse", m->name);
+        return e == ERR_NOMEM ? e : fail(ERR_CORRUPT, "metadata: a %s is malformed", m->name);
     }
     return metadata_apply(w->applier, m, record);
 }
@@ -224,7 +224,7 @@ enum err metadata_writer_replay(struct metadata_writer *w, struct bytes batch)
     enum err e;
 
     if (batch_header_read(batch, &header) != OK || batch_codec(&header) != 0) {
-        return fail(ERR_CORRUPT, "metadata: a batch does not parse");
+        return fail(ERR_CORRUPT, "metadata: a batch is malformed");
     }
     record_reader_init(&reader, batch_records(batch), header.record_count);
     while ((e = record_next(&reader, &record)) == OK) {
@@ -234,7 +234,7 @@ enum err metadata_writer_replay(struct metadata_writer *w, struct bytes batch)
     if (metadata_writer_error(w) == OK) {
         arena_reset(&w->arena); /* a long log needs no more memory than its largest batch */
     }
-    return e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "metadata: a record does not parse");
+    return e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "metadata: a record is malformed");
 }
 
 enum err metadata_writer_replayed(struct metadata_writer *w, int64_t version,

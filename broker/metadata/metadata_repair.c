@@ -42,7 +42,7 @@ static void resynchronise(struct metadata *m)
     }
     if (m->repair.looks % LOOKS_PER_WARNING == 0) {
         log_warn("waiting for the metadata of the rebuilt quorum", "advice=\"%s\"",
-                 "start the node that it was rebuilt from, or name its address with --seed");
+                 "start the node that it was rebuilt from, or pass its address with --seed");
     }
 }
 
@@ -72,7 +72,8 @@ static void look(struct timer *t)
     }
     if (m->repair.looks % LOOKS_PER_WARNING == 0) {
         log_warn("the metadata of this node is still damaged",
-                 "advice=\"start the other nodes, or name one with --seed. If they run, %s\"",
+                 "advice=\"start the other nodes, or pass the address of one with --seed. If they "
+                 "are running, %s\"",
                  METADATA_LOST_ADVICE);
     }
 }

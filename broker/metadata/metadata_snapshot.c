@@ -78,7 +78,7 @@ static void written(struct core *c, struct core_job *job)
     image_unref(s->now.image);
     s->now.image = NULL;
     if (s->err != OK) {
-        log_warn("metadata snapshot not written", "error=%s reason=\"%s\"", err_name(s->err),
+        log_warn("cannot write a metadata snapshot", "error=%s reason=\"%s\"", err_name(s->err),
                  s->why);
         return;
     }
@@ -191,7 +191,7 @@ static enum err load_snapshot(struct metadata_snapshots *s, struct metadata_writ
             s->lacks = !alone;
             return fail(ERR_CORRUPT,
                         "the metadata log begins at offset %" PRId64
-                        ", and there is no good snapshot of what was before",
+                        ", and no valid snapshot covers the earlier offsets",
                         plog_start(s->log));
         }
         if (id.end_offset == 0) {
@@ -205,7 +205,7 @@ static enum err load_snapshot(struct metadata_snapshots *s, struct metadata_writ
         if (e != ERR_CORRUPT && e != ERR_IO) {
             return e;
         }
-        log_error("metadata snapshot is damaged, trying the one before",
+        log_error("metadata snapshot is damaged, trying the previous one",
                   "end_offset=%" PRId64 " reason=\"%s\"", id.end_offset, err_cause(e));
     }
 }

@@ -252,7 +252,7 @@ static enum err read_exactly(const struct input *in, void *to, size_t len, uint6
     size_t got;
 
     TRY(env_read(in->env, in->file, to, len, at, &got));
-    return got == len ? OK : fail(ERR_CORRUPT, "a metadata snapshot ends early");
+    return got == len ? OK : fail(ERR_CORRUPT, "a metadata snapshot is truncated");
 }
 
 static enum err next_batch(struct input *in, struct batch_header *header)
@@ -263,14 +263,14 @@ static enum err next_batch(struct input *in, struct batch_header *header)
     if (batch_header_read((struct bytes){head, sizeof(head)}, header) != OK ||
         batch_size(header) > in->bytes.max || header->base_offset != in->next_offset ||
         header->record_count < 1 || header->last_offset_delta != header->record_count - 1) {
-        return fail(ERR_CORRUPT, "a batch of a metadata snapshot does not parse");
+        return fail(ERR_CORRUPT, "a metadata snapshot has a malformed batch");
     }
     buf_reset(&in->bytes);
     TRY(buf_reserve(&in->bytes, batch_size(header)));
     TRY(read_exactly(in, in->bytes.at, batch_size(header), in->at));
     in->bytes.len = batch_size(header);
     if (!batch_crc_ok(buf_view(&in->bytes))) {
-        return fail(ERR_CORRUPT, "a checksum of a metadata snapshot is wrong");
+        return fail(ERR_CORRUPT, "a metadata snapshot has a checksum mismatch");
     }
     in->at += in->bytes.len;
     in->next_offset += header->record_count;
@@ -288,7 +288,7 @@ static enum err expect_control(const struct input *in, const struct batch_header
     record_reader_init(&reader, batch_records(buf_view(&in->bytes)), header->record_count);
     if (!batch_is_control(header) || batch_codec(header) != 0 || record_next(&reader, &r) != OK ||
         !bytes_equal(r.key, (struct bytes){key, sizeof(key)})) {
-        return fail(ERR_CORRUPT, "a metadata snapshot has a control record that is not known");
+        return fail(ERR_CORRUPT, "a metadata snapshot has an unknown control record");
     }
     return OK;
 }
@@ -310,7 +310,7 @@ static enum err read_batches(struct input *in, enum err (*fn)(void *context, str
     }
     TRY(expect_control(in, &header, CONTROL_SNAPSHOT_FOOTER));
     TRY(env_size(in->env, in->file, &size));
-    return in->at == size ? OK : fail(ERR_CORRUPT, "a metadata snapshot goes on after its end");
+    return in->at == size ? OK : fail(ERR_CORRUPT, "a metadata snapshot has data after its footer");
 }
 
 static enum err read_file(struct env *env, const char *path,

@@ -159,7 +159,7 @@ static enum err read_replicas(const struct partition_record *all, struct arena *
     bool named = all->directories.len > 0;
 
     if (named && all->directories.len != count) {
-        return fail(ERR_CORRUPT, "metadata: %d replicas have %d names", count,
+        return fail(ERR_CORRUPT, "metadata: a partition has %d replicas but %d replica ids", count,
                     all->directories.len);
     }
     out->replicas = all->replicas.at;
@@ -176,8 +176,8 @@ static enum err read_replicas(const struct partition_record *all, struct arena *
         int32_t node = all->replicas.at[i];
         uint64_t id = named ? replica_id_of(&all->directories.at[i]) : replica_id_make(node, 0);
         if (replica_node(id) != node) {
-            return fail(ERR_CORRUPT, "metadata: a replica of node %d has a name of node %d", node,
-                        replica_node(id));
+            return fail(ERR_CORRUPT, "metadata: a replica on node %d has a replica id of node %d",
+                        node, replica_node(id));
         }
         m[i] = (struct image_membership){.nonce = replica_nonce(id),
                                          .joins = has(&all->adding_replicas, node),

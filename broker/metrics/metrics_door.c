@@ -329,7 +329,7 @@ enum err metrics_door_open(struct core *zero, struct bytes at)
     TRY(address_of(at, &address));
     d = mem_zalloc(1, sizeof(*d));
     if (d == NULL) {
-        return fail(ERR_NOMEM, "the metrics listener");
+        return fail(ERR_NOMEM, "out of memory for the metrics listener");
     }
     zero->metrics_door = d;
     d->core = zero;

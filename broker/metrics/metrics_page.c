@@ -101,21 +101,23 @@ static void write_cluster(struct metrics_page *p)
         size_t value;
     } all[] = {
         {"kafka_controller_kafkacontroller_activecontrollercount",
-         "1 on the node that is the controller", controls},
-        {"kafka_controller_kafkacontroller_fencedbrokercount", "brokers that are away",
+         "1 if this node is the active controller, otherwise 0", controls},
+        {"kafka_controller_kafkacontroller_fencedbrokercount", "fenced brokers",
          (size_t)fenced_count(image)},
         {"kafka_controller_kafkacontroller_offlinepartitionscount",
-         "partitions of the cluster that no broker leads", r->offline},
-        {"kafka_server_replicamanager_partitioncount", "partitions with a replica here", r->here},
+         "partitions in the cluster that have no leader", r->offline},
+        {"kafka_server_replicamanager_partitioncount", "partitions with a replica on this node",
+         r->here},
         {"kafka_server_replicamanager_leadercount", "partitions led by this node", r->led},
         {"kafka_server_replicamanager_underreplicatedpartitions",
-         "of these, partitions with a replica that is not in sync", r->behind},
+         "partitions led by this node that have an out-of-sync replica", r->behind},
         {"kafka_server_replicamanager_underminisrpartitioncount",
-         "of these, partitions that refuse acks=all for lack of replicas in sync", r->refusing},
+         "partitions led by this node that reject acks=all because too few replicas are in sync",
+         r->refusing},
         {"kafka_server_replicamanager_reassigningpartitions",
-         "of these, partitions whose replicas are moving", r->moving},
+         "partitions led by this node that are being reassigned", r->moving},
         {"kafka_server_replicamanager_partitionswithlatetransactionscount",
-         "of these, partitions with a transaction that hangs", r->late}};
+         "partitions led by this node that have a hanging transaction", r->late}};
 
     for (size_t i = 0; i < COUNT_OF(all); i++) {
         metrics_text_family(&p->text, all[i].name, all[i].help, METRIC_GAUGE);
@@ -138,13 +140,12 @@ static void write_node(struct metrics_page *p)
         return;
     }
     metrics_text_family(&p->text, "weir_group_coordinators_loading",
-                        "group coordinators whose groups are not known yet", METRIC_GAUGE);
+                        "group coordinators that are still loading their groups", METRIC_GAUGE);
     plain_series(p, (int64_t)p->tour.loading);
     metrics_text_family(&p->text, "weir_txn_oldest_open_seconds",
-                        "how long ago the oldest transaction began that has not ended",
-                        METRIC_GAUGE);
+                        "age of the oldest open transaction, in seconds", METRIC_GAUGE);
     plain_series(p, oldest_transaction_seconds(p));
-    metrics_text_family(&p->text, "kafka_brokers", "brokers of the cluster", METRIC_GAUGE);
+    metrics_text_family(&p->text, "kafka_brokers", "brokers in the cluster", METRIC_GAUGE);
     plain_series(p, image_host_count(p->tour.image));
     write_cluster(p);
 }
@@ -322,22 +323,22 @@ static void write_position_sum(struct metrics_page *p)
 static const struct family families[] = {
     {"kafka_topic_partitions", "partitions of a topic", TOPIC, write_partition_count},
     {"kafka_consumergroup_members", "members of a group", GROUP, write_members},
-    {"weir_group_generation", "generation (epoch) of a group: it rises with every rebalance", GROUP,
-     write_generation},
-    {"kafka_consumergroup_lag_sum", "records a group has not committed yet, by topic", GROUP_TOPIC,
+    {"weir_group_generation", "generation (epoch) of a group; increases with every rebalance",
+     GROUP, write_generation},
+    {"kafka_consumergroup_lag_sum", "consumer lag of a group in records, by topic", GROUP_TOPIC,
      write_lag_sum},
-    {"kafka_consumergroup_current_offset_sum", "committed offsets of a group, by topic",
+    {"kafka_consumergroup_current_offset_sum", "sum of the committed offsets of a group, by topic",
      GROUP_TOPIC, write_position_sum},
-    {"kafka_consumergroup_lag", "records a group has not committed yet, by partition", GROUP_TOPIC,
+    {"kafka_consumergroup_lag", "consumer lag of a group in records, by partition", GROUP_TOPIC,
      write_lags},
     {"kafka_consumergroup_current_offset", "committed offset of a group, by partition", GROUP_TOPIC,
      write_positions},
-    {"kafka_topic_partition_leader", "broker that leads a partition; -1: none", TOPIC,
-     write_leaders},
-    {"kafka_topic_partition_in_sync_replica", "replicas of a partition that are in sync", TOPIC,
+    {"kafka_topic_partition_leader", "node id of the leader of a partition, or -1 if it has none",
+     TOPIC, write_leaders},
+    {"kafka_topic_partition_in_sync_replica", "in-sync replicas of a partition", TOPIC,
      write_in_sync},
-    {"kafka_topic_partition_current_offset", "next offset of a partition", TOPIC, write_ends},
-    {"kafka_topic_partition_oldest_offset", "first offset of a partition", TOPIC, write_starts},
+    {"kafka_topic_partition_current_offset", "end offset of a partition", TOPIC, write_ends},
+    {"kafka_topic_partition_oldest_offset", "log start offset of a partition", TOPIC, write_starts},
 };
 
 /* To the next topic of any group, from the place p->group, p->topic on. */
@@ -442,7 +443,7 @@ enum err metrics_page_start(struct core *zero,
     struct metrics_page *p = mem_zalloc(1, sizeof(*p));
 
     if (p == NULL) {
-        return fail(ERR_NOMEM, "a page of metrics");
+        return fail(ERR_NOMEM, "out of memory for the metrics page");
     }
     p->core = zero;
     p->done = done;

@@ -407,8 +407,8 @@ enum err machine_new(struct partition *p, const struct machine_kind *kind, struc
     struct machine *m = mem_zalloc(1, sizeof(*m));
 
     if (m == NULL) {
-        return fail(ERR_NOMEM, "the state of partition %d of %.*s", p->key.partition,
-                    BYTES_ARG(p->topic));
+        return fail(ERR_NOMEM, "out of memory for the state of partition %d of %.*s",
+                    p->key.partition, BYTES_ARG(p->topic));
     }
     m->kind = kind;
     m->partition = p;

@@ -344,7 +344,8 @@ static enum err add(struct core *c, const struct image_topic *topic, int32_t par
     if (p == NULL || name == NULL) {
         mem_free(p);
         mem_free(name);
-        return fail(ERR_NOMEM, "partition %d of %.*s", partition, BYTES_ARG(topic->name));
+        return fail(ERR_NOMEM, "out of memory for partition %d of %.*s", partition,
+                    BYTES_ARG(topic->name));
     }
     memcpy(name, topic->name.at, topic->name.len);
     p->core = c;

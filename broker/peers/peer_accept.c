@@ -75,7 +75,7 @@ static void ended(struct peer_link *l, const char *why)
         return; /* no messages any more: peer_guests_free() finds it */
     }
     if (peer_tale_news(&c->peers->tale, c->now_us, why)) {
-        log_info("connection of a node ended", "peer=%s:%u node=%d why=\"%s\"", g->from.host,
+        log_info("connection from a node closed", "peer=%s:%u node=%d why=\"%s\"", g->from.host,
                  (unsigned)g->from.port, g->node, why);
     }
     g->leaving = true;
@@ -355,7 +355,8 @@ struct peer_inbound *peer_inbound_find(const struct peers *p, uint64_t id)
 void peer_guests_let_go(struct peers *p)
 {
     list_for_each (&p->guests, link) {
-        peer_link_end(&CONTAINER_OF(link, struct peer_inbound, here_link)->link, "the node stops");
+        peer_link_end(&CONTAINER_OF(link, struct peer_inbound, here_link)->link,
+                      "the node is shutting down");
     }
 }
 

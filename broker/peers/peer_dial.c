@@ -91,7 +91,7 @@ static void sign(struct peer_link *l, enum peer_frame_kind kind)
     if (l->lane == PEER_CONTROL && !n->alive) {
         n->alive = true;
         line->tale = (struct peer_tale){0};
-        log_info("node reached", "node=%d address=%s:%u core=%d", n->id, n->at.host,
+        log_info("connected to a node", "node=%d address=%s:%u core=%d", n->id, n->at.host,
                  (unsigned)n->at.port, l->core->index);
     }
 }
@@ -102,8 +102,8 @@ static void tell_why(struct peer_line *line, const char *why)
     struct core *c = n->peers->core;
 
     if (peer_tale_news(&line->tale, c->now_us, why)) {
-        log_warn("node not reached", "node=%d address=%s:%u core=%d why=\"%s\"", n->id, n->at.host,
-                 (unsigned)n->at.port, c->index, why);
+        log_warn("cannot connect to a node", "node=%d address=%s:%u core=%d why=\"%s\"", n->id,
+                 n->at.host, (unsigned)n->at.port, c->index, why);
     }
 }
 

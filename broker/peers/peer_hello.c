@@ -178,8 +178,8 @@ enum err peer_hello_check(const struct peer_hello *mine, const struct peer_hello
 
     if (theirs->version_least > mine->version || theirs->version < mine->version_least) {
         return fail(ERR_USAGE,
-                    "the nodes speak versions %u and %u of their protocol, which do not go "
-                    "together: run versions on them that are closer to each other",
+                    "the nodes use incompatible versions %u and %u of the inter-node protocol: "
+                    "upgrade the older node",
                     mine->version, theirs->version);
     }
     TRY(check_cluster(asks, is_asked));

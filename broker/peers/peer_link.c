@@ -223,12 +223,12 @@ static const char *why_not(const struct peer_link *l, const struct peer_frame *f
 
     if (f->version != PEER_FRAME_VERSION || f->lane != l->lane || f->kind == 0 ||
         f->kind > PEER_FRAME_ECHO || (f->kind != PEER_FRAME_MESSAGES && f->length > 0)) {
-        return "a frame that this version does not know";
+        return "received a frame of a type that this version does not support";
     }
     if (f->length > max) {
-        return "a frame that is too large for this node";
+        return "received a frame that is too large for this node";
     }
-    return f->sequence != l->in.sequence ? "a frame out of order" : NULL;
+    return f->sequence != l->in.sequence ? "received a frame out of order" : NULL;
 }
 
 /* The whole frame is there. `load` is NULL or its memory, which is given away. */
@@ -242,14 +242,14 @@ static void take_frame(struct peer_link *l, const uint8_t *head, struct bytes it
         peer_load_free(l->core, load);
     }
     if (!good) {
-        peer_link_end(l, "a damaged frame");
+        peer_link_end(l, "received a damaged frame");
         return;
     }
     l->in.sequence++;
     if (f.kind != PEER_FRAME_MESSAGES) {
         l->user->sign(l, (enum peer_frame_kind)f.kind);
     } else if (!l->user->messages(l, items, load)) {
-        peer_link_end(l, "a malformed message");
+        peer_link_end(l, "received a malformed message");
     }
 }
 

@@ -115,7 +115,7 @@ enum err peers_join(struct core *c, const struct peer_cluster *cluster)
                     PEER_CLUSTER_ID_BYTES_MAX);
     }
     if (c->peers == NULL && (c->peers = peers_new(c)) == NULL) {
-        return fail(ERR_NOMEM, "peers of core %d", c->index);
+        return fail(ERR_NOMEM, "out of memory for peers of core %d", c->index);
     }
     struct peers *p = c->peers;
     if (id.len > 0) {
@@ -135,11 +135,11 @@ enum err peers_join(struct core *c, const struct peer_cluster *cluster)
                                    .frame_bytes_max = (uint32_t)p->frame_bytes_max,
                                    .cluster_id = {(const uint8_t *)p->cluster_id, id.len}};
     list_for_each (&p->nodes, link) {
-        peer_node_end(CONTAINER_OF(link, struct peer_node, link), "this node joins a cluster");
+        peer_node_end(CONTAINER_OF(link, struct peer_node, link), "this node is joining a cluster");
     }
     list_for_each (&p->guests, link) {
         peer_link_end(&CONTAINER_OF(link, struct peer_inbound, here_link)->link,
-                      "this node joins a cluster");
+                      "this node is joining a cluster");
     }
     return OK;
 }
@@ -206,7 +206,7 @@ enum err peers_know(struct core *c, int32_t node, const struct env_endpoint *at)
 
     ASSERT_ON_CORE(c);
     if (p == NULL) {
-        return fail(ERR_UNSUPPORTED, "this node is in no cluster");
+        return fail(ERR_UNSUPPORTED, "this node is not in a cluster");
     }
     struct peer_node *n = peers_find(p, node);
     if (n != NULL && n->at.port == at->port && strcmp(n->at.host, at->host) == 0) {
@@ -221,14 +221,14 @@ enum err peers_know(struct core *c, int32_t node, const struct env_endpoint *at)
     if (n == NULL) {
         n = mem_zalloc(1, sizeof(*n));
         if (n == NULL) {
-            return fail(ERR_NOMEM, "node %d", node);
+            return fail(ERR_NOMEM, "out of memory for node %d", node);
         }
         peer_node_init(p, n, node, at);
         list_add_last(&p->nodes, &n->link);
     } else {
         n->at = *at;
         n->resolved = (struct env_address){0};
-        peer_node_end(n, "it has another address now");
+        peer_node_end(n, "its address has changed");
     }
     peers_wake(p);
     (void)peer_line_want(&n->lines[PEER_CONTROL]); /* else later */
@@ -298,7 +298,8 @@ enum err peers_send(struct core *c, enum peer_lane lane, const struct peer_messa
     if (bytes > (lane == PEER_CONTROL
                      ? PEER_CONTROL_MESSAGE_BYTES_MAX + (size_t)PEER_ITEM_HEAD_BYTES
                      : p->frame_bytes_max)) {
-        return fail(ERR_LIMIT, "a message of %zu bytes is too large for its lane", bytes);
+        return fail(ERR_LIMIT, "a message of %zu bytes is too large for its inter-node connection",
+                    bytes);
     }
     if (m->node == c->node->broker_id) {
         return peer_output_put(&p->self, &d);
@@ -398,7 +399,7 @@ void peers_let_go(struct core *c)
     }
     peer_calls_let_go(p);
     list_for_each (&p->nodes, link) {
-        peer_node_end(CONTAINER_OF(link, struct peer_node, link), "the node stops");
+        peer_node_end(CONTAINER_OF(link, struct peer_node, link), "the node is shutting down");
     }
     peer_guests_let_go(p);
     timer_wheel_cancel(&c->timers, &p->tick);

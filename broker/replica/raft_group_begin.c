@@ -304,7 +304,7 @@ void raft_group_begin(struct raft_group *g)
     } else if (g->lives == 0 && plog_file_was_lost(g->log) && leads_for_another(g)) {
         g->fatal = true;
         e = fail(ERR_CORRUPT,
-                 "a segment is missing on the only in-sync replica. Restart the node to go on "
+                 "a segment is missing on the only in-sync replica. Restart the node to continue "
                  "without it, or run `weir partition recover` to use the other replica");
     } else if (plog_note(g->log).len == 0 || lacks_first(g)) {
         e = become_replica(g);

@@ -66,7 +66,7 @@ enum err raft_group_change(struct raft_group *g, const struct raft_configuration
     }
     bool other = g->wish != NULL;
     if (!other && (g->wish = mem_zalloc(1, sizeof(*g->wish))) == NULL) {
-        return fail(ERR_NOMEM, "the replica set of a reassignment");
+        return fail(ERR_NOMEM, "out of memory for the replica set of a reassignment");
     }
     *g->wish = *wanted;
     if (other) {

@@ -118,10 +118,10 @@ static enum err part_after(const struct raft_group *g, uint64_t from, struct byt
         if (w.at.index >= from) {
             return w.at.index == from && w.rest.len > 0
                        ? OK
-                       : fail(ERR_MALFORMED, "no entry ends at %" PRIu64, from);
+                       : fail(ERR_MALFORMED, "no entry ends at index %" PRIu64, from);
         }
     }
-    return fail(ERR_MALFORMED, "its entries end before %" PRIu64, from);
+    return fail(ERR_MALFORMED, "the entries of the message end before index %" PRIu64, from);
 }
 
 static enum err append_entries(struct raft_group *g, const struct raft_out *out)

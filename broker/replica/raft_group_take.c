@@ -65,8 +65,8 @@ static void give_up_hidden(struct raft_group *g, const struct raft_message *m)
 
     if (plog_end_is_hidden(g->log) && m->term >= g->term &&
         plog_truncate_index(g->log, plog_bound_last(g->log).index, &ticket) != OK) {
-        log_debug("a damaged end cannot be given up", "partition=%d: %s", g->config.key.partition,
-                  err_crumb());
+        log_debug("cannot truncate the damaged end of the log", "partition=%d: %s",
+                  g->config.key.partition, err_crumb());
     }
 }
 

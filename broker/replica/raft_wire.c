@@ -251,7 +251,7 @@ enum err raft_wire_read(struct bytes from, struct raft_message *out, struct raft
         wire_fail(&r, ERR_MALFORMED);
     }
     if (r.err != OK || version != VERSION || wire_left(&r) != 0) {
-        return fail(ERR_MALFORMED, "a message between replicas does not parse");
+        return fail(ERR_MALFORMED, "a replication message is malformed");
     }
     return OK;
 }
@@ -263,6 +263,6 @@ enum err raft_wire_read_configuration(struct bytes from, struct raft_configurati
     *out = (struct raft_configuration){0};
     take_configuration(&r, out);
     return r.err != OK || wire_left(&r) != 0
-               ? fail(ERR_MALFORMED, "a configuration of replicas does not parse")
+               ? fail(ERR_MALFORMED, "a replica configuration is malformed")
                : OK;
 }

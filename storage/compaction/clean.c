@@ -93,7 +93,7 @@ static enum err unpack(struct cleaning *c, const struct batch *b, struct bytes *
         return OK;
     }
     if (!codec_known(codec)) {
-        return fail(ERR_CORRUPT, "a batch of codec %d", codec);
+        return fail(ERR_CORRUPT, "a batch has unknown compression type %d", codec);
     }
     if (c->compression == NULL) {
         TRY(compression_new(&c->compression));
@@ -139,7 +139,7 @@ static enum err look_at_next(const struct key_map *map, struct record_reader *re
             key_map_fetch(map, &out[i].place);
         }
     }
-    return e == OK || e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "records do not parse");
+    return e == OK || e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "a batch has malformed records");
 }
 
 /* -- the map -- */
@@ -203,7 +203,7 @@ static enum err next_batch(struct cleaning *c, struct batch *b)
     }
     c->scan.read_bytes = c->piece_bytes;
     enum err e = segment_scan_next(&c->scan, b);
-    return e == ERR_NOT_FOUND ? fail(ERR_CORRUPT, "a segment ends early") : e;
+    return e == ERR_NOT_FOUND ? fail(ERR_CORRUPT, "a segment is truncated") : e;
 }
 
 static void map_ends(struct cleaning *c, int64_t at)
@@ -226,7 +226,7 @@ static enum err grow(struct cleaning *c)
     key_map_deinit(&c->map);
     segment_scan_close(&c->scan);
     c->scanning = false;
-    return starved ? fail(ERR_NOMEM, "the keys of a batch")
+    return starved ? fail(ERR_NOMEM, "out of memory for the keys of a batch")
                    : key_map_init(&c->map, UINT64_MAX / 2, c->map_bytes_max, c->secret);
 }
 

@@ -68,7 +68,7 @@ enum err clean_kept(struct clean_transactions *x, const struct batch_header *h)
     }
     struct left_producer *one = mem_zalloc(1, sizeof(*one));
     if (one == NULL) {
-        return fail(ERR_NOMEM, "a transaction that is compacted");
+        return fail(ERR_NOMEM, "out of memory for a transaction during compaction");
     }
     one->id = h->producer_id;
     map_add(&x->left, hash_of(one->id), &one->link);

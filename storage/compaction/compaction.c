@@ -416,7 +416,7 @@ static enum err fill(struct plog *l, const struct plog_compaction *c, const stru
     }
     to->sources = mem_zalloc(v->count, sizeof(*to->sources));
     if (to->sources == NULL) {
-        return fail(ERR_NOMEM, "segments to compact");
+        return fail(ERR_NOMEM, "out of memory for segments to compact");
     }
     list_for_each (&l->segments, link) {
         const struct segment *g = CONTAINER_OF(link, const struct segment, link);
@@ -437,7 +437,7 @@ static enum err begin(struct plog *l, const struct plog_compaction *c, const str
     struct compaction *x = mem_zalloc(1, sizeof(*x));
 
     if (x == NULL) {
-        return fail(ERR_NOMEM, "a compaction");
+        return fail(ERR_NOMEM, "out of memory for a compaction");
     }
     clean_init(&x->cleaning);
     enum err e = fill(l, c, v, &x->cleaning);

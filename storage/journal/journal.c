@@ -165,7 +165,7 @@ static enum err buffer_reserve(struct journal_buffer *b, size_t need)
     room = room > BUFFER_BYTES_SMALL ? MAX(room, (size_t)MEM_HUGE_PAGE_BYTES) : room;
     uint8_t *at = room > BUFFER_BYTES_SMALL ? mem_table(room) : mem_pages(room);
     if (at == NULL) {
-        return fail(ERR_NOMEM, "a journal buffer of %zu bytes", room);
+        return fail(ERR_NOMEM, "out of memory for a journal buffer of %zu bytes", room);
     }
     if (b->len > 0) {
         memcpy(at, b->at, b->len);
@@ -182,7 +182,8 @@ enum err journal_add(struct journal *j, const struct journal_entry *entry)
     size_t len = open_len(j);
 
     if (entry->payload.len > JOURNAL_PAYLOAD_BYTES_MAX) {
-        return fail(ERR_LIMIT, "an append of %zu bytes", entry->payload.len);
+        return fail(ERR_LIMIT, "an append of %zu bytes is too large for the journal",
+                    entry->payload.len);
     }
     if (!has_room(j, entry->payload.len,
                   entry->kind == JOURNAL_SYNCED ? 0 : journal_kept_bytes(j))) {
@@ -237,7 +238,7 @@ static enum err next_file(struct journal *j, uint64_t need)
     struct journal_file *f = spare_for(j, need);
 
     if (j->header == NULL && (j->header = mem_pages(JOURNAL_BLOCK_BYTES)) == NULL) {
-        return fail(ERR_NOMEM, "a page for journal headers");
+        return fail(ERR_NOMEM, "out of memory for a page for journal headers");
     }
     if (f != NULL) {
         list_remove(&j->spare, &f->link);
@@ -245,7 +246,7 @@ static enum err next_file(struct journal *j, uint64_t need)
         f = file_new(j, bytes_of_new(j, need));
     }
     if (f == NULL) {
-        return fail(ERR_NOMEM, "a journal file's state");
+        return fail(ERR_NOMEM, "out of memory for a journal file's state");
     }
     f->generation = j->generation_next++;
     f->salt = env_random(j->env);

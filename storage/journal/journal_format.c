@@ -131,11 +131,11 @@ enum err journal_file_header_read(struct bytes block, struct journal_file_header
     if (memcmp(p, file_magic, sizeof(file_magic)) != 0 ||
         wire_load_u32(p + CRC_AT) !=
             crc32c(0, bytes_slice(block, CRC_FROM, FILE_HEADER_BYTES - CRC_FROM))) {
-        return fail(ERR_CORRUPT, "a journal header that does not verify");
+        return fail(ERR_CORRUPT, "the journal header is corrupt");
     }
     int version = wire_load_u16(p + FILE_AT_VERSION);
     if (version < 1 || version > FILE_VERSION) {
-        return fail(ERR_UNSUPPORTED, "a journal of version %d", version);
+        return fail(ERR_UNSUPPORTED, "the journal has unsupported version %d", version);
     }
     *out = (struct journal_file_header){.core = wire_load_u32(p + FILE_AT_CORE),
                                         .incarnation = wire_load_u64(p + FILE_AT_INCARNATION),
@@ -187,13 +187,13 @@ enum err journal_entry_next(struct bytes *rest, struct journal_entry *out)
         return ERR_NOT_FOUND;
     }
     if (rest->len < JOURNAL_ENTRY_HEADER_BYTES) {
-        return fail(ERR_CORRUPT, "a journal entry is cut short");
+        return fail(ERR_CORRUPT, "a journal entry is truncated");
     }
     int kind = p[0];
     size_t payload = wire_load_u32(p + ENTRY_AT_BYTES);
     if (!is_known(kind) || payload > rest->len - JOURNAL_ENTRY_HEADER_BYTES ||
         (!has_payload((enum journal_kind)kind) && payload != 0)) {
-        return fail(ERR_CORRUPT, "a journal entry of kind %d with %zu bytes", kind, payload);
+        return fail(ERR_CORRUPT, "invalid journal entry (kind %d, %zu bytes)", kind, payload);
     }
     struct journal_entry e = {
         .kind = (enum journal_kind)kind,
@@ -207,7 +207,7 @@ enum err journal_entry_next(struct bytes *rest, struct journal_entry *out)
     };
     memcpy(e.topic_id.at, p + ENTRY_AT_TOPIC, sizeof(e.topic_id.at));
     if (e.segment_base < 0 || e.offset < 0 || e.position > INT64_MAX - payload) {
-        return fail(ERR_CORRUPT, "a journal entry with a negative offset or position");
+        return fail(ERR_CORRUPT, "a journal entry has a negative offset or position");
     }
     *out = e;
     *rest = bytes_slice(*rest, JOURNAL_ENTRY_HEADER_BYTES + payload, SIZE_MAX);

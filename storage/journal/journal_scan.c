@@ -75,7 +75,7 @@ struct recovered_log *recovery_log(const struct store_recovery *r, const struct 
 
 enum err recovery_known(struct store_recovery *r, const struct plog_key *key)
 {
-    return log_get(&r->known, key) == NULL ? fail(ERR_NOMEM, "a log's key") : OK;
+    return log_get(&r->known, key) == NULL ? fail(ERR_NOMEM, "out of memory for a log's key") : OK;
 }
 
 void recovery_forget(struct store_recovery *r, const struct plog *l)
@@ -97,7 +97,7 @@ enum err recovery_want(struct store_recovery *r, const struct plog_key *key)
     struct recovered_log *l = log_get(&r->logs, key);
 
     if (l == NULL) {
-        return fail(ERR_NOMEM, "a log's key");
+        return fail(ERR_NOMEM, "out of memory for a log's key");
     }
     l->failed = r->choosy = true;
     return OK;
@@ -130,7 +130,7 @@ static enum err file_add(struct store_recovery *r, const struct recovered_file *
         struct recovered_file *at = mem_realloc(r->files, cap * sizeof(*at));
 
         if (at == NULL) {
-            return fail(ERR_NOMEM, "journal files");
+            return fail(ERR_NOMEM, "out of memory for journal files");
         }
         r->files = at;
         r->file_cap = cap;
@@ -157,7 +157,7 @@ static enum err entry_add(struct store_recovery *r, const struct recovered_entry
         }
     }
     if (l == NULL || l->count == l->cap) {
-        return fail(ERR_NOMEM, "journal entries");
+        return fail(ERR_NOMEM, "out of memory for journal entries");
     }
     l->entries[l->count++] = *entry;
     return OK;
@@ -352,7 +352,7 @@ static enum err read_last_group(struct journal_scan *c, struct journal_group *ou
             return e;
         }
     }
-    return fail(ERR_CORRUPT, "%s changes while it is read", c->file->name);
+    return fail(ERR_CORRUPT, "%s changed while it was read", c->file->name);
 }
 
 enum err recovery_last_group(const struct store_recovery *r, uint32_t file, struct buf *bytes,
@@ -525,7 +525,7 @@ enum err recovery_scan_file(struct store_recovery *r, const char *name, uint64_t
     uint64_t incarnation;
 
     if (!parse_name(name, &incarnation)) {
-        return fail(ERR_USAGE, "%s is no journal", name);
+        return fail(ERR_USAGE, "%s is not a journal file", name);
     }
     TRY(note_file(r, name, incarnation));
     TRY(scan_file(r, r->file_count - 1, end));
@@ -551,7 +551,7 @@ static enum err read_payload(struct store_recovery *r, const struct recovered_en
     TRY(buf_reserve(out, entry->len));
     TRY(env_read(r->env, r->open_file, out->at + out->len, entry->len, entry->at, &got));
     if (got < entry->len) {
-        return fail(ERR_IO, "a journal became shorter");
+        return fail(ERR_IO, "a journal file was truncated while it was read");
     }
     return OK;
 }

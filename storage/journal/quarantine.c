@@ -38,7 +38,7 @@ enum err quarantine_order_key(struct quarantine_order *o, const struct plog_key 
         struct plog_key *at = mem_realloc(o->keys, cap * sizeof(*at));
 
         if (at == NULL) {
-            return fail(ERR_NOMEM, "keys of failed logs");
+            return fail(ERR_NOMEM, "out of memory for keys of failed logs");
         }
         o->keys = at;
         o->key_cap = cap;

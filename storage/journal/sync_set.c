@@ -49,7 +49,7 @@ static enum err reserve(struct sync_set *y)
         struct sync_file *at = mem_realloc(y->files, cap * sizeof(*at));
 
         if (at == NULL) {
-            return fail(ERR_NOMEM, "files to sync");
+            return fail(ERR_NOMEM, "out of memory for files to sync");
         }
         y->files = at;
         y->cap = cap;
@@ -59,7 +59,7 @@ static enum err reserve(struct sync_set *y)
         struct sync_name *at = mem_realloc(y->names, cap * sizeof(*at));
 
         if (at == NULL) {
-            return fail(ERR_NOMEM, "directories to sync");
+            return fail(ERR_NOMEM, "out of memory for directories to sync");
         }
         y->names = at;
         y->name_cap = cap;

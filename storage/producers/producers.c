@@ -106,7 +106,7 @@ enum err producers_new(size_t count_max, uint64_t seed, struct producers **out)
     struct producers *p = mem_zalloc(1, sizeof(*p));
 
     if (p == NULL) {
-        return fail(ERR_NOMEM, "state of a partition's producers");
+        return fail(ERR_NOMEM, "out of memory for the producer state of a partition");
     }
     enum err e = transactions_new(seed, &p->transactions);
     if (e != OK) {
@@ -329,7 +329,9 @@ enum err producers_add(struct producers *p, const struct batch_header *header,
     }
     struct producer_entry *one = touch(p, header, append_time_ms, &known);
     if (one == NULL) {
-        return known ? OK : fail(ERR_NOMEM, "producer id %" PRId64, header->producer_id);
+        return known
+                   ? OK
+                   : fail(ERR_NOMEM, "out of memory for producer id %" PRId64, header->producer_id);
     }
     if (header->base_sequence < 0) {
         keep_epoch(one, header);
@@ -363,7 +365,9 @@ enum err producers_end(struct producers *p, const struct batch_header *header,
     TRY(transactions_end(p->transactions, header, marker->commit));
     struct producer_entry *one = touch(p, header, append_time_ms, &known);
     if (one == NULL) {
-        return known ? OK : fail(ERR_NOMEM, "producer id %" PRId64, header->producer_id);
+        return known
+                   ? OK
+                   : fail(ERR_NOMEM, "out of memory for producer id %" PRId64, header->producer_id);
     }
     one->coordinator_epoch = MAX(one->coordinator_epoch, marker->coordinator_epoch);
     one->last_end = header->base_offset;
@@ -634,7 +638,7 @@ static bool read_batch(struct producer_entry *one, const uint8_t *at, int32_t se
 static enum err read_producer(struct producers *p, struct bytes *rest, int32_t sequence_min)
 {
     if (rest->len < SNAPSHOT_PRODUCER_BYTES) {
-        return fail(ERR_CORRUPT, "producer snapshot ends early");
+        return fail(ERR_CORRUPT, "producer snapshot is truncated");
     }
 
     const uint8_t *at = rest->at;
@@ -644,19 +648,20 @@ static enum err read_producer(struct producers *p, struct bytes *rest, int32_t s
 
     if (count < 1 || count > PRODUCER_BATCHES_KEPT || at[17] > 1 || rest->len < bytes || id < 0 ||
         find(p, id) != NULL) {
-        return fail(ERR_CORRUPT, "producer snapshot: entry of producer id %" PRId64, id);
+        return fail(ERR_CORRUPT, "producer snapshot: invalid entry for producer id %" PRId64, id);
     }
 
     struct producer_entry *one = remember(p, id);
 
     if (one == NULL) {
-        return fail(ERR_NOMEM, "producer id %" PRId64, id);
+        return fail(ERR_NOMEM, "out of memory for producer id %" PRId64, id);
     }
     one->append_time_ms = (int64_t)wire_load_u64(at + 8);
     for (size_t i = 0; i < count; i++) {
         if (!read_batch(one, at + SNAPSHOT_PRODUCER_BYTES + i * SNAPSHOT_BATCH_BYTES,
                         sequence_min)) {
-            return fail(ERR_CORRUPT, "producer snapshot: batch of producer id %" PRId64, id);
+            return fail(ERR_CORRUPT, "producer snapshot: invalid batch for producer id %" PRId64,
+                        id);
         }
     }
     one->whole = at[17] == 1;
@@ -672,7 +677,7 @@ static enum err read_transactions(struct producers *p, struct bytes rest, uint32
     size_t from = epochs - p->by_age.len * sizeof(uint32_t);
 
     if (rest.len < epochs) {
-        return fail(ERR_CORRUPT, "producer snapshot ends early");
+        return fail(ERR_CORRUPT, "producer snapshot is truncated");
     }
     list_for_each (&p->by_age, link) {
         struct producer_entry *one = CONTAINER_OF(link, struct producer_entry, by_age);
@@ -694,7 +699,7 @@ static enum err read_snapshot(struct producers *p, struct bytes snapshot)
     }
     int version = wire_load_u16(snapshot.at + 4);
     if (version != SNAPSHOT_VERSION && version != SNAPSHOT_VERSION_TRANSACTIONS) {
-        return fail(ERR_UNSUPPORTED, "producer snapshot of version %d", version);
+        return fail(ERR_UNSUPPORTED, "producer snapshot has unsupported version %d", version);
     }
 
     uint32_t count = wire_load_u32(snapshot.at + 8);
@@ -706,7 +711,7 @@ static enum err read_snapshot(struct producers *p, struct bytes snapshot)
     if (version == SNAPSHOT_VERSION_TRANSACTIONS) {
         return read_transactions(p, rest, count);
     }
-    return rest.len == 0 ? OK : fail(ERR_CORRUPT, "producer snapshot has bytes left over");
+    return rest.len == 0 ? OK : fail(ERR_CORRUPT, "producer snapshot has trailing bytes");
 }
 
 enum err producers_restore(struct producers *p, struct bytes snapshot)

@@ -58,7 +58,7 @@ enum err transactions_new(uint64_t seed, struct transactions **out)
     struct transactions *t = mem_zalloc(1, sizeof(*t));
 
     if (t == NULL) {
-        return fail(ERR_NOMEM, "state of a log's transactions");
+        return fail(ERR_NOMEM, "out of memory for the transaction state of a log");
     }
     list_init(&t->open);
     list_init(&t->ended);
@@ -186,7 +186,7 @@ enum err transactions_add(struct transactions *t, const struct batch_header *hea
         struct transaction *one = mem_zalloc(1, sizeof(*one));
 
         if (one == NULL) {
-            return fail(ERR_NOMEM, "a transaction");
+            return fail(ERR_NOMEM, "out of memory for a transaction");
         }
         one->producer_id = header->producer_id;
         one->first_offset = header->base_offset;
@@ -406,14 +406,14 @@ static enum err read_open(struct transactions *t, struct wire_reader *r)
     const struct transaction *last = last_of(&t->open);
 
     if (one == NULL) {
-        return fail(ERR_NOMEM, "a transaction");
+        return fail(ERR_NOMEM, "out of memory for a transaction");
     }
     one->producer_id = wire_i64(r);
     one->first_offset = wire_i64(r);
     if (one->producer_id < 0 || one->first_offset < 0 || find(t, one->producer_id) != NULL ||
         (last != NULL && last->first_offset >= one->first_offset)) {
         mem_free(one);
-        return fail(ERR_CORRUPT, "an open transaction out of order");
+        return fail(ERR_CORRUPT, "an open transaction is out of order");
     }
     map_add(&t->by_id, hash_of(t, one->producer_id), &one->by_id);
     list_add_last(&t->open, &one->link);
@@ -426,7 +426,7 @@ static enum err read_ended(struct transactions *t, struct wire_reader *r)
     const struct transaction *last = last_of(&t->ended);
 
     if (one == NULL) {
-        return fail(ERR_NOMEM, "a transaction");
+        return fail(ERR_NOMEM, "out of memory for a transaction");
     }
     one->producer_id = wire_i64(r);
     one->first_offset = wire_i64(r);
@@ -438,7 +438,7 @@ static enum err read_ended(struct transactions *t, struct wire_reader *r)
         one->open_behind < 0 || aborted > 1 ||
         (last != NULL && last->last_offset >= one->last_offset)) {
         mem_free(one);
-        return fail(ERR_CORRUPT, "an ended transaction out of order");
+        return fail(ERR_CORRUPT, "an ended transaction is out of order");
     }
     list_add_last(&t->ended, &one->link);
     return OK;
@@ -455,7 +455,7 @@ static enum err read_aborted(struct transactions *t, struct wire_reader *r)
     if (a.producer_id < 0 || a.first_offset < 0 || a.last_offset <= a.first_offset ||
         a.next_first < 0 || a.next_first > a.last_offset + 1 ||
         (count > 0 && aborted_at(&t->aborted, count - 1).last_offset >= a.last_offset)) {
-        return fail(ERR_CORRUPT, "an aborted transaction out of order");
+        return fail(ERR_CORRUPT, "an aborted transaction is out of order");
     }
     return buf_add(&t->aborted, (struct bytes){(const uint8_t *)&a, sizeof(a)});
 }
@@ -471,7 +471,7 @@ enum err transactions_read(struct transactions *t, struct bytes in)
     if (r.err != OK || t->open_behind < 0 || t->noted_end < 0 ||
         wire_left(&r) != (uint64_t)open * OPEN_BYTES + (uint64_t)ended * ENDED_BYTES +
                              (uint64_t)aborted * ABORTED_BYTES) {
-        return fail(ERR_CORRUPT, "transactions whose counts do not fit");
+        return fail(ERR_CORRUPT, "the transaction counts do not match the size of the saved state");
     }
     for (uint32_t i = 0; i < open; i++) {
         TRY(read_open(t, &r));

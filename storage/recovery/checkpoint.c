@@ -120,7 +120,7 @@ static enum err arrays_new(struct checkpoint *c)
     c->epochs = mem_zalloc((size_t)c->epoch_count + 1, sizeof(*c->epochs));
     c->samples = mem_zalloc((size_t)c->sample_count + 1, sizeof(*c->samples));
     if (c->segments == NULL || c->epochs == NULL || c->samples == NULL) {
-        return fail(ERR_NOMEM, "a checkpoint's arrays");
+        return fail(ERR_NOMEM, "out of memory for a checkpoint's arrays");
     }
     return OK;
 }

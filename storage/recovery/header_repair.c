@@ -86,7 +86,7 @@ enum err header_write_anew(struct env *env, const char *path, uint64_t limit,
     int file;
 
     if (fits.len == 0 || fits.len > limit) {
-        return fail(ERR_NOT_FOUND, "%s: what its header was is not known", path);
+        return fail(ERR_NOT_FOUND, "%s: the segment header cannot be reconstructed", path);
     }
     TRY(env_open(env, path, ENV_OPEN_WRITE, &file));
     enum err e =

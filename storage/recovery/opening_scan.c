@@ -24,10 +24,10 @@ static enum err check_header(struct opening *o, struct segment *g, struct bytes 
 
     if (internal_batch_parse(batch, &b) != OK || b.kind != INTERNAL_SEGMENT_HEADER ||
         segment_header_parse(b.payload, &h) != OK) {
-        return fail(ERR_CORRUPT, "no segment header");
+        return fail(ERR_CORRUPT, "the segment header is missing or invalid");
     }
     if (!uuid_equal(h.topic_id, l->key.topic_id) || h.partition != l->key.partition) {
-        return fail(ERR_CORRUPT, "a segment of another log");
+        return fail(ERR_CORRUPT, "the segment belongs to another log");
     }
     o->header_ms = MAX(h.created_ms, 0);
     o->start = MAX(o->start, MIN(h.log_start_offset, g->summary.base_offset));
@@ -54,7 +54,7 @@ enum err opening_take(struct opening *o, struct segment *g, const struct batch *
                     h->base_offset, h->leader_epoch);
     }
     if (opens != (batch_is_internal(h) && opens)) {
-        return fail(ERR_CORRUPT, "no segment header");
+        return fail(ERR_CORRUPT, "the segment header is missing or invalid");
     }
     if (opens) {
         TRY(check_header(o, g, b->bytes));

@@ -166,7 +166,8 @@ static enum err write_over(struct repairing *m, int file)
     int first = header.len == 0 ? 1 : 0;
 
     if (part.len == 0 || (m->place.position == 0 && header.len == 0)) {
-        return fail(ERR_NOT_FOUND, "%s: other bytes are needed at position %" PRIu64, m->path,
+        return fail(ERR_NOT_FOUND,
+                    "%s: the copy does not match the corrupt range at position %" PRIu64, m->path,
                     m->place.position);
     }
     TRY(env_write(m->job.env, file, &slices[first], 2 - first, m->place.position));
@@ -262,7 +263,7 @@ static enum err repair_start(struct plog *l, struct segment *g, const struct dam
     char dir[ENV_PATH_BYTES];
 
     if (m == NULL) {
-        return fail(ERR_NOMEM, "a log repair");
+        return fail(ERR_NOMEM, "out of memory for a log repair");
     }
     *m = (struct repairing){
         .job = {.work = repair_work, .done = repair_done, .drop = repair_drop, .store = l->store},
@@ -348,11 +349,11 @@ enum err plog_repair(struct plog *l, struct bytes entries)
 
     if (g == NULL || l->failure != OK) {
         l->met.known = l->met.known && l->met.busy;
-        return fail(ERR_AGAIN, "the log has changed since the damage was met");
+        return fail(ERR_AGAIN, "the log has changed since the corruption was found");
     }
     uint8_t *copy = mem_alloc(MAX(entries.len, 1));
     if (copy == NULL) {
-        return fail(ERR_NOMEM, "%zu bytes for a log repair", entries.len);
+        return fail(ERR_NOMEM, "out of memory: %zu bytes are needed for a log repair", entries.len);
     }
     memcpy(copy, entries.at, entries.len);
     enum err e = repair_start(l, g, &l->met.place, 0, (struct bytes){copy, entries.len});

@@ -85,7 +85,7 @@ enum err store_recover(struct env *env, const char *data_dir, struct store_recov
     struct store_recovery *r = mem_zalloc(1, sizeof(*r));
 
     if (r == NULL) {
-        return fail(ERR_NOMEM, "the state of a start");
+        return fail(ERR_NOMEM, "out of memory for the recovery state");
     }
     r->env = env;
     r->lock = r->open_file = -1;
@@ -93,7 +93,7 @@ enum err store_recover(struct env *env, const char *data_dir, struct store_recov
     sync_set_init(&r->redone);
     enum err e = strlen(data_dir) < ENV_PATH_BYTES / 2
                      ? OK
-                     : fail(ERR_USAGE, "a data directory's name is too long");
+                     : fail(ERR_USAGE, "the path of the data directory is too long");
     if (e == OK) {
         (void)snprintf(r->data_dir, sizeof(r->data_dir), "%s", data_dir);
         (void)snprintf(r->journal_dir, sizeof(r->journal_dir), "%.900s/journal", data_dir);
@@ -175,7 +175,7 @@ static void give_up(struct recovered_log *l, const char *why)
     if (l->log != NULL) {
         plog_fail(l->log, why);
     } else { /* it is being opened, and hears of it then */
-        log_error("what was written from a journal is not on disk", "cause=\"%s\"",
+        log_error("records replayed from the journal could not be written to disk", "cause=\"%s\"",
                   why == NULL ? "" : why);
     }
 }
@@ -186,8 +186,8 @@ static void redo_failed(struct recovered_log *l, const struct sync_file *f)
         give_up(l, f->why);
     } else if (!l->unproved) {
         l->unproved = true;
-        log_warn("a sync failed, perhaps for an earlier process; the log is written once more",
-                 "cause=\"%s\"", f->why == NULL ? "" : f->why);
+        log_warn("an fsync failed, possibly before this startup; rewriting the log", "cause=\"%s\"",
+                 f->why == NULL ? "" : f->why);
     }
 }
 
@@ -216,7 +216,7 @@ void recovery_opened(const struct store_recovery *r, struct plog *l)
     if (found != NULL) {
         found->log = l;
         if (found->failed) {
-            plog_fail(l, "what was written from a journal is not on disk");
+            plog_fail(l, "records replayed from the journal could not be written to disk");
         }
     }
 }
@@ -350,8 +350,8 @@ static void write_anew(struct store_recovery *r)
         struct recovered_log *l = CONTAINER_OF(link, struct recovered_log, link);
 
         if (recovery_again(r, l)) {
-            enum err e =
-                l->log == NULL ? fail(ERR_IO, "it was closed meanwhile") : plog_renew(l->log);
+            enum err e = l->log == NULL ? fail(ERR_IO, "the log was closed during recovery")
+                                        : plog_renew(l->log);
             if (e != OK) {
                 give_up(l, err_cause(e));
             }
@@ -430,12 +430,12 @@ static void strays_done(struct store *s, struct store_job *j)
 static enum err strays_go(const struct store_recovery *r, struct store *home)
 {
     if (!r->metadata_seen) {
-        log_debug("no metadata: stray directories stay", "dir=%s", r->data_dir);
+        log_debug("no metadata was found; stray directories are kept", "dir=%s", r->data_dir);
         return OK;
     }
     struct strays_job *x = mem_zalloc(1, sizeof(*x));
     if (x == NULL) {
-        return fail(ERR_NOMEM, "the end of a start");
+        return fail(ERR_NOMEM, "out of memory for finishing recovery");
     }
     x->job = (struct store_job){.work = strays_work, .done = strays_done, .drop = strays_drop};
     buf_init(&x->dirs, NAMES_BYTES_MAX);
@@ -473,16 +473,14 @@ enum err store_recover_end(struct store_recovery *r)
             witnesses_make(r->stores[i]);
         }
         if (e != OK && r->last_unsaved) {
-            e = fail(e,
-                     "the journals of earlier starts can neither be removed nor made durable: %s",
-                     r->unsaved_why);
+            e = fail(e, "cannot remove or fsync the journals of earlier runs: %s", r->unsaved_why);
         } else if (e != OK && e != ERR_NOMEM) {
             char why[sizeof(home->cause)];
 
             (void)snprintf(why, sizeof(why), "%s", err_crumb());
             for (int i = 0; i < r->store_count; i++) {
                 (void)snprintf(r->stores[i]->cause, sizeof(why), "%s", why);
-                store_flush_failed(r->stores[i], ERR_IO, "journals of earlier starts");
+                store_flush_failed(r->stores[i], ERR_IO, "journals of earlier runs");
             }
             e = OK; /* what there is can be read */
         }

@@ -176,7 +176,7 @@ def what_cannot_join_says_why(folder):
     try:
         run(WEIR, "produce", "own", "x", "-b", other.at)
         other.end()
-        for data, number, said in ((f"{folder}/other", "7", "of a node that ran alone"),
+        for data, number, said in ((f"{folder}/other", "7", "belongs to a single-node cluster"),
                                    (f"{folder}/fresh", "1", "belongs to a node of the cluster")):
             done = subprocess.run([WEIR, "broker", "-d", data, "--port", "0", "--seed", first.at, "--set", f"node.id={number}"],
                                   capture_output=True, text=True, check=False, timeout=WAIT_S)

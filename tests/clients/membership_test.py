@@ -189,7 +189,7 @@ def a_node_finds_the_others_at_their_new_addresses(nodes):
 def a_node_that_has_just_joined_may_lose_its_disk(nodes):
     seeded_cluster(nodes)
     nodes.wipe(3)
-    wait_until(lambda: "node not reached" in nodes.log(1), "node 3 is not missed")
+    wait_until(lambda: "cannot connect to a node" in nodes.log(1), "node 3 is not missed")
     nodes.start(3, "--seed", nodes.at(1)).wait()
     nodes.wait_for(1, 2, 3)
 

@@ -102,8 +102,9 @@ TEST(the_reason_says_who_did_what)
     fake_wait(h, 2);
     CHECK_BYTES_EQ(next_reason(h, m[0]), arena_format(arena, "%.*s did not heartbeat for %d ms",
                                                       BYTES_ARG(m[1]->member_id), SESSION_MS));
-    CHECK_BYTES_EQ(next_reason(h, m[0]),
-                   arena_format(arena, "%.*s leads and joined again", BYTES_ARG(m[0]->member_id)));
+    CHECK_BYTES_EQ(
+        next_reason(h, m[0]),
+        arena_format(arena, "%.*s joined again as the group leader", BYTES_ARG(m[0]->member_id)));
     struct fake_call *c = JOIN(h, .version = 9, .instance = "i", .reason = "need more hands");
     struct bytes reason = next_reason(h, m[0]);
     CHECK_BYTES_EQ(reason, arena_format(arena, "%.*s joined as a static member: need more hands",

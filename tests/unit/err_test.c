@@ -10,8 +10,8 @@ static bool says(const char *text, const char *part)
 
 TEST(a_bare_code_does_not_borrow_the_cause_of_another_error)
 {
-    CHECK_ERR(fail(ERR_CLOSED, "the peer ended the connection"), ERR_CLOSED);
-    CHECK(says(err_cause(ERR_CLOSED), "the peer ended the connection"));
+    CHECK_ERR(fail(ERR_CLOSED, "the peer closed the connection"), ERR_CLOSED);
+    CHECK(says(err_cause(ERR_CLOSED), "the peer closed the connection"));
     CHECK(strcmp(err_cause(ERR_NOSPACE), err_text(ERR_NOSPACE)) == 0);
     CHECK_ERR(fail(ERR_MALFORMED, "bad checksum"), ERR_MALFORMED);
     CHECK(says(err_cause(ERR_CORRUPT), "bad checksum"));

@@ -321,8 +321,8 @@ TEST(a_node_of_another_cluster_is_refused_in_words_that_both_sides_log)
     stage_know(&s, 1, 0);
     sim_run_for(s.sim, 20 * (uint64_t)SECOND_US);
     CHECK(!stage_alive(&s, 1, 0, 0));
-    CHECK_EQ(times_logged("node not reached"), 1);
-    CHECK_EQ(times_logged("connection of a node ended"), 1);
+    CHECK_EQ(times_logged("cannot connect to a node"), 1);
+    CHECK_EQ(times_logged("connection from a node closed"), 1);
     CHECK_EQ(times_logged("node 1 belongs to cluster another, node 0 to cluster stage"), 2);
     stage_end(&s);
 }
@@ -577,7 +577,7 @@ TEST(a_node_keeps_its_name_and_not_its_address)
     log_keep();
     know_by_name(&s, "weir-1");
     sim_run_for(s.sim, 20 * (uint64_t)SECOND_US);
-    CHECK_EQ(times_logged("node not reached"), 1);
+    CHECK_EQ(times_logged("cannot connect to a node"), 1);
     CHECK_EQ(times_logged("weir-1: no such host"), 1);
     sim_node_name_set(s.nodes[1].machine, "weir-1");
     sim_run_for(s.sim, PEER_HEAL_US);

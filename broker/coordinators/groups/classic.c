@@ -241,7 +241,7 @@ enum err classic_new(struct groups *g, struct group *group)
 
     ASSERT(group->classic == NULL && group->consumer == NULL);
     if (cg == NULL) {
-        return fail(ERR_NOMEM, "a classic group");
+        return fail(ERR_NOMEM, "out of memory for a classic group");
     }
     cg->group = group;
     cg->state = CLASSIC_EMPTY;

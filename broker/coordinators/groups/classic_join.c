@@ -201,7 +201,7 @@ static void come_back(struct groups *g, struct classic_member *old, struct coord
     }
     classic_session_start(g, m);
     member_set(g, m, c);
-    struct bytes reason = reason_of(g, in, id, "took the place of a static member");
+    struct bytes reason = reason_of(g, in, id, "replaced a static member");
     if (cg->state == CLASSIC_STABLE && classic_vote(cg) == cg->protocol &&
         classic_put(g, group, reason, PAUSE_NONE)) {
         take_over(g, m, c, leader);
@@ -250,7 +250,7 @@ static void join_again(struct groups *g, struct classic_member *m, struct coordi
     if (cg->state == CLASSIC_PREPARING) {
         update(g, m, c, "joined again");
     } else if (cg->state == CLASSIC_STABLE && m == cg->leader) {
-        update(g, m, c, "leads and joined again");
+        update(g, m, c, "joined again as the group leader");
     } else if (!same) {
         update(g, m, c, "joined again with other metadata");
     } else {

@@ -134,8 +134,8 @@ static void syncs_due(struct coordinator *c, struct coordinator_timer *t)
     if (count > 0) {
         classic_prepare(g, cg->group,
                         arena_format(&g->base.scratch,
-                                     "%d members did not ask for their assignment, among them %.*s",
-                                     count, BYTES_ARG(first)));
+                                     "%d members did not send SyncGroup, including %.*s", count,
+                                     BYTES_ARG(first)));
     }
 }
 
@@ -326,10 +326,10 @@ static void session_due(struct coordinator *c, struct coordinator_timer *t)
     }
     classic_member_gone(
         g, m,
-        m->is_new
-            ? arena_format(&g->base.scratch, "%.*s joined and did not come back", BYTES_ARG(m->id))
-            : arena_format(&g->base.scratch, "%.*s did not heartbeat for %" PRId32 " ms",
-                           BYTES_ARG(m->id), m->session_timeout_ms));
+        m->is_new ? arena_format(&g->base.scratch, "%.*s joined but did not complete the rebalance",
+                                 BYTES_ARG(m->id))
+                  : arena_format(&g->base.scratch, "%.*s did not heartbeat for %" PRId32 " ms",
+                                 BYTES_ARG(m->id), m->session_timeout_ms));
 }
 
 void classic_session_start(struct groups *g, struct classic_member *m)

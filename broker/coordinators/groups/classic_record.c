@@ -105,7 +105,8 @@ static enum err group_load(struct groups *g, struct group *group,
         if (classic_find(g, group, in->member_id) != NULL ||
             (in->group_instance_id.at != NULL &&
              classic_find_instance(g, group, in->group_instance_id) != NULL)) {
-            return fail(ERR_CORRUPT, "a group's member %.*s twice", BYTES_ARG(in->member_id));
+            return fail(ERR_CORRUPT, "a group record lists member %.*s twice",
+                        BYTES_ARG(in->member_id));
         }
         member_load(g, group, value, in);
     }
@@ -175,7 +176,7 @@ void classic_become(struct groups *g, struct group *group, const struct group_me
     }
     sessions_start(g, group->classic);
     if (!classic_put(g, group, BYTES_NULL, PAUSE_NONE)) {
-        classic_prepare(g, group, BYTES("the assignments were too large to keep"));
+        classic_prepare(g, group, BYTES("the assignments were too large to store"));
     }
 }
 
@@ -189,6 +190,6 @@ void classic_loaded(struct groups *g, struct group *group)
     if ((int64_t)cg->members.len > groups_config(g, CONFIG_GROUP_MAX_SIZE)) {
         classic_prepare(g, group, BYTES("more members than group.max.size"));
     } else if (cg->undivided) {
-        classic_prepare(g, group, BYTES("was a consumer group"));
+        classic_prepare(g, group, BYTES("downgraded to the classic protocol"));
     }
 }

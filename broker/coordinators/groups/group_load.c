@@ -36,7 +36,7 @@ static enum err grow_records(struct group_load *l)
     struct loaded_record *at = mem_realloc(l->records, cap * sizeof(*at));
 
     if (at == NULL) {
-        return fail(ERR_NOMEM, "records of a log");
+        return fail(ERR_NOMEM, "out of memory for the records of a coordinator log");
     }
     l->records = at;
     l->cap = cap;
@@ -72,7 +72,7 @@ static enum err grow_slots(struct group_load *l, uint64_t seed)
     uint32_t *slots = mem_zalloc(count, sizeof(*slots));
 
     if (slots == NULL) {
-        return fail(ERR_NOMEM, "places of keys");
+        return fail(ERR_NOMEM, "out of memory for the key index of a coordinator log");
     }
     l->slots = slots;
     l->slot_count = count;
@@ -143,11 +143,13 @@ enum err groups_load(struct groups *g, struct bytes batch)
     record_reader_init(&reader, batch_records(batch), header.record_count);
     while ((e = record_next(&reader, &record)) == OK) {
         if (record.key.at == NULL) {
-            return fail(ERR_CORRUPT, "a record without a key at %" PRId64, header.base_offset);
+            return fail(ERR_CORRUPT, "a record has no key at offset %" PRId64, header.base_offset);
         }
         TRY(wait(g, &record, header.max_timestamp));
     }
-    return e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "a batch at %" PRId64, header.base_offset);
+    return e == ERR_NOT_FOUND
+               ? OK
+               : fail(ERR_CORRUPT, "malformed batch at offset %" PRId64, header.base_offset);
 }
 
 static enum err take(struct groups *g, const struct loaded_record *record)

@@ -159,7 +159,8 @@ enum err group_record_read(struct arena *a, struct bytes key, struct bytes value
 {
     *out = (struct group_record){.pause_ms = PAUSE_NONE, .stamp_ms = STAMP_NONE};
     if (key.len < VERSION_BYTES || (value.at != NULL && value.len < VERSION_BYTES)) {
-        return fail(ERR_CORRUPT, "a record of %zu and %zu bytes", key.len, value.len);
+        return fail(ERR_CORRUPT, "cannot decode a record (key %zu bytes, value %zu bytes)", key.len,
+                    value.len);
     }
     if (!infos_of(number_of(key), out)) {
         return ERR_UNSUPPORTED;

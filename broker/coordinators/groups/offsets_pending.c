@@ -138,7 +138,7 @@ enum err pending_add(struct groups *g, int64_t producer_id, const struct offset_
             : group_take(g, sizeof(*o) + key->group.len + key->topic.len + value->metadata.len);
 
     if (o == NULL) {
-        return fail(ERR_NOMEM, "an offset of a transaction");
+        return fail(ERR_NOMEM, "out of memory for an offset of a transaction");
     }
     uint8_t *at = o->text;
     o->of = t;

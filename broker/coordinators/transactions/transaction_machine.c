@@ -55,7 +55,8 @@ static enum err create(struct machine *m, void **state)
     struct hosted_txns *h = mem_zalloc(1, sizeof(*h));
 
     if (h == NULL) {
-        return fail(ERR_NOMEM, "transaction coordinator of partition %d", machine_partition(m));
+        return fail(ERR_NOMEM, "out of memory for transaction coordinator of partition %d",
+                    machine_partition(m));
     }
     h->machine = m;
     enum err e = txns_new(&host, machine_partition(m), &h->txns);

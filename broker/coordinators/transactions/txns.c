@@ -145,7 +145,7 @@ static enum err copy_topics(struct txns *t,
     }
     struct txn_topic *topics = take_memory(t, bytes + numbers * sizeof(int32_t));
     if (topics == NULL) {
-        return fail(ERR_NOMEM, "partitions of a transaction");
+        return fail(ERR_NOMEM, "out of memory for partitions of a transaction");
     }
     int32_t *number = (int32_t *)(topics + from->len);
     uint8_t *name = (uint8_t *)(number + numbers);
@@ -178,7 +178,7 @@ static enum err apply(struct txns *t, struct bytes id, const struct transaction_
     }
     if (one == NULL) {
         mem_counted_free(topics);
-        return fail(ERR_NOMEM, "a transactional id");
+        return fail(ERR_NOMEM, "out of memory for a transactional id");
     }
     mem_counted_free(one->topics);
     one->topics = topics;
@@ -311,7 +311,8 @@ static enum err load_record(struct txns *t, const struct record *r)
     struct txn *one;
 
     if (r->key.len < KIND_BYTES || (r->value.at != NULL && r->value.len < KIND_BYTES)) {
-        return fail(ERR_CORRUPT, "a record of %zu and %zu bytes", r->key.len, r->value.len);
+        return fail(ERR_CORRUPT, "cannot decode a record (key %zu bytes, value %zu bytes)",
+                    r->key.len, r->value.len);
     }
     if (number_of(r->key) != KIND_TRANSACTION) {
         return OK; /* of a newer Kafka */
@@ -325,12 +326,14 @@ static enum err load_record(struct txns *t, const struct record *r)
         return OK;
     }
     if (number_of(r->value) > VALUE_VERSION_MAX) {
-        return fail(ERR_CORRUPT, "a transaction's record of version %d", number_of(r->value));
+        return fail(ERR_CORRUPT, "a transaction record has unsupported version %d",
+                    number_of(r->value));
     }
     TRY(transaction_log_value_read(a, bytes_slice(r->value, KIND_BYTES, SIZE_MAX),
                                    number_of(r->value), &value));
     if (value.transaction_status < TXN_EMPTY || value.transaction_status > TXN_COMPLETE_ABORT) {
-        return fail(ERR_CORRUPT, "a transaction in state %d", value.transaction_status);
+        return fail(ERR_CORRUPT, "a transaction record has invalid state %d",
+                    value.transaction_status);
     }
     if (value.producer_epoch == INT16_MIN) {
         value.producer_epoch = TXN_EPOCH_MAX; /* earlier builds let the last epoch overflow */
@@ -360,7 +363,9 @@ enum err txns_load(struct txns *t, struct bytes batch)
         arena_reset(&t->base.scratch);
         TRY(e == ERR_MALFORMED || e == ERR_LIMIT ? ERR_CORRUPT : e);
     }
-    return e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "a batch at %" PRId64, header.base_offset);
+    return e == ERR_NOT_FOUND
+               ? OK
+               : fail(ERR_CORRUPT, "malformed batch at offset %" PRId64, header.base_offset);
 }
 
 /* ---- ids that are not used any more ---- */
@@ -449,7 +454,8 @@ enum err txns_new(const struct txns_host *host, int32_t partition, struct txns *
     struct txns *t = mem_zalloc(1, sizeof(*t));
 
     if (t == NULL) {
-        return fail(ERR_NOMEM, "transaction coordinator of partition %d", partition);
+        return fail(ERR_NOMEM, "out of memory for transaction coordinator of partition %d",
+                    partition);
     }
     coordinator_init(&t->base, &host->base, "transactions", partition);
     t->host = *host;
