@@ -169,7 +169,7 @@ static void take_headers(struct bytes headers, struct group_record *out)
 enum err group_record_value(struct arena *arena, struct bytes value, struct bytes headers,
                             struct group_record *out)
 {
-    int16_t version;
+    int16_t version = 0;
 
     take_headers(headers, out);
     out->gone = value.at == NULL;
