@@ -21,7 +21,8 @@ static void take(struct metadata *m, const struct reassignment_complete *r,
     }
     row->newest_epoch = topic->partitions[row->partition].epoch;
     if (row->takeover.replica_id != 0) {
-        if (image_allows(metadata_draft(m), FEATURE_LEVEL_1)) {
+        if (image_allows(metadata_draft(m), FEATURE_LEVEL_1) &&
+            !takeover_awaits_node(metadata_draft(m), &topic->partitions[row->partition])) {
             takeover_grant(m, topic, row->partition, &row->takeover);
         }
         return;

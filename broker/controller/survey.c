@@ -104,6 +104,7 @@ static void judge_window(struct survey *s)
             if (state->id != image_replica_id(p, k)) {
                 *state = (struct replica_state){.condition = REPLICA_UNREACHABLE};
             }
+            state->is_essential = state->is_essential && !takeover_awaits_node(s->core->image, p);
             states[k] = state;
         }
         survey_judge(row, states);

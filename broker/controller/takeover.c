@@ -43,6 +43,18 @@ void takeover_grant(struct metadata *m, const struct image_topic *topic, int32_t
     metadata_put_partition_change(m, topic, partition, &now);
 }
 
+bool takeover_awaits_node(const struct image *image, const struct image_partition *p)
+{
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        const struct image_broker *b = image_broker_find(image, p->replicas[i]);
+
+        if (b != NULL && b->epoch >= 0 && uuid_is_zero(b->incarnation)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A new replica on the same node, with the part that the old one had in a reassignment. */
 static struct image_membership replacement(struct metadata *m, const struct image_partition *p,
                                            int32_t at)

@@ -44,6 +44,10 @@ bool takeover_is_assigned(const struct image_partition *p, uint64_t replica_id);
 /* Any core. May this replica get a takeover without loss, provided that it is essential? */
 bool takeover_is_allowed(const struct image_partition *p, const struct takeover_request *r);
 
+/* Any core. Has the node of one of the replicas been away since the metadata quorum was rebuilt? Its replica may hold a grant that
+ * the recovered metadata lacks, so no takeover is safe. A forced recovery is still possible. */
+bool takeover_awaits_node(const struct image *image, const struct image_partition *p);
+
 /* Records the grant if it is allowed and the replica has no usable grant yet. The replica learns of it from the image. */
 void takeover_grant(struct metadata *m, const struct image_topic *topic, int32_t partition,
                     const struct takeover_request *r);

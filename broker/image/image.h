@@ -103,10 +103,11 @@ struct image_broker {
     /* Its registration: the offset of that record in the metadata log. -1: it has none, being alone; clients find it as
      * its settings say. */
     int64_t epoch;
-    struct uuid incarnation; /* of its process */
-    struct uuid directory;   /* of its data */
-    bool fenced;             /* it is not alive, or not up to date: no new replicas, no clients */
-    bool stopping;           /* it is about to end, and leads nothing any more */
+    struct uuid
+        incarnation; /* of its process; zero: it has not registered since the quorum was rebuilt */
+    struct uuid directory; /* of its data */
+    bool fenced;           /* it is not alive, or not up to date: no new replicas, no clients */
+    bool stopping;         /* it is about to end, and leads nothing any more */
     /* process.roles: it has no replicas of partitions, and no clients but those of controllers; or it has no vote about
      * metadata. Neither: it is both. */
     bool only_controls, never_controls;

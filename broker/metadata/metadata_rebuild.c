@@ -2,17 +2,29 @@
  *
  * TAIL     The source keeps records that it does not know to be committed: the lost voters may have acknowledged them.
  * IDS      The old quorum may have given out producer ids that the source never heard of. The new one skips PRODUCER_ID_GAP.
+ * NODES    It may also have granted takeovers. The new one marks all nodes as absent since the rebuild (takeover_awaits_node()).
  */
 #include "broker/metadata/metadata_rebuild.h"
 
 #include "base/log.h"
 #include "broker/core/node.h"
+#include "broker/image/image_edit.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/peers/quorum_term.h"
 #include "broker/replica/replica_restart.h"
 #include "storage/plog_raft.h"
 
 #define PRODUCER_ID_GAP (INT64_C(1) << 40)
+
+static void forget_incarnations(struct image_edit *edit)
+{
+    for (int32_t i = 0; i < image_broker_count(image_edit_image(edit)); i++) {
+        struct image_broker b = *image_broker_at(image_edit_image(edit), i);
+
+        b.incarnation = (struct uuid){{0}};
+        image_edit_broker_put(edit, &b);
+    }
+}
 
 /* Replays the newest snapshot and the log before `end`. */
 static enum err replay(struct metadata *m, int64_t end, struct metadata_survey *out)
@@ -26,6 +38,7 @@ static enum err replay(struct metadata *m, int64_t end, struct metadata_survey *
                  "the metadata in this directory is damaged: rebuild from another node");
     }
     if (e == OK) {
+        forget_incarnations(metadata_writer_edit(&m->writer));
         out->next_producer_id = metadata_writer_next_producer_id(&m->writer);
         e = metadata_writer_replayed(&m->writer, MAX(end, metadata_snapshots_last(snapshots)),
                                      &out->image);

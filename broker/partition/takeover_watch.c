@@ -70,7 +70,8 @@ static enum need need_of(struct partition *p, struct takeover_request *request)
         return NEED_NOTHING;
     }
     *request = (struct takeover_request){p->replica.id, (int32_t)s.term, (int32_t)s.log_term};
-    if (s.may_take_over && takeover_is_allowed(now, request)) {
+    if (s.may_take_over && takeover_is_allowed(now, request) &&
+        !takeover_awaits_node(p->core->followed, now)) {
         uint64_t wait_us =
             (uint64_t)(s.voter_is_absent ? ABSENT_US : SILENT_US) + (s.led_last ? 0 : FOLLOWER_US);
 

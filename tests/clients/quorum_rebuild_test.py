@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """`weir raft recover` from a directory with old metadata, in a quorum of five, and from a node that was only a broker."""
+import json
 import pathlib
 import signal
 
 from ask import Client
 from join_test import nodes_of, voters, wait_until
-from membership_test import Nodes, listed_cluster, recover, start_broker, start_controller
+from membership_test import Nodes, listed_cluster, recover, start_broker, start_controller, status
 from node import WEIR, Tests, run
 from takeover_test import create
 
@@ -56,6 +57,41 @@ def replicas_that_the_recovered_metadata_lacks_are_set_aside(nodes):
     assert list(set_aside(nodes, 1)) == ["unknown"]
 
 
+def force(nodes, asked, topic, survivor):
+    wait_until(lambda: status("partition", "recover", topic, "--yes", "-b", nodes.at(asked)) == 0 and
+               leader(nodes, asked, topic) == survivor, f"{topic} is not recovered")
+
+
+def a_takeover_that_the_recovered_metadata_lacks_is_not_repeated(nodes):
+    """Otherwise both replicas lead in one epoch, and keep different records."""
+    listed_cluster(nodes)
+    for topic in ("waits", "forced"):
+        create_on(nodes, topic, [3, 1], "both")
+        wait_until_known(nodes, 3, topic)
+    nodes[3].end(signal.SIGKILL)
+    for topic in ("waits", "forced"):
+        nodes.weir(1, "produce", topic, "alone")
+    for number in (1, 2):
+        nodes[number].end(signal.SIGKILL)
+    recover(nodes, 3, "--yes")
+    nodes[3].begin().wait()
+    force(nodes, 3, "forced", 3)
+    nodes.weir(3, "produce", "forced", "later")
+    [plan] = json.loads(run(WEIR, "partition", "recover", "waits", "--dry-run", "-o", "json", "-b", nodes.at(3)))
+    assert plan["status"] == "planned", plan
+    for number in (1, 2):
+        nodes[number].begin().wait()
+    nodes.wait_for(1, 2, 3)
+    nodes.weir(3, "cluster", "health")
+    for away, stays in ((1, 3), (3, 1)):
+        nodes[away].end(signal.SIGKILL)
+        for topic, values in (("waits", b"both\nalone\n"), ("forced", b"both\nlater\n")):
+            wait_until(lambda topic=topic, stays=stays: leader(nodes, 2, topic) == stays, "no takeover")
+            assert consume(nodes, stays, topic) == values
+        nodes[away].begin().wait()
+        nodes.weir(stays, "cluster", "health")
+
+
 def a_quorum_of_five_is_rebuilt_from_one_of_two_survivors(nodes):
     everyone = (1, 2, 3, 4, 5)
     for number in everyone:
@@ -70,9 +106,9 @@ def a_quorum_of_five_is_rebuilt_from_one_of_two_survivors(nodes):
     nodes[4].end(signal.SIGKILL)
     assert recover(nodes, 4, "--yes")["voters"] == list(everyone)
     nodes[4].begin().wait()
-    nodes.weir(4, "produce", "pair", "c")  # by a takeover
-    assert consume(nodes, 4, "pair") == b"b\nc\n"
-    wait_until(lambda: nodes.weir(4, "partition", "recover", "minority", "--yes") or leader(nodes, 4, "minority") == 4, "no recovery")
+    force(nodes, 4, "minority", 4)
+    force(nodes, 4, "pair", 5)
+    assert consume(nodes, 4, "pair") == b"b\n"
     assert consume(nodes, 4, "minority") == b"a\n"
     for number in (1, 2, 3):
         nodes[number].begin().wait()
@@ -123,6 +159,7 @@ def a_quorum_is_rebuilt_from_a_broker(nodes):
 def main():
     tests = Tests()
     for test in (replicas_that_the_recovered_metadata_lacks_are_set_aside, a_quorum_of_five_is_rebuilt_from_one_of_two_survivors,
+                 a_takeover_that_the_recovered_metadata_lacks_is_not_repeated,
                  four_of_five_voters_return_with_empty_disks, a_quorum_is_rebuilt_from_a_broker):
         with Nodes() as nodes:
             failed = tests.failed
