@@ -220,7 +220,7 @@ static void move_to_less(struct single *s)
 
 static void an_input_of_no_kind(struct single *s)
 {
-    struct raft_in in = {.kind = (enum raft_in_kind)(RAFT_IN_HALT + 1), .now_ms = s->now_ms};
+    struct raft_in in = {.kind = (enum raft_in_kind)(RAFT_IN_TAKE_OVER + 1), .now_ms = s->now_ms};
 
     raft_step(s->raft, &in);
 }
