@@ -8,8 +8,9 @@
  *          Level 9, the default, is the fast compressor and all others the thorough one, as in Java.
  * OWNER    struct compression keeps the reader's state, unless it was for blocks of more than 256 KiB.
  * FAILURE  ERR_MALFORMED, also for no bytes at all. After any error the reader's state is thrown away.
+ * LIBRARY  Only the stable API is used, because most builds of the shared library export no other. So the reader's state comes
+ *          from the library's own allocator.
  */
-#define LZ4F_STATIC_LINKING_ONLY /* for contexts with an allocator of ours */
 #include "base/mem.h"
 #include "protocol/compression_internal.h"
 
@@ -23,18 +24,6 @@ enum { BLOCK_SIZE_SHIFT = 4, BLOCK_SIZE_KEPT = 5 };
 #define BLOCK_IS_PLAIN 0x80000000u
 
 static const uint8_t frame_head[] = {0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82};
-
-static void *take_memory(void *opaque, size_t bytes)
-{
-    (void)opaque;
-    return mem_alloc(MAX(bytes, (size_t)1));
-}
-
-static void give_memory(void *opaque, void *at)
-{
-    (void)opaque;
-    mem_free(at);
-}
 
 static void store_le(uint8_t *at, uint32_t v)
 {
@@ -96,7 +85,6 @@ static void lz4_free(struct compression *c)
 
 static enum err lz4_read_start(struct compression *c)
 {
-    static const LZ4F_CustomMem memory = {.customAlloc = take_memory, .customFree = give_memory};
     const uint8_t *p = c->in.at;
 
     if (c->in.len < sizeof(frame_head) || memcmp(p, frame_head, FLAGS_AT) != 0) {
@@ -115,13 +103,15 @@ static enum err lz4_read_start(struct compression *c)
         LZ4F_resetDecompressionContext(c->reader[CODEC_LZ4]);
         return OK;
     }
-    c->reader[CODEC_LZ4] = LZ4F_createDecompressionContext_advanced(memory, LZ4F_VERSION);
+    LZ4F_dctx *reader = NULL;
+    (void)LZ4F_createDecompressionContext(&reader, LZ4F_VERSION); /* leaves NULL on failure */
+    c->reader[CODEC_LZ4] = reader;
     return c->reader[CODEC_LZ4] == NULL ? fail(ERR_NOMEM, "no memory for lz4") : OK;
 }
 
 static enum err lz4_fail(struct compression *c, size_t code)
 {
-    bool nomem = LZ4F_isError(code) && LZ4F_getErrorCode(code) == LZ4F_ERROR_allocation_failed;
+    bool nomem = strcmp(LZ4F_getErrorName(code), "ERROR_allocation_failed") == 0;
 
     lz4_free(c);
     c->ended = true;
