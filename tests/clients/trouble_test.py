@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Three machines in trouble: nodes are killed and paused, cut off from one another, from all, or in one direction, lose and delay
-packets, and fill their disks; now and then all of them die at once. Meanwhile a librdkafka producer and a Java one write. When
-all is well again, both come to their end, and each acknowledged record is at its place, once and in order.
+packets, and fill their disks; now and then all of them die at once. Meanwhile librdkafka and Java producers write to topics with
+three replicas and with two. When all is well again, all come to their end, and each acknowledged record is at its place, once
+and in order.
 Before that, single troubles: clients must not stay with, or wait for, a node that cannot serve them.
 
     trouble_test.py [seconds]        WEIR_SEED=N repeats the choice of troubles
@@ -16,7 +17,7 @@ import time
 from ask import Client, Refused, accept, patiently
 from batch import batch, record
 from cluster_change_test import partitions_of
-from cluster_test import NODES, create, wait_for_replicas, weir
+from cluster_test import NODES, wait_for_replicas, weir
 from disk.mounted import inside
 from join_test import wait_until
 from kill_test import PARTITIONS, RDKAFKA, Writer, check_all_is_there
@@ -77,9 +78,11 @@ def nothing_is_lost(lab, kinds, dice, number):
         print(f"        {time.monotonic() - began:6.1f} s  {text}", flush=True)
 
     topics = {f"{kind}-{number}": kind for kind in kinds}
+    replicas = {**dict.fromkeys(topics, NODES), f"pairs-{number}": 2}
+    topics[f"pairs-{number}"] = "librdkafka"
     for topic in topics:
-        create(lab, topic)
-        wait_for_replicas(lab, topic, NODES)
+        weir(lab, "topic", "create", topic, "-p", str(PARTITIONS), "-r", str(replicas[topic]))
+        wait_for_replicas(lab, topic, replicas[topic])
     running = {topic: kinds[kind](lab, topic, COUNT, "linger.ms=5") for topic, kind in topics.items()}
     try:
         for writer in running.values():
@@ -96,7 +99,7 @@ def nothing_is_lost(lab, kinds, dice, number):
         for writer in running.values():
             writer.process.kill()
     for topic, writer in running.items():
-        wait_for_replicas(lab, topic, NODES)
+        wait_for_replicas(lab, topic, replicas[topic])
         check_all_is_there(lab, topic, writer.acked, COUNT)
         weir(lab, "topic", "delete", topic, "--yes")
 
@@ -168,6 +171,7 @@ def a_consumer_is_sent_away_from_a_replica_that_gets_no_records(lab, why):
             assert time.monotonic() - began < WAIT_S, "its fetch has waited to its end"
         finally:
             leader.heal()
+    weir(lab, "cluster", "health")  # a full broker needs a moment to notice the space
     wait_for_replicas(lab, topic, NODES)
     weir(lab, "topic", "delete", topic, "--yes")
 
