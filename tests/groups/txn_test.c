@@ -247,12 +247,12 @@ TEST(ends_are_answered_by_state_and_epoch)
         {4, TXN_PREPARE_ABORT, KAFKA_CONCURRENT_TRANSACTIONS, KAFKA_CONCURRENT_TRANSACTIONS},
         {4, TXN_COMPLETE_COMMIT, KAFKA_NONE, KAFKA_INVALID_TXN_STATE},
         {4, TXN_COMPLETE_ABORT, KAFKA_INVALID_TXN_STATE, KAFKA_NONE},
-        {5, TXN_EMPTY, KAFKA_INVALID_TXN_STATE, KAFKA_NONE},
+        {5, TXN_EMPTY, KAFKA_CONCURRENT_TRANSACTIONS, KAFKA_NONE},
         {5, TXN_ONGOING, KAFKA_NONE, KAFKA_NONE},
         {5, TXN_PREPARE_COMMIT, KAFKA_CONCURRENT_TRANSACTIONS, KAFKA_CONCURRENT_TRANSACTIONS},
         {5, TXN_PREPARE_ABORT, KAFKA_CONCURRENT_TRANSACTIONS, KAFKA_CONCURRENT_TRANSACTIONS},
-        {5, TXN_COMPLETE_COMMIT, KAFKA_INVALID_TXN_STATE, KAFKA_NONE},
-        {5, TXN_COMPLETE_ABORT, KAFKA_INVALID_TXN_STATE, KAFKA_NONE},
+        {5, TXN_COMPLETE_COMMIT, KAFKA_CONCURRENT_TRANSACTIONS, KAFKA_NONE},
+        {5, TXN_COMPLETE_ABORT, KAFKA_CONCURRENT_TRANSACTIONS, KAFKA_NONE},
     };
 
     for (size_t i = 0; i < 2 * COUNT_OF(rows); i++) {
@@ -276,6 +276,24 @@ TEST(ends_are_answered_by_state_and_epoch)
         CHECK_EQ(txn_finish(r, "id", &p, commit), commit ? rows[i / 2].commit : rows[i / 2].abort);
         txn_rig_end(r);
     }
+}
+
+/* The Java producer does this when its sender thread is preempted at the wrong moment. */
+TEST(a_commit_that_overtakes_the_first_batch_is_retried_once)
+{
+    struct txn_rig *r = txn_rig_new(arena);
+    struct txn_given p = txn_init(r, "id");
+
+    r->end_version = 5;
+    for (int round = 0; round < 3; round++) {
+        CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_CONCURRENT_TRANSACTIONS);
+        CHECK_EQ(txn_add(r, "id", p, "t", 2), KAFKA_NONE);
+        CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE);
+        txn_marked(r);
+    }
+    CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_CONCURRENT_TRANSACTIONS);
+    CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_INVALID_TXN_STATE);
+    txn_rig_end(r);
 }
 
 TEST(partitions_are_verified_and_unknown_ones_refused)

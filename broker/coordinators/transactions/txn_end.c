@@ -12,6 +12,9 @@
  * LINGER   Their COMPLETE_* record waits a moment for the next transaction, whose first batch can then be appended without
  *          waiting for the coordinator's log (txn_partitions.c). If a coordinator finds that transaction open while it writes the
  *          markers again, its records were lost: it adopts the transaction with all partitions of the previous one.
+ * OVERTAKEN Java's sender thread checks for unsent batches before it takes the lock on its requests. If it is preempted in between,
+ *          a commit overtakes the transaction's first batch. INVALID_TXN_STATE is fatal for the producer, so the first such commit
+ *          gets the retriable CONCURRENT_TRANSACTIONS. The client then sends the batch first. Kafka fails the producer.
  * NOTHING  Such a client may also abort without having begun: it does not know whether its first request arrived.
  */
 #include "broker/coordinators/transactions/txns_internal.h"
@@ -255,6 +258,10 @@ static enum kafka_error end(struct txns *t, struct txn *one, const struct ending
         break;
     case TXN_EMPTY:
         break;
+    }
+    if (e->commit && e->bumps && !one->commit_deferred) {
+        one->commit_deferred = true;
+        return KAFKA_CONCURRENT_TRANSACTIONS;
     }
     if (e->commit || !e->bumps) {
         return KAFKA_INVALID_TXN_STATE;

@@ -184,7 +184,7 @@ static enum err apply(struct txns *t, struct bytes id, const struct transaction_
     one->topics = topics;
     one->topic_count = topics == NULL ? 0 : value->transaction_partitions.len;
     one->value = *value;
-    one->marked = one->covered = false;
+    one->marked = one->covered = one->commit_deferred = false;
     one->value.unknown_tags = NULL;
     one->value.transaction_partitions = (struct transaction_log_value_transaction_partitions){0};
     follow_open(t, one, !is_idle(one));

@@ -50,8 +50,9 @@ struct txn {
     bool marked;
     /* Ongoing, and all its partitions are in the previous transaction's Prepare record, which directly precedes its records. */
     bool covered;
-    bool resuming;       /* txn_resume() is running */
-    struct list waiting; /* calls that wait for the markers */
+    bool commit_deferred; /* a commit without an open transaction was told to retry (txn_end.c) */
+    bool resuming;        /* txn_resume() is running */
+    struct list waiting;  /* calls that wait for the markers */
     struct coordinator_timer wait_timer;
 };
 
