@@ -19,8 +19,7 @@ enum {
     PIECE_BYTES = 256 << 10,
     STEP_BYTES = 1 << 20,
     STEP_COST_BYTES_MIN = 64 << 10, /* opening a small file costs about as much */
-    US_PER_SECOND = 1000 * 1000,
-    FIRST_PASS_US = 60 * US_PER_SECOND,
+    FIRST_PASS_US = 60 * US_PER_S,
 };
 
 struct scrub_job {
@@ -214,7 +213,7 @@ static void scrub_done(struct store *s, struct store_job *j)
     c->busy = false;
     c->bytes += bytes;
     if (!x->of_suspect) {
-        c->due_us = env_now_us(s->env) + MAX(bytes, (uint64_t)STEP_COST_BYTES_MIN) * US_PER_SECOND /
+        c->due_us = env_now_us(s->env) + MAX(bytes, (uint64_t)STEP_COST_BYTES_MIN) * US_PER_S /
                                              s->config.scrub_bytes_per_second;
     }
     if (!is_replaced && x->segment->log != NULL && can_verify(x->log) &&

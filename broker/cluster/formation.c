@@ -52,7 +52,7 @@ struct other {
     struct peer_call call;
     bool asking;
     bool doubled;                 /* it has the number of this node or of another one */
-    enum formation_kind standing; /* 0: it has not answered */
+    enum formation_kind standing; /* FORMATION_NONE: it has not answered */
     uint64_t replica;
     bool knows_us; /* FORMATION_IN_CLUSTER: this node's replica is a member */
     bool full;     /* FORMATION_IN_CLUSTER: it cannot become one */
@@ -347,7 +347,7 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
 
     o->asking = false;
     if (e != OK || !read_answer(o, from)) {
-        o->standing = 0;
+        o->standing = FORMATION_NONE;
         o->full = false;
     }
     bool is_at_home = o->standing != 0 && on->node->options.seeds_begin != NULL;

@@ -12,6 +12,7 @@ enum { FORMATION_BYTES_MAX = 4096, FORMATION_ADDRESSES_MAX = 8 };
 
 /* Numbers keep their meaning. */
 enum formation_kind {
+    FORMATION_NONE = 0, /* never sent */
     /* questions */
     FORMATION_ASK = 1,        /* how do you stand? If there is a cluster: take me in */
     FORMATION_ASK_WORD = 2,   /* agree to me as the founder */

@@ -156,7 +156,7 @@ static void answer(struct scraper *s)
         enum readiness_state state = readiness_of(s->door->core);
 
         s->ask = state == READINESS_READY ? HTTP_READY : HTTP_NOT_READY;
-        s->readiness = readiness_text(state);
+        s->readiness = readiness_text((int)state);
     }
     s->answering = true;
     s->answer_len = http_answer(s->ask, response_body(s).len, s->answer);

@@ -50,7 +50,7 @@ static const struct produce_response_partition *read_answer(struct request *rq, 
 
 /* That node may not know the topic yet, and this client no such error. A gap in the sequence would end what the producer does,
  * and it may be there because one batch overtook another on this way. */
-static bool is_final(int16_t error)
+static bool is_final(enum kafka_error error)
 {
     return error != KAFKA_UNKNOWN_TOPIC_ID && error != KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
 }

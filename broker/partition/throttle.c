@@ -108,11 +108,11 @@ static bool is_named_by_throttle(const struct replica_throttle *r)
 
 static void refill(struct bucket *b, int64_t rate, uint64_t now_us)
 {
-    double per_us = (double)rate / US_PER_S;
+    double per_us = (double)rate / (double)US_PER_S;
 
-    b->left = rate == INT64_MAX
-                  ? 0
-                  : MIN(b->left + per_us * (double)(now_us - b->refilled_us), per_us * LOOK_US);
+    b->left = rate == INT64_MAX ? 0
+                                : MIN(b->left + per_us * (double)(now_us - b->refilled_us),
+                                      per_us * (double)LOOK_US);
     b->rate = rate;
     b->refilled_us = now_us;
 }

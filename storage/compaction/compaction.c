@@ -24,13 +24,12 @@
 
 enum {
     MAP_MEMORY_PART = 2,
-    US_PER_SECOND = 1000000,
     PIECE_BYTES = 2 << 20,
     GENTLE_PIECE_BYTES = 256 << 10,
     TRIM_EVERY_BYTES = 8 << 20,
     REST = 3,
     REST_US_MIN = 200,
-    FAILED_WAIT_US = 10 * 60 * US_PER_SECOND,
+    FAILED_WAIT_US = 10 * 60 * US_PER_S,
     PAUSE_US_MAX = 60 * 1000 * 1000
 };
 
@@ -291,7 +290,7 @@ static uint64_t pause_us(const struct compaction *x)
 {
     double io_us = x->io_bytes_per_second <= 0
                        ? 0
-                       : (double)x->cleaning.step_bytes * US_PER_SECOND / x->io_bytes_per_second;
+                       : (double)x->cleaning.step_bytes * (double)US_PER_S / x->io_bytes_per_second;
 
     uint64_t rest_us = x->hurries ? 0 : REST * x->took_us + REST_US_MIN;
 

@@ -43,7 +43,8 @@ int64_t group_done_in_ms(const struct group_progress *p)
     if (!p->compared || p->lag <= 0 || p->lag >= p->lag_before) {
         return -1;
     }
-    double ms = (double)p->lag * (double)p->span_us / (double)(p->lag_before - p->lag) / US_PER_MS;
+    double ms =
+        (double)p->lag * (double)p->span_us / (double)(p->lag_before - p->lag) / (double)US_PER_MS;
     return ms < (double)(INT64_MAX / 2) ? (int64_t)ms : -1;
 }
 

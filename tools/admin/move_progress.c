@@ -142,7 +142,7 @@ const struct move_progress *move_progress_find(const struct moves_progress *p, s
 
 int64_t move_percent(int64_t copied, int64_t all)
 {
-    return all == 0 ? 0 : (int64_t)((double)copied * PERCENT / (double)all);
+    return all == 0 ? 0 : (int64_t)((double)copied * (double)PERCENT / (double)all);
 }
 
 int64_t move_left_ms(const struct moves_progress *p, int64_t before, int64_t copied, int64_t all)
