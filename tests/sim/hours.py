@@ -12,6 +12,7 @@ import random
 import re
 import subprocess
 import sys
+import time
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass
 
@@ -39,6 +40,20 @@ SEEDS = {
     "clusters_repair_the_metadata_of_a_node": 5,
     "a_broker_comes_back_at_another_address": 2,
     "clusters_restart_one_by_one": 5,
+    "one_full_disk_of_two_does_not_stop_writes": 5,
+    "the_intact_replica_of_two_wins": 5,
+    "a_corrupt_replica_that_led_alone_is_repaired": 3,
+    "a_replica_that_led_alone_does_not_restart_without_a_segment": 3,
+    "a_rebuilt_quorum_replaces_the_old_majority": 10,
+    "clusters_rebuild_replicas_that_cannot_be_repaired": 5,
+    "clusters_stay_usable_when_all_disks_are_full": 5,
+    "clusters_elect_a_leader_that_full_disks_can_follow": 3,
+    "records_expire_on_time_across_elections_moves_and_crashes": 5,
+    "acks_all_waits_for_min_insync_replicas": 3,
+    "an_empty_disk_is_never_in_sync": 3,
+    "a_partition_without_a_majority_has_no_leader": 3,
+    "clients_go_on_when_one_link_to_the_controller_is_cut": 3,
+    "transactions_ahead_of_their_coordinator_survive_a_blackout": 10,
 }
 FAILURES_MAX = 100
 
@@ -70,17 +85,19 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--program", required=True, help="weir_sim")
     parser.add_argument("--hours", type=float, default=10, help="simulated ones (default 10)")
+    parser.add_argument("--minutes", type=float, default=float("inf"), help="stop after this many real minutes at the latest")
     parser.add_argument("--first", type=int, default=random.randrange(10**6, 10**9), help="seed (default: drawn)")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="processes at once (default: one a core)")
     args = parser.parse_args()
     todo = ((name, args.first + n * count) for n in itertools.count() for name, count in SEEDS.items())
-    total = Tally()
+    total, deadline = Tally(), time.monotonic() + 60 * args.minutes
     each: dict[str, Tally] = collections.defaultdict(Tally)
     running: set[Future[tuple[str, Tally]]] = set()
     print(f"seeds from {args.first}", flush=True)
     with ThreadPoolExecutor(args.jobs) as pool:
         while True:
-            while len(running) < args.jobs and total.hours < args.hours and total.failed < FAILURES_MAX:
+            wanted = total.hours < args.hours and total.failed < FAILURES_MAX and time.monotonic() < deadline
+            while wanted and len(running) < args.jobs:
                 running.add(pool.submit(play, args.program, *next(todo)))
             if not running:
                 break
