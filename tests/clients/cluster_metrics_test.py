@@ -23,6 +23,13 @@ def total(nodes, name):
     return sum(numbers(node)[(name, "")] for node in nodes)
 
 
+def shows_all_in_sync(told):
+    labels = [f'topic="orders",partition="{i}"' for i in range(PARTITIONS)]
+    return (told[(CONTROLLER + "offlinepartitionscount", "")] == told[(CONTROLLER + "fencedbrokercount", "")] == 0
+            and all(told[("kafka_topic_partition_in_sync_replica", label)] == NODES for label in labels)
+            and all(told[("kafka_topic_partition_leader", label)] in (1, 2, 3) for label in labels))
+
+
 def all_is_led_and_in_sync(cluster):
     nodes = cluster.members
     until(lambda: total(nodes, SERVER + "leadercount") == PARTITIONS)
@@ -31,11 +38,7 @@ def all_is_led_and_in_sync(cluster):
     assert total(nodes, CONTROLLER + "activecontrollercount") == 1
     assert total(nodes, "weir_elections_won_total") >= PARTITIONS
     for node in nodes:
-        told = numbers(node)
-        assert told[(CONTROLLER + "offlinepartitionscount", "")] == told[(CONTROLLER + "fencedbrokercount", "")] == 0
-        for i in range(PARTITIONS):
-            assert told[("kafka_topic_partition_in_sync_replica", f'topic="orders",partition="{i}"')] == NODES
-            assert told[("kafka_topic_partition_leader", f'topic="orders",partition="{i}"')] in (1, 2, 3)
+        until(lambda node=node: shows_all_in_sync(numbers(node)))  # the leaders' reports reach each node a moment later
 
 
 def commits_and_their_bytes_are_counted(cluster):

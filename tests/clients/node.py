@@ -15,6 +15,8 @@ import socket
 import subprocess
 import sys
 import tempfile
+import time
+import traceback
 
 WEIR = os.path.abspath(os.environ.get("WEIR", "build/debug/weir"))
 # The build without sanitizers, for tests of memory use.
@@ -122,14 +124,17 @@ class Tests:
     def test(self, function, *arguments):
         shown = [str(a) for a in arguments if a is None or isinstance(a, (str, int))]
         name = " ".join([function.__name__.replace("_", " ")] + shown)
+        began = time.monotonic()
         try:
             function(*arguments)
         except Exception as error:  # pylint: disable=broad-except
             self.failed += 1
             print(f"FAILED  {name}: {type(error).__name__}: {error}")
+            for frame in traceback.extract_tb(error.__traceback__)[1:]:
+                print(f"        at {os.path.basename(frame.filename)}:{frame.lineno}: {frame.line}")
         else:
             self.passed += 1
-            print(f"ok      {name}")
+            print(f"ok      {name} ({time.monotonic() - began:.1f} s)")
 
     def skip(self, name, why):
         self.skipped += 1
