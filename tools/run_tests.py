@@ -28,10 +28,12 @@ SCRIPTS_PER_CORE_MAX = 3
 BUSY_SHARE_MAX = 0.7  # of all cores, used at normal priority; above it no further script starts
 ADMISSION_SECONDS, POLL_SECONDS, PROGRESS_SECONDS = 1.0, 0.05, 30
 FAILURE_LINES_SHOWN = 100
-SIM_SEEDS, RAFT_SIM_SEEDS = 100, 200
+# Sanitizers make the simulator three times slower, so most of its seeds run without them. Scenarios of whole clusters get a tenth.
+SANITIZED_SIM_SEEDS, SIM_SEEDS, RAFT_SIM_SEEDS = 20, 80, 200
 
 # These start first, so that the run does not end with one long script on an idle machine.
-LONGEST = ("connect_test", "streams_test", "trouble_test", "java_test", "java_group_test", "power_test")
+LONGEST = ("java_group_test", "cluster_cli_test", "trouble_test", "refused_write_test", "membership_test", "runbooks_test",
+           "cluster_transaction_test", "group_cli_test")
 
 
 @dataclass
@@ -63,7 +65,8 @@ def compute_steps(build: Path, text: str) -> list[Step]:
     def program(name: str, target: str, *arguments: str) -> Step:
         return Step(name, [str(build / "debug" / target), *arguments], [target])
 
-    steps = [program("sim", "weir_sim", "--seeds", "1", str(SIM_SEEDS)),
+    steps = [program("sim-sanitized", "weir_sim", "--seeds", "1", str(SANITIZED_SIM_SEEDS)),
+             Step("sim", [str(build / "fast" / "weir_sim"), "--seeds", str(1 + SANITIZED_SIM_SEEDS), str(SIM_SEEDS)], ["weir_sim"]),
              program("raft-sim", "weir_raft_sim", "--seeds", "1", str(RAFT_SIM_SEEDS)),
              program("raft-scenarios", "weir_raft_scenarios", *sorted(map(str, Path("tests/raft/scenarios").glob("*.txt")))),
              program("vectors", "weir_vectors")]

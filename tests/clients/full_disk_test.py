@@ -5,6 +5,7 @@ and then producers are served again without any help.
     full_disk_test.py [cores...]
 """
 import contextlib
+import functools
 import os
 import sys
 import tempfile
@@ -23,12 +24,18 @@ def value(number):
     return f"<{number}>".encode() * 20_000
 
 
+@functools.cache
+def batch_of(number):
+    """Cached, because the checksum takes Python longer than the broker takes to store the batch."""
+    return batch(records=record(value=value(number)))
+
+
 def fill(client, acked):
     """Appends to all partitions until one says that there is no space."""
     for number in range(BATCHES_MAX):
         place = ("old" if number % 4 else "kept", number % PARTITIONS)
         try:
-            client.produce(*place, batch(records=record(value=value(number))))
+            client.produce(*place, batch_of(number))
         except Refused as error:
             assert error.name == "KAFKA_STORAGE_ERROR" and "disk of the broker is full" in error.message, error
             return

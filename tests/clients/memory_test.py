@@ -81,7 +81,7 @@ def load_stays_below(mib, cores, batch_bytes, held):
 def too_little_is_refused():
     said = run("sh", "-c", 'exec "$0" broker --set weir.memory.limit.bytes=20000000 --data "$1" 2>&1', WEIR,
                "/nonexistent/weir", expect=2).decode()
-    assert f"needs {LEAST_MIB} at least" in said and "weir.memory.limit.bytes" in said, said
+    assert f"needs at least {LEAST_MIB} MiB" in said and "weir.memory.limit.bytes" in said, said
 
 
 def more_partitions_than_fit_are_refused():

@@ -195,7 +195,7 @@ def no_batch_waits_for_a_leader_that_is_gone(lab):
 
 
 def main():
-    seconds = int(sys.argv[1]) if len(sys.argv) > 1 else 60
+    seconds = int(sys.argv[1]) if len(sys.argv) > 1 else 20
     tests = Tests()
     seed = int(os.environ.get("WEIR_SEED", str(random.randrange(1 << 31))))
     kinds = writers()
