@@ -5,9 +5,9 @@
     tools/run_tests.py --targets BUILD [FILTER]   print the build targets that they need
     tools/run_tests.py --unit-files BUILD FILTER  print the unit test files that they need, separated by |
 
-There are two kinds of step. A script drives real brokers, mostly waits, and suffers when it gets no CPU; another one starts
-whenever the running ones leave enough CPU unused. A compute step (unit tests, simulators, fuzz inputs) runs at the lowest
-priority and takes the rest.
+There are two kinds of step. A foreground step (scripts that drive real brokers, unit tests) has timeouts and suffers when it gets
+no CPU; another one starts whenever the running ones leave enough CPU unused. A background step (simulators, fuzz inputs) runs at
+the lowest priority and takes the rest.
 
 Every step ends with "N passed, N failed[, N skipped]"; one that does not counts as one failure. The last line is the sum.
 Each step's output is kept in BUILD/log.
@@ -24,15 +24,15 @@ from pathlib import Path
 
 CLOSING_LINE = re.compile(r"^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$", re.MULTILINE)
 STEP_SECONDS_MAX = 1500
-SCRIPTS_PER_CORE_MAX = 3
-BUSY_SHARE_MAX = 0.7  # of all cores, used at normal priority; above it no further script starts
+FOREGROUND_PER_CORE_MAX = 3
+BUSY_SHARE_MAX = 0.7  # of all cores, used at normal priority; above it no further foreground step starts
 ADMISSION_SECONDS, POLL_SECONDS, PROGRESS_SECONDS = 1.0, 0.05, 30
 FAILURE_LINES_SHOWN = 100
 # Sanitizers make the simulator three times slower, so most of its seeds run without them. Scenarios of whole clusters get a tenth.
 SANITIZED_SIM_SEEDS, SIM_SEEDS, RAFT_SIM_SEEDS = 20, 80, 200
 
 # These start first, so that the run does not end with one long script on an idle machine.
-LONGEST = ("java_group_test", "cluster_cli_test", "trouble_test", "refused_write_test", "membership_test", "runbooks_test",
+LONGEST = ("unit", "java_group_test", "cluster_cli_test", "trouble_test", "refused_write_test", "membership_test", "runbooks_test",
            "cluster_transaction_test", "group_cli_test")
 
 
@@ -41,7 +41,7 @@ class Step:
     name: str
     command: list[str]
     targets: list[str]
-    is_script: bool = False
+    foreground: bool = False
     process: subprocess.Popen[bytes] | None = None
     started: float = 0.0
 
@@ -61,7 +61,7 @@ def test_files(folder: str, text: str) -> list[str]:
             if text in str(path) or any(text in name for name in re.findall(r"^TEST\(\w+", path.read_text(), re.MULTILINE))]
 
 
-def compute_steps(build: Path, text: str) -> list[Step]:
+def background_steps(build: Path, text: str) -> list[Step]:
     def program(name: str, target: str, *arguments: str) -> Step:
         return Step(name, [str(build / "debug" / target), *arguments], [target])
 
@@ -74,16 +74,16 @@ def compute_steps(build: Path, text: str) -> list[Step]:
         name = source.name.removesuffix("_fuzz.c")
         corpus = Path("tests/fuzz/corpus", name)
         steps.append(program(f"fuzz_{name}", f"fuzz_{name}", *([str(corpus)] if corpus.is_dir() else [])))
-    units = [program(name, f"weir_{name}", text) for name in ("unit", "data", "groups") if test_files(name, text)]
-    return units + [step for step in steps if text in step.name]
+    return [step for step in steps if text in step.name]
 
 
-def script_steps(text: str) -> list[Step]:
-    steps = []
+def foreground_steps(build: Path, text: str) -> list[Step]:
+    steps = [Step(name, [str(build / "debug" / f"weir_{name}"), text], [f"weir_{name}"], foreground=True)
+             for name in ("unit", "data", "groups") if test_files(name, text)]
     for path in sorted([*Path("tests/door").iterdir(), *Path("tests/clients").iterdir()]):
         if path.is_file() and os.access(path, os.X_OK) and text in str(path):
             command = [sys.executable, "-u", str(path)] if path.suffix == ".py" else [str(path)]
-            steps.append(Step(path.stem, command, ["weir", "weir_unit_failing", "weir_rdkafka"], is_script=True))
+            steps.append(Step(path.stem, command, ["weir", "weir_unit_failing", "weir_rdkafka"], foreground=True))
     return sorted(steps, key=lambda step: LONGEST.index(step.name) if step.name in LONGEST else len(LONGEST))
 
 
@@ -117,12 +117,12 @@ class Run:
         self.meter = CpuMeter()
         self.began = self.admitted = self.printed = time.monotonic()
 
-    def start_next(self, is_script: bool) -> None:
-        step = next((s for s in self.waiting if s.is_script == is_script), None)
+    def start_next(self, foreground: bool) -> None:
+        step = next((s for s in self.waiting if s.foreground == foreground), None)
         if step is None:
             return
         self.waiting.remove(step)
-        priority = [] if is_script else ["nice", "-n", "19"]
+        priority = [] if foreground else ["nice", "-n", "19"]
         with open(self.logs / f"{step.name}.log", "wb") as log:
             step.process = subprocess.Popen([*priority, *step.command], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                             env=self.environment, process_group=0)
@@ -130,15 +130,15 @@ class Run:
         self.running.append(step)
 
     def admit(self) -> None:
-        scripts = sum(step.is_script for step in self.running)
-        if len(self.running) - scripts < self.jobs:
-            self.start_next(is_script=False)
-        if scripts < self.jobs:
-            self.start_next(is_script=True)
+        in_front = sum(step.foreground for step in self.running)
+        if len(self.running) - in_front < self.jobs:
+            self.start_next(foreground=False)
+        if in_front < self.jobs:
+            self.start_next(foreground=True)
         elif time.monotonic() - self.admitted >= ADMISSION_SECONDS:
             self.admitted = time.monotonic()
-            if self.meter.share_since_last_call() < BUSY_SHARE_MAX and scripts < self.jobs * SCRIPTS_PER_CORE_MAX:
-                self.start_next(is_script=True)
+            if self.meter.share_since_last_call() < BUSY_SHARE_MAX and in_front < self.jobs * FOREGROUND_PER_CORE_MAX:
+                self.start_next(foreground=True)
 
     def report(self, step: Step, status: int, cpu_seconds: float) -> None:
         output = (self.logs / f"{step.name}.log").read_text(errors="replace")
@@ -207,7 +207,7 @@ def main() -> int:
     parser.add_argument("filter", nargs="?", default="")
     options = parser.parse_args()
     build = options.build.resolve()
-    steps = compute_steps(build, options.filter) + script_steps(options.filter)
+    steps = background_steps(build, options.filter) + foreground_steps(build, options.filter)
     if options.unit_files:
         print("|".join(test_files("unit", options.filter)))
         return 0
