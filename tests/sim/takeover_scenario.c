@@ -104,12 +104,13 @@ static void make_absent(struct cluster_stage *s, enum absence how, int victim, i
     }
 }
 
-static void lose_one(struct cluster_stage *s, bool is_idle)
+static void lose_one(struct cluster_stage *s)
 {
     int followers[CLUSTER_BROKERS_MAX], leader = takeover_wait_whole(s, followers);
     bool loses_leader = sim_random_below(s->random, 2) == 0;
     int victim = loses_leader ? leader : followers[0];
-    /* Only a write shows that a disk has failed or hangs. */
+    /* Only a write shows that a disk has failed or hangs, and the writers may be nearly done. */
+    bool is_idle = node_writer_acked(s->writers[0]) > CLUSTER_VALUES_EACH / 2;
     enum absence how = (enum absence)sim_random_below(s->random, is_idle ? DISK_FAILS : ABSENCES);
 
     make_absent(s, how, victim, loses_leader ? followers[0] : leader);
@@ -136,11 +137,11 @@ SCENARIO(one_of_two_replicas_continues_alone, SIM_FEW_SEEDS)
     end_stalls(run);
     cluster_stage_set(&s);
     for (int i = 0; i < ROUNDS; i++) {
-        lose_one(&s, node_writer_acked(s.writers[0]) > CLUSTER_VALUES_EACH / 2);
+        lose_one(&s);
     }
     cluster_stage_check(&s);
     sim_run_for(run->sim, QUIESCED_US);
-    lose_one(&s, true);
+    lose_one(&s);
     (void)takeover_wait_whole(&s, followers);
     cluster_stage_read_again(&s);
     cluster_stage_check(&s);
