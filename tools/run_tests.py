@@ -27,6 +27,7 @@ STEP_SECONDS_MAX = 1500
 FOREGROUND_PER_CORE_MAX = 3
 BUSY_SHARE_MAX = 0.7  # of all cores, used at normal priority; above it no further foreground step starts
 ADMISSION_SECONDS, POLL_SECONDS, PROGRESS_SECONDS = 1.0, 0.05, 30
+PATIENT = ("env", "CK_TIMEOUT_MULTIPLIER=4")  # a unit test shares its core with several scripts
 FAILURE_LINES_SHOWN = 100
 # Sanitizers make the simulator three times slower, so most of its seeds run without them. Scenarios of whole clusters get a tenth.
 SANITIZED_SIM_SEEDS, SIM_SEEDS, RAFT_SIM_SEEDS = 20, 80, 200
@@ -78,7 +79,7 @@ def background_steps(build: Path, text: str) -> list[Step]:
 
 
 def foreground_steps(build: Path, text: str) -> list[Step]:
-    steps = [Step(name, [str(build / "debug" / f"weir_{name}"), text], [f"weir_{name}"], foreground=True)
+    steps = [Step(name, [*PATIENT, str(build / "debug" / f"weir_{name}"), text], [f"weir_{name}"], foreground=True)
              for name in ("unit", "data", "groups") if test_files(name, text)]
     for path in sorted([*Path("tests/door").iterdir(), *Path("tests/clients").iterdir()]):
         if path.is_file() and os.access(path, os.X_OK) and text in str(path):
