@@ -158,9 +158,11 @@ static void report(struct store *s, const struct scrub_job *x)
 static void finish_log(struct store *s)
 {
     struct scrub *c = &s->scrub;
+    struct list_link *first = list_first(&s->logs);
 
-    if (!list_empty(&s->logs)) {
-        list_add_last(&s->logs, list_take(&s->logs));
+    if (first != NULL) {
+        list_remove(&s->logs, first);
+        list_add_last(&s->logs, first);
     }
     c->pass = (struct scrub_cursor){0};
     c->logs_left = MIN(c->logs_left - 1, s->logs.len);

@@ -105,7 +105,9 @@ static void judge_window(struct survey *s)
                 *state = (struct replica_state){.condition = REPLICA_UNREACHABLE};
             }
             state->is_essential = state->is_essential && !takeover_awaits_node(s->core->image, p);
-            states[k] = state;
+        }
+        for (int32_t k = 0; k < PARTITION_REPLICA_COUNT_MAX; k++) {
+            states[k] = &s->questions[i][k].state;
         }
         survey_judge(row, states);
     }

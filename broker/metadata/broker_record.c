@@ -48,7 +48,7 @@ void broker_feature_take(struct image_broker *b, struct bytes name, int16_t high
 void broker_to_record(struct register_broker_record *r, const struct image_broker *b,
                       struct arena *arena)
 {
-    struct broker_feature features[BROKER_FEATURES_MAX];
+    struct broker_feature features[BROKER_FEATURES_MAX] = {0};
 
     message_init(&register_broker_record_message, r);
     r->broker_id = b->id;

@@ -304,6 +304,7 @@ static struct segment *damaged_segment(const struct plog *l)
 void plog_damage_met(struct plog *l, struct segment *g, const struct damage_place *from,
                      int64_t target)
 {
+    ASSERT(g != NULL);
     if (l->met.busy || (l->on_damage == NULL && (from->exact || from->position > 0))) {
         return;
     }

@@ -6,7 +6,14 @@ import signal
 
 from ask import Client
 from join_test import nodes_of, voters, wait_until
-from membership_test import Nodes, listed_cluster, recover, start_broker, start_controller, status
+from membership_test import (
+    Nodes,
+    listed_cluster,
+    recover,
+    start_broker,
+    start_controller,
+    status,
+)
 from node import WEIR, Tests, run
 from takeover_test import create
 
