@@ -66,9 +66,10 @@ def background_steps(build: Path, text: str) -> list[Step]:
     def program(name: str, target: str, *arguments: str) -> Step:
         return Step(name, [str(build / "debug" / target), *arguments], [target])
 
-    steps = [program("sim-sanitized", "weir_sim", "--seeds", "1", str(SANITIZED_SIM_SEEDS)),
+    # raft-sim uses one core and the other simulators all, so it goes first and the run ends with no core idle.
+    steps = [program("raft-sim", "weir_raft_sim", "--seeds", "1", str(RAFT_SIM_SEEDS)),
+             program("sim-sanitized", "weir_sim", "--seeds", "1", str(SANITIZED_SIM_SEEDS)),
              Step("sim", [str(build / "fast" / "weir_sim"), "--seeds", str(1 + SANITIZED_SIM_SEEDS), str(SIM_SEEDS)], ["weir_sim"]),
-             program("raft-sim", "weir_raft_sim", "--seeds", "1", str(RAFT_SIM_SEEDS)),
              program("raft-scenarios", "weir_raft_scenarios", *sorted(map(str, Path("tests/raft/scenarios").glob("*.txt")))),
              program("vectors", "weir_vectors")]
     for source in sorted(Path("tests/fuzz").glob("*_fuzz.c")):
