@@ -39,7 +39,7 @@ struct expiry_clock {
     int64_t since_ms, stepped_since_ms; /* monotonic: when each offset was first seen */
 };
 
-/* Goes on from a time that was accepted before a restart: the time since then is a step like any other. */
+/* Continues from a time that was accepted before a restart: the time since then is a step like any other. */
 void expiry_clock_resume(struct expiry_clock *c, uint64_t now_us, int64_t accepted_ms);
 struct expiry_time expiry_clock_read(struct expiry_clock *c, uint64_t now_us, int64_t wall_ms);
 /* The time to save for expiry_clock_resume(). */

@@ -6,7 +6,7 @@
  *          corruption in its own log, all other voters are in sync, the members are not changing, and it has not just agreed to
  *          another replica's rebuild.
  * HOW      The replica falls silent and asks for a new replica id, as one that has lost its vote does (raft_group_begin.c). If the
- *          broker restarts before the controller has decided, the replica goes on as it was.
+ *          broker restarts before the controller has decided, the replica continues unchanged.
  * FORMAT   Request: u64 replica, u32 term. Answer: u8, 1 for consent. Feature level 1.
  */
 #include "broker/replica/raft_group_rebuild.h"
@@ -144,7 +144,7 @@ static bool others_are_in_sync(const struct raft_group *g, uint64_t without)
         }
         remaining++;
     }
-    return remaining * 2 > voters || g->orders.enabled; /* one of two goes on by a takeover */
+    return remaining * 2 > voters || g->orders.enabled; /* one of two continues by takeover */
 }
 
 static bool may_rebuild(const struct raft_group *g, uint64_t replica_id)

@@ -38,7 +38,7 @@ struct txn {
     struct txn_topic *topics;           /* owned, one block with names and numbers; NULL: none */
     int32_t topic_count;
     /* The epoch that the producer had before the last bump, while it may not know the new one: its own InitProducerId or EndTxn
-     * bumped it, or a timeout. With it the producer can recover. TXN_NO_EPOCH: nobody may. */
+     * bumped it, or a timeout. With it the producer can recover. TXN_NO_EPOCH: no producer can. */
     int16_t last_epoch;
     int64_t idle_stamp_ms;            /* of the last change, by the expiry clock */
     struct coordinator_timer timeout; /* while ongoing or marked */
