@@ -1,0 +1,59 @@
+/* base/http_client.h: HTTP and HTTPS requests, made by libcurl.
+ *
+ * libcurl is loaded by the first http_client_open(), so a process that sends no request does not pay for it. Only http and
+ * https URLs are accepted. Redirects are not followed, and proxy settings in the environment are ignored. The server's
+ * certificate and host name are always verified.
+ *
+ * Every call blocks: make it from a job on a helper lane, or from the command line. A client serves one thread at a time and
+ * keeps its connection open between requests. To send several requests at once, use one client for each job.
+ * The simulator cannot play HTTP, because libcurl opens its own sockets.
+ */
+#pragma once
+
+#include "base/bytes.h"
+
+struct http_client;
+
+struct http_header {
+    struct bytes name, value;
+};
+
+struct http_call {
+    const char *url;
+    struct bytes
+        body; /* BYTES_NULL: GET. Anything else: POST, with no Content-Type unless a header gives one. */
+    const struct http_header *headers;
+    uint32_t header_count;
+    uint32_t connect_timeout_ms; /* 0: only timeout_ms applies */
+    uint32_t timeout_ms;         /* for the whole request; above 0 */
+    const char *ca_file;         /* trusted certificates as PEM; NULL: those of the system */
+};
+
+struct http_response {
+    int status; /* 0 unless a status line arrived */
+    bool
+        sent; /* the request was written, so the server may have acted on it even if the call failed */
+    uint32_t retry_after_s; /* the Retry-After header; 0 without one */
+    struct buf *
+        body; /* set by the caller. The body is appended, up to the buffer's limit. NULL discards it. */
+};
+
+/* ERR_UNSUPPORTED, with advice in err_reason(), if libcurl is not installed or this build leaves it out. */
+enum err http_client_open(struct http_client **out);
+/* NULL is allowed. */
+void http_client_close(struct http_client *client);
+
+/* Sends one request. Returns OK for every complete response, whatever its status. err_reason() explains a failure and never
+ * quotes the URL, which may hold a secret.
+ *   ERR_USAGE   the URL, a header or the CA file is invalid; repeating the call will not help
+ *   ERR_AGAIN   the time limit passed
+ *   ERR_LIMIT   the body exceeds the limit of response->body
+ *   ERR_IO      the name did not resolve, the connection or the TLS handshake failed, or the response was malformed */
+enum err http_client_send(struct http_client *client, const struct http_call *call,
+                          struct http_response *response);
+
+/* The same with a client that lives for this one request. */
+enum err http_send(const struct http_call *call, struct http_response *response);
+
+/* Whether `name` is a token and `value` has no control characters other than tab (RFC 9110, section 5). */
+bool http_header_is_valid(struct http_header header);
