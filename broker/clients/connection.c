@@ -13,6 +13,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/core/close_watch.h"
 #include "broker/core/node.h"
 #include "broker/image/image.h"
 
@@ -140,6 +141,7 @@ void connection_end(struct connection *c, const char *why)
     }
     connection_input_drop(c);
     connection_output_drop(c);
+    close_watches_fire(c->core, &c->close_watches);
     timer_wheel_cancel(&c->core->timers, &c->timer);
     if (list_linked(&c->dirty_link)) {
         list_remove(&cs->dirty, &c->dirty_link);

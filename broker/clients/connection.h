@@ -81,7 +81,9 @@ struct connection {
     } stash;
     int visit_requests;
     struct budget_waiter waiter;
-    size_t granted;        /* budget it was given and has not used */
+    size_t granted;            /* budget it was given and has not used */
+    struct list close_watches; /* broker/core/close_watch.h */
+
     struct list exchanges; /* in order; the first may be running */
     /* Replies in order: small ones copied together, then exchanges that are too large for that. */
     struct connection_small {

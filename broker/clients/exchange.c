@@ -91,6 +91,7 @@ struct exchange *exchange_new(struct connection *on, struct bytes frame, uint8_t
                              .listener = on->listener,
                              .to_controller = on->to_controller,
                              .received_us = on->core->now_us,
+                             .close_watches = &on->close_watches,
                              .frame_bytes = frame.len};
     list_add_last(&cs->running, &e->running);
     return e;

@@ -32,6 +32,8 @@ struct request {
     bool to_controller;       /* it is one of controllers: KIP-919 */
     uint64_t received_us;
     size_t frame_bytes;
+    /* The connection's (broker/core/close_watch.h), unless the request is abandoned. NULL: it has no connection. */
+    struct list *close_watches;
     void *in, *out; /* typed by the API */
     /* Called once the reply was handed to the socket or the connection died: release what the reply
      * pointed to (chunks). May be NULL. Also called for a request that is still under way when the node is

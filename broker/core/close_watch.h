@@ -1,0 +1,43 @@
+/* broker/core/close_watch.h: state that outlives a request and ends with its connection, such as a share session.
+ *
+ * Everything here runs on the connection's core.
+ */
+#pragma once
+
+#include "base/list.h"
+
+struct core;
+
+/* Zeroed, it watches nothing. */
+struct close_watch {
+    /* The connection has ended. The watch is cancelled already, so this may free it. */
+    void (*closed)(struct core *c, struct close_watch *w);
+    struct list *watches; /* the connection's */
+    struct list_link link;
+};
+
+/* `watches` is request.close_watches of a request that is not abandoned. */
+static inline void close_watch_add(struct list *watches, struct close_watch *w)
+{
+    w->watches = watches;
+    list_add_last(watches, &w->link);
+}
+
+static inline void close_watch_cancel(struct close_watch *w)
+{
+    if (w->watches != NULL) {
+        list_remove(w->watches, &w->link);
+        w->watches = NULL;
+    }
+}
+
+/* For the connection. */
+static inline void close_watches_fire(struct core *c, struct list *watches)
+{
+    while (!list_empty(watches)) {
+        struct close_watch *w = CONTAINER_OF(list_first(watches), struct close_watch, link);
+
+        close_watch_cancel(w);
+        w->closed(c, w);
+    }
+}
