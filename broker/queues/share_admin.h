@@ -1,0 +1,82 @@
+/* broker/queues/share_admin.h: creates, resets, deletes and describes the state of a share group on one partition.
+ *
+ * The partition's leader must be on this node. Changes are answered once they are committed, and descriptions show only
+ * committed progress. All actions can be repeated safely.
+ *
+ * ERRORS   NOT_LEADER_OR_FOLLOWER: the partition is not here, another replica leads it, or leadership was lost before the
+ *          commit. FENCED_STATE_EPOCH: the stored state epoch is higher. KAFKA_STORAGE_ERROR: the log refuses appends, or memory
+ *          is short. UNSUPPORTED_VERSION: not all nodes support share groups yet.
+ */
+#pragma once
+
+#include "broker/queues/share_call.h"
+
+enum share_admin_action {
+    /* Creates the state, or replaces it if `state_epoch` is higher than the stored one. An equal epoch changes nothing. */
+    SHARE_ADMIN_INITIALIZE,
+    /* Replaces the state whatever its epoch, and keeps the higher of the two epochs. */
+    SHARE_ADMIN_RESET,
+    /* Succeeds also if there is no state. A `state_epoch` of -1 is not checked. */
+    SHARE_ADMIN_DELETE,
+    SHARE_ADMIN_DESCRIBE,
+    /* Describes, and lists the unfinished records that were handed out or wait for something. */
+    SHARE_ADMIN_LIST,
+};
+
+enum share_record_state {
+    SHARE_RECORD_AVAILABLE, /* can be acquired again */
+    SHARE_RECORD_LOCKED,
+    SHARE_RECORD_WAITING, /* for its back-off or delay to end */
+    SHARE_RECORD_DEAD,    /* for its dead letter to be written */
+};
+
+enum { SHARE_MEMBER_BYTES_SHOWN = 63 };
+
+struct share_inflight {
+    int64_t first_offset, last_offset;
+    enum share_record_state state;
+    int16_t delivery_count;
+    int64_t remaining_ms;                      /* of the lock or the wait; otherwise 0 */
+    char member[SHARE_MEMBER_BYTES_SHOWN + 1]; /* that holds the lock; otherwise empty */
+};
+
+/* Numbers of records. Offsets without a deliverable record, such as transaction markers, count until they are reached. */
+struct share_depth {
+    int64_t ready, locked, waiting, scheduled, dead_letters_pending;
+    int64_t oldest_ready_age_ms; /* 0: no record is ready, or its time is not known yet */
+};
+
+struct share_summary {
+    bool exists;
+    int32_t state_epoch, leader_epoch;
+    int64_t start_offset; /* lowest unfinished offset; -1: the first fetch will choose it */
+    int64_t lag;          /* unfinished records that are due; -1 without a start offset */
+    struct share_depth depth;
+};
+
+/* The caller zeroes it, fills the upper part, and keeps it and `group` alive until done(). */
+struct share_admin {
+    struct uuid topic_id;
+    int32_t partition;
+    struct bytes group;
+    enum share_admin_action action;
+    int32_t state_epoch;
+    /* INITIALIZE and RESET: where delivery starts; -1: share.auto.offset.reset decides at the first fetch. LIST: the lowest
+     * offset to list. */
+    int64_t start_offset;
+    struct share_inflight *inflight; /* LIST: the caller's array, filled in offset order */
+    int32_t inflight_max;
+    void (*done)(
+        struct share_admin *a); /* on the calling core, possibly inside share_admin_start() */
+
+    enum kafka_error error;
+    struct share_summary summary; /* after the action */
+    int32_t inflight_count;
+    bool has_more; /* LIST: the array was too short */
+
+    /* Private to share_admin.c. */
+    struct partition_op op;
+    struct share_waiter waiter;
+};
+
+void share_admin_start(struct core *from, struct share_admin *a);

@@ -1,0 +1,32 @@
+/* broker/queues/share_settings.h: the settings of a share group that a partition's leader needs. */
+#pragma once
+
+#include "broker/image/config_view.h"
+
+enum share_reset { SHARE_RESET_LATEST, SHARE_RESET_EARLIEST, SHARE_RESET_BY_DURATION };
+
+struct share_settings {
+    int64_t lock_ms;        /* share.record.lock.duration.ms */
+    int32_t delivery_limit; /* share.delivery.count.limit */
+    int32_t locks_max;      /* share.partition.max.record.locks */
+    bool may_renew;         /* share.renew.acknowledge.enable */
+    bool read_committed;    /* share.isolation.level */
+    enum share_reset reset; /* share.auto.offset.reset */
+    int64_t reset_duration_ms;
+
+    struct bytes dead_letter_topic;  /* errors.deadletterqueue.topic.name; empty: none */
+    bool dead_letter_copy;           /* errors.deadletterqueue.copy.record.enable */
+    struct bytes dead_letter_prefix; /* the broker's errors.deadletterqueue.topic.name.prefix */
+    bool dead_letter_create; /* the broker's errors.deadletterqueue.auto.create.topics.enable */
+
+    int64_t backoff_ms;     /* weir.share.backoff.ms; 0: none */
+    int64_t backoff_max_ms; /* weir.share.backoff.max.ms */
+    int32_t waiting_max;    /* weir.share.waiting.max */
+    bool key_order;         /* weir.share.order is `key` */
+    int64_t ttl_ms;         /* weir.share.ttl.ms; 0 or less: none */
+    struct bytes filter;    /* weir.share.filter (protocol/record_filter.h); empty: none */
+};
+
+/* The values in force. Texts point into the image or the configuration. Any core. */
+void share_settings_resolve(const struct config *config, const struct image *image,
+                            struct bytes group, struct share_settings *out);
