@@ -18,6 +18,7 @@
 struct core_part;
 struct machine_kind;
 struct peer_handler;
+struct quota_buckets;
 struct dispatch_row;
 struct store_recovery;
 
@@ -84,6 +85,8 @@ struct node {
     struct idle_disk idle_disks[CORE_COUNT_MAX];
     struct store_recovery *recovery; /* while it starts */
     uint16_t port;                   /* of the first listener */
+    _Atomic(struct quota_buckets *)
+        quota_buckets; /* broker/security/quota_buckets.h; NULL until needed */
     struct clock_file clock;
     struct core_round retire, part, stop, leave; /* broker/core/core.c's own */
     bool has_data;
