@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "broker/image/broker_loads.h"
 #include "broker/image/image_edit.h"
+#include "broker/image/image_records.h"
 #include "broker/image/image_tree.h"
 #include "broker/image/leaders.h"
 #include "broker/replica/replica_id.h"
@@ -46,6 +47,7 @@ struct image {
     struct image_tree *by_name, *by_id;
     struct image_tree *by_metric; /* topics with '.' or '_' in their names only */
     struct image_tree *resources;
+    struct image_records *records[RECORD_SET_COUNT];
     int64_t partition_count;
     struct broker_loads *loads;
     bool failed; /* an edit that ran out of memory */
@@ -342,6 +344,9 @@ void image_unref(const struct image *i)
     image_tree_unref(own->by_metric);
     image_tree_unref(own->resources);
     image_tree_unref(own->brokers);
+    for (int set = 0; set < RECORD_SET_COUNT; set++) {
+        image_records_unref(own->records[set]);
+    }
     mem_free(own->loads);
     mem_free((void *)(uintptr_t)own->cluster_id.at);
     mem_free(own);
@@ -501,6 +506,11 @@ const struct image_config *image_group_configs(const struct image *i, struct byt
     return r == NULL ? NULL : r->configs;
 }
 
+struct image_records *image_records_of(const struct image *i, enum image_record_set set)
+{
+    return i->records[set];
+}
+
 static bool copy_bytes(struct bytes from, struct bytes *to)
 {
     *to = BYTES_NULL;
@@ -535,6 +545,9 @@ enum err image_edit_new(const struct image *base, struct image_edit **out)
         e->image->by_metric = image_tree_ref(base->by_metric);
         e->image->resources = image_tree_ref(base->resources);
         e->image->brokers = image_tree_ref(base->brokers);
+        for (int set = 0; set < RECORD_SET_COUNT; set++) {
+            e->image->records[set] = image_records_ref(base->records[set]);
+        }
         e->image->partition_count = base->partition_count;
         e->image->failed = !broker_loads_copy(base->loads, &e->image->loads);
         image_edit_cluster(e, base->cluster_id, base->controller_id);
@@ -637,6 +650,20 @@ void image_edit_resource_put(struct image_edit *e, const struct image_resource *
                                    ? image_tree_remove(&i->resources, &by_resource, &box->resource)
                                    : image_tree_put(&i->resources, &by_resource, &box->block));
     image_block_unref(&box->block);
+}
+
+void image_edit_record_put(struct image_edit *e, enum image_record_set set, const void *record)
+{
+    struct image *i = e->image;
+
+    i->failed = i->failed || !image_records_put(&i->records[set], set, record);
+}
+
+void image_edit_record_remove(struct image_edit *e, enum image_record_set set, const void *probe)
+{
+    struct image *i = e->image;
+
+    i->failed = i->failed || !image_records_remove(&i->records[set], set, probe);
 }
 
 const struct image *image_edit_image(const struct image_edit *e)

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "broker/image/image.h"
+#include "broker/image/image_records.h"
 
 struct image_edit;
 
@@ -26,6 +27,10 @@ const struct image_topic *image_edit_topic(const struct image_edit *e, struct uu
 const struct image_topic *image_edit_topic_named(const struct image_edit *e, struct bytes name);
 /* Replaces the settings of the same thing, or adds them; none (config_count 0) takes them out. */
 void image_edit_resource_put(struct image_edit *e, const struct image_resource *resource);
+/* Replaces the record with the same key, or adds it. */
+void image_edit_record_put(struct image_edit *e, enum image_record_set set, const void *record);
+/* Does nothing if there is no record with the key of `probe`. */
+void image_edit_record_remove(struct image_edit *e, enum image_record_set set, const void *probe);
 /* The image as it stands in the edit; not to be kept. */
 const struct image *image_edit_image(const struct image_edit *e);
 void image_edit_broker_put(struct image_edit *e, const struct image_broker *broker);

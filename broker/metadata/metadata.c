@@ -352,6 +352,11 @@ void metadata_put_transaction_version(struct metadata *m, int16_t level)
     metadata_write_feature(&m->writer, TRANSACTION_VERSION, level);
 }
 
+void metadata_put_record(struct metadata *m, const struct message_info *type, const void *record)
+{
+    metadata_write_record(&m->writer, type, record);
+}
+
 int64_t metadata_producer_id(struct metadata *m)
 {
     if (m->producer_id_next == m->producer_id_block_end) {

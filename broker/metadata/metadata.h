@@ -18,6 +18,7 @@
 #include "broker/replica/replica.h"
 #include "schema/errors.h"
 
+struct message_info;
 struct metadata;
 struct metadata_change;
 struct plog;
@@ -87,6 +88,10 @@ void metadata_put_fenced(struct metadata *m, const struct image_broker *broker, 
 void metadata_remove_broker(struct metadata *m, const struct image_broker *broker);
 /* Another level of the feature transaction.version. */
 void metadata_put_transaction_version(struct metadata *m, int16_t level);
+/* Writes a record of one of the sets in broker/image/image_records.h, or its removal record. Removing what is not there has no
+ * effect. The draft shows the result only after decide() has returned. Below FEATURE_LEVEL_1 the whole change fails with
+ * ERR_UNSUPPORTED, so check image_allows() first and refuse with FEATURE_LEVEL_ADVICE. */
+void metadata_put_record(struct metadata *m, const struct message_info *type, const void *record);
 /* A producer id never given before. */
 int64_t metadata_producer_id(struct metadata *m);
 

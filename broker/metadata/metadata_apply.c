@@ -12,6 +12,7 @@
 #include "broker/image/features.h"
 #include "broker/image/internal_topics.h"
 #include "broker/metadata/broker_record.h"
+#include "broker/metadata/metadata_state.h"
 #include "broker/metadata/partition_record.h"
 
 /* The topic whose records are arriving. Arrays grow by doubling in the arena. */
@@ -376,25 +377,102 @@ static enum err apply_broker_removal(struct metadata_applier *a, const void *rec
     return broker_removal_apply(a->edit, record);
 }
 
+/* ---- security and quotas ---- */
+
+static enum err apply_acl(struct metadata_applier *a, const void *record)
+{
+    image_edit_record_put(a->edit, RECORDS_ACL, record);
+    return OK;
+}
+
+static enum err apply_acl_removal(struct metadata_applier *a, const void *record)
+{
+    const struct remove_access_control_entry_record *r = record;
+
+    image_edit_record_remove(a->edit, RECORDS_ACL,
+                             &(struct access_control_entry_record){.id = r->id});
+    return OK;
+}
+
+static enum err apply_credential(struct metadata_applier *a, const void *record)
+{
+    image_edit_record_put(a->edit, RECORDS_SCRAM, record);
+    return OK;
+}
+
+static enum err apply_credential_removal(struct metadata_applier *a, const void *record)
+{
+    const struct remove_user_scram_credential_record *r = record;
+
+    image_edit_record_remove(
+        a->edit, RECORDS_SCRAM,
+        &(struct user_scram_credential_record){.name = r->name, .mechanism = r->mechanism});
+    return OK;
+}
+
+static enum err apply_token(struct metadata_applier *a, const void *record)
+{
+    image_edit_record_put(a->edit, RECORDS_TOKEN, record);
+    return OK;
+}
+
+static enum err apply_token_removal(struct metadata_applier *a, const void *record)
+{
+    const struct remove_delegation_token_record *r = record;
+
+    image_edit_record_remove(a->edit, RECORDS_TOKEN,
+                             &(struct delegation_token_record){.token_id = r->token_id});
+    return OK;
+}
+
+static enum err apply_quota(struct metadata_applier *a, const void *record)
+{
+    if (((const struct client_quota_record *)record)->remove) {
+        image_edit_record_remove(a->edit, RECORDS_QUOTA, record);
+    } else {
+        image_edit_record_put(a->edit, RECORDS_QUOTA, record);
+    }
+    return OK;
+}
+
 /* ---- all of them ---- */
 
-/* A new kind of record needs a row here, and its place in a snapshot (broker/metadata/metadata_snapshot_file.c). */
+/* One row per kind of record. A snapshot is written in the order of the rows. */
 static const struct metadata_kind {
     const struct message_info *record;
     enum feature_level level; /* from which it may be written */
     enum err (*apply)(struct metadata_applier *a, const void *record);
+    void (*snapshot)(struct snapshot_output *out); /* NULL: another row writes its effect */
 } kinds[] = {
-    {&topic_record_message, FEATURE_LEVEL_0, apply_topic},
-    {&partition_record_message, FEATURE_LEVEL_0, apply_partition},
-    {&partition_change_record_message, FEATURE_LEVEL_0, apply_partition_change},
-    {&config_record_message, FEATURE_LEVEL_0, apply_config},
-    {&remove_topic_record_message, FEATURE_LEVEL_0, apply_remove},
-    {&producer_ids_record_message, FEATURE_LEVEL_0, apply_producer_ids},
-    {&register_broker_record_message, FEATURE_LEVEL_0, apply_broker},
-    {&broker_registration_change_record_message, FEATURE_LEVEL_0, apply_broker_change},
-    {&unregister_broker_record_message, FEATURE_LEVEL_0, apply_broker_removal},
-    {&feature_level_record_message, FEATURE_LEVEL_0, apply_feature},
+    {&feature_level_record_message, FEATURE_LEVEL_0, apply_feature, metadata_state_features},
+    {&register_broker_record_message, FEATURE_LEVEL_0, apply_broker, metadata_state_brokers},
+    {&broker_registration_change_record_message, FEATURE_LEVEL_0, apply_broker_change, NULL},
+    {&unregister_broker_record_message, FEATURE_LEVEL_0, apply_broker_removal, NULL},
+    {&config_record_message, FEATURE_LEVEL_0, apply_config, metadata_state_configs},
+    {&topic_record_message, FEATURE_LEVEL_0, apply_topic, metadata_state_topics},
+    {&partition_record_message, FEATURE_LEVEL_0, apply_partition, NULL},
+    {&partition_change_record_message, FEATURE_LEVEL_0, apply_partition_change, NULL},
+    {&remove_topic_record_message, FEATURE_LEVEL_0, apply_remove, NULL},
+    {&access_control_entry_record_message, FEATURE_LEVEL_1, apply_acl, metadata_state_acls},
+    {&remove_access_control_entry_record_message, FEATURE_LEVEL_1, apply_acl_removal, NULL},
+    {&user_scram_credential_record_message, FEATURE_LEVEL_1, apply_credential,
+     metadata_state_credentials},
+    {&remove_user_scram_credential_record_message, FEATURE_LEVEL_1, apply_credential_removal, NULL},
+    {&delegation_token_record_message, FEATURE_LEVEL_1, apply_token, metadata_state_tokens},
+    {&remove_delegation_token_record_message, FEATURE_LEVEL_1, apply_token_removal, NULL},
+    {&client_quota_record_message, FEATURE_LEVEL_1, apply_quota, metadata_state_quotas},
+    {&producer_ids_record_message, FEATURE_LEVEL_0, apply_producer_ids,
+     metadata_state_producer_ids},
 };
+
+void metadata_state_write(struct snapshot_output *out)
+{
+    for (size_t i = 0; i < COUNT_OF(kinds); i++) {
+        if (kinds[i].snapshot != NULL) {
+            kinds[i].snapshot(out);
+        }
+    }
+}
 
 static const struct metadata_kind *kind_of(int64_t key)
 {

@@ -11,6 +11,7 @@
 #include "protocol/message.h"
 
 struct metadata_applier;
+struct snapshot_output;
 
 /* `base` NULL: from nothing. What is not in the image yet lies in the arena. */
 enum err metadata_applier_new(const struct config *config, const struct image *base,
@@ -33,3 +34,6 @@ int64_t metadata_applier_next_producer_id(const struct metadata_applier *a);
 /* The image; nothing more can be applied. */
 enum err metadata_applier_finish(struct metadata_applier *a, int64_t version,
                                  const struct image **out);
+
+/* The reverse: writes the records of all kinds that rebuild an image (broker/metadata/metadata_state.h). Any thread. */
+void metadata_state_write(struct snapshot_output *out);

@@ -57,9 +57,8 @@ int64_t metadata_writer_next_producer_id(const struct metadata_writer *w)
 
 /* ---- writing ---- */
 
-/* Into the batch, and into the image. */
-static void write_record(struct metadata_writer *w, const struct message_info *m,
-                         const void *record)
+void metadata_write_record(struct metadata_writer *w, const struct message_info *m,
+                           const void *record)
 {
     w->err = metadata_writer_error(w);
     if (w->err == OK && !metadata_record_is_allowed(w->applier, m)) {
@@ -79,7 +78,7 @@ void metadata_write_topic(struct metadata_writer *w, struct uuid id, struct byte
     struct topic_record r;
 
     metadata_fill_topic(&r, id, name);
-    write_record(w, &topic_record_message, &r);
+    metadata_write_record(w, &topic_record_message, &r);
 }
 
 void metadata_write_partition(struct metadata_writer *w, struct uuid topic_id, int32_t partition,
@@ -88,7 +87,7 @@ void metadata_write_partition(struct metadata_writer *w, struct uuid topic_id, i
     struct partition_record r;
 
     partition_to_record(&r, topic_id, partition, p, &w->arena);
-    write_record(w, &partition_record_message, &r);
+    metadata_write_record(w, &partition_record_message, &r);
 }
 
 void metadata_write_partition_change(struct metadata_writer *w, const struct image_topic *topic,
@@ -105,7 +104,7 @@ void metadata_write_partition_change(struct metadata_writer *w, const struct ima
     r.topic_id = topic->id;
     r.partition_id = partition;
     partition_to_change(&r, &topic->partitions[partition], now, &w->arena);
-    write_record(w, &partition_change_record_message, &r);
+    metadata_write_record(w, &partition_change_record_message, &r);
 }
 
 void metadata_write_config(struct metadata_writer *w, enum image_resource_type type,
@@ -114,7 +113,7 @@ void metadata_write_config(struct metadata_writer *w, enum image_resource_type t
     struct config_record r;
 
     metadata_fill_config(&r, (int8_t)type, name, config);
-    write_record(w, &config_record_message, &r);
+    metadata_write_record(w, &config_record_message, &r);
 }
 
 void metadata_write_remove_topic(struct metadata_writer *w, struct uuid id)
@@ -123,7 +122,7 @@ void metadata_write_remove_topic(struct metadata_writer *w, struct uuid id)
 
     message_init(&remove_topic_record_message, &r);
     r.topic_id = id;
-    write_record(w, &remove_topic_record_message, &r);
+    metadata_write_record(w, &remove_topic_record_message, &r);
 }
 
 void metadata_write_producer_ids(struct metadata_writer *w, int32_t broker_id,
@@ -132,7 +131,7 @@ void metadata_write_producer_ids(struct metadata_writer *w, int32_t broker_id,
     struct producer_ids_record r;
 
     metadata_fill_producer_ids(&r, broker_id, next_producer_id);
-    write_record(w, &producer_ids_record_message, &r);
+    metadata_write_record(w, &producer_ids_record_message, &r);
 }
 
 void metadata_write_broker(struct metadata_writer *w, const struct image_broker *broker)
@@ -140,7 +139,7 @@ void metadata_write_broker(struct metadata_writer *w, const struct image_broker 
     struct register_broker_record r;
 
     broker_to_record(&r, broker, &w->arena);
-    write_record(w, &register_broker_record_message, &r);
+    metadata_write_record(w, &register_broker_record_message, &r);
 }
 
 void metadata_write_broker_change(struct metadata_writer *w, const struct image_broker *old,
@@ -149,7 +148,7 @@ void metadata_write_broker_change(struct metadata_writer *w, const struct image_
     struct broker_registration_change_record r;
 
     broker_to_change(&r, old, now);
-    write_record(w, &broker_registration_change_record_message, &r);
+    metadata_write_record(w, &broker_registration_change_record_message, &r);
 }
 
 void metadata_write_remove_broker(struct metadata_writer *w, const struct image_broker *broker)
@@ -159,7 +158,7 @@ void metadata_write_remove_broker(struct metadata_writer *w, const struct image_
     message_init(&unregister_broker_record_message, &r);
     r.broker_id = broker->id;
     r.broker_epoch = broker->epoch;
-    write_record(w, &unregister_broker_record_message, &r);
+    metadata_write_record(w, &unregister_broker_record_message, &r);
 }
 
 void metadata_write_feature(struct metadata_writer *w, struct bytes name, int16_t level)
@@ -167,7 +166,7 @@ void metadata_write_feature(struct metadata_writer *w, struct bytes name, int16_
     struct feature_level_record r;
 
     metadata_fill_feature(&r, name, level);
-    write_record(w, &feature_level_record_message, &r);
+    metadata_write_record(w, &feature_level_record_message, &r);
 }
 
 enum err metadata_writer_finish(struct metadata_writer *w, int64_t now_ms, int64_t base_offset,

@@ -10,6 +10,7 @@
 #include "broker/config/config.h"
 #include "broker/image/image_edit.h"
 #include "protocol/batch_builder.h"
+#include "protocol/message.h"
 
 struct metadata_applier;
 
@@ -30,6 +31,9 @@ enum err metadata_writer_error(const struct metadata_writer *w);
 int32_t metadata_writer_record_count(const struct metadata_writer *w);
 struct image_edit *metadata_writer_edit(struct metadata_writer *w);
 
+/* Adds the record to the batch and applies it to the image. ERR_UNSUPPORTED: the feature level does not allow its type. */
+void metadata_write_record(struct metadata_writer *w, const struct message_info *m,
+                           const void *record);
 void metadata_write_topic(struct metadata_writer *w, struct uuid id, struct bytes name);
 void metadata_write_partition(struct metadata_writer *w, struct uuid topic_id, int32_t partition,
                               const struct image_partition *p);

@@ -1,8 +1,7 @@
 /* broker/metadata/metadata_snapshot_file.c: writing and reading snapshots of metadata.
  *
  * FORMAT   v2 batches, offsets from 0 on without a gap: one control record SnapshotHeader; the records that make
- *          this state from nothing, as broker/metadata/metadata_encode.c has them: the level of a feature, registrations of
- *          brokers, settings of brokers and groups, topics; one control record SnapshotFooter. The key of a control record is
+ *          this state from nothing (broker/metadata/metadata_state.h); one control record SnapshotFooter. The key of a control record is
  *          its version (0) and type, 16 bits each. The batches' checksums, the gapless offsets and the footer say that a file is whole.
  * SAFETY   Written beside, synced, renamed, the directory synced: in this order each step may be the last one. An
  *          attempt that failed leaves its file, and the next one begins with another: what a failed sync has
@@ -13,10 +12,9 @@
 #include "broker/metadata/metadata_snapshot_file.h"
 
 #include "base/mem.h"
-#include "broker/image/features.h"
-#include "broker/metadata/broker_record.h"
+#include "broker/metadata/metadata_apply.h"
 #include "broker/metadata/metadata_encode.h"
-#include "broker/metadata/partition_record.h"
+#include "broker/metadata/metadata_state.h"
 #include "protocol/wire.h"
 #include "schema/control_records.h"
 
@@ -70,32 +68,34 @@ struct output {
     uint64_t at;
     struct batch_builder_options options; /* of the next batch */
     struct batch_builder batch;
-    struct arena arena; /* of the records of one batch */
     struct buf bytes;
-    enum err err; /* the first one */
+    struct snapshot_output state; /* its arena holds the records of one batch */
 };
 
 static void output_flush(struct output *o)
 {
-    if (o->err != OK || o->batch.count == 0) {
+    if (o->state.err != OK || o->batch.count == 0) {
         return;
     }
-    o->err = batch_builder_finish(&o->batch, &o->options, &o->bytes);
-    if (o->err == OK) {
+    o->state.err = batch_builder_finish(&o->batch, &o->options, &o->bytes);
+    if (o->state.err == OK) {
         struct env_slice slice = {o->bytes.at, o->bytes.len};
-        o->err = env_write(o->env, o->file, &slice, 1, o->at);
+        o->state.err = env_write(o->env, o->file, &slice, 1, o->at);
     }
     o->at += o->bytes.len;
     o->options.base_offset += o->batch.count;
     batch_builder_reset(&o->batch);
     buf_reset(&o->bytes);
-    arena_reset(&o->arena);
+    arena_reset(&o->state.arena);
 }
 
-static void output_record(struct output *o, const struct message_info *m, const void *record)
+static void output_record(struct snapshot_output *state, const struct message_info *m,
+                          const void *record)
 {
-    if (o->err == OK) {
-        o->err = metadata_encode(&o->arena, m, record, &o->batch);
+    struct output *o = CONTAINER_OF(state, struct output, state);
+
+    if (o->state.err == OK) {
+        o->state.err = metadata_encode(&o->state.arena, m, record, &o->batch);
     }
     if (batch_builder_size(&o->batch) >= SNAPSHOT_BATCH_BYTES) {
         output_flush(o);
@@ -110,88 +110,31 @@ static void output_control(struct output *o, uint8_t type, const struct message_
 
     output_flush(o);
     size_t len = message_size(m, m->last, record);
-    uint8_t *value = arena_alloc(&o->arena, len);
-    if (o->err != OK || value == NULL) {
-        o->err = o->err != OK ? o->err : fail(ERR_NOMEM, "no memory for a snapshot");
+    uint8_t *value = arena_alloc(&o->state.arena, len);
+    if (o->state.err != OK || value == NULL) {
+        o->state.err =
+            o->state.err != OK ? o->state.err : fail(ERR_NOMEM, "no memory for a snapshot");
         return;
     }
     struct wire_writer w = {value, value + len};
     message_write(&w, m, m->last, record);
-    o->err = batch_builder_add(&o->batch, &(struct batch_builder_record){.timestamp_ms = 0,
-                                                                         .key = {key, sizeof(key)},
-                                                                         .value = {value, len}});
+    o->state.err = batch_builder_add(
+        &o->batch, &(struct batch_builder_record){
+                       .timestamp_ms = 0, .key = {key, sizeof(key)}, .value = {value, len}});
     o->options.attributes |= BATCH_CONTROL;
     output_flush(o);
     o->options.attributes &= (uint16_t)~BATCH_CONTROL;
-}
-
-static void output_configs(struct output *o, int8_t type, struct bytes name,
-                           const struct image_config *configs, int32_t count)
-{
-    struct config_record r;
-
-    for (int32_t i = 0; i < count; i++) {
-        metadata_fill_config(&r, type, name, &configs[i]);
-        output_record(o, &config_record_message, &r);
-    }
-}
-
-static void output_topic(struct output *o, const struct image_topic *t)
-{
-    struct topic_record topic;
-    struct partition_record partition;
-
-    metadata_fill_topic(&topic, t->id, t->name);
-    output_record(o, &topic_record_message, &topic);
-    for (int32_t i = 0; i < t->partition_count; i++) {
-        partition_to_record(&partition, t->id, i, &t->partitions[i], &o->arena);
-        output_record(o, &partition_record_message, &partition);
-    }
-    output_configs(o, RESOURCE_TOPIC, t->name, t->configs, t->config_count);
-}
-
-/* Those that have one; a broker that is alone is known from its settings. */
-static void output_registrations(struct output *o, const struct image *image)
-{
-    struct register_broker_record r;
-
-    for (int32_t i = 0; i < image_broker_count(image) && o->err == OK; i++) {
-        const struct image_broker *b = image_broker_at(image, i);
-        if (b->epoch >= 0) {
-            broker_to_record(&r, b, &o->arena);
-            output_record(o, &register_broker_record_message, &r);
-        }
-    }
 }
 
 static void output_all(struct output *o, const struct metadata_snapshot *s)
 {
     struct snapshot_header_record header;
     struct snapshot_footer_record footer;
-    struct producer_ids_record ids;
-    struct feature_level_record feature;
 
     message_init(&snapshot_header_record_message, &header);
     header.last_contained_log_timestamp = s->now_ms;
     output_control(o, CONTROL_SNAPSHOT_HEADER, &snapshot_header_record_message, &header);
-    if (image_feature_level(s->image) > 0) {
-        metadata_fill_feature(&feature, WEIR_FEATURE_LEVEL, image_feature_level(s->image));
-        output_record(o, &feature_level_record_message, &feature);
-    }
-    if (image_transaction_version(s->image) >= 0) {
-        metadata_fill_feature(&feature, TRANSACTION_VERSION, image_transaction_version(s->image));
-        output_record(o, &feature_level_record_message, &feature);
-    }
-    output_registrations(o, s->image);
-    for (int32_t i = 0; i < image_resource_count(s->image); i++) {
-        const struct image_resource *r = image_resource_at(s->image, i);
-        output_configs(o, r->type, r->name, r->configs, r->config_count);
-    }
-    for (int32_t i = 0; i < image_topic_count(s->image) && o->err == OK; i++) {
-        output_topic(o, image_topic_at(s->image, i));
-    }
-    metadata_fill_producer_ids(&ids, s->broker_id, s->next_producer_id);
-    output_record(o, &producer_ids_record_message, &ids);
+    metadata_state_write(&o->state);
     message_init(&snapshot_footer_record_message, &footer);
     output_control(o, CONTROL_SNAPSHOT_FOOTER, &snapshot_footer_record_message, &footer);
 }
@@ -199,20 +142,22 @@ static void output_all(struct output *o, const struct metadata_snapshot *s)
 static enum err write_file(struct env *env, const char *path, const struct metadata_snapshot *s,
                            uint64_t *bytes)
 {
-    struct output o = {.env = env, .options = batch_builder_options_default()};
+    struct output o = {.env = env,
+                       .options = batch_builder_options_default(),
+                       .state = {.of = s, .add = output_record}};
 
     TRY(env_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_EXCLUSIVE, &o.file));
     o.options.attributes = BATCH_LOG_APPEND_TIME;
     o.options.append_time_ms = s->now_ms;
     o.options.leader_epoch = s->id.epoch;
     batch_builder_init(&o.batch, METADATA_BATCH_BYTES_MAX);
-    arena_init(&o.arena, SNAPSHOT_ARENA_BYTES);
+    arena_init(&o.state.arena, SNAPSHOT_ARENA_BYTES);
     buf_init(&o.bytes, METADATA_BATCH_BYTES_MAX + BATCH_HEADER_BYTES);
     output_all(&o, s);
-    enum err e = o.err == OK ? env_sync(env, o.file) : o.err;
+    enum err e = o.state.err == OK ? env_sync(env, o.file) : o.state.err;
     enum err closed = env_close(env, o.file);
     buf_deinit(&o.bytes);
-    arena_deinit(&o.arena);
+    arena_deinit(&o.state.arena);
     batch_builder_deinit(&o.batch);
     *bytes = o.at;
     return e == OK ? closed : e;

@@ -2,7 +2,8 @@
  *
  * WHY      They come from disk, and one day from other nodes and newer versions.
  * FORMAT   Records one after the other: kind, version, length, so many bytes; 0xff ends a batch.
- * PASSES   The log is refused, or gives an image in which every topic is found by its id and by its name.
+ * PASSES   The log is refused, or gives an image in which every topic is found by its id and by its name, and every keyed
+ *          record by its key.
  */
 #include "base/log.h"
 #include "broker/metadata/metadata_records.h"
@@ -33,12 +34,12 @@ static enum err replay(struct metadata_writer *w, struct batch_builder *b)
 static size_t add(struct batch_builder *b, struct bytes from)
 {
     /* Those that we write; others come by chance. */
-    static const uint8_t kinds[] = {2, 3, 4, 9, 15, 0, 1, 5, 17};
+    static const uint8_t kinds[] = {2, 3, 4, 9, 15, 0, 1, 5, 17, 10, 11, 14, 18, 19, 22, 26};
     uint8_t value[HEAD + UINT8_MAX];
     size_t len = MIN((size_t)from.at[2], from.len - HEAD);
 
     value[0] = FRAME_VERSION;
-    value[1] = from.at[0] % 16 < COUNT_OF(kinds) ? kinds[from.at[0] % 16] : from.at[0] & 127;
+    value[1] = from.at[0] < 128 ? kinds[from.at[0] % COUNT_OF(kinds)] : from.at[0] & 127;
     value[2] = from.at[1] % VERSIONS;
     memcpy(value + HEAD, from.at + HEAD, len);
     enum err e = batch_builder_add(b, &(struct batch_builder_record){.timestamp_ms = 1,
@@ -54,6 +55,13 @@ static void check(const struct image *image)
         const struct image_topic *t = image_topic_at(image, i);
         ASSERT(image_topic_by_id(image, t->id) != NULL);
         ASSERT(image_topic_by_name(image, t->name) != NULL);
+    }
+    for (enum image_record_set set = 0; set < RECORD_SET_COUNT; set++) {
+        for (int32_t i = 0; i < image_record_count(image, set); i++) {
+            const void *record = image_record_at(image, set, i);
+            ASSERT(image_record_find(image, set, record) == record);
+            ASSERT(message_size(image_record_type(set), 0, record) > 0);
+        }
     }
 }
 

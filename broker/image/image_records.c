@@ -1,0 +1,287 @@
+/* broker/image/image_records.c: sets of decoded metadata records that images share.
+ *
+ * FORMAT   A record is one block: its struct, followed by the arrays and strings that it points to. The schema's tables drive
+ *          the copy, so a new set needs only a row in `sets`.
+ * INDEX    Two cores may build the index of a set at the same time. The first to finish publishes it, and the other frees its own.
+ */
+#include "broker/image/image_records.h"
+
+#include "base/mem.h"
+#include "broker/image/image_tree.h"
+
+struct record_box {
+    struct image_block block;
+    _Alignas(16) uint8_t data[];
+};
+
+struct image_records {
+    struct image_block block;
+    struct image_tree *tree;
+    _Atomic(void *) index;
+};
+
+static const void *record_of(const struct image_block *b)
+{
+    return CONTAINER_OF(b, const struct record_box, block)->data;
+}
+
+/* ---- orders ---- */
+
+static int acl_compare(const struct image_block *b, const void *key)
+{
+    const struct access_control_entry_record *x = record_of(b), *y = key;
+
+    return uuid_compare(x->id, y->id);
+}
+
+static int scram_compare(const struct image_block *b, const void *key)
+{
+    const struct user_scram_credential_record *x = record_of(b), *y = key;
+    int order = bytes_compare(x->name, y->name);
+
+    return order != 0 ? order : x->mechanism - y->mechanism;
+}
+
+static int token_compare(const struct image_block *b, const void *key)
+{
+    const struct delegation_token_record *x = record_of(b), *y = key;
+
+    return bytes_compare(x->token_id, y->token_id);
+}
+
+/* A null name is the default entity, which differs from the empty name. */
+static int entity_compare(const struct client_quota_record_entity *x,
+                          const struct client_quota_record_entity *y)
+{
+    int order = bytes_compare(x->entity_type, y->entity_type);
+
+    order = order != 0 ? order : (x->entity_name.at != NULL) - (y->entity_name.at != NULL);
+    return order != 0 ? order : bytes_compare(x->entity_name, y->entity_name);
+}
+
+static int quota_compare(const struct image_block *b, const void *key)
+{
+    const struct client_quota_record *x = record_of(b), *y = key;
+    int order = x->entity.len - y->entity.len;
+
+    for (int32_t i = 0; order == 0 && i < x->entity.len; i++) {
+        order = entity_compare(&x->entity.at[i], &y->entity.at[i]);
+    }
+    return order != 0 ? order : bytes_compare(x->key, y->key);
+}
+
+static const struct {
+    const struct message_info *type;
+    struct image_order order;
+} sets[RECORD_SET_COUNT] = {
+    [RECORDS_ACL] = {&access_control_entry_record_message, {record_of, acl_compare}},
+    [RECORDS_SCRAM] = {&user_scram_credential_record_message, {record_of, scram_compare}},
+    [RECORDS_TOKEN] = {&delegation_token_record_message, {record_of, token_compare}},
+    [RECORDS_QUOTA] = {&client_quota_record_message, {record_of, quota_compare}},
+};
+
+/* ---- reading ---- */
+
+static const struct image_tree *tree_of(const struct image *i, enum image_record_set set)
+{
+    const struct image_records *r = image_records_of(i, set);
+
+    return r == NULL ? NULL : r->tree;
+}
+
+const struct message_info *image_record_type(enum image_record_set set)
+{
+    return sets[set].type;
+}
+
+int32_t image_record_count(const struct image *i, enum image_record_set set)
+{
+    return image_tree_count(tree_of(i, set));
+}
+
+const void *image_record_at(const struct image *i, enum image_record_set set, int32_t at)
+{
+    return record_of(image_tree_at(tree_of(i, set), at));
+}
+
+const void *image_record_find(const struct image *i, enum image_record_set set, const void *probe)
+{
+    const struct image_block *b = image_tree_find(tree_of(i, set), &sets[set].order, probe);
+
+    return b == NULL ? NULL : record_of(b);
+}
+
+int32_t image_record_lower_bound(const struct image *i, enum image_record_set set,
+                                 const void *probe)
+{
+    return image_tree_lower_bound(tree_of(i, set), &sets[set].order, probe);
+}
+
+const void *image_record_index(const struct image *i, enum image_record_set set,
+                               image_index_builder *build)
+{
+    struct image_records *r = image_records_of(i, set);
+
+    if (r == NULL || r->tree == NULL) {
+        return NULL;
+    }
+    void *index = atomic_load_explicit(&r->index, memory_order_acquire);
+    if (index != NULL) {
+        return index;
+    }
+    void *built = build(i);
+    if (atomic_compare_exchange_strong(&r->index, &index, built)) {
+        return built;
+    }
+    mem_free(built);
+    return index;
+}
+
+/* ---- copying a record ---- */
+
+/* With at == NULL it only counts. */
+struct copier {
+    uint8_t *at;
+    size_t used;
+};
+
+/* Gives the copy; while counting, the original. */
+static void *copy_memory(struct copier *c, const void *from, size_t len)
+{
+    void *to = c->at == NULL ? (void *)(uintptr_t)from : c->at + c->used;
+
+    if (c->at != NULL && len > 0) {
+        memcpy(to, from, len);
+    }
+    c->used += (len + sizeof(uint64_t) - 1) & ~(sizeof(uint64_t) - 1);
+    return to;
+}
+
+static void copy_members(struct copier *c, const struct struct_info *info, uint8_t *object);
+
+static bool is_text(const struct field_info *f)
+{
+    return f->kind == FIELD_STRING || f->kind == FIELD_BYTES;
+}
+
+static void copy_value(struct copier *c, const struct field_info *f, void *value)
+{
+    struct bytes *text = value;
+
+    if (f->kind == FIELD_STRUCT) {
+        copy_members(c, f->of, value);
+    } else if (is_text(f) && text->at != NULL) {
+        const uint8_t *copy = copy_memory(c, text->at, text->len);
+        if (c->at != NULL) {
+            text->at = copy;
+        }
+    }
+}
+
+static void copy_array(struct copier *c, const struct field_info *f, struct message_array *array)
+{
+    ASSERT(f->kind == FIELD_STRUCT || is_text(f));
+    size_t each = f->kind == FIELD_STRUCT ? f->of->bytes : sizeof(struct bytes);
+    uint8_t *copy = copy_memory(c, array->at, each * (size_t)MAX(array->len, 0));
+
+    for (int32_t i = 0; i < array->len; i++) {
+        copy_value(c, f, copy + each * (size_t)i);
+    }
+    if (c->at != NULL) {
+        array->at = copy;
+    }
+}
+
+/* Copies what the struct at `object` points to, and points it at the copies. */
+static void copy_members(struct copier *c, const struct struct_info *info, uint8_t *object)
+{
+    for (int i = 0; i < info->field_count; i++) {
+        const struct field_info *f = &info->fields[i];
+
+        ASSERT((f->flags & FIELD_POINTER) == 0);
+        if ((f->flags & FIELD_ARRAY) != 0) {
+            copy_array(c, f, (void *)(object + f->offset));
+        } else {
+            copy_value(c, f, object + f->offset);
+        }
+    }
+    if (c->at != NULL && info->unknown_offset >= 0) {
+        memset(object + info->unknown_offset, 0, sizeof(struct message_tag *));
+    }
+}
+
+static struct record_box *box_new(const struct struct_info *info, const void *record)
+{
+    struct copier count = {0};
+
+    copy_members(&count, info, copy_memory(&count, record, info->bytes));
+    struct record_box *box = mem_alloc(sizeof(*box) + count.used);
+    if (box == NULL) {
+        return NULL;
+    }
+    struct copier fill = {.at = box->data};
+    copy_members(&fill, info, copy_memory(&fill, record, info->bytes));
+    ASSERT(fill.used == count.used);
+    atomic_init(&box->block.references, 1);
+    box->block.end = NULL;
+    return box;
+}
+
+/* ---- changing ---- */
+
+struct image_records *image_records_ref(struct image_records *r)
+{
+    if (r != NULL) {
+        image_block_ref(&r->block);
+    }
+    return r;
+}
+
+void image_records_unref(struct image_records *r)
+{
+    if (r != NULL) {
+        image_block_unref(&r->block);
+    }
+}
+
+static void records_end(struct image_block *b)
+{
+    struct image_records *r = CONTAINER_OF(b, struct image_records, block);
+
+    image_tree_unref(r->tree);
+    mem_free(atomic_load(&r->index));
+}
+
+/* Replaces *r by a version with the same records that has no index and no other holder. */
+static bool next_version(struct image_records **r)
+{
+    struct image_records *next = mem_alloc(sizeof(*next));
+
+    if (next == NULL) {
+        return false;
+    }
+    atomic_init(&next->block.references, 1);
+    next->block.end = records_end;
+    next->tree = *r == NULL ? NULL : image_tree_ref((*r)->tree);
+    atomic_init(&next->index, NULL);
+    image_records_unref(*r);
+    *r = next;
+    return true;
+}
+
+bool image_records_put(struct image_records **r, enum image_record_set set, const void *record)
+{
+    struct record_box *box = box_new(sets[set].type->body, record);
+
+    if (box == NULL) {
+        return false;
+    }
+    bool stored = next_version(r) && image_tree_put(&(*r)->tree, &sets[set].order, &box->block);
+    image_block_unref(&box->block);
+    return stored;
+}
+
+bool image_records_remove(struct image_records **r, enum image_record_set set, const void *probe)
+{
+    return next_version(r) && image_tree_remove(&(*r)->tree, &sets[set].order, probe);
+}

@@ -1,0 +1,52 @@
+/* broker/image/image_records.h: metadata that the image keeps as the records that were written: ACLs, SCRAM credentials,
+ * delegation tokens and client quotas.
+ *
+ * Each set holds one type of record, ordered by its key fields. A record replaces the one with the same key. Records are
+ * written with metadata_put_record() (broker/metadata/metadata.h).
+ *
+ * LIFETIME Everything returned lives as long as the image. Any core may read.
+ * COST     Lookups are O(log n). For faster ones, see image_record_index().
+ */
+#pragma once
+
+#include "broker/image/image.h"
+#include "schema/metadata_records.h"
+
+enum image_record_set {
+    RECORDS_ACL,   /* struct access_control_entry_record, by id */
+    RECORDS_SCRAM, /* struct user_scram_credential_record, by name, then mechanism */
+    RECORDS_TOKEN, /* struct delegation_token_record, by token_id */
+    RECORDS_QUOTA, /* struct client_quota_record, by entity (part by part, as written), then key */
+    RECORD_SET_COUNT,
+};
+
+const struct message_info *image_record_type(enum image_record_set set);
+int32_t image_record_count(const struct image *i, enum image_record_set set);
+const void *image_record_at(const struct image *i, enum image_record_set set, int32_t at);
+/* `probe` is a record of the set's type; only its key fields are read. NULL: there is no such record. */
+const void *image_record_find(const struct image *i, enum image_record_set set, const void *probe);
+/* Position of the first record that is not less than `probe`. To iterate over a prefix, such as all credentials of one
+ * user, leave the later key fields zero and call image_record_at() from here on. */
+int32_t image_record_lower_bound(const struct image *i, enum image_record_set set,
+                                 const void *probe);
+
+/* Builds an index of a set, as one block from base/mem.h that may point into the records. It must depend on nothing but that
+ * set. NULL: out of memory. */
+typedef void *image_index_builder(const struct image *i);
+/* The index that `build` made of this set; a set must always be used with the same builder. The first caller builds it. All
+ * cores and all later images share it until the set changes, and a call then costs one atomic load. NULL: the set is empty,
+ * or there is no memory (a later call tries again). */
+const void *image_record_index(const struct image *i, enum image_record_set set,
+                               image_index_builder *build);
+
+/* ---- for broker/image/image.c ---- */
+
+/* One version of a set; NULL is the empty set. */
+struct image_records;
+
+struct image_records *image_records_of(const struct image *i, enum image_record_set set);
+struct image_records *image_records_ref(struct image_records *r);
+void image_records_unref(struct image_records *r);
+/* Both leave other holders of *r unchanged. The record is copied. False: out of memory. */
+bool image_records_put(struct image_records **r, enum image_record_set set, const void *record);
+bool image_records_remove(struct image_records **r, enum image_record_set set, const void *probe);

@@ -1,0 +1,114 @@
+/* broker/metadata/metadata_state.c: an image as records.
+ *
+ * WHY      The records are filled in by the same functions as those of a change, so a replay cannot tell them apart.
+ */
+#include "broker/metadata/metadata_state.h"
+
+#include "broker/image/features.h"
+#include "broker/image/image_records.h"
+#include "broker/metadata/broker_record.h"
+#include "broker/metadata/metadata_encode.h"
+#include "broker/metadata/partition_record.h"
+
+void metadata_state_features(struct snapshot_output *out)
+{
+    const struct image *image = out->of->image;
+    struct feature_level_record r;
+
+    if (image_feature_level(image) > 0) {
+        metadata_fill_feature(&r, WEIR_FEATURE_LEVEL, image_feature_level(image));
+        out->add(out, &feature_level_record_message, &r);
+    }
+    if (image_transaction_version(image) >= 0) {
+        metadata_fill_feature(&r, TRANSACTION_VERSION, image_transaction_version(image));
+        out->add(out, &feature_level_record_message, &r);
+    }
+}
+
+void metadata_state_brokers(struct snapshot_output *out)
+{
+    struct register_broker_record r;
+
+    for (int32_t i = 0; i < image_broker_count(out->of->image) && out->err == OK; i++) {
+        const struct image_broker *b = image_broker_at(out->of->image, i);
+        if (b->epoch >= 0) {
+            broker_to_record(&r, b, &out->arena);
+            out->add(out, &register_broker_record_message, &r);
+        }
+    }
+}
+
+static void add_configs(struct snapshot_output *out, int8_t type, struct bytes name,
+                        const struct image_config *configs, int32_t count)
+{
+    struct config_record r;
+
+    for (int32_t i = 0; i < count; i++) {
+        metadata_fill_config(&r, type, name, &configs[i]);
+        out->add(out, &config_record_message, &r);
+    }
+}
+
+void metadata_state_configs(struct snapshot_output *out)
+{
+    for (int32_t i = 0; i < image_resource_count(out->of->image); i++) {
+        const struct image_resource *r = image_resource_at(out->of->image, i);
+        add_configs(out, r->type, r->name, r->configs, r->config_count);
+    }
+}
+
+static void add_topic(struct snapshot_output *out, const struct image_topic *t)
+{
+    struct topic_record topic;
+    struct partition_record partition;
+
+    metadata_fill_topic(&topic, t->id, t->name);
+    out->add(out, &topic_record_message, &topic);
+    for (int32_t i = 0; i < t->partition_count; i++) {
+        partition_to_record(&partition, t->id, i, &t->partitions[i], &out->arena);
+        out->add(out, &partition_record_message, &partition);
+    }
+    add_configs(out, RESOURCE_TOPIC, t->name, t->configs, t->config_count);
+}
+
+void metadata_state_topics(struct snapshot_output *out)
+{
+    for (int32_t i = 0; i < image_topic_count(out->of->image) && out->err == OK; i++) {
+        add_topic(out, image_topic_at(out->of->image, i));
+    }
+}
+
+static void add_set(struct snapshot_output *out, enum image_record_set set)
+{
+    for (int32_t i = 0; i < image_record_count(out->of->image, set) && out->err == OK; i++) {
+        out->add(out, image_record_type(set), image_record_at(out->of->image, set, i));
+    }
+}
+
+void metadata_state_acls(struct snapshot_output *out)
+{
+    add_set(out, RECORDS_ACL);
+}
+
+void metadata_state_credentials(struct snapshot_output *out)
+{
+    add_set(out, RECORDS_SCRAM);
+}
+
+void metadata_state_tokens(struct snapshot_output *out)
+{
+    add_set(out, RECORDS_TOKEN);
+}
+
+void metadata_state_quotas(struct snapshot_output *out)
+{
+    add_set(out, RECORDS_QUOTA);
+}
+
+void metadata_state_producer_ids(struct snapshot_output *out)
+{
+    struct producer_ids_record r;
+
+    metadata_fill_producer_ids(&r, out->of->broker_id, out->of->next_producer_id);
+    out->add(out, &producer_ids_record_message, &r);
+}
