@@ -9,7 +9,8 @@
  * REPLICAS Raft's own entries and notes go on like metadata. Followers may use the rest of the freed space for records that
  *          the partition must commit before it can elect a leader or delete records (plog_borrow_reserve).
  * BACK     The file is made again when twice its size and a journal file are free. With less, the next append would find
- *          the disk full again, and producers would see errors come and go.
+ *          the disk full again, and producers would see errors come and go. Until then the journal gives its files back: on a small
+ *          disk they may take more room than deleting every topic would free.
  */
 #include "storage/reserve.h"
 
@@ -119,6 +120,13 @@ static void removed(struct store *s)
     s->retry_us = s->now_us; /* what failed has room now */
 }
 
+static void release_journal(struct store *s)
+{
+    if (s->journal.bytes > RESERVE_OWN_BYTES) {
+        erasure_release_journal(s);
+    }
+}
+
 static void made(struct store *s, const struct reserve_job *x)
 {
     struct reserve *r = &s->reserve;
@@ -129,6 +137,7 @@ static void made(struct store *s, const struct reserve_job *x)
         r->lent = false;
     } else if (x->job.err == ERR_NOSPACE) {
         r->lent = true;
+        release_journal(s);
     }
     r->wanted = r->wanted && r->there;
     r->due_us = s->now_us + RETRY_US;
@@ -232,9 +241,7 @@ bool plog_borrow_reserve(struct plog *l, size_t bytes)
     }
     if (store_refusal(s) != OK ||
         r->free_bytes < RESERVE_OWN_BYTES + cost + s->chunks->dirty_bytes) {
-        if (s->journal.bytes > RESERVE_OWN_BYTES) {
-            erasure_release_journal(s);
-        }
+        release_journal(s);
         return false;
     }
     r->free_bytes -= MIN(cost * r->cores, r->free_bytes - RESERVE_OWN_BYTES);
