@@ -83,7 +83,7 @@ def a_full_disk_can_be_emptied(cores):
             patiently(client.coordinator, "g")
             patiently(client.commit, "g", "kept", {0: 1})
             fill(client, acked)
-            client.commit("g", "kept", {0: 2})
+            patiently(client.commit, "g", "kept", {0: 2})  # the write that meets the full disk may fail once
             check(client, acked)
         node.kill9()
         node.start()
