@@ -1,7 +1,8 @@
 /* tests/sim/expiry_scenario.c: records are deleted on time, whatever happens to the cluster and its clocks meanwhile.
  *
- * CHECKED  On partition 0, every POLL_US: no replica has deleted a record that is younger than the retention time. Once the
- *          faults are over, no replica keeps a record for more than LATE_US beyond it.
+ * CHECKED  On partition 0, every POLL_US: no replica has deleted a record that is younger than the retention time. Age counts
+ *          from the append, which can be seconds before the acknowledgement. Once the faults are over,
+ *          no replica keeps a record for more than LATE_US beyond it.
  */
 #include "base/expiry_clock.h"
 #include "broker/partition/partition.h"
@@ -21,6 +22,8 @@ struct watch {
     struct cluster_stage stage;
     uint64_t acked_us[CLUSTER_VALUES_EACH]; /* by offset */
     int32_t acked;
+    uint64_t appended_us[CLUSTER_VALUES_EACH]; /* when the first replica had it */
+    int32_t appended;
 };
 
 static uint64_t now_us(const struct watch *w)
@@ -28,15 +31,21 @@ static uint64_t now_us(const struct watch *w)
     return sim_now(w->stage.run->sim);
 }
 
-/* The log start of the broker's replica; -1: it has none. */
-static int64_t start_on(const struct cluster_stage *s, int broker)
+/* NULL: the broker has no replica. */
+static const struct plog *log_on(const struct cluster_stage *s, int broker)
 {
     struct node *n = s->brokers[broker].node;
     const struct image_topic *t = image_topic_by_name(node_core(n, 0)->image, BYTES(NODE_TOPIC));
     const struct partition *p =
         t == NULL ? NULL : partition_find(node_core(n, core_of_partition(n, &t->id, 0)), &t->id, 0);
 
-    return p == NULL ? -1 : plog_start(p->log);
+    return p == NULL ? NULL : p->log;
+}
+
+/* The log start of the broker's replica; -1: it has none. */
+static int64_t start_on(const struct cluster_stage *s, int broker)
+{
+    return log_on(s, broker) == NULL ? -1 : plog_start(log_on(s, broker));
 }
 
 static void poll_once(struct watch *w)
@@ -46,11 +55,15 @@ static void poll_once(struct watch *w)
         w->acked_us[w->acked++] = now_us(w);
     }
     for (int i = 0; i < w->stage.count; i++) {
+        const struct plog *log = log_on(&w->stage, i);
         int64_t start = start_on(&w->stage, i);
 
+        while (log != NULL && w->appended < MIN(plog_end(log), (int64_t)CLUSTER_VALUES_EACH)) {
+            w->appended_us[w->appended++] = now_us(w);
+        }
         SCENARIO_CHECK(start <= 0 ||
                            (start <= w->acked &&
-                            now_us(w) - w->acked_us[start - 1] + SECOND_US > RETENTION_US),
+                            now_us(w) - w->appended_us[start - 1] + SECOND_US > RETENTION_US),
                        "broker %d deleted offset %" PRId64 " early", i, start - 1);
     }
 }
