@@ -4,7 +4,8 @@
  *          that it keeps leadership when only the link between the two is cut. While the other voter's node is alive, the
  *          replicas get several election timeouts to recover by themselves.
  * COST     The timer runs only while a partition of this core is stalled and something can be done about it.
- * FAILURE  Answers are ignored. A request is repeated for as long as the partition is stalled.
+ * FAILURE  Answers are ignored. A request is repeated for as long as the partition is stalled, also if the controller does not
+ *          answer within ANSWER_US.
  */
 #include "broker/partition/takeover_watch.h"
 
@@ -28,6 +29,7 @@ enum {
     FOLLOWER_US = 700 * 1000,     /* added for the replica that did not lead */
     UNCLEAN_US = 5 * 1000 * 1000, /* without a leader, before an unclean election */
     UNCLEAN_PAUSE_US = 1000 * 1000,
+    ANSWER_US = 3 * 1000 * 1000,
     ROWS_MAX = 1000, /* of one request */
     ARENA_BYTES = 1 << 20,
 };
@@ -134,7 +136,7 @@ static void look(struct timer *t);
 
 static void look_later(struct takeover_watch *w)
 {
-    if (!w->under_way && !timer_pending(&w->timer)) {
+    if (!timer_pending(&w->timer)) {
         w->timer.fire = look;
         core_timer(w->core, &w->timer, LOOK_US);
     }
@@ -146,6 +148,7 @@ static void answered(struct controller_call *call, struct bytes answer)
 
     (void)answer;
     w->under_way = false;
+    timer_wheel_cancel(&w->core->timers, &w->timer);
     look_later(w);
 }
 
@@ -175,6 +178,10 @@ static void look(struct timer *t)
     struct batch_of_needs b = {.count = 0};
     struct bytes frame = BYTES_NULL;
 
+    if (w->under_way) {
+        controller_call_cancel(&w->call);
+        w->under_way = false;
+    }
     arena_reset(&w->arena);
     b.rows = arena_alloc(&w->arena, ROWS_MAX * sizeof(*b.rows));
     if (!collect(w, NEED_TAKEOVER, &b)) {
@@ -193,6 +200,7 @@ static void look(struct timer *t)
     w->under_way = true;
     w->call = (struct controller_call){.frame = frame, .done = answered};
     controller_call_start(w->core, &w->call);
+    core_timer(w->core, &w->timer, ANSWER_US);
 }
 
 /* ---- the replicas of this core ---- */

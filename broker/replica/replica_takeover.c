@@ -3,7 +3,8 @@
  * STALLED  A replica that knows no leader is stalled. So is an essential leader whose other voter is absent or does not
  *          acknowledge, for example because its disk is full. The time counts from the last commit that this replica saw.
  * HUNG     One of two cannot commit without its own disk. A leader whose disk has lagged behind the other's for HUNG_US falls
- *          silent until its writes are durable, so that the other replica takes over.
+ *          silent until its writes are durable, so that the other replica takes over. So does a controller, which acts only on what
+ *          its own disk has (raft_group_config.remembers).
  * ORDERS   The group keeps the newest order and gives it to the core again after each start. The core ignores an order that
  *          it has carried out or that has expired (raft/takeover.c).
  * OWNER    The core of the replica.
@@ -130,12 +131,33 @@ void raft_group_stall_look(struct raft_group *g)
     }
 }
 
-bool raft_group_disk_hangs(struct raft_group *g)
+static bool pair_disk_hangs(struct raft_group *g)
 {
     struct replica_stall s;
 
-    if (!g->orders.enabled || !measure_stall(g, &s) || !s.disk_lags || s.voter_is_absent ||
-        s.lasted_us < HUNG_US) {
+    return g->orders.enabled && measure_stall(g, &s) && s.disk_lags && !s.voter_is_absent &&
+           s.lasted_us >= HUNG_US;
+}
+
+/* The other voters commit, and this leader's disk does not record it. */
+static bool controller_disk_hangs(struct raft_group *g)
+{
+    struct raft_view v;
+
+    raft_view(g->raft, &v);
+    if (v.role != RAFT_LEADER || v.essential || g->noted_commit >= g->commit) {
+        g->stall.is_on = false;
+        return false;
+    }
+    if (!g->stall.is_on || g->stall.commit != g->noted_commit) {
+        g->stall = (struct raft_group_stall){true, g->core->now_us, g->noted_commit};
+    }
+    return g->core->now_us - g->stall.since_us >= HUNG_US;
+}
+
+bool raft_group_disk_hangs(struct raft_group *g)
+{
+    if (!(g->config.remembers ? controller_disk_hangs(g) : pair_disk_hangs(g))) {
         return false;
     }
     log_warn("giving up leadership because writes to the disk do not finish",

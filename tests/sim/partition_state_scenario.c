@@ -98,6 +98,29 @@ SCENARIO(a_follower_whose_disk_hangs_falls_out_of_sync, SIM_FEW_SEEDS)
     script_client_end(c);
 }
 
+/* The followers' disks are enough to commit, but the controller acts only on what its own disk has. */
+SCENARIO(a_controller_whose_disk_hangs_is_replaced, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = REPLICAS};
+    struct script_client *c = script_client_begin(&s);
+
+    cluster_stage_check(&s);
+    int hung = script_controller(c);
+    struct sim_disk *disk = sim_node_disk(s.brokers[hung].machine);
+
+    sim_disk_fault_add(disk, &(struct sim_disk_fault){.op = SIM_DISK_SYNC,
+                                                      .nth = 1,
+                                                      .for_ever = true,
+                                                      .slow_us = 3 * (uint64_t)LAG_US});
+    cluster_stage_move_first(&s, (int32_t[]){(hung + 1) % REPLICAS}, 1);
+    sim_run_for(run->sim, FENCED_US);
+    SCENARIO_CHECK(script_controller(c) != hung, "broker %d is still the controller", hung);
+    script_create(c, &(struct script_topic){"t", 1, {(hung + 1) % REPLICAS}, 1, {NULL}});
+    sim_disk_faults_clear(disk);
+    cluster_stage_power_cut(&s, hung);
+    script_client_end(c);
+}
+
 SCENARIO(a_partition_without_a_majority_has_no_leader, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {.run = run,
