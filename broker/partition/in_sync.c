@@ -67,9 +67,7 @@ static uint32_t bits_of(const struct image_partition *p, const struct replica_sy
     uint32_t bits = 0;
 
     for (int32_t i = 0; i < MIN(p->replica_count, PARTITION_REPLICA_COUNT_MAX); i++) {
-        for (int k = 0; k < s->behind_count; k++) {
-            bits |= s->behind[k] == image_replica_id(p, i) ? 1U << i : 0;
-        }
+        bits |= replica_sync_has(s, image_replica_id(p, i)) ? 0 : 1U << i;
     }
     return bits;
 }

@@ -47,12 +47,7 @@ static bool keeps_up(const struct partition *p, uint64_t id)
     struct replica_sync sync;
 
     replica_sync(&p->replica, (struct replica_lag){.ms = LAG_MS}, &sync);
-    for (int i = 0; i < sync.behind_count; i++) {
-        if (sync.behind[i] == id) {
-            return false;
-        }
-    }
-    return peers_is_alive(p->core, replica_node(id));
+    return replica_sync_has(&sync, id);
 }
 
 static void give_to(struct partition *p, uint64_t id)

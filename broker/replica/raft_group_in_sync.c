@@ -36,13 +36,11 @@ void raft_group_in_sync(const struct raft_group *g, const struct replica_lag *la
     if (g->raft == NULL) {
         return;
     }
-    out->in_sync = 1;
+    out->ids[out->in_sync++] = g->config.replica_id;
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
         if (is_voter(&p) && keeps_up(g, &p, lag)) {
-            out->in_sync++;
-        } else {
-            ASSERT(out->behind_count < REPLICA_COUNT_MAX);
-            out->behind[out->behind_count++] = p.replica_id;
+            ASSERT(out->in_sync < REPLICA_COUNT_MAX);
+            out->ids[out->in_sync++] = p.replica_id;
         }
     }
 }

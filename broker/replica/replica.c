@@ -260,10 +260,20 @@ void replica_confirm_cancel(struct replica *r, struct replica_confirmation *c)
 
 void replica_sync(const struct replica *r, struct replica_lag lag, struct replica_sync *out)
 {
-    *out = (struct replica_sync){.in_sync = 1};
+    *out = (struct replica_sync){.in_sync = 1, .ids = {r->id}};
     if (r->group != NULL) {
         raft_group_in_sync(r->group, &lag, out);
     }
+}
+
+bool replica_sync_has(const struct replica_sync *s, uint64_t replica_id)
+{
+    for (int i = 0; i < s->in_sync; i++) {
+        if (s->ids[i] == replica_id) {
+            return true;
+        }
+    }
+    return false;
 }
 
 int64_t replica_committed(const struct replica *r)

@@ -35,11 +35,12 @@ struct replica_role {
 
 /* Which replicas keep up with a leader. */
 struct replica_sync {
-    int in_sync;      /* voters, the leader included */
-    int behind_count; /* all others, learners included */
-    uint64_t behind[REPLICA_COUNT_MAX];
-    bool rests; /* none of this changes before the next moved() */
+    int in_sync;                     /* voters, the leader included */
+    uint64_t ids[REPLICA_COUNT_MAX]; /* of those; one that Raft does not know yet is behind */
+    bool rests;                      /* none of this changes before the next moved() */
 };
+
+bool replica_sync_has(const struct replica_sync *s, uint64_t replica_id);
 
 /* A request to read data for a new replica, or the settlement of such a read. */
 struct replica_throttle {
