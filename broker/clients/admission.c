@@ -66,6 +66,13 @@ static bool should_ask_elsewhere(const struct exchange *e)
            c->now_us - e->connection->opened_us >= ADMISSION_NEW_US && is_cut_off(c);
 }
 
+/* Nodes log in to each other before the cluster exists. */
+static bool is_answered_at_once(int16_t api_key)
+{
+    return api_key == API_API_VERSIONS || api_key == API_SASL_HANDSHAKE ||
+           api_key == API_SASL_AUTHENTICATE;
+}
+
 static void send_away(struct exchange *e, const char *why)
 {
     e->rq.holds = 1;
@@ -117,7 +124,7 @@ bool admission_wait(struct exchange *e, struct bytes frame)
                   "broker");
         return true;
     }
-    if (!c->admission.closed || e->rq.api_key == API_API_VERSIONS ||
+    if (!c->admission.closed || is_answered_at_once(e->rq.api_key) ||
         (w = ARENA_NEW(&e->arena, struct waiting)) == NULL) {
         return false;
     }

@@ -2,7 +2,7 @@
  *
  * A node that has just started has an old view of topics and brokers, or none, and clients take its answers at their word:
  * a topic that is not there, a cluster of one broker. So their requests wait until the controller has let this process in, and
- * has heard of the other nodes that are there; ADMISSION_US at most. ApiVersions is answered at once.
+ * has heard of the other nodes that are there; ADMISSION_US at most. ApiVersions and SASL requests are answered at once.
  *
  * Where others serve while this node has a new or an emptied disk, the connection ends instead: being taken in lasts seconds,
  * and clients that are sent away go to the others at once, as they do when a broker does not listen.

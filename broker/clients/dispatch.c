@@ -20,6 +20,7 @@
 #include "broker/clients/connection.h"
 #include "broker/clients/forward.h"
 #include "broker/core/node.h"
+#include "broker/security/entry.h"
 #include "protocol/frame.h"
 #include "schema/api_versions.h"
 #include "schema/dispatch.h"
@@ -233,7 +234,7 @@ void dispatch_serve(struct exchange *e, struct bytes frame)
 
     rq->holds = 1;
     if (!e->row->for_controller || !forward_request(e, frame)) {
-        e->row->handle(rq, rq->in, rq->out);
+        request_enter(rq, e->row);
     }
     request_release(rq);
 }

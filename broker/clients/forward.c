@@ -12,6 +12,7 @@
 
 #include "broker/controller/controller_call.h"
 #include "broker/image/image.h"
+#include "broker/security/entry.h"
 #include "protocol/frame.h"
 #include "schema/alter_configs.h"
 #include "schema/dispatch.h"
@@ -84,7 +85,7 @@ static void arrived(struct controller_call *call, struct bytes answer)
     if (!answers(e, answer)) {
         rq->sent = NULL;
         rq->handler_state = NULL;
-        e->row->handle(rq, rq->in, rq->out);
+        request_enter(rq, e->row);
         request_release(rq);
         return;
     }

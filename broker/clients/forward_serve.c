@@ -12,6 +12,7 @@
 #include "broker/controller/controller_call.h"
 #include "broker/core/node.h"
 #include "broker/metadata/metadata.h"
+#include "broker/security/entry.h"
 #include "protocol/frame.h"
 #include "schema/dispatch.h"
 
@@ -162,7 +163,7 @@ static void serve(struct core *c, const struct peer_message *m, struct peer_requ
     }
     s->tells_version = m->kind == PEER_CONTROLLER && m->head.len > 0;
     s->rq.holds = 1;
-    s->row->handle(&s->rq, s->rq.in, s->rq.out);
+    request_enter(&s->rq, s->row);
     request_release(&s->rq);
 }
 

@@ -19,6 +19,7 @@
 #include "base/list.h"
 #include "base/timer_wheel.h"
 #include "broker/config/config.h"
+#include "broker/core/caller.h"
 #include "broker/core/memory_held.h"
 #include "broker/core/metrics.h"
 #include "broker/image/image.h"
@@ -64,8 +65,9 @@ struct coordinator_call {
     void *out;      /* <api>_response, at its defaults */
     int32_t at;     /* which one of a request that names several (index into in), else 0 */
     int16_t version;
-    struct bytes client_id;   /* "" when the request has none */
-    struct bytes client_host; /* as Kafka writes it: "/127.0.0.1" */
+    struct bytes client_id;      /* "" when the request has none */
+    struct bytes client_host;    /* as Kafka writes it: "/127.0.0.1" */
+    const struct caller *caller; /* for caller_allowed(); NULL: unchecked */
     /* Makes `out` an answer that says nothing but this error. */
     void (*refuse)(struct coordinator_call *c, enum kafka_error error);
     void (*answer)(struct coordinator_call *c);

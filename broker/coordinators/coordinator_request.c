@@ -123,7 +123,8 @@ void coordinator_request_init(struct coordinator_request *r, struct request *rq,
         .out = out,
         .version = rq->version,
         .client_id = rq->client_id.at == NULL ? BYTES("") : rq->client_id,
-        .client_host = arena_format(rq->arena, "/%s", rq->peer.host),
+        .client_host = arena_format(rq->arena, "/%s", rq->caller.peer.host),
+        .caller = &rq->caller,
         .answer = answered,
     };
 }

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "base/arena.h"
+#include "broker/core/caller.h"
 #include "broker/core/core.h"
 #include "protocol/message.h"
 #include "schema/errors.h"
@@ -18,6 +19,8 @@ struct reply_range {
     struct reply_range *next;
 };
 
+struct login;
+
 struct request {
     struct core *core;
     struct arena *arena;
@@ -25,16 +28,18 @@ struct request {
         *image; /* the world as this request sees it; held by it. NULL: no metadata */
     int16_t api_key, version;
     int32_t correlation_id;
-    struct bytes client_id;   /* null: none */
-    struct env_address peer;  /* the client */
+    struct bytes client_id; /* null: none */
+    struct caller caller;
+    struct login *login;      /* of its connection, for the SASL handlers; may be NULL */
     struct env_address local; /* where it reached us */
-    struct bytes listener;    /* name of the one that it came by, which decides what it is told */
-    bool to_controller;       /* it is one of controllers: KIP-919 */
+    bool to_controller;       /* its listener is one of controllers: KIP-919 */
     uint64_t received_us;
     size_t frame_bytes;
     /* The connection's (broker/core/close_watch.h), unless the request is abandoned. NULL: it has no connection. */
     struct list *close_watches;
-    void *in, *out; /* typed by the API */
+    uint32_t throttle_ms; /* set by quotas: its connection is not read for this long */
+    uint64_t cpu_us;      /* counted for the request quota */
+    void *in, *out;       /* typed by the API */
     /* Called once the reply was handed to the socket or the connection died: release what the reply
      * pointed to (chunks). May be NULL. Also called for a request that is still under way when the node is
      * taken apart (node->closing): then it takes the request's timers away as well. */

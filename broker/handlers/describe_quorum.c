@@ -105,7 +105,7 @@ static void fill_node(const struct request *rq, int32_t id,
     out->listeners = describe_quorum_response_listeners_new(rq->arena, 1);
     if (out->listeners.len == 1) {
         struct describe_quorum_response_listener *to = &out->listeners.at[0];
-        to->name = at != NULL ? at->listener : rq->listener;
+        to->name = at != NULL ? at->listener : rq->caller.listener;
         to->host = at != NULL ? at->host : client.host;
         to->port = at != NULL ? at->port : (uint16_t)client.port;
     }

@@ -20,5 +20,6 @@
 #include "broker/image/image.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/partition.h"
+#include "broker/security/access.h"
 #include "schema/dispatch.h"
 #include "schema/errors.h"

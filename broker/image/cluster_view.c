@@ -94,11 +94,11 @@ struct broker_states *broker_states_of(const struct request *rq)
 
     for (int32_t i = 0; i < count; i++) {
         const struct image_broker *b = image_broker_at(rq->image, i);
-        at[i] = (struct broker_state){.broker = b->id,
-                                      .lost = outage && is_silent(rq->core, b->id),
-                                      .alive = !b->fenced,
-                                      .reachable = !b->fenced &&
-                                                   image_broker_endpoint(b, rq->listener) != NULL};
+        at[i] = (struct broker_state){
+            .broker = b->id,
+            .lost = outage && is_silent(rq->core, b->id),
+            .alive = !b->fenced,
+            .reachable = !b->fenced && image_broker_endpoint(b, rq->caller.listener) != NULL};
     }
     *s = (struct broker_states){.at = at, .count = count};
     return s;
@@ -169,7 +169,8 @@ enum kafka_error leader_error(const struct request *rq, int32_t leader)
     if (b == NULL || b->fenced) {
         return KAFKA_LEADER_NOT_AVAILABLE;
     }
-    return image_broker_endpoint(b, rq->listener) == NULL ? KAFKA_LISTENER_NOT_FOUND : KAFKA_NONE;
+    return image_broker_endpoint(b, rq->caller.listener) == NULL ? KAFKA_LISTENER_NOT_FOUND
+                                                                 : KAFKA_NONE;
 }
 
 static void hint_add(struct leader_hints *hints, const struct request *rq, int32_t broker)

@@ -86,7 +86,7 @@ const struct image_endpoint *endpoint_for_client(const struct request *rq,
 {
     const struct network *network = rq->core->node->options.network;
     bool outside = network != NULL && network->gateway[0] != '\0' &&
-                   strcmp(rq->peer.host, network->gateway) == 0;
+                   strcmp(rq->caller.peer.host, network->gateway) == 0;
     const struct image_endpoint *best = NULL;
     int best_bits = 0;
 
@@ -95,7 +95,7 @@ const struct image_endpoint *endpoint_for_client(const struct request *rq,
         int bits = at->host.len == 0 ? NEAR_REACHED
                                      : address_shared_bits(at->host, bytes_of(rq->local.host));
 
-        if (!bytes_equal(at->listener, rq->listener)) {
+        if (!bytes_equal(at->listener, rq->caller.listener)) {
             continue;
         }
         if (is_published(at)) {

@@ -2,6 +2,7 @@
 import glob
 import os
 
+from access import entry_needs, has_field
 from emit_messages import HEAD
 from schema import Mistake
 
@@ -17,13 +18,19 @@ def served(house, folder):
 
 
 def dispatch_h(apis):
-    text = HEAD.format(source="") + '#pragma once\n\n#include "schema/apis.h"\n\nstruct request;\n\n'
+    text = HEAD.format(source="") + '#pragma once\n\n#include "protocol/acl.h"\n#include "schema/apis.h"\n\n'
     text += (
+        "struct request;\n\n/* Access that is checked before a handler runs. */\n"
+        "struct dispatch_need {\n    enum acl_operation operation;\n    enum acl_resource resource;\n"
+        "    uint32_t name_offset; /* of the resource's name in the request; unused for the cluster */\n};\n\n"
         "/* What is served: the API, the sizes of its structs, and its handler without types. */\n"
         "struct dispatch_row {\n    const struct api_info *api;\n"
         "    uint32_t request_bytes, response_bytes; /* of the C structs; message_init() sets their defaults */\n"
         "    void (*handle)(struct request *rq, const void *in, void *out);\n"
-        "    bool for_controller; /* only it can serve this */\n};\n\n"
+        "    bool for_controller; /* only it can serve this */\n"
+        "    const struct dispatch_need *needs;\n    int need_count;\n"
+        "    /* Of error_code and throttle_time_ms in the response; -1: it has no such field. */\n"
+        "    int32_t error_offset, throttle_offset;\n};\n\n"
         f"enum {{ DISPATCH_COUNT = {len(apis)} }};\n\n/* Sorted by key. */\n"
         "extern const struct dispatch_row dispatch_rows[];\n\n"
         "/* The row of that API, or NULL when it is not served. */\n"
@@ -35,6 +42,16 @@ def dispatch_h(apis):
     return text
 
 
+def row(api, place):
+    needs = entry_needs(api)
+    offsets = (f"offsetof(struct {api.c_name}_response, {name})" if has_field(api, "response", name) else "-1"
+               for name in ("error_code", "throttle_time_ms"))
+    listed = f"(const struct dispatch_need[]){{{', '.join(needs)}}}" if needs else "NULL"
+    return (f"    {{&apis[{place}], sizeof(struct {api.c_name}_request), sizeof(struct {api.c_name}_response),\n"
+            f"     run_{api.c_name}, {'true' if api.for_controller else 'false'}, {listed}, {len(needs)},\n"
+            f"     {', '.join(offsets)}}},\n")
+
+
 def dispatch_c(house, apis):
     text = HEAD.format(source="") + '#include "schema/dispatch.h"\n\n'
     text += "".join(f'#include "schema/{a.c_name}.h"\n' for a in apis) + "\n"
@@ -43,10 +60,7 @@ def dispatch_c(house, apis):
                  f"    handle_{a.c_name}(rq, in, out);\n}}\n\n")
     place = {a.key: i for i, a in enumerate(house.apis)}
     text += "const struct dispatch_row dispatch_rows[] = {\n"
-    for a in apis:
-        text += (f"    {{&apis[{place[a.key]}], sizeof(struct {a.c_name}_request), "
-                 f"sizeof(struct {a.c_name}_response), run_{a.c_name}, {'true' if a.for_controller else 'false'}}},\n")
-    text += "    {NULL, 0, 0, NULL, false},\n};\n\n"
+    text += "".join(row(a, place[a.key]) for a in apis) + "    {0},\n};\n\n"
     keys = (apis[-1].key + 1) if apis else 0
     rows = "".join(f"    [API_{a.c_name.upper()}] = {i + 1},\n" for i, a in enumerate(apis)) or "    0,\n"
     text += f"/* Place in dispatch_rows by key, plus 1. */\nstatic const uint8_t places[] = {{\n{rows}}};\n\n"

@@ -26,7 +26,8 @@ NEVER = 32767
 DEPTH_MAX = 8
 
 API_KEYS = {"api", "key", "versions", "flexible", "unstable", "advertise_from", "response_header",
-            "listeners", "for_controller", "about", "request", "response", "request_structs", "response_structs"}
+            "listeners", "for_controller", "access", "about",
+            "request", "response", "request_structs", "response_structs"}
 MESSAGE_KEYS = {"name", "kind", "key", "versions", "flexible", "about", "structs", "fields"}
 FIELD_KEYS = {"name", "type", "versions", "nullable", "tag", "default", "ignorable", "flexible", "about",
               "fields"}
@@ -233,6 +234,7 @@ class Api:
         self.response_header_zero = raw.get("response_header") == 0
         self.listeners = raw["listeners"]
         self.for_controller = raw.get("for_controller", False)
+        self.access = raw.get("access")
         self.c_name = snake(self.name)
 
         def message(direction):

@@ -272,7 +272,7 @@ static struct served *begin(struct rig *rig, int core, int16_t version)
                              .version = version,
                              .client_id = BYTES("test"),
                              .local = {.host = "10.0.0.1", .port = 1234},
-                             .listener = BYTES("IN"),
+                             .caller.listener = BYTES("IN"),
                              .holds = 1,
                              .finish = finished};
     return s;

@@ -141,13 +141,22 @@ static inline void engine_produce(struct request *rq, const void *in, void *out)
 static inline const struct dispatch_row *engine_api_find(int16_t key)
 {
     static struct dispatch_row rows[] = {
-        {NULL, sizeof(struct api_versions_request), sizeof(struct api_versions_response),
-         engine_api_versions, false},
-        {NULL, sizeof(struct metadata_request), sizeof(struct metadata_response), engine_metadata,
-         false},
-        {NULL, sizeof(struct fetch_request), sizeof(struct fetch_response), engine_fetch, false},
-        {NULL, sizeof(struct produce_request), sizeof(struct produce_response), engine_produce,
-         false},
+        {.request_bytes = sizeof(struct api_versions_request),
+         .response_bytes = sizeof(struct api_versions_response),
+         .handle = engine_api_versions,
+         .throttle_offset = -1},
+        {.request_bytes = sizeof(struct metadata_request),
+         .response_bytes = sizeof(struct metadata_response),
+         .handle = engine_metadata,
+         .throttle_offset = -1},
+        {.request_bytes = sizeof(struct fetch_request),
+         .response_bytes = sizeof(struct fetch_response),
+         .handle = engine_fetch,
+         .throttle_offset = -1},
+        {.request_bytes = sizeof(struct produce_request),
+         .response_bytes = sizeof(struct produce_response),
+         .handle = engine_produce,
+         .throttle_offset = -1},
     };
     static const int16_t keys[] = {API_API_VERSIONS, API_METADATA, API_FETCH, API_PRODUCE};
 

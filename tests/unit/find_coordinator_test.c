@@ -32,7 +32,7 @@ static void bench_init(struct bench *b, struct arena *arena, int16_t version, bo
                              .arena = arena,
                              .version = version,
                              .local = {.host = "10.0.0.7", .port = 9092},
-                             .listener = BYTES("IN")};
+                             .caller.listener = BYTES("IN")};
     CHECK_OK(image_edit_new(NULL, &e));
     image_edit_broker_put(
         e, &(struct image_broker){.id = 7, .endpoints = &endpoint, .endpoint_count = 1});

@@ -31,8 +31,8 @@ static void bench_init(struct bench *b, struct arena *arena)
                         .core = ARENA_NEW(arena, struct core)};
     b->node->broker_id = 7;
     b->core->node = b->node;
-    b->rq =
-        (struct request){.core = b->core, .arena = arena, .version = 13, .listener = BYTES("IN")};
+    b->rq = (struct request){
+        .core = b->core, .arena = arena, .version = 13, .caller.listener = BYTES("IN")};
     CHECK_OK(image_edit_new(NULL, &e));
     image_edit_broker_put(
         e, &(struct image_broker){.id = 7, .endpoints = &endpoint, .endpoint_count = 1});
@@ -129,7 +129,7 @@ TEST(brokers_without_the_listener_a_client_came_by_are_not_told)
 
         bench_init(&b, arena);
         b.rq.version = cases[i].version;
-        b.rq.listener = BYTES("OTHER");
+        b.rq.caller.listener = BYTES("OTHER");
         ask(&b, &topic, 1);
         CHECK_EQ(b.out.brokers.len, 0);
         CHECK_EQ(b.out.topics.at[0].partitions.at[0].error_code, cases[i].error);

@@ -81,9 +81,10 @@ TEST(others_are_told_all_addresses_where_none_is_set)
 static struct bytes told(struct arena *arena, struct machine *m, const struct image_broker *b,
                          const char *const way[2])
 {
-    struct request rq = {.core = &m->core, .listener = BYTES("PLAINTEXT"), .local.port = 9092};
+    struct request rq = {
+        .core = &m->core, .caller.listener = BYTES("PLAINTEXT"), .local.port = 9092};
 
-    CHECK_OK(bytes_to_cstr(bytes_of(way[0]), rq.peer.host, sizeof(rq.peer.host)));
+    CHECK_OK(bytes_to_cstr(bytes_of(way[0]), rq.caller.peer.host, sizeof(rq.caller.peer.host)));
     CHECK_OK(bytes_to_cstr(bytes_of(way[1]), rq.local.host, sizeof(rq.local.host)));
     const struct image_endpoint *at = endpoint_for_client(&rq, b);
     return at == NULL ? BYTES("none")

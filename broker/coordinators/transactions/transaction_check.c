@@ -30,7 +30,8 @@ static struct transaction_checks *first_of(const struct core *c, const struct en
     list_for_each (&c->transaction_checks, link) {
         struct transaction_checks *all = CONTAINER_OF(link, struct transaction_checks, link);
 
-        if (all->rq->peer.port == client->port && strcmp(all->rq->peer.host, client->host) == 0) {
+        if (all->rq->caller.peer.port == client->port &&
+            strcmp(all->rq->caller.peer.host, client->host) == 0) {
             return all;
         }
     }
@@ -40,7 +41,7 @@ static struct transaction_checks *first_of(const struct core *c, const struct en
 static void finish(struct transaction_checks *all)
 {
     struct core *c = all->rq->core;
-    const struct env_address client = all->rq->peer;
+    const struct env_address client = all->rq->caller.peer;
 
     all->ready = true;
     while ((all = first_of(c, &client)) != NULL && all->ready) {

@@ -1,0 +1,43 @@
+/* broker/core/caller.h: who sent a request.
+ *
+ * The caller stays with its request: to another core, into a coordinator, and to another node when the request is forwarded. Its
+ * texts live as long as the request. broker/security/access.h decides what a caller may do.
+ */
+#pragma once
+
+#include "base/env.h"
+#include "protocol/wire.h"
+
+/* How ACLs apply to a caller, from least to most strict. */
+enum caller_checks {
+    CALLER_UNCHECKED,          /* there is no authorizer, or it is a super user or a node */
+    CALLER_ALLOWED_BY_DEFAULT, /* allow.everyone.if.no.acl.found */
+    CALLER_DENIED_BY_DEFAULT,
+};
+
+struct caller {
+    struct bytes principal;   /* "User:alice"; null: it has not authenticated */
+    struct bytes listener;    /* name of the listener that the client connected to */
+    struct env_address peer;  /* the client */
+    bool token_authenticated; /* it logged in with a delegation token */
+    bool is_node;             /* a node of this cluster on its own behalf: it has every right */
+    /* Set by request_enter(), which only ever makes it stricter. */
+    enum caller_checks checks;
+};
+
+#define CALLER_ANONYMOUS BYTES("User:ANONYMOUS")
+/* The caller of requests that a node makes for its own needs. */
+#define CALLER_NODE ((struct caller){.principal = BYTES("Node:internal"), .is_node = true})
+/* The caller of a forwarded request that does not name one. No client can have this principal, so only defaults apply to it. */
+#define CALLER_UNKNOWN ((struct caller){.principal = BYTES("Unknown:forwarded")})
+
+static inline struct bytes caller_principal(const struct caller *c)
+{
+    return c->principal.at == NULL ? CALLER_ANONYMOUS : c->principal;
+}
+
+/* The encoding between nodes. */
+size_t caller_size(const struct caller *c);
+void caller_write(struct wire_writer *w, const struct caller *c);
+/* The texts of `out` point into the reader's bytes. False: malformed, and `out` is CALLER_UNKNOWN. */
+bool caller_read(struct wire_reader *r, struct caller *out);

@@ -1,0 +1,40 @@
+/* broker/security/entry.c: checks what an API declares, then calls its handler.
+ *
+ * The generated dispatch table says where the resource name is in the request, and where the error code is in the response.
+ */
+#include "broker/security/entry.h"
+
+#include "broker/security/access.h"
+#include "schema/dispatch.h"
+
+static struct bytes resource_name(const struct request *rq, const struct dispatch_need *need)
+{
+    if (need->resource == ACL_CLUSTER) {
+        return ACL_CLUSTER_NAME;
+    }
+    return *(const struct bytes *)(const void *)((const uint8_t *)rq->in + need->name_offset);
+}
+
+/* False: the response says what is denied. */
+static bool check_needs(struct request *rq, const struct dispatch_row *row)
+{
+    for (int i = 0; i < row->need_count; i++) {
+        const struct dispatch_need *need = &row->needs[i];
+
+        if (!access_allowed(rq, need->operation, need->resource, resource_name(rq, need))) {
+            *(enum kafka_error *)(void *)((uint8_t *)rq->out + row->error_offset) =
+                access_error(need->resource);
+            return false;
+        }
+    }
+    return true;
+}
+
+void request_enter(struct request *rq, const struct dispatch_row *row)
+{
+    ASSERT(rq->holds > 0);
+    access_classify(rq->core->config, &rq->caller);
+    if (rq->caller.checks == CALLER_UNCHECKED || check_needs(rq, row)) {
+        row->handle(rq, rq->in, rq->out);
+    }
+}

@@ -1,0 +1,62 @@
+/* protocol/acl.h: the vocabulary of access control lists, with the numbers of Kafka's protocol.
+ *
+ * The values ANY and MATCH appear only in filters. Zero is "unknown" in every enum.
+ */
+#pragma once
+
+#include "base/bytes.h"
+
+enum acl_operation {
+    ACL_OPERATION_ANY = 1,
+    ACL_ALL,
+    ACL_READ,
+    ACL_WRITE,
+    ACL_CREATE,
+    ACL_DELETE,
+    ACL_ALTER,
+    ACL_DESCRIBE,
+    ACL_CLUSTER_ACTION,
+    ACL_DESCRIBE_CONFIGS,
+    ACL_ALTER_CONFIGS,
+    ACL_IDEMPOTENT_WRITE,
+    ACL_CREATE_TOKENS,
+    ACL_DESCRIBE_TOKENS,
+    ACL_TWO_PHASE_COMMIT,
+    ACL_OPERATION_END,
+};
+
+enum acl_resource {
+    ACL_RESOURCE_ANY = 1,
+    ACL_TOPIC,
+    ACL_GROUP,
+    ACL_CLUSTER,
+    ACL_TRANSACTIONAL_ID,
+    ACL_DELEGATION_TOKEN,
+    ACL_USER,
+    ACL_RESOURCE_END,
+};
+
+enum acl_pattern { ACL_PATTERN_ANY = 1, ACL_MATCH, ACL_LITERAL, ACL_PREFIXED, ACL_PATTERN_END };
+
+enum acl_permission { ACL_PERMISSION_ANY = 1, ACL_DENY, ACL_ALLOW, ACL_PERMISSION_END };
+
+/* The only name of the resource type ACL_CLUSTER. */
+#define ACL_CLUSTER_NAME BYTES("kafka-cluster")
+/* As a literal resource name or as a host, it matches every name or host. */
+#define ACL_WILDCARD           BYTES("*")
+#define ACL_WILDCARD_PRINCIPAL BYTES("User:*")
+
+/* Names as Kafka's tools spell them: "DescribeConfigs", "TransactionalId". "Unknown" for any other number. */
+const char *acl_operation_name(int operation);
+const char *acl_resource_name(int resource);
+
+/* A set of operations has bit 1 << operation, as the protocol's authorized_operations fields do. */
+static inline uint32_t acl_bit(enum acl_operation operation)
+{
+    return 1U << operation;
+}
+/* The operations that exist for this type of resource. */
+uint32_t acl_operations_of(enum acl_resource resource);
+/* The operations that a rule for `operation` covers. Allowing one also allows the describe operation that it implies; denying
+ * one denies only that one. */
+uint32_t acl_operations_covered(enum acl_operation operation, enum acl_permission permission);
