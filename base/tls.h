@@ -1,0 +1,59 @@
+/* base/tls.h: TLS settings, keys and certificates, loaded into a context from which connections are made (base/transport.h).
+ *
+ * OpenSSL is used only in base/tls*.c. It is initialised by the first call, so a process without TLS does not pay for it.
+ *
+ * FORMATS  A store is recognised by its content, whatever ssl.keystore.type or the file name say: PEM (a key, encrypted or not,
+ *          and certificates) or PKCS12. JKS and JCEKS are rejected with the keytool command that converts them.
+ * OWNER    A context is immutable, and any thread may use it. It is reference counted: a connection keeps its own reference.
+ * ERRORS   ERR_USAGE with a reason that names the setting and never contains a secret; ERR_NOMEM; errors of reading a file.
+ */
+#pragma once
+
+#include "base/env.h"
+
+enum tls_client_auth { TLS_CLIENT_AUTH_NONE, TLS_CLIENT_AUTH_REQUESTED, TLS_CLIENT_AUTH_REQUIRED };
+
+/* Kafka's ssl.* settings. Null or empty: not set. The texts are needed only during the call. */
+struct tls_settings {
+    struct bytes keystore_location; /* PKCS12, or PEM with the certificate chain and the key */
+    struct bytes keystore_password;
+    struct bytes key_location;           /* PEM, if the key has a file of its own */
+    struct bytes key, certificate_chain; /* PEM text, instead of a location */
+    struct bytes key_password;
+    struct bytes truststore_location; /* PKCS12 or PEM. Without any trust store: the system's */
+    struct bytes truststore_password;
+    struct bytes truststore_certificates; /* PEM text, instead of a location */
+    struct bytes protocols;               /* "TLSv1.2,TLSv1.3", which is the default */
+    struct bytes cipher_suites;           /* Java's (IANA's) names, comma-separated, best first */
+    enum tls_client_auth client_auth;     /* servers only */
+    bool any_host_name;                   /* clients only: do not verify the server's name */
+    bool any_certificate;                 /* clients only: do not verify the server at all */
+};
+
+enum { TLS_STORE_BYTES_MAX = 4 << 20 };
+
+struct tls_context;
+
+/* B. A server needs a key and a certificate that match. */
+enum err tls_server_new(struct env *e, const struct tls_settings *s, struct tls_context **out);
+/* B. A client presents a certificate if it has one. */
+enum err tls_client_new(struct env *e, const struct tls_settings *s, struct tls_context **out);
+struct tls_context *tls_context_ref(struct tls_context *c);
+/* NULL is allowed. */
+void tls_context_unref(struct tls_context *c);
+
+/* B. A hash of the settings and of the files that they name. It changes when a context made from them would. */
+uint64_t tls_settings_hash(struct env *e, const struct tls_settings *s);
+
+/* The context's own certificate. */
+enum { TLS_NAME_BYTES = 1024 };
+struct tls_certificate {
+    char subject[TLS_NAME_BYTES]; /* RFC 2253; "" if the context has no certificate */
+    int64_t not_before_ms, not_after_ms;
+};
+void tls_context_certificate(const struct tls_context *c, struct tls_certificate *out);
+/* Does the certificate of `next` have every subject alternative name that the certificate of `old` has? */
+bool tls_context_keeps_names(const struct tls_context *old, const struct tls_context *next);
+
+/* Performs a handshake between the two in memory, without checking the host name. ERR_USAGE: it fails, and the reason says why. */
+enum err tls_contexts_agree(struct env *e, struct tls_context *client, struct tls_context *server);

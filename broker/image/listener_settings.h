@@ -1,0 +1,22 @@
+/* broker/image/listener_settings.h: the value of a setting for one listener.
+ *
+ * The most specific name wins, and for each name a dynamic value wins over a static one:
+ *
+ *     listener.name.LISTENER.MECHANISM.KEY      only if a SASL mechanism is given
+ *     listener.name.LISTENER.KEY
+ *     KEY
+ *
+ * LISTENER and MECHANISM match in any case. A dot in their place also matches '_' and '-', because that is what an environment
+ * variable such as KAFKA_LISTENER_NAME_SASL_SSL_PLAIN_SASL_JAAS_CONFIG turns into. The lookup is linear in the number of settings.
+ */
+#pragma once
+
+#include "broker/image/config_view.h"
+
+/* Null: no value and no default. The text lives as long as the view. `mechanism` may be null. */
+struct bytes listener_setting(const struct config_view *v, struct bytes listener,
+                              struct bytes mechanism, enum config_key key);
+
+/* Only the name with the mechanism, or, if `mechanism` is null, only the one with the listener. Null: not set. */
+struct bytes listener_own_setting(const struct config_view *v, struct bytes listener,
+                                  struct bytes mechanism, enum config_key key);

@@ -1,0 +1,57 @@
+/* broker/security/login.h: who is at the other end of a client connection, and what it may send now.
+ *
+ *     PLAINTEXT        DONE as User:ANONYMOUS
+ *     SSL              TLS handshake -> DONE as the certificate's subject, or as User:ANONYMOUS without a certificate
+ *     SASL_*           (TLS handshake) -> AWAITED -> SaslHandshake -> UNDER_WAY -> SaslAuthenticate ... -> DONE or FAILED
+ *     again (KIP-368)  DONE -> SaslHandshake -> UNDER_WAY -> ...
+ *
+ * The connection owns the struct and enforces the states: it passes only ApiVersions and the two SASL requests before DONE, one at
+ * a time, and closes the connection on any other. The SASL handlers find the struct in rq->login and report progress with the
+ * functions below. rq->login becomes NULL when the connection ends, so a handler that has waited must look again.
+ *
+ * After a SaslHandshake of version 0 the client sends bare tokens. The connection presents them to the handler as SaslAuthenticate
+ * requests of version 0.
+ *
+ * OWNER  The connection's core.
+ */
+#pragma once
+
+#include "broker/config/listener_protocol.h"
+
+enum { LOGIN_PRINCIPAL_BYTES_MAX = 4096 };
+
+enum login_state { LOGIN_DONE, LOGIN_AWAITED, LOGIN_UNDER_WAY, LOGIN_FAILED };
+
+struct login {
+    enum security_protocol protocol;
+    enum login_state state;
+    struct buf principal; /* "User:alice"; empty: not authenticated, or anonymous */
+    bool by_token;        /* authenticated with a delegation token */
+    bool bare_tokens;     /* the handshake had version 0 */
+    uint64_t expires_us;  /* on the core's clock; 0: never */
+    /* The SASL handlers' own. session_free() is called when the connection ends, if session is not NULL. */
+    void *session;
+    void (*session_free)(void *session);
+};
+
+/* "User:ANONYMOUS" if there is none. Valid until the login changes. */
+struct bytes login_principal(const struct login *l);
+
+/* A SaslHandshake of this version was accepted. */
+void login_begin(struct login *l, int16_t handshake_version);
+
+/* Authentication is complete. The principal, with its type, is copied. From expires_us on the connection is closed at its next
+ * request, unless that request starts a new authentication. ERR_LIMIT, ERR_NOMEM: the login has failed instead. */
+enum err login_succeed(struct login *l, struct bytes principal, bool by_token, uint64_t expires_us);
+
+/* Authentication has failed. The connection holds the handler's response back for connection.failed.authentication.delay.ms, sends
+ * it, and closes. */
+void login_fail(struct login *l);
+
+/* Why a request of this API must not be served now, or NULL. The text is a literal. */
+const char *login_refusal(const struct login *l, int16_t api_key, uint64_t now_us);
+
+/* Is the response to this request needed before the connection's next request can be validated? */
+bool login_changes_with(const struct login *l, int16_t api_key);
+
+void login_deinit(struct login *l);
