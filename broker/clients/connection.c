@@ -161,6 +161,7 @@ static void half_close(struct connection *c)
     list_for_each (&c->exchanges, link) {
         CONTAINER_OF(link, struct exchange, link)->rq.abandoned = true;
     }
+    close_watches_fire(c->core, &c->close_watches);
     c->half_closed_us = c->core->now_us;
     timer_wheel_cancel(&c->core->timers, &c->timer);
     core_timer(c->core, &c->timer, CONNECTION_HALF_CLOSED_US);
