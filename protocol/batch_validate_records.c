@@ -10,6 +10,7 @@
  */
 #include "protocol/batch_builder.h"
 #include "protocol/batch_validate_internal.h"
+#include "protocol/queue_headers.h"
 #include "protocol/record.h"
 #include "protocol/record_stream.h"
 #include "protocol/varint.h"
@@ -47,11 +48,42 @@ static bool time_in_bounds(const struct batch_check *c, int64_t time)
            ahead <= c->in->rules->timestamp_after_max_ms;
 }
 
-/* One record; what is wrong with it is listed. */
-static void check_record(struct batch_check *c, int64_t time, bool has_key)
+/* False: they are invalid, and the record is listed. */
+static bool check_queue_headers(struct batch_check *c, const struct record *record, int64_t time)
+{
+    const struct batch_submission *in = c->in;
+    struct queue_headers h;
+    enum err e = queue_headers_parse(record, in->rules->log_append_time ? in->now_ms : time, &h);
+
+    if (e == OK && h.due_ms - in->now_ms > in->rules->queue_delay_max_ms) {
+        e = fail(ERR_MALFORMED,
+                 "The header " QUEUE_HEADER_DUE " or " QUEUE_HEADER_DELAY
+                 " asks for a delay of %" PRId64
+                 " ms, but weir.queue.delay.max.ms of the topic is %" PRId64 ".",
+                 h.due_ms - in->now_ms, in->rules->queue_delay_max_ms);
+    }
+    if (e == OK) {
+        return true;
+    }
+    struct bytes message = c->out->record_error_count < BATCH_RECORD_ERRORS_MAX
+                               ? arena_copy(in->arena, bytes_of(err_reason()))
+                               : BYTES_NULL;
+    c->header_error = c->header_error.at == NULL ? message : c->header_error;
+    list_error(c, message);
+    return false;
+}
+
+/* One record; what is wrong with it is listed. `record` is NULL if its headers were not read. */
+static void check_record(struct batch_check *c, int64_t time, bool has_key,
+                         const struct record *record)
 {
     const struct batch_rules *rules = c->in->rules;
 
+    if (__builtin_expect(rules->queue, 0) && record != NULL &&
+        !check_queue_headers(c, record, time)) {
+        c->index++;
+        return;
+    }
     if (__builtin_expect(rules->compacted && !has_key, 0)) {
         list_error(c, BYTES("A record of a compacted topic needs a key."));
     } else if (!rules->log_append_time && time != BATCH_NO_TIMESTAMP) {
@@ -72,6 +104,9 @@ static bool check_listed(struct batch_check *c)
 {
     if (c->wrong_records == 0) {
         return true;
+    }
+    if (c->header_error.at != NULL) { /* most clients show only the message of the batch */
+        return batch_refuse(c, KAFKA_INVALID_RECORD, c->header_error);
     }
     return batch_refuse(c, c->wrong_time ? KAFKA_INVALID_TIMESTAMP : KAFKA_INVALID_RECORD,
                         arena_format(c->in->arena,
@@ -113,7 +148,7 @@ static bool walk_records(struct batch_check *c, struct bytes records, struct bat
         if (compressed && record.body_bytes > c->in->rules->record_body_bytes_max) {
             return refuse_records(c, false);
         }
-        check_record(c, time, record.key.at != NULL);
+        check_record(c, time, record.key.at != NULL, &record);
         if (b != NULL && c->wrong_records == 0 && added == OK) {
             added = batch_builder_add_record(b, time, &record);
         }
@@ -166,7 +201,7 @@ static bool walk_stream(struct batch_check *c)
     record_stream_init(&s, c->in->compression, h->record_count, rules->record_body_bytes_max);
     while ((e = record_stream_next(&s, &facts)) == OK) {
         in_order = in_order && facts.offset_delta == c->index;
-        check_record(c, record_time(h, facts.timestamp_delta), facts.has_key);
+        check_record(c, record_time(h, facts.timestamp_delta), facts.has_key, NULL);
     }
     if (s.codec_err != OK) {
         return refuse_codec(c, s.codec_err);
@@ -290,6 +325,20 @@ static bool rebuild(struct batch_check *c)
     return rebuilt;
 }
 
+/* A second pass over a compressed batch that is valid otherwise: the stream skips headers. */
+static bool walk_unpacked(struct batch_check *c)
+{
+    struct buf plain;
+
+    buf_init(&plain, (size_t)c->in->rules->decompressed_bytes_max);
+    enum err e = compression_unpack(c->in->compression, (enum codec)batch_codec(&c->header),
+                                    batch_records(c->batch), &plain);
+    c->index = 0;
+    bool valid = e == OK ? walk_records(c, buf_view(&plain), NULL) : refuse_codec(c, e);
+    buf_deinit(&plain);
+    return valid;
+}
+
 bool batch_check_records(struct batch_check *c)
 {
     int codec = batch_codec(&c->header);
@@ -300,6 +349,6 @@ bool batch_check_records(struct batch_check *c)
         return rebuild(c);
     }
     return (codec == CODEC_NONE ? walk_records(c, batch_records(c->batch), NULL)
-                                : walk_stream(c)) &&
+                                : walk_stream(c) && (!c->in->rules->queue || walk_unpacked(c))) &&
            keep(c);
 }

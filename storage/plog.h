@@ -135,6 +135,8 @@ struct plog_retention {
     int64_t ms;       /* since a segment's last client append, by store_now() */
     int64_t bytes;    /* of all segments */
     bool from_record; /* since its largest record timestamp instead, if that is earlier */
+    bool holds;       /* `ms` deletes no segment with records from `held_from` on */
+    int64_t held_from;
 };
 /* Moves the start past the segments that are too old or too many, the last one included, but not past `limit`. To be
  * called now and then. Errors as plog_start_set(). */

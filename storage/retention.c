@@ -56,8 +56,9 @@ static int64_t kept_from(const struct plog *l, const struct plog_retention *r, i
         const struct segment *g = CONTAINER_OF(link, const struct segment, link);
         const struct segment *next = segment_after(l, g);
         int64_t end = next == NULL ? l->end.offset : next->summary.base_offset;
+        bool expired = is_old(g, r, now) && !(r->holds && end > r->held_from);
 
-        if (end > limit || (!is_old(g, r, now) && !is_too_much(g, bytes, r))) {
+        if (end > limit || (!expired && !is_too_much(g, bytes, r))) {
             break;
         }
         bytes -= g->summary.bytes;

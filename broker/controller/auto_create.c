@@ -69,6 +69,9 @@ static struct create_topics_request_topic wish_of(const struct image *image,
     if (bytes_equal(name, TRANSACTIONS_TOPIC)) {
         return topic_plan_transactions_topic(image, config, arena);
     }
+    if (bytes_equal(name, SHARE_STATE_TOPIC)) {
+        return topic_plan_share_state_topic(image, config, arena);
+    }
     return (struct create_topics_request_topic){
         .name = name,
         .num_partitions = (int32_t)explicit_value(config, CONFIG_NUM_PARTITIONS),

@@ -29,7 +29,8 @@ static const struct growing_topic {
     struct bytes name;
     enum config_key factor;
 } topics[] = {{OFFSETS_TOPIC, CONFIG_OFFSETS_TOPIC_REPLICATION_FACTOR},
-              {TRANSACTIONS_TOPIC, CONFIG_TRANSACTION_STATE_LOG_REPLICATION_FACTOR}};
+              {TRANSACTIONS_TOPIC, CONFIG_TRANSACTION_STATE_LOG_REPLICATION_FACTOR},
+              {SHARE_STATE_TOPIC, CONFIG_SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR}};
 
 struct internal_growth {
     struct core *core;

@@ -117,6 +117,14 @@ static int64_t number_of(const struct config_view *view, struct own_configs own,
     return number;
 }
 
+static bool is_compacted_queue(const struct config_view *view, struct own_configs own)
+{
+    struct topic_settings s;
+
+    topic_settings_resolve(view, own, &s);
+    return s.queue.enabled && (s.cleanup & CLEANUP_COMPACT) != 0;
+}
+
 enum kafka_error topic_configs_check(const struct config_view *view, struct own_configs own,
                                      struct arena *arena, struct bytes *message)
 {
@@ -130,6 +138,11 @@ enum kafka_error topic_configs_check(const struct config_view *view, struct own_
         right = refuse_plan(
             &plan, KAFKA_INVALID_CONFIG,
             BYTES("Tiered storage is not supported: remote.storage.enable must be false."));
+    }
+    if (right && is_compacted_queue(view, own)) {
+        right = refuse_plan(&plan, KAFKA_INVALID_CONFIG,
+                            BYTES("weir.queue=true cannot be combined with cleanup.policy=compact, "
+                                  "because compaction would remove unfinished records."));
     }
     if (right && number_of(view, own, TOPIC_CONFIG_MIN_COMPACTION_LAG_MS, arena) >
                      number_of(view, own, TOPIC_CONFIG_MAX_COMPACTION_LAG_MS, arena)) {
@@ -351,6 +364,19 @@ struct create_topics_request_topic topic_plan_transactions_topic(const struct im
         TRANSACTIONS_TOPIC, CONFIG_TRANSACTION_STATE_LOG_NUM_PARTITIONS,
         CONFIG_TRANSACTION_STATE_LOG_REPLICATION_FACTOR, CONFIG_TRANSACTION_STATE_LOG_SEGMENT_BYTES,
         CONFIG_TRANSACTION_STATE_LOG_MIN_ISR};
+
+    return plan_coordinators(&t, image, config, arena);
+}
+
+struct create_topics_request_topic topic_plan_share_state_topic(const struct image *image,
+                                                                const struct config *config,
+                                                                struct arena *arena)
+{
+    static const struct coordinators_topic t = {
+        SHARE_STATE_TOPIC, CONFIG_SHARE_COORDINATOR_STATE_TOPIC_NUM_PARTITIONS,
+        CONFIG_SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR,
+        CONFIG_SHARE_COORDINATOR_STATE_TOPIC_SEGMENT_BYTES,
+        CONFIG_SHARE_COORDINATOR_STATE_TOPIC_MIN_ISR};
 
     return plan_coordinators(&t, image, config, arena);
 }

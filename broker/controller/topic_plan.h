@@ -38,6 +38,9 @@ struct create_topics_request_topic topic_plan_offsets_topic(const struct image *
 struct create_topics_request_topic topic_plan_transactions_topic(const struct image *image,
                                                                  const struct config *config,
                                                                  struct arena *arena);
+struct create_topics_request_topic topic_plan_share_state_topic(const struct image *image,
+                                                                const struct config *config,
+                                                                struct arena *arena);
 
 /* Are these settings of a topic right, each and together? `message`: null without error. */
 enum kafka_error topic_configs_check(const struct config_view *view, struct own_configs own,

@@ -124,6 +124,7 @@ struct core {
     struct takeover_watch *takeover_watch; /* partition/takeover_watch.h; likewise */
     struct throttle_state *throttle_state; /* core 0 only: partition/throttle.c; likewise */
     struct list machines;                  /* partition/machine.h */
+    struct list queue_states;              /* queues/queue_state.c */
     struct list markings;      /* coordinators/marking.h: ends of transactions under way */
     struct list markers_asked; /* partition/marker_call.h: of other nodes' transactions */
     struct list

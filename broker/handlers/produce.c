@@ -146,7 +146,9 @@ static void appended(struct append *a)
         return;
     }
     part->out->error_code = has_overtaken(part) ? KAFKA_NOT_LEADER_OR_FOLLOWER : a->error;
-    if (a->disk_full) {
+    if (a->refusal != NULL) {
+        part->out->error_message = bytes_of(a->refusal);
+    } else if (a->disk_full) {
         part->out->error_message = BYTES(
             "The disk of the broker is full. Delete records or a topic, or free disk space; writes "
             "then resume automatically.");
@@ -213,6 +215,8 @@ static struct batch_rules rules_of(const struct topic_settings *s)
     rules.segment_bytes = s->segment_bytes;
     rules.record_body_bytes_max = s->max_decompressed_bytes;
     rules.compacted = (s->cleanup & CLEANUP_COMPACT) != 0;
+    rules.queue = s->queue.enabled;
+    rules.queue_delay_max_ms = s->queue.delay_max_ms;
     return rules;
 }
 
@@ -306,6 +310,9 @@ static void begin_part(struct produce_part *part)
     part->append.unverified = part->check.error != KAFKA_NONE;
     part->append.starts_at_zero = part->all->checks.adds && batch_is_transactional(&v.header);
     part->append.log_append_time_ms = v.log_append_time_ms;
+    if (part->topic->settings.queue.depth_max >= 0) {
+        part->append.refusal_room = arena_alloc(part->all->rq->arena, APPEND_REFUSAL_BYTES);
+    }
     part->append.done = appended;
     part->submitted = true;
     part->all->pending++;

@@ -28,6 +28,12 @@ struct topic_settings {
     int64_t flush_messages;
     bool relaxed;               /* weir.durability=relaxed */
     bool retention_from_record; /* weir.retention.from=record */
+    struct queue_settings {
+        bool enabled; /* weir.queue */
+        int32_t dedup_max;
+        int64_t dedup_ms, delay_max_ms;
+        int64_t depth_max; /* -1: no limit */
+    } queue;
 };
 
 struct image_config {

@@ -203,5 +203,10 @@ void topic_settings_resolve(const struct config_view *v, struct own_configs own,
             bytes_equal(bytes_trim(resolve(&r, TOPIC_CONFIG_WEIR_RETENTION_FROM)), BYTES("record")),
         .relaxed =
             bytes_equal(bytes_trim(resolve(&r, TOPIC_CONFIG_WEIR_DURABILITY)), BYTES("relaxed")),
+        .queue = {.enabled = resolve_bool(&r, TOPIC_CONFIG_WEIR_QUEUE),
+                  .dedup_max = (int32_t)resolve_i64(&r, TOPIC_CONFIG_WEIR_QUEUE_DEDUP_MAX),
+                  .dedup_ms = resolve_i64(&r, TOPIC_CONFIG_WEIR_QUEUE_DEDUP_MS),
+                  .delay_max_ms = resolve_i64(&r, TOPIC_CONFIG_WEIR_QUEUE_DELAY_MAX_MS),
+                  .depth_max = resolve_i64(&r, TOPIC_CONFIG_WEIR_QUEUE_DEPTH_MAX)},
     };
 }

@@ -28,6 +28,8 @@
 #include "broker/partition/in_sync.h"
 #include "storage/store.h"
 
+#include <stdio.h>
+
 enum {
     ROOM_RETRY_US = 2000,
     APPEND_TIME_BACK_MS_MAX = 60 * 1000, /* more: the machine's clock was set back */
@@ -177,6 +179,23 @@ static bool begins_too_many(const struct append *a, const struct partition *p)
            transactions_begun_at(t, a->header.producer_id) < 0;
 }
 
+/* Asks the partition's observers. False: the append was refused. */
+static bool admit(struct append *a, struct partition *p)
+{
+    const char *message = "";
+    enum kafka_error error = p->observers == NULL ? KAFKA_NONE : observers_admit(p, &message);
+
+    if (error == KAFKA_NONE) {
+        return true;
+    }
+    if (a->refusal_room != NULL) {
+        (void)snprintf(a->refusal_room, APPEND_REFUSAL_BYTES, "%s", message);
+        a->refusal = a->refusal_room;
+    }
+    append_finish(a, error);
+    return false;
+}
+
 /* False: there is no room, nothing happened. Otherwise the append is answered or waits for the disk. */
 static bool try_append(struct append *a, struct partition *p)
 {
@@ -218,6 +237,9 @@ static bool try_append(struct append *a, struct partition *p)
     }
     if (begins_too_many(a, p)) {
         refuse(a, p, KAFKA_POLICY_VIOLATION);
+        return true;
+    }
+    if (!admit(a, p)) {
         return true;
     }
     keep_time_rising(a, p);

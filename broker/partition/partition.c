@@ -199,6 +199,7 @@ static void log_moved(void *context, enum err e)
     if (p->machine != NULL) {
         machine_log_moved(p->machine, e);
     }
+    observers_moved(p, e);
     if (p->reassigning) {
         reassignment_apply_continue(p);
     }
@@ -284,6 +285,7 @@ static void role_changed(void *context)
     if (p->machine != NULL) {
         machine_role_changed(p->machine);
     }
+    observers_role_changed(p);
     appends_follow_lead(p);
     reassignment_apply_role_changed(p);
     fetches_wake(p);
@@ -409,7 +411,9 @@ static void change(struct partition *p, const struct image_topic *topic)
         tell_leader(p, topic);
         tell_of_one(p);
         fetches_wake(p);
+        observers_role_changed(p);
     }
+    observers_settings_changed(p);
     if (p->behind !=
         0) { /* its bits are positions in the list of replicas, which may have changed */
         in_sync_publish(p, topic);
@@ -426,6 +430,7 @@ static void let_go(struct partition *p, enum kafka_error error)
     appends_refuse(p, error);
     trims_refuse(p, error);
     markers_refuse(p, error);
+    observers_closed(p);
     machine_free(p->machine);
     p->machine = NULL;
     fetches_wake(p);
@@ -576,6 +581,7 @@ void partitions_close(struct core *c)
         map_remove(&c->partitions, link);
         maintenance_remove(c, p);
         timer_wheel_cancel(&c->timers, &p->room_timer);
+        observers_closed(p);
         machine_free(p->machine);
         replica_close(&p->replica);
         mem_free((void *)(uintptr_t)p->topic.at);

@@ -9,6 +9,7 @@
 #include "base/list.h"
 #include "broker/core/core.h"
 #include "broker/image/image.h"
+#include "broker/partition/partition_observer.h"
 #include "broker/replica/replica.h"
 #include "schema/errors.h"
 
@@ -28,6 +29,7 @@ struct partition {
     struct replica replica;
     struct plog *log;        /* the replica's: to read from, and to delete from */
     struct machine *machine; /* of an internal topic; broker/partition/machine.h; NULL: none */
+    struct partition_observer *observers; /* broker/partition/partition_observer.h */
     struct topic_settings settings;
     uint32_t behind; /* a leader's: what it told of the others; broker/image/leaders.h */
     struct partition_disks {

@@ -1,0 +1,126 @@
+/* broker/partition/partition_observer.c: the list of a partition's observers.
+ *
+ * A hook may change the list. So an event first marks every observer, and the walk starts again after each call.
+ */
+#include "broker/partition/partition_observer.h"
+
+#include "broker/partition/partition.h"
+
+enum event { EVENT_MOVED = 1, EVENT_ROLE = 2, EVENT_SETTINGS = 4, EVENT_ADMIT = 8 };
+
+void partition_observe(struct partition *p, struct partition_observer *o,
+                       const struct partition_hooks *hooks)
+{
+    ASSERT(!p->deleted);
+    *o = (struct partition_observer){.hooks = hooks, .next = p->observers};
+    p->observers = o;
+}
+
+void partition_unobserve(struct partition *p, struct partition_observer *o)
+{
+    for (struct partition_observer **at = &p->observers; *at != NULL; at = &(*at)->next) {
+        if (*at == o) {
+            *at = o->next;
+            return;
+        }
+    }
+}
+
+struct partition_observer *partition_observer(const struct partition *p,
+                                              const struct partition_hooks *hooks)
+{
+    struct partition_observer *o = p->observers;
+
+    while (o != NULL && o->hooks != hooks) {
+        o = o->next;
+    }
+    return o;
+}
+
+static void announce(struct partition *p, enum event event)
+{
+    for (struct partition_observer *o = p->observers; o != NULL; o = o->next) {
+        o->pending |= event;
+    }
+}
+
+/* The next observer that has not heard of the event; NULL: all have. */
+static struct partition_observer *take(struct partition *p, enum event event)
+{
+    for (struct partition_observer *o = p->observers; o != NULL; o = o->next) {
+        if ((o->pending & event) != 0) {
+            o->pending &= ~(unsigned)event;
+            return o;
+        }
+    }
+    return NULL;
+}
+
+void observers_moved(struct partition *p, enum err e)
+{
+    announce(p, EVENT_MOVED);
+    for (struct partition_observer *o; (o = take(p, EVENT_MOVED)) != NULL;) {
+        if (o->hooks->moved != NULL) {
+            o->hooks->moved(o, e);
+        }
+    }
+}
+
+void observers_role_changed(struct partition *p)
+{
+    announce(p, EVENT_ROLE);
+    for (struct partition_observer *o; (o = take(p, EVENT_ROLE)) != NULL;) {
+        if (o->hooks->role_changed != NULL) {
+            o->hooks->role_changed(o);
+        }
+    }
+}
+
+void observers_settings_changed(struct partition *p)
+{
+    announce(p, EVENT_SETTINGS);
+    for (struct partition_observer *o; (o = take(p, EVENT_SETTINGS)) != NULL;) {
+        if (o->hooks->settings_changed != NULL) {
+            o->hooks->settings_changed(o);
+        }
+    }
+}
+
+void observers_closed(struct partition *p)
+{
+    while (p->observers != NULL) {
+        struct partition_observer *o = p->observers;
+
+        p->observers = o->next;
+        if (o->hooks->closed != NULL) {
+            o->hooks->closed(o);
+        }
+    }
+}
+
+enum kafka_error observers_admit(struct partition *p, const char **message)
+{
+    enum kafka_error error = KAFKA_NONE;
+
+    announce(p, EVENT_ADMIT);
+    for (struct partition_observer *o; (o = take(p, EVENT_ADMIT)) != NULL;) {
+        if (error == KAFKA_NONE && o->hooks->admit != NULL) {
+            error = o->hooks->admit(o, message);
+        }
+    }
+    return error;
+}
+
+int64_t observers_retained_from(struct partition *p)
+{
+    int64_t from = INT64_MAX;
+
+    for (struct partition_observer *o = p->observers; o != NULL; o = o->next) {
+        if (o->hooks->retained_from != NULL) {
+            int64_t own = o->hooks->retained_from(o);
+
+            from = MIN(from, own);
+        }
+    }
+    return from;
+}
