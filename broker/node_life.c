@@ -54,6 +54,7 @@
 #include "broker/replica/raft_group.h"
 #include "broker/replica/raft_group_full_disk.h"
 #include "broker/replica/raft_group_rebuild.h"
+#include "broker/security/broker_call.h"
 #include "schema/dispatch.h"
 #include "storage/store.h"
 
@@ -109,6 +110,7 @@ static const struct core_part parts[] = {
     {.free = markers_asked_free},
     {.free = transactions_asked_free},
     {.let_go = forward_free},
+    {.let_go = broker_calls_free},
     {.open = admission_open, .stop = admission_stop},
     {.turn = connections_go_on,
      .turn_end = connections_send,
@@ -150,6 +152,7 @@ static const struct peer_handler takers[] = {
     {.kind = PEER_CONTROLLER, .asked = forward_asked, .changed = broker_watch_peer_changed},
     {.kind = PEER_FAREWELL, .take = broker_watch_take_farewell},
     {.kind = PEER_PRODUCE, .asked = forward_produce_asked},
+    {.kind = PEER_CALL, .asked = broker_call_asked},
     {.kind = PEER_SNAPSHOT, .asked = metadata_snapshot_asked},
     {.kind = PEER_RAFT, .take = raft_groups_take, .changed = raft_groups_peer_changed},
     {.kind = PEER_FORMATION, .asked = formation_asked, .changed = formation_peer_changed},

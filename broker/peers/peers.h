@@ -53,6 +53,7 @@ enum peer_kind {
     PEER_REPLICA_STATE = 24,
     PEER_LEADERSHIP = 20,
     PEER_QUEUE_STATE = 30,
+    PEER_CALL = 25,
     PEER_KIND_MAX = 63
 };
 

@@ -1,0 +1,64 @@
+/* broker/security/broker_call.h: Kafka requests that the broker makes itself, to this node or to another.
+ *
+ * The ordinary handler serves the request with the given caller, so ACLs and the audit trail apply as they do to a client. Request
+ * and response are in the API's newest stable version. To write records, see broker/security/broker_produce.h.
+ *
+ *     w->call = (struct broker_call){.api = API_LIST_OFFSETS, .in = &in, .out = &w->out, .arena = &w->arena, .done = listed};
+ *     broker_call_start(core, leader, &w->call);
+ *
+ * ORDER    Calls from one core to one node, with the same topic_id and partition, reach their handlers in order.
+ * OWNER    The calling core. A call that has not ended must be cancelled before its memory is freed, also when the node is taken apart.
+ */
+#pragma once
+
+#include "base/arena.h"
+#include "broker/core/caller.h"
+#include "broker/core/core.h"
+#include "broker/peers/peers.h"
+
+enum {
+    /* In place of a node id: the controller for the APIs that it decides, otherwise this node. While there is no controller, or it
+     * changes, the request is sent again until the timeout, so a change may be applied twice. */
+    BROKER_CALL_ANY = -2,
+    BROKER_CALL_US = 30 * 1000 * 1000,
+    BROKER_CALL_SERVED_MAX = 4096, /* calls that one core serves at a time */
+};
+
+struct served_call;
+
+struct broker_call {
+    const struct caller *caller; /* NULL: CALLER_NODE. Read only during broker_call_start() */
+    int16_t api;
+    const void *in;      /* read only during broker_call_start() */
+    void *out;           /* filled in if done() gets OK */
+    struct arena *arena; /* holds the encoded request and what `out` points to */
+    uint64_t timeout_us; /* 0: BROKER_CALL_US */
+    /* Optional: on another node, the core that owns this partition serves the call, instead of core 0. */
+    struct uuid topic_id;
+    int32_t partition;
+    /* Called once, never inside broker_call_start(). It may free or restart the call.
+     * OK: the handler has answered; Kafka's error codes are in `out`.
+     * Not served: ERR_NOT_FOUND (no such node), ERR_UNSUPPORTED (that node lacks the API, or the cluster is below feature level 1),
+     * ERR_LIMIT (too many calls). Perhaps served: ERR_AGAIN (timeout), ERR_CLOSED (the connection broke, or the handler refused the
+     * request), ERR_NOMEM. */
+    void (*done)(struct broker_call *call, enum err e);
+
+    /* Private from here on. */
+    struct core *core;
+    int32_t node;
+    struct bytes head, body;
+    struct served_call *served;
+    struct peer_call remote;
+    struct timer timer;
+    uint64_t until_us;
+    enum err err;
+};
+
+void broker_call_start(struct core *c, int32_t node, struct broker_call *call);
+/* done() will not be called, though the request may still take effect. Does nothing to a call that is zeroed or has ended. */
+void broker_call_cancel(struct broker_call *call);
+
+/* ---- for broker/node_life.c ---- */
+
+void broker_call_asked(struct core *c, const struct peer_message *m, struct peer_request *q);
+void broker_calls_free(struct core *c);

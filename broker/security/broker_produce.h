@@ -1,0 +1,51 @@
+/* broker/security/broker_produce.h: writes one batch to a topic, wherever the partition's leader is.
+ *
+ * The batch goes through the Produce handler with acks=all (broker/security/broker_call.h). Retriable errors, such as a change of
+ * leader, are retried until the timeout. Delivery is at least once: a batch whose acknowledgement was lost is written again.
+ *
+ * OWNER    The calling core. A write that has not ended must be cancelled before its memory is freed, also when the node is taken apart.
+ */
+#pragma once
+
+#include "broker/image/image.h"
+#include "broker/security/broker_call.h"
+#include "schema/create_topics.h"
+#include "schema/produce.h"
+
+/* How a missing topic is created. */
+struct broker_produce_topic {
+    int32_t partitions;         /* -1: num.partitions */
+    int16_t replication_factor; /* -1: default.replication.factor */
+    const struct image_config *configs;
+    int32_t config_count;
+};
+
+/* Everything that it points to must stay until done() or the cancellation. */
+struct broker_produce {
+    const struct caller *caller; /* NULL: CALLER_NODE */
+    struct bytes topic;
+    uint32_t partition; /* modulo the topic's number of partitions */
+    struct bytes batch; /* as protocol/batch_builder.h makes it */
+    const struct broker_produce_topic
+        *create;         /* NULL: a missing topic is UNKNOWN_TOPIC_OR_PARTITION at once */
+    uint64_t timeout_us; /* 0: BROKER_CALL_US */
+    /* Called once, never inside broker_produce_start(). It may free or restart the write. KAFKA_NONE: the batch is committed at
+     * base_offset. Otherwise the error of Produce or CreateTopics; after the timeout, the last retriable one. */
+    void (*done)(struct broker_produce *p, enum kafka_error error);
+    int64_t base_offset;
+
+    /* Private from here on. */
+    struct core *core;
+    struct arena arena;
+    struct broker_call call;
+    struct timer timer;
+    uint64_t until_us;
+    union {
+        struct produce_response produced;
+        struct create_topics_response created;
+    };
+};
+
+void broker_produce_start(struct core *c, struct broker_produce *p);
+/* done() will not be called, though the batch may still be written. Does nothing to a write that is zeroed or has ended. */
+void broker_produce_cancel(struct broker_produce *p);
