@@ -25,11 +25,11 @@ set(snappy snappy)
 if(WEIR_STATIC)
   list(APPEND snappy stdc++ m) # it is C++ inside; a shared libsnappy brings them itself
 endif()
-weir_module(protocol weir_base zstd lz4 ${snappy} z)
+weir_module(protocol weir_base zstd lz4 ${snappy} z jansson)
 target_sources(weir_protocol PRIVATE ${schema_sources} ${schema_headers})
 target_include_directories(weir_protocol PUBLIC ${schema_out})
 
-# Messages as JSON stand apart, so that the broker does not link jansson.
+# Messages as JSON are a library of their own, because the broker does not need them.
 get_target_property(sources weir_protocol SOURCES)
 list(FILTER sources EXCLUDE REGEX "message_json\\.c$")
 set_target_properties(weir_protocol PROPERTIES SOURCES "${sources}")

@@ -20,6 +20,7 @@ struct machine_kind;
 struct peer_handler;
 struct quota_buckets;
 struct dispatch_row;
+struct sasl_server;
 struct store_recovery;
 
 enum { CLUSTER_ID_BYTES_MAX = 249 };
@@ -67,6 +68,7 @@ struct node {
     uint64_t incarnation;     /* of this process */
     struct endpoints endpoints;
     struct descriptors descriptors;
+    struct sasl_server *sasl; /* broker/security/sasl_server.h; NULL: SASL is not used */
     struct core *cores[CORE_COUNT_MAX];
     int core_count;
     const struct core_part *parts; /* what the modules do in the life of a core */
