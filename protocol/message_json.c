@@ -15,67 +15,6 @@
 
 static const char unknown_key[] = "_unknownTaggedFields";
 
-/* ---- base64 ---- */
-
-static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-enum { GROUP_BYTES = 3, GROUP_DIGITS = 4, DIGIT_BITS = 6, DIGIT_MASK = 63 };
-
-struct bytes base64_encode(struct arena *a, struct bytes b)
-{
-    size_t groups = b.len / GROUP_BYTES + (b.len % GROUP_BYTES != 0);
-    uint8_t *text = arena_array(a, groups, GROUP_DIGITS);
-
-    if (text == NULL) {
-        return BYTES_NULL;
-    }
-    for (size_t g = 0; g < groups; g++) {
-        struct bytes part = bytes_slice(b, g * GROUP_BYTES, GROUP_BYTES);
-        uint32_t bits = 0;
-        for (size_t i = 0; i < GROUP_BYTES; i++) {
-            bits = bits << 8 | (i < part.len ? part.at[i] : 0);
-        }
-        for (size_t i = 0; i < GROUP_DIGITS; i++) {
-            size_t shift = DIGIT_BITS * (GROUP_DIGITS - 1 - i);
-            text[g * GROUP_DIGITS + i] =
-                i <= part.len ? (uint8_t)digits[bits >> shift & DIGIT_MASK] : (uint8_t)'=';
-        }
-    }
-    return (struct bytes){text, groups * GROUP_DIGITS};
-}
-
-enum err base64_decode(struct arena *a, struct bytes text, struct bytes *out)
-{
-    size_t pad = 0;
-
-    while (pad < 2 && pad < text.len && text.at[text.len - 1 - pad] == '=') {
-        pad++;
-    }
-    if (text.len % GROUP_DIGITS != 0) {
-        return fail(ERR_MALFORMED, "the length of base64 text must be a multiple of four");
-    }
-    uint8_t *at = arena_array(a, text.len / GROUP_DIGITS, GROUP_BYTES);
-    if (at == NULL) {
-        return fail(ERR_NOMEM, "out of memory for base64");
-    }
-    uint32_t bits = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        const char *digit = memchr(digits, text.at[i], sizeof(digits) - 1);
-        if (digit == NULL && i < text.len - pad) {
-            return fail(ERR_MALFORMED, "'%c' is not a base64 character", text.at[i]);
-        }
-        bits = bits << DIGIT_BITS | (digit == NULL ? 0 : (uint32_t)(digit - digits));
-        if (i % GROUP_DIGITS == GROUP_DIGITS - 1) {
-            uint8_t *group = at + i / GROUP_DIGITS * GROUP_BYTES;
-            group[0] = (uint8_t)(bits >> 16);
-            group[1] = (uint8_t)(bits >> 8);
-            group[2] = (uint8_t)bits;
-        }
-    }
-    *out = (struct bytes){at, text.len / GROUP_DIGITS * GROUP_BYTES - pad};
-    return OK;
-}
-
 /* ---- to JSON ---- */
 
 struct to_json {

@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "base/base64.h"
 #include "protocol/message.h"
 
 #include <jansson.h>
@@ -19,7 +20,3 @@ json_t *message_to_json(const struct message_info *m, int16_t version, const voi
  * version does not have, or a value that does not fit, and the breadcrumb says which. */
 enum err message_from_json(struct arena *a, const struct message_info *m, int16_t version,
                            json_t *from, void *out);
-
-/* Standard base64 with padding. */
-struct bytes base64_encode(struct arena *a, struct bytes b);
-enum err base64_decode(struct arena *a, struct bytes text, struct bytes *out);

@@ -1,0 +1,44 @@
+/* base/kerberos.h: Kerberos through the GSS-API of MIT krb5, which is loaded on first use.
+ *
+ * Every call may block on a file or on the KDC: make it from a job on a helper lane, or from the command line. A context serves
+ * one thread at a time. The library reads /etc/krb5.conf, or the file that KRB5_CONFIG names.
+ *
+ * ERRORS  ERR_UNSUPPORTED: the library is not installed, or this build leaves it out. ERR_IO: the KDC cannot be reached.
+ *         ERR_USAGE: any other failure; err_reason() has the library's explanation.
+ */
+#pragma once
+
+#include "base/arena.h"
+
+/* One side of one authentication. */
+struct kerberos;
+
+/* Whose keys to use. An empty field means the library's default. */
+struct kerberos_identity {
+    struct bytes principal;
+    struct bytes keytab;
+    struct bytes ticket_cache; /* clients without a keytab */
+};
+
+/* The client's side, towards service/host. With a keytab, tickets are cached in memory and renewed when needed. */
+enum err kerberos_open_client(const struct kerberos_identity *identity, struct bytes service,
+                              struct bytes host, struct kerberos **out);
+/* The server's side. Without a principal, it accepts tickets for every key in the keytab. */
+enum err kerberos_open_server(const struct kerberos_identity *identity, struct kerberos **out);
+/* NULL is allowed. */
+void kerberos_close(struct kerberos *k);
+
+/* Consumes the other side's token and produces the next one, which may be empty. A client starts with an empty token. */
+enum err kerberos_step(struct kerberos *k, struct bytes token, struct arena *a, struct bytes *out);
+bool kerberos_established(const struct kerberos *k);
+
+/* Once established: adds or verifies integrity protection. */
+enum err kerberos_wrap(struct kerberos *k, struct bytes message, struct arena *a,
+                       struct bytes *out);
+enum err kerberos_unwrap(struct kerberos *k, struct bytes token, struct arena *a,
+                         struct bytes *out);
+/* Once established, on the server: "ann@EXAMPLE.COM". */
+enum err kerberos_client_name(struct kerberos *k, struct arena *a, struct bytes *out);
+
+/* Empty if the configuration has no default_realm. */
+enum err kerberos_default_realm(struct kerberos *k, struct arena *a, struct bytes *out);

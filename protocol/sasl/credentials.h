@@ -1,0 +1,41 @@
+/* protocol/sasl/credentials.h: what a client logs in with, and how Kafka's client settings describe it. */
+#pragma once
+
+#include "protocol/sasl/jaas.h"
+#include "protocol/sasl/mechanism.h"
+
+/* All text is borrowed. Fields that the mechanism does not use are ignored. */
+struct sasl_credentials {
+    enum sasl_mechanism mechanism;
+
+    /* PLAIN and SCRAM. With `delegation_token`, which needs SCRAM, they are the token's id and its HMAC in base64. */
+    struct bytes username, password;
+    bool delegation_token;
+
+    /* OAUTHBEARER uses `token` if it is set, else asks `token_url`, else makes an unsecured token from `options`. */
+    struct bytes token;
+    struct bytes
+        token_url; /* http(s): the client_credentials grant. file: a file that holds the token. */
+    struct bytes client_id, client_secret, scope;
+    struct bytes ca_file; /* PEM, for https. Empty: the system's certificates. */
+    bool url_encode;      /* percent-encode the id and the secret in the Authorization header */
+    uint32_t connect_timeout_ms, read_timeout_ms; /* 0: the default */
+    const struct jaas_module *options; /* extension_* and unsecuredLogin* options; may be NULL */
+
+    /* GSSAPI. Without a keytab, the tickets come from `ticket_cache`, or from the default cache that kinit fills. */
+    struct bytes service_name, principal, keytab, ticket_cache;
+};
+
+/* Looks up a setting by Kafka's name, such as "sasl.oauthbearer.token.endpoint.url". Returns BYTES_NULL if it is not set. */
+struct sasl_lookup {
+    struct bytes (*find)(const void *context, const char *name);
+    const void *context;
+};
+
+/* Fills `out` as a Java client would from its JAAS entries (may be NULL) and its sasl.* settings. The caller resolves
+ * sasl.mechanism and sasl.jaas.config. ERR_USAGE: something is missing, or a setting names a Java class that is not Kafka's. */
+enum err sasl_credentials_read(enum sasl_mechanism mechanism, const struct jaas_module *jaas,
+                               struct sasl_lookup settings, struct sasl_credentials *out);
+
+/* The PEM file that an OAUTHBEARER entry's ssl.truststore.* options name, or null. ERR_USAGE: it is another kind of store. */
+enum err sasl_trust_file(const struct jaas_module *module, struct bytes *out);

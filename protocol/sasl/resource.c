@@ -1,0 +1,71 @@
+/* protocol/sasl/resource.c: whole files through env.
+ *
+ * A file is read to its end without asking for its size, so that it may be replaced or grow meanwhile.
+ */
+#include "protocol/sasl/resource.h"
+
+#include "base/crypto.h"
+
+enum { CHUNK_BYTES = 4096 };
+
+enum err sasl_file_read(struct env *env, struct bytes path, struct buf *out)
+{
+    char name[ENV_PATH_BYTES];
+    uint8_t chunk[CHUNK_BYTES];
+    size_t got = sizeof(chunk);
+    enum err e = OK;
+    int file;
+
+    TRY(bytes_to_cstr(path, name, sizeof(name)));
+    TRY(env_open(env, name, ENV_OPEN_READ, &file));
+    for (uint64_t at = 0; e == OK && got == sizeof(chunk); at += got) {
+        e = env_read(env, file, chunk, sizeof(chunk), at, &got);
+        e = e != OK ? e : buf_add(out, (struct bytes){chunk, got});
+    }
+    crypto_wipe(chunk, sizeof(chunk));
+    (void)env_close(env, file);
+    return e == ERR_LIMIT ? fail(e, "%s is larger than %zu bytes", name, out->max) : e;
+}
+
+static bool has_scheme(struct bytes url, struct bytes scheme)
+{
+    return bytes_equal_ignoring_case(bytes_slice(url, 0, scheme.len), scheme);
+}
+
+bool sasl_url_is_file(struct bytes url)
+{
+    return has_scheme(url, BYTES("file:"));
+}
+
+bool sasl_url_is_http(struct bytes url)
+{
+    return has_scheme(url, BYTES("http://")) || has_scheme(url, BYTES("https://"));
+}
+
+static int hex_value(uint8_t c)
+{
+    static const char digits[] = "0123456789abcdef";
+    const char *at = c < '0' ? NULL : strchr(digits, c | 0x20);
+
+    return at == NULL ? -1 : (int)(at - digits);
+}
+
+enum err sasl_url_read_file(struct env *env, struct bytes url, struct buf *out)
+{
+    uint8_t path[ENV_PATH_BYTES];
+    size_t len = 0;
+
+    ASSERT(sasl_url_is_file(url));
+    url = bytes_slice(url, strlen("file:"), url.len);
+    if (bytes_starts_with(url, BYTES("///"))) {
+        url = bytes_slice(url, 2, url.len);
+    }
+    for (size_t i = 0; i < url.len && len < sizeof(path); i++) {
+        bool escaped = url.at[i] == '%' && i + 2 < url.len && hex_value(url.at[i + 1]) >= 0 &&
+                       hex_value(url.at[i + 2]) >= 0;
+        path[len++] = escaped ? (uint8_t)(hex_value(url.at[i + 1]) * 16 + hex_value(url.at[i + 2]))
+                              : url.at[i];
+        i += escaped ? 2 : 0;
+    }
+    return sasl_file_read(env, (struct bytes){path, len}, out);
+}
