@@ -49,6 +49,8 @@ enum acl_permission { ACL_PERMISSION_ANY = 1, ACL_DENY, ACL_ALLOW, ACL_PERMISSIO
 /* Names as Kafka's tools spell them: "DescribeConfigs", "TransactionalId". "Unknown" for any other number. */
 const char *acl_operation_name(int operation);
 const char *acl_resource_name(int resource);
+const char *acl_pattern_name(int pattern);
+const char *acl_permission_name(int permission);
 
 /* A set of operations has bit 1 << operation, as the protocol's authorized_operations fields do. */
 static inline uint32_t acl_bit(enum acl_operation operation)
@@ -60,3 +62,14 @@ uint32_t acl_operations_of(enum acl_resource resource);
 /* The operations that a rule for `operation` covers. Allowing one also allows the describe operation that it implies; denying
  * one denies only that one. */
 uint32_t acl_operations_covered(enum acl_operation operation, enum acl_permission permission);
+
+/* An IP address, or a range in CIDR notation. */
+struct acl_network {
+    uint8_t address[16];
+    uint8_t address_bytes; /* 4 or 16; 0: not an address, so it contains none and is in none */
+    uint8_t prefix_bits;
+};
+
+/* "10.0.0.1", "10.0.0.0/8", "::1" or "fd00::/8". An IPv4-mapped address is read as IPv4. False: it is none of these. */
+bool acl_network_parse(struct bytes text, struct acl_network *out);
+bool acl_network_contains(const struct acl_network *range, const struct acl_network *address);

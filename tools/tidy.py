@@ -56,6 +56,7 @@ WORDS = [
     (r"\b_Atomic\b|<stdatomic\.h>", ATOMICS, "atomics live in the mailbox"),
     (r"<(assert|threads)\.h>", "", "base.h has ASSERT, env.h has threads"),
     (r"<(pthread|sys/epoll|sys/socket|netdb)\.h>", r"base/(env_linux\w*|log)\.[ch]", "env.h is the only door"),
+    (r"\bimage_topic_by_\w+", r"(?!broker/handlers/).*", "handlers look topics up through broker/security/access.h"),
 ]
 STATICS = r"base/(log|err|mem|assert|crc32c|env_linux\w*)\.c|broker/(core/)?core\.c|tests/.*"  # may keep state of a file
 FUNCTION_LINES, PARAMETERS, NESTING, FILE_LINES, FILE_LINES_WARN = 70, 5, 3, 800, 500

@@ -6,12 +6,14 @@
  *          handler says why nothing was changed.
  * KNOWN    The reply waits until this node has the change, because the client's next request counts on it. A node that
  *          cannot follow the metadata replies after CATCH_UP_US all the same: the change is made.
+ * CALLER   The controller checks the client's access. It is at least as strict as this node would be.
  * OWNER    The core of the connection.
  */
 #include "broker/clients/forward.h"
 
 #include "broker/controller/controller_call.h"
 #include "broker/image/image.h"
+#include "broker/security/access.h"
 #include "broker/security/entry.h"
 #include "protocol/frame.h"
 #include "schema/alter_configs.h"
@@ -34,6 +36,14 @@ static bool is_served_here(const struct request *rq)
 
     if (rq->api_key == API_INIT_PRODUCER_ID) {
         return true;
+    }
+    /* An older controller would ignore the caller. No ACL can exist at that level, so the handler here denies the request. */
+    if (rq->caller.checks == CALLER_DENIED_BY_DEFAULT &&
+        !image_allows(rq->image, FEATURE_LEVEL_1)) {
+        return true;
+    }
+    if (rq->api_key == API_CREATE_ACLS || rq->api_key == API_DELETE_ACLS) {
+        return !access_is_enabled(rq->core->config) || !image_allows(rq->image, FEATURE_LEVEL_1);
     }
     for (int32_t i = 0; rq->api_key == API_INCREMENTAL_ALTER_CONFIGS && i < in->resources.len;
          i++) {
@@ -105,17 +115,23 @@ static void arrived(struct controller_call *call, struct bytes answer)
 
 bool forward_request(struct exchange *e, struct bytes frame)
 {
-    if (!controller_is_elsewhere(e->rq.core) || is_served_here(&e->rq)) {
+    if (!controller_is_elsewhere(e->rq.core)) {
+        return false;
+    }
+    access_classify(e->rq.core->config, &e->rq.caller);
+    if (is_served_here(&e->rq)) {
         return false;
     }
     struct forwarded *f = ARENA_NEW(&e->arena, struct forwarded);
-    if (f == NULL) {
+    struct bytes head = controller_head(&e->arena, &e->rq.caller);
+    if (f == NULL || head.at == NULL) {
         return false; /* the connection ends */
     }
     f->e = e;
     e->rq.handler_state = f;
     e->rq.sent = given_up;
     f->call.frame = frame;
+    f->call.head = head;
     f->call.done = arrived;
     request_hold(&e->rq);
     controller_call_start(e->rq.core, &f->call);

@@ -12,6 +12,7 @@
 #include "broker/controller/controller_call.h"
 #include "broker/core/node.h"
 #include "broker/metadata/metadata.h"
+#include "broker/security/access.h"
 #include "broker/security/entry.h"
 #include "protocol/frame.h"
 #include "schema/dispatch.h"
@@ -116,6 +117,14 @@ static bool decode(struct served *s, struct bytes frame, enum peer_kind kind)
     return message_read(&r, &s->arena, s->row->api->request, f.version, s->rq.in) == OK;
 }
 
+/* False: the request must be refused. Only older builds send no caller, and none of them runs once ACLs can exist. Until then, such a
+ * request gets what the authorizer allows by default. */
+static bool take_caller(struct served *s, struct bytes head)
+{
+    return controller_head_read(arena_copy(&s->arena, head), &s->rq.caller) ||
+           !access_is_enabled(s->rq.core->config) || !image_allows(s->rq.image, FEATURE_LEVEL_1);
+}
+
 static struct served *served_new(struct core *c, struct peer_request *q, size_t frame_bytes)
 {
     struct budget *budget = &c->connections->budget;
@@ -151,7 +160,7 @@ static void serve(struct core *c, const struct peer_message *m, struct peer_requ
         answer_status(c, q, CONTROLLER_ELSEWHERE);
         return;
     }
-    if (!decode(s, frame, m->kind)) {
+    if (!take_caller(s, m->head) || !decode(s, frame, m->kind)) {
         answer_status(c, q, CONTROLLER_REFUSED);
         served_free(c, s);
         return;

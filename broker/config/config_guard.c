@@ -3,8 +3,7 @@
  * RULE     A setting is rejected exactly if Kafka would protect something with it. The ssl.* and sasl.* settings only configure
  *          listeners of those protocols, so the listeners are rejected and the settings are not. An unused entry of
  *          listener.security.protocol.map is harmless, and common in compose files.
- * ACLS     ACLs cannot be created, so Kafka's standard authorizer with allow.everyone.if.no.acl.found=true would deny nothing.
- *          That combination is accepted.
+ * ACLS     Kafka's standard authorizer is built in. Any other class is rejected.
  */
 #include "broker/config/config_guard.h"
 
@@ -22,8 +21,8 @@ static const struct {
      "Weir cannot load Java policies, so every change of settings would be allowed. Remove the "
      "setting to accept that"},
     {CONFIG_AUTHORIZER_CLASS_NAME,
-     "Weir has no authorization, so every client could read, write and delete everything. Remove "
-     "the setting to accept that"},
+     "Weir cannot load Java authorizers. Use "
+     "org.apache.kafka.metadata.authorizer.StandardAuthorizer, which is built in"},
     {CONFIG_CLIENT_QUOTA_CALLBACK_CLASS,
      "Weir has no client quotas, so no client would be throttled. Remove the setting to accept "
      "that"},
@@ -44,6 +43,10 @@ const char *config_guard(enum config_key key, struct bytes value)
     if (key == CONFIG_LOG_CLEANER_THREADS && bytes_to_i64(value, &number) == OK && number == 0) {
         return "Weir would still compact topics. Use log.cleaner.enable=false instead";
     }
+    if (key == CONFIG_AUTHORIZER_CLASS_NAME && bytes_equal(value, STANDARD_AUTHORIZER)) {
+        return NULL;
+    }
+
     for (size_t i = 0; value.len > 0 && i < COUNT_OF(guards); i++) {
         if (guards[i].key == key && !bytes_equal(value, bytes_of(config_info(key)->default_text))) {
             return guards[i].reason;
@@ -154,13 +157,6 @@ static enum err check_setting(const char *name, enum config_key key, struct byte
     return reason == NULL ? OK : fail(ERR_USAGE, "%s is not supported: %s", name, reason);
 }
 
-static bool denies_nothing(const struct config *c, enum config_key key)
-{
-    return key == CONFIG_AUTHORIZER_CLASS_NAME &&
-           bytes_equal(config_text(c, key), STANDARD_AUTHORIZER) &&
-           config_bool(c, CONFIG_ALLOW_EVERYONE_IF_NO_ACL_FOUND);
-}
-
 /* Kafka would replace "${provider:path}" with a value from elsewhere. */
 static bool needs_provider(const struct config *c, enum config_key key)
 {
@@ -178,7 +174,7 @@ enum err config_guards_check(const struct config *c)
     for (int i = 0; i < CONFIG_KEY_COUNT; i++) {
         enum config_key key = (enum config_key)i;
 
-        if (!config_is_set(c, key) || denies_nothing(c, key)) {
+        if (!config_is_set(c, key)) {
             continue;
         }
         TRY(check_setting(config_info(key)->name, key, config_text(c, key)));

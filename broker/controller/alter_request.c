@@ -9,6 +9,7 @@
 
 #include "broker/controller/loggers.h"
 #include "broker/controller/names.h"
+#include "broker/security/access.h"
 
 static bool is_for_metadata(const struct config_alteration *a)
 {
@@ -73,6 +74,18 @@ static bool refuse_doubles(struct config_alterations *all)
     return true;
 }
 
+static void check_access(const struct request *rq, struct config_alteration *a)
+{
+    /* On a controller's listener, Kafka treats log levels as a matter between nodes. */
+    bool between_nodes = rq->to_controller && a->type == RESOURCE_LOGGER;
+
+    a->error =
+        access_config(rq, between_nodes ? ACL_CLUSTER_ACTION : ACL_ALTER_CONFIGS, a->type, a->name);
+    if (a->error != KAFKA_NONE) {
+        a->message = bytes_of(kafka_error_info(a->error)->text);
+    }
+}
+
 static void alter_logger(const struct config_alterations *all, struct config_alteration *a)
 {
     struct request *rq = all->rq;
@@ -92,6 +105,9 @@ void alter_configs_start(struct config_alterations *all)
     }
     for (int32_t i = 0; i < all->count; i++) {
         struct config_alteration *a = &all->items[i];
+        if (a->error == KAFKA_NONE) {
+            check_access(all->rq, a);
+        }
         if (a->error == KAFKA_NONE && a->type == RESOURCE_LOGGER) {
             alter_logger(all, a);
         }

@@ -38,6 +38,34 @@ struct bytes controller_frame(struct arena *arena, int16_t api_key, const void *
     return (struct bytes){at + FRAME_LENGTH_BYTES, total - FRAME_LENGTH_BYTES};
 }
 
+struct bytes controller_head(struct arena *arena, const struct caller *caller)
+{
+    size_t total = CONTROLLER_CALLER_HEAD.len + caller_size(caller);
+    uint8_t *at = arena_alloc(arena, total);
+
+    if (at == NULL) {
+        return BYTES_NULL;
+    }
+    struct wire_writer w = wire_writer_of(at, total);
+    wire_put_bytes(&w, CONTROLLER_CALLER_HEAD);
+    caller_write(&w, caller);
+    return (struct bytes){at, total};
+}
+
+bool controller_head_read(struct bytes head, struct caller *out)
+{
+    if (bytes_starts_with(head, CONTROLLER_CALLER_HEAD)) {
+        struct wire_reader r =
+            wire_reader_of(bytes_slice(head, CONTROLLER_CALLER_HEAD.len, head.len));
+
+        return caller_read(&r, out);
+    }
+    bool is_node =
+        bytes_equal(head, CONTROLLER_NODE_HEAD) || bytes_equal(head, CONTROLLER_RELAY_HEAD);
+    *out = is_node ? CALLER_NODE : CALLER_UNKNOWN;
+    return is_node;
+}
+
 bool controller_answer(struct arena *arena, int16_t api_key, struct bytes answer, void *response)
 {
     const struct api_info *api = api_find(api_key);
@@ -109,10 +137,11 @@ static void ask(struct controller_call *call)
 {
     struct core *c = call->core;
     bool relays = call->may_relay && controller_is_elsewhere(c) && !controller_is_reachable(c);
+    struct bytes own_head = relays ? CONTROLLER_RELAY_HEAD : CONTROLLER_NODE_HEAD;
     const struct peer_message question = {.node = relays ? pick_relay(c)
                                                          : image_controller_id(c->image),
                                           .kind = PEER_CONTROLLER,
-                                          .head = relays ? CONTROLLER_RELAY_HEAD : BYTES("v"),
+                                          .head = call->head.at != NULL ? call->head : own_head,
                                           .body = &call->frame,
                                           .body_count = 1};
 

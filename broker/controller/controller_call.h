@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/arena.h"
+#include "broker/core/caller.h"
 #include "broker/core/core.h"
 #include "broker/peers/peers.h"
 
@@ -25,12 +26,16 @@ enum controller_status {
     CONTROLLER_REFUSED = 2,   /* it could not be served */
 };
 
-/* The head of a question that the receiver is to pass on to the controller. Older builds answer CONTROLLER_ELSEWHERE. */
+/* The head of a question says who the caller is. Older builds send "v" or nothing, and ignore what follows it. */
+#define CONTROLLER_NODE_HEAD   BYTES("vn") /* the sending node itself */
+#define CONTROLLER_CALLER_HEAD BYTES("vc") /* followed by caller_write() */
+/* The node itself, and the receiver is to pass the question on to the controller. Older builds answer CONTROLLER_ELSEWHERE. */
 #define CONTROLLER_RELAY_HEAD BYTES("r")
 
 /* Part of what waits for the answer. */
 struct controller_call {
     struct bytes frame; /* without its size; there until done() */
+    struct bytes head;  /* controller_head() for a client's request; null for the node's own */
     /* Once, never inside controller_call_start(). `answer`: the frame with its size, there during the call only. Null: there
      * is none, and asking again is of no use. */
     void (*done)(struct controller_call *call, struct bytes answer);
@@ -46,6 +51,10 @@ struct controller_call {
 
 /* The frame of a request, in the newest version. Null: the arena is exhausted. */
 struct bytes controller_frame(struct arena *arena, int16_t api_key, const void *request);
+/* The head of a request that is forwarded for this caller. Null: the arena is exhausted. */
+struct bytes controller_head(struct arena *arena, const struct caller *caller);
+/* The caller that a head names; its texts point into the head. False: it names none, and `out` is CALLER_UNKNOWN. */
+bool controller_head_read(struct bytes head, struct caller *out);
 /* What done() was given for such a frame; false: there is no answer. Texts are copied. */
 bool controller_answer(struct arena *arena, int16_t api_key, struct bytes answer, void *response);
 

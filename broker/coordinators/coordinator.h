@@ -68,6 +68,8 @@ struct coordinator_call {
     struct bytes client_id;      /* "" when the request has none */
     struct bytes client_host;    /* as Kafka writes it: "/127.0.0.1" */
     const struct caller *caller; /* for caller_allowed(); NULL: unchecked */
+    /* Per topic that the request names: an error that the access check found, so that the topic must be skipped. NULL: none. */
+    enum kafka_error *topic_errors;
     /* Makes `out` an answer that says nothing but this error. */
     void (*refuse)(struct coordinator_call *c, enum kafka_error error);
     void (*answer)(struct coordinator_call *c);
@@ -81,6 +83,14 @@ struct coordinator_call {
     struct list_link link;   /* in the calls under way */
     struct list_link waiter; /* in the calls that wait for the disk, when ended */
 };
+
+/* What the access check found for the request's topic at this position, or else `otherwise`. */
+static inline enum kafka_error coordinator_topic_error(const struct coordinator_call *c, int32_t at,
+                                                       enum kafka_error otherwise)
+{
+    return c->topic_errors != NULL && c->topic_errors[at] != KAFKA_NONE ? c->topic_errors[at]
+                                                                        : otherwise;
+}
 
 /* What records are about: a group, a transactional id. Answers that show it wait for its last record to be durable. */
 struct coordinator_subject {

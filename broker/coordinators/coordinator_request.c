@@ -16,6 +16,7 @@
 #include "broker/coordinators/groups/group_partition.h"
 #include "broker/partition/in_sync.h"
 #include "broker/partition/machine.h"
+#include "broker/security/access.h"
 
 static void go_on(struct coordinator_request *r);
 
@@ -72,12 +73,17 @@ static bool submit(struct coordinator_request *r)
 {
     const struct image_topic *topic =
         r->rq->image == NULL ? NULL : image_topic_by_name(r->rq->image, r->topic);
+    enum kafka_error refusal = r->refusal;
 
-    if (r->refusal != KAFKA_NONE) {
-        r->refuse(&r->call, r->refusal);
+    r->call.topic_errors = NULL;
+    if (refusal == KAFKA_NONE && r->authorize != NULL && r->rq->caller.checks != CALLER_UNCHECKED) {
+        refusal = r->authorize(r);
+    }
+    if (refusal != KAFKA_NONE) {
+        r->refuse(&r->call, refusal);
         return false;
     }
-    if (topic == NULL) {
+    if (topic == NULL || r->rq->arena->exhausted) { /* without memory, topic_errors is incomplete */
         r->refuse(&r->call, KAFKA_NOT_COORDINATOR);
         return false;
     }
@@ -134,4 +140,30 @@ void coordinator_request_start(struct coordinator_request *r)
     r->call.refuse = r->refuse;
     request_hold(r->rq);
     go_on(r);
+}
+
+enum kafka_error coordinator_request_needs(const struct coordinator_request *r,
+                                           enum acl_operation operation, enum acl_resource type)
+{
+    return access_allowed(r->rq, operation, type, r->key_of(r)) ? KAFKA_NONE : access_error(type);
+}
+
+void coordinator_request_check_topic(struct coordinator_request *r, enum acl_operation operation,
+                                     struct coordinator_topic topic)
+{
+    const struct image_topic *found;
+    enum kafka_error error = topic.name.at == NULL
+                                 ? access_topic_id(r->rq, topic.id, operation, &found)
+                                 : access_topic(r->rq, topic.name, operation, &found);
+
+    /* An unknown id is final, because the coordinator's image may have that topic already, and then nothing would have checked it. */
+    if (error == KAFKA_NONE || error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+        return;
+    }
+    if (r->call.topic_errors == NULL) {
+        r->call.topic_errors = ARENA_ARRAY(r->call.arena, enum kafka_error, topic.count);
+    }
+    if (r->call.topic_errors != NULL) {
+        r->call.topic_errors[topic.at] = error;
+    }
 }

@@ -12,6 +12,7 @@
 #include "broker/coordinators/coordinator.h"
 #include "broker/core/request.h"
 #include "broker/partition/partition.h"
+#include "protocol/acl.h"
 
 struct machine;
 
@@ -25,6 +26,9 @@ struct coordinator_request {
     struct bytes (*key_of)(const struct coordinator_request *r); /* the key at call.at */
     /* Makes the answer for the key at c->at nothing but this error. Any core. */
     void (*refuse)(struct coordinator_call *c, enum kafka_error error);
+    /* Checks the access for the key at call.at, on the request's core; an error refuses the key. It is called only for callers that ACLs
+     * apply to. NULL: the access was checked on entry. */
+    enum kafka_error (*authorize)(struct coordinator_request *r);
     void (*done)(struct coordinator_request *r); /* all keys are answered; may be NULL */
     void *context;
     int32_t count;            /* of keys; 1 */
@@ -50,3 +54,16 @@ void coordinator_request_init(struct coordinator_request *r, struct request *rq,
                               void *out);
 /* The request holds itself until all keys are answered. */
 void coordinator_request_start(struct coordinator_request *r);
+
+/* For authorize(): NONE if the caller may do this to the key at call.at, else the error for that type of resource. */
+enum kafka_error coordinator_request_needs(const struct coordinator_request *r,
+                                           enum acl_operation operation, enum acl_resource type);
+/* For authorize(): checks one of the `count` topics that the key's request names, and sets call.topic_errors. A null name means that
+ * the topic is named by id. */
+struct coordinator_topic {
+    struct bytes name;
+    struct uuid id;
+    int32_t at, count;
+};
+void coordinator_request_check_topic(struct coordinator_request *r, enum acl_operation operation,
+                                     struct coordinator_topic topic);

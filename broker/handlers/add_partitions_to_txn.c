@@ -34,7 +34,7 @@ static void refuse_add_partitions(struct coordinator_call *c, enum kafka_error e
         *to = add_partitions_to_txn_response_partition_results_new(c->arena, from->len);
         for (int32_t k = 0; k < to->len; k++) {
             to->at[k].partition_index = from->at[k];
-            to->at[k].partition_error_code = error;
+            to->at[k].partition_error_code = coordinator_topic_error(c, i, error);
         }
     }
     if (old) {
@@ -46,12 +46,40 @@ static void refuse_add_partitions(struct coordinator_call *c, enum kafka_error e
     }
 }
 
+/* For clients. One denied topic fails the whole request. Internal topics are denied even with an ACL. */
+static enum kafka_error authorize(struct coordinator_request *r)
+{
+    const struct add_partitions_to_txn_request_topics *topics =
+        &((const struct add_partitions_to_txn_request *)r->call.in)->v3_and_below_topics;
+    enum kafka_error error = coordinator_request_needs(r, ACL_WRITE, ACL_TRANSACTIONAL_ID);
+    enum kafka_error *errors =
+        error != KAFKA_NONE ? NULL : ARENA_ARRAY(r->call.arena, enum kafka_error, topics->len);
+
+    for (int32_t i = 0; errors != NULL && i < topics->len; i++) {
+        const struct image_topic *topic;
+
+        errors[i] = access_topic(r->rq, topics->at[i].name, ACL_WRITE, &topic);
+        if (topic != NULL && topic->internal) {
+            errors[i] = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+        }
+        if (errors[i] == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
+            r->call.topic_errors = errors;
+            error = KAFKA_OPERATION_NOT_ATTEMPTED;
+        }
+    }
+    return error;
+}
+
 void handle_add_partitions_to_txn(struct request *rq,
                                   const struct add_partitions_to_txn_request *in,
                                   struct add_partitions_to_txn_response *out)
 {
     struct coordinator_request *r = transaction_request_new(rq, in, out, txn_add_partitions);
 
+    if (rq->version >= BATCHED_FROM && !access_cluster(rq, ACL_CLUSTER_ACTION)) {
+        out->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+        return;
+    }
     if (rq->version >= BATCHED_FROM) {
         out->results_by_transaction =
             add_partitions_to_txn_response_transactions_new(rq->arena, in->transactions.len);
@@ -60,6 +88,7 @@ void handle_add_partitions_to_txn(struct request *rq,
         r->count = rq->version < BATCHED_FROM ? 1 : in->transactions.len;
         r->key_of = id_of_adding;
         r->refuse = refuse_add_partitions;
+        r->authorize = rq->version < BATCHED_FROM ? authorize : NULL;
         r->writes = rq->version < BATCHED_FROM; /* later ones are brokers', to verify */
         coordinator_request_start(r);
     }

@@ -18,7 +18,7 @@ static void reassign_one(struct metadata *m, struct reassignments *a,
                          struct alter_partition_reassignments_response_partition *out, int32_t at)
 {
     const struct alter_partition_reassignments_request_partition *in = &topic->partitions.at[at];
-    struct reassignment r = {.topic = image_topic_by_name(metadata_draft(m), topic->name),
+    struct reassignment r = {.topic = access_checked_topic(metadata_draft(m), topic->name),
                              .partition = in->partition_index,
                              .brokers = in->replicas.len < 0 ? NULL : in->replicas.at,
                              .count = in->replicas.len,
@@ -64,6 +64,8 @@ void handle_alter_partition_reassignments(struct request *rq,
 {
     struct reassignments *a = ARENA_NEW(rq->arena, struct reassignments);
     int32_t topics = MAX(in->topics.len, 0);
+    enum kafka_error denial =
+        access_cluster(rq, ACL_ALTER) ? KAFKA_NONE : KAFKA_CLUSTER_AUTHORIZATION_FAILED;
 
     out->allow_replication_factor_change = in->allow_replication_factor_change;
     out->responses = alter_partition_reassignments_response_topics_new(rq->arena, topics);
@@ -77,9 +79,11 @@ void handle_alter_partition_reassignments(struct request *rq,
         for (int32_t j = 0; j < out->responses.at[i].partitions.len; j++) {
             out->responses.at[i].partitions.at[j].partition_index =
                 topic->partitions.at[j].partition_index;
+            out->responses.at[i].partitions.at[j].error_code = denial;
         }
     }
-    if (rq->arena->exhausted) {
+    out->error_code = denial;
+    if (rq->arena->exhausted || denial != KAFKA_NONE) {
         return;
     }
     *a = (struct reassignments){

@@ -10,8 +10,7 @@
 static enum kafka_error answer(const struct request *rq, struct bytes path, struct bytes name,
                                int32_t partition)
 {
-    const struct image_topic *topic =
-        rq->image == NULL ? NULL : image_topic_by_name(rq->image, name);
+    const struct image_topic *topic = access_checked_topic(rq->image, name);
 
     if (!bytes_equal(path, bytes_of(rq->core->node->data_dir))) {
         return KAFKA_LOG_DIR_NOT_FOUND;
@@ -25,6 +24,7 @@ void handle_alter_replica_log_dirs(struct request *rq,
                                    const struct alter_replica_log_dirs_request *in,
                                    struct alter_replica_log_dirs_response *out)
 {
+    bool allowed = access_cluster(rq, ACL_ALTER);
     int32_t count = 0, at = 0;
 
     for (int32_t i = 0; i < in->dirs.len; i++) {
@@ -44,7 +44,8 @@ void handle_alter_replica_log_dirs(struct request *rq,
             for (int32_t k = 0; k < to->partitions.len; k++) {
                 to->partitions.at[k].partition_index = from->partitions.at[k];
                 to->partitions.at[k].error_code =
-                    answer(rq, dir->path, from->name, from->partitions.at[k]);
+                    allowed ? answer(rq, dir->path, from->name, from->partitions.at[k])
+                            : KAFKA_CLUSTER_AUTHORIZATION_FAILED;
             }
         }
     }

@@ -26,6 +26,54 @@ static void refuse_consumer_group_describe(struct coordinator_call *c, enum kafk
     out->groups.at[c->at].error_code = error;
 }
 
+static enum kafka_error authorize(struct coordinator_request *r)
+{
+    return coordinator_request_needs(r, ACL_DESCRIBE, ACL_GROUP);
+}
+
+static bool may_describe(const struct request *rq,
+                         const struct consumer_group_describe_response_assignment *assignment)
+{
+    for (int32_t i = 0; i < assignment->topic_partitions.len; i++) {
+        if (!access_allowed(rq, ACL_DESCRIBE, ACL_TOPIC,
+                            assignment->topic_partitions.at[i].topic_name)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool may_describe_topics(const struct request *rq,
+                                const struct consumer_group_describe_response_group *group)
+{
+    for (int32_t i = 0; i < group->members.len; i++) {
+        if (!may_describe(rq, &group->members.at[i].assignment) ||
+            !may_describe(rq, &group->members.at[i].target_assignment)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A group whose assignments name a topic that the caller may not describe is hidden as a whole. */
+static void apply_access(struct coordinator_request *r)
+{
+    const struct consumer_group_describe_request *in = r->call.in;
+    struct consumer_group_describe_response *out = r->call.out;
+
+    for (r->call.at = 0; r->call.at < out->groups.len; r->call.at++) {
+        struct consumer_group_describe_response_group *group = &out->groups.at[r->call.at];
+
+        if (!may_describe_topics(r->rq, group)) {
+            refuse_consumer_group_describe(&r->call, KAFKA_TOPIC_AUTHORIZATION_FAILED);
+            group->error_message =
+                BYTES("The group reads topics that the client may not describe.");
+        } else if (in->include_authorized_operations && group->error_code == KAFKA_NONE) {
+            group->authorized_operations = access_operations(r->rq, ACL_GROUP, group->group_id);
+        }
+    }
+}
+
 void handle_consumer_group_describe(struct request *rq,
                                     const struct consumer_group_describe_request *in,
                                     struct consumer_group_describe_response *out)
@@ -40,5 +88,7 @@ void handle_consumer_group_describe(struct request *rq,
     r->refusal = group_consumer_protocol_refusal(rq);
     r->key_of = group_of_consumer_group_describe;
     r->refuse = refuse_consumer_group_describe;
+    r->authorize = authorize;
+    r->done = apply_access;
     coordinator_request_start(r);
 }

@@ -20,6 +20,18 @@ static void refuse_consumer_group_heartbeat(struct coordinator_call *c, enum kaf
     out->error_code = error;
 }
 
+static enum kafka_error authorize(struct coordinator_request *r)
+{
+    const struct consumer_group_heartbeat_request *in = r->call.in;
+
+    for (int32_t i = 0; i < in->subscribed_topic_names.len; i++) {
+        if (!access_allowed(r->rq, ACL_DESCRIBE, ACL_TOPIC, in->subscribed_topic_names.at[i])) {
+            return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+        }
+    }
+    return KAFKA_NONE;
+}
+
 void handle_consumer_group_heartbeat(struct request *rq,
                                      const struct consumer_group_heartbeat_request *in,
                                      struct consumer_group_heartbeat_response *out)
@@ -30,6 +42,7 @@ void handle_consumer_group_heartbeat(struct request *rq,
         r->refusal = group_consumer_protocol_refusal(rq);
         r->key_of = group_of_consumer_group_heartbeat;
         r->refuse = refuse_consumer_group_heartbeat;
+        r->authorize = authorize;
         r->writes = in->member_epoch <= 0; /* it joins or leaves */
         coordinator_request_start(r);
     }

@@ -1,16 +1,174 @@
-/* broker/handlers/create_acls.c: CreateAcls without an authorizer.
+/* broker/handlers/create_acls.c: CreateAcls: all valid ACLs of a request are one metadata change.
  *
- * WHY      Each one is refused: no tool may believe that a topic is guarded.
+ * An ACL that exists already, or that the request names twice, succeeds and is stored once.
  */
 #include "schema/create_acls.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/security/acl_change.h"
+#include "broker/security/acl_index.h"
+
+#include <stdlib.h>
+
+struct acl_creation {
+    struct metadata_change change;
+    struct request *rq;
+    struct create_acls_response *out;
+    struct access_control_entry_record *acls; /* the valid ones, sorted */
+    int32_t count;
+};
+
+/* For every ACL that has no error of its own. */
+static void refuse_creations(struct create_acls_response *out, struct acl_refusal refusal)
+{
+    for (int32_t i = 0; i < out->results.len; i++) {
+        if (out->results.at[i].error_code == KAFKA_NONE) {
+            out->results.at[i].error_code = refusal.error;
+            out->results.at[i].error_message = refusal.message;
+        }
+    }
+}
+
+/* NULL: it is valid. */
+static const char *why_invalid(const struct access_control_entry_record *acl)
+{
+    struct acl_network network;
+
+    if (acl->resource_type < ACL_TOPIC || acl->resource_type >= ACL_RESOURCE_END) {
+        return "The resource type is not valid for an ACL.";
+    }
+    if (acl->resource_type == ACL_CLUSTER && !bytes_equal(acl->resource_name, ACL_CLUSTER_NAME)) {
+        return "The name of the cluster resource must be kafka-cluster.";
+    }
+    if (acl->resource_name.len == 0) {
+        return "The resource name is empty.";
+    }
+    if (acl->pattern_type != ACL_LITERAL && acl->pattern_type != ACL_PREFIXED) {
+        return "The pattern type must be LITERAL or PREFIXED.";
+    }
+    if (acl->operation < ACL_ALL || acl->operation >= ACL_OPERATION_END) {
+        return "The operation is not valid for an ACL.";
+    }
+    if (acl->permission_type != ACL_ALLOW && acl->permission_type != ACL_DENY) {
+        return "The permission type must be ALLOW or DENY.";
+    }
+    if (bytes_find(acl->principal, ':') < 0) {
+        return "The principal must have a type and a name, as in User:alice.";
+    }
+    if (acl->host.len == 0) {
+        return "The host is empty. Use * for all hosts.";
+    }
+    if (bytes_find(acl->host, '/') >= 0 && !acl_network_parse(acl->host, &network)) {
+        return "The host is not valid CIDR notation, such as 10.0.0.0/8.";
+    }
+    return NULL;
+}
+
+static int in_order(const void *a, const void *b)
+{
+    return acl_compare(a, b);
+}
+
+static void take_valid(struct acl_creation *c, const struct create_acls_request *in)
+{
+    for (int32_t i = 0; i < in->creations.len; i++) {
+        const struct create_acls_request_creation *from = &in->creations.at[i];
+        struct access_control_entry_record acl = {.resource_type = from->resource_type,
+                                                  .resource_name = from->resource_name,
+                                                  .pattern_type = from->resource_pattern_type,
+                                                  .principal = from->principal,
+                                                  .host = from->host,
+                                                  .operation = from->operation,
+                                                  .permission_type = from->permission_type};
+        const char *why = why_invalid(&acl);
+
+        c->out->results.at[i].error_code = why == NULL ? KAFKA_NONE : KAFKA_INVALID_REQUEST;
+        c->out->results.at[i].error_message = why == NULL ? BYTES_NULL : bytes_of(why);
+        if (why == NULL) {
+            c->acls[c->count++] = acl;
+        }
+    }
+    qsort(c->acls, (size_t)c->count, sizeof(*c->acls), in_order);
+}
+
+static void keep_new(struct acl_creation *c, const struct acl_index *index)
+{
+    int32_t kept = 0;
+
+    for (int32_t i = 0; i < c->count; i++) {
+        if ((kept == 0 || acl_compare(&c->acls[kept - 1], &c->acls[i]) != 0) &&
+            !acl_index_contains(index, &c->acls[i])) {
+            c->acls[kept++] = c->acls[i];
+        }
+    }
+    c->count = kept;
+}
+
+static void decide_create_acls(struct metadata *m, struct metadata_change *change)
+{
+    struct acl_creation *c = CONTAINER_OF(change, struct acl_creation, change);
+    const struct acl_index *index = acl_index_of(metadata_draft(m));
+    struct env *env = metadata_core(m)->env;
+
+    if (index == NULL) {
+        refuse_creations(c->out, acl_change_failure(ERR_NOMEM));
+        return;
+    }
+    keep_new(c, index);
+    if (acl_index_count(index) + c->count > ACL_COUNT_MAX) {
+        refuse_creations(
+            c->out, (struct acl_refusal){
+                        KAFKA_POLICY_VIOLATION,
+                        arena_format(c->rq->arena,
+                                     "A cluster can have at most %d ACLs. Use prefixed patterns.",
+                                     ACL_COUNT_MAX)});
+        return;
+    }
+    for (int32_t i = 0; i < c->count; i++) {
+        uint64_t high = env_random(env);
+
+        c->acls[i].id = uuid_random(high, env_random(env));
+        metadata_put_record(m, &access_control_entry_record_message, &c->acls[i]);
+    }
+}
+
+static void acls_created(struct metadata_change *change)
+{
+    struct acl_creation *c = CONTAINER_OF(change, struct acl_creation, change);
+
+    if (change->err != OK) {
+        refuse_creations(c->out, acl_change_failure(change->err));
+    }
+    request_release(c->rq);
+}
+
 void handle_create_acls(struct request *rq, const struct create_acls_request *in,
                         struct create_acls_response *out)
 {
+    struct acl_refusal refusal = acl_change_check(rq);
+
     out->results = create_acls_response_results_new(rq->arena, in->creations.len);
-    for (int32_t i = 0; i < out->results.len; i++) {
-        out->results.at[i].error_code = KAFKA_SECURITY_DISABLED;
-        out->results.at[i].error_message = BYTES("No Authorizer is configured.");
+    if (refusal.error == KAFKA_NONE && in->creations.len > ACL_CHANGES_MAX) {
+        refusal = (struct acl_refusal){
+            KAFKA_POLICY_VIOLATION,
+            arena_format(rq->arena, "One request can create at most %d ACLs.", ACL_CHANGES_MAX)};
     }
+    if (refusal.error != KAFKA_NONE || in->creations.len <= 0) {
+        refuse_creations(out, refusal);
+        return;
+    }
+    struct acl_creation *c = ARENA_NEW(rq->arena, struct acl_creation);
+    struct access_control_entry_record *acls =
+        ARENA_ARRAY(rq->arena, struct access_control_entry_record, in->creations.len);
+    if (rq->arena->exhausted) {
+        return;
+    }
+    *c = (struct acl_creation){
+        .change = {.decide = decide_create_acls, .done = acls_created, .confirms = true},
+        .rq = rq,
+        .out = out,
+        .acls = acls};
+    take_valid(c, in);
+    request_hold(rq);
+    metadata_submit(rq->core, &c->change);
 }

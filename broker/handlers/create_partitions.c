@@ -65,7 +65,7 @@ static void grow_one(struct metadata *m, struct growth *g, int32_t at)
 {
     struct create_partitions_response_result *out = &g->out->results.at[at];
     const struct create_partitions_request_topic *in = &g->in->topics.at[at];
-    const struct image_topic *topic = image_topic_by_name(metadata_draft(m), in->name);
+    const struct image_topic *topic = access_checked_topic(metadata_draft(m), in->name);
     struct topic_plan plan = {.error = KAFKA_NONE};
 
     if (out->error_code != KAFKA_NONE) {
@@ -147,6 +147,9 @@ static bool answers_new(struct growth *g)
         if (names[i].twice) {
             refuse_create_partitions(&g->out->results.at[i], KAFKA_INVALID_REQUEST,
                                      BYTES("The topic appears more than once in the request."));
+        } else if (!access_allowed(g->rq, ACL_ALTER, ACL_TOPIC, names[i].name)) {
+            refuse_create_partitions(&g->out->results.at[i], KAFKA_TOPIC_AUTHORIZATION_FAILED,
+                                     BYTES_NULL);
         }
     }
     return true;

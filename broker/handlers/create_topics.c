@@ -34,6 +34,10 @@ static void describe(struct request *rq, const struct topic_plan *plan,
     struct config_view view = config_view_of(rq->core->config, rq->image);
     struct own_configs own = {plan->topic.configs, plan->topic.config_count};
 
+    if (!access_visible(rq, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, out->name)) {
+        out->topic_config_error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+        return;
+    }
     out->num_partitions = plan->topic.partition_count;
     out->replication_factor = plan->replication_factor;
     out->configs = create_topics_response_configs_new(rq->arena, TOPIC_CONFIG_KEY_COUNT);
@@ -150,6 +154,9 @@ static bool answers_new(struct creation *c)
         if (names[i].twice) {
             answer(out, KAFKA_INVALID_REQUEST,
                    BYTES("The topic appears more than once in the request."));
+        } else if (!access_whole_cluster(c->rq, ACL_CREATE) &&
+                   !access_allowed(c->rq, ACL_CREATE, ACL_TOPIC, out->name)) {
+            answer(out, KAFKA_TOPIC_AUTHORIZATION_FAILED, BYTES("Authorization failed."));
         }
     }
     c->out->topics.len = kept;
@@ -173,6 +180,9 @@ void handle_create_topics(struct request *rq, const struct create_topics_request
     }
     if (partitions_wanted(in) > TOPIC_PARTITIONS_MAX) {
         for (int32_t i = 0; i < out->topics.len; i++) {
+            if (out->topics.at[i].error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
+                continue;
+            }
             answer(&out->topics.at[i], KAFKA_POLICY_VIOLATION,
                    BYTES("The request would create too many partitions. Split it into smaller "
                          "requests."));

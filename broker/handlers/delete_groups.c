@@ -54,6 +54,11 @@ static const struct delete_groups_request *names_once(struct arena *a,
     return once;
 }
 
+static enum kafka_error authorize(struct coordinator_request *r)
+{
+    return coordinator_request_needs(r, ACL_DELETE, ACL_GROUP);
+}
+
 void handle_delete_groups(struct request *rq, const struct delete_groups_request *in,
                           struct delete_groups_response *out)
 {
@@ -67,6 +72,7 @@ void handle_delete_groups(struct request *rq, const struct delete_groups_request
     r->count = out->results.len;
     r->key_of = group_of_delete_groups;
     r->refuse = refuse_delete_groups;
+    r->authorize = authorize;
     r->writes = true;
     coordinator_request_start(r);
 }

@@ -25,9 +25,7 @@ static void delete_one(struct request *rq, const struct image_topic *topic,
                        const struct delete_records_request_partition *in,
                        struct delete_records_response_partition *out)
 {
-    out->partition_index = in->partition_index;
-    out->low_watermark = -1;
-    if (topic == NULL || in->partition_index < 0 || in->partition_index >= topic->partition_count) {
+    if (in->partition_index < 0 || in->partition_index >= topic->partition_count) {
         out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         return;
     }
@@ -55,13 +53,18 @@ void handle_delete_records(struct request *rq, const struct delete_records_reque
     for (int32_t i = 0; i < out->topics.len; i++) {
         const struct delete_records_request_topic *from = &in->topics.at[i];
         struct delete_records_response_topic *to = &out->topics.at[i];
-        const struct image_topic *topic =
-            rq->image == NULL ? NULL : image_topic_by_name(rq->image, from->name);
+        const struct image_topic *topic;
+        enum kafka_error error = access_topic(rq, from->name, ACL_DELETE, &topic);
 
         to->name = from->name;
         to->partitions = delete_records_response_partitions_new(rq->arena, from->partitions.len);
         for (int32_t j = 0; j < to->partitions.len; j++) {
-            delete_one(rq, topic, &from->partitions.at[j], &to->partitions.at[j]);
+            to->partitions.at[j].partition_index = from->partitions.at[j].partition_index;
+            to->partitions.at[j].low_watermark = -1;
+            to->partitions.at[j].error_code = error;
+            if (topic != NULL) {
+                delete_one(rq, topic, &from->partitions.at[j], &to->partitions.at[j]);
+            }
         }
     }
 }

@@ -26,8 +26,8 @@ static void refuse_delete_topics(struct delete_topics_response_topic *out, enum 
 static const struct image_topic *find(const struct image *image,
                                       const struct delete_topics_response_topic *out)
 {
-    return out->name.at != NULL ? image_topic_by_name(image, out->name)
-                                : image_topic_by_id(image, out->topic_id);
+    return out->name.at != NULL ? access_checked_topic(image, out->name)
+                                : access_checked_topic_id(image, out->topic_id);
 }
 
 static void decide_delete_topics(struct metadata *m, struct metadata_change *change)
@@ -87,12 +87,39 @@ static void answers_new(struct deletion *d, const struct delete_topics_request *
     }
 }
 
-/* What the doubles are compared by: the name, also where the request gives the id. */
+/* Delete on the cluster allows every topic. Otherwise the name or the existence of a topic is revealed only with Describe. */
+static void check_access(const struct request *rq, struct delete_topics_response_topic *out)
+{
+    const struct image_topic *topic = find(rq->image, out);
+    bool by_id = out->name.at == NULL;
+
+    if (out->error_code != KAFKA_NONE || access_whole_cluster(rq, ACL_DELETE)) {
+        return;
+    }
+    if (by_id && topic == NULL) {
+        refuse_delete_topics(out, KAFKA_UNKNOWN_TOPIC_ID, BYTES("The topic does not exist."));
+        return;
+    }
+    struct bytes name = by_id ? topic->name : out->name;
+    bool visible = access_visible(rq, ACL_DESCRIBE, ACL_TOPIC, name);
+    if (visible && topic == NULL) {
+        refuse_delete_topics(out, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
+                             BYTES("The topic does not exist."));
+    } else if (!access_allowed(rq, ACL_DELETE, ACL_TOPIC, name) ||
+               (!by_id && !access_allowed(rq, ACL_DESCRIBE, ACL_TOPIC, name))) {
+        refuse_delete_topics(out, KAFKA_TOPIC_AUTHORIZATION_FAILED, BYTES_NULL);
+        out->name = visible ? name : out->name;
+    }
+}
+
+/* What the doubles are compared by: the name, also where the request gives the id of a topic that the caller may delete. */
 static struct bytes identity(const struct request *rq,
                              const struct delete_topics_response_topic *out)
 {
     const struct image_topic *topic =
-        out->name.at != NULL ? NULL : image_topic_by_id(rq->image, out->topic_id);
+        out->name.at != NULL || out->error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED
+            ? NULL
+            : access_checked_topic_id(rq->image, out->topic_id);
 
     if (topic != NULL) {
         return topic->name;
@@ -139,6 +166,9 @@ void handle_delete_topics(struct request *rq, const struct delete_topics_request
                 BYTES("Topic deletion is disabled: delete.topic.enable is false."));
         }
         return;
+    }
+    for (int32_t i = 0; i < out->responses.len; i++) {
+        check_access(rq, &out->responses.at[i]);
     }
     refuse_doubles(d);
     request_hold(rq);

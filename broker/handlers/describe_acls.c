@@ -1,16 +1,80 @@
-/* broker/handlers/describe_acls.c: DescribeAcls without an authorizer.
+/* broker/handlers/describe_acls.c: DescribeAcls: the ACLs that match a filter, grouped by resource pattern.
  *
- * WHY      SECURITY_DISABLED tells a tool that there is nothing to describe; without this answer MirrorMaker logs a
- *          failure at every refresh.
+ * Without an authorizer the answer is SECURITY_DISABLED. It tells a tool that there is nothing to describe; MirrorMaker logs any other
+ * error at every refresh.
  */
 #include "schema/describe_acls.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/security/acl_index.h"
+
+static bool same_pattern(const struct access_control_entry_record *a,
+                         const struct access_control_entry_record *b)
+{
+    return a->resource_type == b->resource_type && a->pattern_type == b->pattern_type &&
+           bytes_equal(a->resource_name, b->resource_name);
+}
+
+/* The matches of one pattern are adjacent, so each resource gets a slice of one array. */
+static void list_matches(struct arena *arena, struct acl_cursor cursor,
+                         struct describe_acls_response *out)
+{
+    const struct access_control_entry_record *previous = NULL;
+    struct acl_cursor counting = cursor;
+    int32_t count = 0;
+
+    while (acl_cursor_next(&counting) >= 0) {
+        count++;
+    }
+    struct describe_acls_response_acls acls = describe_acls_response_acls_new(arena, count);
+    out->resources = describe_acls_response_resources_new(arena, count);
+    out->resources.len = 0;
+    for (int32_t i = 0; i < count && !arena->exhausted; i++) {
+        const struct access_control_entry_record *acl =
+            acl_index_at(cursor.index, acl_cursor_next(&cursor));
+
+        if (previous == NULL || !same_pattern(previous, acl)) {
+            out->resources.at[out->resources.len++] =
+                (struct describe_acls_response_resource){.resource_type = acl->resource_type,
+                                                         .resource_name = acl->resource_name,
+                                                         .pattern_type = acl->pattern_type,
+                                                         .acls = {&acls.at[i], 0}};
+        }
+        out->resources.at[out->resources.len - 1].acls.len++;
+        acls.at[i] = (struct describe_acls_response_acl){.principal = acl->principal,
+                                                         .host = acl->host,
+                                                         .operation = acl->operation,
+                                                         .permission_type = acl->permission_type};
+        previous = acl;
+    }
+}
+
 void handle_describe_acls(struct request *rq, const struct describe_acls_request *in,
                           struct describe_acls_response *out)
 {
-    (void)rq;
-    (void)in;
-    out->error_code = KAFKA_SECURITY_DISABLED;
-    out->error_message = BYTES("No Authorizer is configured on the broker");
+    const struct access_control_entry_record filter = {.resource_type = in->resource_type_filter,
+                                                       .resource_name = in->resource_name_filter,
+                                                       .pattern_type = in->pattern_type_filter,
+                                                       .principal = in->principal_filter,
+                                                       .host = in->host_filter,
+                                                       .operation = in->operation,
+                                                       .permission_type = in->permission_type};
+
+    if (!access_is_enabled(rq->core->config)) {
+        out->error_code = KAFKA_SECURITY_DISABLED;
+        out->error_message = BYTES("No Authorizer is configured on the broker");
+        return;
+    }
+    if (!acl_filter_is_valid(&filter)) {
+        out->error_code = KAFKA_INVALID_REQUEST;
+        out->error_message = BYTES(
+            "The filter has an unknown resource type, pattern type, operation or permission type.");
+        return;
+    }
+    const struct acl_index *index = acl_index_of(rq->image);
+    if (index == NULL) {
+        out->error_code = kafka_error_of(ERR_NOMEM);
+        return;
+    }
+    list_matches(rq->arena, acl_cursor_of(index, &filter), out);
 }

@@ -53,6 +53,10 @@ void handle_describe_cluster(struct request *rq, const struct describe_cluster_r
         describe_cluster_response_brokers_new(rq->arena, image_broker_count(rq->image));
     int32_t count = 0;
 
+    if (rq->to_controller && !access_cluster(rq, ACL_ALTER)) {
+        out->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+        return;
+    }
     out->endpoint_type = rq->to_controller ? ENDPOINT_CONTROLLERS : ENDPOINT_BROKERS;
     if (in->endpoint_type != out->endpoint_type) {
         refuse_describe_cluster(rq, in->endpoint_type, out);
@@ -75,6 +79,6 @@ void handle_describe_cluster(struct request *rq, const struct describe_cluster_r
     list.len = MIN(count, list.len);
     out->brokers = list;
     if (in->include_cluster_authorized_operations) {
-        out->cluster_authorized_operations = CLUSTER_OPERATIONS;
+        out->cluster_authorized_operations = access_cluster_operations(rq);
     }
 }

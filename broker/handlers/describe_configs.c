@@ -66,7 +66,8 @@ static void describe_topic(const struct description *d)
         refuse_describe_configs(d, KAFKA_INVALID_TOPIC_EXCEPTION, why);
         return;
     }
-    const struct image_topic *topic = image_topic_by_name(d->rq->image, d->resource->resource_name);
+    const struct image_topic *topic =
+        access_checked_topic(d->rq->image, d->resource->resource_name);
     if (topic == NULL) {
         refuse_describe_configs(d, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, BYTES_NULL);
         return;
@@ -186,7 +187,11 @@ void handle_describe_configs(struct request *rq, const struct describe_configs_r
                                 .view = config_view_of(rq->core->config, rq->image)};
         d.out->resource_type = d.resource->resource_type;
         d.out->resource_name = d.resource->resource_name;
-        if (d.resource->resource_type == RESOURCE_TOPIC) {
+        d.out->error_code = access_config(rq, ACL_DESCRIBE_CONFIGS, d.resource->resource_type,
+                                          d.resource->resource_name);
+        if (d.out->error_code != KAFKA_NONE) {
+            d.out->error_message = bytes_of(kafka_error_info(d.out->error_code)->text);
+        } else if (d.resource->resource_type == RESOURCE_TOPIC) {
             describe_topic(&d);
         } else if (d.resource->resource_type == RESOURCE_BROKER) {
             describe_broker(&d);

@@ -26,6 +26,24 @@ static void refuse_describe_groups(struct coordinator_call *c, enum kafka_error 
     out->groups.at[c->at].error_code = error;
 }
 
+static enum kafka_error authorize(struct coordinator_request *r)
+{
+    return coordinator_request_needs(r, ACL_DESCRIBE, ACL_GROUP);
+}
+
+static void apply_access(struct coordinator_request *r)
+{
+    const struct describe_groups_request *in = r->call.in;
+    struct describe_groups_response *out = r->call.out;
+
+    for (int32_t i = 0; in->include_authorized_operations && i < out->groups.len; i++) {
+        if (out->groups.at[i].error_code == KAFKA_NONE) {
+            out->groups.at[i].authorized_operations =
+                access_operations(r->rq, ACL_GROUP, in->groups.at[i]);
+        }
+    }
+}
+
 void handle_describe_groups(struct request *rq, const struct describe_groups_request *in,
                             struct describe_groups_response *out)
 {
@@ -38,5 +56,7 @@ void handle_describe_groups(struct request *rq, const struct describe_groups_req
     r->count = out->groups.len;
     r->key_of = group_of_describe_groups;
     r->refuse = refuse_describe_groups;
+    r->authorize = authorize;
+    r->done = apply_access;
     coordinator_request_start(r);
 }

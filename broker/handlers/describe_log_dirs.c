@@ -163,7 +163,7 @@ void handle_describe_log_dirs(struct request *rq, const struct describe_log_dirs
     for (int32_t i = 0; i < most && count < dir->topics.len; i++) {
         const struct image_topic *topic =
             all ? image_topic_at(rq->image, i)
-                : image_topic_by_name(rq->image, in->topics.at[i].topic);
+                : access_checked_topic(rq->image, in->topics.at[i].topic);
 
         if (all) {
             size_all(rq, in, topic, &dir->topics.at[count++]);

@@ -96,12 +96,16 @@ static void done(struct core_collect *tour)
     request_release(CONTAINER_OF(tour, struct describing, tour)->rq);
 }
 
-static void begin_topic(struct request *rq, const struct image_topic *topic,
-                        const struct describe_producers_request_topic *in,
-                        struct describe_producers_response_topic *out)
+/* Returns the topic, or NULL if all its partitions have an error. */
+static const struct image_topic *begin_topic(struct request *rq,
+                                             const struct describe_producers_request_topic *in,
+                                             struct describe_producers_response_topic *out)
 {
     struct bytes wrong = BYTES_NULL;
     bool valid = topic_name_ok(in->name, rq->arena, &wrong);
+    const struct image_topic *topic = NULL;
+    bool denied =
+        valid && access_topic(rq, in->name, ACL_READ, &topic) == KAFKA_TOPIC_AUTHORIZATION_FAILED;
 
     out->name = in->name;
     out->partitions =
@@ -113,6 +117,8 @@ static void begin_topic(struct request *rq, const struct image_topic *topic,
         if (!valid) {
             p->error_code = KAFKA_INVALID_TOPIC_EXCEPTION;
             p->error_message = wrong;
+        } else if (denied) {
+            p->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
         } else if (topic == NULL || p->partition_index < 0 ||
                    p->partition_index >= topic->partition_count) {
             p->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -120,6 +126,7 @@ static void begin_topic(struct request *rq, const struct image_topic *topic,
                                              : BYTES("The partition does not exist.");
         }
     }
+    return topic;
 }
 
 void handle_describe_producers(struct request *rq, const struct describe_producers_request *in,
@@ -138,9 +145,7 @@ void handle_describe_producers(struct request *rq, const struct describe_produce
         .topics = ARENA_ARRAY(rq->arena, const struct image_topic *, out->topics.len),
     };
     for (int32_t i = 0; i < out->topics.len && d->topics != NULL; i++) {
-        d->topics[i] =
-            rq->image == NULL ? NULL : image_topic_by_name(rq->image, in->topics.at[i].name);
-        begin_topic(rq, d->topics[i], &in->topics.at[i], &out->topics.at[i]);
+        d->topics[i] = begin_topic(rq, &in->topics.at[i], &out->topics.at[i]);
     }
     if (rq->arena->exhausted) {
         return;

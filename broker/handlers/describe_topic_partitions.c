@@ -64,7 +64,7 @@ static bool add_topic(struct page *p, const struct image_topic *topic, int32_t f
     out->name = topic->name;
     out->topic_id = topic->id;
     out->is_internal = topic->internal;
-    out->topic_authorized_operations = TOPIC_OPERATIONS;
+    out->topic_authorized_operations = access_operations(p->rq, ACL_TOPIC, topic->name);
     out->partitions = describe_topic_partitions_response_partitions_new(p->rq->arena, count);
     for (int32_t i = 0; i < out->partitions.len; i++) {
         fill_partition(p, topic, from + i, &out->partitions.at[i]);
@@ -77,14 +77,16 @@ static bool add_topic(struct page *p, const struct image_topic *topic, int32_t f
     return true;
 }
 
-static void add_missing(struct page *p, struct bytes name)
+static void add_missing(struct page *p, struct bytes name, enum kafka_error error)
 {
     struct describe_topic_partitions_response_topic *out = &p->out->topics.at[p->out->topics.len++];
     struct bytes why;
 
     out->name = name;
-    out->error_code = topic_name_ok(name, p->rq->arena, &why) ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
-                                                              : KAFKA_INVALID_TOPIC_EXCEPTION;
+    out->error_code =
+        error == KAFKA_TOPIC_AUTHORIZATION_FAILED || topic_name_ok(name, p->rq->arena, &why)
+            ? error
+            : KAFKA_INVALID_TOPIC_EXCEPTION;
 }
 
 static int by_name(const void *a, const void *b)
@@ -131,9 +133,11 @@ static void page_of_asked(struct page *p, const struct describe_topic_partitions
     int32_t room = p->out->topics.len;
     p->out->topics.len = 0;
     for (int32_t i = 0; i < room; i++) {
-        const struct image_topic *topic = image_topic_by_name(p->rq->image, names.at[i]);
+        const struct image_topic *topic;
+        enum kafka_error error = access_topic(p->rq, names.at[i], ACL_DESCRIBE, &topic);
+
         if (topic == NULL) {
-            add_missing(p, names.at[i]);
+            add_missing(p, names.at[i], error);
         } else if (!add_topic(p, topic, first_partition(in, topic->name))) {
             return;
         }
@@ -151,6 +155,10 @@ static void page_of_all(struct page *p, const struct describe_topic_partitions_r
     p->out->topics.len = 0;
     for (; at < image_topic_count(image); at++) {
         const struct image_topic *topic = image_topic_at(image, at);
+        if (!access_visible(p->rq, ACL_DESCRIBE, ACL_TOPIC, topic->name)) {
+            continue;
+        }
+
         if (p->left > 0 && p->out->topics.len == room) {
             return; /* the arena is exhausted */
         }

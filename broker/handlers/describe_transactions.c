@@ -20,6 +20,30 @@ static void refuse_describe_transactions(struct coordinator_call *c, enum kafka_
     out->transaction_states.at[c->at].error_code = error;
 }
 
+static enum kafka_error authorize(struct coordinator_request *r)
+{
+    return coordinator_request_needs(r, ACL_DESCRIBE, ACL_TRANSACTIONAL_ID);
+}
+
+/* Leaves out the topics that the caller may not describe. */
+static void apply_access(struct coordinator_request *r)
+{
+    struct describe_transactions_response *out = r->call.out;
+
+    for (int32_t i = 0; i < out->transaction_states.len; i++) {
+        struct describe_transactions_response_topics *topics =
+            &out->transaction_states.at[i].topics;
+        int32_t kept = 0;
+
+        for (int32_t k = 0; k < topics->len; k++) {
+            if (access_visible(r->rq, ACL_DESCRIBE, ACL_TOPIC, topics->at[k].topic)) {
+                topics->at[kept++] = topics->at[k];
+            }
+        }
+        topics->len = kept;
+    }
+}
+
 void handle_describe_transactions(struct request *rq,
                                   const struct describe_transactions_request *in,
                                   struct describe_transactions_response *out)
@@ -32,6 +56,8 @@ void handle_describe_transactions(struct request *rq,
         r->count = out->transaction_states.len;
         r->key_of = id_of_describe;
         r->refuse = refuse_describe_transactions;
+        r->authorize = authorize;
+        r->done = apply_access;
         coordinator_request_start(r);
     }
 }

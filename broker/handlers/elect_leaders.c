@@ -66,7 +66,7 @@ static void decide_elections(struct metadata *m, struct metadata_change *change)
     for (int32_t i = 0; i < e->out->replica_election_results.len; i++) {
         struct elect_leaders_response_replica_election_result *r =
             &e->out->replica_election_results.at[i];
-        const struct image_topic *topic = image_topic_by_name(metadata_draft(m), r->topic);
+        const struct image_topic *topic = access_checked_topic(metadata_draft(m), r->topic);
 
         for (int32_t j = 0; j < r->partition_result.len; j++) {
             elect_one(m, e, topic, &r->partition_result.at[j]);
@@ -82,7 +82,7 @@ static int32_t count_waiting(const struct election *e, bool refuse)
     for (int32_t i = 0; i < e->out->replica_election_results.len; i++) {
         struct elect_leaders_response_replica_election_result *r =
             &e->out->replica_election_results.at[i];
-        const struct image_topic *topic = image_topic_by_name(e->rq->core->image, r->topic);
+        const struct image_topic *topic = access_checked_topic(e->rq->core->image, r->topic);
 
         for (int32_t j = 0; j < r->partition_result.len; j++) {
             struct elect_leaders_response_partition *p = &r->partition_result.at[j];
@@ -203,11 +203,33 @@ static void name_those(struct request *rq, const struct elect_leaders_request *i
     }
 }
 
+/* The response names only partitions that the request named. */
+static void deny_elections(struct request *rq, const struct elect_leaders_request *in,
+                           struct elect_leaders_response *out)
+{
+    out->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    if (in->topic_partitions.len > 0) {
+        name_those(rq, in, out);
+    }
+    for (int32_t i = 0; i < out->replica_election_results.len; i++) {
+        struct elect_leaders_response_partitions *partitions =
+            &out->replica_election_results.at[i].partition_result;
+
+        for (int32_t j = 0; j < partitions->len; j++) {
+            partitions->at[j].error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+        }
+    }
+}
+
 void handle_elect_leaders(struct request *rq, const struct elect_leaders_request *in,
                           struct elect_leaders_response *out)
 {
     struct election *e = ARENA_NEW(rq->arena, struct election);
 
+    if (!access_cluster(rq, ACL_ALTER)) {
+        deny_elections(rq, in, out);
+        return;
+    }
     if (in->topic_partitions.len < 0) {
         name_all(rq, out);
     } else {

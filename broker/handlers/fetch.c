@@ -35,7 +35,8 @@ struct target {
     struct bytes topic;
     struct uuid topic_id;
     const struct fetch_request_partition *question;
-    const struct image_topic *image; /* NULL: metadata does not know it */
+    const struct image_topic *image; /* NULL: topic_error says why */
+    enum kafka_error topic_error;
     struct session_partition *cached;
     bool included; /* in the reply */
 };
@@ -170,22 +171,42 @@ static void settle(struct fetch_part *part, enum kafka_error error)
     part->error = error;
 }
 
+/* A request in the name of a replica needs ClusterAction instead of Read. */
+static enum kafka_error find_topic(const struct fetching *f, const struct request *rq,
+                                   struct target *t)
+{
+    bool by_id = rq->version >= FETCH_TOPIC_IDS;
+
+    if (replica_of(f->in) < 0) {
+        return by_id ? access_topic_id(rq, t->topic_id, ACL_READ, &t->image)
+                     : access_topic(rq, t->topic, ACL_READ, &t->image);
+    }
+    if (!access_cluster(rq, ACL_CLUSTER_ACTION)) {
+        return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    }
+    t->image = by_id ? access_checked_topic_id(rq->image, t->topic_id)
+                     : access_checked_topic(rq->image, t->topic);
+    if (t->image == NULL) {
+        return by_id ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    }
+    return KAFKA_NONE;
+}
+
 static void begin_part(struct fetching *f, struct request *rq, int32_t at)
 {
     struct target *t = &f->targets[at];
     struct fetch_part *part = &f->fetch.parts[at];
-    bool by_id = rq->version >= FETCH_TOPIC_IDS;
 
     part->diverging_epoch = -1;
     part->near = -1;
     if (at > 0 && same_topic(t, t - 1)) {
         t->image = t[-1].image;
-    } else if (rq->image != NULL) {
-        t->image = by_id ? image_topic_by_id(rq->image, t->topic_id)
-                         : image_topic_by_name(rq->image, t->topic);
+        t->topic_error = t[-1].topic_error;
+    } else {
+        t->topic_error = find_topic(f, rq, t);
     }
     if (t->image == NULL) {
-        settle(part, by_id ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+        settle(part, t->topic_error);
     } else if (t->question->partition < 0 || t->question->partition >= t->image->partition_count) {
         settle(part, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
     } else if (replica_of(f->in) >= 0) {

@@ -49,12 +49,25 @@ static struct bytes topic_of(int8_t key_type)
     return key_type == KEY_TRANSACTION ? TRANSACTIONS_TOPIC : OFFSETS_TOPIC;
 }
 
+static enum kafka_error check_access(const struct request *rq, int8_t key_type, struct bytes key)
+{
+    if (key_type == KEY_GROUP || key_type == KEY_TRANSACTION) {
+        enum acl_resource type = key_type == KEY_GROUP ? ACL_GROUP : ACL_TRANSACTIONAL_ID;
+
+        return access_allowed(rq, ACL_DESCRIBE, type, key) ? KAFKA_NONE : access_error(type);
+    }
+    return key_type != KEY_SHARE || rq->version < SHARE_FROM ||
+                   access_cluster(rq, ACL_CLUSTER_ACTION)
+               ? KAFKA_NONE
+               : KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+}
+
 static enum kafka_error error_of(struct request *rq, int8_t key_type, struct bytes key)
 {
     switch (key_type) {
     case KEY_GROUP:
     case KEY_TRANSACTION:
-        if (image_topic_by_name(rq->image, topic_of(key_type)) != NULL) {
+        if (access_checked_topic(rq->image, topic_of(key_type)) != NULL) {
             return KAFKA_NONE;
         }
         (key_type == KEY_GROUP ? offsets_topic_create : transactions_topic_create)(rq->core);
@@ -77,7 +90,8 @@ static struct bytes message_of(enum kafka_error error)
  * asks again. */
 static int32_t coordinator_of(const struct request *rq, int8_t key_type, struct bytes key)
 {
-    const struct image_topic *topic = image_topic_by_name(rq->image, topic_of(key_type));
+    const struct image_topic *topic = access_checked_topic(rq->image, topic_of(key_type));
+    ASSERT(topic != NULL);
     int32_t partition = group_partition_of(key, topic->partition_count);
     int32_t leader = leader_of(topic, partition).broker;
 
@@ -88,8 +102,11 @@ static int32_t coordinator_of(const struct request *rq, int8_t key_type, struct 
 static enum kafka_error find(struct request *rq, int8_t key_type, struct bytes key,
                              struct broker_view *out)
 {
-    enum kafka_error error = error_of(rq, key_type, key);
+    enum kafka_error error = check_access(rq, key_type, key);
 
+    if (error == KAFKA_NONE) {
+        error = error_of(rq, key_type, key);
+    }
     if (error == KAFKA_NONE) {
         const struct image_broker *b =
             image_broker_find(rq->image, coordinator_of(rq, key_type, key));

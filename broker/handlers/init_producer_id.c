@@ -53,6 +53,21 @@ static void have_id(struct producer_id_wish *w)
     }
 }
 
+static enum kafka_error check_access(const struct request *rq,
+                                     const struct init_producer_id_request *in)
+{
+    if (in->transactional_id.at == NULL) {
+        return access_any(rq, ACL_WRITE, ACL_TOPIC) || access_cluster(rq, ACL_IDEMPOTENT_WRITE)
+                   ? KAFKA_NONE
+                   : KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    }
+    return access_allowed(rq, ACL_WRITE, ACL_TRANSACTIONAL_ID, in->transactional_id) &&
+                   (!in->enable2_pc || access_allowed(rq, ACL_TWO_PHASE_COMMIT,
+                                                      ACL_TRANSACTIONAL_ID, in->transactional_id))
+               ? KAFKA_NONE
+               : KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+}
+
 void handle_init_producer_id(struct request *rq, const struct init_producer_id_request *in,
                              struct init_producer_id_response *out)
 {
@@ -60,6 +75,10 @@ void handle_init_producer_id(struct request *rq, const struct init_producer_id_r
     bool has_id = in->producer_id != -1, has_epoch = in->producer_epoch != -1;
 
     out->producer_epoch = -1;
+    out->error_code = check_access(rq, in);
+    if (out->error_code != KAFKA_NONE) {
+        return;
+    }
     if (has_id != has_epoch || (in->transactional_id.at != NULL && in->transactional_id.len == 0)) {
         out->error_code = KAFKA_INVALID_REQUEST;
         return;

@@ -17,7 +17,8 @@ struct groups_listing {
     struct request *rq;
     const struct list_groups_request *in;
     struct list_groups_response *out;
-    int32_t room; /* in out->groups */
+    int32_t room;  /* in out->groups */
+    bool sees_all; /* the caller may describe the cluster */
 };
 
 static bool passes(const struct string_array *filter, struct bytes word, bool trim)
@@ -57,6 +58,10 @@ static void each(void *context, const struct group_listing *in)
     struct groups_listing *l = context;
     struct arena *a = l->rq->arena;
 
+    if (!l->sees_all &&
+        !caller_allowed(&l->rq->caller, l->rq->image, ACL_DESCRIBE, ACL_GROUP, in->id)) {
+        return;
+    }
     if (!passes(&l->in->states_filter, in->state, true) ||
         !passes(&l->in->types_filter, in->type, false) || !has_room(a, l)) {
         return;
@@ -101,8 +106,11 @@ void handle_list_groups(struct request *rq, const struct list_groups_request *in
     if (l == NULL) {
         return;
     }
-    *l = (struct groups_listing){
-        .collect = {.visit = visit, .done = done}, .rq = rq, .in = in, .out = out};
+    *l = (struct groups_listing){.collect = {.visit = visit, .done = done},
+                                 .rq = rq,
+                                 .in = in,
+                                 .out = out,
+                                 .sees_all = access_whole_cluster(rq, ACL_DESCRIBE)};
     request_hold(rq);
     core_collect_start(rq->core, &l->collect);
 }

@@ -249,8 +249,9 @@ static void list_topic(struct request *rq, const struct list_offsets_request_top
                        struct list_offsets_response_topic *out, const struct partition_at *doubles,
                        bool committed)
 {
-    const struct image_topic *topic =
-        rq->image == NULL ? NULL : image_topic_by_name(rq->image, in->name);
+    const struct image_topic *topic;
+    bool denied =
+        access_topic(rq, in->name, ACL_DESCRIBE, &topic) == KAFKA_TOPIC_AUTHORIZATION_FAILED;
     int32_t count = 0, at = 0;
 
     for (int32_t i = 0; i < in->partitions.len; i++) {
@@ -266,7 +267,9 @@ static void list_topic(struct request *rq, const struct list_offsets_request_top
         struct list_offsets_response_partition *to = &out->partitions.at[at++];
 
         to->partition_index = in->partitions.at[i].partition_index;
-        if (doubles[i].twice) {
+        if (denied) {
+            to->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+        } else if (doubles[i].twice) {
             to->error_code = KAFKA_INVALID_REQUEST;
         } else {
             list_one(rq, topic, &in->partitions.at[i], to, committed);

@@ -98,7 +98,7 @@ void handle_list_partition_reassignments(struct request *rq,
             in->topics.len < 0 ? NULL : &in->topics.at[i];
         const struct image_topic *topic = asked == NULL
                                               ? image_topic_at(rq->image, i)
-                                              : image_topic_by_name(rq->image, asked->name);
+                                              : access_checked_topic(rq->image, asked->name);
         if (topic != NULL) {
             list_topic(out, topic, asked, rq->arena);
         }

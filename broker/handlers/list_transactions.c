@@ -45,7 +45,9 @@ static bool passes(const struct listing *l, const struct txn_listing *one)
 {
     const struct int64_array *ids = &l->producer_ids;
 
-    return (l->states >> one->state & 1) != 0 &&
+    return caller_allowed(&l->rq->caller, l->rq->image, ACL_DESCRIBE, ACL_TRANSACTIONAL_ID,
+                          one->transactional_id) &&
+           (l->states >> one->state & 1) != 0 &&
            (ids->len <= 0 || bsearch(&one->producer_id, ids->at, (size_t)ids->len, sizeof(*ids->at),
                                      by_id) != NULL) &&
            (l->in->duration_filter < 0 || l->now_ms - one->start_ms > l->in->duration_filter);

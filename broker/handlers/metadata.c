@@ -6,6 +6,8 @@
  * clients send an id and an empty name). A topic that is missing and may be made on first use
  * (auto.create.topics.enable and the request's flag) is created in the background; this answer says
  * UNKNOWN_TOPIC_OR_PARTITION, clients ask again. The addresses are those of the listener that the client came in by.
+ *
+ * A topic that the caller may not describe is left out of "all topics". If it is named, it gets the same error whether or not it exists.
  */
 #include "schema/metadata.h"
 #include "broker/handlers/handler.h"
@@ -71,7 +73,7 @@ static void fill_topic(struct request *rq, const struct metadata_request *in,
     out->topic_id = topic->id;
     out->is_internal = topic->internal;
     if (in->include_topic_authorized_operations) {
-        out->topic_authorized_operations = TOPIC_OPERATIONS;
+        out->topic_authorized_operations = access_operations(rq, ACL_TOPIC, topic->name);
     }
     out->partitions = metadata_response_partitions_new(rq->arena, topic->partition_count);
     fill_partitions(rq, topic, out);
@@ -80,17 +82,23 @@ static void fill_topic(struct request *rq, const struct metadata_request *in,
 static void fill_missing(struct request *rq, const struct metadata_request *in, struct bytes name,
                          struct metadata_response_topic *out)
 {
+    bool creates = in->allow_auto_topic_creation &&
+                   config_bool(rq->core->config, CONFIG_AUTO_CREATE_TOPICS_ENABLE);
     struct bytes why;
 
     out->name = name;
     out->is_internal = topic_name_is_internal(name);
+    if (creates && !access_whole_cluster(rq, ACL_CREATE) &&
+        !access_allowed(rq, ACL_CREATE, ACL_TOPIC, name)) {
+        out->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+        return;
+    }
     if (!topic_name_ok(name, rq->arena, &why)) {
         out->error_code = KAFKA_INVALID_TOPIC_EXCEPTION;
         return;
     }
     out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    if (in->allow_auto_topic_creation &&
-        config_bool(rq->core->config, CONFIG_AUTO_CREATE_TOPICS_ENABLE)) {
+    if (creates) {
         topic_auto_create(rq->core, name);
     }
 }
@@ -98,7 +106,8 @@ static void fill_missing(struct request *rq, const struct metadata_request *in, 
 static void fill_by_id(struct request *rq, const struct metadata_request *in, struct uuid id,
                        struct metadata_response_topic *out)
 {
-    const struct image_topic *topic = image_topic_by_id(rq->image, id);
+    const struct image_topic *topic;
+    enum kafka_error error = access_topic_id(rq, id, ACL_DESCRIBE, &topic);
 
     if (topic != NULL) {
         fill_topic(rq, in, topic, out);
@@ -106,16 +115,20 @@ static void fill_by_id(struct request *rq, const struct metadata_request *in, st
     }
     out->name = BYTES_NULL;
     out->topic_id = id;
-    out->error_code = KAFKA_UNKNOWN_TOPIC_ID;
+    out->error_code = error;
 }
 
 static void fill_by_name(struct request *rq, const struct metadata_request *in, struct bytes name,
                          struct metadata_response_topic *out)
 {
-    const struct image_topic *topic = image_topic_by_name(rq->image, name);
+    const struct image_topic *topic;
+    enum kafka_error error = access_topic(rq, name, ACL_DESCRIBE, &topic);
 
     if (topic != NULL) {
         fill_topic(rq, in, topic, out);
+    } else if (error == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
+        out->name = name;
+        out->error_code = error;
     } else {
         fill_missing(rq, in, name, out);
     }
@@ -159,10 +172,17 @@ static void fill_asked(struct request *rq, const struct metadata_request *in,
 static void fill_all(struct request *rq, const struct metadata_request *in,
                      struct metadata_response *out)
 {
+    int32_t count = 0;
+
     out->topics = metadata_response_topics_new(rq->arena, image_topic_count(rq->image));
     for (int32_t i = 0; i < out->topics.len; i++) {
-        fill_topic(rq, in, image_topic_at(rq->image, i), &out->topics.at[i]);
+        const struct image_topic *topic = image_topic_at(rq->image, i);
+
+        if (access_visible(rq, ACL_DESCRIBE, ACL_TOPIC, topic->name)) {
+            fill_topic(rq, in, topic, &out->topics.at[count++]);
+        }
     }
+    out->topics.len = count;
 }
 
 static bool asks_by_id_too_early(const struct request *rq, const struct metadata_request *in)
@@ -220,7 +240,7 @@ static void fill_leaders_again(struct request *rq, void *response)
         struct metadata_response_topic *topic = &out->topics.at[i];
 
         if (topic->partitions.len > 0) {
-            fill_partitions(rq, image_topic_by_id(rq->image, topic->topic_id), topic);
+            fill_partitions(rq, access_checked_topic_id(rq->image, topic->topic_id), topic);
         }
     }
 }
@@ -261,7 +281,7 @@ void handle_metadata(struct request *rq, const struct metadata_request *in,
     fill_brokers(rq, out);
     rq->handler_state = broker_states_of(rq);
     if (in->include_cluster_authorized_operations) {
-        out->cluster_authorized_operations = CLUSTER_OPERATIONS;
+        out->cluster_authorized_operations = access_cluster_operations(rq);
     }
     if (all) {
         fill_all(rq, in, out);

@@ -6,6 +6,8 @@
 #include "broker/coordinators/group_machine.h"
 #include "broker/handlers/handler.h"
 
+enum { IDS_FROM = 10 };
+
 static struct bytes group_of_offset_commit(const struct coordinator_request *r)
 {
     return ((const struct offset_commit_request *)r->call.in)->group_id;
@@ -26,9 +28,26 @@ static void refuse_offset_commit(struct coordinator_call *c, enum kafka_error er
         to->partitions = offset_commit_response_partitions_new(c->arena, from->partitions.len);
         for (int32_t k = 0; k < to->partitions.len; k++) {
             to->partitions.at[k].partition_index = from->partitions.at[k].partition_index;
-            to->partitions.at[k].error_code = error;
+            to->partitions.at[k].error_code = coordinator_topic_error(c, i, error);
         }
     }
+}
+
+static enum kafka_error authorize(struct coordinator_request *r)
+{
+    const struct offset_commit_request *in = r->call.in;
+    enum kafka_error error = coordinator_request_needs(r, ACL_READ, ACL_GROUP);
+
+    for (int32_t i = 0; error == KAFKA_NONE && i < in->topics.len; i++) {
+        coordinator_request_check_topic(
+            r, ACL_READ,
+            (struct coordinator_topic){.name = r->call.version >= IDS_FROM ? BYTES_NULL
+                                                                           : in->topics.at[i].name,
+                                       .id = in->topics.at[i].topic_id,
+                                       .at = i,
+                                       .count = in->topics.len});
+    }
+    return error;
 }
 
 void handle_offset_commit(struct request *rq, const struct offset_commit_request *in,
@@ -39,6 +58,7 @@ void handle_offset_commit(struct request *rq, const struct offset_commit_request
     if (r != NULL) {
         r->key_of = group_of_offset_commit;
         r->refuse = refuse_offset_commit;
+        r->authorize = authorize;
         r->writes = true;
         coordinator_request_start(r);
     }

@@ -19,6 +19,19 @@ static void refuse_offset_delete(struct coordinator_call *c, enum kafka_error er
     out->error_code = error;
 }
 
+static enum kafka_error authorize(struct coordinator_request *r)
+{
+    const struct offset_delete_request *in = r->call.in;
+
+    for (int32_t i = 0; i < in->topics.len; i++) {
+        coordinator_request_check_topic(r, ACL_READ,
+                                        (struct coordinator_topic){.name = in->topics.at[i].name,
+                                                                   .at = i,
+                                                                   .count = in->topics.len});
+    }
+    return KAFKA_NONE;
+}
+
 void handle_offset_delete(struct request *rq, const struct offset_delete_request *in,
                           struct offset_delete_response *out)
 {
@@ -27,6 +40,7 @@ void handle_offset_delete(struct request *rq, const struct offset_delete_request
     if (r != NULL) {
         r->key_of = group_of_offset_delete;
         r->refuse = refuse_offset_delete;
+        r->authorize = authorize;
         r->writes = true;
         coordinator_request_start(r);
     }

@@ -7,7 +7,7 @@
 #include "broker/coordinators/group_machine.h"
 #include "broker/handlers/handler.h"
 
-enum { ERROR_FROM = 2, GROUPS_FROM = 8, OFFSET_NONE = -1 };
+enum { ERROR_FROM = 2, GROUPS_FROM = 8, IDS_FROM = 10, OFFSET_NONE = -1 };
 
 static struct bytes group_of_offset_fetch(const struct coordinator_request *r)
 {
@@ -55,6 +55,28 @@ static void refuse_offset_fetch(struct coordinator_call *c, enum kafka_error err
     }
 }
 
+static enum kafka_error authorize(struct coordinator_request *r)
+{
+    const struct offset_fetch_request *in = r->call.in;
+    enum kafka_error error = coordinator_request_needs(r, ACL_DESCRIBE, ACL_GROUP);
+    bool old = r->call.version < GROUPS_FROM;
+    int32_t count = old ? in->topics.len : in->groups.at[r->call.at].topics.len;
+
+    for (int32_t i = 0; error == KAFKA_NONE && i < count; i++) {
+        struct coordinator_topic topic = {.at = i, .count = count};
+
+        if (old) {
+            topic.name = in->topics.at[i].name;
+        } else if (r->call.version < IDS_FROM) {
+            topic.name = in->groups.at[r->call.at].topics.at[i].name;
+        } else {
+            topic.id = in->groups.at[r->call.at].topics.at[i].topic_id;
+        }
+        coordinator_request_check_topic(r, ACL_DESCRIBE, topic);
+    }
+    return error;
+}
+
 void handle_offset_fetch(struct request *rq, const struct offset_fetch_request *in,
                          struct offset_fetch_response *out)
 {
@@ -70,5 +92,6 @@ void handle_offset_fetch(struct request *rq, const struct offset_fetch_request *
     r->confirms = true;
     r->key_of = group_of_offset_fetch;
     r->refuse = refuse_offset_fetch;
+    r->authorize = authorize;
     coordinator_request_start(r);
 }

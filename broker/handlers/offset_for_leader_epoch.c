@@ -45,7 +45,6 @@ static void ask(struct request *rq, const struct image_topic *topic,
 {
     struct asking *a = ARENA_NEW(rq->arena, struct asking);
 
-    out->partition = in->partition;
     if (topic == NULL || in->partition < 0 || in->partition >= topic->partition_count) {
         out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         return;
@@ -76,14 +75,20 @@ void handle_offset_for_leader_epoch(struct request *rq,
     for (int32_t i = 0; i < out->topics.len; i++) {
         const struct offset_for_leader_epoch_request_topic *from = &in->topics.at[i];
         struct offset_for_leader_epoch_response_topic *to = &out->topics.at[i];
-        const struct image_topic *topic =
-            rq->image == NULL ? NULL : image_topic_by_name(rq->image, from->topic);
+        bool allowed = access_whole_cluster(rq, ACL_CLUSTER_ACTION) ||
+                       access_allowed(rq, ACL_DESCRIBE, ACL_TOPIC, from->topic);
+        const struct image_topic *topic = access_checked_topic(rq->image, from->topic);
 
         to->topic = from->topic;
         to->partitions =
             offset_for_leader_epoch_response_partitions_new(rq->arena, from->partitions.len);
         for (int32_t j = 0; j < to->partitions.len; j++) {
-            ask(rq, topic, &from->partitions.at[j], &to->partitions.at[j]);
+            to->partitions.at[j].partition = from->partitions.at[j].partition;
+            if (allowed) {
+                ask(rq, topic, &from->partitions.at[j], &to->partitions.at[j]);
+            } else {
+                to->partitions.at[j].error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+            }
         }
     }
 }

@@ -3,13 +3,13 @@
  * WHY      Judging reads every byte (checksum, records), so it is done on the connection's core while the
  *          bytes are hot; the owner only stamps and copies. Batches are handed over in the order of the request,
  *          requests of one connection in their order.
- * ERRORS   In this order, each for its partition alone: topic not known (100, 3); acks not -1, 0 or 1 (21);
+ * ERRORS   In this order, each for its partition alone: unknown topic id (100); no Write access (29); unknown topic (3); acks not -1, 0 or 1 (21);
  *          internal topic and not the admin client (17); a batch that is part of a transaction (below);
  *          the batch itself (protocol/batch_validate.c); what the log says (broker/partition/append.c).
  *          acks=0 gets no answer; with an error the connection is closed, so that the client notices.
  * TWICE    A partition that stands twice is appended once, with the last batch named, as in Kafka.
  * TIME     Whoever still waits after timeout_ms is told REQUEST_TIMED_OUT; the batch may be in the log.
- * TRANSACTIONS  A transactional batch in a request without a transactional id is TRANSACTIONAL_ID_AUTHORIZATION_FAILED for the
+ * TRANSACTIONS  A transactional batch without a transactional id that the caller may write is TRANSACTIONAL_ID_AUTHORIZATION_FAILED for the
  *          whole request, as in Kafka. With one, the partition must be part of the transaction before the first batch is
  *          appended: its coordinator is asked (broker/coordinators/transactions/transaction_check.h), and all batches of the request wait
  *          for that. The transactional id of a request without such batches means nothing.
@@ -38,7 +38,8 @@ struct producing;
 struct produce_part {
     struct append append;
     struct producing *all;
-    const struct image_topic *topic; /* NULL: metadata does not know it */
+    const struct image_topic *topic; /* NULL: topic_error says why */
+    enum kafka_error topic_error;
     const struct produce_request_partition *in;
     struct produce_response_partition *out;
     bool submitted;
@@ -232,11 +233,10 @@ static enum kafka_error refusal(const struct produce_part *part)
     const struct request *rq = part->all->rq;
     int16_t acks = part->all->in->acks;
 
-    if (part->topic == NULL && rq->version >= PRODUCE_TOPIC_IDS) {
-        return KAFKA_UNKNOWN_TOPIC_ID;
+    if (part->topic == NULL) {
+        return part->topic_error;
     }
-    if (part->topic == NULL || part->in->index < 0 ||
-        part->in->index >= part->topic->partition_count) {
+    if (part->in->index < 0 || part->in->index >= part->topic->partition_count) {
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     }
     if (acks < -1 || acks > 1) {
@@ -321,14 +321,11 @@ static void begin_part(struct produce_part *part)
 
 /* ---- the request ---- */
 
-static const struct image_topic *find_topic(const struct request *rq,
-                                            const struct produce_request_topic *in)
+static enum kafka_error find_topic(const struct request *rq, const struct produce_request_topic *in,
+                                   const struct image_topic **out)
 {
-    if (rq->image == NULL) {
-        return NULL;
-    }
-    return rq->version >= PRODUCE_TOPIC_IDS ? image_topic_by_id(rq->image, in->topic_id)
-                                            : image_topic_by_name(rq->image, in->name);
+    return rq->version >= PRODUCE_TOPIC_IDS ? access_topic_id(rq, in->topic_id, ACL_WRITE, out)
+                                            : access_topic(rq, in->name, ACL_WRITE, out);
 }
 
 static struct partition_at *list_partitions(struct request *rq, const struct produce_request *in,
@@ -361,6 +358,8 @@ static struct partition_at *list_partitions(struct request *rq, const struct pro
 static void begin_topic(struct producing *p, const struct produce_request_topic *in,
                         struct produce_response_topic *out, const struct partition_at *list)
 {
+    const struct image_topic *topic;
+    enum kafka_error error = find_topic(p->rq, in, &topic);
     int32_t count = 0, at = 0;
 
     for (int32_t i = 0; i < in->partition_data.len; i++) {
@@ -377,7 +376,8 @@ static void begin_topic(struct producing *p, const struct produce_request_topic 
         struct produce_part *part = &p->parts[p->count++];
 
         part->all = p;
-        part->topic = find_topic(p->rq, in);
+        part->topic = topic;
+        part->topic_error = error;
         part->in = &in->partition_data.at[i];
         part->out = &out->partition_responses.at[at++];
         part->out->index = part->in->index;
@@ -476,7 +476,8 @@ void handle_produce(struct request *rq, const struct produce_request *in,
 
     if (!has_transactional(p)) {
         begin_all(p);
-    } else if (in->transactional_id.at == NULL) {
+    } else if (in->transactional_id.at == NULL ||
+               !access_allowed(rq, ACL_WRITE, ACL_TRANSACTIONAL_ID, in->transactional_id)) {
         for (int32_t i = 0; i < p->count; i++) {
             p->parts[i].out->error_code = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
         }

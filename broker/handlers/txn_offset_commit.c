@@ -12,6 +12,7 @@
 #include "broker/handlers/handler.h"
 
 enum { KNOWS_ABORTABLE_FROM = 4, ADDS_PARTITION_FROM = 5 }; /* KIP-890 */
+enum { IDS_FROM = 6 };
 
 struct txn_offsets {
     struct transaction_checks checks;
@@ -40,7 +41,7 @@ static void refuse_txn_offset_commit(struct coordinator_call *c, enum kafka_erro
         to->partitions = txn_offset_commit_response_partitions_new(c->arena, from->partitions.len);
         for (int32_t k = 0; k < to->partitions.len; k++) {
             to->partitions.at[k].partition_index = from->partitions.at[k].partition_index;
-            to->partitions.at[k].error_code = error;
+            to->partitions.at[k].error_code = coordinator_topic_error(c, i, error);
         }
     }
 }
@@ -69,6 +70,22 @@ static void run_checked(struct machine *m, struct coordinator_request *r)
     r->call.answer(&r->call);
 }
 
+static enum kafka_error authorize(struct coordinator_request *r)
+{
+    const struct txn_offset_commit_request *in = r->call.in;
+
+    for (int32_t i = 0; i < in->topics.len; i++) {
+        coordinator_request_check_topic(
+            r, ACL_READ,
+            (struct coordinator_topic){.name = r->call.version >= IDS_FROM ? BYTES_NULL
+                                                                           : in->topics.at[i].name,
+                                       .id = in->topics.at[i].topic_id,
+                                       .at = i,
+                                       .count = in->topics.len});
+    }
+    return KAFKA_NONE;
+}
+
 static void checked(struct transaction_checks *all)
 {
     struct txn_offsets *t = CONTAINER_OF(all, struct txn_offsets, checks);
@@ -79,9 +96,13 @@ static void checked(struct transaction_checks *all)
         return;
     }
     if (t->check.error != KAFKA_NONE) {
+        if (r->rq->caller.checks != CALLER_UNCHECKED) {
+            (void)authorize(r); /* a denied topic keeps its own error */
+        }
         refuse_txn_offset_commit(&r->call, error_of(t->check.error));
         return;
     }
+    r->authorize = authorize;
     r->key_of = group_of_txn_offset_commit;
     r->refuse = refuse_txn_offset_commit;
     r->writes = true;
@@ -90,13 +111,28 @@ static void checked(struct transaction_checks *all)
     coordinator_request_start(r);
 }
 
+static enum kafka_error check_access(const struct request *rq,
+                                     const struct txn_offset_commit_request *in)
+{
+    if (!access_allowed(rq, ACL_WRITE, ACL_TRANSACTIONAL_ID, in->transactional_id)) {
+        return KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    }
+    return access_allowed(rq, ACL_READ, ACL_GROUP, in->group_id) ? KAFKA_NONE
+                                                                 : KAFKA_GROUP_AUTHORIZATION_FAILED;
+}
+
 void handle_txn_offset_commit(struct request *rq, const struct txn_offset_commit_request *in,
                               struct txn_offset_commit_response *out)
 {
     struct txn_offsets *t = ARENA_NEW(rq->arena, struct txn_offsets);
-    const struct image_topic *topic =
-        rq->image == NULL ? NULL : image_topic_by_name(rq->image, OFFSETS_TOPIC);
+    const struct image_topic *topic = access_checked_topic(rq->image, OFFSETS_TOPIC);
+    enum kafka_error denial = check_access(rq, in);
 
+    if (denial != KAFKA_NONE) {
+        refuse_txn_offset_commit(
+            &(struct coordinator_call){.arena = rq->arena, .in = in, .out = out}, denial);
+        return;
+    }
     if (t == NULL) {
         return;
     }

@@ -48,23 +48,28 @@ static void write_one(struct request *rq, const struct write_txn_markers_request
 
 static void write_topic(struct request *rq, const struct write_txn_markers_request_marker *marker,
                         const struct write_txn_markers_request_topic *in,
-                        struct write_txn_markers_response_topic *out)
+                        struct write_txn_markers_response_topic *out, bool allowed)
 {
-    const struct image_topic *topic =
-        rq->image == NULL ? NULL : image_topic_by_name(rq->image, in->name);
+    const struct image_topic *topic = access_checked_topic(rq->image, in->name);
 
     out->name = in->name;
     out->partitions =
         write_txn_markers_response_partitions_new(rq->arena, in->partition_indexes.len);
     for (int32_t i = 0; i < out->partitions.len; i++) {
         out->partitions.at[i].partition_index = in->partition_indexes.at[i];
-        write_one(rq, marker, topic, &out->partitions.at[i]);
+        if (allowed) {
+            write_one(rq, marker, topic, &out->partitions.at[i]);
+        } else {
+            out->partitions.at[i].error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+        }
     }
 }
 
 void handle_write_txn_markers(struct request *rq, const struct write_txn_markers_request *in,
                               struct write_txn_markers_response *out)
 {
+    bool allowed = access_whole_cluster(rq, ACL_ALTER) || access_cluster(rq, ACL_CLUSTER_ACTION);
+
     out->markers = write_txn_markers_response_markers_new(rq->arena, in->markers.len);
     for (int32_t i = 0; i < out->markers.len; i++) {
         const struct write_txn_markers_request_marker *from = &in->markers.at[i];
@@ -73,7 +78,7 @@ void handle_write_txn_markers(struct request *rq, const struct write_txn_markers
         to->producer_id = from->producer_id;
         to->topics = write_txn_markers_response_topics_new(rq->arena, from->topics.len);
         for (int32_t k = 0; k < to->topics.len; k++) {
-            write_topic(rq, from, &from->topics.at[k], &to->topics.at[k]);
+            write_topic(rq, from, &from->topics.at[k], &to->topics.at[k], allowed);
         }
     }
 }

@@ -5,12 +5,6 @@
 #include "broker/image/leaders.h"
 #include "protocol/message.h"
 
-/* What anybody may do where nobody is kept out: bit n is operation n of the ACL numbers (KIP-430). */
-enum {
-    TOPIC_OPERATIONS = 1 << 3 | 1 << 4 | 1 << 5 | 1 << 6 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 11,
-    CLUSTER_OPERATIONS = 1 << 5 | 1 << 7 | 1 << 8 | 1 << 9 | 1 << 10 | 1 << 11 | 1 << 12,
-};
-
 struct broker_view {
     int32_t id;
     struct bytes host;

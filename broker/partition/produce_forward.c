@@ -66,6 +66,7 @@ static void ask(struct produce_forward *p, int32_t leader)
                                       .kind = PEER_PRODUCE,
                                       .group = p->topic->id,
                                       .partition = p->part->index,
+                                      .head = p->head,
                                       .body = &p->frame,
                                       .body_count = 1},
                (uint64_t)MAX(p->in->timeout_ms, 0) * US_PER_MS);
@@ -104,7 +105,8 @@ bool produce_forward_start(struct request *rq, struct produce_forward *p)
     p->rq = rq;
     p->tries = 0;
     p->frame = frame_of(rq, p);
-    if (p->frame.at == NULL) {
+    p->head = controller_head(rq->arena, &rq->caller);
+    if (p->frame.at == NULL || p->head.at == NULL) {
         return false;
     }
     request_hold(rq);

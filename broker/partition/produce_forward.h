@@ -26,7 +26,7 @@ struct produce_forward {
                  enum kafka_error error);
     /* produce_forward.c's own from here on. */
     struct request *rq;
-    struct bytes frame;
+    struct bytes head, frame;
     struct peer_call call;
     int tries;
 };

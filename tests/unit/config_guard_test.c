@@ -34,8 +34,8 @@ TEST(a_protection_that_cannot_be_enforced_stops_the_start)
         {"advertised.listeners=SASL_PLAINTEXT://a:1", "advertised.listeners: listener"},
         {"inter.broker.listener.name=SSL", "inter.broker.listener.name: listener"},
         {"security.inter.broker.protocol=SSL", "security.inter.broker.protocol is not"},
-        {AUTHORIZER, "authorizer.class.name is not supported"},
-        {"authorizer.class.name=a.B\nallow.everyone.if.no.acl.found=true", "no authorization"},
+        {"authorizer.class.name=a.B", "authorizer.class.name is not supported"},
+        {"authorizer.class.name=a.B\nallow.everyone.if.no.acl.found=true", "Java authorizers"},
         {"create.topic.policy.class.name=a.B", "create.topic.policy.class.name is not"},
         {"alter.config.policy.class.name=a.B", "alter.config.policy.class.name is not"},
         {"client.quota.callback.class=a.B", "no client quotas"},
@@ -59,7 +59,7 @@ TEST(settings_that_protect_nothing_in_kafka_either_are_accepted)
     check_start(MAP "SSL:PLAINTEXT\nlisteners=SSL://:1", NULL);
     check_start("ssl.client.auth=required\nsasl.enabled.mechanisms=PLAIN\nsuper.users=User:a",
                 NULL);
-    check_start(AUTHORIZER "allow.everyone.if.no.acl.found=true", NULL);
+    check_start(AUTHORIZER, NULL);
     check_start("authorizer.class.name=\ncreate.topic.policy.class.name=", NULL);
     check_start("security.inter.broker.protocol=PLAINTEXT\nlog.cleaner.threads=2", NULL);
     check_start("config.providers=file\nssl.key.password=${file:/a:b}", NULL);

@@ -408,12 +408,7 @@ static void serve(struct beat *b, struct consumer_member *m, struct consumer_own
                              arena_format(&g->base.scratch, "%.*s %s", BYTES_ARG(m->id),
                                           is_new ? "joined" : "changed its subscription"));
     if (m->regex.len > 0 && !g->base.broken) {
-        /* Who also names topics gets these first, as with Kafka, and the others with a later heartbeat. */
-        if (m->names.len == 0) {
-            consumer_regex_refresh(g, b->group);
-        } else {
-            consumer_regex_soon(g, b->group);
-        }
+        consumer_regex_heartbeat(g, m, b->call->caller);
     }
     if (b->upgraded && !g->base.broken) {
         upgrade_finish(b);

@@ -203,10 +203,10 @@ bool consumer_reads(const struct groups *g, const struct consumer_member *m, str
 
 /* ---- consumer_regex.c: expressions ---- */
 
-/* Resolves what is not resolved, or all if the time has come; may raise the group epoch. */
-void consumer_regex_refresh(struct groups *g, struct group *group);
-/* The same a moment later, if something is not resolved, or by older metadata (of before a restart). */
-void consumer_regex_soon(struct groups *g, struct group *group);
+/* For a heartbeat of a member with an expression. Resolves what the current metadata has not resolved yet, now or a moment later; may
+ * raise the group epoch. */
+void consumer_regex_heartbeat(struct groups *g, const struct consumer_member *m,
+                              const struct caller *caller);
 /* Does somebody subscribe by it, and are its topics known? */
 bool consumer_regex_is_resolved(const struct group *group, struct bytes text);
 /* The names it stands for; none without an expression, or before it was resolved. */

@@ -4,10 +4,13 @@
  *          REGEX_EVERY_MS apart at least; the names are records, so a restart need not match again.
  * EPOCH    Other names raise the group's epoch. So does an expression that stands for nothing, when whoever brings it
  *          gives something up for it: else nobody would read that until something else happens (in Kafka nobody does).
+ * ACLS     With an authorizer, an expression stands only for the topics that its member may describe. So it is resolved in that
+ *          member's heartbeats, never by the timer.
  * OWNER    The group; a pattern that was compiled stays with its expression (topic_pattern.h).
  * FAILURE  No memory breaks the coordinator's state, and it is read back from the log (groups_break()).
  */
 #include "broker/coordinators/groups/consumer_internal.h"
+#include "broker/security/authorizer.h"
 
 enum { REGEX_EVERY_MS = 1000 };
 
@@ -57,7 +60,8 @@ enum kafka_error consumer_regex_check(struct groups *g, struct arena *a, struct 
 }
 
 /* The names it stands for in this image. False: no memory. */
-static bool resolve(struct groups *g, struct consumer_regex *r, struct bytes **out, int32_t *count)
+static bool resolve(struct groups *g, struct consumer_regex *r, const struct caller *caller,
+                    struct bytes **out, int32_t *count)
 {
     const struct image *image = groups_image(g);
 
@@ -74,7 +78,7 @@ static bool resolve(struct groups *g, struct consumer_regex *r, struct bytes **o
         if (topic_pattern_match(r->pattern, t->name, &matches) != OK) {
             return false;
         }
-        if (matches) {
+        if (matches && caller_allowed(caller, image, ACL_DESCRIBE, ACL_TOPIC, t->name)) {
             (*out)[(*count)++] = t->name;
         }
     }
@@ -108,7 +112,9 @@ static bool leaves_behind(const struct groups *g, const struct group *group,
     return false;
 }
 
-void consumer_regex_refresh(struct groups *g, struct group *group)
+/* `only` null: all expressions. */
+static void refresh(struct groups *g, struct group *group, struct bytes only,
+                    const struct caller *caller)
 {
     struct consumer_group *cg = group->consumer;
     bool changed = false;
@@ -119,11 +125,11 @@ void consumer_regex_refresh(struct groups *g, struct group *group)
         struct bytes *names;
         int32_t count;
 
-        if (g->base.broken || r->uses == 0 ||
+        if (g->base.broken || r->uses == 0 || (only.at != NULL && !bytes_equal(only, r->text)) ||
             (r->resolved && r->version == image_version(groups_image(g)))) {
             continue;
         }
-        if (!resolve(g, r, &names, &count)) {
+        if (!resolve(g, r, caller, &names, &count)) {
             groups_break(g);
             return;
         }
@@ -144,10 +150,10 @@ static void regex_due(struct coordinator *c, struct coordinator_timer *t)
     struct groups *g = groups_of(c);
     struct consumer_group *cg = CONTAINER_OF(t, struct consumer_group, regex_timer);
 
-    consumer_regex_refresh(g, cg->group);
+    refresh(g, cg->group, BYTES_NULL, NULL);
 }
 
-void consumer_regex_soon(struct groups *g, struct group *group)
+static void refresh_soon(struct groups *g, struct group *group)
 {
     struct consumer_group *cg = group->consumer;
     bool missing = false;
@@ -164,13 +170,27 @@ void consumer_regex_soon(struct groups *g, struct group *group)
     }
 }
 
+void consumer_regex_heartbeat(struct groups *g, const struct consumer_member *m,
+                              const struct caller *caller)
+{
+    if (access_is_enabled(g->base.host.config)) {
+        refresh(g, m->group, m->regex, caller);
+    } else if (m->names.len == 0) {
+        refresh(g, m->group, BYTES_NULL, NULL);
+    } else {
+        /* A member that also names topics gets these first, as with Kafka, and the others with a later heartbeat. */
+        refresh_soon(g, m->group);
+    }
+}
+
 void consumer_image_changed(struct groups *g, struct group *group, const struct image *old)
 {
     struct consumer_group *cg = group->consumer;
 
     (void)old;
     cg->topics_changed = true;
-    if (cg->regexes.len > 0 && !coordinator_timer_runs(&cg->regex_timer)) {
+    if (cg->regexes.len > 0 && !coordinator_timer_runs(&cg->regex_timer) &&
+        !access_is_enabled(g->base.host.config)) {
         int64_t since_ms = (int64_t)((groups_now_us(g) - cg->regex_us) / US_PER_MS);
 
         coordinator_timer_start(&g->base, &cg->regex_timer, MAX(REGEX_EVERY_MS - since_ms, 0),

@@ -32,6 +32,7 @@ struct commit {
     const struct offset_commit_request *in;
     struct offset_commit_response *out; /* NONE: to be committed */
     const struct image_topic **topics;  /* of in->topics; NULL: unknown */
+    const struct coordinator_call *call;
     struct group_committer by;
     int64_t producer_id;
     int64_t now_ms;
@@ -49,6 +50,10 @@ static void partition_mark(struct commit *c, int32_t topic, int32_t at)
     struct offset_commit_response_partition *out = &c->out->topics.at[topic].partitions.at[at];
 
     out->partition_index = in->partition_index;
+    out->error_code = coordinator_topic_error(c->call, topic, KAFKA_NONE);
+    if (out->error_code != KAFKA_NONE) {
+        return;
+    }
     if (t == NULL) {
         out->error_code =
             c->by.version >= IDS_FROM ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -239,6 +244,7 @@ struct group *offsets_commit(struct groups *g, struct arena *a, const struct off
         .group = group_find(g, what->in->group_id),
         .in = what->in,
         .out = what->out,
+        .call = what->call,
         .by = what->by,
         .producer_id = what->producer_id,
         .now_ms = groups_wall_ms(g),
@@ -267,6 +273,7 @@ void group_offset_commit(struct groups *g, struct coordinator_call *call)
     const struct offset_commit_request *in = call->in;
     const struct offsets_commit c = {.in = in,
                                      .out = call->out,
+                                     .call = call,
                                      .by = {.member_id = in->member_id,
                                             .instance_id = in->group_instance_id,
                                             .generation = in->generation_id_or_member_epoch,

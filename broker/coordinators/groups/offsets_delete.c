@@ -65,13 +65,16 @@ void group_offset_delete(struct groups *g, struct coordinator_call *c)
         const struct offset_delete_request_topic *from = &in->topics.at[i];
         struct offset_delete_response_topic *to = &out->topics.at[shown];
         const struct image_topic *t = image_topic_by_name(groups_image(g), from->name);
+        enum kafka_error denial = coordinator_topic_error(c, i, KAFKA_NONE);
 
         to->name = from->name;
         to->partitions = offset_delete_response_partitions_new(c->arena, from->partitions.len);
         for (int32_t k = 0; k < to->partitions.len; k++) {
             to->partitions.at[k].partition_index = from->partitions.at[k].partition_index;
             to->partitions.at[k].error_code =
-                delete_one(g, group, t, from->partitions.at[k].partition_index);
+                denial != KAFKA_NONE
+                    ? denial
+                    : delete_one(g, group, t, from->partitions.at[k].partition_index);
         }
         shown += to->partitions.len > 0; /* a topic without partitions is not answered */
     }

@@ -9,12 +9,14 @@
 #include "broker/coordinators/groups/consumer.h"
 #include "broker/coordinators/groups/offsets_internal.h"
 #include "broker/coordinators/groups/offsets_pending.h"
+#include "broker/security/authorizer.h"
 #include "schema/offset_fetch.h"
 
 enum { ERROR_FROM = 2, GROUPS_FROM = 8, IDS_FROM = 10 };
 
 struct offsets_fetch {
     struct groups *g;
+    const struct coordinator_call *call;
     struct arena *arena;
     struct group *group; /* NULL: not there */
     struct bytes id;     /* of it, asked for */
@@ -50,13 +52,12 @@ static const struct image_topic *known(const struct offsets_fetch *f,
                     : image_topic_by_name(groups_image(f->g), in->name);
 }
 
-/* `t` NULL: there is none of that id, or of that name. */
+/* `t` NULL: there is none of that id, or of that name. With an error, no offset is shown. */
 static void answer_topic(const struct offsets_fetch *f,
                          const struct offset_fetch_request_group_topic *in,
-                         const struct image_topic *t, struct offset_fetch_response_group_topic *out)
+                         const struct image_topic *t, enum kafka_error error,
+                         struct offset_fetch_response_group_topic *out)
 {
-    bool unknown = f->by_id && t == NULL;
-
     out->name = in->name;
     out->topic_id = in->topic_id;
     out->partitions =
@@ -66,8 +67,12 @@ static void answer_topic(const struct offsets_fetch *f,
         const struct committed_offset *o = NULL;
 
         p->partition_index = in->partition_indexes.at[i];
-        p->error_code = unknown ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_NONE;
-        if (f->group != NULL && !unknown) {
+        if (error != KAFKA_NONE) {
+            answer_offset(f, NULL, p);
+            p->error_code = error;
+            continue;
+        }
+        if (f->group != NULL) {
             o = offsets_find(f->g, f->group, f->by_id ? t->name : in->name, p->partition_index);
         }
         if (o != NULL && t != NULL && offsets_of_other_topic(o, t->id)) {
@@ -77,7 +82,7 @@ static void answer_topic(const struct offsets_fetch *f,
     }
 }
 
-/* In the order of the request, but ids of no topic come last. */
+/* In the order of the request, but topics with an error come last. */
 static void answer_topics(const struct offsets_fetch *f,
                           const struct offset_fetch_request_group *in,
                           struct offset_fetch_response_group *out)
@@ -88,9 +93,11 @@ static void answer_topics(const struct offsets_fetch *f,
     for (int last = 0; last <= 1; last++) {
         for (int32_t i = 0; i < out->topics.len; i++) {
             const struct image_topic *t = known(f, &in->topics.at[i]);
+            enum kafka_error error = coordinator_topic_error(
+                f->call, i, f->by_id && t == NULL ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_NONE);
 
-            if ((f->by_id && t == NULL) == last) {
-                answer_topic(f, &in->topics.at[i], t, &out->topics.at[at++]);
+            if ((error != KAFKA_NONE) == last) {
+                answer_topic(f, &in->topics.at[i], t, error, &out->topics.at[at++]);
             }
         }
     }
@@ -130,7 +137,8 @@ static void answer_all(const struct offsets_fetch *f, struct offset_fetch_respon
     for (int32_t i = 0; i < out->topics.len && topics != NULL; i++) {
         const struct image_topic *t = image_topic_by_name(groups_image(f->g), topics[i]->name);
 
-        if (f->by_id && t == NULL) {
+        if ((f->by_id && t == NULL) || !caller_allowed(f->call->caller, groups_image(f->g),
+                                                       ACL_DESCRIBE, ACL_TOPIC, topics[i]->name)) {
             continue;
         }
         out->topics.at[shown].topic_id = t == NULL ? (struct uuid){0} : t->id;
@@ -209,6 +217,7 @@ void group_offset_fetch(struct groups *g, struct coordinator_call *c)
     struct bytes id = old ? in->group_id : in->groups.at[c->at].group_id;
     struct group *group = group_find(g, id);
     struct offsets_fetch f = {.g = g,
+                              .call = c,
                               .arena = c->arena,
                               .group = group,
                               .by_id = c->version >= IDS_FROM,

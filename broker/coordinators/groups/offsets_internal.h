@@ -38,7 +38,8 @@ enum { TOMBSTONES_BYTES_MAX = 4 << 20 };
 /* Offsets to be committed, by themselves or within a transaction. */
 struct offsets_commit {
     const struct offset_commit_request *in;
-    struct offset_commit_response *out; /* at its defaults */
+    struct offset_commit_response *out;  /* at its defaults */
+    const struct coordinator_call *call; /* for its topic_errors */
     struct group_committer by;
     int64_t producer_id; /* by.transactional only, with the next one */
     int16_t producer_epoch;

@@ -61,6 +61,7 @@ void group_txn_offset_commit(struct groups *g, struct coordinator_call *call)
     struct offsets_commit c = {
         .in = &request,
         .out = &answer,
+        .call = call,
         .by = {.member_id = in->member_id,
                .instance_id = in->group_instance_id,
                .generation = in->generation_id_or_member_epoch,

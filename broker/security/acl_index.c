@@ -1,0 +1,465 @@
+/* broker/security/acl_index.c: sorted ACLs, and a radix tree over their resource names.
+ *
+ * A check walks the name down the tree once. The nodes that it passes are the prefixes of the name that have ACLs, and the last one may
+ * be the name itself. Each node refers to a run of the sorted rules. Within a run, a binary search over hashes finds the principal's
+ * rules. So a check does not get slower with the ACLs of other resources, and only logarithmically with those of other principals.
+ */
+#include "broker/security/acl_index.h"
+
+#include "base/mem.h"
+
+#include <stdlib.h>
+
+/* "User:*" has this hash, so that its rules are the first of a run. */
+enum { EVERYONE_HASH = 0 };
+
+/* How many fields of the sort order a comparison looks at. */
+enum depth { BY_TYPE, BY_NAME, BY_PATTERN, BY_PRINCIPAL, BY_ALL };
+
+struct rule {
+    const struct access_control_entry_record *acl;
+    uint64_t principal_hash;
+    uint32_t allowed, denied;
+    struct acl_network network;
+    bool any_host;
+};
+
+struct run {
+    int32_t first, end;
+};
+
+struct tree_node {
+    const uint8_t *name; /* every name below starts with its first `len` bytes */
+    uint32_t len;
+    int32_t first_child, child_count;
+    struct run literal, prefixed; /* the rules with exactly that name */
+    struct run below;             /* these, and the rules of all descendants */
+};
+
+struct acl_index {
+    int32_t rule_count, node_count;
+    struct rule *rules;
+    struct tree_node *nodes;
+    uint8_t *labels; /* per node: the byte of its name that follows its parent's name */
+    struct {
+        const struct tree_node *root; /* NULL: no ACL has this type */
+        struct run wildcard;
+    } types[ACL_RESOURCE_END];
+};
+
+/* ---- order ---- */
+
+static uint64_t hash_principal(struct bytes principal)
+{
+    return bytes_equal(principal, ACL_WILDCARD_PRINCIPAL) ? EVERYONE_HASH
+                                                          : bytes_hash(principal, 0) | 1;
+}
+
+static int compare_rules(const struct rule *x, const struct rule *y, enum depth depth)
+{
+    const struct access_control_entry_record *a = x->acl, *b = y->acl;
+    int order = a->resource_type - b->resource_type;
+
+    if (order == 0 && depth >= BY_NAME) {
+        order = bytes_compare(a->resource_name, b->resource_name);
+    }
+    if (order == 0 && depth >= BY_PATTERN) {
+        order = a->pattern_type - b->pattern_type;
+    }
+    if (order == 0 && depth >= BY_PRINCIPAL) {
+        order = (x->principal_hash > y->principal_hash) - (x->principal_hash < y->principal_hash);
+    }
+    if (order != 0 || depth < BY_ALL) {
+        return order;
+    }
+    order = bytes_compare(a->principal, b->principal);
+    order = order != 0 ? order : bytes_compare(a->host, b->host);
+    order = order != 0 ? order : a->operation - b->operation;
+    return order != 0 ? order : a->permission_type - b->permission_type;
+}
+
+static struct rule probe_of(const struct access_control_entry_record *acl)
+{
+    return (struct rule){.acl = acl, .principal_hash = hash_principal(acl->principal)};
+}
+
+int acl_compare(const struct access_control_entry_record *a,
+                const struct access_control_entry_record *b)
+{
+    struct rule x = probe_of(a), y = probe_of(b);
+
+    return compare_rules(&x, &y, BY_ALL);
+}
+
+/* The first rule whose comparison with the probe is at least `least`. */
+static int32_t bound(const struct acl_index *index, const struct rule *probe, enum depth depth,
+                     int least)
+{
+    int32_t low = 0, high = index->rule_count;
+
+    while (low < high) {
+        int32_t middle = low + (high - low) / 2;
+
+        if (compare_rules(&index->rules[middle], probe, depth) < least) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+/* The rules that equal `acl` up to that depth. */
+static struct run find_run(const struct acl_index *index,
+                           const struct access_control_entry_record *acl, enum depth depth)
+{
+    struct rule probe = probe_of(acl);
+
+    return (struct run){bound(index, &probe, depth, 0), bound(index, &probe, depth, 1)};
+}
+
+/* ---- building ---- */
+
+static struct bytes name_at(const struct acl_index *index, int32_t at)
+{
+    return index->rules[at].acl->resource_name;
+}
+
+/* Adds a node for these rules. Its name is the longest prefix that they share. */
+static void add_node(struct acl_index *index, struct run below, uint8_t label)
+{
+    struct bytes first = name_at(index, below.first), last = name_at(index, below.end - 1);
+    uint32_t len = 0;
+
+    while (len < first.len && len < last.len && first.at[len] == last.at[len]) {
+        len++;
+    }
+    ASSERT(index->node_count < 2 * index->rule_count);
+    index->labels[index->node_count] = label;
+    index->nodes[index->node_count++] =
+        (struct tree_node){.name = first.at, .len = len, .below = below};
+}
+
+/* The rules from *at on that have the node's name and this pattern type. */
+static struct run take_own(const struct acl_index *index, const struct tree_node *node, int32_t *at,
+                           enum acl_pattern pattern)
+{
+    struct run run = {*at, *at};
+
+    for (; *at < node->below.end && name_at(index, *at).len == node->len &&
+           index->rules[*at].acl->pattern_type == (int8_t)pattern;
+         ++*at) {
+        run.end++;
+    }
+    return run;
+}
+
+static void add_children(struct acl_index *index, struct tree_node *node)
+{
+    int32_t at = node->below.first;
+
+    node->literal = take_own(index, node, &at, ACL_LITERAL);
+    node->prefixed = take_own(index, node, &at, ACL_PREFIXED);
+    node->first_child = index->node_count;
+    while (at < node->below.end) {
+        uint8_t label = name_at(index, at).at[node->len];
+        int32_t first = at;
+
+        while (at < node->below.end && name_at(index, at).at[node->len] == label) {
+            at++;
+        }
+        add_node(index, (struct run){first, at}, label);
+        node->child_count++;
+    }
+}
+
+static void build_tree(struct acl_index *index)
+{
+    for (int8_t type = ACL_TOPIC; type < ACL_RESOURCE_END; type++) {
+        const struct access_control_entry_record wildcard = {
+            .resource_type = type, .resource_name = ACL_WILDCARD, .pattern_type = ACL_LITERAL};
+        struct run all = find_run(index, &wildcard, BY_TYPE);
+
+        if (all.first < all.end) {
+            index->types[type].root = &index->nodes[index->node_count];
+            index->types[type].wildcard = find_run(index, &wildcard, BY_PATTERN);
+            add_node(index, all, 0);
+        }
+    }
+    for (int32_t i = 0; i < index->node_count;
+         i++) { /* breadth first, so that siblings are adjacent */
+        add_children(index, &index->nodes[i]);
+    }
+}
+
+static struct rule rule_of(const struct access_control_entry_record *acl)
+{
+    struct rule rule = probe_of(acl);
+    uint32_t covered = acl_operations_covered((enum acl_operation)acl->operation,
+                                              (enum acl_permission)acl->permission_type);
+
+    rule.allowed = acl->permission_type == ACL_ALLOW ? covered : 0;
+    rule.denied = acl->permission_type == ACL_DENY ? covered : 0;
+    rule.any_host = bytes_equal(acl->host, ACL_WILDCARD);
+    if (!rule.any_host) {
+        (void)acl_network_parse(acl->host,
+                                &rule.network); /* a host name matches no client, as in Kafka */
+    }
+    return rule;
+}
+
+static int in_order(const void *a, const void *b)
+{
+    return compare_rules(a, b, BY_ALL);
+}
+
+static void *build(const struct image *image)
+{
+    size_t count = (size_t)image_record_count(image, RECORDS_ACL);
+    /* A node without rules of its own has at least two children, so there are fewer than two nodes per rule. */
+    struct acl_index *index = mem_alloc(
+        sizeof(*index) + count * (sizeof(struct rule) + 2 * (sizeof(struct tree_node) + 1)));
+
+    if (index == NULL) {
+        return NULL;
+    }
+    *index = (struct acl_index){.rules = (void *)(index + 1)};
+    index->nodes = (void *)(index->rules + count);
+    index->labels = (void *)(index->nodes + 2 * count);
+    for (int32_t i = 0; i < (int32_t)count; i++) {
+        const struct access_control_entry_record *acl = image_record_at(image, RECORDS_ACL, i);
+
+        if (acl->pattern_type == ACL_LITERAL || acl->pattern_type == ACL_PREFIXED) {
+            index->rules[index->rule_count++] = rule_of(acl);
+        }
+    }
+    qsort(index->rules, (size_t)index->rule_count, sizeof(struct rule), in_order);
+    build_tree(index);
+    return index;
+}
+
+const struct acl_index *acl_index_of(const struct image *image)
+{
+    static const struct acl_index empty;
+    const struct acl_index *index = image_record_index(image, RECORDS_ACL, build);
+
+    return index == NULL && image_record_count(image, RECORDS_ACL) == 0 ? &empty : index;
+}
+
+/* ---- checks ---- */
+
+struct check {
+    const struct acl_index *index;
+    const struct caller *caller;
+    struct bytes principal;
+    uint64_t principal_hash;
+    bool has_address; /* it is parsed only if a rule names a host */
+    struct acl_network address;
+    struct acl_verdict verdict;
+};
+
+static struct check check_of(const struct acl_index *index, const struct caller *caller)
+{
+    struct bytes principal = caller_principal(caller);
+
+    return (struct check){.index = index,
+                          .caller = caller,
+                          .principal = principal,
+                          .principal_hash = hash_principal(principal)};
+}
+
+static bool applies(struct check *c, const struct rule *rule)
+{
+    if (rule->principal_hash != EVERYONE_HASH &&
+        (rule->principal_hash != c->principal_hash ||
+         !bytes_equal(rule->acl->principal, c->principal))) {
+        return false;
+    }
+    if (!rule->any_host && !c->has_address) {
+        struct bytes host = bytes_of(c->caller->peer.host);
+        ptrdiff_t zone = bytes_find(host, '%');
+
+        (void)acl_network_parse(zone < 0 ? host : bytes_slice(host, 0, (size_t)zone), &c->address);
+        c->has_address = true;
+    }
+    return rule->any_host || acl_network_contains(&rule->network, &c->address);
+}
+
+/* Applies the rules from `at` on that have this hash. */
+static void apply_rules(struct check *c, const struct rule *at, const struct rule *end,
+                        uint64_t hash)
+{
+    for (; at < end && at->principal_hash == hash; at++) {
+        if (applies(c, at)) {
+            c->verdict.allowed |= at->allowed;
+            c->verdict.denied |= at->denied;
+        }
+    }
+}
+
+static void apply_run(struct check *c, struct run run)
+{
+    if (run.first == run.end) {
+        return;
+    }
+    const struct rule *at = &c->index->rules[run.first], *end = &c->index->rules[run.end];
+
+    c->verdict.has_acls = true;
+    apply_rules(c, at, end, EVERYONE_HASH);
+    for (int32_t left = run.end - run.first; left > 1; left -= left / 2) {
+        at += at[left / 2].principal_hash < c->principal_hash ? left / 2 : 0;
+    }
+    apply_rules(c, at + (at->principal_hash < c->principal_hash ? 1 : 0), end, c->principal_hash);
+}
+
+static const struct tree_node *child_of(const struct acl_index *index, const struct tree_node *node,
+                                        uint8_t label)
+{
+    const uint8_t *found =
+        memchr(index->labels + node->first_child, label, (size_t)node->child_count);
+
+    return found == NULL ? NULL : &index->nodes[found - index->labels];
+}
+
+/* Applies the wildcard and every prefix of the name; with `literal`, also the name itself. */
+static void apply_patterns(struct check *c, enum acl_resource type, struct bytes name, bool literal)
+{
+    const struct tree_node *node = c->index->types[type].root;
+
+    apply_run(c, c->index->types[type].wildcard);
+    while (node != NULL && node->len <= name.len) {
+        bool is_last = node->len == name.len;
+
+        /* The walk looks at one byte per node, and compares the whole name only where rules would apply. */
+        if (is_last || node->prefixed.first < node->prefixed.end) {
+            if (node->len > 0 && memcmp(node->name, name.at, node->len) != 0) {
+                return;
+            }
+            apply_run(c, node->prefixed);
+        }
+        if (is_last && literal) {
+            apply_run(c, node->literal);
+        }
+        node = is_last ? NULL : child_of(c->index, node, name.at[node->len]);
+    }
+}
+
+struct acl_verdict acl_index_check(const struct acl_index *index, const struct caller *caller,
+                                   enum acl_resource type, struct bytes name)
+{
+    struct check c = check_of(index, caller);
+
+    ASSERT(type >= ACL_TOPIC && type < ACL_RESOURCE_END);
+    apply_patterns(&c, type, name, true);
+    return c.verdict;
+}
+
+bool acl_index_allows_any(const struct acl_index *index, const struct caller *caller,
+                          enum acl_operation operation, enum acl_resource type)
+{
+    const struct tree_node *root = index->types[type].root;
+    struct run all = root == NULL ? (struct run){0} : root->below;
+    struct check c = check_of(index, caller);
+
+    for (int32_t i = all.first; i < all.end; i++) {
+        const struct rule *rule = &index->rules[i];
+
+        if ((rule->allowed & acl_bit(operation)) == 0 || !applies(&c, rule)) {
+            continue;
+        }
+        c.verdict = (struct acl_verdict){0};
+        apply_patterns(&c, type, rule->acl->resource_name, rule->acl->pattern_type == ACL_LITERAL);
+        if ((c.verdict.denied & acl_bit(operation)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- filters ---- */
+
+int32_t acl_index_count(const struct acl_index *index)
+{
+    return index->rule_count;
+}
+
+const struct access_control_entry_record *acl_index_at(const struct acl_index *index, int32_t at)
+{
+    ASSERT(at >= 0 && at < index->rule_count);
+    return index->rules[at].acl;
+}
+
+bool acl_index_contains(const struct acl_index *index,
+                        const struct access_control_entry_record *acl)
+{
+    struct run run = find_run(index, acl, BY_ALL);
+
+    return run.first < run.end;
+}
+
+bool acl_filter_is_valid(const struct access_control_entry_record *filter)
+{
+    return filter->resource_type > 0 && filter->resource_type < ACL_RESOURCE_END &&
+           filter->pattern_type > 0 && filter->pattern_type < ACL_PATTERN_END &&
+           filter->operation > 0 && filter->operation < ACL_OPERATION_END &&
+           filter->permission_type > 0 && filter->permission_type < ACL_PERMISSION_END;
+}
+
+/* How many leading fields of the sort order the filter fixes, given that it fixes the resource type. */
+static enum depth depth_of(const struct access_control_entry_record *filter)
+{
+    if (filter->resource_name.at == NULL || filter->pattern_type == ACL_MATCH) {
+        return BY_TYPE;
+    }
+    if (filter->pattern_type == ACL_PATTERN_ANY) {
+        return BY_NAME;
+    }
+    return filter->principal.at == NULL ? BY_PATTERN : BY_PRINCIPAL;
+}
+
+struct acl_cursor acl_cursor_of(const struct acl_index *index,
+                                const struct access_control_entry_record *filter)
+{
+    struct run run = filter->resource_type == ACL_RESOURCE_ANY
+                         ? (struct run){0, index->rule_count}
+                         : find_run(index, filter, depth_of(filter));
+
+    return (struct acl_cursor){.index = index, .filter = filter, .next = run.first, .end = run.end};
+}
+
+static bool text_matches(struct bytes filter, struct bytes text)
+{
+    return filter.at == NULL || bytes_equal(filter, text);
+}
+
+static bool pattern_matches(const struct access_control_entry_record *filter,
+                            const struct access_control_entry_record *acl)
+{
+    if (filter->pattern_type != ACL_MATCH) {
+        return (filter->pattern_type == ACL_PATTERN_ANY ||
+                filter->pattern_type == acl->pattern_type) &&
+               text_matches(filter->resource_name, acl->resource_name);
+    }
+    return text_matches(filter->resource_name, acl->resource_name) ||
+           (acl->pattern_type == ACL_PREFIXED
+                ? bytes_starts_with(filter->resource_name, acl->resource_name)
+                : bytes_equal(acl->resource_name, ACL_WILDCARD));
+}
+
+int32_t acl_cursor_next(struct acl_cursor *cursor)
+{
+    const struct access_control_entry_record *filter = cursor->filter;
+
+    while (cursor->next < cursor->end) {
+        const struct access_control_entry_record *acl = cursor->index->rules[cursor->next++].acl;
+
+        if ((filter->operation == ACL_OPERATION_ANY || filter->operation == acl->operation) &&
+            (filter->permission_type == ACL_PERMISSION_ANY ||
+             filter->permission_type == acl->permission_type) &&
+            text_matches(filter->principal, acl->principal) &&
+            text_matches(filter->host, acl->host) && pattern_matches(filter, acl)) {
+            return cursor->next - 1;
+        }
+    }
+    return -1;
+}

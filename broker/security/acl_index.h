@@ -1,0 +1,52 @@
+/* broker/security/acl_index.h: the ACLs of an image, arranged for checks and for filters.
+ *
+ * The index is immutable and lives as long as the image. The first core that needs it builds it, once per change of the ACLs, in
+ * O(n log n). Any core may read it.
+ */
+#pragma once
+
+#include "broker/core/caller.h"
+#include "broker/image/image_records.h"
+#include "protocol/acl.h"
+
+struct acl_index;
+
+/* NULL: out of memory. */
+const struct acl_index *acl_index_of(const struct image *image);
+
+/* What the ACLs say about one caller and one resource. */
+struct acl_verdict {
+    uint32_t allowed, denied; /* sets of operations */
+    bool has_acls;            /* some ACL covers the resource, for any principal */
+};
+
+struct acl_verdict acl_index_check(const struct acl_index *index, const struct caller *caller,
+                                   enum acl_resource type, struct bytes name);
+/* Does an ALLOW give the caller this operation on some resource of the type that no DENY covers? Costs O(ACLs of the type). */
+bool acl_index_allows_any(const struct acl_index *index, const struct caller *caller,
+                          enum acl_operation operation, enum acl_resource type);
+
+/* Orders ACLs by everything but their ids, with those of one resource pattern together. */
+int acl_compare(const struct access_control_entry_record *a,
+                const struct access_control_entry_record *b);
+
+/* In that order. */
+int32_t acl_index_count(const struct acl_index *index);
+const struct access_control_entry_record *acl_index_at(const struct acl_index *index, int32_t at);
+bool acl_index_contains(const struct acl_index *index,
+                        const struct access_control_entry_record *acl);
+
+/* Iterates over the ACLs that match a filter. A filter is a record whose numbers may be ANY and whose texts may be null. The pattern
+ * type MATCH selects every pattern that covers the name. A filter with a resource type and an exact name costs O(log n) to start. */
+struct acl_cursor {
+    const struct acl_index *index;
+    const struct access_control_entry_record *filter;
+    int32_t next, end;
+};
+
+/* False: one of its numbers is unknown. */
+bool acl_filter_is_valid(const struct access_control_entry_record *filter);
+struct acl_cursor acl_cursor_of(const struct acl_index *index,
+                                const struct access_control_entry_record *filter);
+/* The position of the next match; -1: there is none. */
+int32_t acl_cursor_next(struct acl_cursor *cursor);
