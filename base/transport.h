@@ -18,6 +18,9 @@
 
 #include "base/tls.h"
 
+/* The memory that a transport holds while it has unsent bytes, at most. */
+enum { TRANSPORT_UNSENT_BYTES = 128 << 10 };
+
 struct tls_session;
 
 struct transport {

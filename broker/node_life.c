@@ -55,6 +55,9 @@
 #include "broker/replica/raft_group_full_disk.h"
 #include "broker/replica/raft_group_rebuild.h"
 #include "broker/security/broker_call.h"
+#include "broker/security/handshake.h"
+#include "broker/security/node_tls.h"
+#include "broker/security/peer_login.h"
 #include "schema/dispatch.h"
 #include "storage/store.h"
 
@@ -83,6 +86,9 @@ static void level_image_changed(struct core *c, const struct image *old)
  * (let_go) before these are closed, and partitions follow a new image before what lives on them hears of it. */
 static const struct core_part parts[] = {
     {.open = level_open, .image_changed = level_image_changed},
+    {.free = handshakes_free},
+    {.open = node_tls_open, .image_changed = node_tls_image_changed, .free = node_tls_free},
+    {.open = peer_login_open, .free = peer_login_free},
     {.image_changed = listeners_image_changed, .stop_entry = listeners_stop},
     {.stop_entry = metrics_door_stop},
     {.turn_end = leader_updates_send, /* before what it sends by */
@@ -139,6 +145,9 @@ static const struct core_part parts[] = {
 
 /* In their place, in a start that only mends the metadata. */
 static const struct core_part repairing_parts[] = {
+    {.free = handshakes_free},
+    {.open = node_tls_open, .free = node_tls_free},
+    {.open = peer_login_open, .free = peer_login_free},
     {.open = peer_addresses_open},
     {.turn = peers_turn, .turn_end = peers_turn_end, .let_go = peers_let_go, .free = peers_free},
     {.open = metadata_repair_open, .stop = metadata_repair_stop, .free = metadata_repair_stop},

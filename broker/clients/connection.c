@@ -81,7 +81,8 @@ void connection_dirty(struct connection *c)
 void connection_resume(struct connection *c)
 {
     struct connections *cs = c->core->connections;
-    bool waits = c->stash.at != NULL || c->granted > 0 || (c->interest & ENV_READABLE) == 0;
+    bool waits = c->stash.at != NULL || c->granted > 0 || (c->interest & ENV_READABLE) == 0 ||
+                 transport_has_buffered(&c->transport);
 
     if (c->open && waits && !list_linked(&c->resume_link)) {
         list_add_last(&cs->resume, &c->resume_link);
@@ -90,7 +91,9 @@ void connection_resume(struct connection *c)
 
 bool connection_may_read(const struct connection *c)
 {
-    return c->open && !c->input_ended && !list_linked(&c->waiter.link) &&
+    return c->open && c->has_socket && !c->input_ended && !list_linked(&c->waiter.link) &&
+           !c->serves_alone && !timer_pending(&c->pause_timer) &&
+           (c->is_authenticated || c->output_bytes == 0) &&
            c->exchanges.len < CONNECTION_REQUESTS_MAX &&
            c->output_bytes < CONNECTION_OUTPUT_BYTES_MAX &&
            c->output_memory <
@@ -136,11 +139,13 @@ void connection_end(struct connection *c, const char *why)
     }
     c->open = false;
     connection_unwatch(c);
-    if (!c->given_away) {
-        env_close_socket(c->core->env, c->socket.socket);
+    if (c->has_socket) {
+        transport_close(&c->transport);
     }
+    c->transport.tls = NULL; /* it may have a new owner */
     connection_input_drop(c);
     connection_output_drop(c);
+    connection_login_close(c);
     close_watches_fire(c->core, &c->close_watches);
     timer_wheel_cancel(&c->core->timers, &c->timer);
     if (list_linked(&c->dirty_link)) {
@@ -197,14 +202,39 @@ static void silent(struct timer *t)
 
     if (c->input_ended && c->half_closed_us > 0) {
         connection_end(c, NULL);
+    } else if (!c->is_authenticated) {
+        c->core->stats.connections_login_timeouts++;
+        connection_end(c, c->only_node
+                              ? NULL
+                              : "it did not authenticate within weir.authentication.timeout.ms");
     } else if (c->core->now_us < due_us) {
         core_timer(c->core, t, due_us - c->core->now_us);
-    } else if (!list_empty(&c->exchanges)) {
+    } else if (!list_empty(&c->exchanges) || timer_pending(&c->pause_timer)) {
         core_timer(c->core, t, idle_us); /* it waits for us, not we for it */
     } else {
         c->core->stats.connections_idle_closed++;
         connection_end(c, NULL);
     }
+}
+
+void connection_logged_in(struct connection *c)
+{
+    c->is_authenticated = true;
+    if (c->half_closed_us > 0) {
+        return;
+    }
+    timer_wheel_cancel(&c->core->timers, &c->timer);
+    if (idle_us_of(c) > 0) {
+        core_timer(c->core, &c->timer, idle_us_of(c));
+    }
+}
+
+static uint64_t login_us_of(const struct connection *c)
+{
+    return c->only_node
+               ? (uint64_t)CONNECTION_GREETING_US
+               : (uint64_t)config_i64(c->core->config, CONFIG_WEIR_AUTHENTICATION_TIMEOUT_MS) *
+                     US_PER_MS;
 }
 
 /* ---- coming and going ---- */
@@ -235,7 +265,8 @@ static void arrived(struct core *on, struct message *m)
 
     c->core = on;
     c->socket.ready = ready;
-    c->open = true;
+    c->open = c->has_socket = true;
+    transport_open(on->env, c->socket.socket, &c->transport);
     c->opened_us = c->active_us = on->now_us;
     c->timer.fire = silent;
     list_add_last(&cs->open, &c->link);
@@ -245,8 +276,11 @@ static void arrived(struct core *on, struct message *m)
         connection_end(c, NULL);
         return;
     }
-    if (idle_us_of(c) > 0) {
-        core_timer(on, &c->timer, idle_us_of(c));
+    if (c->login.protocol == SECURITY_PLAINTEXT) {
+        connection_logged_in(c);
+    } else {
+        core_timer(on, &c->timer, login_us_of(c));
+        connection_login_open(c);
     }
     connection_watch(c);
 }
@@ -281,8 +315,12 @@ void connection_exchange_done(struct exchange *e)
     ASSERT(e->state != EXCHANGE_RUNNING);
     if (e->connection == NULL) {
         exchange_free(e);
-    } else {
-        connection_advance(e->connection);
+        return;
+    }
+    struct connection *c = e->connection;
+    connection_pause(c, (uint64_t)e->rq.throttle_ms * US_PER_MS);
+    if (!c->serves_alone || connection_login_answered(c, e)) {
+        connection_advance(c);
     }
 }
 

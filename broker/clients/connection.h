@@ -2,6 +2,7 @@
  *
  * BORN     The listener (core 0) makes a struct connection and lends it to a core; when it has ended it goes
  *          home, where it is counted off and freed.
+ * LOGIN    TLS and SASL come first where the listener has them: connection_login.c.
  * READING  A burst of small frames is read at once and served in one go; a frame that is not wholly there gets
  *          memory of its own and is received into it. Reading stops while the core's memory budget is
  *          used up, too many requests are being served, or the client does not take its replies.
@@ -12,9 +13,11 @@
  */
 #pragma once
 
+#include "base/transport.h"
 #include "broker/clients/budget.h"
 #include "broker/clients/exchange.h"
 #include "broker/core/core.h"
+#include "broker/security/login.h"
 
 /* Bounds of one connection. */
 enum {
@@ -27,6 +30,8 @@ enum {
     CONNECTION_SLICES = 64,                 /* of one send */
     CONNECTION_SENDS_PER_TURN = 4,
     CONNECTION_SCRATCH_BYTES = 64 << 10, /* one read of small frames; per core */
+    CONNECTION_LOGIN_MEMORY_PART =
+        4, /* of the core's budget, for incomplete frames before authentication */
 };
 
 enum {
@@ -54,6 +59,7 @@ struct connection {
     struct bytes listener;  /* name of the one that took it; lives as long as the node */
     bool to_controller;     /* that listener is one of controllers */
     bool only_node;         /* there is room for another node of the cluster, and for no client */
+    struct login login;     /* the listener sets its protocol */
     int home;               /* core that made it */
     uint64_t opened_us;     /* by the clock of the core that serves it */
     struct message message; /* lends it, and brings it home */
@@ -67,13 +73,24 @@ struct connection {
     struct list_link resume_link; /* something to go on with */
     uint32_t interest;            /* as last given to env_watch() */
     bool open, input_ended, blocked;
-    bool given_away;   /* the socket, see part.h: adopt */
+    struct transport transport;
+    struct handshake *handshake; /* while TLS is negotiated */
+    bool has_socket;             /* not while a handshake has it, or after part.h: adopt */
+    size_t unsent_charged;       /* for encrypted bytes that wait in the transport */
+    bool is_authenticated;       /* it has completed its first login, or needs none */
+    bool has_served;             /* a request after that */
+    bool serves_alone;           /* nothing is read until all requests are answered */
+    bool serves_token;           /* the request is a bare SASL token */
+    bool delays_failure;
+    struct timer pause_timer; /* pending: not read */
+    uint64_t paused_until_us;
     const char *why;   /* it ended */
     uint8_t prefix[4]; /* of the next frame's size */
     size_t prefix_len;
     struct connection_frame {
         uint8_t *at; /* NULL: none under way */
         size_t size, have, charged;
+        bool before_login;
     } frame;
     struct connection_stash { /* received, not looked at yet */
         uint8_t *at;
@@ -103,7 +120,8 @@ struct connections {
     struct budget budget;
     struct list open, ended, dirty, resume;
     struct list free_exchanges, running;
-    uint8_t *scratch; /* NULL until the first read */
+    size_t login_frame_bytes; /* of frames with before_login */
+    uint8_t *scratch;         /* NULL until the first read */
     struct timer stall_timer;
     uint64_t log_window_us;
     int log_lines;
@@ -154,6 +172,19 @@ void connection_dirty(struct connection *c);
 void connection_watch(struct connection *c);
 /* For nothing, until the next connection_watch(). */
 void connection_unwatch(struct connection *c);
+/* Its first login is complete, so the time limit for that ends. */
+void connection_logged_in(struct connection *c);
+/* connection_login.c */
+void connection_login_open(struct connection *c);
+void connection_login_close(struct connection *c);
+/* Gives the request its caller and dispatches it, or refuses it. */
+void connection_login_serve(struct connection *c, struct exchange *e, struct bytes frame);
+/* The exchange has left RUNNING. False: responses are held back until a pause ends. */
+bool connection_login_answered(struct connection *c, struct exchange *e);
+/* Stops reading for this long. */
+void connection_pause(struct connection *c, uint64_t us);
+/* NULL if the connection may become that of another node, else why not. `caller` is filled in. */
+const char *connection_node_refusal(struct connection *c, struct caller *caller);
 /* connection_read.c */
 void connection_receive(struct connection *c);
 void connection_go_on(struct connection *c);

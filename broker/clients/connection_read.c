@@ -16,9 +16,9 @@
 #include "broker/clients/connection.h"
 
 #include "base/mem.h"
-#include "broker/clients/dispatch.h"
 #include "broker/core/node.h"
 #include "broker/core/part.h"
+#include "broker/peers/peer_hello.h"
 #include "protocol/wire.h"
 
 enum {
@@ -49,7 +49,8 @@ static void stalls_look(struct timer *t)
 
     list_for_each (&cs->open, link) {
         struct connection *c = CONTAINER_OF(link, struct connection, link);
-        bool holds = c->frame.at != NULL || c->output_bytes > 0;
+        bool holds = (c->frame.at != NULL && !timer_pending(&c->pause_timer)) ||
+                     c->output_bytes > 0 || c->unsent_charged > 0;
         if (holds && c->moved - c->moved_seen < CONNECTION_STALL_BYTES) {
             cs->core->stats.connections_stalled_closed++;
             connection_end(c,
@@ -108,6 +109,16 @@ static void stash_free(struct connection *c)
     }
 }
 
+/* The caller gets its memory and its charge. */
+static struct connection_frame frame_take(struct connection *c)
+{
+    struct connection_frame f = c->frame;
+
+    c->core->connections->login_frame_bytes -= f.before_login ? f.size : 0;
+    c->frame = (struct connection_frame){0};
+    return f;
+}
+
 void connection_input_drop(struct connection *c)
 {
     struct budget *b = &c->core->connections->budget;
@@ -116,9 +127,10 @@ void connection_input_drop(struct connection *c)
     grant_return(c);
     stash_free(c);
     if (c->frame.at != NULL) {
-        budget_give(b, c->frame.charged);
-        mem_free(c->frame.at);
-        c->frame = (struct connection_frame){0};
+        struct connection_frame f = frame_take(c);
+
+        budget_give(b, f.charged);
+        mem_free(f.at);
     }
     c->prefix_len = 0;
 }
@@ -139,53 +151,83 @@ static void serve(struct connection *c, struct bytes frame, uint8_t *owned, size
     }
     c->visit_requests++;
     list_add_last(&c->exchanges, &e->link);
-    dispatch_request(e, kept);
+    c->has_served = c->is_authenticated;
+    connection_login_serve(c, e, kept);
 }
 
 static void begin_frame(struct connection *c, size_t size, struct bytes there, size_t charged)
 {
-    uint8_t *at = mem_alloc(size);
+    struct connections *cs = c->core->connections;
+    bool has_room =
+        c->is_authenticated || cs->login_frame_bytes == 0 ||
+        cs->login_frame_bytes + size <= cs->budget.bytes_max / CONNECTION_LOGIN_MEMORY_PART;
+    uint8_t *at = has_room ? mem_alloc(size) : NULL;
 
     if (at == NULL) {
-        budget_give(&c->core->connections->budget, charged);
-        connection_end(c, "out of memory for a frame");
+        budget_give(&cs->budget, charged);
+        connection_end(c, has_room
+                              ? "out of memory for a frame"
+                              : "connections that have not authenticated hold too much memory");
         return;
     }
     memcpy(at, there.at, there.len);
-    c->frame = (struct connection_frame){at, size, there.len, charged};
+    c->frame = (struct connection_frame){at, size, there.len, charged, !c->is_authenticated};
+    cs->login_frame_bytes += c->frame.before_login ? size : 0;
     c->core->stats.frames_big++;
 }
 
-/* What begins with a size that no request has may not be a client: then the socket changes hands. */
-static bool give_away(struct connection *c, struct bytes received)
+/* The connection begins as that of another node does. Returns NULL if its transport has changed hands, else why not. */
+static const char *give_away(struct connection *c, struct bytes received)
 {
-    struct core_handoff s = {.socket = c->socket.socket,
-                             .peer = &c->peer,
-                             .listener = c->listener,
-                             .received = received};
+    struct caller caller;
+    struct core_handoff s = {.transport = c->transport, .caller = &caller, .received = received};
+    const char *why = connection_node_refusal(c, &caller);
 
-    if (c->moved != received.len) {
-        return false; /* it has sent requests */
+    if (why != NULL) {
+        return why;
     }
     connection_unwatch(c);
-    for (int i = 0; i < c->core->node->part_count && !c->given_away; i++) {
+    for (int i = 0; i < c->core->node->part_count && c->has_socket; i++) {
         const struct core_part *part = &c->core->node->parts[i];
-        c->given_away = part->adopt != NULL && part->adopt(c->core, &s);
+        c->has_socket = part->adopt == NULL || !part->adopt(c->core, &s);
     }
-    return c->given_away;
+    return c->has_socket ? "negative frame size" : NULL;
+}
+
+/* NULL if a frame of this size may follow. */
+static const char *size_refusal(const struct connection *c, struct bytes in)
+{
+    int32_t size = (int32_t)wire_load_u32(in.at);
+    bool is_login = c->login.state != LOGIN_DONE;
+
+    if (size < 0) {
+        return "negative frame size";
+    }
+    if (size >= (c->login.bare_tokens ? 0 : FRAME_BYTES_MIN) &&
+        (size_t)size <= c->core->connections->limits.frame_bytes_max &&
+        (!is_login || size <= config_i64(c->core->config, CONFIG_SASL_SERVER_MAX_RECEIVE_SIZE))) {
+        return NULL;
+    }
+    if (bytes_starts_with(in, BYTES("\x16\x03"))) {
+        return "the client uses TLS, but this listener does not; check its security.protocol";
+    }
+    return is_login ? "the frame exceeds sasl.server.max.receive.size, or is too small"
+                    : "frame size out of bounds";
 }
 
 /* Takes one frame, or the beginning of one, off the front of `in`; false: nothing can be taken now. */
 static bool take_frame(struct connection *c, struct bytes *in)
 {
-    int32_t size = (int32_t)wire_load_u32(in->at);
+    uint32_t size = wire_load_u32(in->at);
+    bool is_node = size == PEER_MAGIC && !c->has_served && c->output_bytes == 0;
+    const char *why = is_node ? give_away(c, *in) : size_refusal(c, *in);
 
-    if ((size < 0 && give_away(c, *in)) || c->only_node) {
+    if (!c->has_socket || (c->only_node && c->is_authenticated && !is_node)) {
         connection_end(c, NULL);
         return false;
     }
-    if (size < FRAME_BYTES_MIN || (size_t)size > c->core->connections->limits.frame_bytes_max) {
-        connection_refuse(c, size < 0 ? "negative frame size" : "frame size out of bounds", NULL);
+    if (why != NULL) {
+        connection_refuse(c, why, NULL);
         return false;
     }
     size_t bytes = (size_t)size, charged = bytes + EXCHANGE_BYTES;
@@ -239,7 +281,7 @@ static void keep_rest(struct connection *c, struct bytes rest)
 /* False: nothing came, or the connection has ended. */
 static bool receive(struct connection *c, uint8_t *to, size_t len, size_t *got)
 {
-    enum err e = env_receive(c->core->env, c->socket.socket, to, len, got);
+    enum err e = transport_receive(&c->transport, to, len, got);
 
     if (e == OK) {
         c->core->stats.receives++;
@@ -269,8 +311,8 @@ static void receive_frame(struct connection *c)
         left -= got;
     }
     if (f->have == f->size) {
-        struct connection_frame done = *f;
-        *f = (struct connection_frame){0};
+        struct connection_frame done = frame_take(c);
+
         serve(c, (struct bytes){done.at, done.size}, done.at, done.charged);
     }
 }
@@ -296,7 +338,7 @@ static void receive_size(struct connection *c)
     }
 }
 
-void connection_receive(struct connection *c)
+static void receive_some(struct connection *c)
 {
     struct connections *cs = c->core->connections;
     size_t got;
@@ -308,7 +350,8 @@ void connection_receive(struct connection *c)
         return;
     }
     bool short_of_memory = c->granted == 0 && !budget_open(&cs->budget);
-    bool may_be_node = c->core->peers != NULL && c->moved < SIZE_BYTES; /* that needs none */
+    bool may_be_node = c->core->peers != NULL && !c->has_served &&
+                       c->prefix_len < SIZE_BYTES; /* that needs none */
     if (short_of_memory && !may_be_node) {
         wait_for_budget(c, ADMISSION_BYTES);
         return;
@@ -333,6 +376,14 @@ void connection_receive(struct connection *c)
     keep_rest(c, take_frames(c, in));
 }
 
+void connection_receive(struct connection *c)
+{
+    receive_some(c);
+    if (transport_has_buffered(&c->transport) && connection_may_read(c)) {
+        connection_resume(c);
+    }
+}
+
 static void go_on_with_stash(struct connection *c)
 {
     struct connection_stash *s = &c->stash;
@@ -346,7 +397,8 @@ static void go_on_with_stash(struct connection *c)
         memcpy(c->prefix, rest.at, rest.len);
         c->prefix_len = rest.len;
         stash_free(c);
-    } else if (connection_may_read(c)) {
+    }
+    if ((s->at != NULL || transport_has_buffered(&c->transport)) && connection_may_read(c)) {
         connection_resume(c);
     }
 }
@@ -357,7 +409,8 @@ void connection_go_on(struct connection *c)
     c->visit_requests = 0;
     if (c->stash.at != NULL) {
         go_on_with_stash(c);
-    } else if (c->granted > 0 && connection_may_read(c) && c->frame.at == NULL) {
-        connection_receive(c); /* it had to wait before it read anything */
+    } else if (connection_may_read(c) &&
+               ((c->granted > 0 && c->frame.at == NULL) || transport_has_buffered(&c->transport))) {
+        connection_receive(c); /* it had to wait before it read anything, or TLS has read ahead */
     }
 }

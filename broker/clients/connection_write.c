@@ -85,6 +85,7 @@ static void exchanges_drop(struct connection *c)
     while ((link = list_take_first(&c->exchanges)) != NULL) {
         struct exchange *e = CONTAINER_OF(link, struct exchange, link);
         e->connection = NULL;
+        e->rq.login = NULL;
         e->rq.abandoned = true;
         if (e->state != EXCHANGE_RUNNING) {
             exchange_free(e);
@@ -100,6 +101,8 @@ void connection_output_drop(struct connection *c)
         exchange_free(CONTAINER_OF(link, struct exchange, link));
     }
     small_free(c);
+    budget_give(&c->core->connections->budget, c->unsent_charged);
+    c->unsent_charged = 0;
     exchanges_drop(c);
     c->output_bytes = c->output_memory = 0;
 }
@@ -141,6 +144,7 @@ void connection_advance(struct connection *c)
         moved = true;
     }
     if (moved) {
+        c->serves_alone = c->serves_alone && !list_empty(&c->exchanges);
         connection_dirty(c);
     }
 }
@@ -208,7 +212,7 @@ static void send_once(struct connection *c)
     size_t bytes, sent = 0;
     int n = gather(c, slices, &bytes);
 
-    enum err e = env_send(c->core->env, c->socket.socket, slices, n, &sent);
+    enum err e = transport_send(&c->transport, slices, n, &sent);
     if (e == ERR_AGAIN) {
         c->blocked = true;
         return;
@@ -221,12 +225,37 @@ static void send_once(struct connection *c)
     c->core->stats.bytes_out += sent;
     c->moved += sent;
     c->active_us = c->core->now_us;
-    c->blocked = sent < bytes;
+    c->blocked = sent < bytes || transport_has_unsent(&c->transport);
     output_sent(c, sent);
+}
+
+/* What TLS has encrypted and the socket has not taken. */
+static void send_unsent(struct connection *c)
+{
+    enum err e = transport_flush(&c->transport);
+
+    c->blocked = e == ERR_AGAIN;
+    if (e != OK && e != ERR_AGAIN) {
+        connection_end(c, NULL);
+    }
+}
+
+static void charge_unsent(struct connection *c)
+{
+    size_t bytes = transport_has_unsent(&c->transport) ? TRANSPORT_UNSENT_BYTES : 0;
+
+    if (bytes != c->unsent_charged) {
+        budget_give(&c->core->connections->budget, c->unsent_charged);
+        budget_force(&c->core->connections->budget, bytes);
+        c->unsent_charged = bytes;
+    }
 }
 
 void connection_flush(struct connection *c)
 {
+    if (!c->blocked && transport_has_unsent(&c->transport)) {
+        send_unsent(c);
+    }
     for (int left = CONNECTION_SENDS_PER_TURN;
          left > 0 && c->open && !c->blocked && c->output_bytes > 0; left--) {
         send_once(c);
@@ -234,7 +263,9 @@ void connection_flush(struct connection *c)
     if (!c->open) {
         return;
     }
-    if (c->input_ended && list_empty(&c->exchanges) && c->output_bytes == 0) {
+    charge_unsent(c);
+    if (c->input_ended && list_empty(&c->exchanges) && c->output_bytes == 0 &&
+        c->unsent_charged == 0) {
         connection_end(c, NULL);
         return;
     }

@@ -26,6 +26,7 @@ struct listener {
     struct acceptor acceptor;
     struct listeners *all;
     struct bytes name;
+    enum security_protocol protocol;
     bool for_controllers;
     size_t connections;
     struct accept_rate rate;
@@ -260,6 +261,7 @@ static void admit(struct acceptor *a, int socket, const struct env_address *peer
     g->connection.peer = *peer;
     g->connection.local = *local;
     g->connection.listener = by->name;
+    g->connection.login.protocol = by->protocol;
     g->connection.to_controller = by->for_controllers;
     g->connection.only_node = g->over_limit;
     g->connection.home = ls->core->index;
@@ -305,6 +307,7 @@ static enum err open_some(struct listeners *ls, const struct listener_config *at
         }
         l->all = ls;
         l->name = at[i].name;
+        l->protocol = listener_protocol(ls->core->config, l->name);
         l->for_controllers = i >= ls->limits.count_clients;
         l->acceptor.has_room = has_room;
         l->acceptor.take = admit;

@@ -127,7 +127,8 @@ bool first_peer_adopt(struct core *c, const struct core_handoff *s)
         c->knock.run = knocked;
         mailbox_send(c, 0, &c->knock);
     }
-    env_close_socket(c->env, s->socket); /* it comes again */
+    struct transport transport = s->transport;
+    transport_close(&transport); /* it comes again */
     return true;
 }
 

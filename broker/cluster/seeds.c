@@ -15,6 +15,9 @@
 #include "broker/image/features.h"
 #include "broker/node_life.h"
 #include "broker/peers/peers.h"
+#include "broker/security/handshake.h"
+#include "broker/security/node_tls.h"
+#include "broker/security/peer_login.h"
 
 #include <stdio.h>
 
@@ -40,7 +43,11 @@ struct asking {
 };
 
 static const struct core_part parts[] = {
-    {.turn = peers_turn, .turn_end = peers_turn_end, .let_go = peers_let_go, .free = peers_free}};
+    {.turn = peers_turn, .turn_end = peers_turn_end, .let_go = peers_let_go, .free = peers_free},
+    {.free = handshakes_free},
+    {.free = node_tls_free},
+    {.free = peer_login_free},
+};
 
 static void ask_again(struct asking *a);
 
@@ -108,6 +115,8 @@ static enum err begin(struct asking *a, const struct env_endpoint *seeds)
                                       .feature_level =
                                           (uint32_t)feature_level_supported(a->core->config)};
 
+    TRY(node_tls_open(a->core));
+    TRY(peer_login_open(a->core));
     TRY(peers_join(a->core, &none));
     for (int i = 0; i < a->seed_count; i++) {
         TRY(peers_know(a->core, -1 - i, &seeds[i]));
@@ -143,8 +152,12 @@ static enum err ask_for_number(struct env *env, struct config *config,
                                const struct env_endpoint *seeds, const struct seeds_stop *stop,
                                struct asking *a)
 {
-    struct node_options options = {
-        .env = env, .config = config, .core_count = 1, .memory_bytes = MEMORY_BYTES};
+    struct node_options options = {.env = env,
+                                   .config = config,
+                                   .core_count = 1,
+                                   .memory_bytes = MEMORY_BYTES,
+                                   .seeds = seeds,
+                                   .seed_count = a->seed_count};
     struct node *n = NULL;
 
     a->directory = uuid_random(env_random(env), env_random(env));

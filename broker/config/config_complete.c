@@ -8,6 +8,7 @@
 #include "broker/config/config_value.h"
 
 #include "base/env.h"
+#include "broker/config/listener_protocol.h"
 #include "broker/config/voters.h"
 
 /* ---- one form ---- */
@@ -97,6 +98,30 @@ static enum err one_directory(struct config *c, enum config_key key)
     return config_set(c, bytes_of(name), bytes_of(path), config_source(c, key));
 }
 
+/* Kafka uses the listener that is named after security.inter.broker.protocol. Without security, and without a listener of that
+ * name, Weir uses the first one. */
+static enum err choose_inter_broker_listener(struct config *c)
+{
+    struct bytes protocol = config_text(c, CONFIG_SECURITY_INTER_BROKER_PROTOCOL);
+    bool is_secured = security_protocol_find(protocol) != SECURITY_PLAINTEXT;
+    bool is_chosen =
+        is_secured && !config_list_has(config_text(c, CONFIG_PROCESS_ROLES), BYTES("broker"));
+    struct listener_config listeners[LISTENER_COUNT_MAX];
+    int count = 0;
+
+    if (config_text(c, CONFIG_INTER_BROKER_LISTENER_NAME).len > 0 ||
+        !(is_secured || config_has_secured_listener(c))) {
+        return OK;
+    }
+    TRY(config_listeners(config_text(c, CONFIG_LISTENERS), listeners, &count));
+    for (int i = 0; i < count; i++) {
+        is_chosen = is_chosen || bytes_equal(listeners[i].name, protocol);
+    }
+    return is_chosen
+               ? config_set(c, BYTES("inter.broker.listener.name"), protocol, CONFIG_FROM_DEFAULT)
+               : OK;
+}
+
 /* ---- one node ---- */
 
 static enum err check_voters(const struct config *c)
@@ -141,14 +166,18 @@ static enum err check_addresses(const struct config *c)
 
 enum err config_complete(struct config *c)
 {
-    static const enum config_key names[] = {
-        CONFIG_LISTENERS, CONFIG_ADVERTISED_LISTENERS, CONFIG_LISTENER_SECURITY_PROTOCOL_MAP,
-        CONFIG_CONTROLLER_LISTENER_NAMES, CONFIG_INTER_BROKER_LISTENER_NAME};
+    static const enum config_key names[] = {CONFIG_LISTENERS,
+                                            CONFIG_ADVERTISED_LISTENERS,
+                                            CONFIG_LISTENER_SECURITY_PROTOCOL_MAP,
+                                            CONFIG_CONTROLLER_LISTENER_NAMES,
+                                            CONFIG_INTER_BROKER_LISTENER_NAME,
+                                            CONFIG_WEIR_PEER_LISTENER_NAMES};
 
     TRY(join_ids(c));
     for (size_t i = 0; i < COUNT_OF(names); i++) {
         TRY(raise_names(c, names[i]));
     }
+    TRY(choose_inter_broker_listener(c));
     TRY(one_directory(c, CONFIG_LOG_DIRS));
     TRY(one_directory(c, CONFIG_LOG_DIR));
     TRY(check_voters(c));

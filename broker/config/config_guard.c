@@ -1,16 +1,15 @@
 /* broker/config/config_guard.c: which protective settings are rejected.
  *
- * RULE     A setting is rejected exactly if Kafka would protect something with it. The ssl.* and sasl.* settings only configure
- *          listeners of those protocols, so the listeners are rejected and the settings are not. An unused entry of
+ * RULE     A setting is rejected exactly if Kafka would protect something with it and Weir would not. An unused entry of
  *          listener.security.protocol.map is harmless, and common in compose files.
  * ACLS     Kafka's standard authorizer is built in. Any other class is rejected.
  */
 #include "broker/config/config_guard.h"
 
 #include "broker/config/config_value.h"
+#include "broker/config/listener_protocol.h"
 
 #define STANDARD_AUTHORIZER BYTES("org.apache.kafka.metadata.authorizer.StandardAuthorizer")
-#define NO_SECURITY         "Weir supports neither TLS nor SASL, so the traffic would be unprotected. "
 
 /* Only the default value of these settings is accepted. */
 static const struct {
@@ -30,9 +29,11 @@ static const struct {
      "Weir cannot load Java policies, so every new topic would be allowed. Remove the setting to "
      "accept that"},
     {CONFIG_PRINCIPAL_BUILDER_CLASS,
-     "Weir has no authentication, so every client would be accepted. Remove the setting to accept "
-     "that"},
-    {CONFIG_SECURITY_INTER_BROKER_PROTOCOL, NO_SECURITY "Use PLAINTEXT to accept that"},
+     "Weir cannot load Java classes, so clients would get other principals. Use "
+     "ssl.principal.mapping.rules or sasl.kerberos.principal.to.local.rules"},
+    {CONFIG_SSL_ENGINE_FACTORY_CLASS,
+     "Weir cannot load Java classes, so its keys and checks would not be used. Use the "
+     "ssl.keystore.* and ssl.truststore.* settings"},
 };
 
 const char *config_guard(enum config_key key, struct bytes value)
@@ -57,50 +58,15 @@ const char *config_guard(enum config_key key, struct bytes value)
 
 /* ---- listeners ---- */
 
-struct protocol_search {
-    struct bytes listener;
-    struct bytes protocol; /* null: no entry yet. If entries disagree, one that is not PLAINTEXT */
-};
-
-static bool is_plaintext(struct bytes protocol)
-{
-    return bytes_equal_ignoring_case(protocol, BYTES("PLAINTEXT"));
-}
-
-static void search_entry(void *context, struct bytes entry)
-{
-    struct protocol_search *s = context;
-    ptrdiff_t colon = bytes_find(entry, ':');
-
-    if (colon > 0 &&
-        bytes_equal_ignoring_case(bytes_trim(bytes_slice(entry, 0, (size_t)colon)), s->listener) &&
-        (s->protocol.at == NULL || is_plaintext(s->protocol))) {
-        s->protocol = bytes_trim(bytes_slice(entry, (size_t)colon + 1, entry.len));
-    }
-}
-
-/* A listener that the map leaves out uses the protocol it is named after. Null if there is none. */
-static struct bytes protocol_of(const struct config *c, struct bytes listener)
-{
-    const enum config_key map = CONFIG_LISTENER_SECURITY_PROTOCOL_MAP;
-    struct protocol_search s = {.listener = listener};
-
-    config_list_each(config_text(c, map), search_entry, &s);
-    if (s.protocol.at == NULL) {
-        config_list_each(bytes_of(config_info(map)->default_text), search_entry, &s);
-    }
-    return s.protocol;
-}
-
 static enum err check_protocol(const struct config *c, enum config_key key, struct bytes listener)
 {
-    struct bytes protocol = protocol_of(c, listener);
+    struct bytes protocol = listener_protocol_text(c, listener);
 
-    if (protocol.at != NULL && !is_plaintext(protocol)) {
+    if (protocol.at != NULL && security_protocol_find(protocol) == SECURITY_PROTOCOL_COUNT) {
         return fail(ERR_USAGE,
-                    "%s: listener %.*s uses the protocol %.*s. " NO_SECURITY
-                    "Remove the listener, or map it to PLAINTEXT to accept that",
-                    config_info(key)->name, BYTES_ARG(listener), BYTES_ARG(protocol));
+                    "listener.security.protocol.map: listener %.*s has the unknown protocol %.*s. "
+                    "Use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
+                    BYTES_ARG(listener), BYTES_ARG(protocol));
     }
     /* As in Kafka, controller listeners need no entry while the map has its default value. */
     bool implied = !config_is_set(c, CONFIG_LISTENER_SECURITY_PROTOCOL_MAP) &&
@@ -132,6 +98,21 @@ static void check_listener(void *context, struct bytes element)
     }
 }
 
+static enum err check_inter_broker_protocol(const struct config *c)
+{
+    struct bytes wanted = config_text(c, CONFIG_SECURITY_INTER_BROKER_PROTOCOL);
+    enum security_protocol protocol = security_protocol_find(wanted);
+
+    if (protocol != SECURITY_PLAINTEXT &&
+        protocol != listener_protocol(c, inter_broker_listener(c))) {
+        return fail(ERR_USAGE,
+                    "security.inter.broker.protocol=%.*s, but the inter-broker listener %.*s has "
+                    "another protocol. Set only inter.broker.listener.name",
+                    BYTES_ARG(wanted), BYTES_ARG(inter_broker_listener(c)));
+    }
+    return OK;
+}
+
 /* A broker does not open the controller listener, but connects to it: that one counts as well. */
 static enum err check_listeners(const struct config *c)
 {
@@ -145,7 +126,7 @@ static enum err check_listeners(const struct config *c)
         config_list_each(config_text(c, keys[i]), check_listener, &l);
         TRY(l.err);
     }
-    return OK;
+    return check_inter_broker_protocol(c);
 }
 
 /* ---- the other settings ---- */
@@ -158,13 +139,19 @@ static enum err check_setting(const char *name, enum config_key key, struct byte
 }
 
 /* Kafka would replace "${provider:path}" with a value from elsewhere. */
-static bool needs_provider(const struct config *c, enum config_key key)
+static enum err check_provider(const struct config *c, const char *name, struct bytes value)
 {
-    struct bytes value = config_text(c, key);
+    struct bytes key = bytes_of(name);
+    bool is_for_security = bytes_starts_with(key, BYTES("ssl.")) ||
+                           bytes_starts_with(key, BYTES("sasl.")) ||
+                           bytes_starts_with(key, BYTES("listener.name."));
 
-    return config_info(key)->use == CONFIG_HONOURED &&
-           config_text(c, CONFIG_CONFIG_PROVIDERS).len > 0 &&
-           memmem(value.at, value.len, "${", 2) != NULL;
+    if (config_text(c, CONFIG_CONFIG_PROVIDERS).len == 0 || value.len == 0 ||
+        memmem(value.at, value.len, "${", 2) == NULL ||
+        (is_for_security && !config_has_secured_listener(c))) {
+        return OK;
+    }
+    return fail(ERR_USAGE, "%s: config.providers is not supported. Write the value itself", name);
 }
 
 enum err config_guards_check(const struct config *c)
@@ -178,14 +165,16 @@ enum err config_guards_check(const struct config *c)
             continue;
         }
         TRY(check_setting(config_info(key)->name, key, config_text(c, key)));
-        if (needs_provider(c, key)) {
-            return fail(ERR_USAGE, "%s: config.providers is not supported. Write the value itself",
-                        config_info(key)->name);
+        if (config_info(key)->use == CONFIG_HONOURED) {
+            TRY(check_provider(c, config_info(key)->name, config_text(c, key)));
         }
     }
     for (int i = 0; (extra = config_extra(c, i)) != NULL; i++) {
         TRY(check_setting(extra->name, config_name_of(bytes_of(extra->name)).key,
                           bytes_of(extra->value)));
+        if (config_name_of(bytes_of(extra->name)).of_listener) {
+            TRY(check_provider(c, extra->name, bytes_of(extra->value)));
+        }
     }
     return check_listeners(c);
 }

@@ -30,3 +30,25 @@ enum security_protocol security_protocol_find(struct bytes name);
 struct bytes listener_protocol_text(const struct config *c, struct bytes listener);
 /* The same for a configuration that has passed config_check(). PLAINTEXT for a listener without a protocol. */
 enum security_protocol listener_protocol(const struct config *c, struct bytes listener);
+
+/* Is `name` listener.name.LISTENER.KEY, or listener.name.LISTENER.MECHANISM.KEY if `mechanism` is not null? The spelling rules are
+ * in broker/image/listener_settings.h. */
+bool listener_setting_is(struct bytes name, struct bytes listener, struct bytes mechanism,
+                         enum config_key key);
+/* The value of that setting at startup. Null: not set. */
+struct bytes config_of_listener(const struct config *c, struct bytes listener,
+                                struct bytes mechanism, enum config_key key);
+
+/* Does the node open or dial a listener that is not PLAINTEXT? */
+bool config_has_secured_listener(const struct config *c);
+
+/* The listener that this node dials on brokers: inter.broker.listener.name, else its own first listener for clients. Empty on a
+ * controller without the setting. */
+struct bytes inter_broker_listener(const struct config *c);
+/* The one that it dials on controllers: the first of controller.listener.names. Empty if there is none. */
+struct bytes controller_listener(const struct config *c);
+/* May other nodes connect through this listener of the node? */
+bool listener_accepts_nodes(const struct config *c, struct bytes listener);
+
+/* Appends the listeners that accept connections from other machines without authentication, as "NAME://host:port". */
+enum err config_open_listeners(const struct config *c, struct buf *out);

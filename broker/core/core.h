@@ -143,6 +143,7 @@ struct core {
     struct admission admission;            /* clients/admission.h */
     struct readiness readiness;            /* controller/readiness.h */
     struct connections *connections;       /* clients/connection.h */
+    struct handshakes *handshakes;         /* security/handshake.h; NULL until needed */
     struct listeners *listeners;           /* core 0 only: clients/listener.h */
     struct metadata *metadata;             /* core 0 only: metadata/metadata.h */
     struct first_peer *first_peer;         /* core 0 only: first_peer.c */

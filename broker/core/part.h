@@ -4,16 +4,17 @@
 #pragma once
 
 #include "base/bytes.h"
-#include "base/env.h"
+#include "base/transport.h"
 
+struct caller;
 struct core;
 struct image;
 
-/* A connection that begins as no client does. */
+/* A connection that begins as no client does. It came by a listener for nodes, and its caller has the right to be one. */
 struct core_handoff {
-    int socket; /* not watched */
-    const struct env_address *peer;
-    struct bytes listener; /* name of the one it came by; lives as long as the node */
+    struct transport transport; /* its socket is not watched */
+    const struct caller
+        *caller;           /* there during the call only, except for the name of its listener */
     struct bytes received; /* all there was so far; there during the call only */
 };
 
@@ -26,7 +27,7 @@ struct core_part {
     void (*turn)(struct core *c);
     bool (*turn_end)(struct core *c);
 
-    /* True: the socket is the module's from now on. */
+    /* True: the transport is the module's from now on. */
     bool (*adopt)(struct core *c, const struct core_handoff *s);
 
     /* The core has a new image; the old one is still there. */

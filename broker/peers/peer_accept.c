@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/part.h"
+#include "broker/peers/peer_guard.h"
 #include "broker/peers/peers_internal.h"
 #include "protocol/wire.h"
 
@@ -75,8 +76,8 @@ static void ended(struct peer_link *l, const char *why)
         return; /* no messages any more: peer_guests_free() finds it */
     }
     if (peer_tale_news(&c->peers->tale, c->now_us, why)) {
-        log_info("connection from a node closed", "peer=%s:%u node=%d why=\"%s\"", g->from.host,
-                 (unsigned)g->from.port, g->node, why);
+        log_info("connection from a node closed", "peer=%s:%u node=%d why=\"%s\"",
+                 g->caller.peer.host, (unsigned)g->caller.peer.port, g->node, why);
     }
     g->leaving = true;
     if (!g->beating) {
@@ -88,7 +89,7 @@ static void ended(struct peer_link *l, const char *why)
 static void turn_away(struct core *on, struct peer_inbound *g, int to,
                       void (*run)(struct core *on, struct message *m))
 {
-    env_close_socket(on->env, g->link.socket.socket);
+    transport_close(&g->link.transport);
     g->link.state = PEER_LINK_CLOSED;
     g->message.run = run;
     mailbox_send(on, to, &g->message);
@@ -212,6 +213,18 @@ static void moves_in(struct core *on, struct message *m)
     peers_wake(p);
 }
 
+/* ACLs change with the image. */
+static bool is_still_admitted(struct peer_inbound *g)
+{
+    struct core *c = g->link.core;
+
+    if (c->node->peer_guard == NULL || g->admitted_us == c->image_us) {
+        return true;
+    }
+    g->admitted_us = c->image_us;
+    return c->node->peer_guard->admits(c, &g->caller);
+}
+
 void peer_inbound_tick(struct peer_inbound *g)
 {
     int most = g->link.state == PEER_LINK_OPEN ? PEER_INBOUND_SILENT_BEATS : PEER_GREETING_BEATS;
@@ -219,6 +232,8 @@ void peer_inbound_tick(struct peer_inbound *g)
 
     if (silent >= most) {
         peer_link_end(&g->link, "timed out");
+    } else if (!is_still_admitted(g)) {
+        peer_link_end(&g->link, "its principal has lost ClusterAction");
     } else if (silent == 0 && g->link.lane == PEER_BULK) {
         peer_link_sign(&g->link, PEER_FRAME_ECHO);
     }
@@ -233,7 +248,7 @@ static enum err check_twin(const struct peers *p, const struct peer_hello *h)
         const struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, in_link);
         if (g->node == h->node && !g->joining && !uuid_equal(g->directory_id, h->directory_id)) {
             return fail(ERR_USAGE, "two nodes have node.id %d: the other one is at %s", h->node,
-                        g->from.host);
+                        g->caller.peer.host);
         }
     }
     return OK;
@@ -299,39 +314,29 @@ static void at_the_door(struct core *zero, struct message *m)
     peer_link_greet(zero, &g->link);
 }
 
-/* Where nodes come in. */
-static bool is_for_nodes(const struct core *c, struct bytes listener)
-{
-    struct bytes name = config_text(c->config, CONFIG_INTER_BROKER_LISTENER_NAME);
-    const struct endpoints *at = &c->node->endpoints;
-
-    for (int i = at->count; i < at->count + at->count_controllers; i++) {
-        if (bytes_equal(listener, at->listeners[i].name)) {
-            return true;
-        }
-    }
-    return bytes_equal(listener, name.len > 0 ? name : at->listeners[0].name);
-}
-
 bool peers_adopt(struct core *c, const struct core_handoff *s)
 {
     struct peers *p = c->peers;
 
     ASSERT_ON_CORE(c);
-    if (p == NULL || !is_for_nodes(c, s->listener) || s->received.len > PEER_HELLO_BYTES_MAX ||
-        s->received.len < sizeof(uint32_t) || wire_load_u32(s->received.at) != PEER_MAGIC) {
+    if (p == NULL || s->received.len > PEER_HELLO_BYTES_MAX || s->received.len < sizeof(uint32_t) ||
+        wire_load_u32(s->received.at) != PEER_MAGIC) {
         return false;
     }
-    struct peer_inbound *g = mem_zalloc(1, sizeof(*g));
+    struct bytes principal = caller_principal(s->caller);
+    struct peer_inbound *g = mem_zalloc(1, sizeof(*g) + principal.len);
     if (g == NULL) {
         return false;
     }
     memcpy(g->link.hello, s->received.at, s->received.len);
     g->link.hello_len = s->received.len;
-    g->link.socket.socket = s->socket;
+    g->link.transport = s->transport;
+    g->link.socket.socket = s->transport.socket;
     g->link.state = PEER_LINK_GREETING;
     g->link.user = &taken_in;
-    g->from = *s->peer;
+    memcpy(g->principal, principal.at, principal.len);
+    g->caller = *s->caller;
+    g->caller.principal = (struct bytes){g->principal, principal.len};
     g->node = PEER_ANY_NODE;
     g->home = c->index;
     list_add_last(&p->guests_made, &g->made_link);
@@ -367,7 +372,7 @@ void peer_guests_free(struct peers *p)
     while ((link = list_take_first(&p->guests_made)) != NULL) {
         struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, made_link);
         if (g->link.state != PEER_LINK_CLOSED) { /* on its way to another core */
-            env_close_socket(p->core->env, g->link.socket.socket);
+            transport_close(&g->link.transport);
         }
         mem_free(g);
     }

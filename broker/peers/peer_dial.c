@@ -15,6 +15,7 @@ enum {
     CONTROL_BYTES_MAX = 2 << 20, /* beats of 10,000 partitions at once */
     BULK_SHEET_BYTES = 64 << 10,
     SHIFT_MAX = 4,
+    REFUSALS_WRAP = 1 << 16,
 };
 
 static struct peer_line *line_of(struct peer_link *l)
@@ -34,6 +35,13 @@ static struct peer_hello hello_for(const struct peer_node *n)
 }
 
 static void connected(struct peer_link *l)
+{
+    struct peer_node *n = line_of(l)->node;
+
+    peer_link_secure(l, &n->at, n->refusals);
+}
+
+static void secured(struct peer_link *l)
 {
     struct peer_hello h = hello_for(line_of(l)->node);
 
@@ -124,6 +132,7 @@ static void ended(struct peer_link *l, const char *why)
     } else {
         struct peer_line *bulk = &n->lines[PEER_BULK];
         n->peers->lost_us = n->alive ? l->core->now_us : n->peers->lost_us;
+        n->refusals = (n->refusals + !n->alive) % REFUSALS_WRAP;
         n->alive = false;
         bulk->wanted = false; /* the same is not logged twice */
         bulk->wait = line->wait;
@@ -131,8 +140,12 @@ static void ended(struct peer_link *l, const char *why)
     }
 }
 
-static const struct peer_link_user dialled = {
-    .connected = connected, .greeted = greeted, .messages = messages, .sign = sign, .ended = ended};
+static const struct peer_link_user dialled = {.connected = connected,
+                                              .secured = secured,
+                                              .greeted = greeted,
+                                              .messages = messages,
+                                              .sign = sign,
+                                              .ended = ended};
 
 /* ---- lines ---- */
 
@@ -276,7 +289,8 @@ static void line_tick(struct peer_line *line)
     }
     int silent = peer_link_tick(l);
     int most = bulk ? PEER_BULK_SILENT_BEATS : PEER_SILENT_BEATS;
-    if (silent >= (l->state == PEER_LINK_OPEN ? most : PEER_GREETING_BEATS)) {
+    int most_opening = l->state == PEER_LINK_SECURING ? PEER_SECURING_BEATS : PEER_GREETING_BEATS;
+    if (silent >= (l->state == PEER_LINK_OPEN ? most : most_opening)) {
         peer_link_end(l, l->state == PEER_LINK_OPEN ? "it does not answer"
                                                     : "connection or handshake timed out");
     } else if (bulk && ++line->idle >= PEER_BULK_IDLE_BEATS) {

@@ -11,6 +11,7 @@
 #include "broker/peers/peer_link.h"
 
 #include "base/mem.h"
+#include "broker/peers/peer_guard.h"
 #include "broker/peers/peers_internal.h"
 
 #include <stdio.h>
@@ -33,12 +34,22 @@ static bool writes(const struct peer_link *l)
     return l->state == PEER_LINK_CONNECTING || l->blocked;
 }
 
+static void note_buffered(struct peer_link *l)
+{
+    if (transport_has_buffered(&l->transport) && !list_linked(&l->buffered_link)) {
+        list_add_last(&l->core->peers->buffered, &l->buffered_link);
+    }
+}
+
 static void watch(struct peer_link *l)
 {
     uint32_t want = 0;
 
-    if (l->state != PEER_LINK_CLOSED) {
+    if (l->state != PEER_LINK_CLOSED && l->state != PEER_LINK_SECURING) {
         want = (reads(l) ? (uint32_t)ENV_READABLE : 0) | (writes(l) ? (uint32_t)ENV_WRITABLE : 0);
+    }
+    if ((want & ENV_READABLE) != 0) {
+        note_buffered(l);
     }
     if (want == l->interest) {
         return;
@@ -95,6 +106,9 @@ void peer_link_leave(struct peer_link *l)
     if (list_linked(&l->rest_link)) {
         list_remove(&p->resting, &l->rest_link);
     }
+    if (list_linked(&l->buffered_link)) {
+        list_remove(&p->buffered, &l->buffered_link);
+    }
 }
 
 void peer_link_end(struct peer_link *l, const char *why)
@@ -106,7 +120,12 @@ void peer_link_end(struct peer_link *l, const char *why)
     }
     (void)snprintf(reason, sizeof(reason), "%s", why);
     peer_link_leave(l);
-    env_close_socket(l->core->env, l->socket.socket);
+    if (l->handshake != NULL) {
+        l->core->node->peer_guard->cancel(l->handshake);
+        l->handshake = NULL;
+    } else if (l->state != PEER_LINK_SECURING) {
+        transport_close(&l->transport);
+    }
     l->state = PEER_LINK_CLOSED;
     peer_output_drop(&l->out);
     if (l->in.load != NULL) {
@@ -125,10 +144,11 @@ void peer_link_flush(struct peer_link *l)
     for (int i = 0; i < SENDS_PER_TURN && l->state == PEER_LINK_OPEN && !l->blocked; i++) {
         size_t sent = 0;
         int count = peer_output_slices(&l->out, slices, SLICES);
-        if (count == 0) {
-            return;
+        if (count == 0 && !transport_has_unsent(&l->transport)) {
+            break;
         }
-        enum err e = env_send(l->core->env, l->socket.socket, slices, count, &sent);
+        enum err e = count == 0 ? transport_flush(&l->transport)
+                                : transport_send(&l->transport, slices, count, &sent);
         if (e != OK && e != ERR_AGAIN) {
             peer_link_end(l, err_reason());
             return;
@@ -138,7 +158,7 @@ void peer_link_flush(struct peer_link *l)
             wanted += slices[s].len;
         }
         l->core->stats.peer_bytes_out += e == OK ? sent : 0;
-        l->blocked = e == ERR_AGAIN || sent < wanted;
+        l->blocked = e == ERR_AGAIN || sent < wanted || transport_has_unsent(&l->transport);
         peer_output_sent(&l->out, e == OK ? sent : 0);
     }
     watch(l);
@@ -179,12 +199,13 @@ enum err peer_link_say(struct peer_link *l, const struct peer_hello *h)
     while (done < len) {
         struct env_slice slice = {at + done, len - done};
 
-        if (env_send(l->core->env, l->socket.socket, &slice, 1, &sent) != OK || sent == 0) {
+        if (transport_send(&l->transport, &slice, 1, &sent) != OK || sent == 0) {
             peer_link_end(l, "cannot send the handshake");
             return ERR_CLOSED;
         }
         done += sent;
     }
+    l->blocked = transport_has_unsent(&l->transport);
     return OK;
 }
 
@@ -203,14 +224,16 @@ static void look_at_hello(struct peer_link *l)
 static void receive_hello(struct peer_link *l)
 {
     size_t got;
-    enum err e = env_receive(l->core->env, l->socket.socket, l->hello + l->hello_len,
-                             sizeof(l->hello) - l->hello_len, &got);
+    enum err e = transport_receive(&l->transport, l->hello + l->hello_len,
+                                   sizeof(l->hello) - l->hello_len, &got);
 
     if (e == OK) {
         l->hello_len += got;
+        note_buffered(l);
         look_at_hello(l);
     } else if (e != ERR_AGAIN) {
-        peer_link_end(l, "it closed the connection during the handshake");
+        peer_link_end(l, e == ERR_USAGE ? err_reason()
+                                        : "it closed the connection during the handshake");
     }
 }
 
@@ -256,9 +279,10 @@ static void take_frame(struct peer_link *l, const uint8_t *head, struct bytes it
 /* False: nothing came, or the link has ended. */
 static bool receive(struct peer_link *l, uint8_t *to, size_t len, size_t *got)
 {
-    enum err e = env_receive(l->core->env, l->socket.socket, to, len, got);
+    enum err e = transport_receive(&l->transport, to, len, got);
 
     if (e == OK) {
+        note_buffered(l);
         l->heard = true;
         l->core->stats.peer_bytes_in += *got;
         return true;
@@ -365,6 +389,7 @@ static void ready(struct core *c, struct core_socket *s, uint32_t bits)
     ASSERT_ON_CORE(c);
     switch (l->state) {
     case PEER_LINK_CLOSED:
+    case PEER_LINK_SECURING:
         break;
     case PEER_LINK_CONNECTING:
         if (env_connect_result(c->env, s->socket) != OK) {
@@ -374,7 +399,13 @@ static void ready(struct core *c, struct core_socket *s, uint32_t bits)
         }
         break;
     case PEER_LINK_GREETING:
-        receive_hello(l);
+        if (l->blocked && transport_flush(&l->transport) != ERR_AGAIN) {
+            l->blocked = false;
+            watch(l);
+        }
+        if (l->state == PEER_LINK_GREETING) {
+            receive_hello(l);
+        }
         break;
     case PEER_LINK_OPEN:
         if ((bits & ENV_WRITABLE) != 0 && l->blocked) {
@@ -392,18 +423,58 @@ static void ready(struct core *c, struct core_socket *s, uint32_t bits)
     }
 }
 
+void peer_link_receive_buffered(struct peer_link *l)
+{
+    if (transport_has_buffered(&l->transport)) {
+        ready(l->core, &l->socket, ENV_READABLE);
+    }
+}
+
 enum err peer_link_dial(struct core *c, struct peer_link *l, const struct env_endpoint *to)
 {
     ASSERT(l->state == PEER_LINK_CLOSED);
     TRY(env_connect(c->env, to, &l->socket.socket));
+    transport_open(c->env, l->socket.socket, &l->transport);
     l->core = c;
     l->socket.ready = ready;
     l->state = PEER_LINK_CONNECTING;
+    l->blocked = false;
     l->silent = 0;
     l->hello_len = 0;
     l->frame_bytes_max = 0;
     watch(l);
     return OK;
+}
+
+void peer_link_secure(struct peer_link *l, const struct env_endpoint *at, int failures)
+{
+    const struct peer_guard *guard = l->core->node->peer_guard;
+
+    if (guard != NULL) {
+        peer_link_leave(l);
+        if (guard->secure(l, at, failures) != OK) {
+            peer_link_end(l, err_reason());
+            return;
+        }
+    }
+    if (l->handshake != NULL) {
+        l->state = PEER_LINK_SECURING;
+    } else {
+        l->user->secured(l);
+    }
+}
+
+void peer_link_secured(struct peer_link *l, const struct transport *transport, const char *why)
+{
+    ASSERT(l->state == PEER_LINK_SECURING);
+    l->handshake = NULL;
+    if (transport == NULL) {
+        peer_link_end(l, why);
+        return;
+    }
+    l->transport = *transport;
+    l->state = PEER_LINK_GREETING;
+    l->user->secured(l);
 }
 
 void peer_link_greet(struct core *c, struct peer_link *l)
@@ -425,7 +496,7 @@ void peer_link_open(struct core *c, struct peer_link *l)
     l->silent = 0;
     l->heard = l->blocked = false;
     watch(l);
-    if (!list_empty(&l->out.sheets)) {
+    if (!list_empty(&l->out.sheets) || transport_has_unsent(&l->transport)) {
         dirty(l);
     }
 }

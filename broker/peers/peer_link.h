@@ -1,12 +1,13 @@
 /* broker/peers/peer_link.h: one connection to another node: its socket, the greeting, frames in and out.
  *
- *     CLOSED -> CONNECTING (dialled) -> GREETING -> OPEN -> CLOSED
+ *     CLOSED -> CONNECTING (dialled) -> SECURING (dialled, with TLS or SASL) -> GREETING -> OPEN -> CLOSED
  *
  * Knows nothing of who dialled and what messages mean: struct peer_link_user does. Received bytes are checked here:
  * a frame that is not as it was sent, not the next one, or too large ends the connection.
  */
 #pragma once
 
+#include "base/transport.h"
 #include "broker/core/core.h"
 #include "broker/peers/peer_hello.h"
 #include "broker/peers/peer_output.h"
@@ -17,7 +18,8 @@ struct peer_load;
 
 /* Called on the link's core. It may have ended when one of them returns; its memory is there until the turn ends. */
 struct peer_link_user {
-    void (*connected)(struct peer_link *l); /* says hello, and peer_link_greet() */
+    void (*connected)(struct peer_link *l); /* calls peer_link_secure() */
+    void (*secured)(struct peer_link *l);   /* says hello, and peer_link_greet() */
     void (*greeted)(struct peer_link *l, const struct peer_hello *theirs);
     /* Items, not looked at yet. `load` is the memory they are in, and the receiver's now; NULL: they are there during
      * the call only. False: they are malformed. */
@@ -49,22 +51,26 @@ struct peer_load {
 enum peer_link_state {
     PEER_LINK_CLOSED,
     PEER_LINK_CONNECTING,
+    PEER_LINK_SECURING,
     PEER_LINK_GREETING,
     PEER_LINK_OPEN,
 };
 
 struct peer_link {
     struct core_socket socket;
+    struct transport transport;
+    struct handshake *handshake; /* has the socket while SECURING: peer_guard.h */
     const struct peer_link_user *user;
     struct core *core;
     enum peer_link_state state;
     enum peer_lane lane;
     uint32_t interest;
-    struct list_link dirty_link; /* peers->dirty: something to send */
-    struct list_link rest_link;  /* peers->resting: not read, for want of memory */
-    bool blocked;                /* the socket takes no more now */
-    bool heard;                  /* bytes came since peer_link_tick() */
-    int silent;                  /* ticks in which it was silent */
+    struct list_link dirty_link;    /* peers->dirty: something to send */
+    struct list_link rest_link;     /* peers->resting: not read, for want of memory */
+    struct list_link buffered_link; /* peers->buffered: TLS has read ahead */
+    bool blocked;                   /* the socket takes no more now */
+    bool heard;                     /* bytes came since peer_link_tick() */
+    int silent;                     /* ticks in which it was silent */
     struct peer_output out;
     size_t frame_bytes_max; /* that the other node takes; 0: not known yet */
     uint32_t feature_level; /* that the other node supports; valid while the link is open */
@@ -80,6 +86,12 @@ struct peer_link {
 
 /* Connects to that address; user and lane are set. ERR_* of env. */
 enum err peer_link_dial(struct core *c, struct peer_link *l, const struct env_endpoint *to);
+/* Runs TLS and SASL if the listener at that address has them, and then calls user->secured. `failures` counts earlier attempts. */
+void peer_link_secure(struct peer_link *l, const struct env_endpoint *at, int failures);
+/* The end of SECURING. Without a transport it has failed, and the socket is closed. */
+void peer_link_secured(struct peer_link *l, const struct transport *transport, const char *why);
+/* Receives what the poller will not report. */
+void peer_link_receive_buffered(struct peer_link *l);
 /* Sends its own greeting. An error has ended the link. */
 enum err peer_link_say(struct peer_link *l, const struct peer_hello *h);
 /* From now on this core waits for the other's greeting, of which link->hello may hold a part. */

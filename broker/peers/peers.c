@@ -363,6 +363,10 @@ void peers_turn(struct core *c)
     for (int i = 0; i < PEER_NODE_COUNT_MAX && tell_one(p); i++) {
     }
     deliver_to_self(p);
+    for (size_t left = p->buffered.len; left > 0 && !list_empty(&p->buffered); left--) {
+        peer_link_receive_buffered(
+            CONTAINER_OF(list_take(&p->buffered), struct peer_link, buffered_link));
+    }
 }
 
 bool peers_turn_end(struct core *c)
@@ -385,7 +389,7 @@ bool peers_turn_end(struct core *c)
             mem_free(n);
         }
     }
-    return !list_empty(&p->dirty) || !list_empty(&p->self.sheets);
+    return !list_empty(&p->dirty) || !list_empty(&p->buffered) || !list_empty(&p->self.sheets);
 }
 
 /* ---- the end ---- */

@@ -10,6 +10,7 @@
  */
 #pragma once
 
+#include "broker/core/caller.h"
 #include "broker/core/node.h"
 #include "broker/peers/peer_link.h"
 #include "broker/peers/peers.h"
@@ -19,6 +20,7 @@ enum {
     PEER_CONTROL_FRAME_BYTES_MAX = 64 << 10,
     PEER_CONTROL_SHEET_BYTES = 8 << 10, /* of an ordinary frame */
     PEER_GREETING_BEATS = 10,           /* until a new connection is open */
+    PEER_SECURING_BEATS = 100,          /* for TLS and SASL before that */
     PEER_BULK_SILENT_BEATS = 100,       /* a disk may be slow */
     PEER_INBOUND_SILENT_BEATS = 50,     /* for the one that was dialled */
     PEER_BULK_IDLE_BEATS = 600, /* nothing was sent: the connection for large messages is closed */
@@ -62,6 +64,7 @@ struct peer_node {
     int32_t id;
     struct env_endpoint at;
     struct peer_line lines[PEER_LANES];
+    int refusals;           /* failed attempts of the connection for control */
     bool alive, alive_told; /* to the takers */
     struct peer_naming naming;
     struct env_address resolved; /* the last address of its host name; "": none yet */
@@ -80,7 +83,6 @@ struct peer_inbound {
     int to;
     int home;
     uint64_t id;
-    struct env_address from;
     int32_t node;
     uint16_t core, core_count; /* of the other node: the core that dialled */
     uint64_t incarnation;
@@ -90,6 +92,9 @@ struct peer_inbound {
     struct message beat; /* goes round the cores before a beat is answered */
     int beat_at;
     bool beating, leaving;
+    uint64_t admitted_us; /* core->image_us when its right to be a node was last checked */
+    struct caller caller;
+    uint8_t principal[];
 };
 
 struct peers {
@@ -103,6 +108,7 @@ struct peers {
     size_t frame_bytes_max;  /* content, on PEER_BULK */
     size_t bulk_bytes_max;   /* that wait for one node */
     struct list dirty;       /* links with something to send */
+    struct list buffered;    /* links with input that the poller will not report */
     struct peer_output self; /* messages to this node */
     struct env_lane *names;  /* NULL until a name is looked up */
     uint8_t *scratch;        /* NULL until the first read */

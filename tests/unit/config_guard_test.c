@@ -2,6 +2,7 @@
 #include "broker/config/config_guard.h"
 
 #include "broker/config/ip_overrides.h"
+#include "broker/config/listener_protocol.h"
 #include "tests/harness/test.h"
 
 #define MAP        "listener.security.protocol.map="
@@ -23,24 +24,22 @@ static void check_start(const char *file, const char *error)
 TEST(a_protection_that_cannot_be_enforced_stops_the_start)
 {
     static const char *const cases[][2] = {
-        {MAP "PLAINTEXT:SASL_SSL", "PLAINTEXT uses the protocol SASL_SSL"},
-        {MAP "plaintext : ssl", "map it to PLAINTEXT to accept that"},
-        {MAP "A:PLAINTEXT,A:SSL\nlisteners=A://:1", "A uses the protocol SSL"},
-        {MAP "A:SSL,A:PLAINTEXT\nlisteners=A://:1", "A uses the protocol SSL"},
-        {MAP "A:PLAINTEXT\nlisteners=SSL://:1", "SSL uses the protocol SSL"},
+        {MAP "PLAINTEXT:TLS", "PLAINTEXT has the unknown protocol TLS"},
         {MAP "A:PLAINTEXT\nlisteners=B://:1", "add B:PLAINTEXT"},
-        {"listeners=PLAINTEXT://:1,SSL://:2\ncontroller.listener.names=SSL", "protocol SSL"},
-        {MAP "C:SSL\nprocess.roles=broker\ncontroller.listener.names=C", "controller.listener"},
-        {"advertised.listeners=SASL_PLAINTEXT://a:1", "advertised.listeners: listener"},
-        {"inter.broker.listener.name=SSL", "inter.broker.listener.name: listener"},
-        {"security.inter.broker.protocol=SSL", "security.inter.broker.protocol is not"},
+        {"security.inter.broker.protocol=SSL", "listener PLAINTEXT has another protocol"},
+        {"ssl.engine.factory.class=a.B", "ssl.engine.factory.class is not supported"},
+        {"listeners=SSL://:1\nconfig.providers=file\nssl.key.password=${file:/a:b}",
+         "config.providers"},
+        {"listeners=SSL://:1\nconfig.providers=file\nlistener.name.ssl.ssl.key.password=${file:/"
+         "a:b}",
+         "config.providers"},
         {"authorizer.class.name=a.B", "authorizer.class.name is not supported"},
         {"authorizer.class.name=a.B\nallow.everyone.if.no.acl.found=true", "Java authorizers"},
         {"create.topic.policy.class.name=a.B", "create.topic.policy.class.name is not"},
         {"alter.config.policy.class.name=a.B", "alter.config.policy.class.name is not"},
         {"client.quota.callback.class=a.B", "no client quotas"},
-        {"principal.builder.class=a.B", "no authentication"},
-        {"listener.name.plaintext.principal.builder.class=a.B", "no authentication"},
+        {"principal.builder.class=a.B", "other principals"},
+        {"listener.name.plaintext.principal.builder.class=a.B", "other principals"},
         {"log.cleaner.threads=0", "log.cleaner.enable=false"},
         {"config.providers=env\nlog.dirs=${env:DATA}", "log.dirs: config.providers"},
         {"listener.name.plaintext.max.connections=many", "expected a number"},
@@ -63,6 +62,71 @@ TEST(settings_that_protect_nothing_in_kafka_either_are_accepted)
     check_start("authorizer.class.name=\ncreate.topic.policy.class.name=", NULL);
     check_start("security.inter.broker.protocol=PLAINTEXT\nlog.cleaner.threads=2", NULL);
     check_start("config.providers=file\nssl.key.password=${file:/a:b}", NULL);
+}
+
+static struct config *from_file(const char *file)
+{
+    struct config *c = NULL;
+
+    CHECK_OK(config_new(&c));
+    CHECK_OK(config_parse_properties(c, bytes_of(file)));
+    CHECK_OK(config_complete(c));
+    return c;
+}
+
+TEST(a_listener_never_gets_less_protection_than_its_settings_name)
+{
+    static const char *const files[] = {
+        MAP "a : ssl\nlisteners=A://:1",
+        MAP "A:PLAINTEXT,A:SSL\nlisteners=A://:1",
+        MAP "A:SSL,A:PLAINTEXT\nlisteners=A://:1",
+        MAP "B:PLAINTEXT\nlisteners=SSL://:1",
+    };
+
+    for (size_t i = 0; i < COUNT_OF(files); i++) {
+        struct config *c = from_file(files[i]);
+
+        CHECK_EQ(listener_protocol(c, inter_broker_listener(c)), SECURITY_SSL);
+        config_free(c);
+    }
+}
+
+TEST(nodes_are_accepted_only_on_the_listeners_that_kafka_uses_between_nodes)
+{
+    static const char *const cases[][3] = {
+        /* settings, a listener for nodes, one that is not */
+        {"listeners=SSL://:1,PLAINTEXT://:2", "PLAINTEXT", "SSL"},
+        {"listeners=PLAINTEXT://:1,SSL://:2\nsecurity.inter.broker.protocol=SSL", "SSL",
+         "PLAINTEXT"},
+        {"listeners=PLAINTEXT://:1,SSL://:2\ninter.broker.listener.name=ssl", "SSL", "PLAINTEXT"},
+        {"listeners=SASL_SSL://:1,SSL://:2,C://:3\ncontroller.listener.names=C", "C", "SSL"},
+        {"listeners=SSL://:1,SASL_SSL://:2,PLAINTEXT://:3\nweir.peer.listener.names=ssl", "SSL",
+         "SASL_SSL"},
+        {MAP "A:PLAINTEXT\nlisteners=A://:1,PLAINTEXT://:2", "A", "PLAINTEXT"},
+    };
+
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct config *c = from_file(cases[i][0]);
+
+        CHECK_SAYS(listener_accepts_nodes(c, bytes_of(cases[i][1])), "%s", cases[i][0]);
+        CHECK_SAYS(!listener_accepts_nodes(c, bytes_of(cases[i][2])), "%s", cases[i][0]);
+        config_free(c);
+    }
+}
+
+TEST(listeners_beyond_loopback_without_authentication_are_named)
+{
+    struct config *c = from_file(MAP
+                                 "A:PLAINTEXT,B:SSL,C:SSL,D:SASL_PLAINTEXT,E:PLAINTEXT\n"
+                                 "listeners=A://:1,B://h:2,C://:3,D://:4,E://127.0.0.1:5\n"
+                                 "listener.name.c.ssl.client.auth=required");
+    struct buf names;
+
+    buf_init(&names, 1024);
+    CHECK_OK(config_open_listeners(c, &names));
+    CHECK_BYTES_EQ(buf_view(&names), BYTES("A://:1,B://h:2"));
+    buf_deinit(&names);
+    config_free(c);
 }
 
 static struct config *from_environment(const char *first, const char *second)

@@ -299,7 +299,7 @@ TEST(listeners_parse_and_only_plaintext_ones_are_accepted)
     CHECK_ERR(config_listeners(BYTES("PLAINTEXT:/x"), l, &count), ERR_USAGE);
     CHECK_ERR(config_listeners(BYTES("PLAINTEXT://x:99999"), l, &count), ERR_USAGE);
     CHECK_OK(config_check(c));
-    CHECK_OK(config_set(c, BYTES("listeners"), BYTES("SSL://:9093"), CONFIG_FROM_SET));
+    CHECK_OK(config_set(c, BYTES("listeners"), BYTES("TLS://:9093"), CONFIG_FROM_SET));
     CHECK_ERR(config_check(c), ERR_USAGE);
     CHECK_OK(config_set(c, BYTES("listeners"), BYTES("IN://:9093"), CONFIG_FROM_SET));
     CHECK_OK(config_set(c, BYTES("listener.security.protocol.map"), BYTES("OUT:SSL,IN:PLAINTEXT"),
@@ -362,7 +362,8 @@ TEST(names_of_listeners_and_protocols_are_read_in_any_case)
     CHECK_BYTES_EQ(config_text(c, CONFIG_CONTROLLER_LISTENER_NAMES), BYTES("CONTROLLER"));
     CHECK_EQ(config_source(c, CONFIG_LISTENERS), CONFIG_FROM_FILE);
     config_free(c);
-    CHECK_ERR(completed("listeners=ssl://:9093", &c), ERR_USAGE);
+    CHECK_OK(completed("listeners=ssl://:9093", &c));
+    CHECK_BYTES_EQ(config_text(c, CONFIG_LISTENERS), BYTES("SSL://:9093"));
     config_free(c);
 }
 

@@ -1,0 +1,498 @@
+/* broker/security/node_tls.c: loads and reloads TLS contexts.
+ *
+ * RELOAD   timer -> job: hash each listener's settings and files, and load those that differ -> round: every core takes the new
+ *          contexts -> timer. Only one of the three is under way at a time, so `loaded` needs no lock.
+ * FILES    Content is compared, not modification times, because Kubernetes and most certificate managers swap symbolic links.
+ * FAILURE  Rejected content is logged once, and the old contexts stay. It is tried again every RETRY_CHECKS checks, because a
+ *          certificate may become valid later.
+ * STARTUP  An expired certificate is only a warning at startup. If dynamic settings cannot be used, the static ones are, because
+ *          the dynamic ones can only be corrected while the node runs.
+ */
+#include "broker/security/node_tls.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/config/listener_protocol.h"
+#include "broker/core/node.h"
+#include "broker/image/listener_settings.h"
+
+enum {
+    ENTRIES_MAX = LISTENER_COUNT_MAX + 2, /* and the two that are only dialed */
+    WAITING_LANE_WIDTH = 4,
+    RETRY_CHECKS = 30,
+    MS_PER_DAY = 24 * 60 * 60 * 1000,
+};
+
+/* A listener with TLS. Immutable after startup. */
+struct entry {
+    struct bytes name;
+    bool is_opened, is_dialed;
+    struct principal_rules *rules;
+};
+
+struct loaded {
+    struct tls_pair pair;
+    uint64_t hash, rejected_hash;
+    int checks_since_rejection;
+};
+
+struct node_tls {
+    struct core *zero;
+    struct entry entries[ENTRIES_MAX];
+    int count;
+    struct env_lane *handshake_lane, *waiting_lane;
+    struct tls_pair in_use[CORE_COUNT_MAX][ENTRIES_MAX];
+
+    struct timer timer; /* not pending while a job or a round is under way */
+    bool check_again;   /* settings changed meanwhile */
+    struct core_round round;
+    /* The job's, while it runs. */
+    struct core_job job;
+    const struct image *image;
+    bool is_clustered;
+    struct loaded loaded[ENTRIES_MAX];
+    uint32_t reloads, rejections;
+};
+
+/* ---- lookups ---- */
+
+static int entry_index(const struct node_tls *t, struct bytes listener)
+{
+    for (int i = 0; t != NULL && i < t->count; i++) {
+        if (bytes_equal_ignoring_case(t->entries[i].name, listener)) {
+            return i;
+        }
+    }
+    return -1;
+}
+
+struct tls_pair node_tls_pair(const struct core *c, struct bytes listener)
+{
+    int i = entry_index(c->node->tls, listener);
+
+    return i < 0 ? (struct tls_pair){0} : c->node->tls->in_use[c->index][i];
+}
+
+const struct principal_rules *node_tls_rules(const struct node *n, struct bytes listener)
+{
+    int i = entry_index(n->tls, listener);
+
+    return i < 0 ? NULL : n->tls->entries[i].rules;
+}
+
+struct env_lane *node_tls_handshake_lane(const struct node *n)
+{
+    return n->tls->handshake_lane;
+}
+
+struct env_lane *node_tls_waiting_lane(const struct node *n)
+{
+    return n->tls->waiting_lane;
+}
+
+/* ---- settings ---- */
+
+/* Settings that are passed on as text, and where in struct tls_settings. */
+static const struct {
+    enum config_key key;
+    size_t offset;
+} texts[] = {
+    {CONFIG_SSL_KEYSTORE_LOCATION, offsetof(struct tls_settings, keystore_location)},
+    {CONFIG_SSL_KEYSTORE_PASSWORD, offsetof(struct tls_settings, keystore_password)},
+    {CONFIG_SSL_KEYSTORE_KEY, offsetof(struct tls_settings, key)},
+    {CONFIG_SSL_KEYSTORE_CERTIFICATE_CHAIN, offsetof(struct tls_settings, certificate_chain)},
+    {CONFIG_SSL_KEY_PASSWORD, offsetof(struct tls_settings, key_password)},
+    {CONFIG_SSL_TRUSTSTORE_LOCATION, offsetof(struct tls_settings, truststore_location)},
+    {CONFIG_SSL_TRUSTSTORE_PASSWORD, offsetof(struct tls_settings, truststore_password)},
+    {CONFIG_SSL_TRUSTSTORE_CERTIFICATES, offsetof(struct tls_settings, truststore_certificates)},
+    {CONFIG_SSL_ENABLED_PROTOCOLS, offsetof(struct tls_settings, protocols)},
+    {CONFIG_SSL_CIPHER_SUITES, offsetof(struct tls_settings, cipher_suites)},
+};
+
+bool node_tls_reloads(enum config_key key)
+{
+    for (size_t i = 0; i < COUNT_OF(texts); i++) {
+        if (texts[i].key == key) {
+            return true;
+        }
+    }
+    return key == CONFIG_SSL_CLIENT_AUTH || key == CONFIG_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM;
+}
+
+static enum err settings_of(const struct config_view *v, struct bytes listener,
+                            struct tls_settings *out)
+{
+    /* KIP-684: a SASL_SSL listener ignores ssl.client.auth without its prefix. */
+    struct bytes auth = listener_protocol(v->config, listener) == SECURITY_SASL_SSL
+                            ? listener_own_setting(v, listener, BYTES_NULL, CONFIG_SSL_CLIENT_AUTH)
+                            : listener_setting(v, listener, BYTES_NULL, CONFIG_SSL_CLIENT_AUTH);
+    struct bytes identification =
+        listener_setting(v, listener, BYTES_NULL, CONFIG_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM);
+
+    *out = (struct tls_settings){.any_host_name = bytes_trim(identification).len == 0};
+    for (size_t i = 0; i < COUNT_OF(texts); i++) {
+        *(struct bytes *)((uintptr_t)out + texts[i].offset) =
+            bytes_trim(listener_setting(v, listener, BYTES_NULL, texts[i].key));
+    }
+    auth = bytes_trim(auth);
+    if (bytes_equal_ignoring_case(auth, BYTES("required"))) {
+        out->client_auth = TLS_CLIENT_AUTH_REQUIRED;
+    } else if (bytes_equal_ignoring_case(auth, BYTES("requested"))) {
+        out->client_auth = TLS_CLIENT_AUTH_REQUESTED;
+    } else if (auth.at != NULL && !bytes_equal_ignoring_case(auth, BYTES("none"))) {
+        return fail(ERR_USAGE, "ssl.client.auth must be required, requested or none");
+    }
+    return OK;
+}
+
+/* ---- loading ---- */
+
+static struct tls_pair pair_ref(struct tls_pair p)
+{
+    return (struct tls_pair){p.server == NULL ? NULL : tls_context_ref(p.server),
+                             p.client == NULL ? NULL : tls_context_ref(p.client)};
+}
+
+/* Takes over the references of `next`. */
+static void pair_replace(struct tls_pair *p, struct tls_pair next)
+{
+    tls_context_unref(p->server);
+    tls_context_unref(p->client);
+    *p = next;
+}
+
+static struct tls_context *own_context(struct tls_pair p)
+{
+    return p.server != NULL ? p.server : p.client;
+}
+
+/* The caller releases *out, also after an error. */
+static enum err load(struct env *env, const struct entry *entry, const struct tls_settings *s,
+                     struct tls_pair *out)
+{
+    TRY(entry->is_opened ? tls_server_new(env, s, &out->server) : OK);
+    return entry->is_dialed ? tls_client_new(env, s, &out->client) : OK;
+}
+
+static enum err check_dates(struct env *env, struct tls_pair p)
+{
+    struct tls_certificate own;
+    int64_t now_ms = env_wall_ms(env);
+
+    tls_context_certificate(own_context(p), &own);
+    if (own.not_after_ms != 0 && (now_ms > own.not_after_ms || now_ms < own.not_before_ms)) {
+        return fail(ERR_USAGE, "the certificate %s",
+                    now_ms > own.not_after_ms ? "has expired" : "is not valid yet");
+    }
+    return OK;
+}
+
+/* Other nodes have the same trust store, so this node must accept its own certificate. */
+static enum err check_own_trust(struct env *env, struct tls_pair p)
+{
+    if (p.server != NULL && p.client != NULL && tls_contexts_agree(env, p.client, p.server) != OK) {
+        return fail(ERR_USAGE,
+                    "nodes connect through this listener, but its trust store rejects its own "
+                    "certificate: %s",
+                    err_reason());
+    }
+    return OK;
+}
+
+static enum err load_replacement(struct env *env, const struct entry *entry,
+                                 const struct tls_settings *s, bool is_clustered,
+                                 struct tls_pair *out)
+{
+    TRY(load(env, entry, s, out));
+    TRY(check_dates(env, *out));
+    return is_clustered ? check_own_trust(env, *out) : OK;
+}
+
+static enum err check_same_identity(const struct config *config, struct tls_pair old,
+                                    struct tls_pair next)
+{
+    struct tls_certificate before, after;
+
+    tls_context_certificate(own_context(old), &before);
+    tls_context_certificate(own_context(next), &after);
+    if (!config_bool(config, CONFIG_SSL_ALLOW_DN_CHANGES) &&
+        !bytes_equal_ignoring_case(bytes_of(before.subject), bytes_of(after.subject))) {
+        return fail(ERR_USAGE,
+                    "the new certificate has another subject, which needs ssl.allow.dn.changes");
+    }
+    if (!config_bool(config, CONFIG_SSL_ALLOW_SAN_CHANGES) &&
+        !tls_context_keeps_names(own_context(old), own_context(next))) {
+        return fail(ERR_USAGE,
+                    "the new certificate lacks a subject alternative name of the current one, "
+                    "which needs ssl.allow.san.changes");
+    }
+    return OK;
+}
+
+enum err node_tls_validate(const struct node *n, const struct config_view *next,
+                           struct bytes listener, struct tls_pair current)
+{
+    int i = entry_index(n->tls, listener);
+    struct tls_pair pair = {0};
+    struct tls_settings s;
+
+    ASSERT(i >= 0);
+    TRY(settings_of(next, listener, &s));
+    enum err e = load_replacement(n->env, &n->tls->entries[i], &s, n->options.clustered, &pair);
+    e = e == OK ? check_same_identity(n->config, current, pair) : e;
+    pair_replace(&pair, (struct tls_pair){0});
+    return e;
+}
+
+static void log_loaded(struct env *env, const char *event, struct bytes listener, struct tls_pair p)
+{
+    struct tls_certificate own;
+
+    tls_context_certificate(own_context(p), &own);
+    if (own.not_after_ms != 0) {
+        log_info(event, "listener=%.*s subject=\"%s\" expires_in_days=%" PRId64,
+                 BYTES_ARG(listener), own.subject,
+                 (own.not_after_ms - env_wall_ms(env)) / MS_PER_DAY);
+    }
+}
+
+/* ---- reloading ---- */
+
+static void check_entry(struct node_tls *t, const struct config_view *v, int i)
+{
+    struct env *env = t->zero->env;
+    const struct entry *entry = &t->entries[i];
+    struct loaded *l = &t->loaded[i];
+    struct tls_pair next = {0};
+    struct tls_settings s;
+
+    bool is_readable = settings_of(v, entry->name, &s) == OK;
+    uint64_t hash = is_readable ? tls_settings_hash(env, &s) : 1;
+    bool is_known = hash == l->rejected_hash;
+    if (hash == l->hash || (is_known && ++l->checks_since_rejection % RETRY_CHECKS != 0)) {
+        return;
+    }
+    enum err e = is_readable ? load_replacement(env, entry, &s, t->is_clustered, &next) : ERR_USAGE;
+    if (e == OK) {
+        pair_replace(&l->pair, next);
+        l->hash = hash;
+        l->rejected_hash = 0;
+        t->reloads++;
+        log_loaded(env, "TLS certificate reloaded", entry->name, next);
+        return;
+    }
+    if (!is_known) {
+        l->rejected_hash = hash;
+        t->rejections++;
+        log_error("new TLS settings rejected, the previous ones stay in use",
+                  "listener=%.*s reason=\"%s\"", BYTES_ARG(entry->name), err_reason());
+    }
+    pair_replace(&next, (struct tls_pair){0});
+}
+
+static void check_entries(struct env_job *job)
+{
+    struct node_tls *t = CONTAINER_OF(job, struct node_tls, job.job);
+    struct config_view v = config_view_of(t->zero->config, t->image);
+
+    for (int i = 0; i < t->count; i++) {
+        check_entry(t, &v, i);
+    }
+}
+
+static void take_loaded(struct node_tls *t, int core)
+{
+    for (int i = 0; i < t->count; i++) {
+        pair_replace(&t->in_use[core][i], pair_ref(t->loaded[i].pair));
+    }
+}
+
+static void visit_core(struct core *on, struct core_round *r)
+{
+    take_loaded(on->node->tls, on->index);
+    core_round_answer(on, r);
+}
+
+static void schedule(struct node_tls *t)
+{
+    core_timer(t->zero, &t->timer, t->check_again ? 0 : TLS_RELOAD_US);
+}
+
+static void cores_visited(struct core_round *r)
+{
+    schedule(CONTAINER_OF(r, struct node_tls, round));
+}
+
+static void entries_checked(struct core *zero, struct core_job *job)
+{
+    struct node_tls *t = CONTAINER_OF(job, struct node_tls, job);
+
+    image_unref(t->image);
+    t->image = NULL;
+    zero->stats.tls_reloads += t->reloads;
+    zero->stats.tls_reloads_failed += t->rejections;
+    if (t->reloads == 0) {
+        schedule(t);
+        return;
+    }
+    t->round.visit = visit_core;
+    t->round.done = cores_visited;
+    core_round_start(zero, &t->round);
+}
+
+static void start_check(struct timer *timer)
+{
+    struct node_tls *t = CONTAINER_OF(timer, struct node_tls, timer);
+    struct core *zero = t->zero;
+
+    t->check_again = false;
+    t->reloads = t->rejections = 0;
+    t->image = zero->image == NULL ? NULL : image_ref(zero->image);
+    t->is_clustered = zero->node->options.clustered;
+    t->job = (struct core_job){.job = {.run = check_entries, .home = zero->poller},
+                               .done = entries_checked};
+    env_job_submit(zero->env, t->waiting_lane, &t->job.job);
+}
+
+void node_tls_image_changed(struct core *c, const struct image *old)
+{
+    struct node_tls *t = c->node->tls;
+
+    if (c->index != 0 || t == NULL || t->count == 0 ||
+        config_view_of(c->config, old).broker.at == config_view_of(c->config, c->image).broker.at) {
+        return;
+    }
+    t->check_again = true;
+    if (timer_pending(&t->timer)) {
+        timer_wheel_cancel(&c->timers, &t->timer);
+        schedule(t);
+    }
+}
+
+/* ---- startup and shutdown ---- */
+
+static void add_entry(struct node_tls *t, struct bytes listener, bool is_dialed)
+{
+    int i = entry_index(t, listener);
+
+    if (listener.len == 0 ||
+        !security_protocol_has_tls(listener_protocol(t->zero->config, listener))) {
+        return;
+    }
+    if (i < 0) {
+        i = t->count++;
+        t->entries[i].name = listener;
+    }
+    *(is_dialed ? &t->entries[i].is_dialed : &t->entries[i].is_opened) = true;
+}
+
+static enum err load_first(struct node_tls *t, const struct config_view *v, int i)
+{
+    struct env *env = t->zero->env;
+    struct loaded *l = &t->loaded[i];
+    struct tls_settings s;
+
+    pair_replace(&l->pair, (struct tls_pair){0});
+    TRY(settings_of(v, t->entries[i].name, &s));
+    l->hash = tls_settings_hash(env, &s);
+    TRY(load(env, &t->entries[i], &s, &l->pair));
+    if (check_dates(env, l->pair) != OK) {
+        log_warn("clients will reject this node's certificate", "listener=%.*s reason=\"%s\"",
+                 BYTES_ARG(t->entries[i].name), err_reason());
+        return OK;
+    }
+    return t->zero->node->options.clustered ? check_own_trust(env, l->pair) : OK;
+}
+
+static enum err open_entry(struct node_tls *t, int i)
+{
+    const struct config *config = t->zero->config;
+    struct config_view v = config_view_of(config, t->zero->image);
+    struct config_view fixed = config_view_of(config, NULL);
+    struct entry *entry = &t->entries[i];
+
+    if (load_first(t, &v, i) != OK) { /* the first check logs what is wrong with dynamic settings */
+        TRY(load_first(t, &fixed, i));
+    }
+    log_loaded(t->zero->env, "TLS certificate loaded", entry->name, t->loaded[i].pair);
+    if (!entry->is_opened || listener_protocol(config, entry->name) != SECURITY_SSL) {
+        return OK;
+    }
+    return principal_rules_new(
+        listener_setting(&fixed, entry->name, BYTES_NULL, CONFIG_SSL_PRINCIPAL_MAPPING_RULES),
+        &entry->rules);
+}
+
+enum err node_tls_open(struct core *c)
+{
+    struct node *n = c->node;
+
+    if (c->index != 0 || !config_has_secured_listener(c->config)) {
+        return OK;
+    }
+    struct node_tls *t = n->tls = mem_zalloc(1, sizeof(*t));
+    if (t == NULL) {
+        return fail(ERR_NOMEM, "out of memory for TLS");
+    }
+    t->zero = c;
+    t->timer.fire = start_check;
+    TRY(env_lane_new(n->env, "handshake", MAX(n->core_count / 2, 1), &t->handshake_lane));
+    TRY(env_lane_new(n->env, "login", WAITING_LANE_WIDTH, &t->waiting_lane));
+    for (int i = 0; i < n->endpoints.count + n->endpoints.count_controllers; i++) {
+        add_entry(t, n->endpoints.listeners[i].name, false);
+    }
+    add_entry(t, inter_broker_listener(c->config), true);
+    add_entry(t, controller_listener(c->config), true);
+    for (int i = 0; i < t->count; i++) {
+        if (open_entry(t, i) != OK) {
+            return fail(ERR_USAGE, "listener %.*s: %s", BYTES_ARG(t->entries[i].name),
+                        err_reason());
+        }
+    }
+    for (int core = 0; core < n->core_count; core++) {
+        take_loaded(t, core);
+    }
+    if (t->count > 0) {
+        schedule(t);
+    }
+    return OK;
+}
+
+void node_tls_end_lanes(struct node *n)
+{
+    struct node_tls *t = n->tls;
+
+    if (t != NULL && t->handshake_lane != NULL) {
+        env_lane_free(n->env, t->handshake_lane);
+        t->handshake_lane = NULL;
+    }
+    if (t != NULL && t->waiting_lane != NULL) {
+        env_lane_free(n->env, t->waiting_lane);
+        t->waiting_lane = NULL;
+    }
+}
+
+void node_tls_free(struct core *c)
+{
+    struct node_tls *t = c->node->tls;
+
+    if (t == NULL) {
+        return;
+    }
+    node_tls_end_lanes(c->node);
+    core_jobs_drop(c);
+    if (c->index < c->node->core_count - 1) {
+        return; /* every core must drop its jobs first */
+    }
+    timer_wheel_cancel(&t->zero->timers, &t->timer);
+    for (int i = 0; i < t->count; i++) {
+        for (int core = 0; core < c->node->core_count; core++) {
+            pair_replace(&t->in_use[core][i], (struct tls_pair){0});
+        }
+        pair_replace(&t->loaded[i].pair, (struct tls_pair){0});
+        principal_rules_free(t->entries[i].rules);
+    }
+    image_unref(t->image);
+    mem_free(t);
+    c->node->tls = NULL;
+}

@@ -1,0 +1,46 @@
+/* broker/security/node_tls.h: the TLS contexts of a node's listeners, and their reload.
+ *
+ * A TLS listener that the node opens has a server context. One that it dials on other nodes has a client context, made from the same
+ * settings. Once a second, and after a configuration change, a helper thread looks for changed files and settings. It loads and
+ * validates them, and only then do the cores switch to the new contexts. Open connections keep the old ones.
+ *
+ * A node with only PLAINTEXT listeners has no state here: node->tls is NULL.
+ *
+ * OWNER  Core 0 reloads. Each core has its own references to the contexts.
+ */
+#pragma once
+
+#include "base/tls.h"
+#include "broker/core/core.h"
+#include "broker/image/config_view.h"
+#include "broker/security/principal_rules.h"
+
+enum { TLS_RELOAD_US = 1000 * 1000 };
+
+/* The contexts of one listener. Either may be NULL. */
+struct tls_pair {
+    struct tls_context *server, *client;
+};
+
+/* What this core uses for a listener now. Borrowed until the end of the turn. */
+struct tls_pair node_tls_pair(const struct core *c, struct bytes listener);
+/* NULL unless it is an SSL listener of this node. */
+const struct principal_rules *node_tls_rules(const struct node *n, struct bytes listener);
+
+/* The lane for handshakes with clients, which only compute, and the one for work that may wait for a file or a server. */
+struct env_lane *node_tls_handshake_lane(const struct node *n);
+struct env_lane *node_tls_waiting_lane(const struct node *n);
+/* B. Waits for the jobs on both lanes, and frees the lanes. No core runs any more. */
+void node_tls_end_lanes(struct node *n);
+
+/* B. Any thread. Would a reload accept these settings for the listener, and do they keep the subject and the names of the `current`
+ * certificate, as ssl.allow.dn.changes and ssl.allow.san.changes demand? ERR_USAGE: no, and the reason says why. */
+enum err node_tls_validate(const struct node *n, const struct config_view *next,
+                           struct bytes listener, struct tls_pair current);
+/* Is a change of this setting, with a listener prefix, applied by the reload? */
+bool node_tls_reloads(enum config_key key);
+
+/* Parts of a core's life. node_tls_open() fails with ERR_USAGE if a listener's settings cannot be used. */
+enum err node_tls_open(struct core *c);
+void node_tls_image_changed(struct core *c, const struct image *old);
+void node_tls_free(struct core *c);

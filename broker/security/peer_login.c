@@ -1,0 +1,186 @@
+/* broker/security/peer_login.c: chooses the protocol for a connection to another node, and admits other nodes.
+ *
+ * A single node needs no credentials of its own, so missing ones are an error only when it has to dial.
+ */
+#include "broker/security/peer_login.h"
+
+#include "base/mem.h"
+#include "broker/config/config_value.h"
+#include "broker/config/listener_protocol.h"
+#include "broker/core/node.h"
+#include "broker/peers/peer_guard.h"
+#include "broker/security/access.h"
+#include "broker/security/audit.h"
+#include "broker/security/handshake.h"
+#include "broker/security/node_tls.h"
+#include "protocol/sasl/credentials.h"
+
+enum { CREDENTIALS_BYTES_MAX = 8 << 20 };
+
+/* A listener of other nodes. */
+struct route {
+    struct bytes listener; /* empty: this node's settings name none */
+    enum security_protocol protocol;
+    struct sasl_credentials credentials;
+    struct bytes problem; /* why there are no credentials; else null */
+};
+
+/* Immutable after startup. */
+struct peer_login {
+    struct peer_guard guard;
+    struct route to_broker, to_controller;
+    struct arena arena;
+};
+
+/* ---- dialing ---- */
+
+static bool is_same_address(const struct env_endpoint *a, struct bytes host, uint16_t port)
+{
+    return a->port == port && bytes_equal(bytes_of(a->host), host);
+}
+
+static bool is_configured_controller(const struct node *n, const struct env_endpoint *at)
+{
+    const struct node_options *o = &n->options;
+    bool seeds_are_controllers = config_text(n->config, CONFIG_WEIR_SEEDS).len == 0;
+
+    for (int i = 0; i < o->voter_count; i++) {
+        if (is_same_address(&o->voters[i].at, bytes_of(at->host), at->port)) {
+            return true;
+        }
+    }
+    for (int i = 0; seeds_are_controllers && i < o->seed_count; i++) {
+        if (is_same_address(&o->seeds[i], bytes_of(at->host), at->port)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Null if no node has registered the address. */
+static struct bytes registered_listener(const struct image *image, const struct env_endpoint *at)
+{
+    for (int32_t i = 0; image != NULL && i < image_broker_count(image); i++) {
+        const struct image_broker *b = image_broker_at(image, i);
+
+        for (int32_t j = 0; j < b->endpoint_count; j++) {
+            if (is_same_address(at, b->endpoints[j].host, b->endpoints[j].port)) {
+                return b->endpoints[j].listener;
+            }
+        }
+    }
+    return BYTES_NULL;
+}
+
+static const struct route *route_to(const struct core *c, const struct env_endpoint *at,
+                                    int failures)
+{
+    const struct peer_login *p = CONTAINER_OF(c->node->peer_guard, struct peer_login, guard);
+    struct bytes listener = registered_listener(c->image, at);
+
+    if (p->to_controller.listener.len == 0) {
+        return &p->to_broker;
+    }
+    if (listener.at != NULL
+            ? config_list_has(config_text(c->config, CONFIG_CONTROLLER_LISTENER_NAMES), listener)
+            : is_configured_controller(c->node, at)) {
+        return &p->to_controller;
+    }
+    bool is_broker = listener.at != NULL && p->to_broker.listener.len > 0;
+    return is_broker || failures % 2 == 0 ? &p->to_broker : &p->to_controller;
+}
+
+static void secured(void *owner, const struct handshake_result *r)
+{
+    peer_link_secured(owner, r->err == OK ? &r->transport : NULL, r->reason);
+}
+
+static enum err secure(struct peer_link *l, const struct env_endpoint *at, int failures)
+{
+    const struct route *r = route_to(l->core, at, failures);
+    struct handshake_plan plan = {
+        .socket = l->socket.socket,
+        .context = node_tls_pair(l->core, r->listener).client,
+        .host = at->host[0] != 0 ? at->host : "localhost",
+        .credentials = security_protocol_has_sasl(r->protocol) ? &r->credentials : NULL,
+        .done = secured,
+        .owner = l};
+
+    if (r->problem.at != NULL) {
+        return fail(ERR_USAGE, "%.*s", BYTES_ARG(r->problem));
+    }
+    ASSERT(security_protocol_has_tls(r->protocol) == (plan.context != NULL));
+    return r->protocol == SECURITY_PLAINTEXT ? OK : handshake_start(l->core, &plan, &l->handshake);
+}
+
+/* ---- being dialed ---- */
+
+bool peer_login_admit(struct core *c, const struct caller *caller)
+{
+    struct caller classified = *caller;
+
+    access_classify(c->config, &classified);
+    if (caller_allowed(&classified, c->image, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
+        return true;
+    }
+    audit_record(c, &(struct audit_event){.kind = AUDIT_DENIED,
+                                          .principal = caller_principal(caller),
+                                          .listener = caller->listener,
+                                          .peer = &caller->peer,
+                                          .api = BYTES("NodeConnection"),
+                                          .operation = BYTES("ClusterAction"),
+                                          .resource_type = BYTES("Cluster"),
+                                          .resource = ACL_CLUSTER_NAME});
+    return false;
+}
+
+/* ---- life ---- */
+
+static enum err route_open(struct node *n, struct peer_login *p, struct route *r,
+                           struct bytes listener)
+{
+    bool to_controller = r == &p->to_controller;
+
+    r->listener = listener;
+    r->protocol = listener_protocol(n->config, listener);
+    if (!security_protocol_has_sasl(r->protocol)) {
+        return OK;
+    }
+    r->problem = arena_format(&p->arena, "cannot log in to listener %.*s of other nodes: %s",
+                              BYTES_ARG(listener), "SASL between nodes is not supported");
+    if (r->problem.at == NULL) {
+        return fail(ERR_NOMEM, "out of memory for this node's credentials");
+    }
+    return node_has_others(n) && (to_controller || n->is_broker)
+               ? fail(ERR_USAGE, "%.*s", BYTES_ARG(r->problem))
+               : OK;
+}
+
+enum err peer_login_open(struct core *c)
+{
+    struct node *n = c->node;
+
+    if (c->index != 0 || (n->tls == NULL && !access_is_enabled(n->config))) {
+        return OK;
+    }
+    struct peer_login *p = mem_zalloc(1, sizeof(*p));
+    if (p == NULL) {
+        return fail(ERR_NOMEM, "out of memory for this node's credentials");
+    }
+    p->guard = (struct peer_guard){secure, handshake_cancel, peer_login_admit};
+    arena_init(&p->arena, CREDENTIALS_BYTES_MAX);
+    n->peer_guard = &p->guard;
+    TRY(route_open(n, p, &p->to_broker, inter_broker_listener(n->config)));
+    return route_open(n, p, &p->to_controller, controller_listener(n->config));
+}
+
+void peer_login_free(struct core *c)
+{
+    if (c->node->peer_guard != NULL) {
+        struct peer_login *p = CONTAINER_OF(c->node->peer_guard, struct peer_login, guard);
+
+        arena_deinit(&p->arena);
+        mem_free(p);
+        c->node->peer_guard = NULL;
+    }
+}

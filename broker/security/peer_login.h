@@ -1,0 +1,23 @@
+/* broker/security/peer_login.h: nodes authenticate each other as Kafka's brokers and controllers do.
+ *
+ * A node that dials behaves as a client of the other's listener: TLS handshake, SASL login, and only then the greeting of
+ * broker/peers/peer_hello.h. Which protocol and credentials it uses follows from the address:
+ *
+ *     controller.quorum.voters, controller.quorum.bootstrap.servers    the first of controller.listener.names, if there is one
+ *     a registered endpoint                                            the controller or inter-broker listener, by its name
+ *     any other, such as weir.seeds                                    both in turn
+ *
+ * The node that is dialed accepts the greeting only on a listener for nodes, after authentication, and from a principal with
+ * ClusterAction. A new cluster has neither ACLs nor SCRAM users, so its nodes must be in super.users.
+ */
+#pragma once
+
+#include "broker/core/caller.h"
+#include "broker/core/core.h"
+
+/* May the caller act as a node? A denial is audited. */
+bool peer_login_admit(struct core *c, const struct caller *caller);
+
+/* Parts of a core's life, after node_tls_open() and after handshakes_free(). ERR_USAGE: a node of a cluster lacks credentials. */
+enum err peer_login_open(struct core *c);
+void peer_login_free(struct core *c);
