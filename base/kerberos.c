@@ -5,6 +5,17 @@
  */
 #include "base/kerberos.h"
 
+#include <stdlib.h>
+
+void kerberos_use_config(const char *path)
+{
+    const char *current = getenv("KRB5_CONFIG");
+
+    if (current == NULL || strcmp(current, path) != 0) {
+        (void)setenv("KRB5_CONFIG", path, 1);
+    }
+}
+
 #ifdef WITH_KERBEROS
 
 #include "base/mem.h"

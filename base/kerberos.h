@@ -20,6 +20,9 @@ struct kerberos_identity {
     struct bytes ticket_cache; /* clients without a keytab */
 };
 
+/* Makes the library read this file in place of /etc/krb5.conf. It sets KRB5_CONFIG, so call it first before threads start. */
+void kerberos_use_config(const char *path);
+
 /* The client's side, towards service/host. With a keytab, tickets are cached in memory and renewed when needed. */
 enum err kerberos_open_client(const struct kerberos_identity *identity, struct bytes service,
                               struct bytes host, struct kerberos **out);

@@ -1,0 +1,23 @@
+/* broker/security/oauth_keys.h: the keys that verify OAuth tokens, from a file or from a JWKS endpoint.
+ *
+ * Each core has its own parsed copy, so a login takes no lock. Keys are read when a login needs them: the first time, when they
+ * are older than the refresh interval, and when a token names an unknown key. The reads of all cores go through one lane, which
+ * shares the result and keeps a pause between reads, so that clients cannot flood the endpoint. If a read fails, the old keys
+ * stay in use.
+ */
+#pragma once
+
+#include "broker/security/sasl_internal.h"
+
+/* B. A file is read now, and must be valid. ERR_USAGE. */
+enum err oauth_keys_new(const struct sasl_offer *offer, struct bytes url, struct oauth_keys **out);
+/* After the lane has ended. NULL is allowed. */
+void oauth_keys_free(struct oauth_keys *keys);
+
+/* NULL if this core has none yet. */
+const struct jwks *oauth_keys_current(const struct oauth_keys *keys, const struct core *c);
+/* Should a login wait for oauth_keys_refresh() before it uses the keys? While the source is failing, this refreshes in the
+ * background instead, so that logins do not wait for its time-outs. */
+bool oauth_keys_due(struct oauth_keys *keys, struct core *c);
+/* Calls w->ready later on this core, whether or not the keys have changed. */
+void oauth_keys_refresh(struct oauth_keys *keys, struct core *c, struct oauth_wait *w);

@@ -1,0 +1,17 @@
+/* broker/security/sasl_session.h: SaslHandshake and SaslAuthenticate.
+ *
+ * The connection enforces the order of requests, delays a failure and ends an expired session (login.h). The session runs the
+ * mechanism and decides who the client is. A client learns only that its login failed; the cause goes to the log and the audit
+ * trail.
+ */
+#pragma once
+
+#include "broker/core/request.h"
+#include "schema/sasl_authenticate.h"
+#include "schema/sasl_handshake.h"
+
+void sasl_session_handshake(struct request *rq, const struct sasl_handshake_request *in,
+                            struct sasl_handshake_response *out);
+/* May hold the request. */
+void sasl_session_authenticate(struct request *rq, const struct sasl_authenticate_request *in,
+                               struct sasl_authenticate_response *out);

@@ -1,0 +1,251 @@
+/* broker/security/scram_users.c: stored users, initial users and decoys.
+ *
+ * The initial users have the syntax of Kafka's `kafka-storage format --add-scram`:
+ *     SCRAM-SHA-256=[name=admin,password=secret],SCRAM-SHA-512=[name=ann,salt=BASE64,saltedpassword=BASE64,iterations=8192]
+ */
+#include "broker/security/scram_users.h"
+
+#include "base/base64.h"
+#include "broker/config/config_value.h"
+#include "broker/security/sasl_internal.h"
+
+struct initial_user {
+    const struct initial_user *next;
+    struct bytes name;
+    enum sasl_mechanism mechanism;
+    struct scram_credential credential;
+};
+
+static int32_t stored_count(const struct image *image)
+{
+    return image == NULL ? 0 : image_record_count(image, RECORDS_SCRAM);
+}
+
+static const struct initial_user *initial_find(const struct sasl_server *server, struct bytes name,
+                                               enum sasl_mechanism mechanism)
+{
+    const struct initial_user *u = server->initial_users;
+
+    while (u != NULL && (u->mechanism != mechanism || !bytes_equal(u->name, name))) {
+        u = u->next;
+    }
+    return u;
+}
+
+/* ---- initial users ---- */
+
+struct user_fields {
+    struct bytes name, password, salt, salted_password, iterations;
+};
+
+/* Of two entries for one name and mechanism, the first counts. */
+static enum err initial_add(const struct node *n, enum sasl_mechanism mechanism,
+                            const struct user_fields *f)
+{
+    struct arena *a = &n->sasl->arena;
+    struct initial_user *u = ARENA_NEW(a, struct initial_user);
+    struct bytes salt = scram_random(n->env, a), salted = BYTES_NULL;
+    int64_t iterations = SCRAM_ITERATIONS_MIN;
+
+    if (u == NULL || salt.at == NULL) {
+        return fail(ERR_NOMEM, "out of memory for a user");
+    }
+    if (f->iterations.at != NULL &&
+        (bytes_to_i64(f->iterations, &iterations) != OK || iterations < SCRAM_ITERATIONS_MIN ||
+         iterations > SCRAM_ITERATIONS_MAX)) {
+        return fail(ERR_USAGE, "iterations must be between %d and %d", SCRAM_ITERATIONS_MIN,
+                    SCRAM_ITERATIONS_MAX);
+    }
+    if (f->name.len == 0 || (f->password.len > 0) == (f->salted_password.len > 0) ||
+        (f->salted_password.len > 0 && f->salt.len == 0)) {
+        return fail(ERR_USAGE, "it needs a name, and either password, or salt and saltedpassword");
+    }
+    if ((f->salt.len > 0 && base64_decode(a, f->salt, &salt) != OK) ||
+        base64_decode(a, f->salted_password, &salted) != OK) {
+        return fail(ERR_USAGE, "salt and saltedpassword must be base64");
+    }
+    *u = (struct initial_user){.next = n->sasl->initial_users,
+                               .name = f->name,
+                               .mechanism = mechanism,
+                               .credential = {.salt = salt, .iterations = (int32_t)iterations}};
+    TRY(salted.len > 0 ? scram_keys_from_salted(mechanism, salted, &u->credential)
+                       : scram_keys_from_password(mechanism, f->password, &u->credential));
+    if (initial_find(n->sasl, f->name, mechanism) == NULL) {
+        n->sasl->initial_users = u;
+    }
+    return OK;
+}
+
+/* Takes a value that is quoted, or that ends before a comma or a closing bracket. */
+static struct bytes take_value(struct bytes *rest)
+{
+    size_t len = 0;
+
+    if (bytes_starts_with(*rest, BYTES("\""))) {
+        *rest = bytes_slice(*rest, 1, rest->len);
+        return sasl_take_field(rest, '"');
+    }
+    while (len < rest->len && rest->at[len] != ',' && rest->at[len] != ']') {
+        len++;
+    }
+    struct bytes value = bytes_slice(*rest, 0, len);
+    *rest = bytes_slice(*rest, len, rest->len);
+    return value;
+}
+
+static enum err parse_user(const struct node *n, struct bytes *rest)
+{
+    enum sasl_mechanism mechanism = sasl_mechanism_find(bytes_trim(sasl_take_field(rest, '=')));
+    struct user_fields f = {0};
+
+    if (!sasl_is_scram(mechanism) || !bytes_starts_with(*rest, BYTES("["))) {
+        return fail(ERR_USAGE, "write it as SCRAM-SHA-256=[name=NAME,password=PASSWORD]");
+    }
+    do {
+        *rest = bytes_slice(*rest, 1, rest->len);
+        struct bytes key = bytes_trim(sasl_take_field(rest, '='));
+        struct bytes *field = bytes_equal(key, BYTES("name"))             ? &f.name
+                              : bytes_equal(key, BYTES("password"))       ? &f.password
+                              : bytes_equal(key, BYTES("salt"))           ? &f.salt
+                              : bytes_equal(key, BYTES("saltedpassword")) ? &f.salted_password
+                              : bytes_equal(key, BYTES("iterations"))     ? &f.iterations
+                                                                          : NULL;
+        if (field == NULL) {
+            return fail(ERR_USAGE,
+                        "only name, password, salt, saltedpassword and iterations are "
+                        "allowed; quote a value that contains ',' or ']'");
+        }
+        *field = take_value(rest);
+    } while (bytes_starts_with(*rest, BYTES(",")));
+    if (!bytes_starts_with(*rest, BYTES("]"))) {
+        return fail(ERR_USAGE, "the closing bracket is missing");
+    }
+    *rest = bytes_trim(bytes_slice(*rest, 1, rest->len));
+    *rest = bytes_slice(*rest, bytes_starts_with(*rest, BYTES(",")) ? 1 : 0, rest->len);
+    return initial_add(n, mechanism, &f);
+}
+
+enum err scram_users_start(struct node *n)
+{
+    struct bytes rest = bytes_trim(config_text(n->config, CONFIG_WEIR_SASL_SCRAM_INITIAL_USERS));
+
+    crypto_random(n->env, n->sasl->decoy_secret, sizeof(n->sasl->decoy_secret));
+    for (int number = 1; rest.len > 0; number++) {
+        if (parse_user(n, &rest) != OK) {
+            return fail(ERR_USAGE, "weir.sasl.scram.initial.users, entry %d: %s", number,
+                        err_reason());
+        }
+    }
+    return OK;
+}
+
+enum err scram_users_add_node(const struct sasl_scope *scope, const struct jaas_module *module)
+{
+    const struct config *config = scope->node->config;
+    bool to_controller =
+        config_list_has(config_text(config, CONFIG_CONTROLLER_LISTENER_NAMES), scope->listener);
+    struct bytes between_brokers = config_text(config, CONFIG_INTER_BROKER_LISTENER_NAME);
+    struct user_fields f = {.name = jaas_option(module, "username"),
+                            .password = jaas_option(module, "password")};
+
+    if (f.name.len == 0 || f.password.len == 0 ||
+        sasl_node_mechanism(config, to_controller) != scope->mechanism ||
+        (!to_controller && between_brokers.len > 0 &&
+         !bytes_equal_ignoring_case(between_brokers, scope->listener))) {
+        return OK;
+    }
+    return initial_add(scope->node, scope->mechanism, &f);
+}
+
+bool scram_users_initial_due(const struct node *n, const struct image *image)
+{
+    return n->sasl->initial_users != NULL && stored_count(image) == 0 &&
+           image_allows(image, FEATURE_LEVEL_1);
+}
+
+int scram_users_put_initial(struct metadata *m)
+{
+    const struct node *n = metadata_core(m)->node;
+    int count = 0;
+
+    if (!scram_users_initial_due(n, metadata_draft(m))) {
+        return 0;
+    }
+    for (const struct initial_user *u = n->sasl->initial_users; u != NULL; u = u->next) {
+        scram_user_put(m, u->name, u->mechanism, &u->credential);
+        count++;
+    }
+    return count;
+}
+
+/* ---- stored users ---- */
+
+const struct user_scram_credential_record *scram_user_stored(const struct image *image,
+                                                             struct bytes name, int8_t type)
+{
+    struct user_scram_credential_record probe = {.name = name, .mechanism = type};
+
+    return image == NULL ? NULL : image_record_find(image, RECORDS_SCRAM, &probe);
+}
+
+void scram_user_put(struct metadata *m, struct bytes name, enum sasl_mechanism mechanism,
+                    const struct scram_credential *credential)
+{
+    struct user_scram_credential_record record = {
+        .name = name,
+        .mechanism = scram_type(mechanism),
+        .salt = credential->salt,
+        .stored_key = crypto_digest_view(&credential->stored_key),
+        .server_key = crypto_digest_view(&credential->server_key),
+        .iterations = credential->iterations,
+    };
+
+    metadata_put_record(m, &user_scram_credential_record_message, &record);
+}
+
+bool scram_users_find(const struct node *n, const struct image *image, struct scram_exchange *x)
+{
+    const struct user_scram_credential_record *r =
+        scram_user_stored(image, x->username, scram_type(x->mechanism));
+    const struct initial_user *initial =
+        stored_count(image) > 0 ? NULL : initial_find(n->sasl, x->username, x->mechanism);
+    size_t len = crypto_hash_bytes(scram_hash(x->mechanism));
+
+    if (initial != NULL) {
+        x->credential = initial->credential;
+        return true;
+    }
+    if (r == NULL || r->stored_key.len != len || r->server_key.len != len) {
+        return false;
+    }
+    x->credential = (struct scram_credential){
+        .salt = r->salt, .iterations = r->iterations, .stored_key.len = len, .server_key.len = len};
+    memcpy(x->credential.stored_key.at, r->stored_key.at, len);
+    memcpy(x->credential.server_key.at, r->server_key.at, len);
+    return true;
+}
+
+/* The first stored credential serves as a secret that all nodes share, and shows which iteration count is usual. */
+enum err scram_users_decoy(const struct node *n, const struct image *image,
+                           struct scram_exchange *x)
+{
+    const struct user_scram_credential_record *first =
+        stored_count(image) > 0 ? image_record_at(image, RECORDS_SCRAM, 0) : NULL;
+    struct bytes secret = first != NULL
+                              ? first->server_key
+                              : (struct bytes){n->sasl->decoy_secret, SASL_DECOY_SECRET_BYTES};
+    struct bytes label =
+        arena_format(x->arena, "decoy %d %.*s", scram_type(x->mechanism), BYTES_ARG(x->username));
+    size_t len = crypto_hash_bytes(scram_hash(x->mechanism));
+    struct crypto_digest salt;
+
+    TRY(crypto_hmac(CRYPTO_SHA_256, secret, label, &salt));
+    scram_make_printable(salt.at, SCRAM_RANDOM_BYTES);
+    x->credential = (struct scram_credential){
+        .salt = arena_copy(x->arena, (struct bytes){salt.at, SCRAM_RANDOM_BYTES}),
+        .iterations = first != NULL ? first->iterations : SCRAM_ITERATIONS_MIN,
+        .stored_key.len = len,
+        .server_key.len = len,
+    };
+    return x->arena->exhausted ? fail(ERR_NOMEM, "out of memory for a login") : OK;
+}
