@@ -55,9 +55,11 @@
 #include "broker/replica/raft_group_full_disk.h"
 #include "broker/replica/raft_group_rebuild.h"
 #include "broker/security/broker_call.h"
+#include "broker/security/credential_maintenance.h"
 #include "broker/security/handshake.h"
 #include "broker/security/node_tls.h"
 #include "broker/security/peer_login.h"
+#include "broker/security/sasl_server.h"
 #include "schema/dispatch.h"
 #include "storage/store.h"
 
@@ -136,6 +138,7 @@ static const struct core_part parts[] = {
      .free = broker_watch_free},
     {.image_changed = members_image_changed, .retired = members_leadership_transferred},
     {.image_changed = rejoin_image_changed, .free = rejoin_free},
+    {.open = credential_maintenance_open, .image_changed = credential_maintenance_image_changed},
     {.free = fetch_sessions_free},
     {.free = metadata_close},
     {.free = metrics_door_free},
@@ -487,6 +490,7 @@ enum err node_start(struct node *n)
     for (int i = 0; i < n->core_count; i++) {
         TRY(core_init(n->cores[i], n->cores, n->core_count));
     }
+    TRY(sasl_start(n));
     if (n->has_data) {
         TRY(data_open(n));
     }
@@ -593,6 +597,7 @@ void node_free(struct node *n)
         return;
     }
     parts_free(n);
+    sasl_stop(n);
     if (n->read_lane != NULL) {
         env_lane_free(n->env, n->read_lane);
     }
@@ -611,5 +616,6 @@ void node_free(struct node *n)
             mem_free(n->cores[i]);
         }
     }
+    sasl_free(n);
     mem_free(n);
 }
