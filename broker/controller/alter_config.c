@@ -119,6 +119,10 @@ static bool check_value(struct plan *p, struct bytes key, struct bytes value)
 
     if (p->a->type == RESOURCE_GROUP) {
         valid = group_config_check(&p->view, group_config_find(key), value, p->arena, &why) == OK;
+        if (valid && value.len > 0 &&
+            group_config_find(key) == GROUP_CONFIG_ERRORS_DEADLETTERQUEUE_TOPIC_NAME) {
+            valid = topic_name_ok(value, p->arena, &why);
+        }
     } else if (p->a->type == RESOURCE_BROKER) {
         /* Checked only when set: a value that an older version stored must not block other changes. */
         why = bytes_of(broker_config_unenforceable(key, value));

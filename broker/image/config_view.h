@@ -59,6 +59,13 @@ enum err group_config_check(const struct config_view *v, enum group_config_key k
 /* Values that are each right, but not together. */
 enum err group_configs_check(const struct config_view *v, struct own_configs own,
                              struct arena *arena, struct bytes *why);
+/* The value in force for a group with these settings of its own. A number is kept within the bounds of this broker. */
+struct bytes group_config_text(const struct config_view *v, struct own_configs own,
+                               enum group_config_key key);
+int64_t group_config_number(const struct config_view *v, struct own_configs own,
+                            enum group_config_key key);
+/* The duration in a share.auto.offset.reset of the form by_duration:PnDTnHnMn.nS. False: it has another form. */
+bool group_reset_duration(struct bytes policy, int64_t *ms);
 /* The number in force for a group: its own within the bounds of this broker, else what brokers say. */
 int64_t group_config_i64(const struct config *c, const struct image *i, struct bytes group,
                          enum group_config_key key);

@@ -1,0 +1,54 @@
+/* broker/queues/share_settings.c: resolves the settings of a share group. They were validated when they were set
+ * (broker/image/group_config.c). */
+#include "broker/queues/share_settings.h"
+
+static void resolve_reset(struct bytes policy, struct share_settings *out)
+{
+    if (bytes_equal(policy, BYTES("earliest"))) {
+        out->reset = SHARE_RESET_EARLIEST;
+    } else if (group_reset_duration(policy, &out->reset_duration_ms)) {
+        out->reset = SHARE_RESET_BY_DURATION;
+    } else {
+        out->reset = SHARE_RESET_LATEST;
+    }
+}
+
+void share_settings_resolve(const struct config *config, const struct image *image,
+                            struct bytes group, struct share_settings *out)
+{
+    struct config_view v = config_view_of(config, image);
+    struct own_configs own = {NULL, 0};
+    enum config_level from;
+
+    if (image != NULL) {
+        own.at = image_group_configs(image, group, &own.len);
+    }
+    *out = (struct share_settings){
+        .lock_ms = group_config_number(&v, own, GROUP_CONFIG_SHARE_RECORD_LOCK_DURATION_MS),
+        .delivery_limit =
+            (int32_t)group_config_number(&v, own, GROUP_CONFIG_SHARE_DELIVERY_COUNT_LIMIT),
+        .locks_max =
+            (int32_t)group_config_number(&v, own, GROUP_CONFIG_SHARE_PARTITION_MAX_RECORD_LOCKS),
+        .may_renew = group_config_number(&v, own, GROUP_CONFIG_SHARE_RENEW_ACKNOWLEDGE_ENABLE) != 0,
+        .read_committed =
+            bytes_equal(group_config_text(&v, own, GROUP_CONFIG_SHARE_ISOLATION_LEVEL),
+                        BYTES("read_committed")),
+        .dead_letter_topic =
+            group_config_text(&v, own, GROUP_CONFIG_ERRORS_DEADLETTERQUEUE_TOPIC_NAME),
+        .dead_letter_copy =
+            group_config_number(&v, own, GROUP_CONFIG_ERRORS_DEADLETTERQUEUE_COPY_RECORD_ENABLE) !=
+            0,
+        .dead_letter_prefix =
+            config_view_text(&v, CONFIG_ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX, &from),
+        .dead_letter_create =
+            config_view_i64(&v, CONFIG_ERRORS_DEADLETTERQUEUE_AUTO_CREATE_TOPICS_ENABLE) != 0,
+        .backoff_ms = group_config_number(&v, own, GROUP_CONFIG_WEIR_SHARE_BACKOFF_MS),
+        .backoff_max_ms = group_config_number(&v, own, GROUP_CONFIG_WEIR_SHARE_BACKOFF_MAX_MS),
+        .waiting_max = (int32_t)group_config_number(&v, own, GROUP_CONFIG_WEIR_SHARE_WAITING_MAX),
+        .key_order =
+            bytes_equal(group_config_text(&v, own, GROUP_CONFIG_WEIR_SHARE_ORDER), BYTES("key")),
+        .ttl_ms = group_config_number(&v, own, GROUP_CONFIG_WEIR_SHARE_TTL_MS),
+        .filter = group_config_text(&v, own, GROUP_CONFIG_WEIR_SHARE_FILTER),
+    };
+    resolve_reset(group_config_text(&v, own, GROUP_CONFIG_SHARE_AUTO_OFFSET_RESET), out);
+}
