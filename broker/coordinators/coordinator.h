@@ -58,6 +58,8 @@ struct coordinator_host {
     void (*lost)(void *context);
 };
 
+struct share_work; /* broker/coordinators/groups/share_work.h */
+
 /* One request, in the request's arena, lent to the coordinator until answer(). */
 struct coordinator_call {
     struct arena *arena;
@@ -70,6 +72,7 @@ struct coordinator_call {
     const struct caller *caller; /* for caller_allowed(); NULL: unchecked */
     /* Per topic that the request names: an error that the access check found, so that the topic must be skipped. NULL: none. */
     enum kafka_error *topic_errors;
+    struct share_work *share_work; /* of operations on share groups */
     /* Makes `out` an answer that says nothing but this error. */
     void (*refuse)(struct coordinator_call *c, enum kafka_error error);
     void (*answer)(struct coordinator_call *c);

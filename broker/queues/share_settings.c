@@ -1,5 +1,7 @@
-/* broker/queues/share_settings.c: resolves the settings of a share group. They were validated when they were set
- * (broker/image/group_config.c). */
+/* broker/queues/share_settings.c: resolves the settings of a share group.
+ *
+ * The values were validated when they were set (broker/image/group_config.c).
+ */
 #include "broker/queues/share_settings.h"
 
 static void resolve_reset(struct bytes policy, struct share_settings *out)

@@ -374,6 +374,7 @@ struct fake_call *fake_run(struct fake_host *h, const struct fake_request *r)
         .client_id =
             arena_copy(&lent->arena, bytes_of(r->client_id == NULL ? "client" : r->client_id)),
         .client_host = arena_copy(&lent->arena, BYTES("/127.0.0.1")),
+        .share_work = r->share_work,
         .refuse = call_refuse,
         .answer = call_answer,
     };

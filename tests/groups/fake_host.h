@@ -74,6 +74,7 @@ struct fake_request {
     int32_t at; /* which group, in requests that name several */
     const void *in;
     const char *client_id; /* NULL: "client" */
+    struct share_work *share_work;
 };
 
 struct fake_host *fake_host_new(struct arena *arena);

@@ -235,11 +235,26 @@ struct classic_member *classic_member_replace(struct groups *g, struct classic_m
 
 /* ---- life ---- */
 
+static void classic_measure(const struct group *group, struct group_numbers *out)
+{
+    out->member_count = classic_member_count(group);
+    out->generation = group->classic->generation;
+}
+
+static const struct group_type classic_type = {
+    .free = classic_free,
+    .loaded = classic_loaded,
+    .is_empty = classic_is_empty,
+    .put_tombstones = classic_put_tombstone,
+    .list = classic_list,
+    .measure = classic_measure,
+};
+
 enum err classic_new(struct groups *g, struct group *group)
 {
     struct classic_group *cg = group_take(g, sizeof(*cg));
 
-    ASSERT(group->classic == NULL && group->consumer == NULL);
+    ASSERT(group->type == NULL);
     if (cg == NULL) {
         return fail(ERR_NOMEM, "out of memory for a classic group");
     }
@@ -248,6 +263,7 @@ enum err classic_new(struct groups *g, struct group *group)
     cg->state_since_ms = groups_wall_ms(g);
     cg->state_stamp_ms = groups_stamp_ms(g);
     group->classic = cg;
+    group->type = &classic_type;
     return OK;
 }
 
@@ -273,6 +289,7 @@ void classic_free(struct groups *g, struct group *group)
     group_copy_free(cg->reason);
     mem_counted_free(cg);
     group->classic = NULL;
+    group->type = NULL;
 }
 
 void classic_refuse_waiting(struct groups *g, struct group *group, enum kafka_error error)

@@ -367,6 +367,11 @@ void group_join(struct groups *g, struct coordinator_call *c)
         refuse_join(g, NULL, c, KAFKA_INVALID_SESSION_TIMEOUT, in->member_id);
         return;
     }
+    const struct group *known = group_find(g, in->group_id);
+    if (known != NULL && known->share != NULL) {
+        refuse_join(g, NULL, c, KAFKA_INCONSISTENT_GROUP_PROTOCOL, BYTES(""));
+        return;
+    }
     if (comes_new(g, in) && groups_are_full(g)) {
         refuse_join(g, NULL, c, KAFKA_GROUP_MAX_SIZE_REACHED, BYTES(""));
         return;

@@ -103,7 +103,7 @@ static void leave_all(struct groups *g, struct group *group, struct coordinator_
 void group_leave(struct groups *g, struct coordinator_call *c)
 {
     const struct leave_group_request *in = c->in;
-    struct group *group = group_find(g, in->group_id);
+    struct group *group = group_find_consumers(g, in->group_id);
 
     if (!group_id_ok(in->group_id)) {
         ((struct leave_group_response *)c->out)->error_code = KAFKA_INVALID_GROUP_ID;

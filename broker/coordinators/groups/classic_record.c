@@ -150,8 +150,7 @@ enum err classic_apply(struct groups *g, const struct group_metadata_key *key,
     if (group == NULL) {
         group = group_add(g, key->group);
     } else {
-        classic_free(g, group);
-        consumer_free(g, group);
+        group_drop_type(g, group);
     }
     if (group == NULL) {
         return ERR_NOMEM;

@@ -153,7 +153,7 @@ static enum kafka_error sync_check(const struct groups *g, const struct group *g
 void group_sync(struct groups *g, struct coordinator_call *c)
 {
     const struct sync_group_request *in = c->in;
-    struct group *group = group_find(g, in->group_id);
+    struct group *group = group_find_consumers(g, in->group_id);
 
     if (c->version >= VERSION_PROTOCOL_NAMED &&
         (in->protocol_type.at == NULL || in->protocol_name.at == NULL)) {
@@ -209,7 +209,7 @@ void group_heartbeat(struct groups *g, struct coordinator_call *c)
 {
     const struct heartbeat_request *in = c->in;
     struct heartbeat_response *out = c->out;
-    struct group *group = group_find(g, in->group_id);
+    struct group *group = group_find_consumers(g, in->group_id);
 
     if (group != NULL && group->consumer != NULL) {
         consumer_classic_heartbeat(g, group, c);

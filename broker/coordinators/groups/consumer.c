@@ -299,14 +299,31 @@ void consumer_disown(struct groups *g, struct consumer_member *m, struct consume
 
 /* ---- life ---- */
 
+static void consumer_measure(const struct group *group, struct group_numbers *out)
+{
+    out->member_count = consumer_member_count(group);
+    out->generation = group->consumer->epoch;
+}
+
+static const struct group_type consumer_type = {
+    .free = consumer_free,
+    .loaded = consumer_loaded,
+    .image_changed = consumer_image_changed,
+    .is_empty = consumer_is_empty,
+    .put_tombstones = consumer_put_tombstones,
+    .list = consumer_list,
+    .measure = consumer_measure,
+};
+
 enum err consumer_new(struct groups *g, struct group *group)
 {
-    ASSERT(group->classic == NULL && group->consumer == NULL);
+    ASSERT(group->type == NULL);
     group->consumer = group_take(g, sizeof(*group->consumer));
     if (group->consumer == NULL) {
         groups_break(g);
         return fail(ERR_NOMEM, "out of memory for a group");
     }
+    group->type = &consumer_type;
     group->consumer->group = group;
     group->consumer->epoch = CONSUMER_FIRST_EPOCH;
     group->consumer->target_epoch = CONSUMER_FIRST_EPOCH;
@@ -365,6 +382,7 @@ void consumer_free(struct groups *g, struct group *group)
     regexes_free(cg);
     mem_counted_free(cg);
     group->consumer = NULL;
+    group->type = NULL;
 }
 
 /* ---- questions ---- */

@@ -37,7 +37,7 @@ static enum err group_of_record(struct groups *g, struct bytes id, bool make, st
     }
     if (group->consumer == NULL && make) {
         /* Offsets that were read before made it a classic one. */
-        classic_free(g, group);
+        group_drop_type(g, group);
         TRY(consumer_new(g, group));
     }
     *out = group->consumer == NULL ? NULL : group;

@@ -161,7 +161,7 @@ static bool group_get(struct beat *b)
     if (b->group->consumer != NULL) {
         return true;
     }
-    if (!join) {
+    if (!join || b->group->classic == NULL) {
         refuse_beat(b, KAFKA_GROUP_ID_NOT_FOUND,
                     group_words(b, "Group ", " is not a consumer group."));
         return false;

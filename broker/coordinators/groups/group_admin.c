@@ -7,31 +7,16 @@
  * DELETING Only a group without members: its offsets and the group itself get tombstones. A group with more offsets
  *          than fit a batch takes several tries; COORDINATOR_LOAD_IN_PROGRESS makes the client repeat it.
  */
-#include "broker/coordinators/groups/group_admin.h"
-
 #include "broker/coordinators/groups/classic.h"
 #include "broker/coordinators/groups/consumer.h"
 #include "broker/coordinators/groups/offsets.h"
+#include "broker/coordinators/groups/share.h"
 #include "schema/delete_groups.h"
 
 enum { NOT_FOUND_FROM = 6 };
 
 /* READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS: everybody may do everything. */
 enum { AUTHORIZED_ALL = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11 };
-
-bool group_is_empty(const struct group *group)
-{
-    return group->consumer != NULL ? consumer_is_empty(group) : classic_is_empty(group);
-}
-
-void group_put_tombstones(struct groups *g, struct group *group)
-{
-    if (group->consumer != NULL) {
-        consumer_put_tombstones(g, group);
-    } else {
-        classic_put_tombstone(g, group);
-    }
-}
 
 static struct bytes why_not(struct arena *a, struct bytes id, const char *what)
 {
@@ -46,7 +31,7 @@ void group_describe(struct groups *g, struct coordinator_call *c)
     struct describe_groups_response *out = c->out;
     struct describe_groups_response_group *answer = &out->groups.at[c->at];
     struct group *group = group_find(g, in->groups.at[c->at]);
-    bool found = group != NULL && group->consumer == NULL;
+    bool found = group != NULL && group->classic != NULL;
 
     if (found) {
         classic_describe(group, c->arena, answer);
@@ -109,8 +94,13 @@ void group_delete(struct groups *g, struct coordinator_call *c)
     struct group *group = group_find(g, in->groups_names.at[c->at]);
 
     answer->group_id = in->groups_names.at[c->at];
-    if (group == NULL || !group_is_empty(group)) {
+    if (group == NULL || !group->type->is_empty(group)) {
         answer->error_code = group == NULL ? KAFKA_GROUP_ID_NOT_FOUND : KAFKA_NON_EMPTY_GROUP;
+        group_call_end(g, group, c);
+        return;
+    }
+    if (group->share != NULL && share_has_topics(g, group)) {
+        answer->error_code = GROUP_DELETE_HAS_SHARE_STATE;
         group_call_end(g, group, c);
         return;
     }
@@ -120,7 +110,7 @@ void group_delete(struct groups *g, struct coordinator_call *c)
         group_call_end(g, group, c);
         return;
     }
-    group_put_tombstones(g, group);
+    group->type->put_tombstones(g, group);
     group_remove(g, group);
     group_call_end(g, NULL, c);
 }
@@ -135,10 +125,8 @@ void groups_list(const struct groups *g, void (*fn)(void *context, const struct 
         const struct group *group = CONTAINER_OF(link, const struct group, link);
         struct group_listing l = {.id = group->id};
 
-        if (group->consumer != NULL) {
-            consumer_list(group, &l);
-        } else if (group->classic != NULL) {
-            classic_list(group, &l);
+        if (group->type != NULL) {
+            group->type->list(group, &l);
         }
         fn(context, &l);
     }

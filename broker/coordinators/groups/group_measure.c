@@ -7,8 +7,6 @@
  */
 #include "broker/coordinators/groups/groups.h"
 
-#include "broker/coordinators/groups/classic_internal.h"
-#include "broker/coordinators/groups/consumer_internal.h"
 #include "broker/coordinators/groups/offsets_internal.h"
 
 static void measure_topic(const struct offsets_topic *t, const struct groups_visitor *v)
@@ -34,12 +32,8 @@ void groups_measure(const struct groups *g, const struct groups_visitor *v)
         const struct group *group = CONTAINER_OF(link, const struct group, link);
         struct group_numbers n = {.id = group->id, .position_count = group->offsets.count};
 
-        if (group->consumer != NULL) {
-            n.member_count = consumer_member_count(group);
-            n.generation = group->consumer->epoch;
-        } else if (group->classic != NULL) {
-            n.member_count = classic_member_count(group);
-            n.generation = group->classic->generation;
+        if (group->type != NULL) {
+            group->type->measure(group, &n);
         }
         v->group(v->context, &n);
         map_for_each(&group->offsets.topics, topic)

@@ -3,7 +3,7 @@
  * FORMAT   key:   int16 kind of record (group_records.json and consumer_group_records.json name them), the key
  *          value: int16 version, the value; null: a tombstone, what the key names is gone
  *          One v2 batch per operation, no compression, no producer id. Kafka writes and reads the same.
- * FUTURE   Kinds and value versions that are not known (a newer Kafka, share and streams groups) are passed over.
+ * FUTURE   Kinds and value versions that are not known (a newer Kafka, streams groups) are passed over.
  * HEADERS  weir.reason, weir.pause_ms: why and how long a rebalance; only people read them.
  *          weir.age_ms: since when a committed offset, or a group without members, ages (coordinator_stamp_header()).
  */
@@ -13,6 +13,8 @@
 #include "broker/coordinators/groups/groups_internal.h"
 #include "broker/coordinators/groups/offsets.h"
 #include "broker/coordinators/groups/offsets_pending.h"
+#include "broker/coordinators/groups/share.h"
+#include "schema/share_group_records.h"
 
 enum {
     KIND_OFFSET_COMMIT_OLD = 0,
@@ -95,7 +97,7 @@ enum err groups_apply(struct groups *g, const struct group_record *r)
     case KIND_GROUP_METADATA:
         return classic_apply(g, r->key, r->value, r->stamp_ms);
     default:
-        return consumer_apply(g, r, &known);
+        return share_is_record(r->key_info->key) ? share_apply(g, r) : consumer_apply(g, r, &known);
     }
 }
 
@@ -122,6 +124,17 @@ static bool infos_of(int16_t kind, struct group_record *out)
                &consumer_group_target_assignment_member_value_message},
         [8] = {&consumer_group_current_member_assignment_key_message,
                &consumer_group_current_member_assignment_value_message},
+        [10] = {&share_group_member_metadata_key_message,
+                &share_group_member_metadata_value_message},
+        [11] = {&share_group_metadata_key_message, &share_group_metadata_value_message},
+        [12] = {&share_group_target_assignment_metadata_key_message,
+                &share_group_target_assignment_metadata_value_message},
+        [13] = {&share_group_target_assignment_member_key_message,
+                &share_group_target_assignment_member_value_message},
+        [14] = {&share_group_current_member_assignment_key_message,
+                &share_group_current_member_assignment_value_message},
+        [15] = {&share_group_state_partition_metadata_key_message,
+                &share_group_state_partition_metadata_value_message},
         [16] = {&consumer_group_regular_expression_key_message,
                 &consumer_group_regular_expression_value_message},
     };

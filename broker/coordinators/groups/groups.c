@@ -9,7 +9,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/coordinators/groups/classic.h"
-#include "broker/coordinators/groups/consumer.h"
 #include "broker/coordinators/groups/groups_internal.h"
 #include "broker/coordinators/groups/offsets.h"
 #include "broker/coordinators/groups/offsets_pending.h"
@@ -38,6 +37,13 @@ struct group *group_find(const struct groups *g, struct bytes id)
     struct map_link *link = map_find(&g->by_id, hash_of(g, id), has_id, &id);
 
     return link == NULL ? NULL : CONTAINER_OF(link, struct group, link);
+}
+
+struct group *group_find_consumers(const struct groups *g, struct bytes id)
+{
+    struct group *group = group_find(g, id);
+
+    return group != NULL && group->share != NULL ? NULL : group;
 }
 
 struct group *group_add(struct groups *g, struct bytes id)
@@ -73,10 +79,17 @@ struct group *group_find_or_classic(struct groups *g, struct bytes id)
     return group;
 }
 
+void group_drop_type(struct groups *g, struct group *group)
+{
+    if (group->type != NULL) {
+        group->type->free(g, group);
+    }
+    ASSERT(group->type == NULL);
+}
+
 static void group_free(struct groups *g, struct group *group)
 {
-    classic_free(g, group);
-    consumer_free(g, group);
+    group_drop_type(g, group);
     offsets_deinit(group);
     group_copy_free(group->id);
     mem_counted_free(group);
@@ -156,8 +169,8 @@ void groups_image_changed(struct groups *g, const struct image *old)
     {
         struct group *group = CONTAINER_OF(link, struct group, link);
 
-        if (group->consumer != NULL) {
-            consumer_image_changed(g, group, old);
+        if (group->type->image_changed != NULL) {
+            group->type->image_changed(g, group, old);
         }
     }
     coordinator_end(&g->base);
@@ -206,11 +219,7 @@ void groups_loaded(struct groups *g, int64_t end_offset)
     {
         struct group *group = CONTAINER_OF(link, struct group, link);
 
-        if (group->consumer != NULL) {
-            consumer_loaded(g, group);
-        } else if (group->classic != NULL) {
-            classic_loaded(g, group);
-        }
+        group->type->loaded(g, group);
     }
     coordinator_timer_start(&g->base, &g->expiry,
                             groups_config(g, CONFIG_OFFSETS_RETENTION_CHECK_INTERVAL_MS),

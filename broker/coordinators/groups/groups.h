@@ -60,6 +60,12 @@ group_operation group_describe;           /* DescribeGroups *: out->groups.at[at
 group_operation group_delete;             /* DeleteGroups *: out->results.at[at] */
 group_operation group_consumer_heartbeat; /* ConsumerGroupHeartbeat */
 group_operation group_consumer_describe;  /* ConsumerGroupDescribe *: out->groups.at[at] */
+group_operation group_share_heartbeat;    /* ShareGroupHeartbeat; see also share_work.h */
+group_operation group_share_describe;     /* ShareGroupDescribe *: out->groups.at[at] */
+
+/* What group_delete() answers for an empty share group that has state on partitions. The caller goes on with
+ * group_share_delete(); a client never gets this code from DeleteGroups. */
+#define GROUP_DELETE_HAS_SHARE_STATE KAFKA_GROUP_SUBSCRIBED_TO_TOPIC
 
 /* One group as ListGroups shows it. */
 struct group_listing {

@@ -4,7 +4,8 @@
  *          to the operation's batch and applies it, by the same function that replays it after a restart
  *          (*_apply_*). What lives in memory only (who waits, timers, the members of a classic group between two
  *          generations) is changed directly.
- * GROUP    A group is of one type at a time: `classic` or `consumer` is set. A group that only keeps offsets (its
+ * GROUP    A group is of one type at a time: `type`, and one of `classic`, `consumer` and `share`, are set.
+ *          A group that only keeps offsets (its
  *          user assigns partitions by hand) is a classic group without protocol type and members.
  * MEMORY   mem.h; whoever runs out of it calls groups_break() and returns: the operation's end throws all away.
  *          Strings and arrays of a request are copied before they are kept.
@@ -18,6 +19,24 @@
 
 struct classic_group;  /* classic.h */
 struct consumer_group; /* consumer.h */
+struct share_group;    /* share.h */
+struct group;
+
+/* What every type of group does in its own way. */
+struct group_type {
+    /* Frees the type's part with its timers; the group has no type afterwards. */
+    void (*free)(struct groups *g, struct group *group);
+    /* The log is loaded: the members' sessions begin. */
+    void (*loaded)(struct groups *g, struct group *group);
+    /* May be NULL. */
+    void (*image_changed)(struct groups *g, struct group *group, const struct image *old);
+    bool (*is_empty)(const struct group *group);
+    /* Tombstones of the group's own records, not of its offsets. */
+    void (*put_tombstones)(struct groups *g, struct group *group);
+    void (*list)(const struct group *group, struct group_listing *out);
+    /* Sets member_count and generation. */
+    void (*measure)(const struct group *group, struct group_numbers *out);
+};
 
 struct group_offsets {
     struct map topics; /* offsets.c's own */
@@ -29,8 +48,10 @@ struct group {
     struct bytes id;      /* owned */
     struct coordinator_subject subject;
     struct group_offsets offsets;
+    const struct group_type *type; /* NULL while it is being set, or if memory ran out then */
     struct classic_group *classic;
     struct consumer_group *consumer;
+    struct share_group *share;
 };
 
 /* Records of the log that wait until the piece they lie in is whole (group_load.c). */
@@ -62,10 +83,14 @@ struct groups {
 
 /* NULL when there is none. */
 struct group *group_find(const struct groups *g, struct bytes id);
+/* The same for requests of the classic protocol, to which a share group is unknown. */
+struct group *group_find_consumers(const struct groups *g, struct bytes id);
 /* A new group of no type yet; the caller makes it one. NULL: no memory (groups_break was called). */
 struct group *group_add(struct groups *g, struct bytes id);
 /* The group of that name, or a new classic group without members. */
 struct group *group_find_or_classic(struct groups *g, struct bytes id);
+/* Frees what belongs to its type, if it has one. */
+void group_drop_type(struct groups *g, struct group *group);
 /* Out of the map and freed, with timers; nobody waits for it any more. Writes nothing. */
 void group_remove(struct groups *g, struct group *group);
 

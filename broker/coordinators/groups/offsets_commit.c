@@ -160,6 +160,10 @@ static enum kafka_error check_group(struct commit *c)
                : c->by.version >= GROUP_ID_NOT_FOUND_FROM    ? KAFKA_GROUP_ID_NOT_FOUND
                                                              : KAFKA_ILLEGAL_GENERATION;
     }
+    if (c->group->share != NULL) {
+        return c->by.version >= GROUP_ID_NOT_FOUND_FROM ? KAFKA_GROUP_ID_NOT_FOUND
+                                                        : KAFKA_ILLEGAL_GENERATION;
+    }
     if (c->group->consumer == NULL) {
         return classic_check_commit(c->g, c->group, &c->by);
     }

@@ -16,7 +16,7 @@ static enum kafka_error check(const struct group *group, struct bytes id)
     if (!group_id_ok(id)) {
         return KAFKA_INVALID_GROUP_ID;
     }
-    if (group == NULL) {
+    if (group == NULL || group->share != NULL) {
         return KAFKA_GROUP_ID_NOT_FOUND;
     }
     if (group->consumer == NULL && !classic_is_empty(group) && !classic_is_consumer(group)) {

@@ -15,7 +15,6 @@
  */
 #include "broker/coordinators/groups/classic.h"
 #include "broker/coordinators/groups/consumer.h"
-#include "broker/coordinators/groups/group_admin.h"
 #include "broker/coordinators/groups/offsets_internal.h"
 #include "broker/coordinators/groups/offsets_pending.h"
 
@@ -145,10 +144,13 @@ void groups_expire(struct groups *g)
             run_again(g);
             return;
         }
+        if (group->share != NULL) {
+            continue; /* it has no offsets here, and stays until it is deleted */
+        }
         offsets_expire(g, group);
-        if (!g->base.broken && group->offsets.count == 0 && group_is_empty(group) &&
+        if (!g->base.broken && group->offsets.count == 0 && group->type->is_empty(group) &&
             !pending_has_group(g, group->id)) {
-            group_put_tombstones(g, group);
+            group->type->put_tombstones(g, group);
             group_remove(g, group);
         }
     }
