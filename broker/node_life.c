@@ -54,11 +54,13 @@
 #include "broker/replica/raft_group.h"
 #include "broker/replica/raft_group_full_disk.h"
 #include "broker/replica/raft_group_rebuild.h"
+#include "broker/security/audit.h"
 #include "broker/security/broker_call.h"
 #include "broker/security/credential_maintenance.h"
 #include "broker/security/handshake.h"
 #include "broker/security/node_tls.h"
 #include "broker/security/peer_login.h"
+#include "broker/security/quota_buckets.h"
 #include "broker/security/sasl_server.h"
 #include "schema/dispatch.h"
 #include "storage/store.h"
@@ -118,7 +120,12 @@ static const struct core_part parts[] = {
     {.free = markers_asked_free},
     {.free = transactions_asked_free},
     {.let_go = forward_free},
+    {.open = audit_open,
+     .image_changed = audit_image_changed,
+     .retired = audit_is_flushed,
+     .let_go = audit_free},
     {.let_go = broker_calls_free},
+    {.free = quota_buckets_free},
     {.open = admission_open, .stop = admission_stop},
     {.turn = connections_go_on,
      .turn_end = connections_send,

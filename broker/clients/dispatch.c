@@ -20,7 +20,9 @@
 #include "broker/clients/connection.h"
 #include "broker/clients/forward.h"
 #include "broker/core/node.h"
+#include "broker/security/audit.h"
 #include "broker/security/entry.h"
+#include "broker/security/quota.h"
 #include "protocol/frame.h"
 #include "schema/api_versions.h"
 #include "schema/dispatch.h"
@@ -158,6 +160,10 @@ static void request_finished(struct request *rq)
     struct exchange *e = CONTAINER_OF(rq, struct exchange, rq);
 
     ASSERT_ON_CORE(rq->core);
+    if (e->slice_count == 0) { /* else the controller has served and audited it */
+        audit_request(rq, e->row);
+    }
+    quota_request_ends(rq, e->row);
     if (rq->close || e->connection == NULL) {
         finish_as(e, EXCHANGE_CLOSE);
     } else if (e->arena.exhausted) {
@@ -231,11 +237,13 @@ static void count(struct core *c, int16_t api_key)
 void dispatch_serve(struct exchange *e, struct bytes frame)
 {
     struct request *rq = &e->rq;
+    uint64_t began_us = quota_request_begins(rq);
 
     rq->holds = 1;
     if (!e->row->for_controller || !forward_request(e, frame)) {
         request_enter(rq, e->row);
     }
+    quota_request_handled(rq, began_us);
     request_release(rq);
 }
 

@@ -15,6 +15,7 @@
 #include "broker/image/image.h"
 #include "broker/security/access.h"
 #include "broker/security/entry.h"
+#include "broker/security/quota.h"
 #include "protocol/frame.h"
 #include "schema/alter_configs.h"
 #include "schema/dispatch.h"
@@ -99,6 +100,7 @@ static void arrived(struct controller_call *call, struct bytes answer)
         request_release(rq);
         return;
     }
+    quota_request_forwarded(rq, answer);
     uint8_t *at = exchange_reply_alloc(e, answer.len);
     if (at == NULL) {
         request_close(rq, "no memory for the reply");

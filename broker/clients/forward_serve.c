@@ -13,6 +13,7 @@
 #include "broker/core/node.h"
 #include "broker/metadata/metadata.h"
 #include "broker/security/access.h"
+#include "broker/security/audit.h"
 #include "broker/security/entry.h"
 #include "protocol/frame.h"
 #include "schema/dispatch.h"
@@ -76,6 +77,7 @@ static void served_done(struct request *rq)
     struct served *s = CONTAINER_OF(rq, struct served, rq);
     struct bytes answer = rq->close || rq->no_reply ? BYTES_NULL : encode(s);
 
+    audit_request(rq, s->row);
     if (answer.at == NULL) {
         answer_status(rq->core, s->question, CONTROLLER_REFUSED);
     } else {

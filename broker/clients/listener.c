@@ -19,6 +19,7 @@
 #include "broker/config/ip_overrides.h"
 #include "broker/core/acceptor.h"
 #include "broker/core/node.h"
+#include "broker/security/quota.h"
 
 enum { FULL_LOG_US = 60 * 1000 * 1000, OVERRIDES_BYTES_MAX = 4 << 20 };
 
@@ -244,7 +245,9 @@ static void admit(struct acceptor *a, int socket, const struct env_address *peer
     struct config_view v = settings_of(ls);
     struct host *h =
         host_enter(ls, peer->host, address_limit(&v, buf_view(&ls->overrides), peer->host));
-    struct guest *g = h == NULL ? NULL : mem_zalloc(1, sizeof(*g));
+    bool over_quota = !quota_admits_connection(ls->core, peer);
+    bool may_be_node = ls->core->peers != NULL && ls->over_limit < LISTENER_NODES_MAX;
+    struct guest *g = h == NULL || (over_quota && !may_be_node) ? NULL : mem_zalloc(1, sizeof(*g));
 
     if (g == NULL) {
         host_leave(ls, h);
@@ -255,7 +258,7 @@ static void admit(struct acceptor *a, int socket, const struct env_address *peer
     rate_count(by, &v);
     g->host = h;
     g->listener = by;
-    g->over_limit = limit_reached(by, &v) != NULL;
+    g->over_limit = over_quota || limit_reached(by, &v) != NULL;
     g->core = ls->last_core = least_loaded(ls);
     g->connection.socket.socket = socket;
     g->connection.peer = *peer;

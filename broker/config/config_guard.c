@@ -23,8 +23,7 @@ static const struct {
      "Weir cannot load Java authorizers. Use "
      "org.apache.kafka.metadata.authorizer.StandardAuthorizer, which is built in"},
     {CONFIG_CLIENT_QUOTA_CALLBACK_CLASS,
-     "Weir has no client quotas, so no client would be throttled. Remove the setting to accept "
-     "that"},
+     "Weir cannot load Java classes. Remove the setting, and set quotas with 'weir quota set'"},
     {CONFIG_CREATE_TOPIC_POLICY_CLASS_NAME,
      "Weir cannot load Java policies, so every new topic would be allowed. Remove the setting to "
      "accept that"},

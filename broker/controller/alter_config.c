@@ -15,6 +15,7 @@
 #include "broker/controller/loggers.h"
 #include "broker/controller/names.h"
 #include "broker/controller/topic_plan.h"
+#include "broker/security/audit_topic.h"
 
 /* More settings than there are keys of any kind: whoever names more means harm. */
 enum { ALTERS_MAX = 4096 };
@@ -300,6 +301,13 @@ static bool plan_topic(struct plan *p, const struct image *image)
     p->own = (struct own_configs){topic->configs, topic->config_count};
     if (!apply_all(p)) {
         return false;
+    }
+    if (bytes_equal(topic->name, AUDIT_TOPIC)) {
+        why = audit_topic_check_configs(p->config, p->own, (struct own_configs){p->at, p->count},
+                                        p->arena);
+        if (why.at != NULL) {
+            return refuse_alteration(p, KAFKA_POLICY_VIOLATION, why);
+        }
     }
     p->a->error = topic_configs_check(&p->view, (struct own_configs){p->at, p->count}, p->arena,
                                       &p->a->message);

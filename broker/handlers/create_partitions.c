@@ -9,6 +9,7 @@
 #include "broker/controller/names.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/image/await_leaders.h"
+#include "broker/security/quota.h"
 
 struct growth {
     struct metadata_change change;
@@ -87,6 +88,11 @@ static void grow_one(struct metadata *m, struct growth *g, int32_t at)
                                  .assignments = rows_of(in, g->rq->arena)},
         g->rq->arena);
     topic_plan_check_memory(&plan, m, g->rq->arena);
+    if (plan.error == KAFKA_NONE &&
+        !quota_admits_mutation(metadata_core(m), g->rq, plan.topic.partition_count)) {
+        plan.error = KAFKA_THROTTLING_QUOTA_EXCEEDED;
+        plan.message = QUOTA_MUTATION_MESSAGE;
+    }
     refuse_create_partitions(out, plan.error, plan.message);
     if (plan.error == KAFKA_NONE && !g->in->validate_only) {
         metadata_put_partitions(m, topic, plan.topic.partitions, plan.topic.partition_count);

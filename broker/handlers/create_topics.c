@@ -11,6 +11,8 @@
 #include "broker/controller/topic_plan.h"
 #include "broker/image/await_leaders.h"
 #include "broker/image/describe_config.h"
+#include "broker/security/audit_topic.h"
+#include "broker/security/quota.h"
 
 struct creation {
     struct metadata_change change;
@@ -70,6 +72,10 @@ static void create_one(struct metadata *m, struct creation *c, int32_t at)
     topic_plan_check_memory(&plan, m, c->rq->arena);
     answer(out, plan.error, plan.message);
     if (plan.error != KAFKA_NONE) {
+        return;
+    }
+    if (!quota_admits_mutation(metadata_core(m), c->rq, plan.topic.partition_count)) {
+        answer(out, KAFKA_THROTTLING_QUOTA_EXCEEDED, QUOTA_MUTATION_MESSAGE);
         return;
     }
     describe(c->rq, &plan, out);
@@ -157,6 +163,8 @@ static bool answers_new(struct creation *c)
         } else if (!access_whole_cluster(c->rq, ACL_CREATE) &&
                    !access_allowed(c->rq, ACL_CREATE, ACL_TOPIC, out->name)) {
             answer(out, KAFKA_TOPIC_AUTHORIZATION_FAILED, BYTES("Authorization failed."));
+        } else if (audit_topic_reserves(out->name) && !caller_is_audit(&c->rq->caller)) {
+            answer(out, KAFKA_POLICY_VIOLATION, AUDIT_RESERVED_MESSAGE);
         }
     }
     c->out->topics.len = kept;

@@ -7,6 +7,8 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/controller/names.h"
+#include "broker/security/audit_topic.h"
+#include "broker/security/quota.h"
 
 enum { DELETE_BY_ID_FROM = 6 };
 
@@ -49,7 +51,13 @@ static void decide_delete_topics(struct metadata *m, struct metadata_change *cha
         }
         out->topic_id = topic->id;
         out->name = arena_copy(d->rq->arena, topic->name);
-        metadata_remove_topic(m, topic->id);
+        if (!audit_topic_allows_deletion(metadata_core(m)->config, topic->name)) {
+            refuse_delete_topics(out, KAFKA_POLICY_VIOLATION, AUDIT_DELETE_MESSAGE);
+        } else if (!quota_admits_mutation(metadata_core(m), d->rq, topic->partition_count)) {
+            refuse_delete_topics(out, KAFKA_THROTTLING_QUOTA_EXCEEDED, QUOTA_MUTATION_MESSAGE);
+        } else {
+            metadata_remove_topic(m, topic->id);
+        }
     }
 }
 

@@ -456,6 +456,10 @@ void handle_fetch(struct request *rq, const struct fetch_request *in, struct fet
     if (out->error_code != KAFKA_NONE) {
         return;
     }
+    if (rq->throttle_ms > 0) { /* over its quota already: no records, and the session goes on */
+        out->session_id = f->session_id;
+        return;
+    }
 
     int64_t bytes_max =
         MIN((int64_t)in->max_bytes, config_i64(rq->core->config, CONFIG_FETCH_MAX_BYTES));

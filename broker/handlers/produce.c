@@ -24,6 +24,7 @@
 #include "broker/partition/append.h"
 #include "broker/partition/partition_doubles.h"
 #include "broker/partition/produce_forward.h"
+#include "broker/security/audit_topic.h"
 #include "protocol/batch_validate.h"
 
 enum {
@@ -228,6 +229,13 @@ static bool is_transactional(struct bytes records)
     return batch_header_read(records, &header) == OK && batch_is_transactional(&header);
 }
 
+static bool may_write_internal(const struct request *rq, const struct image_topic *topic)
+{
+    return bytes_equal(topic->name, AUDIT_TOPIC)
+               ? caller_is_audit(&rq->caller)
+               : bytes_equal(rq->client_id, BYTES("__admin_client"));
+}
+
 static enum kafka_error refusal(const struct produce_part *part)
 {
     const struct request *rq = part->all->rq;
@@ -242,7 +250,7 @@ static enum kafka_error refusal(const struct produce_part *part)
     if (acks < -1 || acks > 1) {
         return KAFKA_INVALID_REQUIRED_ACKS;
     }
-    if (part->topic->internal && !bytes_equal(rq->client_id, BYTES("__admin_client"))) {
+    if (part->topic->internal && !may_write_internal(rq, part->topic)) {
         return KAFKA_INVALID_TOPIC_EXCEPTION;
     }
     /* A batch that will be retried goes to its partition to be refused there (append.unverified). */

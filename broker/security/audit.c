@@ -1,16 +1,453 @@
-/* broker/security/audit.c: records audit events.
+/* broker/security/audit.c: one core's queue of audit records.
  *
- * WHY      Callers on any core report an event in one call, without knowing where it goes.
+ * FLOW     Event -> `queue` -> after at most LINGER_US one batch in `batch` -> broker_produce. One batch is under way at a time, and
+ *          is retried until it is written, so a record may appear twice but the order of a core's records is kept.
+ * LEVEL    Below feature level 1 nothing is written, because older nodes would not protect the topic.
  */
 #include "broker/security/audit.h"
 
 #include "base/log.h"
+#include "base/mem.h"
+#include "broker/config/listener_protocol.h"
+#include "broker/core/node.h"
+#include "broker/image/listener_settings.h"
+#include "broker/security/access.h"
+#include "broker/security/audit_json.h"
+#include "broker/security/audit_topic.h"
+#include "protocol/batch_builder.h"
+#include "schema/apis.h"
+#include "schema/dispatch.h"
+
+enum {
+    LINGER_US = 200 * 1000,
+    RETRY_US = 1000 * 1000,
+    WRITE_US = 5 * 1000 * 1000, /* after which the topic is planned again */
+    SHUTDOWN_US = 1000 * 1000,
+    FAILURE_LOG_US = 60 * 1000 * 1000,
+};
+
+/* An event of the current window. */
+struct seen {
+    uint64_t hash;
+    uint64_t repeats;
+    struct buf fields; /* as JSON; from the first repeat on */
+};
+
+struct audit {
+    struct core *core;
+    struct audit_json json; /* the record being made */
+    struct batch_builder queue;
+    struct buf batch; /* not empty: being written, or waiting for a retry */
+    int32_t batch_records;
+    struct caller caller;
+    struct audit_topic_plan plan;
+    struct broker_produce produce;
+    bool producing;
+    struct timer write_timer, window_timer;
+    uint64_t seed;
+    struct seen seen[AUDIT_KIND_COUNT][AUDIT_DISTINCT_MAX];
+    int seen_count[AUDIT_KIND_COUNT];
+    uint64_t dropped;           /* since the last overflow record */
+    uint64_t dropped_logged;    /* of those */
+    uint64_t failure_logged_us; /* 0: never */
+    uint64_t shutdown_us;       /* 0: the node is not stopping */
+};
+
+static const char *const kind_names[AUDIT_KIND_COUNT] = {"login", "login_failed", "denied"};
+
+static const int16_t administrative_apis[] = {
+    API_CREATE_TOPICS,
+    API_DELETE_TOPICS,
+    API_CREATE_PARTITIONS,
+    API_DELETE_RECORDS,
+    API_ALTER_CONFIGS,
+    API_INCREMENTAL_ALTER_CONFIGS,
+    API_CREATE_ACLS,
+    API_DELETE_ACLS,
+    API_ALTER_CLIENT_QUOTAS,
+    API_ALTER_USER_SCRAM_CREDENTIALS,
+    API_CREATE_DELEGATION_TOKEN,
+    API_RENEW_DELEGATION_TOKEN,
+    API_EXPIRE_DELEGATION_TOKEN,
+    API_DELETE_GROUPS,
+    API_OFFSET_DELETE,
+    API_ALTER_SHARE_GROUP_OFFSETS,
+    API_DELETE_SHARE_GROUP_OFFSETS,
+    API_WRITE_TXN_MARKERS,
+    API_ALTER_PARTITION_REASSIGNMENTS,
+    API_ALTER_REPLICA_LOG_DIRS,
+    API_ELECT_LEADERS,
+    API_UPDATE_FEATURES,
+    API_UNREGISTER_BROKER,
+    API_UNREGISTER_CONTROLLER,
+    API_ADD_RAFT_VOTER,
+    API_REMOVE_RAFT_VOTER,
+};
+
+/* ---- writing ---- */
+
+static void write_within(struct audit *a, uint64_t delay_us)
+{
+    if (!a->producing && (delay_us == 0 || !timer_pending(&a->write_timer))) {
+        timer_wheel_cancel(&a->core->timers, &a->write_timer);
+        core_timer(a->core, &a->write_timer, delay_us);
+    }
+}
+
+static void write_failed(struct audit *a, const char *reason)
+{
+    uint64_t now_us = a->core->now_us;
+
+    if (a->failure_logged_us == 0 || now_us - a->failure_logged_us >= FAILURE_LOG_US) {
+        a->failure_logged_us = now_us;
+        log_warn("cannot write audit records, keeping them for a retry",
+                 "records=%" PRIu64 " reason=\"%s\"", a->core->stats.audit_records_queued, reason);
+    }
+    write_within(a, RETRY_US);
+}
+
+static void written(struct broker_produce *p, enum kafka_error error)
+{
+    struct audit *a = CONTAINER_OF(p, struct audit, produce);
+
+    a->producing = false;
+    if (error != KAFKA_NONE) {
+        write_failed(a, kafka_error_info(error)->name);
+        return;
+    }
+    a->core->stats.audit_records += (uint64_t)a->batch_records;
+    a->core->stats.audit_records_queued -= (uint64_t)a->batch_records;
+    buf_reset(&a->batch);
+    if (a->queue.count > 0) {
+        write_within(a, 0);
+    }
+}
+
+static enum err seal_batch(struct audit *a)
+{
+    const struct batch_builder_options options = batch_builder_options_default();
+
+    TRY(batch_builder_finish(&a->queue, &options, &a->batch));
+    a->batch_records = a->queue.count;
+    batch_builder_reset(&a->queue);
+    return OK;
+}
+
+static void write_due(struct timer *t)
+{
+    struct audit *a = CONTAINER_OF(t, struct audit, write_timer);
+    struct core *c = a->core;
+
+    if (!image_allows(c->image, FEATURE_LEVEL_1)) {
+        write_failed(a, FEATURE_LEVEL_ADVICE);
+        return;
+    }
+    if (a->batch.len == 0 && seal_batch(a) != OK) {
+        write_failed(a, "out of memory");
+        return;
+    }
+    audit_topic_plan(&a->plan, c->config, c->image);
+    a->produce = (struct broker_produce){.caller = &a->caller,
+                                         .topic = AUDIT_TOPIC,
+                                         .batch = buf_view(&a->batch),
+                                         .create = &a->plan.topic,
+                                         .timeout_us = WRITE_US,
+                                         .done = written};
+    a->producing = true;
+    broker_produce_start(c, &a->produce);
+}
+
+/* ---- the queue ---- */
+
+static void open_window(struct audit *a)
+{
+    if (!timer_pending(&a->window_timer)) {
+        core_timer(a->core, &a->window_timer, AUDIT_WINDOW_US);
+    }
+}
+
+static void drop(struct audit *a, uint64_t events)
+{
+    a->dropped += events;
+    a->core->stats.audit_records_dropped += events;
+    open_window(a);
+}
+
+static struct audit_json *json_reset(struct audit *a)
+{
+    buf_reset(&a->json.text);
+    a->json.failed = a->json.truncated = false;
+    return &a->json;
+}
+
+static struct audit_json *record_begin(struct audit *a, const char *event)
+{
+    struct audit_json *j = json_reset(a);
+
+    j->failed = buf_add_format(&j->text, "{\"event\":\"%s\"", event) != OK;
+    audit_json_number(j, "time", a->core->wall_ms);
+    audit_json_number(j, "node", a->core->node->broker_id);
+    return j;
+}
+
+/* False: there is no room. An urgent record may use the reserved half of the queue, and does not linger. */
+static bool record_end(struct audit *a, bool urgent)
+{
+    audit_json_add(&a->json, BYTES("}"));
+    const struct batch_builder_record r = {.timestamp_ms = a->core->wall_ms,
+                                           .value = buf_view(&a->json.text)};
+    if (a->json.failed || (!urgent && batch_builder_size(&a->queue) > AUDIT_QUEUE_BYTES / 2) ||
+        batch_builder_add(&a->queue, &r) != OK) {
+        return false;
+    }
+    a->core->stats.audit_records_queued++;
+    if (a->batch.len == 0) {
+        write_within(a, urgent ? 0 : LINGER_US);
+    }
+    return true;
+}
+
+/* ---- repeats ---- */
+
+static void report_repeats(struct audit *a, enum audit_kind kind, const struct seen *s)
+{
+    struct audit_json *j = record_begin(a, kind_names[kind]);
+
+    audit_json_add(j, buf_view(&s->fields));
+    audit_json_number(j, "count", (int64_t)s->repeats);
+    if (!record_end(a, false)) {
+        drop(a, s->repeats);
+    }
+}
+
+static void report_overflow(struct audit *a)
+{
+    if (a->dropped > a->dropped_logged) {
+        log_warn("audit events were dropped", "count=%" PRIu64 " reason=\"%s\"",
+                 a->dropped - a->dropped_logged,
+                 "too many distinct events, or the audit topic is not available");
+    }
+    a->dropped_logged = a->dropped;
+    audit_json_number(record_begin(a, "overflow"), "count", (int64_t)a->dropped);
+    if (record_end(a, true)) {
+        a->dropped = a->dropped_logged = 0;
+    } else {
+        open_window(a);
+    }
+}
+
+static void close_window(struct audit *a)
+{
+    for (enum audit_kind kind = 0; kind < AUDIT_KIND_COUNT; kind++) {
+        for (int i = 0; i < a->seen_count[kind]; i++) {
+            if (a->seen[kind][i].repeats > 0) {
+                report_repeats(a, kind, &a->seen[kind][i]);
+            }
+            buf_deinit(&a->seen[kind][i].fields);
+        }
+        a->seen_count[kind] = 0;
+    }
+    if (a->dropped > 0) {
+        report_overflow(a);
+    }
+}
+
+static void window_ended(struct timer *t)
+{
+    close_window(CONTAINER_OF(t, struct audit, window_timer));
+}
+
+static uint64_t event_hash(const struct audit *a, const struct audit_event *e)
+{
+    const struct bytes fields[] = {
+        e->principal, e->listener,
+        e->client_id, e->mechanism,
+        e->reason,    e->api,
+        e->operation, e->resource_type,
+        e->resource,  e->peer == NULL ? BYTES_NULL : bytes_of(e->peer->host)};
+    uint64_t hash = a->seed;
+
+    for (size_t i = 0; i < COUNT_OF(fields); i++) {
+        hash = bytes_hash(fields[i].at == NULL ? BYTES("") : fields[i], hash + i);
+    }
+    return hash;
+}
+
+static void count_repeat(struct audit *a, struct seen *s, const struct audit_event *event)
+{
+    if (s->repeats == 0) {
+        audit_json_event(json_reset(a), event);
+        if (a->json.failed || buf_add(&s->fields, buf_view(&a->json.text)) != OK) {
+            drop(a, 1);
+            return;
+        }
+    }
+    s->repeats++;
+}
 
 void audit_record(struct core *c, const struct audit_event *event)
 {
-    static const char *const names[] = {"login", "login_failed", "denied"};
+    struct audit *a = c->audit;
 
     ASSERT_ON_CORE(c);
-    log_debug("audit event", "event=%s address=%s", names[event->kind],
-              event->peer == NULL ? "" : event->peer->host);
+    if (a == NULL) {
+        return;
+    }
+    struct seen *seen = a->seen[event->kind];
+    int *count = &a->seen_count[event->kind];
+    uint64_t hash = event_hash(a, event);
+    for (int i = 0; i < *count; i++) {
+        if (seen[i].hash == hash) {
+            count_repeat(a, &seen[i], event);
+            return;
+        }
+    }
+    if (*count < AUDIT_DISTINCT_MAX) {
+        seen[*count] = (struct seen){.hash = hash};
+        buf_init(&seen[(*count)++].fields, AUDIT_RECORD_BYTES_MAX);
+        open_window(a);
+    } else if (event->kind != AUDIT_LOGIN) {
+        drop(a, 1);
+        return;
+    }
+    audit_json_event(record_begin(a, kind_names[event->kind]), event);
+    audit_json_number(&a->json, "count", 1);
+    if (!record_end(a, false)) {
+        drop(a, 1);
+    }
+}
+
+/* ---- changes ---- */
+
+static bool is_administrative(int16_t api_key)
+{
+    for (size_t i = 0; i < COUNT_OF(administrative_apis); i++) {
+        if (administrative_apis[i] == api_key) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void audit_request(const struct request *rq, const struct dispatch_row *row)
+{
+    struct audit *a = rq->core->audit;
+
+    if (a == NULL || rq->caller.is_node || rq->close || !is_administrative(rq->api_key) ||
+        audit_changed_nothing(rq, row->api)) {
+        return;
+    }
+    struct audit_json *j = record_begin(a, "change");
+    audit_json_event(j, &(struct audit_event){.principal = caller_principal(&rq->caller),
+                                              .listener = rq->caller.listener,
+                                              .peer = &rq->caller.peer,
+                                              .client_id = rq->client_id,
+                                              .api = bytes_of(row->api->name)});
+    audit_json_exchange(j, rq, row->api);
+    if (!record_end(a, true)) {
+        drop(a, 1);
+    }
+}
+
+/* ---- life ---- */
+
+static bool authenticates(const struct core *c, struct bytes listener)
+{
+    const struct config_view view = config_view_of(c->config, c->image);
+    enum security_protocol protocol = listener_protocol(c->config, listener);
+
+    return security_protocol_has_sasl(protocol) ||
+           (security_protocol_has_tls(protocol) &&
+            !bytes_equal_ignoring_case(
+                listener_setting(&view, listener, BYTES_NULL, CONFIG_SSL_CLIENT_AUTH),
+                BYTES("none")));
+}
+
+static bool is_wanted(const struct core *c)
+{
+    const struct endpoints *endpoints = &c->node->endpoints;
+    struct bytes setting = config_text(c->config, CONFIG_WEIR_AUDIT_ENABLE);
+
+    if (!bytes_equal_ignoring_case(setting, BYTES("auto"))) {
+        return bytes_equal_ignoring_case(setting, BYTES("true"));
+    }
+    for (int i = 0; i < endpoints->count + endpoints->count_controllers; i++) {
+        if (authenticates(c, endpoints->listeners[i].name)) {
+            return true;
+        }
+    }
+    return access_is_enabled(c->config) || image_topic_by_name(c->image, AUDIT_TOPIC) != NULL;
+}
+
+enum err audit_open(struct core *c)
+{
+    if (c->audit != NULL || c->image == NULL || !is_wanted(c)) {
+        return OK;
+    }
+    struct audit *a = c->audit = mem_zalloc(1, sizeof(*a));
+    if (a == NULL) {
+        return fail(ERR_NOMEM, "no memory for the audit trail");
+    }
+    a->core = c;
+    a->caller = CALLER_AUDIT;
+    a->seed = env_random(c->env);
+    a->write_timer.fire = write_due;
+    a->window_timer.fire = window_ended;
+    buf_init(&a->json.text, AUDIT_RECORD_BYTES_MAX);
+    buf_init(&a->batch, AUDIT_QUEUE_BYTES + BATCH_HEADER_BYTES);
+    batch_builder_init(&a->queue, AUDIT_QUEUE_BYTES);
+    return OK;
+}
+
+void audit_image_changed(struct core *c, const struct image *old)
+{
+    (void)old;
+    if (audit_open(c) != OK) {
+        log_error("cannot start the audit trail", "reason=\"%s\"", err_cause(ERR_NOMEM));
+    }
+}
+
+bool audit_is_flushed(struct core *c)
+{
+    struct audit *a = c->audit;
+
+    if (a == NULL) {
+        return true;
+    }
+    if (a->shutdown_us == 0) {
+        a->shutdown_us = c->now_us;
+        close_window(a);
+        timer_wheel_cancel(&c->timers, &a->window_timer);
+        core_timer(c, &a->window_timer, SHUTDOWN_US); /* so that the core asks again */
+        if (c->stats.audit_records_queued > 0) {
+            write_within(a, 0);
+        }
+    }
+    return c->stats.audit_records_queued == 0 || c->now_us - a->shutdown_us >= SHUTDOWN_US;
+}
+
+void audit_free(struct core *c)
+{
+    struct audit *a = c->audit;
+
+    if (a == NULL) {
+        return;
+    }
+    if (c->stats.audit_records_queued > 0) {
+        log_warn("audit records were not written before shutdown", "records=%" PRIu64,
+                 c->stats.audit_records_queued);
+    }
+    broker_produce_cancel(&a->produce);
+    timer_wheel_cancel(&c->timers, &a->write_timer);
+    timer_wheel_cancel(&c->timers, &a->window_timer);
+    for (enum audit_kind kind = 0; kind < AUDIT_KIND_COUNT; kind++) {
+        for (int i = 0; i < a->seen_count[kind]; i++) {
+            buf_deinit(&a->seen[kind][i].fields);
+        }
+    }
+    buf_deinit(&a->json.text);
+    buf_deinit(&a->batch);
+    batch_builder_deinit(&a->queue);
+    mem_free(a);
+    c->audit = NULL;
 }

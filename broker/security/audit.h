@@ -1,12 +1,32 @@
-/* broker/security/audit.h: the audit trail: who logged in, who was refused, and who changed what. */
+/* broker/security/audit.h: the audit trail: who logged in, who was refused, and who changed what.
+ *
+ * Events become JSON records in the audit topic (broker/security/audit_topic.h). Each core queues its own and writes them in the
+ * background, so a request never waits for the trail. A crash loses what was queued. Events that do not fit are counted, logged, and
+ * reported in an "overflow" record.
+ *
+ * ON       If weir.audit.enable is true. With auto: if this node has an authorizer or a listener that authenticates, or once the
+ *          topic exists, so that a controller without security settings also takes part.
+ * REPEATS  The first of several equal events is written at once. Those that follow within AUDIT_WINDOW_US become one more record
+ *          with their number.
+ */
 #pragma once
 
-#include "broker/core/core.h"
+#include "broker/core/request.h"
+
+struct dispatch_row;
+
+enum {
+    AUDIT_WINDOW_US = 10 * 1000 * 1000,
+    /* Distinct denials, and distinct failed logins, that a core records per window. It keeps unauthenticated clients from filling the disk. */
+    AUDIT_DISTINCT_MAX = 256,
+    AUDIT_QUEUE_BYTES = 1 << 20, /* per core; half of it is reserved for changes */
+};
 
 enum audit_kind {
     AUDIT_LOGIN,        /* by SASL or a client certificate */
     AUDIT_LOGIN_FAILED, /* also a failed TLS handshake, if it was the client's certificate */
     AUDIT_DENIED,       /* by the authorizer */
+    AUDIT_KIND_COUNT,
 };
 
 /* Everything is borrowed for the call only, and may be any bytes. Fields that do not apply stay null. Never pass a secret. */
@@ -26,3 +46,13 @@ struct audit_event {
 
 /* Records the event. Call it on core `c`. It never blocks and never fails. */
 void audit_record(struct core *c, const struct audit_event *event);
+/* Call it when a handler has finished. Records the request if it is an administrative one that may have changed something. */
+void audit_request(const struct request *rq, const struct dispatch_row *row);
+
+/* ---- for broker/node_life.c ---- */
+
+enum err audit_open(struct core *c);
+void audit_image_changed(struct core *c, const struct image *old);
+/* Shutdown: false while queued records may still be written. */
+bool audit_is_flushed(struct core *c);
+void audit_free(struct core *c);

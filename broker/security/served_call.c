@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/metadata/metadata.h"
+#include "broker/security/audit.h"
 #include "broker/security/entry.h"
 #include "schema/dispatch.h"
 
@@ -88,6 +89,7 @@ static void served_finished(struct request *rq)
     struct bytes answer =
         rq->close || rq->abandoned || s->arena.exhausted ? BYTES_NULL : encode_answer(s);
 
+    audit_request(rq, s->row);
     answer = answer.at == NULL ? (struct bytes){&refused, sizeof(refused)} : answer;
     if (s->remote != NULL) {
         peers_answer(rq->core, s->remote, answer);

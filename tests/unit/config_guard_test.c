@@ -37,7 +37,7 @@ TEST(a_protection_that_cannot_be_enforced_stops_the_start)
         {"authorizer.class.name=a.B\nallow.everyone.if.no.acl.found=true", "Java authorizers"},
         {"create.topic.policy.class.name=a.B", "create.topic.policy.class.name is not"},
         {"alter.config.policy.class.name=a.B", "alter.config.policy.class.name is not"},
-        {"client.quota.callback.class=a.B", "no client quotas"},
+        {"client.quota.callback.class=a.B", "weir quota set"},
         {"principal.builder.class=a.B", "other principals"},
         {"listener.name.plaintext.principal.builder.class=a.B", "other principals"},
         {"log.cleaner.threads=0", "log.cleaner.enable=false"},

@@ -1,0 +1,287 @@
+/* broker/security/audit_json.c: writes events and Kafka messages as JSON.
+ *
+ * WHY      The schema's tables drive the walk over a message, so an API needs no code here. protocol/message_json.h does not fit: it
+ *          has no bound and hides nothing.
+ */
+#include "broker/security/audit_json.h"
+
+#include "base/text.h"
+#include "broker/config/config.h"
+
+#include <math.h>
+
+enum {
+    /* Arrays stop growing at these lengths of the text. The rest of a record is room for the elements that were begun. */
+    REQUEST_END_BYTES = AUDIT_RECORD_BYTES_MAX / 2,
+    RESPONSE_END_BYTES = AUDIT_RECORD_BYTES_MAX / 4 * 3,
+};
+
+static void note(struct audit_json *j, enum err e)
+{
+    j->failed = j->failed || e != OK;
+}
+
+void audit_json_add(struct audit_json *j, struct bytes raw)
+{
+    note(j, buf_add(&j->text, raw));
+}
+
+static void add_string(struct audit_json *j, struct bytes text)
+{
+    j->truncated = j->truncated || text.len > AUDIT_TEXT_BYTES_MAX;
+    text = bytes_slice(text, 0, AUDIT_TEXT_BYTES_MAX);
+    audit_json_add(j, BYTES("\""));
+    while (text.len > 0) {
+        size_t len = text_character(text);
+
+        if (len == 0) {
+            audit_json_add(j, BYTES("\\ufffd"));
+        } else if (text.at[0] < ' ' || text.at[0] == '\x7f') {
+            note(j, buf_add_format(&j->text, "\\u%04x", text.at[0]));
+        } else {
+            audit_json_add(j, text.at[0] == '"' || text.at[0] == '\\' ? BYTES("\\") : BYTES(""));
+            audit_json_add(j, bytes_slice(text, 0, len));
+        }
+        text = bytes_slice(text, MAX(len, (size_t)1), text.len);
+    }
+    audit_json_add(j, BYTES("\""));
+}
+
+void audit_json_number(struct audit_json *j, const char *name, int64_t number)
+{
+    note(j, buf_add_format(&j->text, ",\"%s\":%" PRId64, name, number));
+}
+
+void audit_json_text(struct audit_json *j, const char *name, struct bytes text)
+{
+    if (text.at != NULL) {
+        note(j, buf_add_format(&j->text, ",\"%s\":", name));
+        add_string(j, text);
+    }
+}
+
+void audit_json_event(struct audit_json *j, const struct audit_event *event)
+{
+    audit_json_text(j, "principal", event->principal);
+    audit_json_text(j, "address", event->peer == NULL ? BYTES_NULL : bytes_of(event->peer->host));
+    audit_json_text(j, "listener", event->listener);
+    audit_json_text(j, "client_id", event->client_id);
+    audit_json_text(j, "mechanism", event->mechanism);
+    audit_json_text(j, "reason", event->reason);
+    audit_json_text(j, "api", event->api);
+    audit_json_text(j, "operation", event->operation);
+    audit_json_text(j, "resource_type", event->resource_type);
+    audit_json_text(j, "resource", event->resource);
+}
+
+/* ---- messages ---- */
+
+struct walk {
+    struct audit_json *json;
+    int16_t version;
+    size_t end_bytes;
+    bool is_response;
+};
+
+static bool is_named(const struct field_info *f, const char *name)
+{
+    return strcmp(f->name, name) == 0;
+}
+
+static bool is_present(const struct field_info *f, int16_t version)
+{
+    return version >= f->first && version <= f->last;
+}
+
+/* NULL: the struct has no such field. */
+static const void *member(const struct struct_info *s, const uint8_t *object, const char *name)
+{
+    for (int i = 0; i < s->field_count; i++) {
+        if (is_named(&s->fields[i], name)) {
+            return object + s->fields[i].offset;
+        }
+    }
+    return NULL;
+}
+
+static size_t element_bytes(const struct field_info *f)
+{
+    static const uint8_t bytes[] = {
+        [FIELD_BOOL] = sizeof(bool),           [FIELD_INT8] = sizeof(int8_t),
+        [FIELD_INT16] = sizeof(int16_t),       [FIELD_UINT16] = sizeof(uint16_t),
+        [FIELD_INT32] = sizeof(int32_t),       [FIELD_UINT32] = sizeof(uint32_t),
+        [FIELD_INT64] = sizeof(int64_t),       [FIELD_FLOAT64] = sizeof(double),
+        [FIELD_UUID] = sizeof(struct uuid),    [FIELD_ERROR] = sizeof(enum kafka_error),
+        [FIELD_STRING] = sizeof(struct bytes), [FIELD_BYTES] = sizeof(struct bytes),
+        [FIELD_RECORDS] = sizeof(struct bytes)};
+
+    return f->kind == FIELD_STRUCT ? f->of->bytes : bytes[f->kind];
+}
+
+/* The value of a setting, next to its name. */
+static bool is_secret(const struct struct_info *s, const struct field_info *f,
+                      const uint8_t *object)
+{
+    if (f->kind != FIELD_STRING || !is_named(f, "value")) {
+        return false;
+    }
+    const struct bytes *name = member(s, object, "name");
+    if (name == NULL) {
+        return true;
+    }
+    enum config_key key = config_name_of(*name).key;
+    if (key != CONFIG_KEY_COUNT) {
+        return config_info(key)->type == CONFIG_PASSWORD;
+    }
+    return topic_config_find(*name) == TOPIC_CONFIG_KEY_COUNT &&
+           group_config_find(*name) == GROUP_CONFIG_KEY_COUNT && !bytes_equal(*name, BYTES("root"));
+}
+
+/* The response to CreateTopics lists every setting of the topic. */
+static bool is_shown(const struct walk *w, const struct field_info *f)
+{
+    return is_present(f, w->version) && f->kind != FIELD_BYTES && f->kind != FIELD_RECORDS &&
+           (f->flags & FIELD_POINTER) == 0 && !is_named(f, "errorMessage") &&
+           !is_named(f, "throttleTimeMs") && !(w->is_response && is_named(f, "configs"));
+}
+
+static int64_t integer_of(const struct field_info *f, const void *at)
+{
+    switch (f->kind) {
+    case FIELD_INT8:
+        return *(const int8_t *)at;
+    case FIELD_INT16:
+        return *(const int16_t *)at;
+    case FIELD_UINT16:
+        return *(const uint16_t *)at;
+    case FIELD_INT32:
+        return *(const int32_t *)at;
+    case FIELD_UINT32:
+        return *(const uint32_t *)at;
+    default:
+        return *(const int64_t *)at;
+    }
+}
+
+static void add_struct(const struct walk *w, const struct struct_info *s, const uint8_t *object);
+
+static void add_value(const struct walk *w, const struct field_info *f, const void *at)
+{
+    struct audit_json *j = w->json;
+    char id[UUID_TEXT_BYTES + 1];
+
+    if (f->kind == FIELD_STRUCT) {
+        add_struct(w, f->of, at);
+    } else if (f->kind == FIELD_BOOL) {
+        audit_json_add(j, *(const bool *)at ? BYTES("true") : BYTES("false"));
+    } else if (f->kind == FIELD_ERROR) {
+        add_string(j, bytes_of(kafka_error_info(*(const enum kafka_error *)at)->name));
+    } else if (f->kind == FIELD_UUID) {
+        uuid_text(*(const struct uuid *)at, id);
+        add_string(j, bytes_of(id));
+    } else if (f->kind == FIELD_STRING && ((const struct bytes *)at)->at != NULL) {
+        add_string(j, *(const struct bytes *)at);
+    } else if (f->kind == FIELD_FLOAT64 && isfinite(*(const double *)at)) {
+        note(j, buf_add_format(&j->text, "%.15g", *(const double *)at));
+    } else if (f->kind == FIELD_STRING || f->kind == FIELD_FLOAT64) {
+        audit_json_add(j, BYTES("null"));
+    } else {
+        note(j, buf_add_format(&j->text, "%" PRId64, integer_of(f, at)));
+    }
+}
+
+static void add_array(const struct walk *w, const struct field_info *f,
+                      const struct message_array *array)
+{
+    int32_t i = 0;
+
+    if (array->len < 0) {
+        audit_json_add(w->json, BYTES("null"));
+        return;
+    }
+    audit_json_add(w->json, BYTES("["));
+    for (; i < array->len && w->json->text.len < w->end_bytes && !w->json->failed; i++) {
+        audit_json_add(w->json, i == 0 ? BYTES("") : BYTES(","));
+        add_value(w, f, (const uint8_t *)array->at + (size_t)i * element_bytes(f));
+    }
+    w->json->truncated = w->json->truncated || i < array->len;
+    audit_json_add(w->json, BYTES("]"));
+}
+
+static void add_struct(const struct walk *w, const struct struct_info *s, const uint8_t *object)
+{
+    const char *comma = "";
+
+    audit_json_add(w->json, BYTES("{"));
+    for (int i = 0; i < s->field_count; i++) {
+        const struct field_info *f = &s->fields[i];
+
+        if (!is_shown(w, f)) {
+            continue;
+        }
+        note(w->json, buf_add_format(&w->json->text, "%s\"%s\":", comma, f->name));
+        comma = ",";
+        if ((f->flags & FIELD_ARRAY) != 0) {
+            add_array(w, f, (const void *)(object + f->offset));
+        } else if (is_secret(s, f, object)) {
+            add_string(w->json, BYTES("[hidden]"));
+        } else {
+            add_value(w, f, object + f->offset);
+        }
+    }
+    audit_json_add(w->json, BYTES("}"));
+}
+
+void audit_json_exchange(struct audit_json *j, const struct request *rq, const struct api_info *api)
+{
+    audit_json_add(j, BYTES(",\"request\":"));
+    add_struct(&(struct walk){j, rq->version, REQUEST_END_BYTES, false}, api->request->body,
+               rq->in);
+    audit_json_add(j, BYTES(",\"response\":"));
+    add_struct(&(struct walk){j, rq->version, RESPONSE_END_BYTES, true}, api->response->body,
+               rq->out);
+    audit_json_add(j, j->truncated ? BYTES(",\"truncated\":true") : BYTES(""));
+}
+
+/* ---- outcomes ---- */
+
+enum outcome { OUTCOME_UNSAID, OUTCOME_REFUSED, OUTCOME_PERHAPS_DONE };
+
+/* After these the change may be in a log although the client was told of an error. */
+static bool is_uncertain(enum kafka_error e)
+{
+    return e == KAFKA_REQUEST_TIMED_OUT || e == KAFKA_NOT_CONTROLLER || e == KAFKA_STORAGE_ERROR ||
+           e == KAFKA_UNKNOWN_SERVER_ERROR || e == KAFKA_NOT_LEADER_OR_FOLLOWER ||
+           e == KAFKA_NOT_COORDINATOR || e == KAFKA_COORDINATOR_NOT_AVAILABLE;
+}
+
+/* An error of a struct covers its parts. Without an error its parts decide, if any has an error code. */
+static enum outcome outcome_of(const struct struct_info *s, const uint8_t *object)
+{
+    const enum kafka_error *error = member(s, object, "errorCode");
+    enum outcome parts = OUTCOME_UNSAID;
+
+    if (error != NULL && *error != KAFKA_NONE) {
+        return is_uncertain(*error) ? OUTCOME_PERHAPS_DONE : OUTCOME_REFUSED;
+    }
+    for (int i = 0; i < s->field_count; i++) {
+        const struct field_info *f = &s->fields[i];
+        const struct message_array *array = (const void *)(object + f->offset);
+        bool has_parts = f->kind == FIELD_STRUCT && (f->flags & FIELD_ARRAY) != 0;
+
+        for (int32_t k = 0; has_parts && k < array->len && parts != OUTCOME_PERHAPS_DONE; k++) {
+            enum outcome part =
+                outcome_of(f->of, (const uint8_t *)array->at + (size_t)k * f->of->bytes);
+            parts = MAX(parts, part);
+        }
+    }
+    return parts == OUTCOME_UNSAID && error != NULL ? OUTCOME_PERHAPS_DONE : parts;
+}
+
+bool audit_changed_nothing(const struct request *rq, const struct api_info *api)
+{
+    const bool *dry_run = member(api->request->body, rq->in, "validateOnly");
+
+    return (dry_run != NULL && *dry_run) ||
+           outcome_of(api->response->body, rq->out) != OUTCOME_PERHAPS_DONE;
+}

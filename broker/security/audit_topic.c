@@ -1,0 +1,102 @@
+/* broker/security/audit_topic.c: the settings of the audit topic.
+ *
+ * WHY      Every setting that could lose or refuse records is set on the topic itself, so that a change of the cluster's defaults
+ *          does not reach it.
+ */
+#include "broker/security/audit_topic.h"
+
+#include "broker/config/config_value.h"
+#include "broker/image/cordon.h"
+
+#define RETENTION_MS BYTES("retention.ms")
+
+static const struct image_config fixed[AUDIT_TOPIC_CONFIG_COUNT - 1] = {
+    {BYTES("cleanup.policy"), BYTES("delete")},
+    {BYTES("max.message.bytes"), BYTES("2097152")},
+    {BYTES("message.timestamp.type"), BYTES("LogAppendTime")},
+    {BYTES("retention.bytes"), BYTES("-1")},
+    {BYTES("segment.bytes"), BYTES("134217728")},
+    {BYTES("unclean.leader.election.enable"), BYTES("false")},
+    {BYTES("weir.durability"), BYTES("fsync")},
+};
+
+/* These cannot lose a record. Reassignment tools set the first two. */
+static const struct bytes harmless[] = {BYTES("follower.replication.throttled.replicas"),
+                                        BYTES("leader.replication.throttled.replicas"),
+                                        BYTES("compression.type"), BYTES("segment.ms")};
+
+bool caller_is_audit(const struct caller *caller)
+{
+    return caller->is_node && bytes_equal(caller->principal, CALLER_AUDIT.principal);
+}
+
+bool audit_topic_reserves(struct bytes name)
+{
+    bool same = name.len == AUDIT_TOPIC.len;
+
+    for (size_t i = 0; same && i < name.len; i++) {
+        same = (name.at[i] == '.' ? '_' : name.at[i]) == AUDIT_TOPIC.at[i];
+    }
+    return same;
+}
+
+bool audit_topic_allows_deletion(const struct config *config, struct bytes name)
+{
+    return !bytes_equal(name, AUDIT_TOPIC) ||
+           bytes_equal_ignoring_case(config_text(config, CONFIG_WEIR_AUDIT_ENABLE), BYTES("false"));
+}
+
+static bool keeps_long_enough(const struct config *config, struct bytes retention)
+{
+    int64_t least = config_i64(config, CONFIG_WEIR_AUDIT_RETENTION_MS), ms;
+
+    return retention.at != NULL && config_number(CONFIG_LONG, retention, &ms) &&
+           (ms == -1 || (least >= 0 && ms >= least));
+}
+
+static bool may_change(const struct config *config, struct bytes key, struct bytes old,
+                       struct bytes next)
+{
+    for (size_t i = 0; i < COUNT_OF(harmless); i++) {
+        if (bytes_equal(key, harmless[i])) {
+            return true;
+        }
+    }
+    return ((old.at == NULL) == (next.at == NULL) && bytes_equal(old, next)) ||
+           (bytes_equal(key, RETENTION_MS) && keeps_long_enough(config, next));
+}
+
+struct bytes audit_topic_check_configs(const struct config *config, struct own_configs old,
+                                       struct own_configs next, struct arena *arena)
+{
+    for (int32_t i = 0; i < old.len + next.len; i++) {
+        struct bytes key = i < old.len ? old.at[i].key : next.at[i - old.len].key;
+
+        if (may_change(config, key, own_config(old, key), own_config(next, key))) {
+            continue;
+        }
+        struct bytes why = bytes_equal(key, RETENTION_MS)
+                               ? BYTES(
+                                     "retention.ms of the audit topic cannot be less than "
+                                     "weir.audit.retention.ms.")
+                               : arena_format(arena, "%.*s cannot be changed for the audit topic.",
+                                              BYTES_ARG(key));
+        return why.at == NULL ? BYTES("") : why;
+    }
+    return BYTES_NULL;
+}
+
+void audit_topic_plan(struct audit_topic_plan *plan, const struct config *config,
+                      const struct image *image)
+{
+    int64_t replicas = MIN(config_i64(config, CONFIG_OFFSETS_TOPIC_REPLICATION_FACTOR),
+                           (int64_t)MAX(cordon_open_count(image), 1));
+
+    memcpy(plan->configs, fixed, sizeof(fixed));
+    plan->configs[COUNT_OF(fixed)] =
+        (struct image_config){RETENTION_MS, config_text(config, CONFIG_WEIR_AUDIT_RETENTION_MS)};
+    plan->topic = (struct broker_produce_topic){.partitions = 1,
+                                                .replication_factor = (int16_t)replicas,
+                                                .configs = plan->configs,
+                                                .config_count = AUDIT_TOPIC_CONFIG_COUNT};
+}

@@ -1,0 +1,41 @@
+/* broker/security/audit_topic.h: the topic of the audit trail, and what protects its records.
+ *
+ * Clients read it like any topic, subject to ACLs. No client, not even a super user, can create it, write to it, delete its records
+ * or change a setting so that records are lost. Deleting it needs weir.audit.enable=false on the controller. The first audit
+ * event creates it, with one partition.
+ */
+#pragma once
+
+#include "broker/core/caller.h"
+#include "broker/image/config_view.h"
+#include "broker/image/internal_topics.h"
+#include "broker/security/broker_produce.h"
+
+/* The only caller that may create the topic and write to it. Other writes of a node, such as dead letters, have targets that clients
+ * choose. */
+#define CALLER_AUDIT           ((struct caller){.principal = BYTES("Node:audit"), .is_node = true})
+#define AUDIT_RESERVED_MESSAGE BYTES("This topic name is reserved for the audit trail.")
+#define AUDIT_DELETE_MESSAGE                                                           \
+    BYTES(                                                                             \
+        "The audit topic can be deleted only while weir.audit.enable is false on the " \
+        "controller.")
+
+bool caller_is_audit(const struct caller *caller);
+/* The topic's name, or a name that would collide with it because '.' and '_' count as equal. */
+bool audit_topic_reserves(struct bytes name);
+/* False only for the audit topic, unless the audit trail is switched off. */
+bool audit_topic_allows_deletion(const struct config *config, struct bytes name);
+/* Null if the audit topic's settings may change from `old` to `next`; otherwise why not. */
+struct bytes audit_topic_check_configs(const struct config *config, struct own_configs old,
+                                       struct own_configs next, struct arena *arena);
+
+enum { AUDIT_TOPIC_CONFIG_COUNT = 8 };
+
+struct audit_topic_plan {
+    struct broker_produce_topic topic; /* points into this struct */
+    struct image_config configs[AUDIT_TOPIC_CONFIG_COUNT];
+};
+
+/* How the topic is to be created now. */
+void audit_topic_plan(struct audit_topic_plan *plan, const struct config *config,
+                      const struct image *image);

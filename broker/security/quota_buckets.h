@@ -1,0 +1,30 @@
+/* broker/security/quota_buckets.h: what clients have used of their quotas, for all cores of a node.
+ *
+ * A bucket is a token bucket kept as one number: the time at which everything used so far is paid for at the quota's rate. The
+ * distance from now to that time is the bucket's debt. A client is over its quota while the debt exceeds the allowed burst.
+ *
+ * MEMORY   A fixed table, allocated when the first quota applies. A bucket without debt is the same as no bucket, so its place is
+ *          free again. If more buckets have debt than fit, those with the least debt are forgotten.
+ * OWNER    Any core, without locks.
+ */
+#pragma once
+
+#include "base/base.h"
+
+enum { QUOTA_BUCKET_COUNT = 16384 };
+
+struct core;
+struct quota_buckets;
+
+/* The node's table. NULL: out of memory; the next call tries again. */
+struct quota_buckets *quota_buckets_of(struct core *c);
+/* A random number that is the same on all cores, for hashing names that clients choose. */
+uint64_t quota_buckets_seed(const struct quota_buckets *b);
+
+/* Adds `cost_ns` to the bucket's debt, which is limited to `debt_ns_max`, and returns the debt. A cost of 0 only reads it. `key` is
+ * a well-mixed hash. */
+uint64_t quota_bucket_charge(struct quota_buckets *b, uint64_t key, uint64_t now_ns,
+                             uint64_t cost_ns, uint64_t debt_ns_max);
+
+/* For broker/node_life.c. */
+void quota_buckets_free(struct core *c);

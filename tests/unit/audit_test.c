@@ -1,0 +1,268 @@
+/* tests/unit/audit_test.c: what reaches the audit topic, and what cannot harm it. */
+#include "broker/security/audit.h"
+
+#include "broker/security/audit_json.h"
+#include "broker/security/audit_topic.h"
+#include "protocol/frame.h"
+#include "schema/alter_user_scram_credentials.h"
+#include "schema/delete_records.h"
+#include "schema/delete_topics.h"
+#include "schema/incremental_alter_configs.h"
+#include "tests/sim/trio_stage.h"
+
+enum { RECORDS_MAX = 20000 };
+
+static const char *const audited[] = {"weir.audit.enable", "true", NULL};
+static const struct caller alice = {
+    .principal = BYTES("User:alice"), .listener = BYTES("L"), .peer.host = "10.9.9.9"};
+
+static void record(struct trio *t, int id, enum audit_kind kind, struct bytes principal)
+{
+    struct core *c = trio_enter(t, id, 1);
+
+    audit_record(c,
+                 &(struct audit_event){.kind = kind, .principal = principal, .peer = &alice.peer});
+    trio_leave(c);
+}
+
+static bool contains(struct bytes text, const char *part)
+{
+    return memmem(text.at, text.len, part, strlen(part)) != NULL;
+}
+
+/* The number of records that contain both parts. */
+static int count_records(struct trio *t, int from, const char *part, const char *other_part)
+{
+    struct bytes *values = ARENA_ARRAY(t->arena, struct bytes, RECORDS_MAX);
+    int count = trio_read(t, from, AUDIT_TOPIC, values, RECORDS_MAX), found = 0;
+
+    for (int i = 0; i < count; i++) {
+        found += contains(values[i], part) && contains(values[i], other_part);
+    }
+    return found;
+}
+
+static void wait_s(struct trio *t, uint64_t seconds)
+{
+    sim_run_for(t->sim, seconds * SECOND_US);
+}
+
+static void call(struct trio *t, int16_t api, const void *in, void *out)
+{
+    CHECK_OK(trio_call(t, 0, BROKER_CALL_ANY,
+                       (struct broker_call){.caller = &alice, .api = api, .in = in, .out = out}));
+}
+
+static enum kafka_error create(struct trio *t, struct bytes name, bool validate_only)
+{
+    struct create_topics_request_topic topic = {
+        .name = name, .num_partitions = 1, .replication_factor = 1};
+    struct create_topics_response out;
+
+    call(t, API_CREATE_TOPICS,
+         &(struct create_topics_request){.topics = {&topic, 1}, .validate_only = validate_only},
+         &out);
+    return out.topics.at[0].error_code;
+}
+
+static enum kafka_error delete_topic(struct trio *t)
+{
+    struct delete_topics_request_topic topic = {.name = AUDIT_TOPIC};
+    struct delete_topics_response out;
+
+    call(t, API_DELETE_TOPICS, &(struct delete_topics_request){.topics = {&topic, 1}}, &out);
+    return out.responses.at[0].error_code;
+}
+
+/* A null value deletes the setting. */
+static enum kafka_error configure(struct trio *t, const char *key, struct bytes value)
+{
+    struct incremental_alter_configs_request_config config = {
+        .name = bytes_of(key), .config_operation = (int8_t)(value.at == NULL), .value = value};
+    struct incremental_alter_configs_request_resource resource = {
+        .resource_type = RESOURCE_TOPIC, .resource_name = AUDIT_TOPIC, .configs = {&config, 1}};
+    struct incremental_alter_configs_response out;
+
+    call(t, API_INCREMENTAL_ALTER_CONFIGS,
+         &(struct incremental_alter_configs_request){.resources = {&resource, 1}}, &out);
+    return out.responses.at[0].error_code;
+}
+
+TEST(audit_adds_no_topic_to_a_plain_cluster)
+{
+    struct trio t = {.count = 1, .arena = arena};
+
+    trio_start(&t);
+    record(&t, 0, AUDIT_DENIED, BYTES("User:x"));
+    CHECK_EQ(create(&t, BYTES("t"), false), KAFKA_NONE);
+    CHECK_EQ(create(&t, AUDIT_TOPIC, false), KAFKA_POLICY_VIOLATION);
+    CHECK_EQ(create(&t, BYTES("._audit.log"), false), KAFKA_POLICY_VIOLATION);
+    wait_s(&t, 20);
+    CHECK_EQ(image_topic_count(trio_image(&t, 0)), 1);
+    trio_free(&t);
+}
+
+TEST(audit_records_a_change_once_and_skips_what_changed_nothing)
+{
+    struct trio t = {.count = 3, .settings = audited, .arena = arena};
+
+    trio_start(&t);
+    CHECK_EQ(create(&t, BYTES("dry"), true), KAFKA_NONE);
+    CHECK_EQ(create(&t, BYTES("orders"), false), KAFKA_NONE);
+    CHECK_EQ(create(&t, BYTES("orders"), false), KAFKA_TOPIC_ALREADY_EXISTS);
+    wait_s(&t, 3);
+    CHECK_EQ(count_records(&t, 1, "", ""), 1);
+    CHECK_EQ(
+        count_records(&t, 1, "\"principal\":\"User:alice\",\"address\":\"10.9.9.9\"",
+                      "\"api\":\"CreateTopics\",\"request\":{\"topics\":[{\"name\":\"orders\""),
+        1);
+    CHECK_EQ(image_topic_by_name(trio_image(&t, 0), AUDIT_TOPIC)->partitions[0].replica_count, 3);
+    trio_free(&t);
+}
+
+TEST(audit_counts_repeats_and_reports_a_flood)
+{
+    struct trio t = {.count = 1, .settings = audited, .arena = arena};
+
+    trio_start(&t);
+    for (int i = 0; i < 1000; i++) {
+        record(&t, 0, AUDIT_DENIED, BYTES("\"\\\n\xff"));
+        record(&t, 0, AUDIT_LOGIN_FAILED, arena_format(arena, "User:%d", i));
+        record(&t, 0, AUDIT_LOGIN, arena_format(arena, "User:%d", i));
+    }
+    wait_s(&t, 12);
+    CHECK_EQ(count_records(&t, 0, "\"denied\"", "\"principal\":\"\\\"\\\\\\u000a\\ufffd\""), 2);
+    CHECK_EQ(count_records(&t, 0, "\"denied\"", "\"count\":999}"), 1);
+    CHECK_EQ(count_records(&t, 0, "\"login\"", ""), 1000);
+    CHECK_EQ(count_records(&t, 0, "\"login_failed\"", ""), AUDIT_DISTINCT_MAX);
+    CHECK_EQ(count_records(&t, 0, "\"overflow\"", "\"count\":744}"), 1);
+    CHECK_EQ(node_core(t.at[0].node, 1)->stats.audit_records_dropped, 744);
+    trio_free(&t);
+}
+
+TEST(audit_keeps_a_bounded_queue_while_the_topic_is_unavailable)
+{
+    struct trio t = {.count = 3, .settings = audited, .arena = arena};
+    enum { EVENTS = 10000 };
+
+    trio_start(&t);
+    record(&t, 0, AUDIT_LOGIN, BYTES("first"));
+    wait_s(&t, 3);
+    trio_down(&t, 1);
+    trio_down(&t, 2);
+    wait_s(&t, 5);
+    for (int i = 0; i < EVENTS; i++) {
+        record(&t, 0, AUDIT_LOGIN, arena_format(arena, "User:%d", i));
+    }
+    wait_s(&t, 30);
+    const struct core_stats *stats = &node_core(t.at[0].node, 1)->stats;
+    CHECK(stats->audit_records_dropped > 0 && stats->audit_records_queued > 1000);
+    trio_up(&t, 1);
+    trio_up(&t, 2);
+    wait_s(&t, 20);
+    CHECK_EQ(stats->audit_records_queued, 0);
+    CHECK_EQ(count_records(&t, 0, "User:", "") + (int)stats->audit_records_dropped, EVENTS);
+    CHECK_EQ(count_records(&t, 0, "\"overflow\"", ""), 1);
+    trio_free(&t);
+}
+
+TEST(audit_writes_its_queue_at_a_clean_shutdown)
+{
+    for (int count = 1; count <= 3; count += 2) {
+        struct trio t = {.count = count, .settings = audited, .arena = arena};
+
+        trio_start(&t);
+        record(&t, 0, AUDIT_DENIED, BYTES("User:last"));
+        record(&t, 0, AUDIT_DENIED, BYTES("User:last"));
+        wait_s(&t, (uint64_t)count - 1);
+        trio_stop(&t, 0);
+        trio_up(&t, 0);
+        wait_s(&t, 5);
+        CHECK(count_records(&t, 0, "User:last", "") >= 2);
+        record(&t, 0, AUDIT_LOGIN, BYTES("User:lost"));
+        sim_run_for(t.sim, 200 * 1000 + 50); /* taken apart in the middle of the write */
+        trio_free(&t);
+    }
+}
+
+static void forged(struct broker_produce *p, enum kafka_error error)
+{
+    CHECK_EQ(error, KAFKA_INVALID_TOPIC_EXCEPTION);
+    p->base_offset = -2;
+}
+
+TEST(audit_topic_cannot_be_made_to_lose_records)
+{
+    struct trio t = {.count = 1, .settings = audited, .arena = arena};
+    struct broker_produce forgery = {.topic = AUDIT_TOPIC, .batch = BYTES(""), .done = forged};
+
+    trio_start(&t);
+    record(&t, 0, AUDIT_LOGIN, BYTES("User:x"));
+    wait_s(&t, 2);
+    struct core *c = trio_enter(&t, 0, 0);
+    broker_produce_start(c, &forgery); /* as a node writes dead letters */
+    trio_leave(c);
+    wait_s(&t, 1);
+    CHECK_EQ(forgery.base_offset, -2);
+    CHECK_EQ(delete_topic(&t), KAFKA_POLICY_VIOLATION);
+    CHECK_EQ(configure(&t, "retention.ms", BYTES("1000")), KAFKA_POLICY_VIOLATION);
+    CHECK_EQ(configure(&t, "retention.ms", BYTES_NULL), KAFKA_POLICY_VIOLATION);
+    CHECK_EQ(configure(&t, "retention.bytes", BYTES_NULL), KAFKA_POLICY_VIOLATION);
+    CHECK_EQ(configure(&t, "cleanup.policy", BYTES("compact")), KAFKA_POLICY_VIOLATION);
+    CHECK_EQ(configure(&t, "weir.queue", BYTES("true")), KAFKA_POLICY_VIOLATION);
+    CHECK_EQ(configure(&t, "retention.ms", BYTES("-1")), KAFKA_NONE);
+    CHECK_EQ(configure(&t, "leader.replication.throttled.replicas", BYTES("*")), KAFKA_NONE);
+
+    trio_stop(&t, 0);
+    trio_set(t.at[0].config, "weir.audit.enable", "auto"); /* stays on, because the topic exists */
+    trio_up(&t, 0);
+    CHECK(node_core(t.at[0].node, 0)->audit != NULL);
+    CHECK_EQ(delete_topic(&t), KAFKA_POLICY_VIOLATION);
+    trio_stop(&t, 0);
+    trio_set(t.at[0].config, "weir.audit.enable", "false");
+    trio_up(&t, 0);
+    CHECK_EQ(delete_topic(&t), KAFKA_NONE);
+    trio_free(&t);
+}
+
+static struct bytes exchange_text(struct arena *arena, int16_t key, void *in)
+{
+    const struct api_info *api = api_find(key);
+    struct request rq = {.version = api->last_stable,
+                         .in = in,
+                         .out = arena_alloc(arena, api->response->body->bytes)};
+    struct audit_json j = {0};
+
+    buf_init(&j.text, AUDIT_RECORD_BYTES_MAX);
+    audit_json_exchange(&j, &rq, api);
+    CHECK(!j.failed);
+    struct bytes text = arena_copy(arena, buf_view(&j.text));
+    buf_deinit(&j.text);
+    return text;
+}
+
+TEST(audit_records_hold_no_secrets_and_have_a_bound)
+{
+    static const char *const names[] = {"ssl.keystore.password", "listener.name.a.ssl.keystore.key",
+                                        "listener.name.a.plain.sasl.jaas.config",
+                                        "my.plugin.token"};
+    struct incremental_alter_configs_request_resource resource = {
+        .configs = incremental_alter_configs_request_configs_new(arena, 20000)};
+    struct alter_user_scram_credentials_request scram = {
+        .upsertions = alter_user_scram_credentials_request_upsertions_new(arena, 1)};
+
+    for (int32_t i = 0; i < resource.configs.len; i++) {
+        resource.configs.at[i].name =
+            bytes_of(i == 0 ? "retention.ms" : names[(size_t)i % COUNT_OF(names)]);
+        resource.configs.at[i].value = i == 0 ? BYTES("12345") : BYTES("hunter2");
+    }
+    struct bytes text =
+        exchange_text(arena, API_INCREMENTAL_ALTER_CONFIGS,
+                      &(struct incremental_alter_configs_request){.resources = {&resource, 1}});
+    CHECK(!contains(text, "hunter2") && contains(text, "\"12345\"") &&
+          contains(text, "\"truncated\":true"));
+    scram.upsertions.at[0].name = BYTES("bob");
+    scram.upsertions.at[0].salt = scram.upsertions.at[0].salted_password = BYTES("hunter2");
+    text = exchange_text(arena, API_ALTER_USER_SCRAM_CREDENTIALS, &scram);
+    CHECK(contains(text, "\"bob\"") && !contains(text, "salt") && !contains(text, "hunter2"));
+}
