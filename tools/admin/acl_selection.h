@@ -1,0 +1,21 @@
+/* tools/admin/acl_selection.h: the principals, resources, hosts and operations that a `weir acl` command line names. */
+#pragma once
+
+#include "tools/admin/acls.h"
+
+struct acl_selection {
+    struct bytes principals[CLI_ARGUMENTS_MAX]; /* with their type: "User:alice" */
+    int32_t principal_count;
+    struct acl_entries resources; /* type, name and pattern are set */
+    struct bytes *hosts;
+    int32_t host_count;
+    uint32_t operations;     /* of --operation, as a set; ACL_ALL is a member like any other */
+    bool producer, consumer; /* --role */
+};
+
+/* Prints what is wrong and returns the exit code. */
+int acl_selection_read(struct cli *c, struct acl_selection *out);
+/* The operations that --operation and --role select for this type of resource. */
+uint32_t acl_selection_operations(const struct acl_selection *s, int8_t type);
+/* "Read,Write"; null for the empty set. */
+struct bytes acl_operations_text(struct arena *arena, uint32_t operations);

@@ -1,0 +1,32 @@
+/* tools/admin/acls.h: reads, creates and deletes the cluster's ACLs.
+ *
+ * Functions that return an int print what is wrong and return the exit code. Memory is from the command's arena.
+ */
+#pragma once
+
+#include "protocol/acl.h"
+#include "tools/cli/cli.h"
+
+struct acl_entry {
+    struct bytes principal, host, name;
+    int8_t type, pattern, operation, permission;
+};
+
+struct acl_entries {
+    struct acl_entry *at;
+    int32_t len;
+};
+
+/* Connects, and reads all ACLs in the order of acls_sort(). */
+int acls_load(struct cli *c, struct acl_entries *out);
+/* By principal, resource, host, permission and operation. Removes duplicates. */
+void acls_sort(struct acl_entries *acls);
+/* Both keep in `acls` those that were changed, and return CLI_OK if that is all of them. */
+int acls_create(struct cli *c, struct acl_entries *acls);
+int acls_delete(struct cli *c, struct acl_entries *acls);
+
+/* Does the ACL apply to every resource that the type, name and pattern of `resource` stand for? */
+bool acl_covers_resource(const struct acl_entry *acl, const struct acl_entry *resource);
+/* Does it apply to this principal, or to this address, range or "*"? */
+bool acl_covers_principal(const struct acl_entry *acl, struct bytes principal);
+bool acl_covers_host(const struct acl_entry *acl, struct bytes host);
