@@ -51,6 +51,9 @@
 #include "broker/partition/takeover_watch.h"
 #include "broker/partition/throttle.h"
 #include "broker/peers/peers.h"
+#include "broker/queues/lane_index.h"
+#include "broker/queues/queue_state.h"
+#include "broker/queues/state_store.h"
 #include "broker/replica/raft_group.h"
 #include "broker/replica/raft_group_full_disk.h"
 #include "broker/replica/raft_group_rebuild.h"
@@ -116,6 +119,8 @@ static const struct core_part parts[] = {
     {.open = partitions_open, .image_changed = partitions_image_changed, .free = partitions_close},
     {.image_changed = takeover_watch_image_changed, .free = takeover_watch_free},
     {.image_changed = machines_image_changed, .stop = machines_stop, .free = machines_close},
+    {.partition_configured = lane_index_configure, .let_go = lane_indexes_let_go},
+    {.free = queue_states_free},
     {.free = markings_free},
     {.free = markers_asked_free},
     {.free = transactions_asked_free},
@@ -165,7 +170,8 @@ static const struct core_part repairing_parts[] = {
     {.free = replicas_free},
 };
 
-static const struct machine_kind *const machines[] = {&group_machine, &transaction_machine};
+static const struct machine_kind *const machines[] = {&group_machine, &transaction_machine,
+                                                      &state_store_machine};
 
 static const struct peer_handler takers[] = {
     {.kind = PEER_CONTROLLER, .asked = forward_asked, .changed = broker_watch_peer_changed},
@@ -180,6 +186,7 @@ static const struct peer_handler takers[] = {
     {.kind = PEER_REPLICA_STATE, .asked = takeover_watch_asked},
     {.kind = PEER_REBUILD, .asked = raft_groups_rebuild_asked},
     {.kind = PEER_DISK_FULL, .take = raft_groups_full_disk_take},
+    {.kind = PEER_QUEUE_STATE, .asked = state_store_asked, .changed = queue_states_peer_changed},
     {.kind = PEER_MARKER, .asked = marker_asked},
     {.kind = PEER_TRANSACTION, .asked = transaction_asked},
     {.kind = PEER_LEADERSHIP, .take = leadership_requested, .changed = leadership_peer_changed},

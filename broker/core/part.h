@@ -9,6 +9,7 @@
 struct caller;
 struct core;
 struct image;
+struct partition;
 
 /* A connection that begins as no client does. It came by a listener for nodes, and its caller has the right to be one. */
 struct core_handoff {
@@ -32,6 +33,9 @@ struct core_part {
 
     /* The core has a new image; the old one is still there. */
     void (*image_changed)(struct core *c, const struct image *old);
+
+    /* A partition of the core was opened, or its settings may have changed. */
+    void (*partition_configured)(struct partition *p);
 
     /* The node is to stop, and still serves. False: not yet, other nodes take over what it leads. Asked in each turn, for
      * NODE_RETIRE_US at most. */

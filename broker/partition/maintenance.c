@@ -71,7 +71,9 @@ static void delete_old(struct partition *p)
     struct plog_retention r = retention_of(p);
     int64_t before = plog_start(p->log);
 
-    r.held_from = observers_retained_from(p);
+    /* A queue without observers had no memory for its index, so its due times are not known. */
+    r.held_from =
+        p->settings.queue.enabled && p->observers == NULL ? 0 : observers_retained_from(p);
     r.holds = r.held_from != INT64_MAX;
     enum err e = plog_retain(p->log, &r, partition_high_watermark(p));
 

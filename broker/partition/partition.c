@@ -19,6 +19,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "broker/core/part.h"
 #include "broker/image/leaders.h"
 #include "broker/partition/append.h"
 #include "broker/partition/fetch_part.h"
@@ -338,6 +339,17 @@ static struct replica_acks acks_of(const struct partition *p, const struct image
                                  .flush_messages = topic->settings.flush_messages};
 }
 
+static void tell_configured(struct partition *p)
+{
+    const struct node *n = p->core->node;
+
+    for (int i = 0; i < n->part_count; i++) {
+        if (n->parts[i].partition_configured != NULL) {
+            n->parts[i].partition_configured(p);
+        }
+    }
+}
+
 static enum err add(struct core *c, const struct image_topic *topic, int32_t partition, bool is_new)
 {
     struct partition *p = mem_zalloc(1, sizeof(*p));
@@ -392,6 +404,7 @@ static enum err add(struct core *c, const struct image_topic *topic, int32_t par
     p->image_leader_epoch = topic->partitions[partition].leader_epoch; /* no news: leads.h */
     reassignment_apply_follow(p, &topic->partitions[partition]);
     tell_of_one(p);
+    tell_configured(p);
     return OK;
 }
 
@@ -413,6 +426,7 @@ static void change(struct partition *p, const struct image_topic *topic)
         fetches_wake(p);
         observers_role_changed(p);
     }
+    tell_configured(p);
     observers_settings_changed(p);
     if (p->behind !=
         0) { /* its bits are positions in the list of replicas, which may have changed */

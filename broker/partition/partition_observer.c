@@ -111,6 +111,16 @@ enum kafka_error observers_admit(struct partition *p, const char **message)
     return error;
 }
 
+bool observers_hold_transfer(struct partition *p, uint64_t to)
+{
+    for (struct partition_observer *o = p->observers; o != NULL; o = o->next) {
+        if (o->hooks->holds_transfer != NULL && o->hooks->holds_transfer(o, to)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int64_t observers_retained_from(struct partition *p)
 {
     int64_t from = INT64_MAX;

@@ -24,6 +24,9 @@ struct partition_hooks {
     /* Asked before a producer's batch is appended, unless it repeats one. An error refuses it; *message is for the producer,
      * and is copied at once. */
     enum kafka_error (*admit)(struct partition_observer *o, const char **message);
+    /* Leadership is to move to this replica, or to any if `to` is 0. True: not yet. With 0 the caller asks again; otherwise the
+     * observer starts the transfer itself within a second. Must not change the observers. */
+    bool (*holds_transfer)(struct partition_observer *o, uint64_t to);
     /* retention.ms deletes nothing from this offset on. INT64_MAX: no objection. Must not change the observers. */
     int64_t (*retained_from)(struct partition_observer *o);
 };
@@ -50,4 +53,5 @@ void observers_role_changed(struct partition *p);
 void observers_settings_changed(struct partition *p);
 void observers_closed(struct partition *p);
 enum kafka_error observers_admit(struct partition *p, const char **message);
+bool observers_hold_transfer(struct partition *p, uint64_t to);
 int64_t observers_retained_from(struct partition *p);

@@ -62,3 +62,10 @@ uint64_t queue_state_mark(const struct queue_state *s);
 bool queue_state_is_committed(const struct queue_state *s, uint64_t mark);
 /* False: many changes wait to be sent. Put off what can wait (handing out records, timers) until committed(). */
 bool queue_state_has_room(const struct queue_state *s);
+
+/* ---- for broker/node_life.c ---- */
+
+/* A request to a node that has died is sent again at once. */
+void queue_states_peer_changed(struct core *on, int32_t node, bool alive);
+/* After partitions_close(): frees the closed states whose messages were under way. */
+void queue_states_free(struct core *c);

@@ -1,0 +1,121 @@
+/* broker/queues/lane_ids.c: a ring of ids in order of arrival, with a chained hash table over it.
+ *
+ * Forgetting an id too soon lets a duplicate through and loses nothing, so no function fails.
+ */
+#include "broker/queues/lane_ids.h"
+
+#include "base/mem.h"
+
+enum { CAPACITY_FIRST = 64 };
+
+/* The hashes are stored in the index files, so the seeds are fixed. */
+#define SEED_LOW  UINT64_C(0x9e3779b97f4a7c15)
+#define SEED_HIGH UINT64_C(0xc2b2ae3d27d4eb4f)
+
+struct lane_id lane_id_of(struct bytes id, int64_t timestamp_ms)
+{
+    return (struct lane_id){{bytes_hash(id, SEED_LOW), bytes_hash(id, SEED_HIGH)}, timestamp_ms};
+}
+
+static uint32_t *bucket_of(const struct lane_ids *ids, const struct lane_id *id)
+{
+    return &ids->buckets[id->hash[0] % ids->capacity];
+}
+
+static bool is_same(const struct lane_id *a, const struct lane_id *b)
+{
+    return a->hash[0] == b->hash[0] && a->hash[1] == b->hash[1];
+}
+
+/* The link that points to the newest id of this value; it holds 0 if there is none. */
+static uint32_t *find(const struct lane_ids *ids, const struct lane_id *id)
+{
+    uint32_t *link = bucket_of(ids, id);
+
+    while (*link != 0 && !is_same(&ids->ring[*link - 1], id)) {
+        link = &ids->older[*link - 1];
+    }
+    return link;
+}
+
+bool lane_ids_repeat(const struct lane_ids *ids, const struct lane_id *id, int64_t window_ms)
+{
+    uint32_t at = ids->count == 0 ? 0 : *find(ids, id);
+
+    if (at == 0) {
+        return false;
+    }
+    int64_t distance = id->timestamp_ms - ids->ring[at - 1].timestamp_ms;
+    return distance < window_ms && -distance < window_ms;
+}
+
+/* An older id of the same value leaves the table, and stays in the ring until its turn. */
+static void push(struct lane_ids *ids, const struct lane_id *id)
+{
+    uint32_t at = (ids->first + ids->count++) % ids->capacity, *link = find(ids, id);
+
+    ids->ring[at] = *id;
+    ids->older[at] = *link == 0 ? 0 : ids->older[*link - 1];
+    *link = at + 1;
+}
+
+static void forget_oldest(struct lane_ids *ids)
+{
+    uint32_t *link = find(ids, &ids->ring[ids->first]);
+
+    if (*link == ids->first + 1) {
+        *link = ids->older[ids->first];
+    }
+    ids->first = (ids->first + 1) % ids->capacity;
+    ids->count--;
+}
+
+/* False: no memory. */
+static bool grow(struct lane_ids *ids, uint32_t capacity)
+{
+    struct lane_ids larger = {.capacity = capacity,
+                              .ring = mem_alloc(capacity * sizeof(struct lane_id)),
+                              .older = mem_alloc(capacity * sizeof(uint32_t)),
+                              .buckets = mem_zalloc(capacity, sizeof(uint32_t))};
+
+    if (larger.ring == NULL || larger.older == NULL || larger.buckets == NULL) {
+        lane_ids_deinit(&larger);
+        return false;
+    }
+    for (uint32_t i = 0; i < ids->count; i++) {
+        push(&larger, &ids->ring[(ids->first + i) % ids->capacity]);
+    }
+    lane_ids_deinit(ids);
+    *ids = larger;
+    return true;
+}
+
+void lane_ids_add(struct lane_ids *ids, const struct lane_id *id, const struct lane_id_rules *rules)
+{
+    int64_t now_ms = MAX(MIN(id->timestamp_ms, rules->now_ms), 0);
+    uint32_t count_max = (uint32_t)rules->count_max;
+
+    ASSERT(count_max > 0 && id->timestamp_ms >= 0);
+    /* Twice the window, because timestamps arrive somewhat out of order. */
+    while (ids->count > 0 &&
+           (ids->count >= count_max ||
+            (now_ms - ids->ring[ids->first].timestamp_ms) / 2 > rules->window_ms)) {
+        forget_oldest(ids);
+    }
+    if (ids->count == ids->capacity &&
+        !grow(ids, MIN(MAX(2 * ids->capacity, (uint32_t)CAPACITY_FIRST), count_max))) {
+        if (ids->count == 0) {
+            return;
+        }
+        forget_oldest(ids);
+    }
+    push(ids, id);
+}
+
+void lane_ids_deinit(struct lane_ids *ids)
+{
+    mem_free(ids->ring);
+    mem_free(ids->older);
+    mem_free(ids->buckets);
+    *ids = (struct lane_ids){0};
+}

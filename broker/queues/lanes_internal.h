@@ -1,0 +1,69 @@
+/* broker/queues/lanes_internal.h: a reader, as lanes.c and lanes_backlog.c share it. */
+#pragma once
+
+#include "broker/queues/lane_index.h"
+#include "broker/queues/lanes.h"
+
+enum { LANES_DUE_RUN_MAX = 128 };
+
+/* The records of one block that a lane has skipped and not yet yielded. */
+struct skipped {
+    int64_t block;        /* its first offset */
+    struct lane_key next; /* none of them is before it */
+    int32_t count;        /* exact once the reader has looked into the block */
+};
+
+struct lane_state {
+    struct buf skipped;  /* struct skipped, by block */
+    int64_t next_due_ms; /* none of them is due earlier */
+};
+
+struct lanes_reader {
+    struct partition *partition;
+    struct lanes_position position;
+    void (*wake)(void *context);
+    void *context;
+
+    struct lane_index *index; /* NULL: plain */
+    struct lane_listener listener;
+    uint64_t generation; /* of the index, for which `lanes` was built; 0: it was not */
+    struct lane_state lanes[LANES_MAX];
+    int64_t awaited_end; /* the index is to get there before the next run; 0: nothing is awaited */
+    uint64_t caught_up_us;                            /* the turn in which it last did */
+    int64_t run_block, run_due_ms[LANES_DUE_RUN_MAX]; /* of the last run that became due */
+};
+
+static inline size_t skipped_count(const struct lane_state *l)
+{
+    return l->skipped.len / sizeof(struct skipped);
+}
+
+static inline struct skipped *skipped_at(const struct lane_state *l, size_t i)
+{
+    return (struct skipped *)(void *)l->skipped.at + i;
+}
+
+static inline struct lane_key lane_point(const struct lane_position *at)
+{
+    return (struct lane_key){at->due_ms, at->due_offset};
+}
+
+/* No lower offset is yielded. */
+static inline int64_t lanes_floor(const struct lanes_reader *r)
+{
+    return MAX(r->position.floor, plog_start(r->partition->log));
+}
+
+/* Is a record of this priority in the reader's lane? */
+static inline bool lane_holds(const struct lanes_reader *r, int lane, int priority)
+{
+    return r->position.order == LANES_PRIORITY ? priority == lane : priority != LANE_NONE;
+}
+
+/* How many records of the block are in the lane, and how many of these the reader treats as delayed. */
+int lane_records(const struct lanes_reader *r, int lane, const struct lane_summary *s);
+int lane_timed(const struct lanes_reader *r, int lane, const struct lane_summary *s);
+/* The index's table, with r->lanes built for it. NULL: not yet, and wake() follows. */
+const struct lane_table *lanes_table(struct lanes_reader *r);
+/* NULL: the block was dropped. */
+const struct lane_block *lanes_block_of(const struct lane_table *t, const struct skipped *s);

@@ -1,0 +1,556 @@
+/* broker/queues/queue_state.c: a partition's leader loads its queue state and sends the changes to the store.
+ *
+ * ONE REQUEST  At most one is under way, and it is repeated until it is answered. Changes collect meanwhile, so a busy queue
+ *              sends few large writes.
+ * STEPS        Everything that calls the user or sends happens in step(), which runs as a message of its own. So the user's
+ *              changes of one callback travel together, and no callback runs inside another.
+ * STALE        The store refuses a leader with a lower epoch than the last one. Usually that leader is deposed and does not know
+ *              it yet. But a forced recovery may lower the epoch, so a leader that a majority confirms afterwards may go on.
+ * LIFE         A closed state is freed when its message and its request to another core have come back.
+ */
+#include "broker/queues/queue_state.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/controller/auto_create.h"
+#include "broker/core/node.h"
+#include "broker/image/internal_topics.h"
+#include "broker/image/leaders.h"
+#include "broker/queues/state_store.h"
+#include "broker/queues/state_wire.h"
+
+enum {
+    RETRY_US_MIN = 2 * 1000,
+    RETRY_US_MAX = 100 * 1000,
+    CALL_US = 5 * 1000 * 1000,
+    WARN_US = 30 * 1000 * 1000,
+    BUFFER_BYTES_KEPT = 16 << 10,
+    LOADED_BYTES_MAX = 1 << 30,
+};
+
+enum phase { OPENING, CONFIRMING, READING, LOADED, FAILED, ENDED };
+
+struct queue_state {
+    struct list_link link; /* core->queue_states */
+    struct core *core;
+    struct partition *partition; /* NULL: closed */
+    struct partition_observer observer;
+    const struct queue_state_user *user;
+    void *context;
+    enum phase phase;
+    struct message step;
+    bool step_queued;
+
+    /* The request: its fields, and its bytes with the changes. `request.len` is 0 if there is none. */
+    struct state_request head;
+    struct buf request, answer;
+    enum { UNSENT, AT_CORE, AT_NODE, ANSWERED } progress;
+    struct partition_op op;
+    struct peer_call call;
+    struct timer retry;
+    uint64_t retry_us, waiting_since_us;
+    struct replica_confirmation confirmation;
+
+    struct state_log_mark stored_log;
+    struct buf pages; /* while READING */
+
+    /* Room for a head, and the changes that are in no request yet. */
+    struct buf changes;
+    size_t group_at, group_len; /* of the last group's name in there */
+    uint64_t changed_mark, committed_mark;
+};
+
+static void step_soon(struct queue_state *s);
+
+static void buffer_clear(struct buf *b)
+{
+    size_t max = b->max;
+
+    if (b->cap > BUFFER_BYTES_KEPT) {
+        buf_deinit(b);
+        buf_init(b, max);
+    }
+    buf_reset(b);
+}
+
+static void give_up(struct queue_state *s, const char *why)
+{
+    if (s->phase < FAILED) {
+        log_info("the queue state is loaded again", "topic=%.*s partition=%d reason=\"%s\"",
+                 BYTES_ARG(s->partition->topic), s->partition->key.partition, why);
+        s->phase = FAILED;
+        step_soon(s);
+    }
+}
+
+/* ---- sending ---- */
+
+static void retry_fired(struct timer *t)
+{
+    step_soon(CONTAINER_OF(t, struct queue_state, retry));
+}
+
+static void retry_later(struct queue_state *s)
+{
+    struct core *c = s->core;
+
+    if (c->now_us - s->waiting_since_us >= WARN_US) {
+        s->waiting_since_us = c->now_us;
+        log_warn("share groups are waiting for __share_group_state; check its leaders and disks",
+                 "topic=%.*s partition=%d", BYTES_ARG(s->partition->topic),
+                 s->partition->key.partition);
+    }
+    s->progress = UNSENT;
+    core_timer(c, &s->retry, s->retry_us);
+    s->retry_us = MIN(2 * s->retry_us, (uint64_t)RETRY_US_MAX);
+}
+
+/* An empty answer stands for none, and leads to a retry. */
+static void keep_answer(struct queue_state *s, struct bytes answer)
+{
+    buffer_clear(&s->answer);
+    if (answer.len > 0 && buf_add(&s->answer, answer) != OK) {
+        buf_reset(&s->answer);
+    }
+}
+
+/* On the store's core, to which the request and the answer are lent. */
+static void answered_by_core(struct core *on, void *context, struct bytes answer)
+{
+    struct queue_state *s = context;
+
+    (void)on;
+    keep_answer(s, answer);
+    partition_op_finish(&s->op);
+}
+
+static void op_run(struct partition_op *op, struct partition *p)
+{
+    struct queue_state *s = CONTAINER_OF(op, struct queue_state, op);
+
+    if (p != NULL) {
+        /* The store answers before its partition goes, except at teardown, when nobody would leave it. */
+        op->at = NULL;
+        partition_leave(p);
+    }
+    state_store_serve(op->owner, p, buf_view(&s->request),
+                      (struct state_reply){answered_by_core, s});
+}
+
+static void op_done(struct partition_op *op)
+{
+    struct queue_state *s = CONTAINER_OF(op, struct queue_state, op);
+
+    s->progress = ANSWERED;
+    step_soon(s);
+}
+
+static void answered_by_node(struct core *on, struct peer_call *call, enum err e,
+                             struct bytes answer)
+{
+    struct queue_state *s = CONTAINER_OF(call, struct queue_state, call);
+
+    (void)on;
+    if (e == ERR_LIMIT && s->request.len > 2 * QUEUE_STATE_UNSENT_BYTES_SOFT) {
+        give_up(s, "its changes are too large for the connection to another node");
+    }
+    keep_answer(s, e == OK ? answer : BYTES_NULL);
+    s->progress = ANSWERED;
+    step_soon(s);
+}
+
+/* Stored data depends on this choice, so it must never change. Topic ids are random. */
+static int32_t store_of(const struct plog_key *key, int32_t count)
+{
+    uint32_t sum = (uint32_t)key->partition;
+
+    for (size_t i = 0; i < sizeof(key->topic_id.at); i++) {
+        sum += key->topic_id.at[i] * (uint32_t)(2 * i + 1);
+    }
+    return (int32_t)(sum % (uint32_t)count);
+}
+
+/* -1: not known. */
+static int32_t store_leader(const struct queue_state *s, const struct image_topic *topic)
+{
+    return s->core->peers == NULL
+               ? s->core->node->broker_id
+               : leader_of(topic, store_of(&s->partition->key, topic->partition_count)).broker;
+}
+
+static void send_request(struct queue_state *s)
+{
+    struct core *c = s->core;
+    const struct image_topic *topic = image_topic_by_name(c->image, SHARE_STATE_TOPIC);
+
+    if (topic == NULL) {
+        topic_auto_create(c, SHARE_STATE_TOPIC);
+    }
+    int32_t leader = topic == NULL ? -1 : store_leader(s, topic);
+    if (leader < 0) {
+        retry_later(s);
+        return;
+    }
+    int32_t index = store_of(&s->partition->key, topic->partition_count);
+    if (leader == c->node->broker_id) {
+        s->progress = AT_CORE;
+        s->op = (struct partition_op){
+            .topic_id = topic->id, .partition = index, .run = op_run, .done = op_done};
+        partition_op_submit(c, &s->op);
+        return;
+    }
+    const struct bytes body = buf_view(&s->request);
+    s->progress = AT_NODE;
+    s->call = (struct peer_call){.done = answered_by_node};
+    peers_call(c, &s->call,
+               &(struct peer_message){.node = leader,
+                                      .kind = PEER_QUEUE_STATE,
+                                      .group = topic->id,
+                                      .partition = index,
+                                      .head = BYTES(""),
+                                      .body = &body,
+                                      .body_count = 1},
+               CALL_US);
+}
+
+/* s->request has room for the head. */
+static void request_begin(struct queue_state *s, enum state_request_kind kind)
+{
+    ASSERT(s->request.cap >= STATE_REQUEST_HEAD_BYTES);
+    s->head.kind = kind;
+    s->request.len = MAX(s->request.len, (size_t)STATE_REQUEST_HEAD_BYTES);
+    state_request_put(&s->head, s->request.at);
+    s->progress = UNSENT;
+    s->retry_us = RETRY_US_MIN;
+    s->waiting_since_us = s->core->now_us;
+}
+
+static void write_begin(struct queue_state *s)
+{
+    struct buf emptied = s->request;
+
+    s->request = s->changes;
+    s->changes = emptied;
+    s->head.sequence++;
+    s->head.log = (struct state_log_mark){plog_epoch(s->partition->log),
+                                          partition_high_watermark(s->partition)};
+    request_begin(s, STATE_WRITE);
+}
+
+/* ---- loading ---- */
+
+static void confirmed(struct replica_confirmation *c, bool leads)
+{
+    struct queue_state *s = CONTAINER_OF(c, struct queue_state, confirmation);
+
+    s->phase = OPENING;
+    s->head.replaces_epoch = leads ? s->head.replaces_epoch : -1;
+    request_begin(s, STATE_OPEN);
+    retry_later(s);
+}
+
+static void opened(struct queue_state *s, const struct state_answer *a)
+{
+    struct replica *r = &s->partition->replica;
+
+    if (a->status == STATE_OK) {
+        s->phase = READING;
+        s->stored_log = a->log;
+        s->head.session = a->session;
+        s->head.after = (struct state_page_mark){0};
+        buf_reset(&s->pages);
+        request_begin(s, STATE_READ);
+        return;
+    }
+    s->phase = CONFIRMING;
+    s->head.replaces_epoch = a->leader_epoch;
+    s->confirmation = (struct replica_confirmation){.done = confirmed};
+    if (replica_is_replicated(r)) {
+        replica_confirm(r, &s->confirmation);
+    } else {
+        confirmed(&s->confirmation, true);
+    }
+}
+
+/* The state was written for a log that had records up to `stored.end`, all of epochs up to `stored.epoch`. */
+static int64_t valid_end(const struct plog *log, struct state_log_mark stored)
+{
+    int32_t epoch;
+    int64_t end;
+
+    if (stored.epoch < 0) {
+        return INT64_MAX;
+    }
+    if (!plog_epoch_end(log, stored.epoch, &epoch, &end)) {
+        end = plog_start(log);
+    }
+    return end >= stored.end ? INT64_MAX : end;
+}
+
+static void report_entries(struct queue_state *s)
+{
+    struct bytes rest = buf_view(&s->pages), group = BYTES_NULL;
+    struct state_change change;
+
+    while (s->partition != NULL && state_change_next(&rest, &change) == OK) {
+        if (change.kind == STATE_GROUP) {
+            group = change.bytes;
+        } else if (change.kind == STATE_PUT) {
+            enum err e = s->user->entry(s->context, group, change.key, change.bytes);
+
+            if (e != OK) {
+                give_up(s, err_cause(e));
+                return;
+            }
+        }
+    }
+    buffer_clear(&s->pages);
+    if (s->partition != NULL) {
+        s->phase = LOADED;
+        s->user->loaded(s->context, valid_end(s->partition->log, s->stored_log));
+    }
+}
+
+static void page_arrived(struct queue_state *s, const struct state_answer *a)
+{
+    if (a->status != STATE_OK) { /* the store has changed its leader, as a rule */
+        s->phase = OPENING;
+        s->head.replaces_epoch = -1;
+        request_begin(s, STATE_OPEN);
+    } else if (buf_add(&s->pages, a->changes) != OK) {
+        give_up(s, "out of memory");
+    } else if (a->next.group_id != 0) {
+        s->head.after = a->next;
+        request_begin(s, STATE_READ);
+    } else {
+        buf_reset(&s->request);
+        buffer_clear(&s->answer);
+        report_entries(s);
+    }
+}
+
+/* ---- steps ---- */
+
+static void take_answer(struct queue_state *s)
+{
+    struct state_answer a;
+
+    s->progress = UNSENT;
+    if (s->answer.len == 0 || state_answer_parse(buf_view(&s->answer), &a) != OK ||
+        a.status == STATE_RETRY) {
+        retry_later(s);
+    } else if (s->phase == OPENING) {
+        opened(s, &a);
+    } else if (s->phase == READING) {
+        page_arrived(s, &a);
+    } else if (a.status == STATE_OK) {
+        buffer_clear(&s->request);
+        s->committed_mark = s->head.sequence;
+        s->user->committed(s->context, s->committed_mark);
+    } else {
+        give_up(s, "another leader has opened it");
+    }
+}
+
+static void advance(struct queue_state *s)
+{
+    if (s->phase < FAILED && s->progress == ANSWERED) {
+        take_answer(s);
+    }
+    if (s->phase == FAILED) {
+        s->phase = ENDED;
+        s->user->lost(s->context);
+    }
+    if (s->phase == LOADED && s->request.len == 0 && s->changes.len > 0) {
+        write_begin(s);
+    }
+    if (s->phase < FAILED && s->phase != CONFIRMING && s->request.len > 0 &&
+        s->progress == UNSENT && !timer_pending(&s->retry) &&
+        replica_promised(&s->partition->replica) >= s->head.log.end) {
+        send_request(s);
+    }
+}
+
+static void state_free(struct queue_state *s)
+{
+    list_remove(&s->core->queue_states, &s->link);
+    buf_deinit(&s->request);
+    buf_deinit(&s->answer);
+    buf_deinit(&s->pages);
+    buf_deinit(&s->changes);
+    mem_free(s);
+}
+
+static void step(struct core *on, struct message *m)
+{
+    struct queue_state *s = CONTAINER_OF(m, struct queue_state, step);
+
+    (void)on;
+    s->step_queued = false;
+    advance(s);
+    if (s->partition == NULL && !s->step_queued && s->progress != AT_CORE) {
+        state_free(s);
+    }
+}
+
+static void step_soon(struct queue_state *s)
+{
+    if (!s->step_queued && !s->core->node->closing) {
+        s->step_queued = true;
+        s->step.run = step;
+        core_later(s->core, &s->step);
+    }
+}
+
+static void log_moved(struct partition_observer *o, enum err e)
+{
+    struct queue_state *s = CONTAINER_OF(o, struct queue_state, observer);
+
+    (void)e;
+    if (s->request.len > 0 && s->progress == UNSENT) {
+        step_soon(s);
+    }
+}
+
+static const struct partition_hooks hooks = {.moved = log_moved};
+
+/* ---- the user's side ---- */
+
+enum err queue_state_open(struct partition *p, const struct queue_state_user *user, void *context,
+                          struct queue_state **out)
+{
+    struct queue_state *s = mem_zalloc(1, sizeof(*s));
+
+    if (s == NULL) {
+        return fail(ERR_NOMEM, "out of memory for the queue state of a partition");
+    }
+    *s = (struct queue_state){.core = p->core, .user = user, .context = context};
+    list_add_last(&p->core->queue_states, &s->link);
+    buf_init(&s->request, QUEUE_STATE_UNSENT_BYTES_MAX);
+    buf_init(&s->changes, QUEUE_STATE_UNSENT_BYTES_MAX);
+    buf_init(&s->answer, QUEUE_STATE_UNSENT_BYTES_MAX);
+    buf_init(&s->pages, LOADED_BYTES_MAX);
+    if (buf_reserve(&s->request, STATE_REQUEST_HEAD_BYTES) != OK) {
+        state_free(s);
+        return fail(ERR_NOMEM, "out of memory for the queue state of a partition");
+    }
+    s->partition = p;
+    s->retry.fire = retry_fired;
+    s->head = (struct state_request){.topic_id = p->key.topic_id,
+                                     .partition = p->key.partition,
+                                     .leader_epoch = p->replica.role.epoch,
+                                     .replaces_epoch = -1,
+                                     .image_version = image_version(p->core->image)};
+    partition_observe(p, &s->observer, &hooks);
+    request_begin(s, STATE_OPEN);
+    step_soon(s);
+    *out = s;
+    return OK;
+}
+
+void queue_state_close(struct queue_state *s)
+{
+    if (s == NULL) {
+        return;
+    }
+    partition_unobserve(s->partition, &s->observer);
+    replica_confirm_cancel(&s->partition->replica, &s->confirmation);
+    timer_wheel_cancel(&s->core->timers, &s->retry);
+    peers_call_cancel(s->core, &s->call);
+    s->partition = NULL;
+    s->phase = ENDED;
+    step_soon(s);
+}
+
+static bool is_last_group(const struct queue_state *s, struct bytes group)
+{
+    return s->changes.len > 0 &&
+           bytes_equal(group, (struct bytes){s->changes.at + s->group_at, s->group_len});
+}
+
+static enum err change_add(struct queue_state *s, struct bytes group,
+                           const struct state_change *change)
+{
+    if (!is_last_group(s, group)) {
+        if (s->changes.len == 0) {
+            TRY(buf_reserve(&s->changes, STATE_REQUEST_HEAD_BYTES));
+            s->changes.len = STATE_REQUEST_HEAD_BYTES;
+        }
+        TRY(state_change_add(&s->changes,
+                             &(struct state_change){.kind = STATE_GROUP, .bytes = group}));
+        s->group_at = s->changes.len - group.len;
+        s->group_len = group.len;
+    }
+    return state_change_add(&s->changes, change);
+}
+
+static void stage(struct queue_state *s, struct bytes group, const struct state_change *change)
+{
+    ASSERT(s->phase >= LOADED && s->partition != NULL);
+    ASSERT(group.len <= QUEUE_STATE_GROUP_BYTES_MAX);
+    ASSERT(change->bytes.len <= QUEUE_STATE_VALUE_BYTES_MAX);
+    s->changed_mark = s->head.sequence + 1;
+    if (s->phase != LOADED) {
+        return;
+    }
+    enum err e = change_add(s, group, change);
+    if (e != OK) {
+        give_up(s, e == ERR_LIMIT ? "too many changes are waiting" : "out of memory");
+    } else if (s->request.len == 0) {
+        step_soon(s);
+    }
+}
+
+void queue_state_put(struct queue_state *s, struct bytes group, uint64_t key, struct bytes value)
+{
+    stage(s, group, &(struct state_change){STATE_PUT, key, value});
+}
+
+void queue_state_remove(struct queue_state *s, struct bytes group, uint64_t key)
+{
+    stage(s, group, &(struct state_change){.kind = STATE_REMOVE, .key = key});
+}
+
+void queue_state_drop(struct queue_state *s, struct bytes group)
+{
+    stage(s, group, &(struct state_change){.kind = STATE_DROP});
+}
+
+uint64_t queue_state_mark(const struct queue_state *s)
+{
+    return s->changed_mark;
+}
+
+bool queue_state_is_committed(const struct queue_state *s, uint64_t mark)
+{
+    return mark <= s->committed_mark;
+}
+
+bool queue_state_has_room(const struct queue_state *s)
+{
+    return s->changes.len < QUEUE_STATE_UNSENT_BYTES_SOFT;
+}
+
+/* ---- parts of a core ---- */
+
+void queue_states_peer_changed(struct core *on, int32_t node, bool alive)
+{
+    list_for_each (&on->queue_states, link) {
+        struct queue_state *s = CONTAINER_OF(link, struct queue_state, link);
+
+        if (!alive && s->partition != NULL && s->progress == AT_NODE && s->call.node == node) {
+            peers_call_cancel(on, &s->call);
+            answered_by_node(on, &s->call, ERR_CLOSED, BYTES_NULL);
+        }
+    }
+}
+
+void queue_states_free(struct core *c)
+{
+    list_for_each (&c->queue_states, link) {
+        struct queue_state *s = CONTAINER_OF(link, struct queue_state, link);
+
+        ASSERT(s->partition == NULL);
+        state_free(s);
+    }
+}

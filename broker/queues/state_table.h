@@ -1,0 +1,94 @@
+/* broker/queues/state_table.h: the records of a partition of __share_group_state, and the table that they add up to.
+ *
+ *     record     key after its type (2)              value
+ *     PARTITION  topic id (16), partition (4)        version (2), struct state_session
+ *     GROUP      topic id (16), partition (4), name  version (2), group id (8)
+ *     ENTRY      group id (8), key (8)               the user's bytes
+ *
+ * A null value is a tombstone. Entries name their group by a random id, so one tombstone drops a group at once. Its entries are
+ * orphans from then on, and get their own tombstones later. The types are not Kafka's; records of other types are skipped.
+ *
+ * The table changes only by state_table_apply(), both while the log is loaded and while it is written. No I/O; one owner.
+ */
+#pragma once
+
+#include "base/hash_map.h"
+#include "base/list.h"
+#include "broker/queues/state_wire.h"
+
+/* The newest opening of a partition's state. */
+struct state_session {
+    uint64_t id, sequence;
+    int32_t leader_epoch;
+    int64_t image_version;
+    struct state_log_mark log;
+};
+
+struct stored_partition {
+    struct map_link link;
+    struct uuid topic_id;
+    int32_t partition;
+    struct state_session session;
+    bool readable;      /* not stored: opened in this table, and not written since */
+    struct list groups; /* struct stored_group */
+};
+
+struct stored_group {
+    struct map_link by_id, by_name;
+    struct list_link link;              /* its partition's groups, or the table's orphans */
+    struct stored_partition *partition; /* NULL: dropped */
+    uint64_t id;
+    struct map entries;
+    struct bytes name;
+};
+
+struct stored_entry {
+    struct map_link link;
+    uint64_t key;
+    uint32_t len;
+    uint8_t value[];
+};
+
+struct state_table {
+    struct map partitions, groups_by_id, groups_by_name;
+    struct list orphans; /* dropped groups that still have entries */
+    uint64_t seed;
+    size_t *bytes; /* counts the table's memory */
+};
+
+void state_table_init(struct state_table *t, uint64_t seed, size_t *bytes);
+void state_table_deinit(struct state_table *t);
+
+/* NULL: there is none. */
+struct stored_partition *state_table_partition(const struct state_table *t, struct uuid topic_id,
+                                               int32_t partition);
+struct stored_group *state_table_group(const struct state_table *t,
+                                       const struct stored_partition *p, struct bytes name);
+struct stored_group *state_table_group_by_id(const struct state_table *t, uint64_t id);
+struct stored_entry *state_table_entry(const struct state_table *t, const struct stored_group *g,
+                                       uint64_t key);
+
+enum state_record_type {
+    STATE_RECORD_PARTITION = 0x5700,
+    STATE_RECORD_GROUP = 0x5701,
+    STATE_RECORD_ENTRY = 0x5702,
+};
+
+struct state_record {
+    enum state_record_type type;
+    bool is_tombstone;
+    struct uuid topic_id;
+    int32_t partition;
+    struct state_session session;
+    uint64_t group_id, key;
+    struct bytes bytes; /* the group's name, or the entry's value */
+};
+
+/* Replaces the content of `memory`, into which *key and *value point. ERR_LIMIT, ERR_NOMEM. */
+enum err state_record_encode(const struct state_record *in, struct buf *memory, struct bytes *key,
+                             struct bytes *value);
+/* ERR_NOT_FOUND: another type. ERR_CORRUPT. */
+enum err state_record_decode(struct bytes key, struct bytes value, struct state_record *out);
+
+/* May free the partition, group or entry that a tombstone names. ERR_NOMEM, ERR_CORRUPT: the table is of no further use. */
+enum err state_table_apply(struct state_table *t, const struct state_record *r);

@@ -1,0 +1,20 @@
+/* storage/plog_task.h: blocking work on files that another module keeps in a log's directory.
+ *
+ * Such files are deleted with the log, and storage ignores them otherwise. The directory exists only once the log has been
+ * flushed. Tasks may run at the same time and end in any order.
+ */
+#pragma once
+
+#include "base/env.h"
+#include "storage/plog.h"
+
+struct plog_task {
+    /* On a helper thread. It touches only what the task carries. */
+    enum err (*work)(struct plog_task *t, struct env *env, const char *dir);
+    /* Once, on the log's core, never inside plog_task_start(), and also if the log was freed meanwhile. `e` is the result of
+     * work(), or ERR_CLOSED when the store goes first. */
+    void (*done)(struct plog_task *t, enum err e);
+};
+
+/* ERR_NOMEM: done() will not be called. */
+enum err plog_task_start(struct plog *l, struct plog_task *t);
