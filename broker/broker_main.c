@@ -12,6 +12,8 @@
 #include "broker/cluster/bootstrap_config.h"
 #include "broker/cluster/seeds.h"
 #include "broker/config/config.h"
+#include "broker/config/image_variables.h"
+#include "broker/config/listener_protocol.h"
 #include "broker/config/memory_shares.h"
 #include "broker/controller/readiness.h"
 #include "broker/node_life.h"
@@ -23,6 +25,7 @@ enum {
     SPIN_US = 20,
     MEMORY_MIB_BITS = 20,
     MEMORY_SMALL_BYTES = 1 << 30,
+    LISTENERS_TEXT_BYTES = 4096,
 };
 
 static struct bytes data_dir(const struct broker_options *o)
@@ -212,8 +215,23 @@ static enum err settle(struct env *env, const struct broker_options *o,
 {
     static const struct seeds_stop stop = {env_linux_on_stop, env_linux_stop_asked};
 
+    TRY(image_variables_resolve(env, o->config));
     TRY(bootstrap_config_of(env, o->config, bootstrap_config));
     return seeds_settle(env, o->config, data_dir(o), bootstrap_config, &stop);
+}
+
+static void warn_of_open_listeners(const struct config *config)
+{
+    struct buf names;
+
+    buf_init(&names, LISTENERS_TEXT_BYTES);
+    if (config_open_listeners(config, &names) == OK && names.len > 0) {
+        log_warn("anyone who can reach this node can connect without authentication",
+                 "listeners=%.*s advice=\"use SASL_SSL, or SSL with ssl.client.auth=required, or "
+                 "listen on localhost\"",
+                 BYTES_ARG(buf_view(&names)));
+    }
+    buf_deinit(&names);
 }
 
 static int run_in(struct env *env, const struct broker_options *o)
@@ -240,6 +258,7 @@ static int run_in(struct env *env, const struct broker_options *o)
     if (config_warning(o->config) != NULL) {
         log_warn("CHECK THE CONFIGURATION", "problem=\"%s\"", config_warning(o->config));
     }
+    warn_of_open_listeners(o->config);
     options.core_count = core_count(o->config, memory);
     enum err e = check_memory(memory);
     e = e == OK ? settle(env, o, &bootstrap_config) : e;

@@ -19,6 +19,7 @@
 #include "broker/clients/admission.h"
 #include "broker/clients/connection.h"
 #include "broker/clients/forward.h"
+#include "broker/clients/tls_change.h"
 #include "broker/core/node.h"
 #include "broker/security/audit.h"
 #include "broker/security/entry.h"
@@ -239,6 +240,9 @@ void dispatch_serve(struct exchange *e, struct bytes frame)
     struct request *rq = &e->rq;
     uint64_t began_us = quota_request_begins(rq);
 
+    if (tls_change_wait(e, frame)) {
+        return;
+    }
     rq->holds = 1;
     if (!e->row->for_controller || !forward_request(e, frame)) {
         request_enter(rq, e->row);

@@ -153,6 +153,38 @@ struct config_name config_name_of(struct bytes name)
     return (struct config_name){base, config_find(base), true, bytes_slice(rest, 0, (size_t)dot)};
 }
 
+enum config_key config_listener_key(struct bytes name)
+{
+    struct config_name parts = config_name_of(name);
+    struct bytes rest = parts.base;
+    enum config_key key = parts.of_listener ? parts.key : CONFIG_KEY_COUNT;
+    ptrdiff_t dot;
+
+    while (parts.of_listener && key == CONFIG_KEY_COUNT && (dot = bytes_find(rest, '.')) >= 0) {
+        rest = bytes_slice(rest, (size_t)dot + 1, rest.len);
+        key = config_find(rest);
+    }
+    return key;
+}
+
+bool config_is_listener_security(struct bytes name)
+{
+    enum config_key key = config_listener_key(name);
+    struct bytes base = key == CONFIG_KEY_COUNT ? BYTES("") : bytes_of(broker_keys[key].name);
+
+    return (bytes_starts_with(base, BYTES("ssl.")) || bytes_starts_with(base, BYTES("sasl.")) ||
+            key == CONFIG_CONNECTIONS_MAX_REAUTH_MS) &&
+           broker_keys[key].use == CONFIG_HONOURED;
+}
+
+bool config_is_secret(struct bytes name)
+{
+    enum config_key key = config_find(name);
+
+    key = key != CONFIG_KEY_COUNT ? key : config_listener_key(name);
+    return key == CONFIG_KEY_COUNT || broker_keys[key].type == CONFIG_PASSWORD;
+}
+
 bool config_is_listener_limit(struct config_name name)
 {
     return name.of_listener &&

@@ -79,7 +79,13 @@ struct config_name {
     struct bytes listener; /* NAME, if of_listener */
 };
 struct config_name config_name_of(struct bytes name);
-/* Is it a per-listener setting that has an effect? Only the connection limits do. */
+/* KEY of listener.name.NAME.KEY or listener.name.NAME.MECHANISM.KEY, also if NAME has dots; else CONFIG_KEY_COUNT. */
+enum config_key config_listener_key(struct bytes name);
+/* Is it a per-listener setting of TLS or SASL that has an effect? */
+bool config_is_listener_security(struct bytes name);
+/* Must the value of this setting be kept out of logs and process arguments? An unknown one may hold anything. */
+bool config_is_secret(struct bytes name);
+/* Is it a per-listener connection limit? */
 bool config_is_listener_limit(struct config_name name);
 /* The known key most like a mistyped one, NULL when none is near. */
 const char *config_nearest(struct bytes name);

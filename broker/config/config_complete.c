@@ -98,6 +98,34 @@ static enum err one_directory(struct config *c, enum config_key key)
     return config_set(c, bytes_of(name), bytes_of(path), config_source(c, key));
 }
 
+/* Without KAFKA_LISTENERS, the apache/kafka image listens on the advertised ports. For plaintext, Weir keeps its default. */
+static enum err derive_listeners(struct config *c)
+{
+    struct bytes text = config_text(c, CONFIG_ADVERTISED_LISTENERS);
+    struct listener_config at[LISTENER_COUNT_MAX];
+    struct buf derived;
+    bool is_secured = false;
+    enum err e = OK;
+    int count = 0;
+
+    if (config_is_set(c, CONFIG_LISTENERS) ||
+        config_source(c, CONFIG_ADVERTISED_LISTENERS) != CONFIG_FROM_ENVIRONMENT) {
+        return OK;
+    }
+    TRY(config_listeners(text, at, &count));
+    buf_init(&derived, 2 * text.len + 1);
+    for (int i = 0; e == OK && i < count; i++) {
+        is_secured = is_secured || listener_protocol(c, at[i].name) != SECURITY_PLAINTEXT;
+        e = buf_add_format(&derived, "%s%.*s://:%u", i > 0 ? "," : "", BYTES_ARG(at[i].name),
+                           (unsigned)at[i].port);
+    }
+    if (e == OK && is_secured) {
+        e = config_set(c, BYTES("listeners"), buf_view(&derived), CONFIG_FROM_ENVIRONMENT);
+    }
+    buf_deinit(&derived);
+    return e;
+}
+
 /* Kafka uses the listener that is named after security.inter.broker.protocol. Without security, and without a listener of that
  * name, Weir uses the first one. */
 static enum err choose_inter_broker_listener(struct config *c)
@@ -177,6 +205,7 @@ enum err config_complete(struct config *c)
     for (size_t i = 0; i < COUNT_OF(names); i++) {
         TRY(raise_names(c, names[i]));
     }
+    TRY(derive_listeners(c));
     TRY(choose_inter_broker_listener(c));
     TRY(one_directory(c, CONFIG_LOG_DIRS));
     TRY(one_directory(c, CONFIG_LOG_DIR));

@@ -57,6 +57,21 @@ const char *config_guard(enum config_key key, struct bytes value)
 
 /* ---- listeners ---- */
 
+/* Is this a broker that would serve the listener's clients through one of another name, and so of another protocol? */
+static bool lacks_listener(const struct config *c, struct bytes listener)
+{
+    struct listener_config own[LISTENER_COUNT_MAX];
+    int count = 0;
+    bool found = !config_list_has(config_text(c, CONFIG_PROCESS_ROLES), BYTES("broker")) ||
+                 config_list_has(config_text(c, CONFIG_CONTROLLER_LISTENER_NAMES), listener) ||
+                 config_listeners(config_text(c, CONFIG_LISTENERS), own, &count) != OK;
+
+    for (int i = 0; i < count; i++) {
+        found = found || bytes_equal_ignoring_case(own[i].name, listener);
+    }
+    return !found;
+}
+
 static enum err check_protocol(const struct config *c, enum config_key key, struct bytes listener)
 {
     struct bytes protocol = listener_protocol_text(c, listener);
@@ -66,6 +81,11 @@ static enum err check_protocol(const struct config *c, enum config_key key, stru
                     "listener.security.protocol.map: listener %.*s has the unknown protocol %.*s. "
                     "Use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
                     BYTES_ARG(listener), BYTES_ARG(protocol));
+    }
+    if ((key == CONFIG_ADVERTISED_LISTENERS || key == CONFIG_INTER_BROKER_LISTENER_NAME) &&
+        listener_protocol(c, listener) != SECURITY_PLAINTEXT && lacks_listener(c, listener)) {
+        return fail(ERR_USAGE, "%s names the %.*s listener %.*s, which is not in listeners",
+                    config_info(key)->name, BYTES_ARG(protocol), BYTES_ARG(listener));
     }
     /* As in Kafka, controller listeners need no entry while the map has its default value. */
     bool implied = !config_is_set(c, CONFIG_LISTENER_SECURITY_PROTOCOL_MAP) &&
@@ -169,7 +189,7 @@ enum err config_guards_check(const struct config *c)
         }
     }
     for (int i = 0; (extra = config_extra(c, i)) != NULL; i++) {
-        TRY(check_setting(extra->name, config_name_of(bytes_of(extra->name)).key,
+        TRY(check_setting(extra->name, config_listener_key(bytes_of(extra->name)),
                           bytes_of(extra->value)));
         if (config_name_of(bytes_of(extra->name)).of_listener) {
             TRY(check_provider(c, extra->name, bytes_of(extra->value)));

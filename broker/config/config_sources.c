@@ -8,6 +8,7 @@
 #include "broker/config/config_value.h"
 
 #include "broker/config/config_guard.h"
+#include "broker/config/image_variables.h"
 #include "broker/config/ip_overrides.h"
 #include "broker/config/properties.h"
 
@@ -87,8 +88,9 @@ static bool environment_key(struct bytes name, struct buf *out)
 /* Images set many KAFKA_ variables that are not settings, such as KAFKA_HEAP_OPTS. */
 static bool looks_like_setting(struct bytes name)
 {
-    return config_name_of(name).of_listener || config_successor(name) != NULL ||
-           config_mistyped(name) != NULL || bytes_equal(name, BYTES("zookeeper.connect"));
+    return config_name_of(name).of_listener || image_variable_names_secret(name) ||
+           config_successor(name) != NULL || config_mistyped(name) != NULL ||
+           bytes_equal(name, BYTES("zookeeper.connect"));
 }
 
 static enum err set_variable(struct config *c, struct bytes name, struct bytes value)
@@ -96,6 +98,9 @@ static enum err set_variable(struct config *c, struct bytes name, struct bytes v
     struct bytes prefix = BYTES("cfg.");
     bool bitnami = bytes_starts_with(name, prefix);
 
+    if (bytes_equal(name, BYTES("opts"))) {
+        return image_variables_take_options(c, value);
+    }
     if (bitnami) {
         name = bytes_slice(name, prefix.len, name.len);
     } else if (bytes_equal(name, BYTES("kraft.cluster.id"))) {

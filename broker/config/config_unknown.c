@@ -9,6 +9,8 @@
  */
 #include "broker/config/config.h"
 
+#include "broker/config/image_variables.h"
+
 enum { NEAR_NAME_BYTES = 80, SENTENCE_BYTES_MAX = 1 << 20 };
 
 static const struct {
@@ -107,6 +109,12 @@ static enum err add_known(const struct config *c, struct buf *to)
     return any ? buf_add(to, BYTES(" (without effect here)")) : OK;
 }
 
+static bool has_effect(struct bytes name)
+{
+    return config_is_listener_limit(config_name_of(name)) || config_is_listener_security(name) ||
+           image_variable_names_secret(name) || bytes_equal(name, BYTES("java.security.krb5.conf"));
+}
+
 static enum err add_unknown(const struct config *c, struct buf *to)
 {
     const struct config_extra *extra;
@@ -114,7 +122,7 @@ static enum err add_unknown(const struct config *c, struct buf *to)
 
     for (int i = 0; (extra = config_extra(c, i)) != NULL; i++) {
         struct bytes name = bytes_of(extra->name);
-        if (config_is_listener_limit(config_name_of(name))) {
+        if (has_effect(name)) {
             continue;
         }
         const char *now = config_successor(name), *near = config_mistyped(name);

@@ -244,8 +244,8 @@ bool describe_other_config(const struct config_view *v, bool for_all, int32_t at
         .read_only = true,
         .sensitive = info == NULL || info->type == CONFIG_PASSWORD,
         .type = info == NULL ? 0 : type_numbers[info->type],
-        .documentation = config_is_listener_limit(parts)
-                             ? bytes_of(config_info(parts.key)->text)
+        .documentation = config_is_listener_limit(parts) || config_is_listener_security(name)
+                             ? bytes_of(config_info(config_listener_key(name))->text)
                              : BYTES("Kept for compatibility; has no effect in Weir."),
     };
     enum config_level first = for_all ? CONFIG_LEVEL_CLUSTER : CONFIG_LEVEL_BROKER;

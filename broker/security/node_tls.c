@@ -15,6 +15,7 @@
 #include "broker/config/listener_protocol.h"
 #include "broker/core/node.h"
 #include "broker/image/listener_settings.h"
+#include "broker/security/tls_validation.h"
 
 enum {
     ENTRIES_MAX = LISTENER_COUNT_MAX + 2, /* and the two that are only dialed */
@@ -42,6 +43,7 @@ struct node_tls {
     int count;
     struct env_lane *handshake_lane, *waiting_lane;
     struct tls_pair in_use[CORE_COUNT_MAX][ENTRIES_MAX];
+    struct list validations[CORE_COUNT_MAX];
 
     struct timer timer; /* not pending while a job or a round is under way */
     bool check_again;   /* settings changed meanwhile */
@@ -88,6 +90,11 @@ struct env_lane *node_tls_handshake_lane(const struct node *n)
 struct env_lane *node_tls_waiting_lane(const struct node *n)
 {
     return n->tls->waiting_lane;
+}
+
+struct list *node_tls_validations(const struct core *c)
+{
+    return &c->node->tls->validations[c->index];
 }
 
 /* ---- settings ---- */
@@ -481,6 +488,7 @@ void node_tls_free(struct core *c)
     }
     node_tls_end_lanes(c->node);
     core_jobs_drop(c);
+    tls_validations_free(c);
     if (c->index < c->node->core_count - 1) {
         return; /* every core must drop its jobs first */
     }

@@ -37,6 +37,8 @@ void node_tls_end_lanes(struct node *n);
  * certificate, as ssl.allow.dn.changes and ssl.allow.san.changes demand? ERR_USAGE: no, and the reason says why. */
 enum err node_tls_validate(const struct node *n, const struct config_view *next,
                            struct bytes listener, struct tls_pair current);
+/* The validations that are under way on this core: tls_validation.h. */
+struct list *node_tls_validations(const struct core *c);
 /* Is a change of this setting, with a listener prefix, applied by the reload? */
 bool node_tls_reloads(enum config_key key);
 

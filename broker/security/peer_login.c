@@ -13,6 +13,7 @@
 #include "broker/security/audit.h"
 #include "broker/security/handshake.h"
 #include "broker/security/node_tls.h"
+#include "broker/security/sasl_settings.h"
 #include "protocol/sasl/credentials.h"
 
 enum { CREDENTIALS_BYTES_MAX = 8 << 20 };
@@ -143,11 +144,12 @@ static enum err route_open(struct node *n, struct peer_login *p, struct route *r
 
     r->listener = listener;
     r->protocol = listener_protocol(n->config, listener);
-    if (!security_protocol_has_sasl(r->protocol)) {
+    if (!security_protocol_has_sasl(r->protocol) ||
+        sasl_node_credentials(n, listener, to_controller, &p->arena, &r->credentials) == OK) {
         return OK;
     }
     r->problem = arena_format(&p->arena, "cannot log in to listener %.*s of other nodes: %s",
-                              BYTES_ARG(listener), "SASL between nodes is not supported");
+                              BYTES_ARG(listener), err_reason());
     if (r->problem.at == NULL) {
         return fail(ERR_NOMEM, "out of memory for this node's credentials");
     }

@@ -27,6 +27,9 @@ TEST(a_protection_that_cannot_be_enforced_stops_the_start)
         {MAP "PLAINTEXT:TLS", "PLAINTEXT has the unknown protocol TLS"},
         {MAP "A:PLAINTEXT\nlisteners=B://:1", "add B:PLAINTEXT"},
         {"security.inter.broker.protocol=SSL", "listener PLAINTEXT has another protocol"},
+        {"advertised.listeners=SASL_PLAINTEXT://a:1", "which is not in listeners"},
+        {"inter.broker.listener.name=SSL", "which is not in listeners"},
+        {"listener.name.sasl.ssl.principal.builder.class=a.B", "other principals"},
         {"ssl.engine.factory.class=a.B", "ssl.engine.factory.class is not supported"},
         {"listeners=SSL://:1\nconfig.providers=file\nssl.key.password=${file:/a:b}",
          "config.providers"},
@@ -159,11 +162,11 @@ TEST(bitnami_variables_are_settings_and_lose_against_kafkas)
 TEST(per_listener_variables_are_not_dropped)
 {
     struct config *c = from_environment("KAFKA_LISTENER_NAME_A_MAX_CONNECTIONS=2",
-                                        "KAFKA_LISTENER_NAME_A_SSL_CLIENT_AUTH=required");
+                                        "KAFKA_LISTENER_NAME_A_NUM_NETWORK_THREADS=2");
 
     CHECK_STR_EQ(config_extra(c, 0)->name, "listener.name.a.max.connections");
     CHECK_BYTES_EQ(config_ignored(c, arena),
-                   BYTES("listener.name.a.ssl.client.auth (unknown settings)"));
+                   BYTES("listener.name.a.num.network.threads (unknown settings)"));
     config_free(c);
 }
 

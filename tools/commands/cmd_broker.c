@@ -75,6 +75,10 @@ static int take_sets(struct cli *c, struct config *config)
                                 bytes_slice(assignment, (size_t)equals + 1, assignment.len),
                                 CONFIG_FROM_SET);
         int exit = refused(c, e, "--set");
+        if (config_is_secret(bytes_slice(assignment, 0, (size_t)equals))) { /* hidden from ps */
+            memset((uint8_t *)(uintptr_t)assignment.at + equals + 1, '*',
+                   assignment.len - (size_t)equals - 1);
+        }
         if (exit != CLI_OK) {
             return exit;
         }

@@ -1,0 +1,20 @@
+/* broker/config/image_variables.h: the variables with which the apache/kafka image names its secrets.
+ *
+ *     KAFKA_SSL_KEYSTORE_FILENAME, KAFKA_SSL_TRUSTSTORE_FILENAME             a store in /etc/kafka/secrets
+ *     KAFKA_SSL_KEYSTORE_CREDENTIALS, _KEY_CREDENTIALS, _TRUSTSTORE_...      a file there that holds the password
+ *     KAFKA_OPTS                                                             the JAAS file and krb5.conf, as -D options
+ *
+ * An absolute path is used as it is. A variable or option that gives the setting itself wins.
+ */
+#pragma once
+
+#include "base/env.h"
+#include "broker/config/config.h"
+
+/* Is this one of the first two kinds, as a setting's name such as "ssl.keystore.filename"? They are kept as unknown settings. */
+bool image_variable_names_secret(struct bytes name);
+/* B. Turns them into ssl.* settings, if a listener is secured. ERR_USAGE: a password file cannot be read. */
+enum err image_variables_resolve(struct env *env, struct config *c);
+
+/* Takes the value of KAFKA_OPTS. Other options than those two are for the JVM, and are ignored. */
+enum err image_variables_take_options(struct config *c, struct bytes options);
