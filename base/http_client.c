@@ -56,6 +56,9 @@ enum { HEADER_LINE_BYTES_MAX = 1 << 20 };
     X(curl_easy_perform)  \
     X(curl_easy_getinfo)  \
     X(curl_easy_strerror) \
+    X(curl_url)           \
+    X(curl_url_set)       \
+    X(curl_url_cleanup)   \
     X(curl_slist_append)  \
     X(curl_slist_free_all)
 
@@ -202,9 +205,6 @@ static enum err explain(const struct http_client *client, CURLcode code)
     if (client->body_error != OK || code == CURLE_OUT_OF_MEMORY) {
         return fail(ERR_NOMEM, "no memory for an HTTP request");
     }
-    if (code == CURLE_URL_MALFORMAT) {
-        return fail(ERR_USAGE, "the URL is malformed");
-    }
     if (code == CURLE_SSL_CACERT_BADFILE) {
         return fail(ERR_USAGE, "the trusted certificates cannot be read: %s", text);
     }
@@ -231,14 +231,26 @@ static bool has_scheme(const char *url, struct bytes scheme)
     return bytes_equal_ignoring_case(bytes_slice(bytes_of(url), 0, scheme.len), scheme);
 }
 
+enum err http_client_check_url(struct http_client *client, const char *url)
+{
+    if (!has_scheme(url, BYTES("http://")) && !has_scheme(url, BYTES("https://"))) {
+        return fail(ERR_USAGE, "the URL must begin with http:// or https://");
+    }
+    CURLU *parsed = client->curl_url();
+    if (parsed == NULL) {
+        return fail(ERR_NOMEM, "no memory for a URL");
+    }
+    CURLUcode code = client->curl_url_set(parsed, CURLUPART_URL, url, 0);
+    client->curl_url_cleanup(parsed);
+    return code == CURLUE_OK ? OK : fail(ERR_USAGE, "the URL is malformed");
+}
+
 enum err http_client_send(struct http_client *client, const struct http_call *call,
                           struct http_response *response)
 {
     ASSERT(call->timeout_ms > 0);
     *response = (struct http_response){.body = response->body};
-    if (!has_scheme(call->url, BYTES("http://")) && !has_scheme(call->url, BYTES("https://"))) {
-        return fail(ERR_USAGE, "the URL must begin with http:// or https://");
-    }
+    TRY(http_client_check_url(client, call->url));
     client->body = response->body;
     client->body_error = OK;
     client->error[0] = 0;
@@ -267,6 +279,13 @@ enum err http_client_open(struct http_client **out)
 void http_client_close(struct http_client *client)
 {
     ASSERT(client == NULL);
+}
+
+enum err http_client_check_url(struct http_client *client, const char *url)
+{
+    (void)client;
+    (void)url;
+    UNREACHABLE();
 }
 
 enum err http_client_send(struct http_client *client, const struct http_call *call,

@@ -43,6 +43,9 @@ enum err http_client_open(struct http_client **out);
 /* NULL is allowed. */
 void http_client_close(struct http_client *client);
 
+/* ERR_USAGE unless this is a well-formed http or https URL. */
+enum err http_client_check_url(struct http_client *client, const char *url);
+
 /* Sends one request. Returns OK for every complete response, whatever its status. err_reason() explains a failure and never
  * quotes the URL, which may hold a secret.
  *   ERR_USAGE   the URL, a header or the CA file is invalid; repeating the call will not help

@@ -7,11 +7,12 @@ import time
 
 from node import WAIT_S, WEIR
 
-OK, REFUSED, USAGE, NO_SERVER, NOT_FOUND, PARTLY, CHECK, INTERRUPTED = 0, 1, 2, 3, 4, 6, 7, 130
+OK, REFUSED, USAGE, NO_SERVER, NOT_FOUND, DENIED, PARTLY, CHECK, INTERRUPTED = 0, 1, 2, 3, 4, 5, 6, 7, 130
 
 
 def command(at, *arguments):
-    return [WEIR, *arguments, *(["-b", at] if at else [])]
+    end = arguments.index("--") if "--" in arguments else len(arguments)
+    return [WEIR, *arguments[:end], *(["-b", at] if at else []), *arguments[end:]]
 
 
 def weir(at, *arguments, stdin="", expect=OK, env=None, folder=None):

@@ -101,6 +101,17 @@ int cluster_topic_or_new(struct cli *c, struct arena *arena, struct bytes name,
     return cluster_topic(c, arena, name, out);
 }
 
+void cluster_await_topic(struct cli *c, struct bytes name)
+{
+    struct metadata_response m;
+
+    while (client_metadata(c->client, c->arena, &name, 1, &m) == OK && m.topics.len == 1 &&
+           m.topics.at[0].error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+           client_settle(c->client)) {
+    }
+    client_settled(c->client);
+}
+
 bool cluster_topic_is_named(struct cli *c, struct bytes topic)
 {
     bool named = c->argument_count == 0;

@@ -14,6 +14,8 @@ int cluster_topic(struct cli *c, struct arena *arena, struct bytes name,
 /* The same for a topic to write to: where the broker allows it, the question makes it. */
 int cluster_topic_or_new(struct cli *c, struct arena *arena, struct bytes name,
                          struct metadata_response_topic *out);
+/* After creating a topic: waits a few seconds at most until the broker reports it. */
+void cluster_await_topic(struct cli *c, struct bytes name);
 /* By the command's arguments, which are globs; without any all are. */
 bool cluster_topic_is_named(struct cli *c, struct bytes topic);
 /* "retention.ms=7d" of a command line: what has a unit becomes the number that a broker wants. Prints what is wrong. */

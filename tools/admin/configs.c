@@ -89,6 +89,25 @@ int configs_describe(struct cli *c, const struct configs_target *t,
     return CLI_OK;
 }
 
+enum err configs_find(struct cli *c, const struct configs_target *t, struct bytes name,
+                      struct describe_configs_response_config *out)
+{
+    struct describe_configs_response_result result = {0};
+
+    *out = (struct describe_configs_response_config){.name = name};
+    TRY(describe(c, t, &result));
+    if (result.error_code != KAFKA_NONE) {
+        return client_refused(c->client, "cannot read the settings", result.error_code,
+                              result.error_message);
+    }
+    for (int32_t i = 0; i < result.configs.len; i++) {
+        if (bytes_equal(result.configs.at[i].name, name)) {
+            *out = result.configs.at[i];
+        }
+    }
+    return OK;
+}
+
 static bool is_applied(const struct configs_target *t,
                        const struct describe_configs_response_configs *now,
                        const struct incremental_alter_configs_request_config *change)
@@ -138,8 +157,8 @@ static void await(struct cli *c, const struct configs_target *t,
     }
 }
 
-int configs_alter(struct cli *c, const struct configs_target *t,
-                  struct incremental_alter_configs_request_configs changes)
+static int alter(struct cli *c, const struct configs_target *t,
+                 struct incremental_alter_configs_request_configs changes, bool validate_only)
 {
     struct incremental_alter_configs_request_resource resource = {
         .resource_type = (int8_t)t->resource, .resource_name = t->name, .configs = changes};
@@ -151,7 +170,7 @@ int configs_alter(struct cli *c, const struct configs_target *t,
 
     incremental_alter_configs_request_init(&rq);
     rq.resources = (struct incremental_alter_configs_request_resources){&resource, 1};
-    rq.validate_only = cli_has(c, CLI_OPT_DRY_RUN);
+    rq.validate_only = validate_only;
     enum err e = client_do(c->client, &call, c->arena);
     if (e == OK && rs.responses.len != 1) {
         e = fail(ERR_MALFORMED, "the response has %d results instead of one", rs.responses.len);
@@ -167,4 +186,16 @@ int configs_alter(struct cli *c, const struct configs_target *t,
         await(c, t, &changes);
     }
     return CLI_OK;
+}
+
+int configs_validate(struct cli *c, const struct configs_target *t,
+                     struct incremental_alter_configs_request_configs changes)
+{
+    return alter(c, t, changes, true);
+}
+
+int configs_alter(struct cli *c, const struct configs_target *t,
+                  struct incremental_alter_configs_request_configs changes)
+{
+    return alter(c, t, changes, cli_has(c, CLI_OPT_DRY_RUN));
 }

@@ -42,6 +42,12 @@ enum configs_source configs_own_source(const struct configs_target *t);
 /* All settings with their synonyms, sorted by name. */
 int configs_describe(struct cli *c, const struct configs_target *t,
                      struct describe_configs_response_configs *out);
+/* One setting, without printing. Its value is null if the target has no such setting. ERR_UNSUPPORTED: the broker refused. */
+enum err configs_find(struct cli *c, const struct configs_target *t, struct bytes name,
+                      struct describe_configs_response_config *out);
+/* Asks whether the changes would be accepted. */
+int configs_validate(struct cli *c, const struct configs_target *t,
+                     struct incremental_alter_configs_request_configs changes);
 /* Applies all changes or none; with --dry-run only validates them. Then waits briefly until the brokers report the new
  * values, so that the next command sees them. */
 int configs_alter(struct cli *c, const struct configs_target *t,

@@ -9,6 +9,7 @@
 
 #include "schema/offset_commit.h"
 #include "schema/offset_delete.h"
+#include "tools/admin/share_group.h"
 #include "tools/client/group_session.h"
 
 enum { OFFSET_COMMIT_LAST = 9, ROOM_FIRST = 64 };
@@ -160,6 +161,9 @@ enum err group_plan_delete(struct cli *c, struct group_plan *p, bool all)
     struct client_call call = {
         .broker = p->coordinator, .api = API_OFFSET_DELETE, .request = &rq, .response = &rs};
 
+    if (p->share) {
+        return share_plan_delete(c, p);
+    }
     offset_delete_request_init(&rq);
     rq.group_id = p->group;
     rq.topics = deletes_of(c->arena, p, all);
@@ -199,7 +203,7 @@ enum err group_plan_apply(struct cli *c, struct group_plan *p)
     enum err e;
 
     for (;;) {
-        e = commit(c, p);
+        e = p->share ? share_plan_alter(c, p) : commit(c, p);
         e = e == OK ? group_plan_delete(c, p, false) : e;
         if ((e != ERR_CLOSED && (e != OK || !is_settling(p))) || !client_retry(c->client, &retry)) {
             return e;

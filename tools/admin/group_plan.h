@@ -24,6 +24,7 @@ struct group_move {
 
 struct group_plan {
     struct bytes group;
+    bool share; /* the offsets are the start offsets of a share group */
     int32_t coordinator;
     struct group_move *moves; /* by topic and partition */
     int32_t count, room;

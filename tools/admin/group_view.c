@@ -279,8 +279,7 @@ static enum err list(struct cli *c, struct chosen *by, struct group_view *v)
         if (passes(told[i].error_code)) {
             v->unsettled = true;
         } else if (told[i].error_code != KAFKA_NONE) {
-            return fail(ERR_UNSUPPORTED, "cannot list groups: %s",
-                        kafka_error_info(told[i].error_code)->name);
+            return client_refused(c->client, "cannot list groups", told[i].error_code, BYTES_NULL);
         }
         room += (size_t)told[i].groups.len;
         find_exact(c, by, &told[i]);

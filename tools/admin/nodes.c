@@ -170,7 +170,8 @@ static void ask_node(struct cli *c, struct cluster_node *n)
 
 /* ---- the metadata log ---- */
 
-bool cluster_quorum(const struct cli *c, struct describe_quorum_response_partition *out)
+enum quorum_answer cluster_quorum(const struct cli *c,
+                                  struct describe_quorum_response_partition *out)
 {
     struct describe_quorum_request rq;
     struct describe_quorum_response rs;
@@ -180,17 +181,21 @@ bool cluster_quorum(const struct cli *c, struct describe_quorum_response_partiti
     describe_quorum_request_init(&rq);
     rq.topics = describe_quorum_request_topics_new(c->arena, 1);
     if (rq.topics.len == 0) {
-        return false;
+        return QUORUM_NO_LEADER;
     }
     rq.topics.at[0].topic_name = BYTES("__cluster_metadata");
     rq.topics.at[0].partitions = describe_quorum_request_partitions_new(c->arena, 1);
-    if (client_do(c->client, &call, c->arena) != OK || rs.error_code != KAFKA_NONE ||
-        rs.topics.len != 1 || rs.topics.at[0].partitions.len != 1 ||
+    enum err e = client_do(c->client, &call, c->arena);
+    if (client_is_denial(e == OK ? rs.error_code : c->refusal)) {
+        return QUORUM_DENIED;
+    }
+    if (e != OK || rs.error_code != KAFKA_NONE || rs.topics.len != 1 ||
+        rs.topics.at[0].partitions.len != 1 ||
         rs.topics.at[0].partitions.at[0].error_code != KAFKA_NONE) {
-        return false;
+        return QUORUM_NO_LEADER;
     }
     *out = rs.topics.at[0].partitions.at[0];
-    return true;
+    return QUORUM_DESCRIBED;
 }
 
 static void take_times(struct cluster_nodes *n,
@@ -254,8 +259,17 @@ int cluster_nodes_load(struct cli *c, struct cluster_nodes *out)
         ask_node(c, &out->at[i]);
     }
     bool tells = client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) >= 0;
-    out->has_quorum = out->metadata.controller_id >= 0 && tells && cluster_quorum(c, &out->quorum);
-    out->decides = out->metadata.controller_id >= 0 && (!tells || out->has_quorum);
+    enum quorum_answer answer = out->metadata.controller_id >= 0 && tells
+                                    ? cluster_quorum(c, &out->quorum)
+                                    : QUORUM_NO_LEADER;
+    out->has_quorum = answer == QUORUM_DESCRIBED;
+    out->denied = answer == QUORUM_DENIED;
+    out->decides = out->metadata.controller_id >= 0 && (!tells || answer != QUORUM_NO_LEADER);
+    if (out->denied) {
+        (void)cli_fail(c, CLI_OK,
+                       "this user may not describe the cluster: the controller quorum, the disks "
+                       "and topics without rights are left out");
+    }
     if (out->has_quorum) {
         take_times(out, &out->quorum.current_voters);
         take_times(out, &out->quorum.observers);

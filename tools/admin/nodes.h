@@ -37,6 +37,7 @@ struct cluster_nodes {
     struct metadata_response metadata; /* of all topics, by name */
     bool decides;                      /* it has a controller, which answers */
     bool has_quorum;                   /* and tells of the replicas of the metadata log */
+    bool denied; /* the user may not describe the cluster, so quorum and disks are unknown */
     struct describe_quorum_response_partition quorum; /* if it has */
 };
 
@@ -46,8 +47,10 @@ int cluster_nodes_load(struct cli *c, struct cluster_nodes *out);
 int cluster_nodes_connect(struct cli *c);
 /* Without a controller a cluster goes on naming leaders that are gone: those that do not answer are taken out. */
 void leaders_check(struct cli *c, const struct metadata_response *m);
-/* DescribeQuorum: false when no controller answers. */
-bool cluster_quorum(const struct cli *c, struct describe_quorum_response_partition *out);
+/* DescribeQuorum. QUORUM_DENIED: the user may not describe the cluster, which says nothing about its state. */
+enum quorum_answer { QUORUM_DESCRIBED, QUORUM_NO_LEADER, QUORUM_DENIED };
+enum quorum_answer cluster_quorum(const struct cli *c,
+                                  struct describe_quorum_response_partition *out);
 /* NULL: not of this cluster. */
 struct cluster_node *cluster_node_find(const struct cluster_nodes *n, int32_t id);
 /* "1,2,3" */

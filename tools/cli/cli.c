@@ -11,6 +11,7 @@
 #include "base/env_linux.h"
 #include "tools/admin/nodes.h"
 #include "tools/cli/cli_position.h"
+#include "tools/cli/client_settings.h"
 #include "tools/cli/partition_list.h"
 #include "tools/cli/profile.h"
 
@@ -133,7 +134,14 @@ static bool lacks_controller(const struct cli *c)
 
     return c->client != NULL &&
            client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) >= 0 &&
-           !cluster_quorum(c, &log);
+           cluster_quorum(c, &log) == QUORUM_NO_LEADER;
+}
+
+static const char *denial_advice(enum kafka_error error)
+{
+    return client_is_denial(error) && error != KAFKA_SASL_AUTHENTICATION_FAILED
+               ? "\n  this user lacks the right; an administrator can grant it with 'weir acl'"
+               : "";
 }
 
 int cli_fail_err(const struct cli *c, enum err e, const char *doing)
@@ -141,6 +149,10 @@ int cli_fail_err(const struct cli *c, enum err e, const char *doing)
     const char *crumb = err_reason();
     struct bytes why = arena_format(c->arena, "%s", crumb[0] == 0 ? err_text(e) : crumb);
 
+    if (e == ERR_UNSUPPORTED && client_is_denial(c->refusal)) {
+        return cli_fail(c, CLI_DENIED, "%s: %.*s%s", doing, BYTES_ARG(why),
+                        denial_advice(c->refusal));
+    }
     if (e == ERR_CLOSED && lacks_controller(c)) {
         return cli_fail(c, exit_of(e),
                         "%s: the cluster has no controller, because too few nodes are up\n"
@@ -156,15 +168,9 @@ int cli_fail_kafka(const struct cli *c, struct bytes what, enum kafka_error erro
     struct bytes text = client_error_text(c->arena, what, error, message);
     bool missing = error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION || error == KAFKA_UNKNOWN_TOPIC_ID ||
                    error == KAFKA_GROUP_ID_NOT_FOUND;
-    bool denied = error == KAFKA_TOPIC_AUTHORIZATION_FAILED ||
-                  error == KAFKA_GROUP_AUTHORIZATION_FAILED ||
-                  error == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    int exit = missing ? CLI_NOT_FOUND : client_is_denial(error) ? CLI_DENIED : CLI_REFUSED;
 
-    return cli_fail(c,
-                    missing  ? CLI_NOT_FOUND
-                    : denied ? CLI_DENIED
-                             : CLI_REFUSED,
-                    "%.*s", BYTES_ARG(text));
+    return cli_fail(c, exit, "%.*s%s", BYTES_ARG(text), denial_advice(error));
 }
 
 /* ---- parsing ---- */
@@ -416,6 +422,18 @@ bool cli_duration(const struct cli *c, enum cli_option o, int64_t otherwise, int
     return false;
 }
 
+bool cli_count(const struct cli *c, int64_t *out)
+{
+    if (!cli_number(c, CLI_OPT_COUNT, -1, out)) {
+        return false;
+    }
+    if (*out < 1 && cli_has(c, CLI_OPT_COUNT)) {
+        (void)cli_fail(c, CLI_USAGE, "-n: expected 1 or more");
+        return false;
+    }
+    return true;
+}
+
 int cli_partitions(const struct cli *c, struct partition_list *out)
 {
     struct bytes text;
@@ -481,20 +499,43 @@ struct bytes cli_bootstrap(const struct cli *c)
     return from_environment != NULL ? bytes_of(from_environment) : BYTES("localhost:9092");
 }
 
+int cli_client_options(struct cli *c, struct client_options *out)
+{
+    struct bytes id = client_settings_get(c, "client.id");
+    int exit = client_settings_secure(c);
+
+    *out = (struct client_options){.env = c->env,
+                                   .bootstrap = cli_bootstrap(c),
+                                   .client_id = id.len > 0 ? bytes_slice(id, 0, INT16_MAX)
+                                                           : BYTES("weir-cli"),
+                                   .is_stopped = env_linux_stop_asked,
+                                   .security = c->security,
+                                   .refusal = &c->refusal};
+    return exit;
+}
+
 int cli_connect_within(struct cli *c, int64_t timeout_ms, int64_t patience_ms)
 {
     struct bytes bootstrap = cli_bootstrap(c);
-    struct client_options options = {.env = c->env,
-                                     .bootstrap = bootstrap,
-                                     .client_id = BYTES("weir-cli"),
-                                     .timeout_ms = timeout_ms,
-                                     .patience_ms = patience_ms,
-                                     .is_stopped = env_linux_stop_asked};
+    struct client_options options;
+    int exit = cli_client_options(c, &options);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    options.timeout_ms = timeout_ms;
+    options.patience_ms = patience_ms;
     enum err e = client_new(&options, &c->client);
     if (e == OK) {
         return CLI_OK;
     }
-    int exit = e == ERR_NOT_FOUND ? CLI_NO_SERVER : exit_of(e);
+    exit = e == ERR_NOT_FOUND             ? CLI_NO_SERVER
+           : client_is_denial(c->refusal) ? CLI_DENIED
+                                          : exit_of(e);
+    if (strchr(err_reason(), '\n') != NULL) { /* it has advice of its own */
+        return cli_fail(c, exit, "cannot connect to a broker at %.*s: %s", BYTES_ARG(bootstrap),
+                        err_reason());
+    }
     if (c->profile.at != NULL) {
         return cli_fail(
             c, exit,
@@ -559,6 +600,7 @@ int cli_main(struct env *env, int argc, char **argv)
         (void)env_linux_on_stop(env, NULL); /* its poller goes */
     }
     client_free(c.client);
+    tls_context_unref(c.security.tls);
     arena_deinit(&arena);
     if (fflush(stdout) != 0 && exit == CLI_OK) {
         exit = CLI_REFUSED;

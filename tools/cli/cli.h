@@ -40,7 +40,7 @@ enum cli_option {
 enum {
     CLI_ARGUMENTS_MAX = 256,
     CLI_VALUES_MAX = 256,
-    CLI_COMMAND_OPTIONS_MAX = 20,
+    CLI_COMMAND_OPTIONS_MAX = 24,
     CLI_EXAMPLES_MAX = 4,
 };
 
@@ -62,8 +62,12 @@ struct cli {
     enum cli_format format;
     struct bytes pattern; /* CLI_PATTERN */
     bool terminal_out, terminal_err, terminal_in;
-    struct bytes profile;  /* name of the connection profile in use; null: none */
-    struct client *client; /* cli_connect() */
+    struct bytes profile; /* name of the connection profile in use; null: none */
+    const struct client_setting
+        *settings; /* of the profile and --command-config: tools/cli/client_settings.h */
+    struct client_security security;
+    struct client *client;    /* cli_connect() */
+    enum kafka_error refusal; /* the client's */
 };
 
 /* An option as one command documents it. */
@@ -98,6 +102,9 @@ bool cli_number(const struct cli *c, enum cli_option o, int64_t otherwise, int64
 /* The same for a span of time, in milliseconds: "500ms", "2s", "30d"; a plain number is seconds. */
 bool cli_duration(const struct cli *c, enum cli_option o, int64_t otherwise, int64_t *out);
 
+/* -n, which must be positive; -1 when it was not given. */
+bool cli_count(const struct cli *c, int64_t *out);
+
 struct partition_list;
 /* All -p options as one list, which is empty without any. Prints what is wrong and returns the exit code. */
 int cli_partitions(const struct cli *c, struct partition_list *out);
@@ -108,6 +115,8 @@ const char *cli_cstr(struct arena *arena, struct bytes text);
 
 /* The bootstrap addresses, chosen as tools/cli/profile.h describes. */
 struct bytes cli_bootstrap(const struct cli *c);
+/* What a client of this command needs, except time-outs. Prints what is wrong with the settings and returns the code. */
+int cli_client_options(struct cli *c, struct client_options *out);
 /* Connects to one of them; on failure prints what to do and returns the code. */
 int cli_connect(struct cli *c);
 /* The same with another time-out for each request than --timeout says; tries again for `patience_ms`. */

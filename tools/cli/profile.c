@@ -6,6 +6,7 @@
  */
 #include "tools/cli/profile.h"
 
+#include "tools/cli/client_settings.h"
 #include "tools/cli/data_folder.h"
 
 #include <stdlib.h>
@@ -107,56 +108,88 @@ static int add_default(struct cli *c, enum cli_option option, struct bytes value
 
 static int apply_setting(struct cli *c, const struct profile_line *l)
 {
-    int64_t ms;
-
-    if (bytes_equal(l->key, PROFILE_BOOTSTRAP)) {
-        return add_default(c, CLI_OPT_BOOTSTRAP, l->value);
-    }
-    if (bytes_equal(l->key, PROFILE_TIMEOUT)) {
-        return bytes_to_i64(l->value, &ms) == OK && ms > 0
-                   ? add_default(c, CLI_OPT_TIMEOUT,
-                                 arena_format(c->arena, "%" PRId64, (ms - 1) / MS_PER_SECOND + 1))
-                   : cli_fail(c, CLI_USAGE,
-                              "%s: profile %.*s: request.timeout.ms must be a positive number",
-                              path_of(c), BYTES_ARG(l->profile));
-    }
-    if (bytes_equal(l->key, BYTES("security.protocol")) &&
-        bytes_equal_ignoring_case(l->value, BYTES("PLAINTEXT"))) {
+    if (bytes_equal(l->key, PROFILE_COMMAND_CONFIG)) {
         return CLI_OK;
     }
-    return cli_fail(
-        c, CLI_USAGE,
-        "%s: profile %.*s: %.*s is not supported\n"
-        "  this version has no TLS or SASL; it supports bootstrap.servers and request.timeout.ms",
-        path_of(c), BYTES_ARG(l->profile), BYTES_ARG(l->key));
+    if (!client_setting_is_known(l->key)) {
+        return cli_fail(c, CLI_USAGE, "%s: profile %.*s: %.*s is not supported", path_of(c),
+                        BYTES_ARG(l->profile), BYTES_ARG(l->key));
+    }
+    enum err e = client_settings_add(c, l->key, l->value);
+    return e == OK ? CLI_OK : cli_fail_err(c, e, "profile");
 }
 
-int profile_apply(struct cli *c)
+int profile_read(struct cli *c, const struct profile_file *f, struct bytes name)
 {
-    struct bytes name = cli_value(c, CLI_OPT_PROFILE);
-    const char *from_environment = getenv("WEIR_PROFILE");
-    struct profile_file f;
+    struct bytes file = profile_file_get(f, name, PROFILE_COMMAND_CONFIG);
+    int exit = file.len > 0 ? client_settings_read(c, file) : CLI_OK;
 
-    if (name.at == NULL && (cli_has(c, CLI_OPT_BOOTSTRAP) || getenv("WEIR_BOOTSTRAP") != NULL)) {
-        return CLI_OK;
+    for (const struct profile_line *l = f->first; exit == CLI_OK && l != NULL; l = l->next) {
+        exit = l->key.len > 0 && bytes_equal(l->profile, name) ? apply_setting(c, l) : CLI_OK;
     }
-    if (name.at == NULL && from_environment != NULL && from_environment[0] != 0) {
-        name = bytes_of(from_environment);
-    }
+    return exit;
+}
+
+/* BYTES_NULL if the variable is not set or empty. */
+static struct bytes variable(const char *name)
+{
+    const char *value = getenv(name);
+
+    return value != NULL && value[0] != 0 ? bytes_of(value) : BYTES_NULL;
+}
+
+/* Reads the profile that --profile, $WEIR_PROFILE or the file names, if any. */
+static int read_selected(struct cli *c)
+{
+    struct bytes name =
+        cli_has(c, CLI_OPT_PROFILE) ? cli_value(c, CLI_OPT_PROFILE) : variable("WEIR_PROFILE");
+    struct profile_file f;
     int exit = load(c, name.at == NULL, &f);
+
     name = name.at == NULL ? profile_file_get(&f, BYTES(""), PROFILE_CURRENT) : name;
     if (exit != CLI_OK || (name.len == 0 && !cli_has(c, CLI_OPT_PROFILE))) {
         return exit;
     }
+    c->profile = name;
     exit = profiles_require(c, &f, name);
-    for (const struct profile_line *l = f.first; exit == CLI_OK && l != NULL; l = l->next) {
-        exit = l->key.len > 0 && bytes_equal(l->profile, name) ? apply_setting(c, l) : CLI_OK;
+    return exit == CLI_OK ? profile_read(c, &f, name) : exit;
+}
+
+/* Turns the settings that have options into defaults of those. */
+static int add_defaults(struct cli *c, bool with_bootstrap)
+{
+    struct bytes bootstrap = client_settings_get(c, "bootstrap.servers"),
+                 timeout = client_settings_get(c, "request.timeout.ms");
+    int exit = with_bootstrap && bootstrap.at != NULL ? add_default(c, CLI_OPT_BOOTSTRAP, bootstrap)
+                                                      : CLI_OK;
+    int64_t ms;
+
+    if (exit != CLI_OK || timeout.at == NULL) {
+        return exit;
     }
-    if (exit == CLI_OK && !cli_has(c, CLI_OPT_BOOTSTRAP)) {
+    if (bytes_to_i64(timeout, &ms) != OK || ms <= 0) {
+        return cli_fail(c, CLI_USAGE,
+                        "client settings: request.timeout.ms must be a positive number");
+    }
+    return add_default(c, CLI_OPT_TIMEOUT,
+                       arena_format(c->arena, "%" PRId64, (ms - 1) / MS_PER_SECOND + 1));
+}
+
+int profile_apply(struct cli *c)
+{
+    bool named = cli_has(c, CLI_OPT_PROFILE), has_variable = getenv("WEIR_BOOTSTRAP") != NULL;
+    struct bytes given = cli_value(c, CLI_OPT_COMMAND_CONFIG);
+    struct bytes file = given.at != NULL || named ? given : variable("WEIR_COMMAND_CONFIG");
+    bool uses_profile =
+        named || (file.at == NULL && !has_variable && !cli_has(c, CLI_OPT_BOOTSTRAP));
+    int exit = uses_profile ? read_selected(c) : CLI_OK;
+
+    exit = exit == CLI_OK && file.at != NULL ? client_settings_read(c, file) : exit;
+    exit = exit == CLI_OK ? add_defaults(c, named || given.at != NULL || !has_variable) : exit;
+    if (exit == CLI_OK && c->profile.at != NULL && !cli_has(c, CLI_OPT_BOOTSTRAP)) {
         return cli_fail(c, CLI_USAGE,
                         "profile %.*s has no brokers; run 'weir profile set %.*s -b HOST:PORT'",
-                        BYTES_ARG(name), BYTES_ARG(name));
+                        BYTES_ARG(c->profile), BYTES_ARG(c->profile));
     }
-    c->profile = name;
     return exit;
 }

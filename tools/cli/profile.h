@@ -2,7 +2,10 @@
  *
  * The first of these decides which brokers a command connects to:
  *
- *     -b,  --profile,  $WEIR_BOOTSTRAP,  $WEIR_PROFILE,  the file's current profile,  localhost:9092
+ *     -b,  --command-config,  --profile,  $WEIR_BOOTSTRAP,  $WEIR_COMMAND_CONFIG,  $WEIR_PROFILE,  the current profile,  localhost:9092
+ *
+ * A profile that --profile does not name is used only if nothing before it is given. So its credentials are never sent to an
+ * address from somewhere else.
  *
  * Functions print their errors and return an exit code.
  */
@@ -13,7 +16,9 @@
 
 #define PROFILE_CURRENT   BYTES("current")
 #define PROFILE_BOOTSTRAP BYTES("bootstrap.servers")
-#define PROFILE_TIMEOUT   BYTES("request.timeout.ms")
+#define PROFILE_COMMAND_CONFIG \
+    BYTES("command.config") /* a properties file; the profile's own keys win */
+#define PROFILE_TIMEOUT BYTES("request.timeout.ms")
 
 /* A missing file is an empty one. */
 int profiles_load(struct cli *c, struct profile_file *out);
@@ -21,6 +26,7 @@ int profiles_load(struct cli *c, struct profile_file *out);
 int profiles_save(struct cli *c, const struct profile_file *f);
 /* CLI_NOT_FOUND if the file has no such profile. */
 int profiles_require(struct cli *c, const struct profile_file *f, struct bytes name);
-/* Selects the profile for this command, if any, and adds its settings to the options that were not given. A profile with
- * a setting that this version cannot honour, such as TLS or SASL, is refused. */
+/* Adds the profile's settings to c->settings. An unknown setting is refused. */
+int profile_read(struct cli *c, const struct profile_file *f, struct bytes name);
+/* Fills c->settings from the profile and the properties file of this command, and adds the options that they imply. */
 int profile_apply(struct cli *c);

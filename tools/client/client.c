@@ -12,9 +12,11 @@
 #include "base/mem.h"
 #include "protocol/frame.h"
 #include "schema/api_versions.h"
+#include "schema/sasl_handshake.h"
 
 enum {
     CLIENT_BROKERS_MAX = 64,
+    MECHANISMS_TOLD_MAX = 8,
     CLIENT_EVENTS = 8,
     API_KEYS_MAX = 128,
     BOOTSTRAP_MAX = 16,
@@ -30,122 +32,54 @@ struct version_range {
 
 struct client_connection {
     int32_t broker; /* CLIENT_ANY_BROKER: a bootstrap address */
-    struct env_endpoint address;
-    int socket; /* -1: not connected */
+    struct channel channel;
+    bool has_served; /* it has answered more than ApiVersions, at any time */
     struct version_range versions[API_KEYS_MAX];
 };
 
 struct client {
     struct client_options options;
     struct env *env;
-    struct env_poller *poller;
+    struct channel_setup setup;
     struct client_connection connections[CLIENT_BROKERS_MAX];
     int connection_count;
     int any; /* the connection for what any broker answers */
     struct client_retry settling;
     int32_t correlation_id;
-    bool creates;     /* client_create_topics() */
-    struct buf frame; /* the response being read; strings of a response are copied out of it */
+    bool creates; /* client_create_topics() */
 };
 
 /* ---- connections ---- */
 
-static void disconnect(struct client *c, struct client_connection *conn)
+static uint64_t deadline_of(const struct client *c, int32_t wait_ms)
 {
-    if (conn->socket >= 0) {
-        env_close_socket(c->env, conn->socket);
-        conn->socket = -1;
+    return env_now_us(c->env) + (uint64_t)(c->options.timeout_ms + wait_ms) * US_PER_MS;
+}
+
+static void note_refusal(const struct client *c, enum kafka_error error)
+{
+    if (c->options.refusal != NULL) {
+        *c->options.refusal = error;
     }
 }
 
-static enum err wait_watched(struct client *c, struct client_connection *conn, uint32_t interest,
-                             uint64_t deadline_us)
+/* Closes the connection if `e` is an error. */
+static enum err close_on_error(struct client *c, struct client_connection *conn, enum err e)
 {
-    struct env_event events[CLIENT_EVENTS];
-
-    for (uint64_t now = env_now_us(c->env); now < deadline_us; now = env_now_us(c->env)) {
-        if (c->options.is_stopped != NULL && c->options.is_stopped()) {
-            return fail(ERR_CLOSED, "interrupted");
-        }
-        int n = env_poll(c->env, c->poller, events, CLIENT_EVENTS, (int64_t)(deadline_us - now));
-        for (int i = 0; i < n; i++) {
-            if (events[i].tag == conn && (events[i].ready & interest) != 0) {
-                return OK;
-            }
-        }
+    if (e != OK) {
+        channel_close(&conn->channel);
     }
-    return fail(ERR_CLOSED, "%s:%u did not respond in time", conn->address.host,
-                conn->address.port);
-}
-
-/* Until the socket is ready for `interest`, or the time is over. Watched only meanwhile, so that one that nobody
- * waits for does not keep the poller awake. */
-static enum err wait_ready(struct client *c, struct client_connection *conn, uint32_t interest,
-                           uint64_t deadline_us)
-{
-    TRY(env_watch(c->env, c->poller, conn->socket, interest, conn));
-    enum err e = wait_watched(c, conn, interest, deadline_us);
-    env_unwatch(c->env, c->poller, conn->socket);
+    if (e == ERR_UNSUPPORTED && conn->channel.denied) {
+        note_refusal(c, KAFKA_SASL_AUTHENTICATION_FAILED);
+    }
     return e;
-}
-
-static enum err send_all(struct client *c, struct client_connection *conn, struct bytes b,
-                         uint64_t deadline_us)
-{
-    while (b.len > 0) {
-        struct env_slice slice = {(void *)(uintptr_t)b.at, b.len};
-        size_t sent = 0;
-        enum err e = env_send(c->env, conn->socket, &slice, 1, &sent);
-        if (e == ERR_AGAIN) {
-            TRY(wait_ready(c, conn, ENV_WRITABLE, deadline_us));
-            continue;
-        }
-        TRY(e);
-        b = bytes_slice(b, sent, b.len);
-    }
-    return OK;
-}
-
-static enum err receive_all(struct client *c, struct client_connection *conn, size_t len,
-                            uint64_t deadline_us)
-{
-    TRY(buf_reserve(&c->frame, len));
-    for (size_t left = len; left > 0;) {
-        size_t got = 0;
-        enum err e = env_receive(c->env, conn->socket, c->frame.at + c->frame.len, left, &got);
-        if (e == ERR_AGAIN) {
-            TRY(wait_ready(c, conn, ENV_READABLE, deadline_us));
-            continue;
-        }
-        TRY(e);
-        c->frame.len += got;
-        left -= got;
-    }
-    return OK;
-}
-
-static enum err receive_frame(struct client *c, struct client_connection *conn,
-                              uint64_t deadline_us)
-{
-    buf_reset(&c->frame);
-    TRY(receive_all(c, conn, FRAME_LENGTH_BYTES, deadline_us));
-    uint32_t len = wire_load_u32(c->frame.at);
-    if (len > CLIENT_RESPONSE_BYTES_MAX) {
-        return fail(
-            ERR_MALFORMED,
-            "%s:%u does not use the plaintext Kafka protocol (it announced a response of %u bytes)",
-            conn->address.host, conn->address.port, len);
-    }
-    buf_reset(&c->frame);
-    return receive_all(c, conn, len, deadline_us);
 }
 
 /* One request and its response over a connection that stands. */
 static enum err exchange(struct client *c, struct client_connection *conn,
                          const struct api_info *api, struct client_call *call, struct arena *arena)
 {
-    uint64_t deadline_us =
-        env_now_us(c->env) + (uint64_t)(c->options.timeout_ms + call->wait_ms) * US_PER_MS;
+    uint64_t deadline_us = deadline_of(c, call->wait_ms);
     struct frame_request rq = {.api = api,
                                .key = api->key,
                                .version = call->version,
@@ -161,20 +95,20 @@ static enum err exchange(struct client *c, struct client_connection *conn,
     struct wire_writer w = wire_writer_of(at, bytes);
     frame_write_request(&w, &rq, body);
     message_write(&w, api->request, call->version, call->request);
-    TRY(send_all(c, conn, (struct bytes){at, bytes}, deadline_us));
+    TRY(channel_send(&conn->channel, (struct bytes){at, bytes}, deadline_us));
     if (call->no_response) {
         return OK;
     }
-    TRY(receive_frame(c, conn, deadline_us));
-    struct bytes frame = arena_copy(arena, buf_view(&c->frame));
+    TRY(channel_receive(&conn->channel, deadline_us));
+    struct bytes frame = arena_copy(arena, buf_view(&c->setup.frame));
     struct frame_response rs;
     if (frame.at == NULL) {
-        return fail(ERR_NOMEM, "out of memory for a response of %zu bytes", c->frame.len);
+        return fail(ERR_NOMEM, "out of memory for a response of %zu bytes", c->setup.frame.len);
     }
     TRY(frame_read_response(frame, api, call->version, &rs));
     if (rs.correlation_id != rq.correlation_id) {
         return fail(ERR_MALFORMED, "%s:%u sent a response with the wrong correlation id",
-                    conn->address.host, conn->address.port);
+                    conn->channel.address.host, conn->channel.address.port);
     }
     struct wire_reader r = wire_reader_of(rs.body);
     return message_read(&r, arena, api->response, call->version, call->response);
@@ -214,8 +148,8 @@ static enum err ask_versions(struct client *c, struct client_connection *conn)
         e = exchange(c, conn, api, &call, &arena);
     }
     if (e == OK && rs.error_code != KAFKA_NONE) {
-        e = fail(ERR_UNSUPPORTED, "%s:%u refused the ApiVersions request", conn->address.host,
-                 conn->address.port);
+        e = fail(ERR_UNSUPPORTED, "%s:%u refused the ApiVersions request",
+                 conn->channel.address.host, conn->channel.address.port);
     }
     if (e == OK) {
         note_versions(conn, &rs);
@@ -224,25 +158,56 @@ static enum err ask_versions(struct client *c, struct client_connection *conn)
     return e;
 }
 
-static enum err connect_to(struct client *c, struct client_connection *conn)
+/* Everything before the login. */
+static enum err greet(struct client *c, struct client_connection *conn)
 {
-    uint64_t deadline_us = env_now_us(c->env) + (uint64_t)c->options.timeout_ms * US_PER_MS;
-
-    if (conn->socket >= 0) {
-        return OK;
-    }
-    TRY(env_connect(c->env, &conn->address, &conn->socket));
-    enum err e = wait_ready(c, conn, ENV_WRITABLE, deadline_us);
-    if (e == OK) {
-        e = env_connect_result(c->env, conn->socket);
-    }
-    if (e == OK) {
-        e = ask_versions(c, conn);
-    }
-    if (e != OK) {
-        disconnect(c, conn);
+    TRY(channel_open(&conn->channel, deadline_of(c, 0)));
+    enum err e = ask_versions(c, conn);
+    if (e == ERR_CLOSED && conn->channel.peer_closed && !conn->has_served) {
+        return fail(
+            e, "%s\n  %s", err_reason(),
+            c->setup.security.tls == NULL
+                ? "if the listener uses TLS, set security.protocol to SSL or SASL_SSL ('weir "
+                  "profile set NAME --tls')"
+                : "if the listener requires a client certificate, set ssl.keystore.location");
     }
     return e;
+}
+
+/* Connects unless it is connected, and logs in when that is due. */
+static enum err connect_to(struct client *c, struct client_connection *conn)
+{
+    enum err e = conn->channel.is_open ? OK : greet(c, conn);
+
+    return close_on_error(c, conn, e == OK ? channel_log_in(&conn->channel, deadline_of(c, 0)) : e);
+}
+
+/* A listener with SASL closes the connection at the first request without a login, and says nothing. But it lists its mechanisms
+ * when it is asked for an unknown one. Returns ERR_CLOSED if that is not the reason. */
+static enum err explain_closing(struct client *c, struct client_connection *conn,
+                                struct arena *arena)
+{
+    struct bytes reason = arena_format(arena, "%s", err_reason()), offered = BYTES("");
+    struct sasl_handshake_request rq = {.mechanism = BYTES("")};
+    struct sasl_handshake_response rs;
+    struct client_call call = {.request = &rq, .response = &rs, .version = 1};
+    bool needs_login = greet(c, conn) == OK && conn->versions[API_SASL_HANDSHAKE].last >= 1 &&
+                       exchange(c, conn, api_find(API_SASL_HANDSHAKE), &call, arena) == OK &&
+                       rs.error_code == KAFKA_UNSUPPORTED_SASL_MECHANISM && rs.mechanisms.len > 0;
+
+    channel_close(&conn->channel);
+    if (!needs_login) {
+        return fail(ERR_CLOSED, "%.*s", BYTES_ARG(reason));
+    }
+    for (int32_t i = 0; i < MIN(rs.mechanisms.len, MECHANISMS_TOLD_MAX); i++) {
+        offered = arena_format(arena, "%.*s%s%.*s", BYTES_ARG(offered), i == 0 ? "" : ", ",
+                               BYTES_ARG(rs.mechanisms.at[i]));
+    }
+    note_refusal(c, KAFKA_SASL_AUTHENTICATION_FAILED);
+    return fail(ERR_UNSUPPORTED,
+                "the listener requires a login with %.*s\n  use --command-config FILE, or 'weir "
+                "profile create NAME -b HOST:PORT --user USER'",
+                BYTES_ARG(offered));
 }
 
 static struct client_connection *connection_of(struct client *c, int32_t broker)
@@ -283,7 +248,7 @@ static enum err connect_broker(struct client *c, int32_t broker, struct client_c
 
 struct env_poller *client_poller(struct client *c)
 {
-    return c->poller;
+    return c->setup.poller;
 }
 
 int64_t client_timeout_ms(const struct client *c)
@@ -293,7 +258,7 @@ int64_t client_timeout_ms(const struct client *c)
 
 void client_ignore_stop(struct client *c)
 {
-    c->options.is_stopped = NULL;
+    c->setup.is_stopped = NULL;
 }
 
 bool client_retry(struct client *c, struct client_retry *r)
@@ -307,10 +272,10 @@ bool client_retry(struct client *c, struct client_retry *r)
     uint64_t until = now + ((uint64_t)RETRY_FIRST_MS * US_PER_MS << MIN(r->count, RETRY_DOUBLINGS));
     r->count++;
     while (now < until) {
-        if (now >= r->deadline_us || (c->options.is_stopped != NULL && c->options.is_stopped())) {
+        if (now >= r->deadline_us || (c->setup.is_stopped != NULL && c->setup.is_stopped())) {
             return false;
         }
-        (void)env_poll(c->env, c->poller, events, CLIENT_EVENTS, (int64_t)(until - now));
+        (void)env_poll(c->env, c->setup.poller, events, CLIENT_EVENTS, (int64_t)(until - now));
         now = env_now_us(c->env);
     }
     return true;
@@ -322,10 +287,10 @@ bool client_wait(struct client *c, int64_t ms)
     uint64_t now = env_now_us(c->env), until = now + (uint64_t)ms * US_PER_MS;
 
     for (; now < until; now = env_now_us(c->env)) {
-        if (c->options.is_stopped != NULL && c->options.is_stopped()) {
+        if (c->setup.is_stopped != NULL && c->setup.is_stopped()) {
             return false;
         }
-        (void)env_poll(c->env, c->poller, events, CLIENT_EVENTS, (int64_t)(until - now));
+        (void)env_poll(c->env, c->setup.poller, events, CLIENT_EVENTS, (int64_t)(until - now));
     }
     return true;
 }
@@ -356,11 +321,11 @@ static enum err choose_version(const struct client_connection *conn, const struc
         return fail(ERR_UNSUPPORTED,
                     "%s:%u is a controller listener, which does not serve clients: give the "
                     "address of a broker",
-                    conn->address.host, conn->address.port);
+                    conn->channel.address.host, conn->channel.address.port);
     }
     if (last < theirs.first || last < api->first) {
         return fail(ERR_UNSUPPORTED, "%s:%u supports no version of %s that this program can use",
-                    conn->address.host, conn->address.port, api->name);
+                    conn->channel.address.host, conn->channel.address.port, api->name);
     }
     *out = last;
     return OK;
@@ -372,11 +337,16 @@ enum err client_do(struct client *c, struct client_call *call, struct arena *are
     struct client_connection *conn;
 
     ASSERT(api != NULL);
+    note_refusal(c, KAFKA_NONE);
     TRY(connect_broker(c, call->broker, &conn));
     TRY(choose_version(conn, api, call->version_max, &call->version));
-    enum err e = exchange(c, conn, api, call, arena);
+    enum err e = close_on_error(c, conn, exchange(c, conn, api, call, arena));
+    conn->has_served = conn->has_served || (e == OK && api->key != API_API_VERSIONS);
+    if (e == ERR_CLOSED && conn->channel.peer_closed && !conn->has_served &&
+        c->setup.security.sasl == NULL) {
+        e = explain_closing(c, conn, arena);
+    }
     if (e != OK) {
-        disconnect(c, conn);
         c->any = (c->any + 1) % c->connection_count; /* this one may hang */
     }
     return e;
@@ -405,23 +375,24 @@ static void note_broker(struct client *c, const struct metadata_response_broker 
     }
     for (int i = 0; conn == NULL && i < c->connection_count; i++) {
         struct client_connection *other = &c->connections[i];
-        if (other->broker == CLIENT_ANY_BROKER && other->address.port == address.port &&
-            strcmp(other->address.host, address.host) == 0) {
+        if (other->broker == CLIENT_ANY_BROKER && other->channel.address.port == address.port &&
+            strcmp(other->channel.address.host, address.host) == 0) {
             conn = other;
         }
     }
     if (conn == NULL && c->connection_count < CLIENT_BROKERS_MAX) {
         conn = &c->connections[c->connection_count++];
-        *conn = (struct client_connection){.socket = -1};
+        *conn = (struct client_connection){.channel.setup = &c->setup};
     }
     if (conn == NULL) {
         return;
     }
-    if (conn->address.port != address.port || strcmp(conn->address.host, address.host) != 0) {
-        disconnect(c, conn);
+    if (conn->channel.address.port != address.port ||
+        strcmp(conn->channel.address.host, address.host) != 0) {
+        channel_close(&conn->channel);
     }
     conn->broker = b->node_id;
-    conn->address = address;
+    conn->channel.address = address;
 }
 
 enum err client_metadata(struct client *c, struct arena *arena, const struct bytes *names,
@@ -477,6 +448,23 @@ struct bytes client_error_text(struct arena *arena, struct bytes what, enum kafk
 
     return arena_format(arena, "%.*s: %s (%d): %.*s", BYTES_ARG(what), info->name, (int)error,
                         BYTES_ARG(text));
+}
+
+bool client_is_denial(enum kafka_error error)
+{
+    return error == KAFKA_TOPIC_AUTHORIZATION_FAILED || error == KAFKA_GROUP_AUTHORIZATION_FAILED ||
+           error == KAFKA_CLUSTER_AUTHORIZATION_FAILED ||
+           error == KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED ||
+           error == KAFKA_DELEGATION_TOKEN_AUTHORIZATION_FAILED ||
+           error == KAFKA_SASL_AUTHENTICATION_FAILED;
+}
+
+enum err client_refused(struct client *c, const char *what, enum kafka_error error,
+                        struct bytes message)
+{
+    note_refusal(c, error);
+    return fail(ERR_UNSUPPORTED, "%s: %s%s%.*s", what, kafka_error_info(error)->name,
+                message.len > 0 ? ": " : "", BYTES_ARG(message.len > 0 ? message : BYTES("")));
 }
 
 /* ---- life ---- */
@@ -536,8 +524,8 @@ static enum err try_bootstrap(struct client *c)
         ptrdiff_t comma = bytes_find(rest, ',');
         size_t len = comma < 0 ? rest.len : (size_t)comma;
         struct client_connection *conn = &c->connections[0];
-        *conn = (struct client_connection){.broker = CLIENT_ANY_BROKER, .socket = -1};
-        e = parse_address(bytes_trim(bytes_slice(rest, 0, len)), &conn->address);
+        *conn = (struct client_connection){.broker = CLIENT_ANY_BROKER, .channel.setup = &c->setup};
+        e = parse_address(bytes_trim(bytes_slice(rest, 0, len)), &conn->channel.address);
         if (e == OK) {
             e = connect_to(c, conn);
         }
@@ -558,8 +546,8 @@ static enum err connect_patiently(struct client *c)
     enum err e = try_bootstrap(c);
 
     while (e == ERR_CLOSED && env_now_us(c->env) < until &&
-           (c->options.is_stopped == NULL || !c->options.is_stopped())) {
-        (void)env_poll(c->env, c->poller, events, CLIENT_EVENTS, RETRY_FIRST_MS * US_PER_MS);
+           (c->setup.is_stopped == NULL || !c->setup.is_stopped())) {
+        (void)env_poll(c->env, c->setup.poller, events, CLIENT_EVENTS, RETRY_FIRST_MS * US_PER_MS);
         e = try_bootstrap(c);
     }
     return e;
@@ -574,8 +562,10 @@ enum err client_new(const struct client_options *options, struct client **out)
     }
     c->options = *options;
     c->env = options->env;
-    buf_init(&c->frame, CLIENT_RESPONSE_BYTES_MAX);
-    enum err e = env_poller_new(c->env, &c->poller);
+    c->setup = (struct channel_setup){
+        .env = c->env, .security = options->security, .is_stopped = options->is_stopped};
+    buf_init(&c->setup.frame, CLIENT_RESPONSE_BYTES_MAX);
+    enum err e = env_poller_new(c->env, &c->setup.poller);
     if (e == OK) {
         e = connect_patiently(c);
     }
@@ -593,11 +583,11 @@ void client_free(struct client *c)
         return;
     }
     for (int i = 0; i < c->connection_count; i++) {
-        disconnect(c, &c->connections[i]);
+        channel_close(&c->connections[i].channel);
     }
-    if (c->poller != NULL) {
-        env_poller_free(c->env, c->poller);
+    if (c->setup.poller != NULL) {
+        env_poller_free(c->env, c->setup.poller);
     }
-    buf_deinit(&c->frame);
+    buf_deinit(&c->setup.frame);
     mem_free(c);
 }

@@ -12,6 +12,7 @@
 #include "schema/apis.h"
 #include "schema/errors.h"
 #include "schema/metadata.h"
+#include "tools/client/channel.h"
 
 struct client;
 
@@ -22,6 +23,10 @@ struct client_options {
     int64_t timeout_ms;  /* for a whole call */
     int64_t patience_ms; /* how long client_new() tries again where no address answers; 0: once */
     bool (*is_stopped)(void); /* asked while waiting: true ends the wait; NULL: never */
+    struct client_security security;
+    /* May be NULL. After ERR_UNSUPPORTED it has the broker's reason, if there is one. A rejected certificate or login is
+     * KAFKA_SASL_AUTHENTICATION_FAILED. */
+    enum kafka_error *refusal;
 };
 
 enum { CLIENT_ANY_BROKER = -1, CLIENT_RESPONSE_BYTES_MAX = 128 << 20 };
@@ -68,7 +73,7 @@ struct client_call {
 };
 
 /* Sends and waits. ERR_CLOSED: the connection broke or timed out (it is made anew at the next call);
- * ERR_UNSUPPORTED: the broker does not know the API or no version of it fits; ERR_MALFORMED. */
+ * ERR_UNSUPPORTED: the broker does not know the API or no version of it fits, or the login failed; ERR_MALFORMED. */
 enum err client_do(struct client *c, struct client_call *call, struct arena *arena);
 /* The version that client_do() would speak, -1: none. For requests that look different by version. */
 int16_t client_version(struct client *c, int32_t broker, int16_t api);
@@ -84,3 +89,8 @@ int32_t client_leader(const struct metadata_response *m, struct bytes topic, int
 /* "orders: UNKNOWN_TOPIC_OR_PARTITION (3): no such topic" for people; `error` is not NONE. */
 struct bytes client_error_text(struct arena *arena, struct bytes what, enum kafka_error error,
                                struct bytes message);
+/* Whether the error means "not authorized" or "not authenticated". */
+bool client_is_denial(enum kafka_error error);
+/* Fails with ERR_UNSUPPORTED and the reason "what: ERROR_NAME: message", and stores the error in options.refusal. */
+enum err client_refused(struct client *c, const char *what, enum kafka_error error,
+                        struct bytes message);

@@ -47,6 +47,17 @@ struct consumer {
     struct record_reader records;
 };
 
+struct record_header *consumed_headers(struct arena *arena, const struct consumed *record)
+{
+    struct record_header *headers = ARENA_ARRAY(arena, struct record_header, record->header_count);
+    struct bytes rest = record->headers;
+
+    for (int32_t i = 0; headers != NULL && i < record->header_count; i++) {
+        (void)record_header_next(&rest, &headers[i]);
+    }
+    return headers;
+}
+
 static bool is_done(const struct consumer_partition *p)
 {
     return p->at >= p->to;

@@ -30,6 +30,9 @@ struct consumed {
     int32_t header_count;
 };
 
+/* The record's headers as an array in the arena. NULL: out of memory. */
+struct record_header *consumed_headers(struct arena *arena, const struct consumed *record);
+
 struct consumer_options {
     struct client *client;
     struct bytes topic;

@@ -85,24 +85,32 @@ static enum err ask_coordinator(struct client *c, struct arena *arena, struct by
     return OK;
 }
 
-enum err group_coordinator(struct client *c, struct arena *arena, struct bytes group, int32_t *out)
+enum err group_coordinator_once(struct client *c, struct arena *arena, struct bytes group,
+                                int32_t *out)
 {
-    struct client_retry retry = {0};
     struct find_coordinator_response rs;
-    enum err e;
 
-    find_coordinator_response_init(&rs);
-    do {
-        e = ask_coordinator(c, arena, group, &rs);
-    } while ((e == ERR_CLOSED || (e == OK && is_retriable(rs.error_code))) &&
-             client_retry(c, &retry));
-    TRY(e);
-    if (rs.error_code != KAFKA_NONE) {
-        return fail(ERR_UNSUPPORTED, "the group has no coordinator: %s",
+    TRY(ask_coordinator(c, arena, group, &rs));
+    if (is_retriable(rs.error_code)) {
+        return fail(ERR_AGAIN, "the group has no coordinator: %s",
                     kafka_error_info(rs.error_code)->name);
+    }
+    if (rs.error_code != KAFKA_NONE) {
+        return client_refused(c, "cannot find the group's coordinator", rs.error_code, BYTES_NULL);
     }
     *out = rs.node_id;
     return OK;
+}
+
+enum err group_coordinator(struct client *c, struct arena *arena, struct bytes group, int32_t *out)
+{
+    struct client_retry retry = {0};
+    enum err e;
+
+    do {
+        e = group_coordinator_once(c, arena, group, out);
+    } while ((e == ERR_CLOSED || e == ERR_AGAIN) && client_retry(c, &retry));
+    return e == ERR_AGAIN ? fail(ERR_UNSUPPORTED, "%s", err_reason()) : e;
 }
 
 static enum err send_once(struct group_session *s, struct client_call *call, struct arena *arena)

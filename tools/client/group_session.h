@@ -45,5 +45,8 @@ void group_session_leave(struct group_session *s);
 
 /* The node id of a group's coordinator; the group need not exist. Retries until the client's timeout. */
 enum err group_coordinator(struct client *c, struct arena *arena, struct bytes group, int32_t *out);
+/* The same with one attempt. ERR_AGAIN: the coordinator is not available yet. */
+enum err group_coordinator_once(struct client *c, struct arena *arena, struct bytes group,
+                                int32_t *out);
 /* A hash of names, ids and partition counts, in any order. When it changes, the group needs a rebalance. */
 uint64_t topics_layout(const struct metadata_response_topics *topics);

@@ -422,8 +422,7 @@ static enum err ask_id(struct producer *p)
              client_retry(p->client, &retry));
     TRY(e);
     if (rs.error_code != KAFKA_NONE) {
-        return fail(ERR_UNSUPPORTED, "cannot get a producer id: %s",
-                    kafka_error_info(rs.error_code)->name);
+        return client_refused(p->client, "cannot get a producer id", rs.error_code, BYTES_NULL);
     }
     p->producer_id = rs.producer_id;
     p->producer_epoch = rs.producer_epoch;

@@ -29,7 +29,8 @@ static void cell_known(struct cli_table *t, int64_t number)
 
 static const char *role_of(const struct cluster_nodes *n, int32_t node)
 {
-    if (n->decides && node == (n->has_quorum ? n->quorum.leader_id : n->metadata.controller_id)) {
+    if (n->decides && !n->denied &&
+        node == (n->has_quorum ? n->quorum.leader_id : n->metadata.controller_id)) {
         return "controller";
     }
     for (int32_t i = 0; n->has_quorum && i < n->quorum.current_voters.len; i++) {

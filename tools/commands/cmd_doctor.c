@@ -17,6 +17,7 @@ enum { COPIES_MIN = 3 };
 struct doctor {
     struct cli *cli;
     struct findings findings;
+    struct client_options options;
     struct bytes working; /* the first address that answered */
     int given;            /* addresses */
     struct metadata_response metadata;
@@ -28,12 +29,10 @@ static void check_given(struct doctor *d, struct bytes address)
 {
     struct cli *c = d->cli;
     struct client *client = NULL;
-    struct client_options options = {.env = c->env,
-                                     .bootstrap = address,
-                                     .client_id = BYTES("weir-cli"),
-                                     .timeout_ms = NODES_TIMEOUT_MS,
-                                     .is_stopped = env_linux_stop_asked};
-    enum err e = client_new(&options, &client);
+
+    d->options.bootstrap = address;
+    d->options.timeout_ms = NODES_TIMEOUT_MS;
+    enum err e = client_new(&d->options, &client);
     struct finding one = {.check = "connect", .wrong = e != OK, .advice = BYTES_NULL};
 
     d->given++;
@@ -41,6 +40,11 @@ static void check_given(struct doctor *d, struct bytes address)
         client_free(client);
         one.what = arena_format(c->arena, "%.*s answers", BYTES_ARG(address));
         d->working = d->working.at == NULL ? address : d->working;
+    } else if (strchr(err_reason(), '\n') != NULL) { /* it has advice of its own */
+        const char *reason = err_reason(), *advice = strchr(reason, '\n');
+        one.what = arena_format(c->arena, "%.*s: %.*s", BYTES_ARG(address), (int)(advice - reason),
+                                reason);
+        one.advice = arena_copy(c->arena, bytes_trim(bytes_of(advice)));
     } else {
         one.what =
             arena_format(c->arena, "%.*s does not respond: %s", BYTES_ARG(address), err_reason());
@@ -88,8 +92,11 @@ static struct bytes advice_for(const struct doctor *d, const struct metadata_res
                              : arena_format(arena, "NAME-OF-NODE-%d:%d", b->node_id, b->port);
 
     return arena_format(arena,
-                        "set advertised.listeners=PLAINTEXT://%.*s on node %d (in a container "
+                        "set advertised.listeners=%s://%.*s on node %d (in a container "
                         "KAFKA_ADVERTISED_LISTENERS), or leave that setting out",
+                        d->options.security.tls == NULL && d->options.security.sasl == NULL
+                            ? "PLAINTEXT"
+                            : "LISTENER-NAME",
                         BYTES_ARG(right), b->node_id);
 }
 
@@ -137,7 +144,7 @@ static void check_controller(struct doctor *d)
 {
     struct describe_quorum_response_partition log = {.leader_id = d->metadata.controller_id};
     bool tells = client_version(d->cli->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) >= 0;
-    bool wrong = tells && !cluster_quorum(d->cli, &log);
+    bool wrong = tells && cluster_quorum(d->cli, &log) == QUORUM_NO_LEADER;
 
     finding_add(
         &d->findings,
@@ -228,7 +235,11 @@ static void check_cluster(struct doctor *d)
 int command_doctor(struct cli *c)
 {
     struct doctor d = {.cli = c, .working = BYTES_NULL};
+    int exit = cli_client_options(c, &d.options);
 
+    if (exit != CLI_OK) {
+        return exit;
+    }
     findings_begin(c, &d.findings);
     check_all_given(&d);
     if (d.working.at != NULL) {

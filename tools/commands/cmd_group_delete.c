@@ -126,11 +126,13 @@ int group_delete_all(struct cli *c, struct group_view *v, int failed, int exit)
 static enum err delete_commits(struct cli *c, const struct group_view_group *g,
                                struct group_plan *p)
 {
-    *p = (struct group_plan){.group = g->name, .coordinator = g->coordinator};
+    *p = (struct group_plan){
+        .group = g->name, .share = g->type == GROUP_SHARE, .coordinator = g->coordinator};
     for (int32_t i = 0; i < g->offset_count; i++) {
         const struct group_offset *o = &g->offsets[i];
         if (o->committed >= 0 && is_of_topic(c, o->topic)) {
-            struct group_move m = {.topic = o->topic, .partition = o->partition, .to = -1};
+            struct group_move m = {
+                .topic = o->topic, .partition = o->partition, .old = o->committed, .to = -1};
             TRY(group_plan_add(c->arena, p, &m));
         }
     }

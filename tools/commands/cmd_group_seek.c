@@ -298,6 +298,12 @@ static int go(struct seek *s)
     if (exit != CLI_OK || dry) {
         return exit;
     }
+    if (s->plan.share) {
+        (void)fputs(
+            "a share group also forgets its delivery counts, and which later records it has "
+            "finished; --undo cannot restore those\n",
+            stderr);
+    }
     exit = cli_confirm(s->cli, "Reset the group's offsets");
     return exit == CLI_OK ? apply(s) : exit;
 }
@@ -346,10 +352,7 @@ static int find(struct seek *s)
     }
     s->found = &s->view.groups[0];
     s->plan.coordinator = s->found->coordinator;
-    if (s->found->type == GROUP_SHARE) {
-        return cli_fail(s->cli, CLI_USAGE, "%.*s is a share group: it has no committed offsets",
-                        BYTES_ARG(s->group));
-    }
+    s->plan.share = s->found->type == GROUP_SHARE;
     return group_view_tell(s->cli, &s->view, &exit) > 0 ? exit : CLI_OK;
 }
 

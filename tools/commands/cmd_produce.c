@@ -13,8 +13,12 @@
 #include "tools/cli/cli_internal.h"
 
 #include "base/env_linux.h"
+#include "protocol/queue_headers.h"
 #include "protocol/record_batch.h"
 #include "tools/admin/cluster.h"
+#include "tools/admin/configs.h"
+#include "tools/admin/share_group.h"
+#include "tools/cli/cli_position.h"
 #include "tools/cli/input.h"
 #include "tools/client/producer.h"
 #include "tools/records/record_form.h"
@@ -25,6 +29,7 @@
 enum {
     LINE_BYTES_MAX = 256 << 20,
     HEADERS_MAX = 128,
+    QUEUE_HEADERS_MAX = 4,
     LINGER_US = 5000,
     PROGRESS_FIRST_US = 1000000,
     PROGRESS_EACH_US = 250000,
@@ -46,6 +51,11 @@ struct produce {
     struct bytes key;
     struct record_header headers[HEADERS_MAX];
     int32_t header_count;
+    struct record_header queue_headers[QUEUE_HEADERS_MAX]; /* from --delay and the like */
+    int32_t queue_header_count;
+    int64_t ttl_ms; /* -1: none */
+    int64_t due_ms; /* of --at; 0: none */
+    int64_t delay_ms;
     int64_t line_count;
     bool told_seconds;
     uint64_t began_us, shown_us;
@@ -88,6 +98,79 @@ static int take_headers(struct produce *p)
         p->headers[i].key = bytes_slice(text, 0, (size_t)equals);
         p->headers[i].value = bytes_slice(text, (size_t)equals + 1, text.len);
         p->header_count = i + 1;
+    }
+    return CLI_OK;
+}
+
+static void add_queue_header(struct produce *p, const char *name, struct bytes value)
+{
+    p->queue_headers[p->queue_header_count++] = (struct record_header){bytes_of(name), value};
+}
+
+static int take_queue_options(struct produce *p)
+{
+    struct cli *c = p->cli;
+    struct bytes at = cli_value(c, CLI_OPT_AT);
+    int64_t priority;
+
+    if (!cli_number(c, CLI_OPT_PRIORITY, 0, &priority) ||
+        !cli_duration(c, CLI_OPT_DELAY, 0, &p->delay_ms) ||
+        !cli_duration(c, CLI_OPT_TTL, -1, &p->ttl_ms)) {
+        return CLI_USAGE;
+    }
+    if (priority < 0 || priority > QUEUE_PRIORITY_MAX) {
+        return cli_fail(c, CLI_USAGE, "--priority: expected 0 (lowest) to %d", QUEUE_PRIORITY_MAX);
+    }
+    if (at.at != NULL && cli_has(c, CLI_OPT_DELAY)) {
+        return cli_fail(c, CLI_USAGE, "--at and --delay cannot be combined");
+    }
+    if (at.at != NULL && moment_parse(bytes_slice(at, bytes_starts_with(at, BYTES("@")), at.len),
+                                      env_wall_ms(c->env), &p->due_ms) != OK) {
+        return cli_fail(c, CLI_USAGE,
+                        "--at %.*s: expected a time in UTC, such as 2027-01-31T08:00Z",
+                        BYTES_ARG(at));
+    }
+    if (at.at != NULL) {
+        add_queue_header(p, QUEUE_HEADER_DUE, arena_format(c->arena, "%" PRId64, p->due_ms));
+    }
+    if (cli_has(c, CLI_OPT_DELAY)) {
+        add_queue_header(p, QUEUE_HEADER_DELAY, arena_format(c->arena, "%" PRId64, p->delay_ms));
+    }
+    if (cli_has(c, CLI_OPT_PRIORITY)) {
+        add_queue_header(p, QUEUE_HEADER_PRIORITY, arena_format(c->arena, "%" PRId64, priority));
+    }
+    if (cli_has(c, CLI_OPT_ID) && c->argument_count != 2) {
+        return cli_fail(
+            c, CLI_USAGE,
+            "--id needs exactly one VALUE, because further records would count as duplicates");
+    }
+    if (cli_has(c, CLI_OPT_ID)) {
+        add_queue_header(p, QUEUE_HEADER_ID, cli_value(c, CLI_OPT_ID));
+    }
+    return CLI_OK;
+}
+
+/* Other topics store the headers and ignore them, so a delayed job would run at once. */
+static int check_queue_topic(struct produce *p)
+{
+    struct cli *c = p->cli;
+    struct configs_target topic = {CONFIGS_TOPIC, p->topic.name, CLIENT_ANY_BROKER};
+    struct describe_configs_response_config window;
+
+    if ((p->queue_header_count > 0 || p->ttl_ms >= 0) && !share_topic_may_be_queue(c, topic.name)) {
+        return cli_fail(
+            c, CLI_REFUSED,
+            "%.*s is not a queue topic, so it would ignore delay, priority, id and expiry\n"
+            "  make it one with: weir topic alter %.*s -c weir.queue=true",
+            BYTES_ARG(topic.name), BYTES_ARG(topic.name));
+    }
+    if (cli_has(c, CLI_OPT_ID) &&
+        configs_find(c, &topic, BYTES("weir.queue.dedup.ms"), &window) == OK &&
+        bytes_equal(window.value, BYTES("0"))) {
+        return cli_fail(c, CLI_REFUSED,
+                        "%.*s does not remove duplicates, so it would ignore --id\n"
+                        "  switch that on with: weir topic alter %.*s -c weir.queue.dedup.ms=5m",
+                        BYTES_ARG(topic.name), BYTES_ARG(topic.name));
     }
     return CLI_OK;
 }
@@ -137,6 +220,7 @@ static int take_options(struct produce *p, struct producer_options *o)
     }
     int exit = take_acks(p->cli, &o->acks);
     exit = exit == CLI_OK ? take_partition(p) : exit;
+    exit = exit == CLI_OK ? take_queue_options(p) : exit;
     return exit == CLI_OK ? take_headers(p) : exit;
 }
 
@@ -174,6 +258,34 @@ static void check_time(struct produce *p, int64_t timestamp_ms)
     }
 }
 
+/* The queue options follow the record's own headers. --ttl counts from the time at which the record is due. */
+static enum err add_queue_headers(struct produce *p, struct producer_record *r)
+{
+    if (p->queue_header_count == 0 && p->ttl_ms < 0) {
+        return OK;
+    }
+    struct record_header *all =
+        ARENA_ARRAY(&p->line, struct record_header, r->header_count + QUEUE_HEADERS_MAX);
+    if (all == NULL) {
+        return fail(ERR_NOMEM, "out of memory for headers");
+    }
+    for (int32_t i = 0; i < r->header_count + p->queue_header_count; i++) {
+        all[i] = i < r->header_count ? r->headers[i] : p->queue_headers[i - r->header_count];
+    }
+    r->headers = all;
+    r->header_count += p->queue_header_count;
+    if (p->ttl_ms >= 0) {
+        int64_t expires_ms = MAX(env_wall_ms(p->cli->env), p->due_ms);
+        if (__builtin_add_overflow(expires_ms, p->delay_ms, &expires_ms) ||
+            __builtin_add_overflow(expires_ms, p->ttl_ms, &expires_ms)) {
+            return fail(ERR_USAGE, "--ttl is too long");
+        }
+        all[r->header_count++] = (struct record_header){
+            BYTES(QUEUE_HEADER_EXPIRES), arena_format(&p->line, "%" PRId64, expires_ms)};
+    }
+    return OK;
+}
+
 /* One value, or one line of JSON. ERR_MALFORMED, and what producer_add() says. */
 static enum err add(struct produce *p, struct bytes text)
 {
@@ -186,8 +298,8 @@ static enum err add(struct produce *p, struct bytes text)
                                .headers = p->headers,
                                .header_count = p->header_count};
 
+    arena_reset(&p->line);
     if (p->json || p->form != NULL) {
-        arena_reset(&p->line);
         TRY(p->json ? record_json_parse(&p->line, text, &json)
                     : record_form_read(p->form, &p->line, text, &json));
         json.key = p->key.at == NULL ? json.key : p->key;
@@ -204,6 +316,7 @@ static enum err add(struct produce *p, struct bytes text)
         .headers = json.headers,
         .header_count = json.header_count,
         .partition = partition_of(p, &json)};
+    TRY(add_queue_headers(p, &r));
     enum err e = producer_add(p->producer, &r);
 
     if (e == ERR_USAGE && json.partition >= 0 && !cli_has(p->cli, CLI_OPT_PARTITIONS)) {
@@ -408,6 +521,7 @@ int command_produce(struct cli *c)
     int exit = take_options(p, &o);
     exit = exit == CLI_OK ? cli_connect(c) : exit;
     exit = exit == CLI_OK ? cluster_topic_or_new(c, c->arena, c->arguments[0], &p->topic) : exit;
+    exit = exit == CLI_OK ? check_queue_topic(p) : exit;
     if (exit != CLI_OK) {
         return exit;
     }

@@ -4,10 +4,14 @@
  */
 #include "tools/cli/cli_internal.h"
 
+#include "tools/cli/client_settings.h"
+#include "tools/cli/password.h"
 #include "tools/cli/profile.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 enum { MS_PER_SECOND = 1000, TIMEOUT_SECONDS_MAX = 1000000 };
 
@@ -24,8 +28,7 @@ static int set(struct cli *c, struct profile_file *f, struct bytes profile, stru
     return e == OK ? CLI_OK : cli_fail_err(c, e, "profile");
 }
 
-/* Stores -b and --timeout in the profile that the argument names. */
-static int take_settings(struct cli *c, struct profile_file *f)
+static int take_connection(struct cli *c, struct profile_file *f)
 {
     struct bytes bootstrap = cli_value(c, CLI_OPT_BOOTSTRAP);
     int64_t seconds;
@@ -46,9 +49,152 @@ static int take_settings(struct cli *c, struct profile_file *f)
     return exit;
 }
 
+/* Stores a setting in the profile that the argument names, in place of any other spelling of it. Null removes it. */
+static int store(struct cli *c, struct profile_file *f, struct bytes key, struct bytes value)
+{
+    for (const struct profile_line *l = f->first; l != NULL; l = l->next) {
+        if (bytes_equal(l->profile, c->arguments[0]) &&
+            bytes_equal(client_setting_name(l->key), client_setting_name(key)) &&
+            (value.at == NULL || !bytes_equal(l->key, key))) {
+            profile_file_remove(f, l->profile, l->key);
+        }
+    }
+    if (bytes_find(value, '\n') >= 0 || bytes_find(value, '\r') >= 0 ||
+        bytes_trim(value).len != value.len) {
+        return cli_fail(
+            c, CLI_USAGE,
+            "%.*s: a value in a profile cannot contain a line break, or begin or end with a space",
+            BYTES_ARG(key));
+    }
+    return value.at == NULL ? CLI_OK : set(c, f, c->arguments[0], key, value);
+}
+
+/* Paths become absolute. Symbolic links are kept, because certificates are renewed by replacing their targets. */
+static int take_files(struct cli *c, struct profile_file *f)
+{
+    static const struct {
+        enum cli_option option;
+        const char *key;
+    } files[] = {{CLI_OPT_COMMAND_CONFIG, "command.config"},
+                 {CLI_OPT_CA_FILE, "ssl.truststore.location"},
+                 {CLI_OPT_CERT_FILE, "ssl.keystore.location"},
+                 {CLI_OPT_KEY_FILE, "ssl.key.location"}};
+    char folder[PATH_MAX];
+    int exit = CLI_OK;
+
+    for (size_t i = 0; i < COUNT_OF(files) && exit == CLI_OK; i++) {
+        struct bytes path = cli_value(c, files[i].option);
+        if (path.len > 0 && path.at[0] != '/' && getcwd(folder, sizeof(folder)) != NULL) {
+            path = arena_format(c->arena, "%s/%.*s", folder, BYTES_ARG(path));
+        }
+        exit = path.at == NULL ? CLI_OK : store(c, f, bytes_of(files[i].key), path);
+    }
+    return exit;
+}
+
+/* --set KEY=VALUE, --ask KEY and --unset KEY. */
+static int take_keys(struct cli *c, struct profile_file *f)
+{
+    int exit = CLI_OK;
+
+    for (int i = 0; i < c->value_count && exit == CLI_OK; i++) {
+        enum cli_option option = c->values[i].option;
+        struct bytes key = c->values[i].value, value = BYTES_NULL;
+        ptrdiff_t equals = bytes_find(key, '=');
+        if (option != CLI_OPT_SET && option != CLI_OPT_ASK && option != CLI_OPT_UNSET) {
+            continue;
+        }
+        if (equals >= 0) {
+            value = bytes_slice(key, (size_t)equals + 1, key.len);
+            key = bytes_slice(key, 0, (size_t)equals);
+        }
+        if ((option == CLI_OPT_SET) != (equals >= 0) || !profile_name_ok(key)) {
+            return cli_fail(c, CLI_USAGE, "expected --set KEY=VALUE, --ask KEY or --unset KEY");
+        }
+        if (option == CLI_OPT_SET && client_setting_is_secret(key)) {
+            return cli_fail(
+                c, CLI_USAGE,
+                "%.*s is a secret, and other users can see a command line; use --ask %.*s",
+                BYTES_ARG(key), BYTES_ARG(key));
+        }
+        exit = option == CLI_OPT_ASK ? password_read(c, cli_cstr(c->arena, key), &value) : CLI_OK;
+        exit = exit == CLI_OK ? store(c, f, key, value) : exit;
+    }
+    return exit;
+}
+
+static bool uses(const struct cli *c, const char *one, const char *other)
+{
+    struct bytes protocol = client_settings_get(c, "security.protocol");
+
+    return bytes_equal_ignoring_case(protocol, bytes_of(one)) ||
+           bytes_equal_ignoring_case(protocol, bytes_of(other));
+}
+
+/* The options add TLS or SASL to what the profile has; c->settings has that. */
+static int take_security(struct cli *c, struct profile_file *f)
+{
+    static const char *const protocols[2][2] = {{"PLAINTEXT", "SSL"},
+                                                {"SASL_PLAINTEXT", "SASL_SSL"}};
+    struct bytes user = cli_value(c, CLI_OPT_USER), mechanism = cli_value(c, CLI_OPT_MECHANISM),
+                 password;
+    bool tls =
+        cli_has(c, CLI_OPT_TLS) || cli_has(c, CLI_OPT_CA_FILE) || cli_has(c, CLI_OPT_CERT_FILE);
+    bool sasl = user.at != NULL || mechanism.at != NULL;
+
+    if (!tls && !sasl) {
+        return CLI_OK;
+    }
+    tls = tls || uses(c, "SSL", "SASL_SSL");
+    sasl = sasl || uses(c, "SASL_PLAINTEXT", "SASL_SSL");
+    int exit = store(c, f, BYTES("security.protocol"), bytes_of(protocols[sasl][tls]));
+    if (user.at != NULL && mechanism.at == NULL &&
+        client_settings_get(c, "sasl.mechanism").at == NULL) {
+        mechanism = BYTES("SCRAM-SHA-512");
+    }
+    exit = exit == CLI_OK && mechanism.at != NULL ? store(c, f, BYTES("sasl.mechanism"), mechanism)
+                                                  : exit;
+    exit = exit == CLI_OK && user.at != NULL ? store(c, f, BYTES("sasl.username"), user) : exit;
+    if (exit != CLI_OK || user.at == NULL) {
+        return exit;
+    }
+    if (getenv("WEIR_PASSWORD") != NULL) {
+        (void)fputs(
+            "WEIR_PASSWORD is set, so no password is saved; commands will need that variable\n",
+            stderr);
+        return store(c, f, BYTES("sasl.password"), BYTES_NULL);
+    }
+    exit = password_read(c, "Password", &password);
+    return exit == CLI_OK ? store(c, f, BYTES("sasl.password"), password) : exit;
+}
+
+/* Applies the options to the profile that the argument names. */
+static int take_settings(struct cli *c, struct profile_file *f)
+{
+    bool only_connection =
+        c->value_count == cli_has(c, CLI_OPT_BOOTSTRAP) + cli_has(c, CLI_OPT_TIMEOUT);
+    int exit = take_connection(c, f);
+
+    if (exit != CLI_OK || only_connection) {
+        return exit;
+    }
+    exit = take_files(c, f);
+    exit = exit == CLI_OK ? take_keys(c, f) : exit;
+    exit = exit == CLI_OK ? profile_read(c, f, c->arguments[0]) : exit;
+    exit = exit == CLI_OK ? take_security(c, f) : exit;
+    c->settings = NULL;
+    exit = exit == CLI_OK ? profile_read(c, f, c->arguments[0]) : exit;
+    if (exit == CLI_OK && client_settings_get(c, "bootstrap.servers").at == NULL) {
+        return cli_fail(c, CLI_USAGE, "name the profile's brokers with -b HOST:PORT");
+    }
+    return exit == CLI_OK ? client_settings_secure(c)
+                          : exit; /* finds wrong paths and passwords now */
+}
+
 static int save_as_current(struct cli *c, struct profile_file *f)
 {
-    static const char *const overrides[] = {"WEIR_BOOTSTRAP", "WEIR_PROFILE"};
+    static const char *const overrides[] = {"WEIR_BOOTSTRAP", "WEIR_COMMAND_CONFIG",
+                                            "WEIR_PROFILE"};
     struct bytes name = c->arguments[0];
     int exit = set(c, f, BYTES(""), PROFILE_CURRENT, name);
 
@@ -81,7 +227,7 @@ int command_profile_create(struct cli *c)
         return cli_fail(c, CLI_USAGE,
                         "a profile name consists of letters, digits, '.', '_' and '-'");
     }
-    if (!cli_has(c, CLI_OPT_BOOTSTRAP)) {
+    if (!cli_has(c, CLI_OPT_BOOTSTRAP) && !cli_has(c, CLI_OPT_COMMAND_CONFIG)) {
         return cli_fail(c, CLI_USAGE, "name the profile's brokers with -b HOST:PORT");
     }
     int exit = profiles_load(c, &f);
@@ -98,8 +244,8 @@ int command_profile_set(struct cli *c)
 {
     struct profile_file f;
 
-    if (!cli_has(c, CLI_OPT_BOOTSTRAP) && !cli_has(c, CLI_OPT_TIMEOUT)) {
-        return cli_fail(c, CLI_USAGE, "nothing to change: use -b or --timeout");
+    if (c->value_count == 0) {
+        return cli_fail(c, CLI_USAGE, "nothing to change: see 'weir help profile set'");
     }
     int exit = load_named(c, &f);
     exit = exit == CLI_OK ? take_settings(c, &f) : exit;

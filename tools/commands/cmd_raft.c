@@ -70,7 +70,11 @@ int command_raft_status(struct cli *c)
     if (client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) < 0) {
         return cli_fail(c, CLI_REFUSED, "the broker does not support DescribeQuorum");
     }
-    if (!cluster_quorum(c, &log)) {
+    enum quorum_answer answer = cluster_quorum(c, &log);
+    if (answer == QUORUM_DENIED) {
+        return cli_fail_kafka(c, BYTES("quorum"), KAFKA_CLUSTER_AUTHORIZATION_FAILED, BYTES_NULL);
+    }
+    if (answer == QUORUM_NO_LEADER) {
         return cli_fail(c, CLI_NO_SERVER,
                         "the metadata quorum has no reachable leader\n"
                         "  'weir cluster health' shows which nodes are down");

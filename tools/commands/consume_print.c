@@ -82,14 +82,10 @@ static enum err print_record(struct consume *k, const struct record_json *r)
 enum err consume_print(struct consume *k, struct bytes topic, const struct consumed *record)
 {
     arena_reset(&k->record);
-    struct record_header *headers =
-        ARENA_ARRAY(&k->record, struct record_header, record->header_count);
-    struct bytes rest = record->headers;
-    int32_t count = 0;
+    struct record_header *headers = consumed_headers(&k->record, record);
 
-    while (headers != NULL && count < record->header_count &&
-           record_header_next(&rest, &headers[count])) {
-        count++;
+    if (headers == NULL) {
+        return fail(ERR_NOMEM, "out of memory for a record");
     }
     k->count++;
     return print_record(k, &(struct record_json){.topic = topic,
@@ -99,5 +95,5 @@ enum err consume_print(struct consume *k, struct bytes topic, const struct consu
                                                  .key = record->key,
                                                  .value = record->value,
                                                  .headers = headers,
-                                                 .header_count = count});
+                                                 .header_count = record->header_count});
 }

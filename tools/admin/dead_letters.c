@@ -1,0 +1,183 @@
+/* tools/admin/dead_letters.c: the headers of a dead letter, and the pending part of a dead-letter topic.
+ *
+ * Several groups may share one dead-letter topic. Each has a position of its own, and skips the records of the others.
+ */
+#include "tools/admin/dead_letters.h"
+
+#include "base/env_linux.h"
+#include "protocol/queue_headers.h"
+#include "tools/admin/cluster.h"
+#include "tools/admin/configs.h"
+#include "tools/admin/share_group.h"
+
+#define ERRORS_PREFIX "__dlq.errors."
+
+static struct bytes header_of(const struct consumed *record, const char *name)
+{
+    struct bytes rest = record->headers, value = BYTES_NULL;
+    struct record_header h;
+
+    while (record_header_next(&rest, &h)) {
+        value = bytes_equal(h.key, bytes_of(name)) ? h.value : value;
+    }
+    return value;
+}
+
+static int64_t number_of(const struct consumed *record, const char *name)
+{
+    int64_t n;
+
+    return bytes_to_i64(header_of(record, name), &n) == OK && n >= 0 ? n : -1;
+}
+
+bool dead_letter_parse(const struct consumed *record, struct dead_letter *out)
+{
+    int64_t partition = number_of(record, ERRORS_PREFIX "partition");
+
+    *out = (struct dead_letter){.group = header_of(record, ERRORS_PREFIX "group"),
+                                .topic = header_of(record, ERRORS_PREFIX "topic"),
+                                .partition = partition <= INT32_MAX ? (int32_t)partition : -1,
+                                .offset = number_of(record, ERRORS_PREFIX "offset"),
+                                .delivery_count = number_of(record, ERRORS_PREFIX "delivery.count"),
+                                .message = header_of(record, ERRORS_PREFIX "message"),
+                                .history = header_of(record, QUEUE_HEADER_HISTORY)};
+    return out->group.len > 0 && out->topic.len > 0 && out->partition >= 0 && out->offset >= 0 &&
+           out->offset < INT64_MAX;
+}
+
+bool dead_letter_keeps_header(struct bytes name)
+{
+    static const char *const dropped[] = {QUEUE_HEADER_HISTORY, QUEUE_HEADER_ONLY_GROUP,
+                                          QUEUE_HEADER_ID,      QUEUE_HEADER_DUE,
+                                          QUEUE_HEADER_DELAY,   QUEUE_HEADER_EXPIRES};
+
+    for (size_t i = 0; i < COUNT_OF(dropped); i++) {
+        if (bytes_equal(name, bytes_of(dropped[i]))) {
+            return false;
+        }
+    }
+    return !bytes_starts_with(name, BYTES(ERRORS_PREFIX));
+}
+
+int dead_letters_topic(struct cli *c, struct bytes group, struct bytes *out)
+{
+    struct configs_target target = {CONFIGS_GROUP, group, CLIENT_ANY_BROKER};
+    struct describe_configs_response_config name = {0};
+    enum err e = configs_find(c, &target, SHARE_DLQ_TOPIC, &name);
+
+    *out = name.value;
+    return e == OK ? CLI_OK : cli_fail_err(c, e, cli_cstr(c->arena, group));
+}
+
+static enum err find_positions(struct cli *c, struct dead_letters *d)
+{
+    struct cluster_offset *starts = cluster_offsets_of(c->arena, &d->topic, CLUSTER_OFFSET_START);
+    struct cluster_offset *ends = cluster_offsets_of(c->arena, &d->topic, CLUSTER_OFFSET_END);
+    struct describe_share_group_offsets_response_topics redriven;
+    int32_t count = d->topic.partitions.len;
+
+    d->partitions = ARENA_ARRAY(c->arena, struct consumer_partition, count);
+    if (starts == NULL || ends == NULL || d->partitions == NULL) {
+        return fail(ERR_NOMEM, "out of memory for %d partitions", count);
+    }
+    TRY(share_group_describe(c, d->redrive_group, -1, &redriven));
+    TRY(cluster_offsets(c->client, c->arena, starts, count, CLUSTER_READ_ALL));
+    TRY(cluster_offsets(c->client, c->arena, ends, count, CLUSTER_READ_ALL));
+    for (int32_t i = 0; i < count; i++) {
+        int64_t at = -1;
+        enum kafka_error error = share_group_start(&redriven, d->topic.name, i, &at);
+        error = error != KAFKA_NONE             ? error
+                : starts[i].error != KAFKA_NONE ? starts[i].error
+                                                : ends[i].error;
+        if (error != KAFKA_NONE) {
+            return client_refused(c->client, "cannot read the offsets", error, BYTES_NULL);
+        }
+        at = MIN(MAX(at, starts[i].offset), ends[i].offset);
+        d->partitions[i] = (struct consumer_partition){
+            i, ends[i].leader, starts[i].offset, ends[i].offset, at, ends[i].offset};
+    }
+    return OK;
+}
+
+int dead_letters_open(struct cli *c, struct bytes group, struct dead_letters *out)
+{
+    struct bytes name;
+    int exit = dead_letters_topic(c, group, &name);
+
+    *out = (struct dead_letters){.group = group,
+                                 .redrive_group = arena_format(
+                                     c->arena, DEAD_LETTERS_GROUP_PREFIX "%.*s", BYTES_ARG(group))};
+    if (exit == CLI_OK && name.len == 0) {
+        return cli_fail(
+            c, CLI_NOT_FOUND,
+            "group %.*s has no dead-letter topic\n"
+            "  'weir dlq list' shows the groups that have one, and 'weir share create' adds one",
+            BYTES_ARG(group));
+    }
+    exit = exit == CLI_OK ? cluster_topic(c, c->arena, name, &out->topic) : exit;
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    enum err e = find_positions(c, out);
+    return e == OK ? CLI_OK : cli_fail_err(c, e, cli_cstr(c->arena, name));
+}
+
+static int read_all(struct cli *c, const struct dead_letters *d, struct consumer *reader,
+                    const struct dead_letter_visitor *v)
+{
+    int exit = CLI_OK;
+
+    for (int64_t count = 0; exit == CLI_OK && count != v->count_max && !env_linux_stop_asked();) {
+        struct consumed record;
+        struct dead_letter letter;
+        enum err e = topic_reader_next(reader, &record);
+        if (e == ERR_NOT_FOUND) {
+            break;
+        }
+        if (e == ERR_USAGE) {
+            return cli_fail_kafka(c, d->topic.name, topic_reader_refused(reader)->error,
+                                  BYTES_NULL);
+        }
+        if (e == ERR_AGAIN) {
+            exit = v->pause == NULL ? CLI_OK : v->pause(v->context);
+        } else if (e != OK) {
+            return cli_fail_err(c, e, cli_cstr(c->arena, d->topic.name));
+        } else if (!dead_letter_parse(&record, &letter)) {
+            (void)cli_fail(c, CLI_OK, "%.*s[%d] @ %" PRId64 " is not a dead letter; skipped",
+                           BYTES_ARG(d->topic.name), record.partition, record.offset);
+        } else if (bytes_equal(letter.group, d->group)) {
+            count++;
+            exit = v->visit(v->context, &record, &letter);
+        }
+    }
+    return exit;
+}
+
+int dead_letters_read(struct cli *c, struct dead_letters *d, const struct dead_letter_visitor *v)
+{
+    struct consumer_options options = {c->client,     d->topic.name,           d->topic.topic_id,
+                                       d->partitions, d->topic.partitions.len, false};
+    struct consumer *reader;
+    enum err e = topic_reader_new(&options, &reader);
+
+    if (e != OK) {
+        return cli_fail_err(c, e, "dead letters");
+    }
+    int exit = read_all(c, d, reader, v);
+    topic_reader_free(reader);
+    return exit;
+}
+
+int dead_letters_commit(struct cli *c, const struct dead_letters *d)
+{
+    struct group_plan plan = {.group = d->redrive_group};
+
+    for (int32_t i = 0; i < d->topic.partitions.len; i++) {
+        struct group_move m = {
+            .topic = d->topic.name, .partition = i, .old = -1, .to = d->partitions[i].at};
+        if (group_plan_add(c->arena, &plan, &m) != OK) {
+            return cli_fail(c, CLI_REFUSED, "out of memory");
+        }
+    }
+    return share_plan_apply(c, &plan);
+}

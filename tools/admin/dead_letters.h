@@ -1,0 +1,55 @@
+/* tools/admin/dead_letters.h: reads the dead letters of a share group.
+ *
+ * A dead letter is pending until it is redriven. That position is the start offset of a second share group,
+ * "weir-redrive.GROUP", whose lag is therefore the depth of the dead-letter queue. The position is set with
+ * AlterShareGroupOffsets and the records are read with plain fetches. Fetching as a member would count delivery attempts, and a
+ * few failed redrives would then discard a dead letter. A consumer group's offsets would expire.
+ *
+ * Functions that return int print their errors and return an exit code. Results live in c->arena.
+ */
+#pragma once
+
+#include "tools/cli/cli.h"
+#include "tools/client/consumer.h"
+
+#define DEAD_LETTERS_GROUP_PREFIX "weir-redrive."
+
+/* What the headers of a dead letter say. Views into the record. */
+struct dead_letter {
+    struct bytes group, topic;
+    int32_t partition;
+    int64_t offset;
+    int64_t delivery_count;        /* -1: not given */
+    struct bytes message, history; /* may be null */
+};
+
+/* False if group, topic, partition or offset is missing or malformed. Of two headers with one name, the later counts. */
+bool dead_letter_parse(const struct consumed *record, struct dead_letter *out);
+/* False for the headers that a redriven record must not have: those of the dead letter, and id, delay and expiry. */
+bool dead_letter_keeps_header(struct bytes name);
+
+struct dead_letters {
+    struct bytes group, redrive_group;
+    struct metadata_response_topic topic;
+    /* By partition number. `at` is the first pending offset, and `to` the end of the log when it was opened. */
+    struct consumer_partition *partitions;
+};
+
+/* The name of the group's dead-letter topic; empty if it has none. */
+int dead_letters_topic(struct cli *c, struct bytes group, struct bytes *out);
+/* CLI_NOT_FOUND if the group has no dead-letter topic. */
+int dead_letters_open(struct cli *c, struct bytes group, struct dead_letters *out);
+
+/* Calls `visit` for each of the group's dead letters from `at` to `to`, and moves `at` past it. Other records are skipped.
+ * `pause`, which may be NULL, is called between fetches. It stops after `count_max` dead letters (-1: no limit), at the first
+ * callback that does not return CLI_OK, or on Ctrl-C. */
+struct dead_letter_visitor {
+    int (*visit)(void *context, const struct consumed *record, const struct dead_letter *letter);
+    int (*pause)(void *context);
+    void *context;
+    int64_t count_max;
+};
+int dead_letters_read(struct cli *c, struct dead_letters *d, const struct dead_letter_visitor *v);
+
+/* Stores `at` as the first pending offset of each partition. */
+int dead_letters_commit(struct cli *c, const struct dead_letters *d);

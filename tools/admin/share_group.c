@@ -1,0 +1,291 @@
+/* tools/admin/share_group.c: DescribeShareGroupOffsets, AlterShareGroupOffsets and DeleteShareGroupOffsets for one group.
+ *
+ * The coordinator refuses changes while the group has members, so nothing is reset under a running worker.
+ */
+#include "tools/admin/share_group.h"
+
+#include "schema/alter_share_group_offsets.h"
+#include "schema/delete_share_group_offsets.h"
+#include "tools/admin/configs.h"
+#include "tools/client/group_session.h"
+
+int share_group_connect(struct cli *c)
+{
+    int exit = cli_connect(c);
+
+    if (exit == CLI_OK && client_version(c->client, CLIENT_ANY_BROKER, API_SHARE_FETCH) < 0) {
+        return cli_fail(c, CLI_REFUSED,
+                        "the broker has no share groups; upgrade it (Kafka has them from 4.2 on)");
+    }
+    return exit;
+}
+
+int share_group_from(const struct cli *c, bool *from_end)
+{
+    struct bytes from = cli_value(c, CLI_OPT_FROM);
+
+    *from_end = bytes_equal(from, BYTES("end"));
+    if (from.at == NULL || *from_end || bytes_equal(from, BYTES("start"))) {
+        return CLI_OK;
+    }
+    return cli_fail(
+        c, CLI_USAGE,
+        "--from %.*s: expected start or end; 'weir group seek' moves a group to any other position",
+        BYTES_ARG(from));
+}
+
+/* ---- describing ---- */
+
+static enum err describe_once(struct cli *c, struct bytes group, int32_t records_max,
+                              struct describe_share_group_offsets_response_group *out)
+{
+    struct describe_share_group_offsets_request rq;
+    struct describe_share_group_offsets_request_group asked = {.group_id = group,
+                                                               .topics = {NULL, -1}};
+    struct describe_share_group_offsets_response rs;
+    struct client_call call = {
+        .api = API_DESCRIBE_SHARE_GROUP_OFFSETS, .request = &rq, .response = &rs};
+    struct metadata_response brokers;
+
+    describe_share_group_offsets_request_init(&rq);
+    rq.groups = (struct describe_share_group_offsets_request_groups){&asked, 1};
+    rq.weir_records_max = records_max;
+    TRY(client_metadata(c->client, c->arena, &BYTES_NULL, 0, &brokers));
+    TRY(group_coordinator(c->client, c->arena, group, &call.broker));
+    TRY(client_do(c->client, &call, c->arena));
+    if (rs.groups.len != 1) {
+        return fail(ERR_MALFORMED, "the response has %d groups instead of one", rs.groups.len);
+    }
+    *out = rs.groups.at[0];
+    return OK;
+}
+
+static bool is_passing(enum kafka_error e)
+{
+    return e != KAFKA_NONE && e != KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+           e != KAFKA_UNKNOWN_TOPIC_ID && kafka_error_info(e)->retriable;
+}
+
+static bool has_passing_partition(const struct describe_share_group_offsets_response_topics *topics)
+{
+    for (int32_t i = 0; i < topics->len; i++) {
+        for (int32_t k = 0; k < topics->at[i].partitions.len; k++) {
+            if (is_passing(topics->at[i].partitions.at[k].error_code)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+enum err share_group_describe(struct cli *c, struct bytes group, int32_t records_max,
+                              struct describe_share_group_offsets_response_topics *out)
+{
+    struct describe_share_group_offsets_response_group g = {0};
+    struct client_retry retry = {0};
+    enum err e;
+
+    do {
+        e = describe_once(c, group, records_max, &g);
+    } while (((e == ERR_CLOSED || (e == OK && is_passing(g.error_code))) &&
+              client_retry(c->client, &retry)) ||
+             (e == OK && has_passing_partition(&g.topics) && client_settle(c->client)));
+    TRY(e);
+    *out = g.topics;
+    return g.error_code == KAFKA_NONE || g.error_code == KAFKA_GROUP_ID_NOT_FOUND
+               ? OK
+               : client_refused(c->client, "cannot read the group's offsets", g.error_code,
+                                g.error_message);
+}
+
+bool share_group_has_topic(const struct describe_share_group_offsets_response_topics *topics,
+                           struct bytes topic)
+{
+    for (int32_t i = 0; i < topics->len; i++) {
+        if (bytes_equal(topics->at[i].topic_name, topic)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum kafka_error
+share_group_start(const struct describe_share_group_offsets_response_topics *topics,
+                  struct bytes topic, int32_t partition, int64_t *out)
+{
+    *out = -1;
+    for (int32_t i = 0; i < topics->len; i++) {
+        for (int32_t k = 0;
+             bytes_equal(topics->at[i].topic_name, topic) && k < topics->at[i].partitions.len;
+             k++) {
+            const struct describe_share_group_offsets_response_partition *p =
+                &topics->at[i].partitions.at[k];
+            if (p->partition_index == partition) {
+                *out = p->start_offset;
+                return p->error_code;
+            }
+        }
+    }
+    return KAFKA_NONE;
+}
+
+/* ---- settings ---- */
+
+void share_group_prefer_start(struct cli *c, struct bytes group,
+                              const struct metadata_response_topic *topic)
+{
+    struct configs_target target = {CONFIGS_GROUP, group, CLIENT_ANY_BROKER};
+    struct incremental_alter_configs_request_config change = {.name = SHARE_OFFSET_RESET,
+                                                              .value = BYTES("earliest")};
+    struct describe_share_group_offsets_response_topics known;
+    struct describe_configs_response_config reset;
+
+    if (share_group_describe(c, group, -1, &known) != OK ||
+        share_group_has_topic(&known, topic->name)) {
+        return; /* an error shows again when the worker joins */
+    }
+    bool readable = configs_find(c, &target, SHARE_OFFSET_RESET, &reset) == OK;
+    if (readable && reset.config_source == CONFIGS_FROM_GROUP) {
+        return;
+    }
+    if (readable && known.len == 0 &&
+        configs_alter(c, &target, (struct incremental_alter_configs_request_configs){&change, 1}) ==
+            CLI_OK) {
+        (void)cli_fail(c, CLI_OK, "%.*s is a new share group; it starts at the oldest record",
+                       BYTES_ARG(group));
+        return;
+    }
+    (void)cli_fail(
+        c, CLI_OK,
+        "%.*s has not read %.*s before, so by default it gets only records produced from now on\n"
+        "  for older ones, stop its workers and run: weir group seek %.*s --topic %.*s --to start",
+        BYTES_ARG(group), BYTES_ARG(topic->name), BYTES_ARG(cli_quoted(c->arena, group)),
+        BYTES_ARG(topic->name));
+}
+
+bool share_topic_may_be_queue(struct cli *c, struct bytes topic)
+{
+    struct configs_target target = {CONFIGS_TOPIC, topic, CLIENT_ANY_BROKER};
+    struct describe_configs_response_config queue;
+
+    return configs_find(c, &target, SHARE_QUEUE_TOPIC, &queue) != OK ||
+           bytes_equal_ignoring_case(queue.value, BYTES("true"));
+}
+
+/* ---- changing offsets ---- */
+
+/* A negative partition means all. */
+static void note(struct group_plan *p, struct bytes topic, int32_t partition,
+                 enum kafka_error error)
+{
+    for (int32_t i = 0; i < p->count && error != KAFKA_NONE; i++) {
+        struct group_move *m = &p->moves[i];
+        if ((topic.at == NULL || bytes_equal(m->topic, topic)) &&
+            (partition < 0 || m->partition == partition)) {
+            m->error = error;
+        }
+    }
+}
+
+static struct alter_share_group_offsets_request_topics targets_of(struct arena *arena,
+                                                                  const struct group_plan *p)
+{
+    struct alter_share_group_offsets_request_topics topics =
+        alter_share_group_offsets_request_topics_new(arena, p->count);
+    struct alter_share_group_offsets_request_partitions all =
+        alter_share_group_offsets_request_partitions_new(arena, p->count);
+
+    topics.len = all.len = 0;
+    for (int32_t i = 0; i < p->count && !arena->exhausted; i++) {
+        const struct group_move *m = &p->moves[i];
+        if (m->to < 0) {
+            continue;
+        }
+        if (topics.len == 0 || !bytes_equal(topics.at[topics.len - 1].topic_name, m->topic)) {
+            topics.at[topics.len].topic_name = m->topic;
+            topics.at[topics.len++].partitions.at = &all.at[all.len];
+        }
+        topics.at[topics.len - 1].partitions.len++;
+        all.at[all.len].partition_index = m->partition;
+        all.at[all.len++].start_offset = m->to;
+    }
+    return topics;
+}
+
+enum err share_plan_alter(struct cli *c, struct group_plan *p)
+{
+    struct alter_share_group_offsets_request rq = {.group_id = p->group,
+                                                   .topics = targets_of(c->arena, p)};
+    struct alter_share_group_offsets_response rs;
+    struct client_call call = {.broker = p->coordinator,
+                               .api = API_ALTER_SHARE_GROUP_OFFSETS,
+                               .request = &rq,
+                               .response = &rs};
+
+    if (rq.topics.len == 0) {
+        return c->arena->exhausted ? fail(ERR_NOMEM, "out of memory for a request") : OK;
+    }
+    TRY(client_do(c->client, &call, c->arena));
+    note(p, BYTES_NULL, -1, rs.error_code);
+    for (int32_t i = 0; i < rs.responses.len; i++) {
+        const struct alter_share_group_offsets_response_topic *t = &rs.responses.at[i];
+        for (int32_t k = 0; k < t->partitions.len; k++) {
+            note(p, t->topic_name, t->partitions.at[k].partition_index,
+                 t->partitions.at[k].error_code);
+        }
+    }
+    return OK;
+}
+
+enum err share_plan_delete(struct cli *c, struct group_plan *p)
+{
+    struct delete_share_group_offsets_request rq = {
+        .group_id = p->group,
+        .topics = delete_share_group_offsets_request_topics_new(c->arena, p->count)};
+    struct delete_share_group_offsets_response rs;
+    struct client_call call = {.broker = p->coordinator,
+                               .api = API_DELETE_SHARE_GROUP_OFFSETS,
+                               .request = &rq,
+                               .response = &rs};
+    bool kept = false, exists = false;
+
+    if (c->arena->exhausted) {
+        return fail(ERR_NOMEM, "out of memory for a request");
+    }
+    rq.topics.len = 0;
+    for (int32_t i = 0; i < p->count; i++) {
+        kept = kept || p->moves[i].to >= 0;
+        exists = exists || p->moves[i].old >= 0;
+        if (i + 1 == p->count || !bytes_equal(p->moves[i + 1].topic, p->moves[i].topic)) {
+            rq.topics.at[rq.topics.len].topic_name = p->moves[i].topic;
+            rq.topics.len += exists && !kept;
+            kept = exists = false;
+        }
+    }
+    if (rq.topics.len == 0) {
+        return OK;
+    }
+    TRY(client_do(c->client, &call, c->arena));
+    note(p, BYTES_NULL, -1, rs.error_code);
+    for (int32_t i = 0; i < rs.responses.len; i++) {
+        note(p, rs.responses.at[i].topic_name, -1, rs.responses.at[i].error_code);
+    }
+    return OK;
+}
+
+int share_plan_apply(struct cli *c, struct group_plan *p)
+{
+    enum err e = group_find_coordinator(c, p->group, &p->coordinator);
+
+    p->share = true;
+    e = e == OK ? group_plan_apply(c, p) : e;
+    if (e != OK) {
+        return cli_fail_err(c, e, cli_cstr(c->arena, p->group));
+    }
+    for (int32_t i = 0; i < p->count; i++) {
+        if (p->moves[i].error != KAFKA_NONE) {
+            return cli_fail_kafka(c, p->group, p->moves[i].error, BYTES_NULL);
+        }
+    }
+    return CLI_OK;
+}

@@ -1,0 +1,33 @@
+/* tools/cli/client_settings.h: how to connect, as settings with Kafka's names, from a profile or a --command-config file.
+ *
+ * Java's names and librdkafka's (kcat's) are both understood. A security setting that cannot be honoured is refused. Errors
+ * never quote a value, because it may be a secret. Everything lives in c->arena.
+ */
+#pragma once
+
+#include "base/bytes.h"
+#include "tools/client/channel.h"
+
+struct cli;
+
+struct client_setting {
+    const struct client_setting *next; /* earlier ones; the later of two with one name counts */
+    struct bytes name, value;
+};
+
+/* The Java name of a setting for which librdkafka has another. */
+struct bytes client_setting_name(struct bytes name);
+/* Whether the command line reads or knowingly ignores a setting of this name. */
+bool client_setting_is_known(struct bytes name);
+bool client_setting_is_secret(struct bytes name);
+
+/* Adds to c->settings. ERR_NOMEM. */
+enum err client_settings_add(struct cli *c, struct bytes name, struct bytes value);
+/* Adds the settings of a Java properties file, but not those for producers, consumers and the like. Prints its errors and returns
+ * an exit code. */
+int client_settings_read(struct cli *c, struct bytes path);
+/* BYTES_NULL: not set. */
+struct bytes client_settings_get(const struct cli *c, const char *name);
+
+/* Fills c->security, once: loads certificates and credentials. Prints its errors and returns an exit code. */
+int client_settings_secure(struct cli *c);

@@ -1,0 +1,31 @@
+/* tools/client/share_member.h: membership in a share group, subscribed to one topic.
+ *
+ * There is no heartbeat thread: the owner calls share_member_maintain() several times a second.
+ */
+#pragma once
+
+#include "tools/client/client.h"
+
+struct share_member {
+    struct client *client;
+    struct bytes group, topic; /* borrowed */
+    char id[UUID_TEXT_BYTES + 1];
+    /* The assignment. It is valid until the next call. */
+    struct uuid topic_id;
+    struct int32_array partitions;
+    uint32_t assignments; /* counts the assignments received */
+    /* Private. */
+    int32_t coordinator, epoch;
+    uint32_t early_heartbeats;
+    uint64_t next_us;
+    struct arena assigned, scratch;
+};
+
+void share_member_init(struct share_member *m, struct env *env, struct client *client,
+                       struct bytes group, struct bytes topic);
+/* Leaves the group if the coordinator can be reached. Otherwise the member's session times out. */
+void share_member_deinit(struct share_member *m);
+
+/* Sends a heartbeat if one is due. Joins again if the group has dropped the member. ERR_AGAIN: the coordinator is unavailable,
+ * and a later call tries again. ERR_UNSUPPORTED: it refused the member. Others as client_do(). */
+enum err share_member_maintain(struct share_member *m, uint64_t now_us);

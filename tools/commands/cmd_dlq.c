@@ -1,0 +1,204 @@
+/* tools/commands/cmd_dlq.c: `weir dlq list` and `weir dlq show`.
+ *
+ * Neither changes anything. A table shortens long values; the formats for programs have whole records.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "tools/admin/dead_letters.h"
+#include "tools/admin/group_text.h"
+#include "tools/admin/share_group.h"
+#include "tools/records/json_text.h"
+#include "tools/records/record_json.h"
+
+#include <stdio.h>
+
+enum { TABLE_ROWS = 100, TABLE_TEXT_BYTES = 60, RECORD_BYTES_MAX = 1 << 30 };
+
+/* ---- list ---- */
+
+static int add_group(struct cli *c, struct cli_table *t, struct bytes group)
+{
+    struct dead_letters d;
+    int64_t pending = 0, records = 0;
+    int exit = dead_letters_open(c, group, &d);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    for (int32_t i = 0; i < d.topic.partitions.len; i++) {
+        pending += d.partitions[i].end - d.partitions[i].at;
+        records += d.partitions[i].end - d.partitions[i].start;
+    }
+    cli_cell(t, group);
+    cli_cell(t, d.topic.name);
+    cli_cell_number(t, pending);
+    cli_cell_number(t, records);
+    return CLI_OK;
+}
+
+int command_dlq_list(struct cli *c)
+{
+    static const struct cli_column columns[] = {{"GROUP", "group", CLI_TEXT},
+                                                {"TOPIC", "topic", CLI_TEXT},
+                                                {"PENDING", "pending", CLI_NUMBER},
+                                                {"RECORDS", "records", CLI_NUMBER}};
+    struct group_view v;
+    int exit = share_group_connect(c), done = 0;
+
+    exit = exit == CLI_OK ? group_view_load(c, 0, &v) : exit;
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    int failed = group_view_tell(c, &v, &exit);
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+    for (int32_t i = 0; i < v.count; i++) {
+        struct bytes topic = BYTES_NULL, group = v.groups[i].name;
+        if (v.groups[i].type != GROUP_SHARE ||
+            bytes_starts_with(group, BYTES(DEAD_LETTERS_GROUP_PREFIX))) {
+            continue;
+        }
+        int result = dead_letters_topic(c, group, &topic);
+        result = result == CLI_OK && topic.len > 0 ? add_group(c, t, group) : result;
+        done += result == CLI_OK && topic.len > 0;
+        failed += result != CLI_OK;
+        exit = result != CLI_OK ? result : exit;
+    }
+    return cli_table_end_partly(t, done, failed, exit);
+}
+
+/* ---- show ---- */
+
+struct show {
+    struct cli *cli;
+    struct dead_letters letters;
+    struct cli_table *table; /* NULL: JSON */
+    struct arena record;
+    int64_t count;
+};
+
+static struct bytes cell_of(struct show *s, struct bytes text)
+{
+    enum { CONTINUATION_MASK = 0xc0, CONTINUATION = 0x80 };
+    size_t len = TABLE_TEXT_BYTES;
+
+    if (s->cli->format != CLI_TABLE || text.len <= len) {
+        return arena_copy(s->cli->arena, text);
+    }
+    while (len > 0 && (text.at[len] & CONTINUATION_MASK) == CONTINUATION) {
+        len--;
+    }
+    return arena_format(s->cli->arena, "%.*s...", (int)len, (const char *)text.at);
+}
+
+static int add_row(void *context, const struct consumed *record, const struct dead_letter *letter)
+{
+    struct show *s = context;
+
+    cli_cell(s->table, cell_of(s, letter->topic));
+    cli_cell_number(s->table, letter->partition);
+    cli_cell_number(s->table, letter->offset);
+    group_cell(s->table, record->timestamp_ms);
+    group_cell(s->table, letter->delivery_count);
+    cli_cell(s->table, cell_of(s, record->key));
+    cli_cell(s->table, cell_of(s, record->value));
+    cli_cell(s->table, cell_of(s, letter->message));
+    s->count++;
+    return CLI_OK;
+}
+
+static void print_text(const char *name, struct bytes text)
+{
+    (void)printf(",\"%s\":", name);
+    if (text.at == NULL) {
+        (void)fputs("null", stdout);
+    } else {
+        json_text_print(stdout, text);
+    }
+}
+
+static int print_object(void *context, const struct consumed *r, const struct dead_letter *letter)
+{
+    struct show *s = context;
+    bool lines = s->cli->format == CLI_JSONL;
+
+    arena_reset(&s->record);
+    struct record_json json = {s->letters.topic.name,
+                               r->partition,
+                               r->offset,
+                               r->timestamp_ms,
+                               r->key,
+                               r->value,
+                               consumed_headers(&s->record, r),
+                               r->header_count};
+    (void)fputs(lines ? "{\"topic\":" : s->count == 0 ? "[{\"topic\":" : ",\n {\"topic\":", stdout);
+    json_text_print(stdout, letter->topic);
+    (void)printf(",\"partition\":%d,\"offset\":%" PRId64 ",\"delivery_count\":", letter->partition,
+                 letter->offset);
+    if (letter->delivery_count < 0) {
+        (void)fputs("null", stdout);
+    } else {
+        (void)printf("%" PRId64, letter->delivery_count);
+    }
+    print_text("reason", letter->message);
+    print_text("history", letter->history);
+    (void)fputs(",\"dead_letter\":", stdout);
+    if (json.headers == NULL || record_json_print(stdout, &s->record, &json) != OK) {
+        return cli_fail(s->cli, CLI_REFUSED, "out of memory for a record");
+    }
+    (void)fputs(lines ? "}\n" : "}", stdout);
+    s->count++;
+    return ferror(stdout) == 0 ? CLI_OK : CLI_REFUSED;
+}
+
+static int show_table(struct show *s, int64_t count_max)
+{
+    static const struct cli_column columns[] = {{"TOPIC", "topic", CLI_TEXT},
+                                                {"PARTITION", "partition", CLI_NUMBER},
+                                                {"OFFSET", "offset", CLI_NUMBER},
+                                                {"FAILED-AT", "failed_at", CLI_TIME},
+                                                {"ATTEMPTS", "delivery_count", CLI_NUMBER},
+                                                {"KEY", "key", CLI_TEXT},
+                                                {"VALUE", "value", CLI_TEXT},
+                                                {"REASON", "reason", CLI_TEXT}};
+    bool bounded = count_max < 0 && s->cli->format == CLI_TABLE;
+
+    s->table = cli_table_begin(s->cli, columns, COUNT_OF(columns));
+    int exit = dead_letters_read(
+        s->cli, &s->letters,
+        &(struct dead_letter_visitor){add_row, NULL, s, bounded ? TABLE_ROWS : count_max});
+    exit = cli_table_end_partly(s->table, (int)MIN(s->count, 1), exit != CLI_OK, exit);
+    if (bounded && s->count == TABLE_ROWS) {
+        (void)cli_fail(s->cli, CLI_OK, "these are the first %d; use -n or -o jsonl for more",
+                       TABLE_ROWS);
+    }
+    return exit;
+}
+
+int command_dlq_show(struct cli *c)
+{
+    struct show s = {.cli = c};
+    int64_t count_max;
+
+    if (!cli_count(c, &count_max)) {
+        return CLI_USAGE;
+    }
+    int exit = share_group_connect(c);
+    exit = exit == CLI_OK ? dead_letters_open(c, c->arguments[0], &s.letters) : exit;
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    for (int32_t i = 0; cli_has(c, CLI_OPT_ALL) && i < s.letters.topic.partitions.len; i++) {
+        s.letters.partitions[i].at = s.letters.partitions[i].start;
+    }
+    if (c->format != CLI_JSON && c->format != CLI_JSONL) {
+        return show_table(&s, count_max);
+    }
+    arena_init(&s.record, RECORD_BYTES_MAX);
+    exit = dead_letters_read(c, &s.letters,
+                             &(struct dead_letter_visitor){print_object, NULL, &s, count_max});
+    arena_deinit(&s.record);
+    if (c->format == CLI_JSON) {
+        (void)puts(s.count == 0 ? "[]" : "]");
+    }
+    return exit;
+}

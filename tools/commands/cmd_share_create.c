@@ -1,0 +1,318 @@
+/* tools/commands/cmd_share_create.c: `weir share create`: sets up a queue before its first worker starts.
+ *
+ * It is the counterpart of declaring a queue in RabbitMQ, and can be repeated: what exists stays, and only the settings named
+ * by options change. The group's settings are validated first, so that a mistake in them creates nothing.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "broker/config/config_value.h"
+#include "schema/create_topics.h"
+#include "tools/admin/cluster.h"
+#include "tools/admin/configs.h"
+#include "tools/admin/share_group.h"
+
+enum { SETTINGS_MAX = CLI_VALUES_MAX + 16 };
+
+struct create {
+    struct cli *cli;
+    struct configs_target group;
+    struct bytes dead_letters; /* the topic; empty: none */
+    bool from_end;
+    int64_t partitions;
+    struct incremental_alter_configs_request_configs settings;
+    struct cli_table *table;
+};
+
+static void add_row(struct create *k, const char *kind, struct bytes name, const char *result)
+{
+    cli_cell(k->table, name);
+    cli_cell(k->table, bytes_of(kind));
+    cli_cell(k->table, bytes_of(result));
+}
+
+/* ---- the group's settings ---- */
+
+static struct incremental_alter_configs_request_config *find_setting(struct create *k,
+                                                                     struct bytes name)
+{
+    for (int32_t i = 0; i < k->settings.len; i++) {
+        if (bytes_equal(k->settings.at[i].name, name)) {
+            return &k->settings.at[i];
+        }
+    }
+    return NULL;
+}
+
+static void set(struct create *k, struct bytes name, struct bytes value)
+{
+    struct incremental_alter_configs_request_config *s = find_setting(k, name);
+    enum group_config_key key = group_config_find(name);
+
+    s = s != NULL ? s : &k->settings.at[k->settings.len++];
+    s->name = name;
+    s->value = key == GROUP_CONFIG_KEY_COUNT
+                   ? value
+                   : config_without_units(group_config_info(key), value, k->cli->arena);
+}
+
+static int take_settings(struct create *k)
+{
+    static const struct {
+        const char *name;
+        enum cli_option option;
+        bool is_duration;
+    } rows[] = {{"share.delivery.count.limit", CLI_OPT_ATTEMPTS, false},
+                {"share.record.lock.duration.ms", CLI_OPT_LOCK, true},
+                {"weir.share.backoff.ms", CLI_OPT_BACKOFF, true},
+                {"weir.share.ttl.ms", CLI_OPT_TTL, true},
+                {"weir.share.order", CLI_OPT_ORDER, false},
+                {"weir.share.filter", CLI_OPT_FILTER, false},
+                {"errors.deadletterqueue.topic.name", CLI_OPT_DLQ, false}};
+    struct cli *c = k->cli;
+    struct bytes text, name, value;
+    int64_t ms;
+
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        value = cli_value(c, rows[i].option);
+        if (value.at != NULL && rows[i].is_duration) {
+            if (!cli_duration(c, rows[i].option, 0, &ms)) {
+                return CLI_USAGE;
+            }
+            value = arena_format(c->arena, "%" PRId64, ms);
+        }
+        if (value.at != NULL) {
+            set(k, bytes_of(rows[i].name),
+                rows[i].option == CLI_OPT_DLQ && bytes_equal(value, BYTES("none")) ? BYTES("")
+                                                                                   : value);
+        }
+    }
+    for (int n = 0; cli_value_at(c, CLI_OPT_CONFIG, n, &text); n++) {
+        if (topic_setting(c, text, &name, &value) != CLI_OK) {
+            return CLI_USAGE;
+        }
+        set(k, name, value);
+    }
+    return CLI_OK;
+}
+
+/* Sets a value unless an option or the group has one. Returns the value that will apply. */
+static struct bytes set_default(struct create *k,
+                                const struct describe_configs_response_configs *now,
+                                struct bytes name, struct bytes value)
+{
+    if (find_setting(k, name) != NULL) {
+        return find_setting(k, name)->value;
+    }
+    for (int32_t i = 0; i < now->len; i++) {
+        if (bytes_equal(now->at[i].name, name) && now->at[i].config_source == CONFIGS_FROM_GROUP) {
+            return now->at[i].value;
+        }
+    }
+    set(k, name, value);
+    return value;
+}
+
+static int plan_settings(struct create *k)
+{
+    struct cli *c = k->cli;
+    struct describe_configs_response_configs now;
+    int exit = configs_describe(c, &k->group, &now);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    /* Partitions that are added later are read from their start, also after --from end. */
+    (void)set_default(k, &now, SHARE_OFFSET_RESET, BYTES("earliest"));
+    k->dead_letters = set_default(k, &now, SHARE_DLQ_TOPIC,
+                                  arena_format(c->arena, "dlq.%.*s", BYTES_ARG(k->group.name)));
+    if (k->dead_letters.len > 0) {
+        (void)set_default(k, &now, BYTES("errors.deadletterqueue.copy.record.enable"),
+                          BYTES("true"));
+    }
+    return k->settings.len == 0 ? CLI_OK : configs_validate(c, &k->group, k->settings);
+}
+
+/* ---- topics ---- */
+
+static enum err send_create(struct cli *c, struct create_topics_request_topic *topic,
+                            struct create_topics_response_topic *out)
+{
+    struct create_topics_request rq = {
+        .topics = {topic, 1}, .timeout_ms = (int32_t)MIN(client_timeout_ms(c->client), INT32_MAX)};
+    struct create_topics_response rs;
+    struct client_call call = {
+        .broker = CLIENT_ANY_BROKER, .api = API_CREATE_TOPICS, .request = &rq, .response = &rs};
+
+    TRY(client_do(c->client, &call, c->arena));
+    if (rs.topics.len != 1) {
+        return fail(ERR_MALFORMED, "the response has %d topics instead of one", rs.topics.len);
+    }
+    *out = rs.topics.at[0];
+    return OK;
+}
+
+/* Looks first, so that a user who may not create topics can use existing ones. */
+static int ensure_topic(struct create *k, struct create_topics_request_topic *topic, bool *created)
+{
+    struct cli *c = k->cli;
+    struct create_topics_response_topic result = {0};
+    struct metadata_response m;
+    int exit = cluster_topics(c, c->arena, &topic->name, 1, &m);
+
+    *created = false;
+    if (exit != CLI_OK || (m.topics.len == 1 && m.topics.at[0].error_code == KAFKA_NONE)) {
+        return exit;
+    }
+    enum err e = send_create(c, topic, &result);
+    if (e == OK && result.error_code == KAFKA_INVALID_CONFIG &&
+        bytes_equal(topic->configs.at[0].name, SHARE_QUEUE_TOPIC)) {
+        topic->configs.len = 0; /* Kafka does not know the setting */
+        e = send_create(c, topic, &result);
+    }
+    if (e != OK) {
+        return cli_fail_err(c, e, "create");
+    }
+    *created = result.error_code == KAFKA_NONE;
+    if (!*created && result.error_code != KAFKA_TOPIC_ALREADY_EXISTS) {
+        return cli_fail_kafka(c, topic->name, result.error_code, result.error_message);
+    }
+    cluster_await_topic(c, topic->name);
+    return CLI_OK;
+}
+
+static int ensure_queue_topic(struct create *k)
+{
+    struct create_topics_request_config queue = {.name = SHARE_QUEUE_TOPIC, .value = BYTES("true")};
+    struct create_topics_request_topic topic = {.name = k->cli->arguments[1],
+                                                .num_partitions = (int32_t)k->partitions,
+                                                .replication_factor = -1,
+                                                .configs = {&queue, 1}};
+    bool created = false;
+    int exit = ensure_topic(k, &topic, &created);
+
+    if (exit == CLI_OK) {
+        add_row(k, "topic", topic.name, created ? "created" : "exists");
+    }
+    return exit;
+}
+
+static int ensure_dead_letter_topic(struct create *k)
+{
+    struct create_topics_request_config configs[] = {
+        {.name = BYTES("errors.deadletterqueue.group.enable"), .value = BYTES("true")},
+        {.name = BYTES("retention.ms"), .value = BYTES("-1")}};
+    struct create_topics_request_topic topic = {.name = k->dead_letters,
+                                                .num_partitions = 1,
+                                                .replication_factor = -1,
+                                                .configs = {configs, COUNT_OF(configs)}};
+    struct configs_target target = {CONFIGS_TOPIC, k->dead_letters, CLIENT_ANY_BROKER};
+    struct describe_configs_response_config enabled;
+    bool created = false;
+    int exit = ensure_topic(k, &topic, &created);
+
+    if (exit != CLI_OK) {
+        return cli_fail(k->cli, exit,
+                        "name another dead-letter topic with --dlq TOPIC, or use --dlq none");
+    }
+    if (!created && configs_find(k->cli, &target, configs[0].name, &enabled) == OK &&
+        !bytes_equal_ignoring_case(enabled.value, BYTES("true"))) {
+        return cli_fail(
+            k->cli, CLI_REFUSED,
+            "%.*s exists, but does not take dead letters\n"
+            "  allow that with: weir topic alter %.*s -c errors.deadletterqueue.group.enable=true",
+            BYTES_ARG(topic.name), BYTES_ARG(topic.name));
+    }
+    add_row(k, "dead-letter topic", topic.name, created ? "created" : "exists");
+    return CLI_OK;
+}
+
+/* ---- start offsets ---- */
+
+/* Plans a start for each partition that has none. */
+static int plan_offsets(struct create *k, struct group_plan *plan)
+{
+    struct cli *c = k->cli;
+    struct describe_share_group_offsets_response_topics known;
+    struct metadata_response_topic topic;
+    int exit = cluster_topic(c, c->arena, c->arguments[1], &topic);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    struct cluster_offset *at = cluster_offsets_of(
+        c->arena, &topic, k->from_end ? CLUSTER_OFFSET_END : CLUSTER_OFFSET_START);
+    enum err e = at == NULL ? fail(ERR_NOMEM, "out of memory")
+                            : share_group_describe(c, plan->group, -1, &known);
+    if (e == OK && share_group_has_topic(&known, topic.name)) {
+        return CLI_OK;
+    }
+    e = e == OK ? cluster_offsets(c->client, c->arena, at, topic.partitions.len, CLUSTER_READ_ALL)
+                : e;
+    for (int32_t i = 0; e == OK && i < topic.partitions.len; i++) {
+        if (at[i].error != KAFKA_NONE) {
+            return cli_fail_kafka(c, topic.name, at[i].error, BYTES_NULL);
+        }
+        e = group_plan_add(
+            c->arena, plan,
+            &(struct group_move){
+                .topic = topic.name, .partition = at[i].partition, .old = -1, .to = at[i].offset});
+    }
+    return e == OK ? CLI_OK : cli_fail_err(c, e, cli_cstr(c->arena, plan->group));
+}
+
+static int ensure_group(struct create *k)
+{
+    struct cli *c = k->cli;
+    struct group_plan plan = {.group = k->group.name};
+    int exit = plan_offsets(k, &plan);
+
+    if (exit == CLI_OK && k->settings.len > 0) {
+        exit = configs_alter(c, &k->group, k->settings);
+    }
+    if (exit == CLI_OK && plan.count > 0) {
+        exit = share_plan_apply(c, &plan);
+    }
+    if (exit == CLI_OK) {
+        add_row(k, "share group", k->group.name,
+                plan.count > 0        ? "created"
+                : k->settings.len > 0 ? "updated"
+                                      : "exists");
+    }
+    return exit;
+}
+
+int command_share_create(struct cli *c)
+{
+    static const struct cli_column columns[] = {
+        {"NAME", "name", CLI_TEXT}, {"KIND", "kind", CLI_TEXT}, {"RESULT", "result", CLI_TEXT}};
+    struct create k = {
+        .cli = c,
+        .group = {CONFIGS_GROUP, c->arguments[0], CLIENT_ANY_BROKER},
+        .settings.at = incremental_alter_configs_request_configs_new(c->arena, SETTINGS_MAX).at};
+
+    if (k.settings.at == NULL) {
+        return cli_fail(c, CLI_REFUSED, "out of memory");
+    }
+    if (!cli_number(c, CLI_OPT_PARTITIONS, -1, &k.partitions)) {
+        return CLI_USAGE;
+    }
+    if (cli_has(c, CLI_OPT_PARTITIONS) && (k.partitions < 1 || k.partitions > INT32_MAX)) {
+        return cli_fail(c, CLI_USAGE, "-p: expected 1 or more partitions");
+    }
+    int exit = share_group_from(c, &k.from_end);
+    exit = exit == CLI_OK ? take_settings(&k) : exit;
+    exit = exit == CLI_OK ? share_group_connect(c) : exit;
+    exit = exit == CLI_OK ? plan_settings(&k) : exit;
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    k.table = cli_table_begin(c, columns, COUNT_OF(columns));
+    exit = k.dead_letters.len > 0 ? ensure_dead_letter_topic(&k) : CLI_OK;
+    exit = exit == CLI_OK ? ensure_queue_topic(&k) : exit;
+    exit = exit == CLI_OK ? ensure_group(&k) : exit;
+    if (exit != CLI_OK) {
+        (void)cli_table_drop(k.table);
+        return exit;
+    }
+    return cli_table_end(k.table);
+}

@@ -1,0 +1,42 @@
+/* tools/commands/push_endpoint.h: decides what an HTTP result means for its record, and whether the endpoint is down. No I/O.
+ *
+ * 2xx accepts. 408, 429, 5xx and a missing response release. Any other status rejects.
+ *
+ * The endpoint is down when a request cannot be sent, when it answers 429, 502, 503 or 504, or when PUSH_FAILED_RECORDS different
+ * records fail in a row. From then on failed records are postponed instead of released, so they use no delivery attempts. One
+ * request at a time is sent, after a pause that doubles. An accepted or rejected record ends that state.
+ *
+ * The failures may be the fault of the postponed records. So after each failed response one more record is tried, up to
+ * PUSH_PROBES_MAX.
+ */
+#pragma once
+
+#include "base/http_client.h"
+#include "tools/commands/share_worker.h"
+
+enum {
+    PUSH_FAILED_RECORDS = 5,
+    PUSH_PROBES_MAX = 8,
+    PUSH_PAUSE_FIRST_MS = 250,
+    PUSH_PAUSE_MAX_MS = 30000,
+    PUSH_RETRY_AFTER_MAX_S = 3600,
+};
+
+/* Zeroed: the endpoint is up. */
+struct push_endpoint {
+    bool down;
+    uint64_t resume_us; /* the end of the pause */
+    /* Private. */
+    int32_t pause_ms, probes;
+    struct {
+        int32_t partition;
+        int64_t offset;
+    } failed[PUSH_FAILED_RECORDS]; /* since the last success */
+    int32_t failed_count;
+};
+
+/* `response->status` is 0 if there was no response. */
+enum share_outcome push_endpoint_judge(struct push_endpoint *p, const struct consumed *record,
+                                       const struct http_response *response, uint64_t now_us);
+void push_endpoint_limit(const struct push_endpoint *p, struct share_limits *limits,
+                         uint64_t now_us);

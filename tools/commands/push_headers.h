@@ -1,0 +1,35 @@
+/* tools/commands/push_headers.h: the HTTP headers that describe and sign one record. No I/O.
+ *
+ * Whatever a producer wrote appears only under the names Weir-Key and Weir-Header-*, and percent-encoded where it is not
+ * printable ASCII. So a record cannot add a header, or replace one that the operator set. The one exception is a valid
+ * content-type header, which is used if the operator gave none.
+ *
+ * The signature follows Standard Webhooks: HMAC-SHA256 of "<Webhook-Id>.<Webhook-Timestamp>.<body>".
+ */
+#pragma once
+
+#include "base/http_client.h"
+#include "tools/client/consumer.h"
+
+/* Servers refuse requests with many or long headers. What exceeds these limits is left out and counted in Weir-Omitted. */
+enum { PUSH_RECORD_HEADERS_MAX = 50, PUSH_RECORD_HEADER_BYTES_MAX = 6 << 10 };
+
+struct push_headers {
+    struct http_header *at;
+    uint32_t len;
+};
+
+struct push_message {
+    struct bytes group, topic;
+    const struct consumed *record;
+    int16_t delivery_count;
+    struct bytes body;
+    bool is_json;              /* the body is the whole record, not its value */
+    struct push_headers fixed; /* the operator's */
+    struct bytes secret;       /* null: no signature */
+    int64_t now_ms;
+};
+
+/* The result lives in the arena or borrows from the message. ERR_NOMEM. */
+enum err push_headers_make(struct arena *arena, const struct push_message *m,
+                           struct push_headers *out);

@@ -1,0 +1,51 @@
+/* tools/commands/share_worker.h: the loop that `weir share work` and `weir share push` have in common.
+ *
+ * It takes records of arguments[1] as a member of the share group arguments[0], runs a job for each on a helper thread, and
+ * acknowledges the outcome. It reads --concurrency, --count, --idle-timeout and --from. It waits for unavailable brokers for as
+ * long as it takes. SIGINT or SIGTERM lets the running jobs finish; a second signal ends them and the process.
+ */
+#pragma once
+
+#include "tools/cli/cli.h"
+#include "tools/client/share_consumer.h"
+
+enum { SHARE_SLOTS_MAX = 64, SHARE_WHY_BYTES = 320 };
+
+enum share_outcome {
+    SHARE_ACCEPT,
+    SHARE_RELEASE,
+    SHARE_REJECT,
+    SHARE_POSTPONE, /* keep the lock and run the job again later, which uses no delivery attempt */
+};
+
+struct share_job {
+    const struct share_record *record;
+    int32_t slot;              /* below SHARE_SLOTS_MAX; no two running jobs have the same */
+    char why[SHARE_WHY_BYTES]; /* finish() explains an outcome here; "": print nothing */
+};
+
+struct share_limits {
+    int32_t running; /* jobs */
+    int32_t held;    /* records, running or not */
+};
+
+/* Only run() is called on a helper thread. */
+struct share_handler {
+    /* An error ends the command. The record goes back to the group. */
+    enum err (*start)(void *context, struct share_job *job);
+    void (*run)(void *context, struct share_job *job);
+    enum err (*finish)(void *context, struct share_job *job, enum share_outcome *out);
+    /* Optional. Called several times a second for each running job; with `abandon`, the process is about to exit. */
+    void (*watch)(void *context, struct share_job *job, bool abandon);
+    /* Optional. Changes the limits, which both start at --concurrency. */
+    void (*limit)(void *context, struct share_limits *limits);
+    void *context;
+    int32_t concurrency; /* the default of --concurrency */
+};
+
+/* Connects and runs until it is told to stop. Prints its errors and a summary, and returns the exit code. */
+int share_worker_run(struct cli *c, const struct share_handler *handler);
+
+/* The record's value, or with --whole-record the record as a line of JSON. It may be borrowed from the record. ERR_NOMEM. */
+enum err share_job_payload(const struct cli *c, struct arena *arena, const struct share_job *job,
+                           struct bytes *out);
