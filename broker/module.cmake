@@ -1,5 +1,18 @@
 # weir_broker: cores, connections, handlers, partitions, metadata. dispatch.c has a row per handlers/<api>.c.
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
-weir_module(broker weir_storage weir_raft weir_protocol weir_base PkgConfig::PCRE2)
+
+# Debian 12 ships llhttp as C sources (node-llhttp); other systems have a library.
+set(LLHTTP_SOURCES /usr/share/llhttp CACHE PATH "folder with llhttp.c, api.c and http.c")
+set(LLHTTP_HEADERS /usr/share/include/llhttp CACHE PATH "folder with llhttp.h")
+if(EXISTS ${LLHTTP_SOURCES}/llhttp.c)
+  add_library(llhttp OBJECT ${LLHTTP_SOURCES}/llhttp.c ${LLHTTP_SOURCES}/api.c ${LLHTTP_SOURCES}/http.c)
+  target_include_directories(llhttp SYSTEM PUBLIC ${LLHTTP_HEADERS})
+  target_compile_options(llhttp PRIVATE -w)
+else()
+  pkg_check_modules(LLHTTP REQUIRED IMPORTED_TARGET libllhttp)
+  add_library(llhttp ALIAS PkgConfig::LLHTTP)
+endif()
+
+weir_module(broker weir_storage weir_raft weir_protocol weir_base PkgConfig::PCRE2 llhttp)
 weir_dispatch(weir_broker)

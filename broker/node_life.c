@@ -32,6 +32,7 @@
 #include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/core/memory_held.h"
 #include "broker/core/part.h"
+#include "broker/http/http_listeners.h"
 #include "broker/image/image.h"
 #include "broker/image/peer_addresses.h"
 #include "broker/memory_follow.h"
@@ -39,7 +40,6 @@
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/metadata_fetch.h"
 #include "broker/metadata/metadata_repair.h"
-#include "broker/metrics/metrics_door.h"
 #include "broker/partition/fetch_part.h"
 #include "broker/partition/fetch_session.h"
 #include "broker/partition/leader_updates.h"
@@ -97,7 +97,7 @@ static const struct core_part parts[] = {
     {.open = node_tls_open, .image_changed = node_tls_image_changed, .free = node_tls_free},
     {.open = peer_login_open, .free = peer_login_free},
     {.image_changed = listeners_image_changed, .stop_entry = listeners_stop},
-    {.stop_entry = metrics_door_stop},
+    {.stop_entry = http_listeners_stop, .let_go = http_listeners_stop},
     {.turn_end = leader_updates_send, /* before what it sends by */
      .image_changed = leader_updates_image_changed,
      .free = leader_updates_free},
@@ -153,8 +153,8 @@ static const struct core_part parts[] = {
     {.open = credential_maintenance_open, .image_changed = credential_maintenance_image_changed},
     {.free = fetch_sessions_free},
     {.free = metadata_close},
-    {.free = metrics_door_free},
     {.free = listeners_free},
+    {.free = http_listeners_free},
     {.free = replicas_free},
 };
 
@@ -451,7 +451,7 @@ static enum err listen(struct node *n)
 
     TRY(listeners_open(n->cores[0], at->listeners, at->count + at->count_controllers, &limits));
     n->port = listeners_port(n->cores[0]);
-    return metrics_door_open(n->cores[0], config_text(n->config, CONFIG_WEIR_METRICS_LISTENER));
+    return http_listeners_open(n->cores[0]);
 }
 
 static enum err connections_start(struct node *n)

@@ -29,7 +29,7 @@ LAYERS = {
 # The files of broker/ itself and of broker/cluster/ put a node together and include all of them.
 STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "replica", "metadata": "image", "security": "metadata",
              "controller": "security", "partition": "controller", "clients": "controller", "queues": "partition",
-             "coordinators": "queues", "metrics": "coordinators", "handlers": "coordinators"}
+             "coordinators": "queues", "metrics": "coordinators", "http": "metrics", "handlers": "coordinators"}
 LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|wire|varint)\.h",
                "tools": r"broker/(broker_main|cluster/quorum_rebuild|config/(config|config_value|properties))\.h"}  # `weir broker`
 

@@ -162,7 +162,7 @@ struct core {
     struct list auto_creations;              /* metadata/auto_create.c, with the next two */
     struct map auto_topics;
     uint64_t auto_seed;
-    struct metrics_door *metrics_door;  /* core 0 only: metrics/metrics_door.h; NULL: none */
+    struct http_listeners *http;        /* core 0 only: http/http_listeners.h; NULL: none */
     struct core_spare spare;            /* core/spare_memory.c */
     struct groups_memory groups_memory; /* core/memory_held.h */
     size_t memory_held;                 /* when its bounds were last set */

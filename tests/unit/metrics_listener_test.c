@@ -1,8 +1,8 @@
-/* tests/unit/metrics_door_test.c: what scrapers may do to the listener of metrics, and what becomes of it. */
-#include "broker/metrics/metrics_door.h"
+/* tests/unit/metrics_listener_test.c: what scrapers may do to the listener of metrics, and what becomes of it. */
+#include "broker/http/http_listeners.h"
 
 #include "base/mem.h"
-#include "broker/metrics/metrics_http.h"
+#include "broker/http/http_server.h"
 #include "tests/harness/test.h"
 #include "tests/sim/engine.h"
 
@@ -114,6 +114,7 @@ TEST(a_head_that_does_not_end_is_refused)
     uint8_t *at = arena_alloc(arena, HTTP_HEAD_BYTES_MAX);
 
     memset(at, 'a', HTTP_HEAD_BYTES_MAX);
+    memcpy(at, ASK.at, strlen("GET /"));
     ask(&e, (struct bytes){at, HTTP_HEAD_BYTES_MAX}, "HTTP/1.1 431 ");
     engine_stop(&e);
 }
@@ -124,7 +125,7 @@ TEST(who_asks_for_nothing_is_sent_away_after_its_time)
     struct client c = scraper(&e);
 
     client_send(&c, BYTES("GET /met"));
-    CHECK_EQ(said(&c, METRICS_CLIENT_US - SECOND_US).len, 0);
+    CHECK_EQ(said(&c, HTTP_CLIENT_US - SECOND_US).len, 0);
     CHECK(!c.closed);
     CHECK_EQ(said(&c, 2 * SECOND_US).len, 0);
     CHECK(c.closed);
@@ -222,17 +223,13 @@ TEST(an_address_that_is_none_is_refused)
 
     for (size_t i = 0; i < COUNT_OF(bad); i++) {
         struct engine e = start(arena, 1);
-        struct metrics_door *own = e.node->cores[0]->metrics_door;
+        struct core *zero = e.node->cores[0];
 
-        (void)core_act_as(e.node->cores[0]);
-        e.node->cores[0]->metrics_door = NULL;
-        CHECK_SAYS(metrics_door_open(e.node->cores[0], bytes_of(bad[i])) == ERR_USAGE, "%s",
-                   bad[i]);
-        metrics_door_free(e.node->cores[0]);
-        CHECK_OK(metrics_door_open(e.node->cores[0], BYTES("")));
-        CHECK_EQ(metrics_door_port(e.node->cores[0]), 0);
-        e.node->cores[0]->metrics_door = own;
-        CHECK_EQ(metrics_door_port(e.node->cores[0]), PORT);
+        (void)core_act_as(zero);
+        http_listeners_free(zero);
+        CHECK_OK(config_set(e.config, BYTES("weir.metrics.listener"), bytes_of(bad[i]),
+                            CONFIG_FROM_SET));
+        CHECK_SAYS(http_listeners_open(zero) == ERR_USAGE, "%s", bad[i]);
         (void)core_act_as(NULL);
         engine_stop(&e);
     }

@@ -1,0 +1,67 @@
+/* broker/http/http_parser.h: turns the bytes of a connection into HTTP/1 requests. The only user of llhttp.
+ *
+ *     while (http_parser_feed(p, &input) == HTTP_NEEDS_MORE) { input = the next bytes; }
+ *
+ * Bodies may have a length or be chunked. No I/O; any thread, one owner.
+ */
+#pragma once
+
+#include "base/bytes.h"
+
+enum {
+    HTTP_HEAD_BYTES_MAX = 8 << 10, /* request line and headers */
+    HTTP_HEADERS_MAX = 64,
+};
+
+enum http_status {
+    HTTP_NEEDS_MORE = 0, /* only from http_parser_feed() */
+    HTTP_OK = 200,
+    HTTP_CREATED = 201,
+    HTTP_NO_CONTENT = 204,
+    HTTP_NOT_MODIFIED = 304,
+    HTTP_BAD_REQUEST = 400,
+    HTTP_UNAUTHORIZED = 401,
+    HTTP_FORBIDDEN = 403,
+    HTTP_NOT_FOUND = 404,
+    HTTP_METHOD_NOT_ALLOWED = 405,
+    HTTP_CONFLICT = 409,
+    HTTP_CONTENT_TOO_LARGE = 413,
+    HTTP_UNSUPPORTED_MEDIA_TYPE = 415,
+    HTTP_TOO_MANY_REQUESTS = 429,
+    HTTP_HEADERS_TOO_LARGE = 431,
+    HTTP_INTERNAL_ERROR = 500,
+    HTTP_UNAVAILABLE = 503,
+};
+
+struct http_header {
+    struct bytes name, value;
+};
+
+/* Points into its parser, until that is reset or freed. */
+struct http_message {
+    struct bytes method;
+    struct bytes path, query; /* still percent-encoded; the query is without its "?" */
+    struct bytes body;
+    struct http_header headers[HTTP_HEADERS_MAX];
+    int header_count;
+    bool keep_alive;
+};
+
+struct http_parser;
+
+/* NULL without memory. */
+struct http_parser *http_parser_new(size_t body_bytes_max);
+/* NULL is allowed. */
+void http_parser_free(struct http_parser *p);
+/* Forgets the request, and frees its memory. */
+void http_parser_reset(struct http_parser *p);
+
+/* Takes bytes from the front of *input. HTTP_OK: a request is complete, and *input has what follows it. Any other status refuses the
+ * request, and the connection must be closed. After either, call only the functions above and below. */
+enum http_status http_parser_feed(struct http_parser *p, struct bytes *input);
+const struct http_message *http_parser_message(const struct http_parser *p);
+
+/* The value of the first header of that name, in any case. Null: there is none. */
+struct bytes http_header(const struct http_message *m, const char *name);
+/* The reason phrase, such as "Not Found". */
+const char *http_status_text(enum http_status status);
