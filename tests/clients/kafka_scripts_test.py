@@ -87,6 +87,15 @@ def settings_are_changed(node):
     assert "cleanup.policy" in described and "retention.ms" not in described, described
 
 
+def quotas_are_changed(node):
+    both = "configs --entity-type users --entity-type clients --entity-name alice --entity-default"
+    kafka(node, f"{both} --alter --add-config producer_byte_rate=1024,request_percentage=50")
+    kafka(node, "configs --user alice --client-defaults --alter --delete-config request_percentage")
+    kafka(node, "configs --entity-type ips --entity-name 10.0.0.1 --alter --add-config connection_creation_rate=5")
+    assert kafka(node, f"{both} --describe").split()[5:] == ["alice", "<default>", "-", "producer_byte_rate", "1024"]
+    assert "connection_creation_rate" in kafka(node, "configs --entity-type ips --describe")
+
+
 def health_checks_pass(node):
     assert kafka(node, "cluster cluster-id") == "Cluster ID: scripts\n"
     kafka(node, "broker-api-versions")
@@ -103,7 +112,7 @@ def anything_else_is_refused_by_name(node):
                        ("console-consumer --topic x --property print.headers=true", "print.headers"),
                        ("console-producer --topic x --producer-property transactional.id=t", "transactional.id"),
                        ("consumer-groups --group g --reset-offsets --all-topics --by-duration PT1H", "--by-duration"),
-                       ("configs --entity-type users --entity-name u --describe", "users"),
+                       ("configs --entity-type client-metrics --entity-name m --describe", "client-metrics"),
                        ("get-offsets --time max-timestamp", "max-timestamp"),
                        ("leader-election --election-type unclean --all-topic-partitions", "partition recover"),
                        ("storage format -t id --add-scram x", "--add-scram")):
@@ -114,6 +123,6 @@ def anything_else_is_refused_by_name(node):
 tests = Tests()
 with Node("cluster.id=scripts", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1") as broker:
     for test in (topics_are_created_described_and_deleted, records_have_keys_and_kafkas_format, a_group_commits_and_is_reset,
-                 settings_are_changed, health_checks_pass, anything_else_is_refused_by_name):
+                 settings_are_changed, quotas_are_changed, health_checks_pass, anything_else_is_refused_by_name):
         tests.test(test, broker)
 tests.end()

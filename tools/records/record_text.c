@@ -3,14 +3,18 @@
  * WHY      A dump of __cluster_metadata in hexadecimal helps nobody; the schemas know what every record says.
  * FORMAT   A metadata record is a frame version (1), a type and a version as unsigned varints, then the message
  *          (KIP-631). A control record's key is a version and a type, 16 bits each (KIP-98, KIP-595).
+ * SECRETS  The keys of SCRAM credentials and the values of password settings are hidden, also in a file that is not known to hold
+ *          metadata, such as a snapshot or a copy.
  * OWNER    The arena. No state.
  * FAILURE  What does not parse is shown as it stands: a dump must never fail because of what it shows.
  */
 #include "tools/records/record_text.h"
 
 #include "base/text.h"
+#include "broker/config/config.h"
 #include "protocol/message_json.h"
 #include "schema/messages.h"
+#include "schema/metadata_records.h"
 #include "tools/cli/cli_position.h"
 
 enum { TEXT_BYTES_MAX = 512 << 20, METADATA_FRAME_VERSION = 1, CONTROL_KEY_BYTES = 4 };
@@ -107,8 +111,30 @@ static enum err message_text(struct arena *arena, const struct message_info *m, 
     return e;
 }
 
-/* ERR_MALFORMED: not a metadata record that is known here. */
-static enum err metadata_text(struct arena *arena, struct bytes value, struct record_text *out)
+/* True: the message had a secret. */
+static bool hide_secrets(const struct message_info *m, void *message)
+{
+    enum { RESOURCE_BROKER = 4 };
+
+    if (m == &user_scram_credential_record_message) {
+        struct user_scram_credential_record *r = message;
+
+        r->salt = r->stored_key = r->server_key = BYTES("");
+        return true;
+    }
+    struct config_record *r = message;
+    if (m != &config_record_message || r->resource_type != RESOURCE_BROKER || r->value.at == NULL) {
+        return false;
+    }
+    enum config_key key = config_name_of(r->name).key;
+    bool is_secret = key == CONFIG_KEY_COUNT || config_info(key)->type == CONFIG_PASSWORD;
+    r->value = is_secret ? BYTES("[hidden]") : r->value;
+    return is_secret;
+}
+
+/* ERR_MALFORMED: not a metadata record that is known here; with `only_secrets`, also one that has no secret. */
+static enum err metadata_text(struct arena *arena, struct bytes value, bool only_secrets,
+                              struct record_text *out)
 {
     struct wire_reader r = wire_reader_of(value);
     uint32_t frame = wire_uvarint(&r), type = wire_uvarint(&r), version = wire_uvarint(&r);
@@ -117,12 +143,18 @@ static enum err metadata_text(struct arena *arena, struct bytes value, struct re
     if (m == NULL || frame != METADATA_FRAME_VERSION || version > INT16_MAX) {
         return ERR_MALFORMED;
     }
+    if (only_secrets && m != &user_scram_credential_record_message && m != &config_record_message) {
+        return ERR_MALFORMED;
+    }
     void *message = arena_alloc(arena, m->body->bytes);
     if (message == NULL) {
         return no_memory();
     }
     if (message_read_all(&r, arena, m, (int16_t)version, message) != OK) {
         return arena->exhausted ? no_memory() : ERR_MALFORMED;
+    }
+    if (!hide_secrets(m, message) && only_secrets) {
+        return ERR_MALFORMED;
     }
     out->type = bytes_of(m->name);
     return message_text(arena, m, (int16_t)version, message, &out->value);
@@ -146,8 +178,8 @@ enum err record_text(struct arena *arena, const struct batch_header *h, const st
     bool control = batch_is_control(h);
 
     *out = (struct record_text){.type = control ? control_name(r->key) : BYTES("record")};
-    if (metadata && !control) {
-        enum err e = metadata_text(arena, r->value, out);
+    if ((metadata || (r->key.at == NULL && r->value.at != NULL)) && !control) {
+        enum err e = metadata_text(arena, r->value, !metadata, out);
         if (e != ERR_MALFORMED) {
             return e;
         }
