@@ -68,19 +68,6 @@ static enum err read_file(const struct sasl_scope *scope, struct bytes path, str
     return e == OK ? OK : fail(ERR_USAGE, "JAAS file %.*s: %s", BYTES_ARG(path), err_reason());
 }
 
-static enum err read_line(const struct sasl_scope *scope, struct bytes line, struct arena *a,
-                          const struct jaas_module **out)
-{
-    if (config_text(scope->node->config, CONFIG_CONFIG_PROVIDERS).len > 0 &&
-        memmem(line.at, line.len, "${", 2) != NULL) {
-        return fail(ERR_USAGE,
-                    "sasl.jaas.config: config.providers is not supported. Write the value itself");
-    }
-    return jaas_parse_line(a, line, out) == OK
-               ? OK
-               : fail(ERR_USAGE, "sasl.jaas.config: %s", err_reason());
-}
-
 static bool is_known_module(const struct jaas_module *m)
 {
     for (enum sasl_mechanism i = SASL_PLAIN; i < SASL_MECHANISM_COUNT; i++) {
@@ -119,8 +106,8 @@ enum err sasl_jaas(const struct sasl_scope *scope, struct arena *a, const struct
     if (own.len == 0 && path.len > 0) {
         TRY(read_file(scope, path, a, out));
     }
-    if (*out == NULL && line.len > 0) {
-        TRY(read_line(scope, line, a, out));
+    if (*out == NULL && line.len > 0 && jaas_parse_line(a, line, out) != OK) {
+        return fail(ERR_USAGE, "sasl.jaas.config: %s", err_reason());
     }
     for (const struct jaas_module *m = *out; m != NULL; m = m->next) {
         if (!is_known_module(m)) {
