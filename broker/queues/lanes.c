@@ -94,12 +94,13 @@ static enum err build_lane(struct lanes_reader *r, const struct lane_table *t, i
         if (MAX(s->first, floor) >= at->offset) {
             break;
         }
-        if (lane_timed(r, lane, s) > 0 && s->due_max >= at->due_ms) {
-            /* A block that the lane covers only in part is looked into at once, for its count. */
-            bool whole = s->first >= floor && s->end <= at->offset;
+        if (lane_timed(r, lane, s) > 0 &&
+            !lane_key_less((struct lane_key){s->due_max, s->end - 1}, lane_point(at))) {
+            bool whole = s->first >= floor && s->end <= at->offset && s->due_min > at->due_ms;
+            const struct skipped all = {s->first, {whole ? s->due_min : 0, 0}, s->timed[lane]};
 
-            TRY(skipped_add(
-                l, (struct skipped){s->first, {whole ? s->due_min : 0, 0}, s->timed[lane]}));
+            TRY(skipped_add(l, all));
+            r->has_uncounted = r->has_uncounted || !whole;
         }
     }
     return OK;
@@ -243,6 +244,35 @@ static enum err peek_due(const struct look *k)
         }
     }
     return ERR_NOT_FOUND;
+}
+
+void lanes_count_skipped(struct lanes_reader *r)
+{
+    struct look k = {.reader = r, .table = lanes_table(r)};
+
+    for (; k.table != NULL && r->has_uncounted && k.lane < LANES_MAX; k.lane++) {
+        k.at = &r->position.lanes[k.lane];
+        k.state = &r->lanes[k.lane];
+        for (size_t i = skipped_count(k.state); i > 0; i--) {
+            struct skipped *s = skipped_at(k.state, i - 1);
+
+            if (s->next.due_ms != 0) {
+                continue;
+            }
+            const struct lane_block *b = lanes_block_of(k.table, s);
+            const struct lane_detail *d = b == NULL ? NULL : lane_index_detail(r->index, b);
+            if (b != NULL && d == NULL) {
+                return;
+            }
+            if (d != NULL) {
+                (void)look_into(&k, d, s);
+            }
+            if (d == NULL || s->count == 0) {
+                skipped_remove(k.state, i - 1);
+            }
+        }
+    }
+    r->has_uncounted = r->has_uncounted && k.table == NULL;
 }
 
 /* ---- fresh records ---- */
@@ -451,6 +481,7 @@ static void woken(struct lane_listener *l)
 {
     struct lanes_reader *r = CONTAINER_OF(l, struct lanes_reader, listener);
 
+    lanes_count_skipped(r);
     if (r->wake != NULL) {
         r->wake(r->context);
     }

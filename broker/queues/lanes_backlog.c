@@ -109,6 +109,9 @@ struct lanes_backlog lanes_backlog(struct lanes_reader *r, int64_t end)
     int64_t offset = INT64_MAX;
 
     c.now_ms = t == NULL ? 0 : lanes_now_ms(r->partition);
+    if (t != NULL) {
+        lanes_count_skipped(r);
+    }
     for (c.lane = 0; c.lane < lanes; c.lane++) {
         offset = MIN(offset, r->position.lanes[c.lane].offset);
         if (t != NULL) {

@@ -10,7 +10,7 @@ enum { LANES_DUE_RUN_MAX = 128 };
 struct skipped {
     int64_t block;        /* its first offset */
     struct lane_key next; /* none of them is before it */
-    int32_t count;        /* exact once the reader has looked into the block */
+    int32_t count;        /* too high while next.due_ms is 0: the position divides the block */
 };
 
 struct lane_state {
@@ -28,6 +28,7 @@ struct lanes_reader {
     struct lane_listener listener;
     uint64_t generation; /* of the index, for which `lanes` was built; 0: it was not */
     struct lane_state lanes[LANES_MAX];
+    bool has_uncounted;  /* some blocks of `lanes` may have a due time of 0 */
     int64_t awaited_end; /* the index is to get there before the next run; 0: nothing is awaited */
     uint64_t caught_up_us;                            /* the turn in which it last did */
     int64_t run_block, run_due_ms[LANES_DUE_RUN_MAX]; /* of the last run that became due */
@@ -65,5 +66,7 @@ int lane_records(const struct lanes_reader *r, int lane, const struct lane_summa
 int lane_timed(const struct lanes_reader *r, int lane, const struct lane_summary *s);
 /* The index's table, with r->lanes built for it. NULL: not yet, and wake() follows. */
 const struct lane_table *lanes_table(struct lanes_reader *r);
+/* Looks into the blocks whose count is not known. Those on disk are read one by one, and it goes on when the index wakes it. */
+void lanes_count_skipped(struct lanes_reader *r);
 /* NULL: the block was dropped. */
 const struct lane_block *lanes_block_of(const struct lane_table *t, const struct skipped *s);

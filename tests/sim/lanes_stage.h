@@ -1,0 +1,74 @@
+/* tests/sim/lanes_stage.h: a stand-in for the share groups of one partition, which uses its queue state and its lanes directly.
+ *
+ * On whichever broker serves the partition, it appends records, takes them from a reader, and stores the reader's position with
+ * a bitmap of what it took. It also fills, empties and drops some other groups.
+ *
+ * CHECKED  A load gives exactly one version of the state, and none older than a version that was confirmed before. No version is
+ *          confirmed with two contents. The state is never ahead of the log. No offset is yielded twice or before it is due, no
+ *          duplicate is yielded, and none is passed over while it is ready and of higher priority. The backlog is counted right.
+ */
+#pragma once
+
+#include "broker/queues/lanes.h"
+#include "broker/queues/queue_state.h"
+#include "tests/sim/script_client.h"
+
+#define LANES_TOPIC "jobs"
+
+enum {
+    LANES_RECORDS_MAX = 14000,
+    LANES_VERSIONS_MAX = 20000,
+    LANES_SCRATCH_GROUPS = 3,
+    LANES_SCRATCH_KEYS = 600,
+};
+
+struct lanes_stage;
+
+/* What is stored. */
+struct lanes_model {
+    struct {
+        int64_t version, log_end;
+        uint64_t sum; /* of the hashes of all other entries */
+    } head;
+    uint64_t taken[LANES_RECORDS_MAX / 64 + 1];
+    uint32_t scratch[LANES_SCRATCH_GROUPS][LANES_SCRATCH_KEYS]; /* 0: no entry */
+    struct lanes_position position;
+};
+
+struct lanes_user {
+    struct lanes_stage *stage;
+    struct partition *partition; /* NULL: closed */
+    struct partition_observer observer;
+    struct queue_state *state;
+    struct lanes_reader *reader; /* NULL: loading */
+    struct lanes_model model;
+    int64_t version_min, committed_version, valid_end;
+    uint64_t marks[LANES_VERSIONS_MAX], sums[LANES_VERSIONS_MAX];
+};
+
+struct lanes_stage {
+    struct cluster_stage cluster;
+    int32_t replicas;     /* 0: one on each broker */
+    int64_t record_count; /* appended up to this offset */
+    int64_t delay_ms_max; /* counted from lanes_stage_begin() */
+    enum lanes_order order;
+    bool takes, deletes, loses_records;
+
+    struct script_client *client;
+    struct sim_random *random;
+    int64_t begin_ms, confirmed_version, deleted_to;
+    uint64_t *confirmed_sums;
+    struct lanes_user *users; /* by broker */
+};
+
+/* Creates the topic with one more setting (may be NULL), in a world without faults. */
+void lanes_stage_begin(struct lanes_stage *s, const char *name, const char *value);
+void lanes_stage_run_for(struct lanes_stage *s, uint64_t us);
+/* Runs until every record is taken and that is confirmed. Returns the user that saw it. */
+struct lanes_user *lanes_stage_finish(struct lanes_stage *s);
+void lanes_stage_end(struct lanes_stage *s);
+
+/* NULL: the broker is down or has no replica. */
+struct partition *lanes_stage_partition(const struct lanes_stage *s, int broker);
+/* 0: the record at this offset has no due time. */
+int64_t lanes_stage_due_ms(const struct lanes_stage *s, int64_t offset);
