@@ -11,6 +11,11 @@ def has_field(api: Api, direction: str, name: str) -> bool:
     return any(f.name == name for f in getattr(api, direction).body.fields)
 
 
+def can_report_error(api: Api) -> bool:
+    """Writing a field into a version that lacks it asserts, unless it is ignorable."""
+    return any(f.name == "error_code" and (f.ignorable or f.versions == api.versions) for f in api.response.body.fields)
+
+
 def parse_need(api: Api, text: str) -> tuple[str, str]:
     operation, _, resource = text.partition(" ")
     if operation not in OPERATIONS or resource not in RESOURCES:
@@ -31,7 +36,7 @@ def entry_needs(api: Api) -> list[str]:
     for text in api.access.get("entry", []):
         operation, resource = parse_need(api, text)
         field = NAME_FIELDS.get(resource, "")
-        if not has_field(api, "response", "error_code") or (resource != "Cluster" and not has_field(api, "request", field)):
+        if not can_report_error(api) or (resource != "Cluster" and not has_field(api, "request", field)):
             raise Mistake(f'{api.c_name}.json: access "{text}" cannot be checked on entry; list it under "handler"')
         offset = f"offsetof(struct {api.c_name}_request, {field})" if field else "0"
         needs.append(f"{{ACL_{snake(operation).upper()}, ACL_{snake(resource).upper()}, {offset}}}")

@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
 """`weir acl`. The command line connects anonymously, so that principal is the super user here."""
 from acl_cluster import AUTHORIZER
-from cli import CHECK, NOT_FOUND, REFUSED, USAGE, rows, weir
+from cli import CHECK, DENIED, NOT_FOUND, REFUSED, USAGE, rows, weir
 from node import Node, Tests
 
-DENIED = 5
 SUPER = "super.users=User:ANONYMOUS"
 
 

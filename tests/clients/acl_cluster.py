@@ -2,6 +2,7 @@
 
 Users log in with SASL PLAIN. The nodes and the tests' setup are the super user "admin". The second listener is for anonymous clients.
 """
+import pathlib
 import shutil
 import signal
 import tempfile
@@ -39,7 +40,7 @@ delegation.token.secret.key=only-for-tests
 {authorizer}
 super.users=User:admin
 log.dirs={data}
-weir.cores=2
+weir.cores={cores}
 offsets.topic.num.partitions=1
 offsets.topic.replication.factor=1
 transaction.state.log.num.partitions=1
@@ -69,11 +70,25 @@ def failures(value):
     return errors(value) - {"NONE"}
 
 
+def jaas(users):
+    return (f'org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="{PASSWORD}" '
+            + " ".join(f'user_{user}="{PASSWORD}"' for user in ("admin", *users)) + ";")
+
+
 def login(at, user):
     client = Client(at)
     accept(client.call("sasl_handshake", 1, mechanism="PLAIN"), "handshake")
     accept(client.call("sasl_authenticate", 2, auth_bytes=f"\0{user}\0{PASSWORD}".encode()), f"login of {user}")
     return client
+
+
+def knows_both_brokers(at, user=None):
+    """A node that has not joined yet closes the connection."""
+    try:
+        with login(at, user) if user else Client(at) as client:
+            return len(client.call("metadata", 12, topics=[])["brokers"]) == 2
+    except ConnectionError:
+        return False
 
 
 def listed(client, **fields):
@@ -90,14 +105,13 @@ class AclCluster:
         self.controller_at = f"127.0.0.1:{controller}"
         self.nodes = [Member(number, self.folder, [controller]) for number in (1, 2)]
         self.admins = []
-        jaas = (f'org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="{PASSWORD}" '
-                + " ".join(f'user_{user}="{PASSWORD}"' for user in ("admin", *users)) + ";")
         for node in self.nodes:
             node.open = f"127.0.0.1:{free_port()}"
             first = node.number == 1
             with open(f"{self.folder}/{node.number}.properties", "w", encoding="utf-8") as file:
-                file.write(PROPERTIES.format(roles="broker,controller" if first else "broker", id=node.number, controller=controller,
-                                             at=node.at, open=node.open, jaas=jaas, authorizer=AUTHORIZER,
+                file.write(PROPERTIES.format(roles="broker,controller" if first else "broker", id=node.number, cores=2 if first else 1,
+                                             controller=controller,
+                                             at=node.at, open=node.open, jaas=jaas(users), authorizer=AUTHORIZER,
                                              more_listeners=f",CONTROLLER://{self.controller_at}" if first else "",
                                              data=f"{self.folder}/{node.number}") + "\n".join(settings))
 
@@ -117,9 +131,8 @@ class AclCluster:
                   if accept(self.admin.call("find_coordinator", 3, key="any", key_type=1), "coordinator") else None)
         patiently(self.admin.committed, "any")
         self.nodes[1].start()
+        until(lambda: all(knows_both_brokers(node.at, "admin") for node in self.nodes), "both brokers")
         self.admins = [self.admin, login(self.nodes[1].at, "admin")]
-        for admin in self.admins:
-            until(lambda admin=admin: len(admin.call("metadata", 12, topics=[])["brokers"]) == 2, "both brokers")
         until(lambda: not failures(self.admins[1].call("delete_acls", 3, filters=[{**EVERYTHING, "principal_filter": "User:"}])),
               "the feature level")
 
@@ -130,10 +143,13 @@ class AclCluster:
 
     def __exit__(self, kind, *_):
         ends = self.stop(signal.SIGTERM if kind is None else signal.SIGKILL)
+        if kind is not None or any(ends):
+            for log in sorted(pathlib.Path(self.folder).glob("log-*")):
+                print(log.name, log.read_text(errors="replace")[-1500:])
         shutil.rmtree(self.folder, ignore_errors=True)
         assert kind is not None or ends == [0, 0], f"the nodes ended with {ends}"
 
-    # Changes go through node 2, which answers once it has them too.
+    # Changes go through node 2, which answers once its only core has them too.
 
     def create(self, *topics):
         """Returns their ids."""
