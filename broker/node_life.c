@@ -53,6 +53,7 @@
 #include "broker/peers/peers.h"
 #include "broker/queues/lane_index.h"
 #include "broker/queues/queue_state.h"
+#include "broker/queues/share_events.h"
 #include "broker/queues/state_store.h"
 #include "broker/replica/raft_group.h"
 #include "broker/replica/raft_group_full_disk.h"
@@ -119,6 +120,11 @@ static const struct core_part parts[] = {
     {.open = partitions_open, .image_changed = partitions_image_changed, .free = partitions_close},
     {.image_changed = takeover_watch_image_changed, .free = takeover_watch_free},
     {.image_changed = machines_image_changed, .stop = machines_stop, .free = machines_close},
+    {.partition_configured = share_leader_configure,
+     .image_changed = share_leaders_image_changed,
+     .stop = share_leaders_stop,
+     .let_go = share_leaders_close,
+     .free = share_leaders_free},
     {.partition_configured = lane_index_configure, .let_go = lane_indexes_let_go},
     {.free = queue_states_free},
     {.free = markings_free},

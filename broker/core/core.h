@@ -138,6 +138,7 @@ struct core {
     /* partition/fetch_wait.c: log bytes in replies that are not sent, and how many there may be; 0: any number. */
     size_t fetch_lent, fetch_lent_max;
     struct fetch_sessions *fetch_sessions; /* partition/fetch_session.h */
+    struct share_core *share_core;         /* queues/share_core.h; NULL until needed */
     struct share_sessions *share_sessions; /* coordinators/share/share_session.h */
     struct compression *compression;       /* handlers/produce.c; NULL until needed */
     struct admission admission;            /* clients/admission.h */

@@ -14,6 +14,7 @@
 #include "broker/config/config.h"
 #include "broker/controller/registration.h"
 #include "broker/core/node.h"
+#include "broker/partition/partition_observer.h"
 #include "protocol/wire.h"
 
 enum { LAG_MS = 1000, TRY_MS = 100, FENCED_LOOK_US = 1000 * 1000, REQUEST_BYTES = 16 };
@@ -35,7 +36,9 @@ bool leadership_transferred(struct core *c)
     {
         struct partition *p = CONTAINER_OF(link, struct partition, link);
 
-        all = replica_retire(&p->replica) && all;
+        bool is_held = replica_is_replicated(&p->replica) && observers_hold_transfer(p, 0);
+
+        all = !is_held && replica_retire(&p->replica) && all;
     }
     return all;
 }
@@ -52,7 +55,8 @@ static bool keeps_up(const struct partition *p, uint64_t id)
 
 static void give_to(struct partition *p, uint64_t id)
 {
-    if (replica_node(id) != p->core->node->broker_id && keeps_up(p, id)) {
+    if (replica_node(id) != p->core->node->broker_id && keeps_up(p, id) &&
+        !observers_hold_transfer(p, id)) {
         replica_transfer_leadership(&p->replica, id);
     }
 }

@@ -22,6 +22,7 @@
 #include "broker/controller/reassignment_complete.h"
 #include "broker/core/node.h"
 #include "broker/partition/leadership.h"
+#include "broker/partition/partition_observer.h"
 #include "broker/partition/takeover_watch.h"
 
 enum {
@@ -279,7 +280,7 @@ static bool leadership_away(struct partition *p, struct replica_member *wanted, 
         return replica_is_handing_over(&p->replica);
     }
     wanted[count] = (struct replica_member){.id = p->replica.id, .voter = true, .priority = 1};
-    if (change(p, wanted, count + 1)) {
+    if (change(p, wanted, count + 1) && !observers_hold_transfer(p, wanted[0].id)) {
         p->lead_offered = true;
         replica_transfer_leadership(&p->replica, wanted[0].id);
     }

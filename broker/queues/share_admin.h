@@ -3,9 +3,9 @@
  * The partition's leader must be on this node. Changes are answered once they are committed, and descriptions show only
  * committed progress. All actions can be repeated safely.
  *
- * ERRORS   NOT_LEADER_OR_FOLLOWER: the partition is not here, another replica leads it, or leadership was lost before the
- *          commit. FENCED_STATE_EPOCH: the stored state epoch is higher. KAFKA_STORAGE_ERROR: the log refuses appends, or memory
- *          is short. UNSUPPORTED_VERSION: not all nodes support share groups yet.
+ * ERRORS   NOT_LEADER_OR_FOLLOWER: the partition is not here, another replica leads it, or the state had to be loaded again.
+ *          FENCED_STATE_EPOCH: the stored state epoch is higher. REQUEST_TIMED_OUT: the state was not loaded or committed in time.
+ *          KAFKA_STORAGE_ERROR: the log is offline, or memory is short. UNSUPPORTED_VERSION: not all nodes support share groups yet.
  */
 #pragma once
 
@@ -14,20 +14,11 @@
 enum share_admin_action {
     /* Creates the state, or replaces it if `state_epoch` is higher than the stored one. An equal epoch changes nothing. */
     SHARE_ADMIN_INITIALIZE,
-    /* Replaces the state whatever its epoch, and keeps the higher of the two epochs. */
-    SHARE_ADMIN_RESET,
     /* Succeeds also if there is no state. A `state_epoch` of -1 is not checked. */
     SHARE_ADMIN_DELETE,
     SHARE_ADMIN_DESCRIBE,
     /* Describes, and lists the unfinished records that were handed out or wait for something. */
     SHARE_ADMIN_LIST,
-};
-
-enum share_record_state {
-    SHARE_RECORD_AVAILABLE, /* can be acquired again */
-    SHARE_RECORD_LOCKED,
-    SHARE_RECORD_WAITING, /* for its back-off or delay to end */
-    SHARE_RECORD_DEAD,    /* for its dead letter to be written */
 };
 
 enum { SHARE_MEMBER_BYTES_SHOWN = 63 };
@@ -61,7 +52,7 @@ struct share_admin {
     struct bytes group;
     enum share_admin_action action;
     int32_t state_epoch;
-    /* INITIALIZE and RESET: where delivery starts; -1: share.auto.offset.reset decides at the first fetch. LIST: the lowest
+    /* INITIALIZE: where delivery starts; -1: share.auto.offset.reset decides at the first fetch. LIST: the lowest
      * offset to list. */
     int64_t start_offset;
     struct share_inflight *inflight; /* LIST: the caller's array, filled in offset order */

@@ -8,26 +8,13 @@
  *
  * done() is called once, possibly inside share_call_start(): when all acknowledgements are committed or have failed, and
  * records were acquired, a partition failed or the wait is over. Everything that the call points to must live until then.
+ * A call that has found nothing only because the disk or the stored state is being read goes on for up to a second, even if its
+ * own wait is shorter.
  */
 #pragma once
 
 #include "broker/partition/partition.h"
-
-/* The protocol's numbers. */
-enum share_ack_type {
-    SHARE_ACK_GAP,
-    SHARE_ACK_ACCEPT,
-    SHARE_ACK_RELEASE,
-    SHARE_ACK_REJECT,
-    SHARE_ACK_RENEW,
-};
-
-/* The caller has validated these: ascending, not overlapping, known types, and one type or one per offset. */
-struct share_ack {
-    int64_t first_offset, last_offset;
-    const int8_t *types; /* enum share_ack_type */
-    int32_t type_count;
-};
+#include "broker/queues/share_state.h"
 
 struct share_acquired {
     int64_t first_offset, last_offset;
@@ -36,11 +23,13 @@ struct share_acquired {
 
 struct share_call;
 
-/* An operation that waits on the partition's core until the state is committed. */
+/* An operation that waits on the partition's core until the state is loaded or committed. */
 struct share_waiter {
-    struct list_link link;
-    uint64_t flush; /* number of the state entry that it waits for */
     void (*done)(struct share_waiter *w, enum kafka_error error);
+    struct list_link link;
+    uint64_t deadline_us;
+    struct message message;
+    enum kafka_error error;
 };
 
 /* One partition of a call. The caller zeroes it and fills the upper part. */
@@ -64,17 +53,24 @@ struct share_part {
     /* Private to broker/queues/. */
     struct share_call *call;
     struct partition_op ack_op, acquire_op;
-    struct share_waiter ack_waiter, acquire_waiter;
+    struct share_waiter ack_waiter;
     struct replica_confirmation confirmation;
     struct buf record_bytes, acquired_ranges;
+    bool ack_proves_leadership;
+    /* The limits of one visit, and what it found. */
     int32_t records_max, record_count;
     size_t bytes_max;
-    bool may_wait, is_away, is_ready, is_recalled;
-    struct message wake, recall;
-    struct list_link waiting;
-    struct list *waits_in;
+    bool is_first, is_busy, did_park, did_unpark;
+    /* The partition's core owns these while the part is parked. */
+    struct message wake;
+    struct list_link parked;
+    struct list *parked_in;
+    bool was_woken;
+    /* The calling core's view. */
+    bool is_parked, is_woken_early, wants_visit, needs_recall, counts_as_busy;
 };
 
+/* The caller zeroes it and fills the upper part. */
 struct share_call {
     struct core *core;
     struct bytes group, member;
@@ -95,10 +91,14 @@ struct share_call {
 
     /* Private to share_call.c. */
     struct timer timer;
-    int32_t acks_away, visits_away, waits_away, next;
+    uint64_t start_us;
+    int32_t next, wanting; /* the part to look at next; parts that want a visit */
+    int32_t away, parked;  /* operations that have not returned; parts that wait for records */
+    int32_t busy;          /* parked parts that wait only for the disk or the state */
+    int32_t visits;        /* so far, up to `count` */
     int32_t record_count;
     size_t bytes;
-    bool is_advancing, is_over, is_done;
+    bool is_visiting, is_advancing, has_failed, is_over, has_recalled, is_done;
 };
 
 void share_call_start(struct share_call *call);

@@ -1,0 +1,392 @@
+/* broker/queues/dead_letters.c: builds one batch of dead letters at a time and produces it.
+ *
+ * The broker writes with its own rights, and whoever may change a group's settings chooses the target. So before every write the
+ * target must have the dead-letter prefix and errors.deadletterqueue.group.enable, which only the topic's owner can set.
+ */
+#include "broker/queues/dead_letters.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/queues/share_partition.h"
+#include "broker/security/broker_produce.h"
+#include "protocol/batch_builder.h"
+
+#include <stdio.h>
+
+enum {
+    LETTERS_MAX = 1000,
+    BATCH_BYTES_SOFT = 256 << 10,
+    NEW_TOPIC_BYTES_MAX = 1 << 20, /* for a target that does not exist yet */
+    RECORD_OVERHEAD_BYTES = 16,    /* the time and offset of a record in the new batch */
+    WORK_MAX = 16384,
+    RETRY_US_FIRST = 100 * US_PER_MS,
+    RETRY_DOUBLINGS_MAX = 6,
+    WRITE_US = 10 * US_PER_S,
+    TOPIC_BYTES_MAX = 249,
+    NUMBER_BYTES = 24,
+};
+
+#define HEADER_PREFIX "__dlq.errors."
+#define ENABLE_KEY    "errors.deadletterqueue.group.enable"
+
+struct dead_letter_write {
+    struct share_partition *sp;
+    struct broker_produce produce;
+    struct share_reader reader;
+    struct batch_builder letters;
+    struct buf headers, batch;
+    size_t bytes_max;
+    int64_t offsets[LETTERS_MAX]; /* of the records that have a letter in the batch */
+    uint8_t topic[TOPIC_BYTES_MAX];
+};
+
+/* ---- failures ---- */
+
+static void retry(struct timer *t)
+{
+    struct share_partition *sp = CONTAINER_OF(t, struct share_partition, dead_letters.retry);
+
+    share_partition_refresh(sp);
+    share_partition_changed(sp);
+}
+
+void dead_letters_close(struct share_partition *sp)
+{
+    struct dead_letter_write *w = sp->dead_letters.write;
+
+    timer_wheel_cancel(&sp->partition->core->timers, &sp->dead_letters.retry);
+    if (w != NULL) {
+        broker_produce_cancel(&w->produce);
+        share_reader_close(&w->reader);
+        batch_builder_deinit(&w->letters);
+        buf_deinit(&w->headers);
+        buf_deinit(&w->batch);
+        mem_free(w);
+        sp->dead_letters.write = NULL;
+    }
+}
+
+static void retry_later(struct share_partition *sp, const char *why)
+{
+    struct dead_letters *d = &sp->dead_letters;
+
+    /* The first failure is logged, and then about one a minute. */
+    if (d->failures % 10 == 0) {
+        log_warn("cannot write dead letters; they are kept and written later",
+                 "group=%.*s topic=%.*s partition=%d target=%.*s pending=%" PRId64 ": %s",
+                 BYTES_ARG(share_partition_group(sp)), BYTES_ARG(sp->partition->topic),
+                 sp->partition->key.partition, BYTES_ARG(sp->settings.dead_letter_topic),
+                 sp->state.records[SHARE_RECORD_DEAD], why);
+    }
+    dead_letters_close(sp);
+    d->retry.fire = retry;
+    core_timer(sp->partition->core, &d->retry,
+               (uint64_t)RETRY_US_FIRST << MIN(d->failures, RETRY_DOUBLINGS_MAX));
+    d->failures = d->failures % 1000000 + 1;
+    d->failed_total++;
+}
+
+/* NULL: it may be written to. */
+static const char *check_target(const struct share_settings *settings,
+                                const struct image_topic *target)
+{
+    struct bytes name = settings->dead_letter_topic;
+
+    if (name.len > TOPIC_BYTES_MAX || bytes_starts_with(name, BYTES("__")) ||
+        !bytes_starts_with(name, settings->dead_letter_prefix)) {
+        return "the name must start with errors.deadletterqueue.topic.name.prefix, and not with __";
+    }
+    if (target == NULL) {
+        return settings->dead_letter_create ? NULL
+                                            : "the topic does not exist; create it with " ENABLE_KEY
+                                              "=true";
+    }
+    struct bytes enabled =
+        own_config((struct own_configs){target->configs, target->config_count}, BYTES(ENABLE_KEY));
+
+    if (!bytes_equal_ignoring_case(bytes_trim(enabled), BYTES("true"))) {
+        return "set " ENABLE_KEY "=true on the topic";
+    }
+    if (target->settings.queue.enabled) {
+        return "the topic has weir.queue=true, which would delay, expire or drop dead letters by "
+               "their original headers";
+    }
+    return NULL;
+}
+
+/* ---- letters ---- */
+
+static enum err add_header(struct dead_letter_write *w, struct record *letter, struct bytes key,
+                           struct bytes value)
+{
+    letter->header_count++;
+    return record_headers_write(&w->headers, &(struct record_header){key, value}, 1);
+}
+
+static enum err add_number(struct dead_letter_write *w, struct record *letter, struct bytes key,
+                           int64_t number)
+{
+    char text[NUMBER_BYTES];
+
+    snprintf(text, sizeof(text), "%" PRId64, number);
+    return add_header(w, letter, key, bytes_of(text));
+}
+
+/* Those that describe an earlier death of the record are replaced. */
+static enum err copy_headers(struct dead_letter_write *w, struct record *letter, struct bytes rest)
+{
+    struct record_header h;
+
+    while (record_header_next(&rest, &h)) {
+        if (!bytes_starts_with(h.key, BYTES(HEADER_PREFIX)) &&
+            !bytes_equal(h.key, BYTES(QUEUE_HEADER_HISTORY))) {
+            TRY(add_header(w, letter, h.key, h.value));
+        }
+    }
+    return OK;
+}
+
+/* `original` is NULL for a letter without a copy. */
+static enum err compose(struct dead_letter_write *w, const struct share_span *span, int64_t offset,
+                        const struct record *original, struct record *letter)
+{
+    /* Tools compare the first two with Kafka's texts. */
+    static const char *const messages[] = {
+        [SHARE_CAUSE_REJECTED] = "Offset rejected by client.",
+        [SHARE_CAUSE_EXHAUSTED] = "Offset delivery count exceeded the threshold.",
+        [SHARE_CAUSE_EXPIRED] = "The record expired before it was processed."};
+    const struct partition *p = w->sp->partition;
+
+    *letter = (struct record){0};
+    buf_reset(&w->headers);
+    if (original != NULL) {
+        letter->key = original->key;
+        letter->value = original->value;
+        TRY(copy_headers(w, letter, original->headers));
+    }
+    TRY(add_header(w, letter, BYTES(HEADER_PREFIX "topic"), p->topic));
+    TRY(add_number(w, letter, BYTES(HEADER_PREFIX "partition"), p->key.partition));
+    TRY(add_number(w, letter, BYTES(HEADER_PREFIX "offset"), offset));
+    TRY(add_header(w, letter, BYTES(HEADER_PREFIX "group"), share_partition_group(w->sp)));
+    TRY(add_number(w, letter, BYTES(HEADER_PREFIX "delivery.count"), span->delivery_count));
+    TRY(add_header(w, letter, BYTES(HEADER_PREFIX "message"), bytes_of(messages[span->cause])));
+    if (span->history != NULL) {
+        TRY(add_header(w, letter, BYTES(QUEUE_HEADER_HISTORY), bytes_of(span->history)));
+    }
+    letter->headers = buf_view(&w->headers);
+    return OK;
+}
+
+/* ERR_NOT_FOUND: retention or compaction has removed it. */
+static enum err read_original(struct share_reader *reader, int64_t offset, struct share_record *out)
+{
+    int64_t next = 0;
+
+    TRY(share_reader_batch(reader, offset, &next));
+    TRY(share_reader_seek(reader, offset));
+    TRY(share_reader_next(reader, out));
+    return out->offset == offset ? OK : ERR_NOT_FOUND;
+}
+
+static bool fits(const struct dead_letter_write *w, const struct record *letter)
+{
+    size_t max = w->letters.count == 0 ? w->bytes_max : MIN(w->bytes_max, (size_t)BATCH_BYTES_SOFT);
+
+    return batch_builder_size(&w->letters) + record_size(letter) + RECORD_OVERHEAD_BYTES <= max;
+}
+
+/* ERR_LIMIT: the batch is full. */
+static enum err add_letter(struct dead_letter_write *w, const struct share_span *span,
+                           int64_t offset)
+{
+    const struct share_partition *sp = w->sp;
+    struct share_record original;
+    struct record letter;
+    enum err e = sp->settings.dead_letter_copy ? read_original(&w->reader, offset, &original)
+                                               : ERR_NOT_FOUND;
+
+    TRY(e == ERR_NOT_FOUND ? OK : e);
+    TRY(compose(w, span, offset, e == OK ? &original.record : NULL, &letter));
+    if (!fits(w, &letter) && w->letters.count > 0) {
+        return ERR_LIMIT;
+    }
+    if (!fits(w, &letter) && e == OK) {
+        log_warn("a record is too large for the dead-letter topic; its dead letter has no copy",
+                 "group=%.*s topic=%.*s partition=%d offset=%" PRId64 " max.message.bytes=%zu",
+                 BYTES_ARG(share_partition_group(sp)), BYTES_ARG(sp->partition->topic),
+                 sp->partition->key.partition, offset, w->bytes_max);
+        TRY(compose(w, span, offset, NULL, &letter));
+    }
+    w->offsets[w->letters.count] = offset;
+    return batch_builder_add_record(&w->letters, sp->partition->core->wall_ms, &letter);
+}
+
+/* NULL if it is not committed yet: after a failover the record could still be accepted. */
+static struct share_span *if_committed(const struct share_state *s, struct share_span *span)
+{
+    return span != NULL && span->by_state.major <= s->committed ? span : NULL;
+}
+
+static enum err add_letters(struct dead_letter_write *w)
+{
+    const struct share_state *s = &w->sp->state;
+
+    w->reader.work = 0;
+    for (struct share_span *span = if_committed(s, share_state_next(s, SHARE_RECORD_DEAD));
+         span != NULL; span = if_committed(s, share_state_after(s, span))) {
+        for (int64_t offset = span_first(span); offset <= span->last; offset++) {
+            if (w->letters.count == LETTERS_MAX || w->reader.work > WORK_MAX) {
+                return OK;
+            }
+            TRY(add_letter(w, span, offset));
+        }
+    }
+    return OK;
+}
+
+/* ---- writing ---- */
+
+static void finish_records(struct share_state *s, const int64_t *offsets, int32_t count)
+{
+    for (int32_t i = 0; i < count && !s->failed;) {
+        struct share_span *span = share_state_from(s, offsets[i]);
+
+        /* Only this file changes dead spans, and it takes each from its beginning. */
+        ASSERT(span != NULL && span->state == SHARE_RECORD_DEAD && span_first(span) == offsets[i]);
+        if (share_state_cut(s, span, offsets[i] + (count - i) - 1)) {
+            i += (int32_t)span_size(span);
+            s->outcomes[SHARE_DEAD_LETTERED] += (uint64_t)span_size(span);
+            share_state_finish(s, span);
+        }
+    }
+}
+
+static void written(struct broker_produce *p, enum kafka_error error)
+{
+    struct dead_letter_write *w = CONTAINER_OF(p, struct dead_letter_write, produce);
+    struct share_partition *sp = w->sp;
+
+    share_partition_refresh(sp);
+    if (error == KAFKA_NONE) {
+        finish_records(&sp->state, w->offsets, w->letters.count);
+        sp->dead_letters.failures = 0;
+        dead_letters_close(sp);
+        share_partition_plan_sweep(sp);
+    } else {
+        retry_later(sp, kafka_error_info(error)->name);
+    }
+    share_partition_changed(sp);
+}
+
+static enum err produce(struct dead_letter_write *w, bool creates)
+{
+    static const struct image_config configs[] = {
+        {{(const uint8_t *)ENABLE_KEY, sizeof(ENABLE_KEY) - 1}, {(const uint8_t *)"true", 4}}};
+    static const struct broker_produce_topic new_topic = {
+        .partitions = -1, .replication_factor = -1, .configs = configs, .config_count = 1};
+    const struct batch_builder_options options = batch_builder_options_default();
+    struct bytes topic = w->sp->settings.dead_letter_topic;
+
+    TRY(batch_builder_finish(&w->letters, &options, &w->batch));
+    memcpy(w->topic, topic.at, topic.len);
+    w->produce = (struct broker_produce){.topic = {w->topic, topic.len},
+                                         .partition = (uint32_t)w->sp->partition->key.partition,
+                                         .batch = buf_view(&w->batch),
+                                         .create = creates ? &new_topic : NULL,
+
+                                         .timeout_us = WRITE_US,
+                                         .done = written};
+    broker_produce_start(w->sp->partition->core, &w->produce);
+    return OK;
+}
+
+static void read_ended(struct share_reader *r)
+{
+    struct share_partition *sp = CONTAINER_OF(r, struct dead_letter_write, reader)->sp;
+
+    share_partition_refresh(sp);
+    share_partition_changed(sp);
+}
+
+static struct dead_letter_write *write_new(struct share_partition *sp)
+{
+    struct dead_letter_write *w = mem_zalloc(1, sizeof(*w));
+
+    if (w != NULL) {
+        w->sp = sp;
+        share_reader_init(&w->reader, sp->partition, read_ended);
+        batch_builder_init(&w->letters, INT32_MAX);
+        buf_init(&w->headers, INT32_MAX);
+        buf_init(&w->batch, INT32_MAX);
+    }
+    return w;
+}
+
+/* The operator has removed the dead-letter topic from the group's settings. */
+static void discard(struct share_partition *sp)
+{
+    struct share_span *span;
+
+    dead_letters_close(sp);
+    while ((span = share_state_next(&sp->state, SHARE_RECORD_DEAD)) != NULL) {
+        share_state_finish(&sp->state, span);
+    }
+}
+
+void dead_letters_check(struct share_partition *sp)
+{
+    const struct dead_letter_write *w = sp->dead_letters.write;
+
+    if (w == NULL || w->letters.count == 0) {
+        return;
+    }
+    share_partition_refresh(sp);
+
+    const char *problem =
+        bytes_equal(w->produce.topic, sp->settings.dead_letter_topic)
+            ? check_target(&sp->settings,
+                           image_topic_by_name(sp->partition->core->image, w->produce.topic))
+            : "the group has another dead-letter topic now";
+
+    if (problem != NULL) {
+        retry_later(sp, problem);
+    }
+}
+
+void dead_letters_write(struct share_partition *sp)
+{
+    struct dead_letters *d = &sp->dead_letters;
+    const struct share_state *s = &sp->state;
+
+    if (s->records[SHARE_RECORD_DEAD] == 0 || s->failed || timer_pending(&d->retry) ||
+        (d->write != NULL && d->write->letters.count > 0) ||
+        if_committed(s, share_state_next(s, SHARE_RECORD_DEAD)) == NULL) {
+        return;
+    }
+    if (sp->settings.dead_letter_topic.len == 0) {
+        discard(sp);
+        return;
+    }
+    const struct image_topic *target =
+        image_topic_by_name(sp->partition->core->image, sp->settings.dead_letter_topic);
+    const char *problem = check_target(&sp->settings, target);
+
+    if (problem != NULL || (d->write == NULL && (d->write = write_new(sp)) == NULL)) {
+        retry_later(sp, problem != NULL ? problem : err_text(ERR_NOMEM));
+        return;
+    }
+    struct dead_letter_write *w = d->write;
+
+    w->bytes_max =
+        target == NULL ? NEW_TOPIC_BYTES_MAX : (size_t)target->settings.max_message_bytes;
+
+    enum err e = add_letters(w);
+
+    if (w->letters.count > 0) {
+        share_reader_close(&w->reader);
+        e = produce(w, target == NULL);
+    }
+    if (e != OK && e != ERR_AGAIN) {
+        retry_later(sp, err_text(e));
+    }
+}

@@ -1,0 +1,25 @@
+/* broker/queues/dead_letters.h: writes the dead records of a share group on a partition to its dead-letter topic (KIP-1191).
+ *
+ * A record is finished only after its dead letter is committed. A target that is missing, not enabled or unavailable is tried
+ * again without limit. After a crash a dead letter may be written twice. The partition's core.
+ */
+#pragma once
+
+#include "base/timer_wheel.h"
+
+struct share_partition;
+struct dead_letter_write;
+
+/* Part of a share_partition; all zero at first. */
+struct dead_letters {
+    struct dead_letter_write *write; /* NULL: none is under way */
+    struct timer retry;
+    int failures;          /* in a row */
+    uint64_t failed_total; /* for the metrics */
+};
+
+/* Starts a write if there are dead records and none is under way. The group is refreshed. */
+void dead_letters_write(struct share_partition *sp);
+/* The metadata has changed: gives up a write whose target is not allowed any more, before it is retried. */
+void dead_letters_check(struct share_partition *sp);
+void dead_letters_close(struct share_partition *sp);

@@ -1,0 +1,521 @@
+/* broker/queues/share_acquire.c: one walk over the next offsets of a share group, batch by batch.
+ *
+ * The offsets come from an available span or from the lanes. Those with the same verdict form a piece, which is then locked,
+ * finished or put aside. A batch whose records need no verdict is not opened at all. The walk has a budget, so that a filter that
+ * matches nothing does not hold up the core.
+ */
+#include "broker/queues/share_acquire.h"
+
+#include "broker/core/request.h"
+#include "broker/queues/share_key_scan.h"
+#include "broker/queues/share_keys.h"
+#include "broker/queues/share_leader.h"
+#include "broker/queues/share_stored.h"
+#include "broker/queues/share_verdict.h"
+
+enum {
+    WORK_MAX = 16384, /* of share_reader.work: about half a millisecond */
+    PIECE_WORK = 4,
+    PENDING_MAX = 4096,    /* unsaved entries; beyond them the group waits for its save */
+    WAITING_MIN = 256,     /* that a group may have when the core is short of memory */
+    BATCH_RANGES_MAX = 64, /* a batch with more is not cut down */
+};
+
+struct walk {
+    struct share_partition *sp;
+    struct share_state *state;
+    struct share_part *part; /* NULL: a sweep */
+    struct share_holder holder;
+    int64_t now_ms; /* wall clock */
+    bool needs_verdicts, is_strict, is_over;
+    int64_t room; /* records that may still be acquired */
+
+    /* The source: a span, or else a run. */
+    struct share_span *span;
+    struct lanes_run run;
+    int64_t offset, end; /* what is left of it */
+
+    /* The reply so far. */
+    int64_t last_offset;
+    int priority;
+    int16_t isolated_count;   /* delivery count of the suspected records; 0: there are none */
+    struct share_span *fresh; /* the newest lock, if it has new records and can be extended */
+    struct share_range ranges[BATCH_RANGES_MAX]; /* acquired in the reader's batch */
+    size_t range_count;
+};
+
+/* ---- bounds ---- */
+
+static bool may_work(const struct share_partition *sp)
+{
+    return share_partition_is_started(sp) && !sp->state.failed &&
+           !share_leader_is_draining(sp->leader) && share_stored_pending(&sp->state) < PENDING_MAX;
+}
+
+static bool may_take_new(const struct share_partition *sp)
+{
+    const struct share_state *s = &sp->state;
+    int64_t waiting =
+        s->records[SHARE_RECORD_WAITING] + s->records[SHARE_RECORD_DEAD] + s->keys.blocked;
+
+    return waiting < sp->settings.waiting_max &&
+           (waiting < WAITING_MIN || !share_core_is_full(sp->reader.shared));
+}
+
+static int64_t free_locks(const struct share_partition *sp)
+{
+    return sp->settings.locks_max - sp->state.records[SHARE_RECORD_LOCKED];
+}
+
+static enum err peek(struct share_partition *sp, struct lanes_run *run)
+{
+    if (!may_take_new(sp)) {
+        return ERR_NOT_FOUND;
+    }
+    enum err e = lanes_peek(sp->lanes, share_partition_end(sp), run);
+
+    if (e == ERR_NOT_FOUND) {
+        sp->next_due_ms = run->next_due_ms;
+    }
+    return e;
+}
+
+bool share_can_acquire(struct share_partition *sp)
+{
+    struct lanes_run run;
+
+    return may_work(sp) && free_locks(sp) > 0 && sp->reader.read_state != SHARE_READ_PENDING &&
+           (sp->state.records[SHARE_RECORD_AVAILABLE] > 0 ||
+            (sp->state.keys.starved.root != NULL && !sp->scan_is_interrupted) ||
+            peek(sp, &run) == OK);
+}
+
+/* ---- the reply ---- */
+
+static void copy_batch(struct walk *w)
+{
+    if (w->range_count > BATCH_RANGES_MAX) {
+        w->ranges[0] = (struct share_range){0, w->sp->reader.batch.header.record_count};
+        w->range_count = 1;
+    }
+    if (w->range_count > 0) {
+        share_reader_copy(&w->sp->reader, w->ranges, w->range_count, &w->part->record_bytes);
+    }
+    w->range_count = 0;
+}
+
+/* Reserves all that add_to_reply() and copy_batch() need, so that no record is locked without being sent. */
+static bool reserve_reply(struct walk *w)
+{
+    struct share_part *part = w->part;
+    size_t bytes = w->sp->reader.batch.bytes.len;
+    bool is_first = part->is_first && part->record_count == 0;
+
+    if (w->range_count == 0 && !is_first && part->record_bytes.len + bytes > part->bytes_max) {
+        return false;
+    }
+    if (buf_reserve(&part->record_bytes, bytes) != OK ||
+        buf_reserve(&part->acquired_ranges, sizeof(struct share_acquired)) != OK) {
+        part->error = part->record_count == 0 ? KAFKA_STORAGE_ERROR : KAFKA_NONE;
+        return false;
+    }
+    return true;
+}
+
+static struct share_acquired *last_acquired(const struct share_part *part)
+{
+    const struct buf *b = &part->acquired_ranges;
+
+    ASSERT(b->len > 0);
+    return (struct share_acquired *)(void *)(b->at + b->len) - 1;
+}
+
+/* As in Kafka, a range ends at the first batch boundary after batch_size records. */
+static bool continues_range(const struct walk *w, int64_t first, int16_t delivery_count)
+{
+    if (w->part->record_count == 0) {
+        return false;
+    }
+    const struct share_acquired *last = last_acquired(w->part);
+    const struct share_call *call = w->part->call;
+
+    return last->last_offset + 1 == first && last->delivery_count == delivery_count &&
+           (w->range_count > 0 || call->record_limit || call->batch_size <= 0 ||
+            first - last->first_offset < call->batch_size);
+}
+
+static void add_to_reply(struct walk *w, struct share_range range, int16_t delivery_count)
+{
+    struct share_part *part = w->part;
+    size_t count = w->range_count;
+
+    if (!continues_range(w, range.first, delivery_count)) {
+        part->acquired_ranges.len += sizeof(struct share_acquired);
+        *last_acquired(part) =
+            (struct share_acquired){.first_offset = range.first, .delivery_count = delivery_count};
+    }
+    last_acquired(part)->last_offset = range.last;
+    if (count > 0 && count <= BATCH_RANGES_MAX && w->ranges[count - 1].last + 1 == range.first) {
+        w->ranges[count - 1].last = range.last;
+    } else if (w->range_count++ < BATCH_RANGES_MAX) {
+        w->ranges[count] = range;
+    }
+    part->record_count += (int32_t)(range.last - range.first + 1);
+    w->room -= range.last - range.first + 1;
+    w->last_offset = range.last;
+}
+
+/* ---- pieces ---- */
+
+/* The span of the source's offsets up to `last`, which leave the source. NULL: out of memory. */
+static struct share_span *take_span(struct walk *w, int64_t last, uint64_t key_hash)
+{
+    struct share_span *span = w->span;
+
+    if (span == NULL) {
+        span = share_state_add(w->state, w->offset, last, w->run.priority);
+        if (span != NULL && key_hash != 0) {
+            share_key_block(w->state, span, key_hash);
+        }
+        return span;
+    }
+    bool has_rest = last < span->last;
+
+    if (!share_state_cut(w->state, span, last)) {
+        return NULL;
+    }
+    w->span = has_rest ? share_state_from(w->state, last + 1) : NULL;
+    return span;
+}
+
+static void deliver(struct walk *w, int64_t last, uint64_t key_hash)
+{
+    struct share_range range = {w->offset, last};
+    bool is_plain = w->span == NULL && key_hash == 0;
+
+    if (is_plain && w->fresh != NULL && continues_range(w, range.first, 1)) {
+        share_state_extend(w->state, w->fresh, last);
+        add_to_reply(w, range, 1);
+        return;
+    }
+    struct share_span *span = take_span(w, last, key_hash);
+
+    if (span != NULL) {
+        share_state_lock(w->state, span, &w->holder);
+    }
+    if (!w->state->failed && span != NULL) {
+        w->fresh = is_plain ? span : NULL;
+        w->priority = span->priority;
+        add_to_reply(w, range, span->delivery_count);
+    }
+}
+
+static void put_aside(struct walk *w, int64_t last, const struct share_verdict *v)
+{
+    bool is_dropped = v->action == SHARE_SKIP || v->action == SHARE_FILTER;
+
+    if (v->action == SHARE_FILTER) {
+        w->state->outcomes[SHARE_FILTERED] += (uint64_t)(last - w->offset + 1);
+    }
+    if (is_dropped && w->span == NULL) {
+        w->sp->has_skipped = true;
+        return;
+    }
+    if (v->action == SHARE_DEFER) {
+        share_key_defer(w->state, share_key_find(w->state, v->key_hash), last);
+        return;
+    }
+    /* An expired record blocks its key only while it waits for its dead letter. */
+    bool blocks = v->action == SHARE_DELAY || w->sp->settings.dead_letter_topic.len > 0;
+    struct share_span *span = take_span(w, last, blocks ? v->key_hash : 0);
+
+    if (span != NULL && is_dropped) {
+        share_state_finish(w->state, span);
+    } else if (span != NULL && v->action == SHARE_DELAY) {
+        share_state_delay(w->state, span, v->ready_ms);
+    } else if (span != NULL) {
+        share_state_give_up(w->state, span, SHARE_CAUSE_EXPIRED);
+    }
+}
+
+/* Applies the verdict to the source's offsets up to `last`, or to fewer; then the walk is over. */
+static void apply(struct walk *w, int64_t last, const struct share_verdict *v)
+{
+    if (last < w->offset || w->is_over) {
+        return;
+    }
+    w->sp->reader.work += PIECE_WORK;
+    if (v->action != SHARE_DELIVER) {
+        put_aside(w, last, v);
+    } else if (w->part == NULL) {
+        w->sp->oldest_ready_ms = MAX(v->ready_ms, 0);
+        w->sp->head_expires_ms = v->expires_ms;
+        w->is_over = true;
+        return;
+    } else if ((w->room <= 0 && w->is_strict) || !reserve_reply(w)) {
+        w->is_over = true;
+        return;
+    } else {
+        last = w->is_strict ? MIN(last, w->offset + w->room - 1) : last;
+        deliver(w, last, v->key_hash);
+        w->is_over = w->is_strict && w->room <= 0;
+    }
+    w->offset = last + 1;
+    w->is_over = w->is_over || w->state->failed;
+}
+
+static void skip_to(struct walk *w, int64_t end)
+{
+    apply(w, end - 1, &(struct share_verdict){.action = SHARE_SKIP});
+}
+
+/* ---- batches ---- */
+
+/* Consecutive records that are simply delivered become one piece; all others are pieces of their own. */
+static enum err walk_records(struct walk *w, int64_t end)
+{
+    const struct share_verdict plain = {.action = SHARE_DELIVER};
+    struct share_record record;
+    int64_t next = w->offset; /* the records from w->offset up to here are plain */
+    enum err e = share_reader_seek(&w->sp->reader, w->offset);
+
+    while (e == OK && !w->is_over && (e = share_reader_next(&w->sp->reader, &record)) == OK &&
+           record.offset < end) {
+        struct share_verdict v = share_verdict_of(w->sp, &record, w->span, w->now_ms);
+        bool is_plain = v.action == SHARE_DELIVER && v.key_hash == 0 && w->part != NULL;
+
+        if (record.offset > next || !is_plain) {
+            apply(w, next - 1, &plain);
+            skip_to(w, record.offset);
+        }
+        next = record.offset + 1;
+        if (!is_plain || (w->is_strict && next - w->offset >= w->room)) {
+            apply(w, record.offset, &v);
+        }
+        /* A large batch must not take the group far past its bounds. */
+        if (!is_plain && w->span == NULL && next < end && !may_take_new(w->sp)) {
+            w->is_over = true;
+        }
+    }
+    apply(w, next - 1, &plain);
+    TRY(e == ERR_NOT_FOUND ? OK : e);
+    skip_to(w, end);
+    return OK;
+}
+
+/* Consumes the source up to the end of one batch. */
+static enum err walk_batch(struct walk *w)
+{
+    struct share_reader *reader = &w->sp->reader;
+    const struct batch_header *h = &reader->batch.header;
+    bool is_deliverable = false;
+    int64_t next = 0;
+
+    if (w->range_count > 0 && w->offset >= batch_next_offset(h)) {
+        copy_batch(w);
+    }
+    enum err e = w->range_count > 0 ? OK : share_reader_batch(reader, w->offset, &next);
+
+    if (e == ERR_NOT_FOUND) {
+        skip_to(w, MIN(next, w->end));
+        return OK;
+    }
+    TRY(e);
+    TRY(share_reader_is_deliverable(reader, w->sp->settings.read_committed, &is_deliverable));
+
+    int64_t end = MIN(w->end, batch_next_offset(h));
+
+    if (!is_deliverable) {
+        skip_to(w, end);
+    } else if (w->needs_verdicts || h->record_count != (int64_t)h->last_offset_delta + 1) {
+        return walk_records(w, end);
+    } else {
+        apply(w, end - 1, &(struct share_verdict){.action = SHARE_DELIVER});
+    }
+    return OK;
+}
+
+/* ---- sources ---- */
+
+/* Records that have failed several times may be the reason why their consumers fail. As in Kafka, they are delivered without
+ * others, in portions that are halved with each attempt, and alone for the last one. False: not in this reply. */
+static bool isolate(struct walk *w, const struct share_span *span)
+{
+    int limit = w->sp->settings.delivery_limit, threshold = MAX(2, (limit + 1) / 2);
+    int count = span == NULL ? 0 : span->delivery_count;
+
+    if (w->part == NULL || (count < threshold && w->isolated_count == 0)) {
+        return true;
+    }
+    if (w->part->record_count > 0 || span == NULL) {
+        return count == w->isolated_count;
+    }
+    int64_t size = span->first_size > 0 ? span->first_size : span_size(span);
+    int64_t portion = count >= limit - 1 ? 1 : size >> MIN(count - threshold + 1, 32);
+
+    w->isolated_count = (int16_t)count;
+    w->room = MIN(w->room, MAX(portion, 1));
+    w->is_strict = true;
+    return true;
+}
+
+static void take(struct walk *w, int64_t count)
+{
+    if (count > 0) {
+        lanes_take(w->sp->lanes, &w->run, count);
+        w->sp->taken += count;
+    }
+}
+
+/* Delayed records become due in any order of offsets. They become spans, which are then delivered in offset order. */
+static bool collect_due(struct walk *w, const struct share_span *next)
+{
+    int64_t available = w->state->records[SHARE_RECORD_AVAILABLE];
+    bool is_higher = next == NULL || w->run.priority > next->priority;
+    int64_t count = MIN(w->run.count, is_higher ? w->room : w->room - available);
+
+    if (count <= 0 || w->last_offset >= 0 || (!is_higher && w->run.priority < next->priority) ||
+        share_state_add(w->state, w->run.offset, w->run.offset + count - 1, w->run.priority) ==
+            NULL) {
+        return false;
+    }
+    take(w, count);
+    w->sp->reader.work += PIECE_WORK;
+    return true;
+}
+
+/* Chooses the next source and consumes one batch of it. ERR_NOT_FOUND: the reply can have nothing more. */
+static enum err step(struct walk *w)
+{
+    struct share_span *span = share_state_next(w->state, SHARE_RECORD_AVAILABLE);
+    enum err e = peek(w->sp, &w->run);
+
+    if (e == OK && w->run.became_due && collect_due(w, span)) {
+        return OK;
+    }
+    bool is_new = e == OK && (span == NULL || w->run.priority > span->priority);
+
+    if (!is_new && span == NULL) {
+        return e;
+    }
+    w->span = is_new ? NULL : span;
+    w->offset = is_new ? w->run.offset : span_first(span);
+    w->end = is_new ? w->run.offset + w->run.count : span->last + 1;
+
+    int priority = is_new ? w->run.priority : span->priority;
+
+    if (w->offset <= w->last_offset || (w->last_offset >= 0 && priority != w->priority) ||
+        (is_new && w->run.became_due) || !isolate(w, w->span)) {
+        return ERR_NOT_FOUND;
+    }
+    e = walk_batch(w);
+    if (is_new) {
+        take(w, w->offset - w->run.offset);
+    }
+    return e;
+}
+
+/* OK: it stopped at a limit or ran out of work. ERR_AGAIN: it waits for the disk. */
+static enum err walk(struct walk *w)
+{
+    struct share_partition *sp = w->sp;
+    enum err e = OK;
+
+    sp->reader.work = 0;
+    w->state = &sp->state;
+    w->now_ms = lanes_now_ms(sp->partition);
+    w->last_offset = -1;
+
+    enum err scanned = share_key_scan(sp, WORK_MAX / 2);
+
+    while (e == OK && !w->is_over && w->room > 0 && sp->reader.work < WORK_MAX && may_work(sp)) {
+        e = step(w);
+    }
+    copy_batch(w);
+    share_reader_rest(&sp->reader);
+    if (e == ERR_NOT_FOUND && sp->state.keys.starved.root != NULL) {
+        return scanned;
+    }
+    return e;
+}
+
+void share_acquire(struct share_partition *sp, struct share_part *part)
+{
+    const struct share_call *call = part->call;
+    struct walk w = {.sp = sp,
+                     .part = part,
+                     .holder = {.member = call->member,
+                                .client_id = call->client_id,
+                                .now_ms = (int64_t)(sp->partition->core->now_us / US_PER_MS)},
+                     .needs_verdicts = share_verdict_is_needed(sp),
+                     .is_strict = call->record_limit || share_verdict_uses_keys(sp),
+                     .room = MIN(part->records_max, free_locks(sp))};
+
+    if (w.room <= 0 || !may_work(sp)) {
+        return;
+    }
+    enum err e = walk(&w);
+
+    if (part->record_count > 0 || sp->has_skipped) {
+        share_partition_plan_sweep(sp);
+    }
+    part->record_count = sp->state.failed ? 0 : part->record_count;
+    if (part->record_count > 0) {
+        return;
+    }
+    if (e == OK || e == ERR_AGAIN) {
+        part->is_busy = e == ERR_AGAIN || !w.is_over;
+    } else if (e != ERR_NOT_FOUND) {
+        /* Another replica can repair the damage, so the client should ask again. */
+        bool is_final = e == ERR_CORRUPT && !replica_is_replicated(&sp->partition->replica);
+
+        part->error = is_final ? KAFKA_CORRUPT_MESSAGE : KAFKA_STORAGE_ERROR;
+    }
+}
+
+/* With priorities, the next record need not be the oldest. */
+static enum err find_oldest(struct share_partition *sp)
+{
+    int64_t end = share_partition_end(sp), offset = lanes_backlog(sp->lanes, end).lowest_offset;
+    int64_t next = 0, now_ms = lanes_now_ms(sp->partition);
+    struct share_record record;
+
+    if (offset >= end) {
+        return OK;
+    }
+    TRY(share_reader_batch(&sp->reader, offset, &next));
+    TRY(share_reader_seek(&sp->reader, offset));
+    TRY(share_reader_next(&sp->reader, &record));
+
+    struct share_verdict v = share_verdict_of(sp, &record, NULL, now_ms);
+
+    if (v.action == SHARE_DELIVER && v.ready_ms > 0 &&
+        (sp->oldest_ready_ms == 0 || v.ready_ms < sp->oldest_ready_ms)) {
+        sp->oldest_ready_ms = v.ready_ms;
+    }
+    return OK;
+}
+
+void share_sweep(struct share_partition *sp)
+{
+    struct walk w = {.sp = sp, .needs_verdicts = true, .room = 1};
+
+    if (!may_work(sp)) {
+        if (sp->lanes != NULL) {
+            share_partition_plan_sweep(sp);
+        }
+        return;
+    }
+    sp->oldest_ready_ms = 0;
+
+    enum err e = walk(&w);
+
+    if (e == OK && !w.is_over) {
+        sp->sweep_us = sp->partition->core->now_us + US_PER_MS;
+    } else if (e != ERR_AGAIN) {
+        e = find_oldest(sp);
+        share_reader_rest(&sp->reader);
+    }
+    sp->sweep_is_interrupted = e == ERR_AGAIN;
+    sp->state.wants_save = sp->state.wants_save || sp->has_skipped;
+}

@@ -1,0 +1,118 @@
+/* broker/queues/share_admin.c: an administrative operation on the partition's core.
+ *
+ * It waits for the state to be loaded, acts, and then waits for the commit. A description waits too, so that it shows no
+ * progress that a failover could undo.
+ */
+#include "broker/queues/share_admin.h"
+
+#include "broker/queues/share_events.h"
+#include "broker/queues/share_leader.h"
+#include "broker/queues/share_start.h"
+
+static void finish(struct share_waiter *w, enum kafka_error error)
+{
+    struct share_admin *a = CONTAINER_OF(w, struct share_admin, waiter);
+
+    a->error = error;
+    partition_op_finish(&a->op);
+}
+
+static void list_span(const struct share_span *span, struct share_time now,
+                      struct share_inflight *out)
+{
+    *out = (struct share_inflight){.first_offset = span_first(span),
+                                   .last_offset = span->last,
+                                   .state = (enum share_record_state)span->state,
+                                   .delivery_count = span->delivery_count};
+    if (span->state == SHARE_RECORD_WAITING) {
+        out->remaining_ms = MAX(span->by_state.major, now.wall_ms) - now.wall_ms;
+    } else if (span->state == SHARE_RECORD_LOCKED) {
+        out->remaining_ms = MAX(span->by_state.major - now.monotonic_ms, 0);
+        memcpy(out->member, span->member->id,
+               MIN(span->member->id_len, (size_t)SHARE_MEMBER_BYTES_SHOWN));
+    }
+}
+
+static void list(const struct share_partition *sp, struct share_admin *a)
+{
+    struct share_time now = share_partition_time(sp);
+    const struct share_span *span = share_state_from(&sp->state, a->start_offset);
+
+    for (; span != NULL && a->inflight_count < a->inflight_max;
+         span = share_state_from(&sp->state, span->last + 1)) {
+        list_span(span, now, &a->inflight[a->inflight_count++]);
+    }
+    a->has_more = span != NULL;
+}
+
+static enum kafka_error act(struct share_leader *l, struct share_admin *a)
+{
+    struct share_partition *sp = share_leader_find(l, a->group);
+    bool initializes = a->action == SHARE_ADMIN_INITIALIZE;
+    bool deletes = a->action == SHARE_ADMIN_DELETE;
+
+    a->summary = (struct share_summary){
+        .leader_epoch = l->partition->replica.role.epoch, .start_offset = -1, .lag = -1};
+    if (sp != NULL && (initializes || (deletes && a->state_epoch != -1)) &&
+        a->state_epoch < sp->state_epoch) {
+        return KAFKA_FENCED_STATE_EPOCH;
+    }
+    if (initializes && (sp == NULL || a->state_epoch > sp->state_epoch)) {
+        sp = share_leader_create(l, a->group, a->state_epoch);
+        if (sp == NULL) {
+            return KAFKA_STORAGE_ERROR;
+        }
+        if (a->start_offset >= 0) {
+            share_start_at(sp, a->start_offset);
+        }
+    }
+    if (sp != NULL && deletes) {
+        share_leader_delete(l, sp);
+    } else if (sp != NULL) {
+        share_partition_describe(sp, &a->summary);
+        if (a->action == SHARE_ADMIN_LIST) {
+            list(sp, a);
+        }
+        share_partition_changed(sp);
+    }
+    return KAFKA_NONE;
+}
+
+static void proceed(struct share_waiter *w, enum kafka_error error)
+{
+    struct share_admin *a = CONTAINER_OF(w, struct share_admin, waiter);
+    struct share_leader *l = NULL;
+
+    error = error == KAFKA_NONE ? share_leader_get(a->op.at, &l) : error;
+    if (error == KAFKA_NONE && l->phase != SHARE_LEADER_ACTIVE) {
+        w->done = proceed;
+        share_leader_await(l, w);
+    } else if (error != KAFKA_NONE || (error = act(l, a)) != KAFKA_NONE) {
+        finish(w, error);
+    } else {
+        w->done = finish;
+        share_leader_await(l, w);
+    }
+}
+
+static void run(struct partition_op *op, struct partition *p)
+{
+    (void)p;
+    proceed(&CONTAINER_OF(op, struct share_admin, op)->waiter, KAFKA_NONE);
+}
+
+static void returned(struct partition_op *op)
+{
+    struct share_admin *a = CONTAINER_OF(op, struct share_admin, op);
+
+    a->done(a);
+}
+
+void share_admin_start(struct core *from, struct share_admin *a)
+{
+    a->inflight_count = 0;
+    a->has_more = false;
+    a->op = (struct partition_op){
+        .topic_id = a->topic_id, .partition = a->partition, .run = run, .done = returned};
+    partition_op_submit(from, &a->op);
+}

@@ -1,0 +1,254 @@
+/* broker/queues/share_call.c: a call on its own core: visits, the wait, and the end.
+ *
+ * All acknowledgements are sent at once. Records are acquired on one partition after another, because the limits apply to all of
+ * them together. A part that finds nothing stays parked on its partition until it is woken. When the call is over, parked parts
+ * are recalled, and done() follows once no other core refers to the call any more.
+ */
+#include "broker/queues/share_call.h"
+
+#include "broker/queues/share_core.h"
+#include "broker/queues/share_visit.h"
+
+enum {
+    BUSY_US = US_PER_S, /* the longest wait for the disk or the stored state */
+    REPLY_BYTES_MAX =
+        16 << 20, /* records are copied, so a reply is limited even if the client's is not */
+};
+
+static void advance(struct share_call *call);
+
+static void submit(struct share_part *part, struct partition_op *op,
+                   void (*run)(struct partition_op *op, struct partition *p),
+                   void (*done)(struct partition_op *op))
+{
+    *op = (struct partition_op){
+        .topic_id = part->topic_id, .partition = part->partition, .run = run, .done = done};
+    part->call->away++;
+    partition_op_submit(part->call->core, op);
+}
+
+static void acknowledged(struct partition_op *op)
+{
+    struct share_call *call = CONTAINER_OF(op, struct share_part, ack_op)->call;
+
+    call->away--;
+    advance(call);
+}
+
+/* ---- parked parts ---- */
+
+static void unpark(struct share_part *part)
+{
+    ASSERT(part->is_parked);
+    part->is_parked = false;
+    part->call->parked--;
+}
+
+static void want_visit(struct share_part *part)
+{
+    unpark(part);
+    part->wants_visit = true;
+    part->call->wanting++;
+}
+
+static void woken(struct core *on, struct message *m)
+{
+    struct share_part *part = CONTAINER_OF(m, struct share_part, wake);
+    struct share_call *call = part->call;
+
+    ASSERT(on == call->core);
+    /* A part that is woken during the visit that parks it gets here before that visit has returned. */
+    part->is_woken_early = !part->is_parked;
+    if (part->is_parked) {
+        want_visit(part);
+        advance(call);
+    }
+}
+
+static void recalled(struct partition_op *op)
+{
+    struct share_part *part = CONTAINER_OF(op, struct share_part, acquire_op);
+
+    if (part->did_unpark) {
+        unpark(part);
+    }
+    part->call->away--;
+    advance(part->call);
+}
+
+static void recall_all(struct share_call *call)
+{
+    call->has_recalled = true;
+    timer_wheel_cancel(&call->core->timers, &call->timer);
+    for (int32_t i = 0; i < call->count; i++) {
+        struct share_part *part = &call->parts[i];
+
+        if (part->needs_recall) {
+            submit(part, &part->acquire_op, share_visit_recall, recalled);
+        }
+    }
+}
+
+/* ---- visits ---- */
+
+static void visited(struct partition_op *op)
+{
+    struct share_part *part = CONTAINER_OF(op, struct share_part, acquire_op);
+    struct share_call *call = part->call;
+
+    call->away--;
+    call->is_visiting = false;
+    part->is_parked = part->needs_recall = part->did_park;
+    call->parked += part->did_park;
+    part->counts_as_busy = part->did_park && part->is_busy;
+    call->busy += part->counts_as_busy;
+    if (part->is_woken_early) {
+        part->is_woken_early = false;
+        want_visit(part);
+    }
+    call->has_failed = call->has_failed || part->error != KAFKA_NONE;
+    if (part->record_count > 0) {
+        call->record_count += part->record_count;
+        call->bytes += part->record_bytes.len;
+    } else {
+        share_buffer_give(call->core, &part->record_bytes);
+        buf_deinit(&part->acquired_ranges);
+    }
+    advance(call);
+}
+
+static size_t bytes_left(const struct share_call *call)
+{
+    size_t max = MIN(call->bytes_max, (size_t)REPLY_BYTES_MAX);
+
+    return max - MIN(call->bytes, max);
+}
+
+static void visit_next(struct share_call *call)
+{
+    while (!call->parts[call->next].wants_visit) {
+        call->next = (call->next + 1) % call->count;
+    }
+    struct share_part *part = &call->parts[call->next];
+
+    part->wants_visit = false;
+    call->wanting--;
+    call->visits = MIN(call->visits + 1, call->count);
+    call->busy -= part->counts_as_busy;
+    call->is_visiting = true;
+    call->next = (call->next + 1) % call->count;
+    part->records_max = call->records_max - call->record_count;
+    part->bytes_max = bytes_left(call);
+    part->is_first = call->record_count == 0;
+    part->record_bytes = share_buffer_take(call->core);
+    buf_init(&part->acquired_ranges, INT32_MAX);
+    submit(part, &part->acquire_op, share_visit_acquire, visited);
+}
+
+/* ---- the course of a call ---- */
+
+static void timer_fired(struct timer *t)
+{
+    struct share_call *call = CONTAINER_OF(t, struct share_call, timer);
+
+    advance(call);
+}
+
+/* With no part to visit: is it worth waiting? If so, the timer is set. */
+static bool keeps_waiting(struct share_call *call)
+{
+    struct core *c = call->core;
+    uint64_t wait_us = call->busy > 0 ? MAX(call->wait_us, (uint64_t)BUSY_US) : call->wait_us;
+    uint64_t until_us = call->start_us + wait_us;
+
+    if (call->record_count > 0 || call->has_failed || call->parked == 0 || c->now_us >= until_us) {
+        return false;
+    }
+    if (!timer_pending(&call->timer) || call->timer.due_us != until_us) {
+        timer_wheel_cancel(&c->timers, &call->timer);
+        timer_wheel_add(&c->timers, &call->timer, until_us);
+    }
+    return true;
+}
+
+static bool may_visit(const struct share_call *call)
+{
+    bool is_late = call->core->now_us - call->start_us > MAX(call->wait_us, (uint64_t)BUSY_US) &&
+                   call->visits >= call->count;
+
+    return call->wanting > 0 && !is_late && call->record_count < call->records_max &&
+           (call->record_count == 0 || bytes_left(call) > 0);
+}
+
+static void publish(struct share_part *part)
+{
+    bool is_unconfirmed = part->ack_proves_leadership && part->ack_error != KAFKA_NONE;
+
+    if (part->record_count > 0 && !is_unconfirmed) {
+        part->records = buf_view(&part->record_bytes);
+        part->acquired = (const struct share_acquired *)(const void *)part->acquired_ranges.at;
+        part->acquired_count = (int32_t)(part->acquired_ranges.len / sizeof(*part->acquired));
+    }
+}
+
+/* Operations on the call's own core return inside their submission, so this must not run inside itself. */
+static void advance(struct share_call *call)
+{
+    if (call->is_advancing) {
+        return;
+    }
+    call->is_advancing = true;
+    while (!call->is_visiting && !call->is_over && call->count > 0 && may_visit(call)) {
+        visit_next(call);
+    }
+    if (!call->is_visiting && !call->has_recalled && (call->is_over || !keeps_waiting(call))) {
+        call->is_over = true;
+        recall_all(call);
+    }
+    call->is_advancing = false;
+    if (call->has_recalled && call->away == 0 && call->parked == 0) {
+        for (int32_t i = 0; i < call->count; i++) {
+            publish(&call->parts[i]);
+        }
+        call->is_done = true;
+        call->done(call);
+    }
+}
+
+void share_call_start(struct share_call *call)
+{
+    ASSERT_ON_CORE(call->core);
+    call->start_us = call->core->now_us;
+    call->timer.fire = timer_fired;
+    call->is_advancing = true;
+    for (int32_t i = 0; i < call->count; i++) {
+        struct share_part *part = &call->parts[i];
+
+        part->call = call;
+        part->wake.run = woken;
+        part->wants_visit = part->acquire;
+        call->wanting += part->acquire;
+        if (part->ack_count > 0 || part->release) {
+            submit(part, &part->ack_op, share_visit_acknowledge, acknowledged);
+        }
+    }
+    call->is_advancing = false;
+    advance(call);
+}
+
+void share_call_hurry(struct share_call *call)
+{
+    if (!call->is_done) {
+        call->is_over = true;
+        advance(call);
+    }
+}
+
+void share_call_end(struct share_call *call)
+{
+    timer_wheel_cancel(&call->core->timers, &call->timer);
+    for (int32_t i = 0; i < call->count; i++) {
+        share_buffer_give(call->core, &call->parts[i].record_bytes);
+        buf_deinit(&call->parts[i].acquired_ranges);
+    }
+}

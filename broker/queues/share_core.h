@@ -1,0 +1,64 @@
+/* broker/queues/share_core.h: what the share groups of one core have in common: memory, caches and the list of leaders.
+ *
+ * It is created on first use, so a core without share groups pays one pointer. Everything runs on that core.
+ */
+#pragma once
+
+#include "broker/core/core.h"
+
+enum { SHARE_OPEN_BATCHES = 8, SHARE_SPARE_BUFFERS = 8 };
+
+/* A place among the uncompressed records of a batch. */
+struct share_mark {
+    int32_t offset_delta; /* of the record that starts there */
+    int32_t index;
+    size_t position;
+};
+
+/* A batch whose records were read recently (broker/queues/share_reader.h). */
+struct share_open_batch {
+    const void *log; /* only compared; NULL: unused */
+    int64_t base_offset;
+    uint32_t crc;
+    uint64_t used;
+    struct buf unpacked; /* empty if the batch is not compressed */
+    struct share_mark marks[2];
+};
+
+struct share_core {
+    struct core *core;
+    struct list leaders; /* broker/queues/share_leader.h */
+    struct list unsaved; /* leaders that will save in this turn */
+    struct message save; /* posted while is_save_posted */
+    bool is_save_posted;
+    struct list searches;  /* for start offsets; broker/queues/share_start.c */
+    uint64_t image_number; /* rises with each metadata image */
+    size_t memory;         /* of all share_state */
+
+    /* Both caches are emptied when they have not been used for a while. */
+    struct share_open_batch batches[SHARE_OPEN_BATCHES];
+    struct buf spare[SHARE_SPARE_BUFFERS];
+    int spare_count;
+    uint64_t uses, uses_seen;
+    struct timer idle_timer;
+};
+
+/* NULL: out of memory, or the node is being taken apart. */
+struct share_core *share_core_get(struct core *c);
+/* No leader is left. */
+void share_core_free(struct core *c);
+
+/* mailbox_send(), unless the node is being taken apart. */
+void share_post(struct core *c, int to, struct message *m);
+
+/* Groups that already have many unfinished records get no new ones while this is true. */
+bool share_core_is_full(const struct share_core *sc);
+
+/* An empty buffer for the records of a reply. Reusing them avoids mapping fresh pages for each large reply. */
+struct buf share_buffer_take(struct core *c);
+/* Takes over the buffer's memory. A zeroed buffer is allowed. */
+void share_buffer_give(struct core *c, struct buf *buffer);
+
+/* The cache entry of this batch, or the least recently used one, emptied and assigned to it. */
+struct share_open_batch *share_open_batch(struct share_core *sc, const void *log,
+                                          int64_t base_offset, uint32_t crc);

@@ -1,0 +1,309 @@
+/* broker/queues/share_events.c: attaches a share_leader to a partition, and passes the partition's and the core's events to it.
+ *
+ * A partition gets one with the first share request, or at once if its topic is a queue. Other partitions pay nothing.
+ */
+#include "broker/queues/share_events.h"
+
+#include "base/mem.h"
+#include "broker/image/internal_topics.h"
+#include "broker/queues/share_leader.h"
+#include "broker/queues/share_start.h"
+
+#include <stdio.h>
+
+enum {
+    DRAIN_US = US_PER_S,
+    DRAIN_END_US = 3 * US_PER_S, /* if leadership has not moved by then, delivery resumes */
+    DRAIN_TICK_US = 10 * US_PER_MS,
+    GROUP_BYTES_SHOWN = 100,
+};
+
+static struct share_leader *leader_of_observer(struct partition_observer *o)
+{
+    return o == NULL ? NULL : CONTAINER_OF(o, struct share_leader, observer);
+}
+
+/* ---- planned changes of leader ---- */
+
+static bool is_drained(const struct share_leader *l)
+{
+    bool has_locks = false;
+
+    share_for_each_group(l, sp)
+    {
+        has_locks = has_locks || sp->state.records[SHARE_RECORD_LOCKED] > 0;
+    }
+    return l->partition->core->now_us - l->drain_since_us >= DRAIN_US ||
+           (!has_locks && !l->is_saving && list_empty(&l->unsaved));
+}
+
+static void refresh_all(struct share_leader *l)
+{
+    share_for_each_group(l, sp)
+    {
+        share_partition_refresh(sp);
+        share_partition_plan_sweep(sp);
+        share_partition_changed(sp);
+    }
+}
+
+static void drain_tick(struct timer *t)
+{
+    struct share_leader *l = CONTAINER_OF(t, struct share_leader, drain_timer);
+    struct partition *p = l->partition;
+    uint64_t to = l->transfer_to;
+
+    if (p->core->now_us - l->drain_since_us >= DRAIN_END_US) {
+        l->drain_since_us = 0;
+        refresh_all(l);
+    } else {
+        core_timer(p->core, t, DRAIN_TICK_US);
+    }
+    if (to != 0 && is_drained(l)) {
+        l->transfer_to = 0;
+        replica_transfer_leadership(&p->replica, to);
+    }
+}
+
+static bool holds_transfer(struct partition_observer *o, uint64_t to)
+{
+    struct share_leader *l = leader_of_observer(o);
+    struct core *c = l->partition->core;
+
+    if (l->phase != SHARE_LEADER_ACTIVE) {
+        return false;
+    }
+    if (l->drain_since_us == 0) {
+        l->drain_since_us = MAX(c->now_us, 1);
+        core_timer(c, &l->drain_timer, DRAIN_TICK_US);
+    }
+    bool holds = !is_drained(l);
+
+    l->transfer_to = holds ? to : 0;
+    return holds;
+}
+
+/* ---- the partition's events ---- */
+
+static bool is_queue(const struct topic_settings *settings)
+{
+    return settings->queue.enabled || settings->queue.depth_max > 0;
+}
+
+/* Without the state topic there is no state, and nothing should create that topic. */
+static void load_if_queue(struct share_leader *l)
+{
+    const struct core *c = l->partition->core;
+
+    if (is_queue(&l->partition->settings) && image_allows(c->image, FEATURE_LEVEL_1) &&
+        image_topic_by_name(c->image, SHARE_STATE_TOPIC) != NULL) {
+        share_leader_load(l);
+    }
+}
+
+static void leader_free(struct share_leader *l)
+{
+    struct core *c = l->partition->core;
+
+    share_leader_unload(l);
+    partition_unobserve(l->partition, &l->observer);
+    timer_wheel_cancel(&c->timers, &l->timer);
+    list_remove(&c->share_core->leaders, &l->link);
+    mem_free(l);
+}
+
+static void moved(struct partition_observer *o, enum err e)
+{
+    struct share_leader *l = leader_of_observer(o);
+    const struct partition *p = l->partition;
+    int64_t end = partition_high_watermark(p), stable = partition_last_stable(p);
+
+    if (l->phase != SHARE_LEADER_ACTIVE) {
+        return;
+    }
+    if (e != OK && end < l->seen_end) {
+        share_leader_reload(l, "the log has lost records that were not synced");
+    } else if (end != l->seen_end || stable != l->seen_stable ||
+               plog_start(p->log) != l->seen_start) {
+        refresh_all(l);
+    }
+    l->seen_end = end;
+    l->seen_stable = stable;
+    l->seen_start = plog_start(p->log);
+}
+
+static void role_changed(struct partition_observer *o)
+{
+    struct share_leader *l = leader_of_observer(o);
+    const struct replica_role *role = &l->partition->replica.role;
+
+    if (!role->serving && !is_queue(&l->partition->settings)) {
+        leader_free(l);
+        return;
+    }
+    if (!role->serving || (l->phase != SHARE_LEADER_IDLE && role->epoch != l->epoch)) {
+        share_leader_unload(l);
+    }
+    load_if_queue(l);
+}
+
+static void closed(struct partition_observer *o)
+{
+    leader_free(leader_of_observer(o));
+}
+
+static enum kafka_error admit(struct partition_observer *o, const char **message)
+{
+    struct share_leader *l = leader_of_observer(o);
+    int64_t limit = l->partition->settings.queue.depth_max;
+
+    if (limit <= 0 || l->phase != SHARE_LEADER_ACTIVE) {
+        return KAFKA_NONE;
+    }
+    share_for_each_group(l, sp)
+    {
+        if (share_partition_is_deeper(sp, limit)) {
+            snprintf(l->refusal, sizeof(l->refusal),
+                     "Share group %.*s has reached weir.queue.depth.max (%" PRId64
+                     " unfinished records) in this partition. Retry when it has caught up, or "
+                     "delete the group if it is not used.",
+                     BYTES_ARG(bytes_slice(share_partition_group(sp), 0, GROUP_BYTES_SHOWN)),
+                     limit);
+            *message = l->refusal;
+            return KAFKA_NOT_ENOUGH_REPLICAS;
+        }
+    }
+    return KAFKA_NONE;
+}
+
+/* A record must not age out while it waits for a retry or for its dead letter. */
+static int64_t retained_from(struct partition_observer *o)
+{
+    const struct share_leader *l = leader_of_observer(o);
+    int64_t lowest = INT64_MAX;
+
+    share_for_each_group(l, sp)
+    {
+        const struct share_span *span = share_state_from(&sp->state, 0);
+
+        while (span != NULL && span->state < SHARE_RECORD_WAITING) {
+            span = share_state_from(&sp->state, span->last + 1);
+        }
+        lowest = span == NULL ? lowest : MIN(lowest, span_first(span));
+    }
+    return lowest;
+}
+
+static const struct partition_hooks hooks = {.moved = moved,
+                                             .role_changed = role_changed,
+                                             .closed = closed,
+                                             .admit = admit,
+                                             .retained_from = retained_from,
+                                             .holds_transfer = holds_transfer};
+
+/* NULL: out of memory. */
+static struct share_leader *attach(struct partition *p)
+{
+    struct share_leader *l = leader_of_observer(partition_observer(p, &hooks));
+    struct share_core *sc = share_core_get(p->core);
+
+    if (l != NULL || sc == NULL || (l = mem_zalloc(1, sizeof(*l))) == NULL) {
+        return l;
+    }
+    l->partition = p;
+    l->seed = env_random(p->core->env);
+    l->drain_timer.fire = drain_tick;
+    list_add_last(&sc->leaders, &l->link);
+    partition_observe(p, &l->observer, &hooks);
+    return l;
+}
+
+enum kafka_error share_leader_get(struct partition *p, struct share_leader **out)
+{
+    if (p == NULL || p->deleted || p->core->stopping) {
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    }
+    enum kafka_error error = partition_check_epoch(p, -1);
+
+    if (error != KAFKA_NONE) {
+        return error;
+    }
+    if (!image_allows(p->core->image, FEATURE_LEVEL_1)) {
+        return KAFKA_UNSUPPORTED_VERSION;
+    }
+    *out = attach(p);
+    if (*out == NULL) {
+        return KAFKA_STORAGE_ERROR;
+    }
+    share_leader_load(*out);
+    return KAFKA_NONE;
+}
+
+struct share_leader *share_leader_active(const struct partition *p)
+{
+    struct share_leader *l = p == NULL ? NULL : leader_of_observer(partition_observer(p, &hooks));
+
+    return l != NULL && l->phase == SHARE_LEADER_ACTIVE ? l : NULL;
+}
+
+/* ---- the core's events ---- */
+
+void share_leader_configure(struct partition *p)
+{
+    struct share_leader *l = is_queue(&p->settings) ? attach(p) : NULL;
+
+    if (l != NULL) {
+        load_if_queue(l);
+    }
+}
+
+void share_leaders_image_changed(struct core *c, const struct image *old)
+{
+    (void)old;
+    if (c->share_core == NULL) {
+        return;
+    }
+    c->share_core->image_number++;
+    list_for_each (&c->share_core->leaders, link) {
+        struct share_leader *l = CONTAINER_OF(link, struct share_leader, link);
+
+        /* The sweep applies the new settings to groups that get no request. */
+        share_for_each_group(l, sp)
+        {
+            dead_letters_check(sp);
+            share_partition_wake_later(sp);
+        }
+        load_if_queue(l);
+    }
+}
+
+void share_leaders_stop(struct core *c)
+{
+    if (c->share_core == NULL) {
+        return;
+    }
+    list_for_each (&c->share_core->leaders, link) {
+        share_leader_stop(CONTAINER_OF(link, struct share_leader, link));
+    }
+}
+
+void share_leaders_close(struct core *c)
+{
+    struct share_core *sc = c->share_core;
+
+    if (sc == NULL) {
+        return;
+    }
+    while (!list_empty(&sc->leaders)) {
+        leader_free(CONTAINER_OF(list_first(&sc->leaders), struct share_leader, link));
+    }
+    share_searches_close(sc);
+}
+
+void share_leaders_free(struct core *c)
+{
+    if (c->share_core != NULL) {
+        share_searches_free(c->share_core);
+        share_core_free(c);
+    }
+}

@@ -1,0 +1,97 @@
+/* broker/queues/share_key_scan.c: reads again what the group's lanes have already yielded.
+ *
+ * It uses lanes of its own, because only they know which records are duplicates.
+ */
+#include "broker/queues/share_key_scan.h"
+
+#include "broker/queues/share_keys.h"
+#include "broker/queues/share_verdict.h"
+
+struct scan {
+    struct share_partition *sp;
+    int64_t from, at; /* all records between them were seen */
+    int64_t work_max;
+    bool has_enough;
+};
+
+static enum err scan_batch(struct scan *scan, int64_t end)
+{
+    struct share_partition *sp = scan->sp;
+    struct share_record record;
+    int64_t next = 0;
+    bool is_deliverable = false;
+    enum err e = share_reader_batch(&sp->reader, scan->at, &next);
+
+    if (e == ERR_NOT_FOUND) {
+        scan->at = MIN(next, end);
+        return OK;
+    }
+    TRY(e);
+    end = MIN(end, batch_next_offset(&sp->reader.batch.header));
+    TRY(share_reader_is_deliverable(&sp->reader, sp->settings.read_committed, &is_deliverable));
+    if (is_deliverable) {
+        TRY(share_reader_seek(&sp->reader, scan->at));
+    }
+    while (is_deliverable && (e = share_reader_next(&sp->reader, &record)) == OK &&
+           record.offset < end) {
+        struct share_verdict v = share_verdict_of(sp, &record, NULL, 0);
+
+        scan->at = record.offset + 1;
+        if (v.action == SHARE_DEFER &&
+            !share_keys_scan_found(&sp->state, scan->from, v.key_hash, record.offset)) {
+            scan->has_enough = true;
+            return OK;
+        }
+    }
+    TRY(e == ERR_NOT_FOUND ? OK : e);
+    scan->at = end;
+    return OK;
+}
+
+static enum err scan_lanes(struct scan *scan)
+{
+    struct share_partition *sp = scan->sp;
+    int64_t end =
+        MIN(lanes_position(sp->lanes)->lanes[0].offset, partition_high_watermark(sp->partition));
+    struct lanes_run run;
+
+    /* Lanes that have waited for the index are kept, so that they do not have to wait again. */
+    if (sp->scan_lanes == NULL || lanes_position(sp->scan_lanes)->floor != scan->from) {
+        TRY(share_partition_open_scan(sp, scan->from));
+    }
+    while (!scan->has_enough && sp->reader.work < scan->work_max && !sp->state.failed) {
+        enum err e = lanes_peek(sp->scan_lanes, end, &run);
+
+        if (e == ERR_NOT_FOUND) {
+            scan->at = INT64_MAX;
+            return OK;
+        }
+        TRY(e);
+        scan->at = run.offset;
+        TRY(scan_batch(scan, run.offset + run.count));
+        lanes_take(sp->scan_lanes, &run, scan->at - run.offset);
+    }
+    return OK;
+}
+
+enum err share_key_scan(struct share_partition *sp, int64_t work_max)
+{
+    enum err e = OK;
+    int64_t from;
+
+    while (e == OK && sp->reader.work < work_max && !sp->state.failed &&
+           (from = share_keys_scan_begin(&sp->state)) >= 0) {
+        struct scan scan = {.sp = sp, .from = from, .at = from, .work_max = work_max};
+
+        e = scan_lanes(&scan);
+        share_keys_scan_end(&sp->state, scan.at);
+        if (e != ERR_AGAIN || scan.at > from) {
+            lanes_close(sp->scan_lanes);
+            sp->scan_lanes = NULL;
+        }
+        /* Closed lanes wake nobody. The next visit opens them again at the new offset. */
+        e = e == ERR_AGAIN && scan.at > from ? OK : e;
+    }
+    sp->scan_is_interrupted = e == ERR_AGAIN;
+    return e;
+}

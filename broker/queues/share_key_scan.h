@@ -1,0 +1,8 @@
+/* broker/queues/share_key_scan.h: searches the log for the next records of starved keys (broker/queues/share_keys.h). */
+#pragma once
+
+#include "broker/queues/share_partition.h"
+
+/* Goes on until no key is starved or sp->reader.work has reached `work_max`. Keeps what it has found after an error, too.
+ * The errors of share_reader_batch(). */
+enum err share_key_scan(struct share_partition *sp, int64_t work_max);

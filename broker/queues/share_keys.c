@@ -1,0 +1,258 @@
+/* broker/queues/share_keys.c: the keys that have unfinished records.
+ *
+ * A key has a span, is freed, or is starved; proceed() takes it from the last two to the first. The next record waits for the
+ * commit of the previous one because a new leader would otherwise deliver the previous record after it.
+ */
+#include "broker/queues/share_keys.h"
+
+#include "base/mem.h"
+#include "broker/queues/share_stored.h"
+
+uint64_t share_key_hash(struct bytes key)
+{
+    uint64_t hash = UINT64_C(0xcbf29ce484222325); /* FNV-1a */
+
+    for (size_t i = 0; i < key.len; i++) {
+        hash = (hash ^ key.at[i]) * UINT64_C(0x100000001b3);
+    }
+    hash &= (UINT64_C(1) << SHARE_KEY_HASH_BITS) - 1;
+    return MAX(hash, 1);
+}
+
+static bool has_hash(const struct map_link *link, const void *hash)
+{
+    return CONTAINER_OF(link, const struct share_key, link)->hash == *(const uint64_t *)hash;
+}
+
+struct share_key *share_key_find(const struct share_state *s, uint64_t hash)
+{
+    struct map_link *link = map_find(&s->keys.all, map_hash_u64(hash, s->seed), has_hash, &hash);
+
+    return link == NULL ? NULL : CONTAINER_OF(link, struct share_key, link);
+}
+
+struct share_key *share_key_get(struct share_state *s, uint64_t hash)
+{
+    struct share_key *key = share_key_find(s, hash);
+
+    if (key != NULL) {
+        return key;
+    }
+    key = mem_counted_alloc(s->memory, sizeof(*key));
+    if (key == NULL) {
+        s->failed = true;
+        return NULL;
+    }
+    key->hash = hash;
+    key->last = -1;
+    map_add(&s->keys.all, map_hash_u64(hash, s->seed), &key->link);
+    return key;
+}
+
+static void key_delete(struct share_state *s, struct share_key *key)
+{
+    if (list_linked(&key->unsaved)) {
+        list_remove(&s->keys.unsaved, &key->unsaved);
+    }
+    map_remove(&s->keys.all, &key->link);
+    mem_counted_free(key->cache);
+    mem_counted_free(key);
+}
+
+void share_keys_deinit(struct share_state *s)
+{
+    map_for_each(&s->keys.all, link)
+    {
+        key_delete(s, CONTAINER_OF(link, struct share_key, link));
+    }
+    map_deinit(&s->keys.all);
+}
+
+int64_t share_key_first(const struct share_key *key)
+{
+    return key->cached > 0 ? key->cache[0] : key->scan_from;
+}
+
+void share_key_set_deferred(struct share_state *s, struct share_key *key, int64_t deferred)
+{
+    deferred = share_key_first(key) <= key->last ? MAX(deferred, 1) : 0;
+    s->keys.blocked += (deferred > 0) - (key->deferred > 0);
+    s->keys.deferred += deferred - key->deferred;
+    key->deferred = deferred;
+}
+
+static void changed(struct share_state *s, struct share_key *key, int64_t more_deferred)
+{
+    share_key_set_deferred(s, key, key->deferred + more_deferred);
+    if (!list_linked(&key->unsaved)) {
+        list_add_last(&s->keys.unsaved, &key->unsaved);
+    }
+}
+
+/* `offset` is the key's first record from scan_from on. False: it did not fit. */
+static bool cache(struct share_state *s, struct share_key *key, int64_t offset)
+{
+    if (key->cache == NULL) {
+        key->cache = mem_counted_alloc(s->memory, SHARE_KEY_CACHE * sizeof(*key->cache));
+        s->failed = s->failed || key->cache == NULL;
+    }
+    if (key->cache == NULL || key->cached == SHARE_KEY_CACHE) {
+        key->scan_from = offset;
+        return false;
+    }
+    key->cache[key->cached++] = offset;
+    key->scan_from = offset + 1;
+    return true;
+}
+
+void share_key_block(struct share_state *s, struct share_span *span, uint64_t hash)
+{
+    span->key = share_key_get(s, hash);
+    if (span->key != NULL) {
+        ASSERT(!span->key->has_span && span_size(span) == 1);
+        span->key->has_span = true;
+    }
+}
+
+void share_key_defer(struct share_state *s, struct share_key *key, int64_t offset)
+{
+    if (key->scan_from > key->last) {
+        (void)cache(s, key, offset);
+    }
+    key->last = offset;
+    changed(s, key, 1);
+}
+
+void share_key_free(struct share_state *s, struct share_key *key)
+{
+    key->has_span = false;
+    key->freed_in = s->generation;
+    list_add_last(&s->keys.freed, &key->freed);
+}
+
+static void proceed(struct share_state *s, struct share_key *key)
+{
+    if (key->cached > 0) {
+        struct share_span *span = share_state_add(s, key->cache[0], key->cache[0], 0);
+
+        if (span != NULL) {
+            share_key_block(s, span, key->hash);
+            key->cached--;
+            memmove(key->cache, key->cache + 1, (size_t)key->cached * sizeof(*key->cache));
+            changed(s, key, -1);
+        }
+    } else if (key->scan_from <= key->last) {
+        key->starved = (struct ordered_node){.major = key->scan_from, .minor = (int64_t)key->hash};
+        key->is_starved = true;
+        ordered_add(&s->keys.starved, &key->starved);
+    } else {
+        share_key_set_deferred(s, key, 0);
+        if (key->has_entry) {
+            share_stored_remove(s, SHARE_ENTRY_KEYS | key->hash);
+        }
+        key_delete(s, key);
+    }
+}
+
+void share_keys_committed(struct share_state *s)
+{
+    list_for_each (&s->keys.freed, link) {
+        struct share_key *key = CONTAINER_OF(link, struct share_key, freed);
+
+        if (key->freed_in > s->committed) {
+            break;
+        }
+        list_remove(&s->keys.freed, link);
+        proceed(s, key);
+    }
+}
+
+void share_keys_loaded(struct share_state *s)
+{
+    map_for_each(&s->keys.all, link)
+    {
+        struct share_key *key = CONTAINER_OF(link, struct share_key, link);
+
+        if (!key->has_span) {
+            proceed(s, key);
+        }
+    }
+}
+
+void share_keys_truncate(struct share_state *s, int64_t end)
+{
+    map_for_each(&s->keys.all, link)
+    {
+        struct share_key *key = CONTAINER_OF(link, struct share_key, link);
+
+        if (key->last < end) {
+            continue;
+        }
+        while (key->cached > 0 && key->cache[key->cached - 1] >= end) {
+            key->cached--;
+        }
+        key->last = end - 1;
+        changed(s, key, 0);
+        if (key->is_starved) {
+            ordered_remove(&s->keys.starved, &key->starved);
+            key->is_starved = false;
+            proceed(s, key);
+        }
+    }
+}
+
+int64_t share_keys_lowest(const struct share_state *s)
+{
+    const struct ordered_node *starved = ordered_first(&s->keys.starved);
+    int64_t lowest = starved == NULL ? INT64_MAX : starved->major;
+
+    list_for_each (&s->keys.freed, link) {
+        const struct share_key *key = CONTAINER_OF(link, const struct share_key, freed);
+
+        lowest = key->deferred > 0 ? MIN(lowest, share_key_first(key)) : lowest;
+    }
+    return lowest;
+}
+
+/* ---- searching the log ---- */
+
+int64_t share_keys_scan_begin(struct share_state *s)
+{
+    const struct ordered_node *first = ordered_first(&s->keys.starved);
+
+    s->keys.scan++;
+    return first == NULL ? -1 : first->major;
+}
+
+bool share_keys_scan_found(struct share_state *s, int64_t from, uint64_t hash, int64_t offset)
+{
+    struct share_key *key = share_key_find(s, hash);
+
+    /* A key that is further back than the search may have a record that the search did not see. */
+    if (key == NULL || key->scan_from < from || offset < key->scan_from || offset > key->last ||
+        key->full_in == s->keys.scan) {
+        return true;
+    }
+    if (!cache(s, key, offset)) {
+        key->full_in = s->keys.scan;
+    }
+    bool began_it = key->is_starved && key->starved.major == from;
+
+    return !began_it || (key->full_in != s->keys.scan && offset < key->last);
+}
+
+void share_keys_scan_end(struct share_state *s, int64_t end)
+{
+    struct ordered_node *node;
+
+    while (!s->failed && (node = ordered_first(&s->keys.starved)) != NULL && node->major < end) {
+        struct share_key *key = CONTAINER_OF(node, struct share_key, starved);
+
+        ordered_remove(&s->keys.starved, node);
+        key->is_starved = false;
+        if (key->full_in != s->keys.scan) {
+            key->scan_from = MAX(key->scan_from, MIN(end, key->last + 1));
+        }
+        proceed(s, key);
+    }
+}

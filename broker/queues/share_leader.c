@@ -1,0 +1,424 @@
+/* broker/queues/share_leader.c: connects the share groups of a partition to their stored state.
+ *
+ * Waiters and parked fetches are answered through the core's local queue, never by a call. Their handlers may start the next
+ * request at once, and that must not happen in the middle of a change here.
+ */
+#include "broker/queues/share_leader.h"
+
+#include "base/log.h"
+#include "broker/queues/share_stored.h"
+
+enum {
+    WAIT_US = 5 * US_PER_S, /* for a load or a commit */
+    TICK_US = 250 * US_PER_MS,
+    RELOAD_US = 250 * US_PER_MS,
+};
+
+static_assert((int)LANES_POSITION_BYTES_MAX <= (int)SHARE_POSITION_BYTES_MAX, "position");
+
+/* ---- waiters ---- */
+
+static void waiter_ended(struct core *on, struct message *m)
+{
+    struct share_waiter *w = CONTAINER_OF(m, struct share_waiter, message);
+
+    (void)on;
+    w->done(w, w->error);
+}
+
+static void answer(struct share_leader *l, struct share_waiter *w, enum kafka_error error)
+{
+    w->error = error;
+    w->message.run = waiter_ended;
+    share_post(l->partition->core, l->partition->core->index, &w->message);
+}
+
+/* Answers the waiters whose deadline is at most `until_us`. */
+static void answer_until(struct share_leader *l, struct list *waiters, uint64_t until_us,
+                         enum kafka_error error)
+{
+    while (!list_empty(waiters)) {
+        struct share_waiter *w = CONTAINER_OF(list_first(waiters), struct share_waiter, link);
+
+        if (w->deadline_us > until_us) {
+            return;
+        }
+        list_remove(waiters, &w->link);
+        answer(l, w, error);
+    }
+}
+
+static void answer_all(struct share_leader *l, uint64_t until_us, enum kafka_error error)
+{
+    answer_until(l, &l->await_load, until_us, error);
+    answer_until(l, &l->await_commit, until_us, error);
+    answer_until(l, &l->await_save, until_us, error);
+}
+
+static void tick(struct timer *t);
+
+static void tick_soon(struct share_leader *l)
+{
+    if (!timer_pending(&l->timer)) {
+        l->timer.fire = tick;
+        core_timer(l->partition->core, &l->timer, TICK_US);
+    }
+}
+
+void share_leader_await(struct share_leader *l, struct share_waiter *w)
+{
+    w->deadline_us = l->partition->core->now_us + WAIT_US;
+    if (l->phase != SHARE_LEADER_ACTIVE) {
+        list_add_last(&l->await_load, &w->link);
+    } else if (!list_empty(&l->unsaved) || l->has_dropped) {
+        list_add_last(&l->await_save, &w->link);
+    } else if (l->is_saving) {
+        list_add_last(&l->await_commit, &w->link);
+    } else {
+        answer(l, w, KAFKA_NONE);
+        return;
+    }
+    tick_soon(l);
+}
+
+/* ---- groups ---- */
+
+static bool is_group(const struct map_link *link, const void *name)
+{
+    return bytes_equal(
+        share_partition_group(CONTAINER_OF(link, const struct share_partition, link)),
+        *(const struct bytes *)name);
+}
+
+static struct share_partition *group_find(const struct share_leader *l, struct bytes group)
+{
+    return share_leader_group_at(
+        map_find(&l->groups, bytes_hash(group, l->seed), is_group, &group));
+}
+
+static void group_remove(struct share_leader *l, struct share_partition *sp)
+{
+    map_remove(&l->groups, &sp->link);
+    if (list_linked(&sp->unsaved)) {
+        list_remove(&l->unsaved, &sp->unsaved);
+    }
+    if (list_linked(&sp->saving)) {
+        list_remove(&l->saving, &sp->saving);
+    }
+    share_partition_free(sp);
+}
+
+struct share_partition *share_leader_find(struct share_leader *l, struct bytes group)
+{
+    struct share_partition *sp = group_find(l, group);
+
+    if (sp != NULL) {
+        share_partition_refresh(sp);
+    }
+    return sp;
+}
+
+struct share_partition *share_leader_create(struct share_leader *l, struct bytes group,
+                                            int32_t state_epoch)
+{
+    struct share_partition *old = group_find(l, group);
+    bool fits = group.len <= QUEUE_STATE_GROUP_BYTES_MAX &&
+                (old != NULL || l->groups.len < SHARE_GROUPS_PER_PARTITION_MAX);
+    struct share_partition *sp = fits ? share_partition_new(l, group) : NULL;
+
+    if (sp == NULL) {
+        return NULL;
+    }
+    if (old != NULL) {
+        group_remove(l, old);
+    }
+    map_add(&l->groups, bytes_hash(group, l->seed), &sp->link);
+    sp->replaces_stored = old != NULL;
+    sp->state_epoch = state_epoch;
+    sp->state.wants_save = true;
+    share_partition_refresh(sp);
+    return sp;
+}
+
+void share_leader_delete(struct share_leader *l, struct share_partition *sp)
+{
+    queue_state_drop(l->stored, share_partition_group(sp));
+    group_remove(l, sp);
+    l->has_dropped = true;
+    share_leader_save_soon(l, NULL);
+}
+
+/* ---- unloading ---- */
+
+void share_leader_unload(struct share_leader *l)
+{
+    struct core *c = l->partition->core;
+
+    map_for_each(&l->groups, link)
+    {
+        group_remove(l, share_leader_group_at(link));
+    }
+    map_deinit(&l->groups);
+    l->groups = (struct map){0};
+    queue_state_close(l->stored);
+    l->stored = NULL;
+    if (list_linked(&l->save_link)) {
+        list_remove(&c->share_core->unsaved, &l->save_link);
+    }
+    timer_wheel_cancel(&c->timers, &l->drain_timer);
+    l->phase = SHARE_LEADER_IDLE;
+    l->is_saving = l->has_dropped = false;
+    l->drain_since_us = l->transfer_to = 0;
+    answer_all(l, UINT64_MAX, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    share_parts_wake(c, &l->parked);
+}
+
+/* The pause keeps a failure that repeats from using up the core. */
+void share_leader_reload(struct share_leader *l, const char *why)
+{
+    const struct partition *p = l->partition;
+
+    log_warn("reloading the state of share groups; their locks are released",
+             "topic=%.*s partition=%d reason=%s", BYTES_ARG(p->topic), p->key.partition, why);
+    share_leader_unload(l);
+    l->load_after_us = p->core->now_us + RELOAD_US;
+    tick_soon(l);
+}
+
+void share_leader_stop(struct share_leader *l)
+{
+    struct core *c = l->partition->core;
+
+    share_parts_wake(c, &l->parked);
+    answer_until(l, &l->await_load, UINT64_MAX, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    share_for_each_group(l, sp)
+    {
+        share_parts_wake(c, &sp->parked);
+    }
+}
+
+/* ---- saving ---- */
+
+static void put_entry(void *context, uint64_t key, struct bytes value)
+{
+    const struct share_partition *sp = context;
+
+    queue_state_put(sp->leader->stored, share_partition_group(sp), key, value);
+}
+
+static void remove_entry(void *context, uint64_t key)
+{
+    const struct share_partition *sp = context;
+
+    queue_state_remove(sp->leader->stored, share_partition_group(sp), key);
+}
+
+static void save_group(struct share_leader *l, struct share_partition *sp)
+{
+    uint8_t position[LANES_POSITION_BYTES_MAX];
+    struct share_head head = {.state_epoch = sp->state_epoch, .position = {position, 0}};
+
+    if (sp->lanes != NULL) {
+        head.position.len = lanes_position_encode(lanes_position(sp->lanes), position);
+    }
+    if (sp->replaces_stored) {
+        queue_state_drop(l->stored, share_partition_group(sp));
+        sp->replaces_stored = false;
+    }
+    sp->has_skipped = false;
+    sp->saving_generation =
+        share_stored_save(&sp->state, &head, &(struct share_output){put_entry, remove_entry, sp});
+    list_add_last(&l->saving, &sp->saving);
+}
+
+static void committed(void *context, uint64_t mark);
+
+/* Groups beyond the room of one save wait for the next, and so do all waiters. */
+static void save(struct share_leader *l)
+{
+    list_for_each (&l->unsaved, link) {
+        if (CONTAINER_OF(link, struct share_partition, unsaved)->state.failed) {
+            share_leader_reload(l, "out of memory");
+            return;
+        }
+    }
+    while (!list_empty(&l->unsaved) &&
+           (list_empty(&l->saving) || queue_state_has_room(l->stored))) {
+        save_group(l, CONTAINER_OF(list_take(&l->unsaved), struct share_partition, unsaved));
+    }
+    while (list_empty(&l->unsaved) && !list_empty(&l->await_save)) {
+        list_add_last(&l->await_commit, list_take(&l->await_save));
+    }
+    l->has_dropped = false;
+    l->is_saving = true;
+    l->mark = queue_state_mark(l->stored);
+    if (queue_state_is_committed(l->stored, l->mark)) {
+        committed(l, l->mark);
+    }
+}
+
+static void save_all(struct core *on, struct message *m)
+{
+    struct share_core *sc = CONTAINER_OF(m, struct share_core, save);
+
+    (void)on;
+    while (!list_empty(&sc->unsaved)) {
+        save(CONTAINER_OF(list_take(&sc->unsaved), struct share_leader, save_link));
+    }
+    sc->is_save_posted = false;
+}
+
+void share_leader_save_soon(struct share_leader *l, struct share_partition *sp)
+{
+    struct core *c = l->partition->core;
+    struct share_core *sc = c->share_core;
+
+    if (sp != NULL && !list_linked(&sp->unsaved)) {
+        list_add_last(&l->unsaved, &sp->unsaved);
+    }
+    if (l->is_saving || list_linked(&l->save_link)) {
+        return;
+    }
+    list_add_last(&sc->unsaved, &l->save_link);
+    if (!sc->is_save_posted) {
+        sc->is_save_posted = true;
+        sc->save.run = save_all;
+        share_post(c, c->index, &sc->save);
+    }
+}
+
+static void committed(void *context, uint64_t mark)
+{
+    struct share_leader *l = context;
+
+    if (!l->is_saving || mark < l->mark) {
+        return;
+    }
+    l->is_saving = false;
+    answer_until(l, &l->await_commit, UINT64_MAX, KAFKA_NONE);
+    while (!list_empty(&l->saving)) {
+        struct share_partition *sp =
+            CONTAINER_OF(list_take(&l->saving), struct share_partition, saving);
+        bool was_started = share_partition_is_started(sp);
+
+        share_partition_refresh(sp);
+        share_state_committed(&sp->state, sp->saving_generation);
+        if (!was_started && share_partition_is_started(sp)) {
+            share_parts_wake(l->partition->core, &sp->parked);
+        }
+        share_partition_changed(sp);
+    }
+    if (!list_empty(&l->unsaved) || !list_empty(&l->await_save) || l->has_dropped) {
+        share_leader_save_soon(l, NULL);
+    }
+}
+
+/* ---- loading ---- */
+
+static enum err load_head(struct share_partition *sp, const struct share_head *head)
+{
+    struct lanes_position position;
+
+    sp->state_epoch = head->state_epoch;
+    if (head->position.len == 0) {
+        return OK;
+    }
+    if (sp->lanes != NULL || lanes_position_decode(head->position, &position) != OK) {
+        return fail(ERR_CORRUPT, "the position of a share group is invalid");
+    }
+    share_partition_open(sp, &position);
+    return OK;
+}
+
+static enum err load_entry(void *context, struct bytes group, uint64_t key, struct bytes value)
+{
+    struct share_leader *l = context;
+    struct share_partition *sp = group_find(l, group);
+    struct share_head head = {0};
+
+    if (sp == NULL) {
+        sp = share_partition_new(l, group);
+        if (sp == NULL) {
+            return fail(ERR_NOMEM, "out of memory for a share group");
+        }
+        map_add(&l->groups, bytes_hash(group, l->seed), &sp->link);
+    }
+    enum err e = share_stored_load(&sp->state, key, value, &head);
+
+    e = e == OK && key == SHARE_ENTRY_HEAD ? load_head(sp, &head) : e;
+    if (e != OK) {
+        log_error("cannot load the state of a share group",
+                  "group=%.*s topic=%.*s partition=%d: %s", BYTES_ARG(group),
+                  BYTES_ARG(l->partition->topic), l->partition->key.partition, err_cause(e));
+    }
+    return e;
+}
+
+static void truncate_group(struct share_partition *sp, int64_t end)
+{
+    struct lanes_position position = *lanes_position(sp->lanes);
+
+    lanes_position_truncate(&position, end);
+    lanes_close(sp->lanes);
+    sp->lanes = NULL;
+    share_partition_open(sp, &position);
+    share_state_truncate(&sp->state, end);
+    sp->start_generation = sp->state.generation;
+}
+
+static void loaded(void *context, int64_t valid_end)
+{
+    struct share_leader *l = context;
+
+    l->phase = SHARE_LEADER_ACTIVE;
+    l->seen_end = partition_high_watermark(l->partition);
+    share_for_each_group(l, sp)
+    {
+        share_stored_loaded(&sp->state);
+        if (valid_end != INT64_MAX && sp->lanes != NULL) {
+            truncate_group(sp, valid_end);
+        }
+        sp->log_start = plog_start(l->partition->log);
+        share_partition_refresh(sp);
+        share_state_trim(&sp->state, sp->log_start);
+        share_partition_changed(sp);
+    }
+    answer_until(l, &l->await_load, UINT64_MAX, KAFKA_NONE);
+    share_parts_wake(l->partition->core, &l->parked);
+}
+
+static void lost(void *context)
+{
+    share_leader_reload(context, "the state was opened by another leader, or memory is short");
+}
+
+void share_leader_load(struct share_leader *l)
+{
+    static const struct queue_state_user user = {
+        .entry = load_entry, .loaded = loaded, .committed = committed, .lost = lost};
+    struct partition *p = l->partition;
+
+    if (l->phase != SHARE_LEADER_IDLE || partition_check_epoch(p, -1) != KAFKA_NONE ||
+        p->core->stopping) {
+        return;
+    }
+    if (p->core->now_us < l->load_after_us || queue_state_open(p, &user, l, &l->stored) != OK) {
+        l->stored = NULL;
+        tick_soon(l);
+        return;
+    }
+    l->phase = SHARE_LEADER_LOADING;
+    l->epoch = p->replica.role.epoch;
+}
+
+static void tick(struct timer *t)
+{
+    struct share_leader *l = CONTAINER_OF(t, struct share_leader, timer);
+
+    answer_all(l, l->partition->core->now_us, KAFKA_REQUEST_TIMED_OUT);
+    share_leader_load(l);
+    if (!list_empty(&l->await_load) || !list_empty(&l->await_save) ||
+        !list_empty(&l->await_commit)) {
+        tick_soon(l);
+    }
+}

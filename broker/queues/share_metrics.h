@@ -1,0 +1,20 @@
+/* broker/queues/share_metrics.h: the figures of each share group on the partitions that a core leads. Nothing is read from disk. */
+#pragma once
+
+#include "broker/queues/share_admin.h"
+
+struct share_metrics {
+    struct bytes group, topic; /* valid during the call */
+    int32_t partition;
+    struct share_depth depth;
+    /* Since this node loaded the state. */
+    uint64_t outcomes[SHARE_OUTCOME_COUNT];
+    uint64_t dead_letter_failures;
+};
+
+/* "accepted" for SHARE_ACCEPTED: the value of a metric's label. */
+const char *share_outcome_name(enum share_outcome outcome);
+
+/* Calls fn for each share group of the partition, if this node leads it and has loaded its state. On the partition's core. */
+void share_metrics_of(const struct partition *p,
+                      void (*fn)(void *context, const struct share_metrics *m), void *context);

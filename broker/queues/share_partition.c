@@ -1,0 +1,342 @@
+/* broker/queues/share_partition.c: the settings, the timer and the waiting fetches of a share group on a partition.
+ *
+ * WAKING   New records wake one fetch. When it has come back, it wakes the next if records are left. So one record costs one
+ *          visit however many members wait.
+ * TIMER    One timer serves the next lock expiry, the next due time and the next sweep. It is never postponed, because firing
+ *          early costs less than moving it for every fetch.
+ */
+#include "broker/queues/share_partition.h"
+
+#include "base/mem.h"
+#include "broker/queues/share_acquire.h"
+#include "broker/queues/share_leader.h"
+#include "broker/queues/share_start.h"
+#include "broker/queues/share_stored.h"
+
+enum {
+    SWEEP_US = US_PER_S,
+    WALL_WAIT_MS_MAX = 60 * 1000, /* the wall clock may be set meanwhile */
+    TIMEOUTS_PER_TURN = 512,
+    SAVE_PENDING_MIN = 512, /* unsaved entries that are saved although nobody waits for them */
+    BACKLOG_US = 10 * US_PER_MS,
+};
+
+/* ---- fetches that wait ---- */
+
+void share_part_park(struct list *parked, struct share_part *part)
+{
+    part->did_park = true;
+    part->parked_in = parked;
+    list_add_last(parked, &part->parked);
+}
+
+static void wake_first(struct core *c, struct list *parked)
+{
+    struct share_part *part = CONTAINER_OF(list_take(parked), struct share_part, parked);
+
+    part->was_woken = true;
+    share_post(c, part->call->core->index, &part->wake);
+}
+
+void share_parts_wake(struct core *c, struct list *parked)
+{
+    while (!list_empty(parked)) {
+        wake_first(c, parked);
+    }
+}
+
+/* ---- settings and clocks ---- */
+
+static void follow_filter(struct share_partition *sp)
+{
+    struct bytes text = bytes_trim(sp->settings.filter);
+
+    if (bytes_equal(text, buf_view(&sp->filter_text))) {
+        return;
+    }
+    record_filter_free(sp->filter);
+    sp->filter = NULL;
+    buf_reset(&sp->filter_text);
+    /* The text was checked when it was set, so only memory can be short. */
+    if (text.len > 0 &&
+        (record_filter_parse(text, &sp->filter) != OK || buf_add(&sp->filter_text, text) != OK)) {
+        sp->state.failed = true;
+    }
+}
+
+void share_partition_refresh(struct share_partition *sp)
+{
+    const struct core *c = sp->partition->core;
+    int64_t log_start = plog_start(sp->partition->log);
+
+    if (sp->image_number != c->share_core->image_number) {
+        sp->image_number = c->share_core->image_number;
+        share_settings_resolve(c->config, c->image, share_partition_group(sp), &sp->settings);
+        follow_filter(sp);
+    }
+    if (sp->lanes == NULL) {
+        return;
+    }
+    const struct lanes_position *position = lanes_position(sp->lanes);
+
+    if (sp->log_start != log_start) {
+        if (position->order == LANES_PLAIN) {
+            int64_t reached = MAX(position->lanes[0].offset, sp->log_start);
+
+            sp->state.outcomes[SHARE_REMOVED] += (uint64_t)MAX(log_start - reached, 0);
+        }
+        sp->log_start = log_start;
+        share_state_trim(&sp->state, log_start);
+    }
+    lanes_reorder(sp->lanes, share_partition_order(sp));
+}
+
+enum lanes_order share_partition_order(const struct share_partition *sp)
+{
+    if (!sp->partition->settings.queue.enabled) {
+        return LANES_PLAIN;
+    }
+    return sp->settings.key_order || sp->state.keys.blocked > 0 ? LANES_IN_ORDER : LANES_PRIORITY;
+}
+
+struct share_time share_partition_time(const struct share_partition *sp)
+{
+    return (struct share_time){.monotonic_ms = (int64_t)(sp->partition->core->now_us / US_PER_MS),
+                               .wall_ms = lanes_now_ms(sp->partition)};
+}
+
+int64_t share_partition_end(const struct share_partition *sp)
+{
+    return sp->settings.read_committed ? partition_last_stable(sp->partition)
+                                       : partition_high_watermark(sp->partition);
+}
+
+bool share_partition_is_started(const struct share_partition *sp)
+{
+    return sp->lanes != NULL && sp->state.committed >= sp->start_generation;
+}
+
+/* ---- the timer ---- */
+
+static void set_timer(struct share_partition *sp)
+{
+    struct core *c = sp->partition->core;
+    const struct share_span *locked = share_state_next(&sp->state, SHARE_RECORD_LOCKED);
+    const struct share_span *waiting = share_state_next(&sp->state, SHARE_RECORD_WAITING);
+    int64_t wall_ms = MIN(sp->next_due_ms, sp->head_expires_ms);
+    uint64_t due_us = sp->sweep_us == 0 ? UINT64_MAX : sp->sweep_us;
+
+    if (locked != NULL) {
+        due_us = MIN(due_us, (uint64_t)(locked->by_state.major + 1) * US_PER_MS);
+    }
+    wall_ms = waiting == NULL ? wall_ms : MIN(wall_ms, waiting->by_state.major);
+    if (wall_ms != INT64_MAX) {
+        int64_t now_ms = lanes_now_ms(sp->partition);
+        int64_t wait_ms = MIN(MAX(wall_ms, now_ms) - now_ms, WALL_WAIT_MS_MAX);
+
+        due_us = MIN(due_us, c->now_us + (uint64_t)wait_ms * US_PER_MS);
+    }
+    if (due_us != UINT64_MAX && (!timer_pending(&sp->timer) || due_us < sp->timer.due_us)) {
+        timer_wheel_cancel(&c->timers, &sp->timer);
+        timer_wheel_add(&c->timers, &sp->timer, due_us);
+    }
+}
+
+static void timer_fired(struct timer *t)
+{
+    struct share_partition *sp = CONTAINER_OF(t, struct share_partition, timer);
+    struct share_time now = share_partition_time(sp);
+    uint64_t now_us = sp->partition->core->now_us;
+    int64_t available = sp->state.records[SHARE_RECORD_AVAILABLE];
+
+    share_partition_refresh(sp);
+    share_state_advance(&sp->state, now, TIMEOUTS_PER_TURN);
+    if (sp->next_due_ms <= now.wall_ms || sp->state.records[SHARE_RECORD_AVAILABLE] > available) {
+        sp->next_due_ms = sp->next_due_ms <= now.wall_ms ? INT64_MAX : sp->next_due_ms;
+        share_partition_plan_sweep(sp);
+    }
+    if ((sp->sweep_us != 0 && sp->sweep_us <= now_us) || sp->head_expires_ms <= now.wall_ms) {
+        sp->sweep_us = 0;
+        sp->head_expires_ms = INT64_MAX;
+        share_sweep(sp);
+    }
+    share_partition_changed(sp);
+}
+
+void share_partition_plan_sweep(struct share_partition *sp)
+{
+    if (sp->sweep_us == 0) {
+        sp->sweep_us = sp->partition->core->now_us + SWEEP_US;
+    }
+}
+
+void share_partition_wake_later(struct share_partition *sp)
+{
+    if (sp->leader->phase == SHARE_LEADER_ACTIVE) {
+        share_partition_plan_sweep(sp);
+        set_timer(sp);
+    }
+}
+
+void share_partition_changed(struct share_partition *sp)
+{
+    struct share_state *s = &sp->state;
+
+    dead_letters_write(sp);
+    if (s->wants_save || s->failed || share_stored_pending(s) >= SAVE_PENDING_MIN) {
+        share_leader_save_soon(sp->leader, sp);
+    }
+    if (!sp->has_woken && !list_empty(&sp->parked) && share_can_acquire(sp)) {
+        sp->has_woken = true;
+        wake_first(sp->partition->core, &sp->parked);
+    }
+    set_timer(sp);
+}
+
+/* ---- life ---- */
+
+/* The disk or the index has something new. Fetches that wait only for that must hear of it even if there is no record. */
+static void resume(void *context)
+{
+    struct share_partition *sp = context;
+
+    if (sp->leader->phase != SHARE_LEADER_ACTIVE) {
+        return;
+    }
+    share_partition_refresh(sp);
+    list_for_each (&sp->parked, link) {
+        if (CONTAINER_OF(link, struct share_part, parked)->is_busy) {
+            list_remove(&sp->parked, link);
+            list_add_first(&sp->parked, link);
+            wake_first(sp->partition->core, &sp->parked);
+        }
+    }
+    sp->scan_is_interrupted = false;
+    if (sp->sweep_is_interrupted) {
+        sp->sweep_us = sp->partition->core->now_us;
+    }
+    share_partition_plan_sweep(sp);
+    share_partition_changed(sp);
+}
+
+static void read_ended(struct share_reader *r)
+{
+    resume(CONTAINER_OF(r, struct share_partition, reader));
+}
+
+struct share_partition *share_partition_new(struct share_leader *leader, struct bytes group)
+{
+    struct share_partition *sp = mem_zalloc(1, sizeof(*sp) + group.len);
+    struct core *c = leader->partition->core;
+
+    if (sp == NULL) {
+        return NULL;
+    }
+    sp->leader = leader;
+    sp->partition = leader->partition;
+    sp->group_len = group.len;
+    if (group.len > 0) {
+        memcpy(sp->group, group.at, group.len);
+    }
+    sp->timer.fire = timer_fired;
+    sp->next_due_ms = sp->head_expires_ms = INT64_MAX;
+    buf_init(&sp->filter_text, RECORD_FILTER_BYTES_MAX);
+    share_state_init(&sp->state, &sp->settings, &c->share_core->memory, env_random(c->env));
+    share_reader_init(&sp->reader, sp->partition, read_ended);
+    return sp;
+}
+
+void share_partition_open(struct share_partition *sp, const struct lanes_position *position)
+{
+    ASSERT(sp->lanes == NULL);
+    if (lanes_open(sp->partition, position, resume, sp, &sp->lanes) != OK) {
+        sp->lanes = NULL;
+        sp->state.failed = true;
+    }
+    share_partition_plan_sweep(sp);
+}
+
+enum err share_partition_open_scan(struct share_partition *sp, int64_t offset)
+{
+    struct lanes_position position = lanes_position_at(lanes_position(sp->lanes)->order, offset);
+
+    lanes_close(sp->scan_lanes);
+    sp->scan_lanes = NULL;
+    return lanes_open(sp->partition, &position, resume, sp, &sp->scan_lanes);
+}
+
+void share_partition_free(struct share_partition *sp)
+{
+    struct core *c = sp->partition->core;
+
+    share_parts_wake(c, &sp->parked);
+    timer_wheel_cancel(&c->timers, &sp->timer);
+    share_start_cancel(sp);
+    dead_letters_close(sp);
+    share_reader_close(&sp->reader);
+    lanes_close(sp->scan_lanes);
+    lanes_close(sp->lanes);
+    share_state_deinit(&sp->state);
+    record_filter_free(sp->filter);
+    buf_deinit(&sp->filter_text);
+    mem_free(sp);
+}
+
+/* ---- figures ---- */
+
+/* Unfinished records that the lanes have yielded and that are due. */
+static int64_t unfinished(const struct share_state *s)
+{
+    int64_t records = s->keys.deferred - s->delayed;
+
+    for (int state = 0; state < SHARE_RECORD_STATE_COUNT; state++) {
+        records += s->records[state];
+    }
+    return records;
+}
+
+void share_partition_describe(struct share_partition *sp, struct share_summary *out)
+{
+    const struct share_state *s = &sp->state;
+
+    *out = (struct share_summary){.exists = true,
+                                  .state_epoch = sp->state_epoch,
+                                  .leader_epoch = sp->partition->replica.role.epoch,
+                                  .start_offset = -1,
+                                  .lag = -1};
+    if (sp->lanes == NULL) {
+        return;
+    }
+    struct lanes_backlog backlog =
+        lanes_backlog(sp->lanes, partition_high_watermark(sp->partition));
+    int64_t lowest = MAX(backlog.lowest_offset, lanes_position(sp->lanes)->floor);
+
+    out->start_offset = MAX(MIN(lowest, share_state_lowest(s)), plog_start(sp->partition->log));
+    out->lag = backlog.ready + unfinished(s);
+    out->depth = (struct share_depth){.ready = backlog.ready + s->records[SHARE_RECORD_AVAILABLE],
+                                      .locked = s->records[SHARE_RECORD_LOCKED],
+                                      .waiting = s->records[SHARE_RECORD_WAITING] - s->delayed +
+                                                 s->keys.deferred,
+                                      .scheduled = backlog.scheduled + s->delayed,
+                                      .dead_letters_pending = s->records[SHARE_RECORD_DEAD]};
+    if (out->depth.ready > 0 && sp->oldest_ready_ms > 0) {
+        out->depth.oldest_ready_age_ms = MAX(lanes_now_ms(sp->partition) - sp->oldest_ready_ms, 0);
+    }
+}
+
+bool share_partition_is_deeper(struct share_partition *sp, int64_t limit)
+{
+    const struct partition *p = sp->partition;
+
+    if (sp->lanes == NULL) {
+        return false;
+    }
+    /* Between two measurements, every new record counts as ready. */
+    if (sp->backlog_us == 0 || p->core->now_us - sp->backlog_us >= BACKLOG_US) {
+        int64_t end = partition_high_watermark(p);
+
+        sp->backlog_us = p->core->now_us;
+        sp->backlog_base = lanes_backlog(sp->lanes, end).ready - end + sp->taken;
+    }
+    return sp->backlog_base + plog_end(p->log) - sp->taken + unfinished(&sp->state) >= limit;
+}

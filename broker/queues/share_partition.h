@@ -1,0 +1,101 @@
+/* broker/queues/share_partition.h: one share group on a partition that this node leads.
+ *
+ * It joins the group's unfinished records (share_state.h) with its place in the log (lanes.h), the clock, and the fetches that
+ * wait. Every operation on it has this form, on the partition's core:
+ *
+ *     share_partition_refresh();  change the state;  share_partition_changed()
+ */
+#pragma once
+
+#include "broker/queues/dead_letters.h"
+#include "broker/queues/lanes.h"
+#include "broker/queues/share_admin.h"
+#include "broker/queues/share_reader.h"
+#include "protocol/record_filter.h"
+
+struct share_leader;
+
+struct share_partition {
+    struct share_leader *leader;
+    struct partition *partition;
+    struct map_link link;      /* leader->groups */
+    struct list_link unsaved;  /* leader->unsaved */
+    struct list_link saving;   /* leader->saving */
+    int64_t saving_generation; /* of the state, while it is in that list */
+    bool replaces_stored;      /* the next save first removes what is stored */
+    bool has_skipped; /* the lanes have passed records since the last save; the sweep saves that */
+    int32_t state_epoch;
+
+    struct share_settings settings;
+    uint64_t image_number;        /* for which the settings were resolved */
+    struct record_filter *filter; /* NULL: none */
+    struct buf filter_text;
+
+    struct share_state state;
+    struct lanes_reader *lanes;  /* NULL until the start offset is chosen */
+    int64_t start_generation;    /* nothing is delivered before this save is committed */
+    struct share_search *search; /* for the start offset; share_start.c */
+    struct lanes_reader
+        *scan_lanes;          /* while a search for the next record of a key waits for the index */
+    bool scan_is_interrupted; /* that search waits for the index or the disk */
+    struct share_reader reader;
+    struct dead_letters dead_letters;
+    int64_t log_start; /* as last seen */
+
+    struct list parked; /* struct share_part: fetches that wait, oldest first */
+    bool has_woken;     /* one of them was woken and has not come back */
+
+    struct timer timer;
+    int64_t next_due_ms; /* wall clock: a delayed record becomes ready; INT64_MAX: none */
+    /* A sweep looks at the next records without a fetch (broker/queues/share_acquire.h). */
+    uint64_t sweep_us;         /* when; 0: none is planned */
+    bool sweep_is_interrupted; /* the last one has to wait for the disk */
+    int64_t head_expires_ms;   /* wall clock; INT64_MAX: never */
+    int64_t oldest_ready_ms;   /* wall clock; 0: not known */
+
+    /* The backlog as last measured, for the depth limit. */
+    int64_t backlog_base, taken;
+    uint64_t backlog_us;
+
+    size_t group_len;
+    uint8_t group[];
+};
+
+static inline struct bytes share_partition_group(const struct share_partition *sp)
+{
+    return (struct bytes){sp->group, sp->group_len};
+}
+
+/* Without a start offset, and in no list of the leader. NULL: out of memory. */
+struct share_partition *share_partition_new(struct share_leader *leader, struct bytes group);
+/* Wakes the fetches that wait. */
+void share_partition_free(struct share_partition *sp);
+/* Opens the lanes at a new or stored position. Sets state.failed if memory is short. */
+void share_partition_open(struct share_partition *sp, const struct lanes_position *position);
+/* Opens sp->scan_lanes, which yield the same records again from this offset on. ERR_NOMEM. */
+enum err share_partition_open_scan(struct share_partition *sp, int64_t offset);
+
+/* Follows the settings and the log start offset. */
+void share_partition_refresh(struct share_partition *sp);
+/* Asks for a save, wakes a fetch, writes dead letters and sets the timer, as far as needed. */
+void share_partition_changed(struct share_partition *sp);
+/* Plans a sweep, because the next ready record may be another one now. */
+void share_partition_plan_sweep(struct share_partition *sp);
+/* The same outside an operation. The group is not refreshed before the sweep. */
+void share_partition_wake_later(struct share_partition *sp);
+
+struct share_time share_partition_time(const struct share_partition *sp);
+/* The offset up to which the group may read. */
+int64_t share_partition_end(const struct share_partition *sp);
+/* The order of lanes that the settings ask for. */
+enum lanes_order share_partition_order(const struct share_partition *sp);
+/* The start offset is chosen and committed. */
+bool share_partition_is_started(const struct share_partition *sp);
+
+void share_partition_describe(struct share_partition *sp, struct share_summary *out);
+/* Is the lag at least `limit`, including records that are not committed yet? Cheap enough for every produced batch. */
+bool share_partition_is_deeper(struct share_partition *sp, int64_t limit);
+
+/* Parks a fetch in a list, or sends all fetches of a list back for another visit. */
+void share_part_park(struct list *parked, struct share_part *part);
+void share_parts_wake(struct core *c, struct list *parked);

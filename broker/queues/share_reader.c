@@ -1,0 +1,309 @@
+/* broker/queues/share_reader.c: batches from the log's cache, and records from the core's open batches.
+ *
+ * An open batch keeps its decompressed records and two marks: where the current user began, and where it last looked. So taking
+ * the records of a large batch one fetch at a time decompresses it once and does not walk it from the start each time.
+ */
+#include "broker/queues/share_reader.h"
+
+#include "broker/image/image.h"
+#include "protocol/compression.h"
+#include "storage/producers/transactions.h"
+
+enum {
+    READ_BYTES_FIRST = 4 << 10,
+    READ_BYTES_MAX = 256 << 10,
+    UNPACKED_BYTES_MAX = 1 << 30,
+    ABORTED_BYTES_MAX = 64 << 20,
+    BATCH_WORK = 4,
+    WORK_BYTES = 1 << 10,
+};
+
+static void forget(struct share_reader *r)
+{
+    if (r->read_state != SHARE_READ_NONE) {
+        plog_read_release(&r->read);
+    }
+    r->read_state = SHARE_READ_NONE;
+    r->has_batch = false;
+    r->open = NULL;
+}
+
+static void hold(struct share_reader *r)
+{
+    r->read_state = SHARE_READ_HELD;
+    r->range = -1;
+    r->rest = BYTES("");
+    r->from = r->read.offset;
+    r->work += (int64_t)(r->read.bytes / WORK_BYTES);
+}
+
+static void read_done(struct plog_read *read)
+{
+    struct share_reader *r = CONTAINER_OF(read, struct share_reader, read);
+
+    hold(r);
+    /* Compaction may forget an aborted transaction while its records are held here, so they are read again from the cache. */
+    if (read->err == OK && (r->partition->settings.cleanup & CLEANUP_COMPACT) != 0) {
+        forget(r);
+    }
+    r->wake(r);
+}
+
+void share_reader_init(struct share_reader *r, struct partition *p,
+                       void (*wake)(struct share_reader *r))
+{
+    *r = (struct share_reader){
+        .partition = p, .shared = p->core->share_core, .wake = wake, .bytes_max = READ_BYTES_FIRST};
+}
+
+void share_reader_rest(struct share_reader *r)
+{
+    if (r->read_state == SHARE_READ_HELD) {
+        forget(r);
+    }
+    r->bytes_max = READ_BYTES_FIRST;
+}
+
+void share_reader_close(struct share_reader *r)
+{
+    forget(r);
+}
+
+/* ---- batches ---- */
+
+static enum err read_from(struct share_reader *r, int64_t offset)
+{
+    bool continues = r->read_state == SHARE_READ_HELD && offset == r->read.next_offset;
+
+    forget(r);
+    r->bytes_max = continues ? MIN(2 * r->bytes_max, (size_t)READ_BYTES_MAX) : READ_BYTES_FIRST;
+    r->read = (struct plog_read){.log = r->partition->log,
+                                 .offset = offset,
+                                 .offset_end = partition_high_watermark(r->partition),
+                                 .bytes_max = r->bytes_max,
+                                 .first_whole = true,
+                                 .done = read_done};
+    r->work += BATCH_WORK;
+    if (!plog_read_start(&r->read)) {
+        r->read_state = SHARE_READ_PENDING;
+        return ERR_AGAIN;
+    }
+    hold(r);
+    return OK;
+}
+
+/* Moves to the first held batch that ends after `offset`. False: there is none. */
+static bool skip_to(struct share_reader *r, int64_t offset)
+{
+    while (!r->has_batch || batch_next_offset(&r->batch.header) <= offset) {
+        r->from = r->has_batch ? batch_next_offset(&r->batch.header) : r->from;
+        r->open = NULL;
+        r->work += BATCH_WORK;
+        if (r->rest.len == 0 && r->range + 1 < r->read.range_count) {
+            r->rest = r->read.ranges[++r->range].at;
+        }
+        r->has_batch = batch_next(&r->rest, &r->batch) == OK;
+        if (!r->has_batch) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum err share_reader_batch(struct share_reader *r, int64_t offset, int64_t *next)
+{
+    *next = plog_start(r->partition->log);
+    if (offset < *next) {
+        return ERR_NOT_FOUND;
+    }
+    if (r->read_state == SHARE_READ_PENDING) {
+        return ERR_AGAIN;
+    }
+    bool is_held = r->read_state == SHARE_READ_HELD &&
+                   (r->read.err != OK ? offset == r->read.offset
+                                      : offset >= r->from && offset < r->read.next_offset);
+
+    if (!is_held) {
+        TRY(read_from(r, offset));
+    }
+    enum err e = r->read.err;
+
+    /* The offset is neither below the start nor above the end, unless the log has just lost records. */
+    if (e != OK || r->read.next_offset <= offset) {
+        forget(r);
+        return e == OK || e == ERR_NOT_FOUND || e == ERR_AGAIN ? ERR_LIMIT : e;
+    }
+    *next = skip_to(r, offset) ? r->batch.header.base_offset : r->read.next_offset;
+    return *next > offset ? ERR_NOT_FOUND : OK;
+}
+
+enum err share_reader_is_deliverable(const struct share_reader *r, bool read_committed, bool *out)
+{
+    const struct batch_header *h = &r->batch.header;
+    struct buf aborted;
+
+    *out = !batch_is_control(h) && h->record_count > 0;
+    if (!*out || !read_committed || !batch_is_transactional(h)) {
+        return OK;
+    }
+    buf_init(&aborted, ABORTED_BYTES_MAX);
+    enum err e = transactions_aborted(partition_transactions(r->partition), h->base_offset,
+                                      batch_next_offset(h), &aborted);
+
+    for (size_t i = 0; i < aborted_count(&aborted); i++) {
+        *out = *out && aborted_at(&aborted, i).producer_id != h->producer_id;
+    }
+    buf_deinit(&aborted);
+    return e;
+}
+
+/* ---- records ---- */
+
+static enum err unpack(struct share_reader *r, struct buf *out)
+{
+    struct core *c = r->partition->core;
+
+    if (c->compression == NULL) {
+        TRY(compression_new(&c->compression));
+    }
+    buf_deinit(out);
+    buf_init(out, UNPACKED_BYTES_MAX);
+    enum err e = codec_known(batch_codec(&r->batch.header))
+                     ? compression_unpack(c->compression, (enum codec)batch_codec(&r->batch.header),
+                                          batch_records(r->batch.bytes), out)
+                     : ERR_CORRUPT;
+
+    r->work += (int64_t)(4 * out->len / WORK_BYTES);
+    return e == OK || e == ERR_NOMEM ? e : ERR_CORRUPT;
+}
+
+static enum err open_batch(struct share_reader *r, int32_t offset_delta)
+{
+    const struct batch_header *h = &r->batch.header;
+    struct share_open_batch *open =
+        share_open_batch(r->shared, r->partition->log, h->base_offset, h->crc);
+
+    r->records = batch_records(r->batch.bytes);
+    if (batch_codec(h) != CODEC_NONE) {
+        if (open->unpacked.len == 0) {
+            TRY(unpack(r, &open->unpacked));
+        }
+        r->records = buf_view(&open->unpacked);
+    }
+    if (open->marks[1].offset_delta <= offset_delta) {
+        open->marks[0] = open->marks[1];
+    }
+    r->open = open;
+    return OK;
+}
+
+enum err share_reader_seek(struct share_reader *r, int64_t offset)
+{
+    const struct batch_header *h = &r->batch.header;
+    int32_t delta = (int32_t)(offset - h->base_offset);
+    struct share_mark at = {0};
+    struct record record;
+
+    if (r->open == NULL) {
+        TRY(open_batch(r, delta));
+    }
+    for (size_t i = 0; i < COUNT_OF(r->open->marks); i++) {
+        const struct share_mark *mark = &r->open->marks[i];
+
+        at = mark->offset_delta <= delta && mark->index > at.index ? *mark : at;
+    }
+    record_reader_init(&r->cursor, bytes_slice(r->records, at.position, SIZE_MAX),
+                       h->record_count - at.index);
+    for (struct record_reader ahead = r->cursor; ahead.left > 0; r->cursor = ahead) {
+        if (record_next(&ahead, &record) != OK) {
+            return ERR_CORRUPT;
+        }
+        r->work++;
+        if (record.offset_delta >= delta) {
+            r->open->marks[1] =
+                (struct share_mark){.offset_delta = record.offset_delta,
+                                    .index = h->record_count - r->cursor.left,
+                                    .position = (size_t)(r->cursor.at - r->records.at)};
+            break;
+        }
+    }
+    return OK;
+}
+
+enum err share_reader_next(struct share_reader *r, struct share_record *out)
+{
+    const struct batch_header *h = &r->batch.header;
+
+    if (r->cursor.left == 0) {
+        return ERR_NOT_FOUND;
+    }
+    if (record_next(&r->cursor, &out->record) != OK) {
+        return ERR_CORRUPT;
+    }
+    r->work++;
+    out->offset = h->base_offset + out->record.offset_delta;
+    out->timestamp_ms =
+        (h->attributes & BATCH_LOG_APPEND_TIME) != 0
+            ? h->max_timestamp
+            : (int64_t)((uint64_t)h->base_timestamp + (uint64_t)out->record.timestamp_delta);
+    return OK;
+}
+
+/* ---- copies ---- */
+
+/* Writes the records of the ranges to at[*len] and on. False: they are unreadable, or no smaller than the whole batch. */
+static bool copy_records(struct share_reader *r, struct share_range range, uint8_t *at, size_t *len)
+{
+    struct share_record record;
+
+    if (share_reader_seek(r, range.first) != OK) {
+        return false;
+    }
+    const uint8_t *from = r->cursor.at;
+
+    for (int64_t offset = range.first; offset <= range.last; offset++) {
+        if (share_reader_next(r, &record) != OK || record.offset != offset) {
+            return false;
+        }
+    }
+    size_t bytes = (size_t)(r->cursor.at - from);
+
+    if (*len + bytes >= r->batch.bytes.len) {
+        return false;
+    }
+    memcpy(at + *len, from, bytes);
+    *len += bytes;
+    return true;
+}
+
+void share_reader_copy(struct share_reader *r, const struct share_range *ranges, size_t count,
+                       struct buf *out)
+{
+    struct batch_header h = r->batch.header;
+    uint8_t *at = out->at + out->len;
+    size_t len = BATCH_HEADER_BYTES;
+    int64_t records = 0;
+
+    ASSERT(out->cap - out->len >= r->batch.bytes.len);
+    for (size_t i = 0; i < count; i++) {
+        records += ranges[i].last - ranges[i].first + 1;
+    }
+    bool is_cut = 2 * records < h.record_count;
+
+    for (size_t i = 0; i < count && is_cut; i++) {
+        is_cut = copy_records(r, ranges[i], at, &len);
+    }
+    if (!is_cut) {
+        memcpy(at, r->batch.bytes.at, r->batch.bytes.len);
+        out->len += r->batch.bytes.len;
+        return;
+    }
+    /* Like a compacted batch, it keeps its offsets and timestamps. */
+    h.length = (int32_t)(len - BATCH_OVERHEAD_BYTES);
+    h.attributes &= (uint16_t)~BATCH_CODEC_MASK;
+    h.record_count = (int32_t)records;
+    batch_header_write(at, &h);
+    h.crc = batch_crc((struct bytes){at, len});
+    batch_header_write(at, &h);
+    out->len += len;
+}

@@ -1,0 +1,131 @@
+/* broker/queues/share_start.c: share.auto.offset.reset.
+ *
+ * A search by timestamp cannot be cancelled, so it has its own memory and keeps the partition until it ends.
+ */
+#include "broker/queues/share_start.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+
+struct share_search {
+    struct plog_find find;
+    struct list_link link;
+    struct partition *partition;
+    struct share_partition *group; /* NULL: nobody waits for it any more */
+};
+
+void share_start_at(struct share_partition *sp, int64_t offset)
+{
+    struct lanes_position position = lanes_position_at(share_partition_order(sp), offset);
+
+    share_partition_open(sp, &position);
+    sp->start_generation = sp->state.generation;
+    sp->state.wants_save = true;
+}
+
+static void search_free(struct share_search *search)
+{
+    list_remove(&search->partition->core->share_core->searches, &search->link);
+    if (search->group != NULL) {
+        search->group->search = NULL;
+    }
+    partition_leave(search->partition);
+    mem_free(search);
+}
+
+static enum err search_end(struct share_search *search)
+{
+    const struct plog_find *find = &search->find;
+    enum err e = find->err == ERR_NOT_FOUND ? OK : find->err;
+
+    if (e == OK && search->group != NULL) {
+        share_start_at(search->group, find->err == OK ? find->offset : find->offset_end);
+    }
+    search_free(search);
+    return e;
+}
+
+static void search_done(struct plog_find *find)
+{
+    struct share_search *search = CONTAINER_OF(find, struct share_search, find);
+    struct share_partition *sp = search->group;
+
+    if (sp == NULL) {
+        search_free(search);
+        return;
+    }
+    share_partition_refresh(sp);
+
+    enum err e = search_end(search);
+
+    if (e != OK) {
+        log_warn("cannot find the start offset of a share group; the next fetch tries again",
+                 "group=%.*s topic=%.*s partition=%d error=%s",
+                 BYTES_ARG(share_partition_group(sp)), BYTES_ARG(sp->partition->topic),
+                 sp->partition->key.partition, err_name(e));
+    }
+    share_partition_changed(sp);
+}
+
+static enum err search_start(struct share_partition *sp)
+{
+    struct partition *p = sp->partition;
+    struct share_search *search = mem_zalloc(1, sizeof(*search));
+
+    if (search == NULL) {
+        return fail(ERR_NOMEM, "out of memory for a timestamp lookup");
+    }
+    search->find =
+        (struct plog_find){.log = p->log,
+                           .kind = PLOG_FIND_TIME,
+                           .timestamp_ms = MAX(lanes_now_ms(p) - sp->settings.reset_duration_ms, 0),
+                           .offset_end = partition_high_watermark(p),
+                           .done = search_done};
+    search->partition = p;
+    search->group = sp;
+    sp->search = search;
+    partition_enter(p);
+    list_add_last(&p->core->share_core->searches, &search->link);
+    return plog_find_start(&search->find) ? search_end(search) : OK;
+}
+
+enum err share_start(struct share_partition *sp)
+{
+    if (sp->lanes != NULL || sp->search != NULL) {
+        return OK;
+    }
+    if (sp->settings.reset == SHARE_RESET_BY_DURATION) {
+        return search_start(sp);
+    }
+    share_start_at(sp, sp->settings.reset == SHARE_RESET_EARLIEST
+                           ? plog_start(sp->partition->log)
+                           : partition_high_watermark(sp->partition));
+    return OK;
+}
+
+void share_start_cancel(struct share_partition *sp)
+{
+    if (sp->search != NULL) {
+        sp->search->group = NULL;
+        sp->search = NULL;
+    }
+}
+
+void share_searches_close(struct share_core *sc)
+{
+    list_for_each (&sc->searches, link) {
+        struct share_search *search = CONTAINER_OF(link, struct share_search, link);
+
+        if (search->partition != NULL) {
+            partition_leave(search->partition);
+            search->partition = NULL;
+        }
+    }
+}
+
+void share_searches_free(struct share_core *sc)
+{
+    while (!list_empty(&sc->searches)) {
+        mem_free(CONTAINER_OF(list_take(&sc->searches), struct share_search, link));
+    }
+}

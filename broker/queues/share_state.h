@@ -1,0 +1,206 @@
+/* broker/queues/share_state.h: the unfinished records of one share group on one partition. No I/O and no clock.
+ *
+ * Records that the group has not reached yet have no state here (broker/queues/lanes.h), and finished records are forgotten.
+ * The others form spans: ranges of offsets that are in the same state. Spans are split as needed and never joined.
+ *
+ *     add -> AVAILABLE -- lock --> LOCKED -- accept, gap --> finished
+ *               ^  ^                 |
+ *               |  +-----------------+  release or lock expiry, below the delivery limit
+ *               +----- WAITING <-----+  the same, with a back-off
+ *                         DEAD <-----+  reject or delivery limit; finished once its dead letter is written
+ *
+ * SAVING   share_stored.h writes what has changed. Saves are numbered by `generation`. Whatever must not happen before a change
+ *          is durable waits for share_state_committed(): the next record of a key, and a dead letter.
+ * MEMORY   If an allocation fails, `failed` is set and the operation stops half-way. The owner must then discard the state
+ *          without saving it.
+ */
+#pragma once
+
+#include "base/hash_map.h"
+#include "base/list.h"
+#include "broker/queues/ordered_set.h"
+#include "broker/queues/share_settings.h"
+#include "schema/errors.h"
+
+/* The protocol's numbers. */
+enum share_ack_type {
+    SHARE_ACK_GAP,
+    SHARE_ACK_ACCEPT,
+    SHARE_ACK_RELEASE,
+    SHARE_ACK_REJECT,
+    SHARE_ACK_RENEW,
+};
+
+/* The caller has validated these: ascending, not overlapping, known types, and one type or one per offset. */
+struct share_ack {
+    int64_t first_offset, last_offset;
+    const int8_t *types; /* enum share_ack_type */
+    int32_t type_count;
+};
+
+/* These numbers are stored. */
+enum share_record_state {
+    SHARE_RECORD_AVAILABLE, /* can be acquired */
+    SHARE_RECORD_LOCKED,
+    SHARE_RECORD_WAITING, /* for its back-off or delay to end */
+    SHARE_RECORD_DEAD,    /* for its dead letter to be written */
+};
+enum { SHARE_RECORD_STATE_COUNT = SHARE_RECORD_DEAD + 1 };
+
+/* Why a record is dead. These numbers are stored. */
+enum share_cause { SHARE_CAUSE_REJECTED, SHARE_CAUSE_EXHAUSTED, SHARE_CAUSE_EXPIRED };
+
+/* What can happen to a record; counted for the metrics. */
+enum share_outcome {
+    SHARE_DELIVERED,
+    SHARE_ACCEPTED,
+    SHARE_RELEASED,
+    SHARE_REJECTED,
+    SHARE_TIMED_OUT, /* its lock expired */
+    SHARE_EXHAUSTED, /* it reached the delivery limit */
+    SHARE_EXPIRED,   /* its time to live ended */
+    SHARE_FILTERED,
+    SHARE_DEAD_LETTERED,
+    SHARE_REMOVED, /* retention or DeleteRecords removed it unfinished */
+};
+enum { SHARE_OUTCOME_COUNT = SHARE_REMOVED + 1 };
+
+enum { SHARE_HISTORY_BYTES_MAX = 2048, SHARE_CLIENT_ID_BYTES_MAX = 48 };
+
+/* Locks run on the monotonic clock. Waits are stored, so they run on the wall clock. */
+struct share_time {
+    int64_t monotonic_ms, wall_ms;
+};
+
+/* Exists while it holds a lock. */
+struct share_member {
+    struct map_link link;
+    size_t span_count;
+    char client_id[SHARE_CLIENT_ID_BYTES_MAX + 1]; /* printable, without blanks and commas */
+    size_t id_len;
+    uint8_t id[];
+};
+
+/* The holder of a new lock. */
+struct share_holder {
+    struct bytes member, client_id;
+    int64_t now_ms; /* monotonic */
+};
+
+struct share_key; /* broker/queues/share_keys.h */
+
+struct share_span {
+    struct ordered_node by_offset; /* `major` is the first offset */
+    /* `major` is minus the priority, the end of the lock, the end of the wait, or the generation in which it died. */
+    struct ordered_node by_state;
+    struct list_link unsaved;
+    int64_t last;
+    struct share_member *member; /* while it is locked */
+    struct share_key *key;       /* the key that it blocks; then it is a single record */
+    char *history;               /* its failed attempts as text; NULL: none */
+    int32_t first_size;          /* of the span in which its records were first delivered */
+    int16_t delivery_count;
+    uint8_t state; /* enum share_record_state */
+    uint8_t cause; /* enum share_cause */
+    uint8_t priority;
+    bool has_entry; /* it is stored under its own key */
+};
+
+struct share_keys {
+    struct map all;
+    struct list freed;          /* their record is finished, but that is not committed yet */
+    struct ordered_set starved; /* their next record must be searched in the log */
+    struct list unsaved;
+    int64_t blocked, deferred; /* keys with deferred records, and the number of those records */
+    uint64_t scan;             /* number of the current search */
+};
+
+struct share_state {
+    const struct share_settings *settings;
+    size_t *memory; /* the sum in which allocations are counted */
+    uint64_t seed, random;
+    struct ordered_set spans, by_state[SHARE_RECORD_STATE_COUNT];
+    int64_t records[SHARE_RECORD_STATE_COUNT];
+    int64_t delayed; /* waiting records that were never delivered */
+    struct map members;
+    struct share_keys keys;
+    uint64_t outcomes[SHARE_OUTCOME_COUNT];
+
+    struct list unsaved;     /* spans that have changed or have no entry */
+    struct buf removed;      /* uint64_t keys of entries */
+    int64_t generation;      /* of the next save, from 1 */
+    int64_t committed;       /* the last generation that is durable */
+    bool wants_save, failed; /* acquiring alone does not ask for a save */
+};
+
+static inline int64_t span_first(const struct share_span *span)
+{
+    return span->by_offset.major;
+}
+
+static inline int64_t span_size(const struct share_span *span)
+{
+    return span->last - span_first(span) + 1;
+}
+
+/* `settings` and `memory` must outlive the state. `seed` is a random number. */
+void share_state_init(struct share_state *s, const struct share_settings *settings, size_t *memory,
+                      uint64_t seed);
+void share_state_deinit(struct share_state *s);
+
+/* ---- lookups; NULL if there is no such span ---- */
+
+/* The first span that ends at or after `offset`. */
+struct share_span *share_state_from(const struct share_state *s, int64_t offset);
+/* The next one to deliver, to time out, to become available, or to get a dead letter. */
+struct share_span *share_state_next(const struct share_state *s, enum share_record_state state);
+/* The one after `span` in that order. */
+struct share_span *share_state_after(const struct share_state *s, const struct share_span *span);
+/* The lowest offset that is unfinished here; INT64_MAX if there is none. */
+int64_t share_state_lowest(const struct share_state *s);
+
+/* ---- steps of the leader ---- */
+
+/* A new available span, which must overlap no other. NULL: failed. */
+struct share_span *share_state_add(struct share_state *s, int64_t first, int64_t last,
+                                   int priority);
+/* Makes the span end at `last` at the latest; the rest becomes a span of its own. False: failed. */
+bool share_state_cut(struct share_state *s, struct share_span *span, int64_t last);
+/* `order` is the span's by_state.major. A lock is given up. This alone neither saves nor counts anything. */
+void share_state_move(struct share_state *s, struct share_span *span, enum share_record_state state,
+                      int64_t order);
+/* Locks an available span and counts the delivery. */
+void share_state_lock(struct share_state *s, struct share_span *span,
+                      const struct share_holder *holder);
+/* Adds the following new records to a span that was just added and locked. */
+void share_state_extend(struct share_state *s, struct share_span *span, int64_t last);
+/* An available span waits until this wall-clock time. */
+void share_state_delay(struct share_state *s, struct share_span *span, int64_t due_ms);
+/* The span becomes dead, or finished if the group has no dead-letter topic. */
+void share_state_give_up(struct share_state *s, struct share_span *span, enum share_cause cause);
+/* Frees the span. */
+void share_state_finish(struct share_state *s, struct share_span *span);
+
+/* Ends up to `max` locks and waits whose time has come. */
+void share_state_advance(struct share_state *s, struct share_time now, int max);
+/* The log starts here now. Locked and dead records stay until they are acknowledged or written. */
+void share_state_trim(struct share_state *s, int64_t log_start);
+/* The log has lost the records from `end` on. */
+void share_state_truncate(struct share_state *s, int64_t end);
+void share_state_committed(struct share_state *s, int64_t generation);
+
+/* ---- requests of members ---- */
+
+struct share_acks {
+    struct bytes member;
+    const struct share_ack *at;
+    int32_t count;
+    int64_t
+        start_offset; /* offsets below it that the member does not hold are ignored, as in Kafka */
+};
+
+/* Applies all or none. INVALID_RECORD_STATE: *message is a literal that says why. */
+enum kafka_error share_state_acknowledge(struct share_state *s, const struct share_acks *acks,
+                                         struct share_time now, const char **message);
+/* Ends all locks of the member. The attempts count, but there is no back-off. */
+void share_state_release_all(struct share_state *s, struct bytes member, struct share_time now);

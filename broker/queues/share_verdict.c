@@ -1,0 +1,63 @@
+/* broker/queues/share_verdict.c: the filter, order per key, delay and time to live, in that order.
+ *
+ * A deferred record is found again by its key and the filter alone (broker/queues/share_keys.h). So a record that must wait for
+ * its key is deferred even if it has expired; otherwise it would expire a second time.
+ */
+#include "broker/queues/share_verdict.h"
+
+#include "broker/queues/share_keys.h"
+
+bool share_verdict_uses_keys(const struct share_partition *sp)
+{
+    /* Deferred records are known by a range of offsets, so the lanes must yield offsets in order. */
+    return (sp->settings.key_order || sp->state.keys.blocked > 0) &&
+           lanes_position(sp->lanes)->order != LANES_PRIORITY;
+}
+
+bool share_verdict_is_needed(const struct share_partition *sp)
+{
+    return sp->filter != NULL || sp->settings.ttl_ms > 0 || sp->partition->settings.queue.enabled ||
+           share_verdict_uses_keys(sp);
+}
+
+static bool is_for_group(const struct share_partition *sp, const struct record *record,
+                         const struct queue_headers *headers)
+{
+    return (headers->only_group.len == 0 ||
+            bytes_equal(headers->only_group, share_partition_group(sp))) &&
+           (sp->filter == NULL || record_filter_matches(sp->filter, record));
+}
+
+struct share_verdict share_verdict_of(const struct share_partition *sp,
+                                      const struct share_record *record,
+                                      const struct share_span *span, int64_t now_ms)
+{
+    struct share_verdict v = {.action = SHARE_DELIVER, .ready_ms = record->timestamp_ms};
+    struct queue_headers headers = {0};
+
+    if (sp->partition->settings.queue.enabled && record->record.header_count > 0) {
+        (void)queue_headers_parse(&record->record, record->timestamp_ms, &headers);
+    }
+    if ((span == NULL || span->delivery_count == 0) &&
+        !is_for_group(sp, &record->record, &headers)) {
+        return (struct share_verdict){.action = SHARE_FILTER};
+    }
+    v.ready_ms = headers.due_ms > 0 ? MAX(v.ready_ms, headers.due_ms) : v.ready_ms;
+    v.expires_ms = headers.expires_ms > 0 ? headers.expires_ms : INT64_MAX;
+    if (sp->settings.ttl_ms > 0 && v.ready_ms >= 0 &&
+        v.ready_ms < INT64_MAX - sp->settings.ttl_ms) {
+        v.expires_ms = MIN(v.expires_ms, v.ready_ms + sp->settings.ttl_ms);
+    }
+    if (span == NULL && record->record.key.at != NULL && share_verdict_uses_keys(sp)) {
+        v.key_hash = share_key_hash(record->record.key);
+    }
+    if (v.key_hash != 0 && share_key_find(&sp->state, v.key_hash) != NULL) {
+        v.action = SHARE_DEFER;
+    } else if (v.expires_ms <= now_ms) {
+        v.action = SHARE_EXPIRE;
+    } else if (headers.due_ms > now_ms) {
+        v.action = SHARE_DELAY;
+        v.ready_ms = headers.due_ms;
+    }
+    return v;
+}

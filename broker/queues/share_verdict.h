@@ -1,0 +1,29 @@
+/* broker/queues/share_verdict.h: what a share group does with one record, by its key, headers and time. Changes nothing. */
+#pragma once
+
+#include "broker/queues/share_partition.h"
+
+enum share_action {
+    SHARE_DELIVER,
+    SHARE_SKIP,   /* the offset has no record that any consumer would get */
+    SHARE_FILTER, /* the record is not for this group */
+    SHARE_DEFER,  /* an earlier record of its key is unfinished */
+    SHARE_DELAY,
+    SHARE_EXPIRE,
+};
+
+struct share_verdict {
+    enum share_action action;
+    uint64_t key_hash;  /* 0: it is not ordered by key */
+    int64_t ready_ms;   /* its timestamp or due time, whichever is later; negative: unknown */
+    int64_t expires_ms; /* INT64_MAX: never */
+};
+
+/* False: all records are delivered, so none has to be read. */
+bool share_verdict_is_needed(const struct share_partition *sp);
+/* Do new records wait for earlier ones with the same key? */
+bool share_verdict_uses_keys(const struct share_partition *sp);
+/* `span` is the available span that has the record; NULL for a record that the lanes yield. */
+struct share_verdict share_verdict_of(const struct share_partition *sp,
+                                      const struct share_record *record,
+                                      const struct share_span *span, int64_t now_ms);
