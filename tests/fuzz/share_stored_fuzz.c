@@ -1,0 +1,49 @@
+/* tests/fuzz/share_stored_fuzz.c: the stored entries of a share group's state.
+ *
+ * An entry is a byte for its kind, a byte for its key, a byte for its length, and its value. A state that loads must save entries
+ * that load again.
+ */
+#include "broker/queues/share_stored.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void put(void *state, uint64_t key, struct bytes value)
+{
+    struct share_head head;
+
+    ASSERT(share_stored_load(state, key, value, &head) == OK);
+}
+
+static void ignore(void *state, uint64_t key)
+{
+    (void)state;
+    (void)key;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    const struct share_settings settings = {0};
+    struct share_state state, again;
+    struct share_head head = {0};
+    size_t memory = 0;
+    enum err e = OK;
+
+    share_state_init(&state, &settings, &memory, 1);
+    share_state_init(&again, &settings, &memory, 2);
+    for (struct bytes rest = {data, size}; e == OK && rest.len >= 3;) {
+        uint64_t keys[] = {rest.at[1], SHARE_ENTRY_KEYS | rest.at[1], SHARE_ENTRY_HEAD};
+        struct bytes value = bytes_slice(rest, 3, rest.at[2]);
+
+        e = share_stored_load(&state, keys[rest.at[0] % COUNT_OF(keys)], value, &head);
+        rest = bytes_slice(rest, 3 + value.len, SIZE_MAX);
+    }
+    if (e == OK) {
+        share_stored_loaded(&state);
+        share_state_advance(&state, (struct share_time){0}, 100);
+        (void)share_stored_save(&state, &head, &(struct share_output){put, ignore, &again});
+    }
+    share_state_deinit(&state);
+    share_state_deinit(&again);
+    ASSERT(memory == 0);
+    return 0;
+}
