@@ -3,6 +3,7 @@
  * lanes_stage.h says what is checked throughout.
  */
 #include "broker/core/node.h"
+#include "broker/queues/lane_block.h"
 #include "schema/delete_topics.h"
 #include "tests/sim/lanes_stage.h"
 #include "tests/sim/nemesis.h"
@@ -127,6 +128,63 @@ SCENARIO(lanes_and_queue_state_survive_moves_and_damaged_indexes, SIM_FEW_SEEDS)
             reassign(&s);
         }
     }
+    (void)lanes_stage_finish(&s);
+    lanes_stage_end(&s);
+}
+
+/* The lane of one of the first records becomes another valid one. */
+static void change_a_lane(const struct lanes_stage *s, int broker, const char *path)
+{
+    (void)sim_disk_flip(sim_node_disk(s->cluster.brokers[broker].machine), path,
+                        LANE_BLOCK_HEAD_BYTES + sim_random_below(s->random, LANE_BLOCK_RECORDS), 1);
+}
+
+/* The reader has skipped records, and finds the damage when they are due: by then their blocks are only on disk. */
+SCENARIO(lanes_rebuild_a_damaged_index_under_a_reader, SIM_FEW_SEEDS)
+{
+    struct lanes_stage s = stage_of(run, 1);
+
+    s.delay_ms_max = 60000;
+    s.stays_open = true;
+    lanes_stage_begin(&s, DEDUP);
+    lanes_stage_run_for(&s, 5ULL * SECOND_US);
+    sim_run_for(run->sim, 25ULL * SECOND_US);
+    SCENARIO_CHECK(each_file(&s, 0, ".lanes", run->seed % 3 == 0 ? empty_it : change_a_lane) > 0,
+                   "there is no index");
+    if (run->seed % 2 == 0) {
+        restart(&s, 0);
+    }
+    sim_run_for(run->sim, 30ULL * SECOND_US);
+    (void)lanes_stage_finish(&s);
+    lanes_stage_end(&s);
+}
+
+SCENARIO(lanes_and_queue_state_go_on_when_the_disk_is_full, SIM_FEW_SEEDS)
+{
+    const struct script_batch filler = {"filler", 0, -1, 100000, 5};
+    struct lanes_stage s = stage_of(run, 1);
+
+    lanes_stage_begin(&s, DEDUP);
+    script_create(s.client, &(struct script_topic){"filler", 1, {0}, 1, {NULL}});
+    struct sim_disk *disk = sim_node_disk(s.cluster.brokers[0].machine);
+    sim_disk_fault_add(disk, &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
+                                                      .path_part = ".lanes",
+                                                      .nth = 1,
+                                                      .for_ever = true,
+                                                      .err = ERR_NOSPACE});
+    s.takes = false;
+    lanes_stage_run_for(&s, 3ULL * SECOND_US);
+    sim_disk_capacity_set(disk, sim_disk_used(disk));
+    for (int i = 0; script_produce(s.client, 0, &filler).error == KAFKA_NONE; i++) {
+        SCENARIO_CHECK(i < 200, "the disk does not become full");
+    }
+    s.record_count = plog_end(lanes_stage_partition(&s, 0)->log);
+    s.takes = true;
+    lanes_stage_run_for(&s, 3ULL * SECOND_US);
+    SCENARIO_CHECK(s.confirmed_version > 0, "no change was stored on the full disk");
+    sim_disk_faults_clear(disk);
+    sim_disk_capacity_set(disk, UINT64_MAX);
+    s.record_count = LANES_RECORDS_MAX;
     (void)lanes_stage_finish(&s);
     lanes_stage_end(&s);
 }

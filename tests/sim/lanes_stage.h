@@ -53,6 +53,7 @@ struct lanes_stage {
     int64_t delay_ms_max; /* counted from lanes_stage_begin() */
     enum lanes_order order;
     bool takes, deletes, loses_records;
+    bool stays_open; /* else it closes and opens again now and then */
 
     struct script_client *client;
     struct sim_random *random;
