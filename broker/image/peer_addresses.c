@@ -4,11 +4,13 @@
  *          know at once.
  * MOVES    A node may come back at another address, and says so when it registers. Those of the settings are reached where
  *          the settings say: that may be a listener which clients do not know.
+ * RECORDS  If that controller listener has no TLS and the inter-broker listener has, records take a second connection to the latter.
+ *          Kafka would encrypt them too.
  */
 #include "broker/image/peer_addresses.h"
 
 #include "base/log.h"
-#include "broker/config/config.h"
+#include "broker/config/listener_protocol.h"
 #include "broker/core/node.h"
 #include "broker/image/features.h"
 #include "broker/image/image.h"
@@ -83,14 +85,28 @@ static bool is_voter(const struct node *n, int32_t id)
     return false;
 }
 
+static bool needs_data_address(const struct core *c, const struct image_broker *b)
+{
+    struct bytes listener = inter_broker_listener(c->config);
+
+    return c->node->is_broker && controller_listener(c->config).len > 0 &&
+           !security_protocol_has_tls(
+               listener_protocol(c->config, controller_listener(c->config))) &&
+           security_protocol_has_tls(listener_protocol(c->config, listener)) &&
+           image_broker_endpoint(b, listener) != NULL;
+}
+
 static void meet(struct core *c, const struct image_broker *b)
 {
     struct env_endpoint at;
 
-    if (is_voter(c->node, b->id) || !neighbour_address(c, b, &at)) {
+    if (!neighbour_address(c, b, &at)) {
         return;
     }
-    if (peers_know(c, b->id, &at) != OK) {
+    enum err e = !is_voter(c->node, b->id)
+                     ? peers_know(c, b->id, &at)
+                     : peers_know_data(c, b->id, needs_data_address(c, b) ? &at : NULL);
+    if (e != OK) {
         log_warn("a node cannot be reached", "node=%d address=%s:%d: %s", b->id, at.host, at.port,
                  err_crumb());
     }

@@ -51,6 +51,9 @@ static void home_again(struct core *home, struct message *m)
     struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
 
     list_remove(&home->peers->guests_made, &g->made_link);
+    if (g->offer != NULL) {
+        peer_offer_returned(g->offer);
+    }
     mem_free(g);
 }
 
@@ -75,7 +78,8 @@ static void ended(struct peer_link *l, const char *why)
     if (c->node->closing) {
         return; /* no messages any more: peer_guests_free() finds it */
     }
-    if (peer_tale_news(&c->peers->tale, c->now_us, why)) {
+    /* A controller declines offers until it knows this broker. */
+    if ((g->offer == NULL || g->id != 0) && peer_tale_news(&c->peers->tale, c->now_us, why)) {
         log_info("connection from a node closed", "peer=%s:%u node=%d why=\"%s\"",
                  g->caller.peer.host, (unsigned)g->caller.peer.port, g->node, why);
     }
@@ -181,8 +185,9 @@ static void end_earlier(const struct peers *p, const struct peer_inbound *g)
 {
     list_for_each (&p->guests, link) {
         struct peer_inbound *o = CONTAINER_OF(link, struct peer_inbound, here_link);
-        bool same =
-            !o->by_address && !g->by_address && o->core == g->core && o->link.lane == g->link.lane;
+        bool same = !o->by_address && !g->by_address && o->core == g->core &&
+                    o->link.lane == g->link.lane &&
+                    bytes_equal(o->caller.listener, g->caller.listener);
         if (o->node == g->node && !o->joining && (same || o->incarnation != g->incarnation)) {
             peer_link_end(&o->link, "the node has connected again");
         }
@@ -254,18 +259,38 @@ static enum err check_twin(const struct peers *p, const struct peer_hello *h)
     return OK;
 }
 
+/* On the core that it is for. */
+static void offer_arrives(struct core *on, struct message *m)
+{
+    struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
+    struct peer_node *n = on->peers == NULL ? NULL : peers_find(on->peers, g->node);
+
+    if (n == NULL) {
+        turn_away(on, g, g->home, home_again);
+        return;
+    }
+    g->link.state = PEER_LINK_CLOSED;
+    peer_line_take_offer(&n->lines[g->link.lane], &g->link.transport);
+    go(g, on, g->home, home_again);
+}
+
 static void greeted(struct peer_link *l, const struct peer_hello *theirs)
 {
     struct peer_inbound *g = guest_of(l);
     struct core *zero = l->core;
     struct peers *p = zero->peers;
     struct peer_hello h = p->hello;
+    bool is_offer = (theirs->flags & PEER_IS_OFFER) != 0;
     char why[PEER_TALE_BYTES];
 
     enum err e = peer_hello_check(&h, theirs, false);
     e = e == OK && theirs->cluster_id.len > 0 ? check_twin(p, theirs) : e;
     if (e == OK && theirs->lane >= PEER_LANES) {
         e = fail(ERR_USAGE, "it requests a connection type that this version does not support");
+    }
+    if (e == OK && is_offer &&
+        (theirs->cluster_id.len == 0 || (h.flags & PEER_WANTS_OFFERS) == 0)) {
+        e = fail(ERR_USAGE, "it offers a connection that this node does not use");
     }
     if (e != OK) {
         (void)bytes_to_cstr(bytes_slice(bytes_of(err_reason()), 0, sizeof(why) - 1), why,
@@ -277,7 +302,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
         }
         return;
     }
-    if (peer_link_say(l, &h) != OK) {
+    if (!is_offer && peer_link_say(l, &h) != OK) {
         return;
     }
     g->id = ++p->guest_id;
@@ -286,6 +311,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     g->core_count = theirs->core_count;
     g->incarnation = theirs->incarnation;
     g->directory_id = theirs->directory_id;
+    g->flags = theirs->flags;
     g->joining = theirs->cluster_id.len == 0;
     g->by_address = theirs->wanted == PEER_ANY_NODE;
     l->lane = (enum peer_lane)theirs->lane;
@@ -293,8 +319,10 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     l->feature_level = theirs->feature_level;
     peer_link_leave(l);
     list_remove(&p->guests, &g->here_link);
-    list_add_last(&p->guests_in, &g->in_link);
-    go(g, zero, g->core % node_core_count(zero->node), moves_in);
+    if (!is_offer) {
+        list_add_last(&p->guests_in, &g->in_link);
+    }
+    go(g, zero, g->core % node_core_count(zero->node), is_offer ? offer_arrives : moves_in);
 }
 
 static const struct peer_link_user taken_in = {
@@ -314,34 +342,42 @@ static void at_the_door(struct core *zero, struct message *m)
     peer_link_greet(zero, &g->link);
 }
 
-bool peers_adopt(struct core *c, const struct core_handoff *s)
+struct peer_inbound *peer_inbound_new(struct core *c, const struct transport *t,
+                                      const struct caller *caller)
 {
-    struct peers *p = c->peers;
-
-    ASSERT_ON_CORE(c);
-    if (p == NULL || s->received.len > PEER_HELLO_BYTES_MAX || s->received.len < sizeof(uint32_t) ||
-        wire_load_u32(s->received.at) != PEER_MAGIC) {
-        return false;
-    }
-    struct bytes principal = caller_principal(s->caller);
+    struct bytes principal = caller_principal(caller);
     struct peer_inbound *g = mem_zalloc(1, sizeof(*g) + principal.len);
+
     if (g == NULL) {
-        return false;
+        return NULL;
     }
-    memcpy(g->link.hello, s->received.at, s->received.len);
-    g->link.hello_len = s->received.len;
-    g->link.transport = s->transport;
-    g->link.socket.socket = s->transport.socket;
+    g->link.transport = *t;
+    g->link.socket.socket = t->socket;
     g->link.state = PEER_LINK_GREETING;
     g->link.user = &taken_in;
     memcpy(g->principal, principal.at, principal.len);
-    g->caller = *s->caller;
+    g->caller = *caller;
     g->caller.principal = (struct bytes){g->principal, principal.len};
     g->node = PEER_ANY_NODE;
     g->home = c->index;
-    list_add_last(&p->guests_made, &g->made_link);
+    list_add_last(&c->peers->guests_made, &g->made_link);
     go(g, c, 0, at_the_door);
-    return true;
+    return g;
+}
+
+bool peers_adopt(struct core *c, const struct core_handoff *s)
+{
+    ASSERT_ON_CORE(c);
+    if (c->peers == NULL || s->received.len > PEER_HELLO_BYTES_MAX ||
+        s->received.len < sizeof(uint32_t) || wire_load_u32(s->received.at) != PEER_MAGIC) {
+        return false;
+    }
+    struct peer_inbound *g = peer_inbound_new(c, &s->transport, s->caller);
+    if (g != NULL) {
+        memcpy(g->link.hello, s->received.at, s->received.len);
+        g->link.hello_len = s->received.len;
+    }
+    return g != NULL;
 }
 
 struct peer_inbound *peer_inbound_find(const struct peers *p, uint64_t id)

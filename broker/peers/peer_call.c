@@ -62,10 +62,11 @@ static enum err ask(struct peers *p, struct peer_call *call, const struct peer_m
     if (m->node == p->core->node->broker_id) {
         return peer_output_put(&p->self, &d);
     }
-    struct peer_node *n = peers_find(p, m->node);
+    struct peer_node *n = peers_route(p, m);
     if (n == NULL) {
         return ERR_NOT_FOUND;
     }
+    call->by_data = n->is_data;
     TRY(peer_line_want(&n->lines[PEER_BULK]));
     return peer_link_put(&n->lines[PEER_BULK].link, &d);
 }
@@ -81,6 +82,7 @@ void peers_call(struct core *c, struct peer_call *call, const struct peer_messag
     call->node = question->node;
     call->id = ++p->call_id;
     call->failed = OK;
+    call->by_data = false;
     call->timer = (struct timer){.fire = time_is_up};
     call->link = (struct list_link){0};
     list_add_last(&p->calls, &call->link);
@@ -100,11 +102,13 @@ void peers_call_cancel(struct core *c, struct peer_call *call)
     }
 }
 
-void peer_calls_fail(struct peers *p, int32_t node)
+void peer_calls_fail(const struct peer_node *n)
 {
+    struct peers *p = n->peers;
+
     list_for_each (&p->calls, link) {
         struct peer_call *call = CONTAINER_OF(link, struct peer_call, link);
-        if (call->node == node && call->failed == OK) {
+        if (call->node == n->id && call->by_data == n->is_data && call->failed == OK) {
             fail_soon(p->core, call, ERR_CLOSED);
         }
     }

@@ -53,7 +53,7 @@ static void secured(struct peer_link *l)
 
 static void greeted(struct peer_link *l, const struct peer_hello *theirs)
 {
-    const struct peer_node *n = line_of(l)->node;
+    struct peer_node *n = line_of(l)->node;
     struct peer_hello h = hello_for(n);
 
     if (peer_hello_check(&h, theirs, true) != OK) {
@@ -73,6 +73,10 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     l->feature_level = theirs->feature_level;
     peer_link_open(l->core, l);
     peer_link_sign(l, PEER_FRAME_BEAT);
+    bool makes_offers =
+        (h.flags & PEER_MAKES_OFFERS) != 0 && (theirs->flags & PEER_WANTS_OFFERS) != 0;
+    n->offer_cores = makes_offers && n->id >= 0 && h.cluster_id.len > 0 ? theirs->core_count : 0;
+    peer_offers_make(n);
 }
 
 static bool messages(struct peer_link *l, struct bytes items, struct peer_load *load)
@@ -121,6 +125,7 @@ static void ended(struct peer_link *l, const char *why)
     struct peer_node *n = line->node;
     int most = MIN(1 << MIN(line->failures, (int)SHIFT_MAX), (int)PEER_WAIT_BEATS_MAX);
 
+    line->is_offered = false;
     if (line->wanted) {
         tell_why(line, why);
         line->failures++;
@@ -128,10 +133,10 @@ static void ended(struct peer_link *l, const char *why)
     }
     if (l->lane == PEER_BULK) {
         line->wanted = false; /* until there is something to send */
-        peer_calls_fail(n->peers, n->id);
+        peer_calls_fail(n);
     } else {
         struct peer_line *bulk = &n->lines[PEER_BULK];
-        n->peers->lost_us = n->alive ? l->core->now_us : n->peers->lost_us;
+        n->peers->lost_us = n->alive && !n->is_data ? l->core->now_us : n->peers->lost_us;
         n->refusals = (n->refusals + !n->alive) % REFUSALS_WRAP;
         n->alive = false;
         bulk->wanted = false; /* the same is not logged twice */
@@ -173,7 +178,7 @@ static void forget_messages(struct peer_line *line)
 {
     peer_output_drop(&line->link.out);
     if (line->link.lane == PEER_BULK) {
-        peer_calls_fail(line->node->peers, line->node->id);
+        peer_calls_fail(line->node);
     }
 }
 
@@ -209,7 +214,7 @@ enum err peer_line_want(struct peer_line *line)
     if (line->link.state != PEER_LINK_CLOSED) {
         return OK;
     }
-    if (line->wait > 0) {
+    if (line->wait > 0 || peer_awaits_offer(n)) {
         return ERR_CLOSED;
     }
     if (!peer_is_name(n->at.host)) {
@@ -222,6 +227,16 @@ enum err peer_line_want(struct peer_line *line)
         (void)peer_name_look_up(n); /* else with the next attempt */
     }
     return line_dial_resolved(line);
+}
+
+void peer_line_take_offer(struct peer_line *line, const struct transport *t)
+{
+    line->wanted = false; /* the end of an attempt of its own is not logged */
+    peer_link_end(&line->link, "the node has offered a new connection");
+    line->wanted = line->is_offered = true;
+    line->wait = 0;
+    peer_link_take(line->node->peers->core, &line->link, t);
+    secured(&line->link);
 }
 
 void peer_node_named(struct peer_node *n)
@@ -273,6 +288,9 @@ void peer_node_seen(struct peer_node *n)
     for (int i = 0; i < PEER_LANES; i++) {
         n->lines[i].wait = 0;
     }
+    if (n->data != NULL) {
+        peer_node_seen(n->data);
+    }
 }
 
 static void line_tick(struct peer_line *line)
@@ -293,7 +311,7 @@ static void line_tick(struct peer_line *line)
     if (silent >= (l->state == PEER_LINK_OPEN ? most : most_opening)) {
         peer_link_end(l, l->state == PEER_LINK_OPEN ? "it does not answer"
                                                     : "connection or handshake timed out");
-    } else if (bulk && ++line->idle >= PEER_BULK_IDLE_BEATS) {
+    } else if (bulk && !line->is_offered && ++line->idle >= PEER_BULK_IDLE_BEATS) {
         line->wanted = false;
         peer_link_end(l, "idle");
     } else if (list_empty(&l->out.sheets) || !bulk) {
@@ -306,4 +324,5 @@ void peer_node_tick(struct peer_node *n)
     for (int i = 0; i < PEER_LANES; i++) {
         line_tick(&n->lines[i]);
     }
+    peer_offers_make(n);
 }

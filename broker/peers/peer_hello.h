@@ -23,6 +23,13 @@ enum {
     PEER_ANY_NODE = -1,
 };
 
+/* peer_offer.c */
+enum peer_hello_flag {
+    PEER_WANTS_OFFERS = 1, /* a dedicated controller */
+    PEER_MAKES_OFFERS = 2, /* a dedicated broker with a secured inter-broker listener */
+    PEER_IS_OFFER = 4,     /* this connection is one; lane and core are those that it is for */
+};
+
 struct peer_hello {
     uint16_t version, version_least; /* the newest and the oldest that it speaks */
     int32_t node;
@@ -35,6 +42,7 @@ struct peer_hello {
     uint32_t frame_bytes_max; /* that it takes */
     struct bytes cluster_id;  /* empty: not in one yet */
     uint32_t quorum_term;     /* quorum_term.h */
+    uint8_t flags;            /* enum peer_hello_flag */
     struct bytes refusal;     /* why the other must go; empty: it may stay */
 };
 

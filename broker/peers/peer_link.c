@@ -430,18 +430,27 @@ void peer_link_receive_buffered(struct peer_link *l)
     }
 }
 
-enum err peer_link_dial(struct core *c, struct peer_link *l, const struct env_endpoint *to)
+void peer_link_take(struct core *c, struct peer_link *l, const struct transport *t)
 {
     ASSERT(l->state == PEER_LINK_CLOSED);
-    TRY(env_connect(c->env, to, &l->socket.socket));
-    transport_open(c->env, l->socket.socket, &l->transport);
+    l->transport = *t;
     l->core = c;
-    l->socket.ready = ready;
+    l->socket = (struct core_socket){ready, t->socket};
     l->state = PEER_LINK_CONNECTING;
     l->blocked = false;
     l->silent = 0;
     l->hello_len = 0;
     l->frame_bytes_max = 0;
+}
+
+enum err peer_link_dial(struct core *c, struct peer_link *l, const struct env_endpoint *to)
+{
+    struct transport t;
+    int socket;
+
+    TRY(env_connect(c->env, to, &socket));
+    transport_open(c->env, socket, &t);
+    peer_link_take(c, l, &t);
     watch(l);
     return OK;
 }

@@ -86,6 +86,8 @@ struct peer_link {
 
 /* Connects to that address; user and lane are set. ERR_* of env. */
 enum err peer_link_dial(struct core *c, struct peer_link *l, const struct env_endpoint *to);
+/* The same for a connection that is there already; the caller goes on with its greeting. */
+void peer_link_take(struct core *c, struct peer_link *l, const struct transport *t);
 /* Runs TLS and SASL if the listener at that address has them, and then calls user->secured. `failures` counts earlier attempts. */
 void peer_link_secure(struct peer_link *l, const struct env_endpoint *at, int failures);
 /* The end of SECURING. Without a transport it has failed, and the socket is closed. */

@@ -14,6 +14,7 @@
 #include "broker/peers/peers.h"
 
 #include "base/mem.h"
+#include "broker/config/listener_protocol.h"
 #include "broker/core/memory_held.h"
 #include "broker/peers/peers_internal.h"
 
@@ -32,11 +33,20 @@ struct peer_node *peers_find(const struct peers *p, int32_t node)
 {
     list_for_each (&p->nodes, link) {
         struct peer_node *n = CONTAINER_OF(link, struct peer_node, link);
-        if (n->id == node) {
+        if (n->id == node && !n->is_data) {
             return n;
         }
     }
     return NULL;
+}
+
+struct peer_node *peers_route(const struct peers *p, const struct peer_message *m)
+{
+    struct peer_node *n = peers_find(p, m->node);
+    bool may_hold_records =
+        !uuid_is_zero(m->group) || m->kind == PEER_PRODUCE || m->kind == PEER_CALL;
+
+    return n != NULL && n->data != NULL && may_hold_records ? n->data : n;
 }
 
 bool peer_tale_news(struct peer_tale *t, uint64_t now_us, const char *why)
@@ -59,6 +69,7 @@ static void tick(struct timer *t)
     list_for_each (&p->guests, link) {
         peer_inbound_tick(CONTAINER_OF(link, struct peer_inbound, here_link));
     }
+    peer_offers_tick(p);
     peers_wake(p);
 }
 
@@ -105,6 +116,16 @@ static bool printable(struct bytes text)
     return true;
 }
 
+static uint8_t hello_flags(const struct node *n)
+{
+    if (!n->is_broker) {
+        return PEER_WANTS_OFFERS;
+    }
+    bool is_secured =
+        listener_protocol(n->config, inter_broker_listener(n->config)) != SECURITY_PLAINTEXT;
+    return is_secured && !n->is_controller ? PEER_MAKES_OFFERS : 0;
+}
+
 enum err peers_join(struct core *c, const struct peer_cluster *cluster)
 {
     struct bytes id = cluster->cluster_id;
@@ -132,6 +153,7 @@ enum err peers_join(struct core *c, const struct peer_cluster *cluster)
                                    .feature_level = cluster->feature_level,
                                    .features_in_use = cluster->features_in_use,
                                    .quorum_term = cluster->quorum_term,
+                                   .flags = hello_flags(c->node),
                                    .frame_bytes_max = (uint32_t)p->frame_bytes_max,
                                    .cluster_id = {(const uint8_t *)p->cluster_id, id.len}};
     list_for_each (&p->nodes, link) {
@@ -200,6 +222,34 @@ bool peers_cluster(const struct core *c, struct peer_cluster *out)
     return true;
 }
 
+static enum err add_node(struct peers *p, int32_t id, const struct env_endpoint *at,
+                         struct peer_node **out)
+{
+    if (p->nodes.len >= PEER_NODE_COUNT_MAX) {
+        return fail(ERR_LIMIT, "more than %d nodes", PEER_NODE_COUNT_MAX);
+    }
+    *out = mem_zalloc(1, sizeof(**out));
+    if (*out == NULL) {
+        return fail(ERR_NOMEM, "out of memory for node %d", id);
+    }
+    peer_node_init(p, *out, id, at);
+    list_add_last(&p->nodes, &(*out)->link);
+    return OK;
+}
+
+static void remove_node(struct peer_node *n)
+{
+    list_remove(&n->peers->nodes, &n->link);
+    list_add_last(&n->peers->gone, &n->link); /* one of its links may be what calls us */
+    peer_node_end(n, "the node was removed");
+    n->lines[PEER_CONTROL].wanted = false;
+}
+
+static bool is_at(const struct peer_node *n, const struct env_endpoint *at)
+{
+    return n != NULL && at != NULL && n->at.port == at->port && strcmp(n->at.host, at->host) == 0;
+}
+
 enum err peers_know(struct core *c, int32_t node, const struct env_endpoint *at)
 {
     struct peers *p = c->peers;
@@ -209,22 +259,11 @@ enum err peers_know(struct core *c, int32_t node, const struct env_endpoint *at)
         return fail(ERR_UNSUPPORTED, "this node is not in a cluster");
     }
     struct peer_node *n = peers_find(p, node);
-    if (n != NULL && n->at.port == at->port && strcmp(n->at.host, at->host) == 0) {
+    if (is_at(n, at) || (n == NULL && node == c->node->broker_id)) {
         return OK;
-    }
-    if (n == NULL && node == c->node->broker_id) {
-        return OK;
-    }
-    if (n == NULL && p->nodes.len >= PEER_NODE_COUNT_MAX) {
-        return fail(ERR_LIMIT, "more than %d nodes", PEER_NODE_COUNT_MAX);
     }
     if (n == NULL) {
-        n = mem_zalloc(1, sizeof(*n));
-        if (n == NULL) {
-            return fail(ERR_NOMEM, "out of memory for node %d", node);
-        }
-        peer_node_init(p, n, node, at);
-        list_add_last(&p->nodes, &n->link);
+        TRY(add_node(p, node, at, &n));
     } else {
         n->at = *at;
         n->resolved = (struct env_address){0};
@@ -235,19 +274,35 @@ enum err peers_know(struct core *c, int32_t node, const struct env_endpoint *at)
     return OK;
 }
 
-void peers_forget(struct core *c, int32_t node)
+enum err peers_know_data(struct core *c, int32_t node, const struct env_endpoint *at)
 {
-    struct peers *p = c->peers;
-    struct peer_node *n = p == NULL ? NULL : peers_find(p, node);
+    struct peer_node *n = peers_find(c->peers, node);
 
     ASSERT_ON_CORE(c);
-    if (n == NULL) {
-        return;
+    if (n == NULL || is_at(n->data, at)) {
+        return OK;
     }
-    list_remove(&p->nodes, &n->link);
-    list_add_last(&p->gone, &n->link); /* one of its links may be what calls us */
-    peer_node_end(n, "the node was removed");
-    n->lines[PEER_CONTROL].wanted = false;
+    if (n->data != NULL) {
+        remove_node(n->data);
+        n->data = NULL;
+    }
+    if (at != NULL) {
+        TRY(add_node(c->peers, node, at, &n->data));
+        n->data->is_data = true;
+        (void)peer_line_want(&n->data->lines[PEER_CONTROL]); /* else later */
+    }
+    return OK;
+}
+
+void peers_forget(struct core *c, int32_t node)
+{
+    struct peer_node *n = c->peers == NULL ? NULL : peers_find(c->peers, node);
+
+    ASSERT_ON_CORE(c);
+    if (n != NULL) {
+        (void)peers_know_data(c, node, NULL);
+        remove_node(n);
+    }
 }
 
 uint32_t peers_known(const struct core *c, int32_t out[PEER_NODE_COUNT_MAX])
@@ -255,7 +310,11 @@ uint32_t peers_known(const struct core *c, int32_t out[PEER_NODE_COUNT_MAX])
     uint32_t count = 0;
 
     list_for_each (&c->peers->nodes, link) {
-        out[count++] = CONTAINER_OF(link, struct peer_node, link)->id;
+        const struct peer_node *n = CONTAINER_OF(link, struct peer_node, link);
+
+        if (!n->is_data) {
+            out[count++] = n->id;
+        }
     }
     return count;
 }
@@ -304,7 +363,7 @@ enum err peers_send(struct core *c, enum peer_lane lane, const struct peer_messa
     if (m->node == c->node->broker_id) {
         return peer_output_put(&p->self, &d);
     }
-    struct peer_node *n = peers_find(p, m->node);
+    struct peer_node *n = peers_route(p, m);
     if (n == NULL || n->id < 0) {
         return ERR_NOT_FOUND;
     }
@@ -345,7 +404,7 @@ static bool tell_one(struct peers *p)
 {
     list_for_each (&p->nodes, link) {
         struct peer_node *n = CONTAINER_OF(link, struct peer_node, link);
-        if (n->alive != n->alive_told) {
+        if (n->alive != n->alive_told && !n->is_data) {
             tell_changed(p->core, n);
             return true;
         }
@@ -405,6 +464,7 @@ void peers_let_go(struct core *c)
     list_for_each (&p->nodes, link) {
         peer_node_end(CONTAINER_OF(link, struct peer_node, link), "the node is shutting down");
     }
+    peer_offers_let_go(p);
     peer_guests_let_go(p);
     timer_wheel_cancel(&c->timers, &p->tick);
 }
@@ -428,6 +488,7 @@ void peers_free(struct core *c)
     peer_loads_free(p);
     peer_calls_free(p);
     peer_guests_free(p);
+    peer_offers_free(p);
     mem_free(p->scratch);
     mem_free(p);
     c->peers = NULL;

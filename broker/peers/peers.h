@@ -124,6 +124,9 @@ bool peers_cluster(const struct core *c, struct peer_cluster *out);
  * something for: it will keep a connection to each. A negative number is an address of which the node is not known yet:
  * it can only be asked. ERR_NOMEM; ERR_LIMIT: PEER_NODE_COUNT_MAX; ERR_UNSUPPORTED: peers_join() was not called. */
 enum err peers_know(struct core *c, int32_t node, const struct env_endpoint *at);
+/* A second address of a node that is known, for everything that may hold records. The metadata log and liveness stay with the
+ * first. NULL removes it. Errors as above. */
+enum err peers_know_data(struct core *c, int32_t node, const struct env_endpoint *at);
 /* What waits for it is lost, calls end with ERR_CLOSED. Its `changed` is not called. */
 void peers_forget(struct core *c, int32_t node);
 /* Has peers_know() said where it is? */
@@ -169,6 +172,7 @@ struct peer_call {
     struct core *core;
     uint64_t id;
     int32_t node;
+    bool by_data; /* on the connection for records */
     enum err failed;
 };
 

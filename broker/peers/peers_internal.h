@@ -4,6 +4,7 @@
  *     peer_dial.c    connections that this core makes: one per node and lane
  *     peer_name.c    where a host name leads
  *     peer_accept.c    connections that other nodes make: their way from the listener to a core
+ *     peer_offer.c   connections that a broker makes on behalf of a dedicated controller
  *     peer_arrive.c  messages to the cores they are for
  *     peer_call.c    questions and answers
  *     peer_link.c    one connection; peer_output.c, peer_frame.c, peer_hello.c: its bytes
@@ -41,9 +42,10 @@ struct peer_line {
     struct peer_link link;
     struct peer_node *node;
     bool wanted;
-    int wait;     /* ticks until the next attempt */
-    int failures; /* attempts since it was last open */
-    int idle;     /* ticks without a message */
+    bool is_offered; /* the other node has opened the connection: peer_offer.c */
+    int wait;        /* ticks until the next attempt */
+    int failures;    /* attempts since it was last open */
+    int idle;        /* ticks without a message */
     struct peer_tale tale;
 };
 
@@ -64,6 +66,10 @@ struct peer_node {
     int32_t id;
     struct env_endpoint at;
     struct peer_line lines[PEER_LANES];
+    struct peer_node
+        *data; /* the same node at its address for records: peers_know_data(); or NULL */
+    bool is_data;
+    uint16_t offer_cores;   /* of a node that this one makes offers to; else 0 */
     int refusals;           /* failed attempts of the connection for control */
     bool alive, alive_told; /* to the takers */
     struct peer_naming naming;
@@ -92,7 +98,9 @@ struct peer_inbound {
     struct message beat; /* goes round the cores before a beat is answered */
     int beat_at;
     bool beating, leaving;
-    uint64_t admitted_us; /* core->image_us when its right to be a node was last checked */
+    uint8_t flags;            /* of its greeting */
+    struct peer_offer *offer; /* that it came from, on its home core; or NULL */
+    uint64_t admitted_us;     /* core->image_us when its right to be a node was last checked */
     struct caller caller;
     uint8_t principal[];
 };
@@ -103,6 +111,7 @@ struct peers {
     char cluster_id[PEER_CLUSTER_ID_BYTES_MAX];
     void (*refused)(struct core *c, const struct peer_refusal *r);
     struct list nodes, gone;
+    struct list offers;
     struct timer tick;
     uint64_t lost_us;        /* when a node last ceased to be alive; 0: never */
     size_t frame_bytes_max;  /* content, on PEER_BULK */
@@ -126,6 +135,8 @@ struct peers {
 
 /* peers.c */
 struct peer_node *peers_find(const struct peers *p, int32_t node);
+/* The node, or its twin for records, that this message goes to. NULL: it is not known. */
+struct peer_node *peers_route(const struct peers *p, const struct peer_message *m);
 /* The timer of beats runs while there is somebody to hear them. */
 void peers_wake(struct peers *p);
 /* Tells peers->refused; `dialled` as in struct peer_refusal. */
@@ -144,6 +155,9 @@ void peer_node_end(struct peer_node *n, const char *why);
 /* The node has dialled us, so it can be reached. */
 void peer_node_seen(struct peer_node *n);
 
+/* Continues on a connection that the other node has offered, in place of any that the line has. */
+void peer_line_take_offer(struct peer_line *line, const struct transport *t);
+
 /* Its name has been looked up. */
 void peer_node_named(struct peer_node *n);
 
@@ -154,7 +168,20 @@ enum err peer_name_look_up(struct peer_node *n);
 /* B. Waits for those that are being looked up. */
 void peer_names_free(struct peers *p);
 
+/* peer_offer.c */
+void peer_offers_make(const struct peer_node *n);
+void peer_offers_tick(struct peers *p);
+/* The incoming connection that it had become has ended. */
+void peer_offer_returned(struct peer_offer *o);
+void peer_offers_let_go(struct peers *p);
+void peer_offers_free(struct peers *p);
+/* Will that node open the connections that this one needs? */
+bool peer_awaits_offer(const struct peer_node *n);
+
 /* peer_accept.c */
+/* Takes over the transport and awaits a greeting. NULL: out of memory. */
+struct peer_inbound *peer_inbound_new(struct core *c, const struct transport *t,
+                                      const struct caller *caller);
 void peer_inbound_tick(struct peer_inbound *g);
 void peer_guests_send(struct peers *p);
 void peer_guests_let_go(struct peers *p);
@@ -178,6 +205,6 @@ void peer_request_arrived(struct core *on, const struct peer_asked *asked,
 /* Answers came from that node. False: malformed. */
 bool peer_answers(struct peers *p, int32_t node, struct bytes items);
 /* Calls of this node end with ERR_CLOSED. */
-void peer_calls_fail(struct peers *p, int32_t node);
+void peer_calls_fail(const struct peer_node *n);
 void peer_calls_let_go(struct peers *p);
 void peer_calls_free(struct peers *p);

@@ -1,0 +1,197 @@
+/* broker/peers/peer_offer.c: a broker opens the connections that a dedicated controller needs to it.
+ *
+ * WHY    Every node sends on connections of its own. Kafka's controllers never connect to brokers, so their settings have no
+ *        certificate or password for a secured inter-broker listener.
+ * FLOW   The broker dials the controller's listener, authenticates, and sends a greeting with PEER_IS_OFFER. Then the roles swap: the
+ *        controller takes the connection as if it had dialed, and the broker treats it as an incoming one.
+ * COUNT  One for each lane and core of the controller. Core k of the broker serves the controller's cores k, k + its core count, ...
+ *        An offer is made again when its connection has ended.
+ * OWNER  The core that dials. Offers are freed only with the core, so an incoming connection may point to one.
+ */
+#include "base/mem.h"
+#include "broker/peers/peers_internal.h"
+
+struct peer_offer {
+    struct list_link link; /* peers->offers */
+    struct peer_link dial;
+    struct peers *peers;
+    int32_t node;
+    uint16_t core, core_count; /* of the controller */
+    bool is_taken;             /* it has become an incoming connection, which has not ended */
+    int wait, failures;        /* in ticks; since one last lived long */
+};
+
+/* ---- the broker's side ---- */
+
+static struct peer_offer *offer_of(struct peer_link *l)
+{
+    return CONTAINER_OF(l, struct peer_offer, dial);
+}
+
+static void back_off(struct peer_offer *o)
+{
+    o->failures = MIN(o->failures + 1, (int)PEER_WAIT_BEATS_MAX);
+    o->wait = o->failures;
+}
+
+static void connected(struct peer_link *l)
+{
+    const struct peer_node *n = peers_find(offer_of(l)->peers, offer_of(l)->node);
+
+    if (n == NULL) {
+        peer_link_end(l, "the node was removed");
+    } else {
+        peer_link_secure(l, &n->at, n->refusals);
+    }
+}
+
+static void secured(struct peer_link *l)
+{
+    struct peer_offer *o = offer_of(l);
+    struct peer_hello h = o->peers->hello;
+    struct caller controller = CALLER_NODE;
+
+    h.flags |= PEER_IS_OFFER;
+    h.wanted = o->node;
+    h.lane = (uint8_t)l->lane;
+    h.core = o->core;
+    h.core_count = o->core_count;
+    if (peer_link_say(l, &h) != OK) {
+        return;
+    }
+    peer_link_leave(l);
+    struct peer_inbound *g =
+        l->blocked ? NULL : peer_inbound_new(l->core, &l->transport, &controller);
+    if (g == NULL) {
+        peer_link_end(l, "cannot offer a connection");
+        return;
+    }
+    g->offer = o;
+    o->is_taken = true;
+    l->state = PEER_LINK_CLOSED;
+}
+
+static void ended(struct peer_link *l, const char *why)
+{
+    (void)why; /* the node's own connection has the same problem, and logs it */
+    back_off(offer_of(l));
+}
+
+static const struct peer_link_user offering = {
+    .connected = connected, .secured = secured, .ended = ended};
+
+void peer_offer_returned(struct peer_offer *o)
+{
+    o->is_taken = false;
+    back_off(o);
+}
+
+static struct peer_offer *find_or_add(struct peers *p, int32_t node, int core, enum peer_lane lane)
+{
+    list_for_each (&p->offers, link) {
+        struct peer_offer *o = CONTAINER_OF(link, struct peer_offer, link);
+
+        if (o->node == node && o->core == core && o->dial.lane == lane) {
+            return o;
+        }
+    }
+    struct peer_offer *o = mem_zalloc(1, sizeof(*o));
+    if (o != NULL) {
+        o->peers = p;
+        o->node = node;
+        o->core = (uint16_t)core;
+        o->dial.user = &offering;
+        o->dial.core = p->core;
+        o->dial.lane = lane;
+        list_add_last(&p->offers, &o->link);
+    }
+    return o;
+}
+
+static void make_offer(struct peer_offer *o, const struct peer_node *n)
+{
+    struct env_endpoint at = n->at;
+
+    if (o->is_taken || o->wait > 0 || o->dial.state != PEER_LINK_CLOSED) {
+        return;
+    }
+    if (peer_is_name(at.host)) {
+        memcpy(at.host, n->dialled.host, sizeof(n->dialled.host));
+    }
+    o->core_count = n->offer_cores;
+    if (peer_link_dial(o->peers->core, &o->dial, &at) != OK) {
+        back_off(o);
+    }
+}
+
+void peer_offers_make(const struct peer_node *n)
+{
+    const struct core *c = n->peers->core;
+
+    if (n->lines[PEER_CONTROL].link.state != PEER_LINK_OPEN) {
+        return;
+    }
+    for (int core = c->index; core < n->offer_cores; core += node_core_count(c->node)) {
+        for (enum peer_lane lane = 0; lane < PEER_LANES; lane++) {
+            struct peer_offer *o = find_or_add(n->peers, n->id, core, lane);
+
+            if (o != NULL) {
+                make_offer(o, n);
+            }
+        }
+    }
+}
+
+void peer_offers_tick(struct peers *p)
+{
+    list_for_each (&p->offers, link) {
+        struct peer_offer *o = CONTAINER_OF(link, struct peer_offer, link);
+
+        o->wait -= o->wait > 0;
+        o->failures -= o->is_taken && o->failures > 0;
+        if (o->dial.state != PEER_LINK_CLOSED && peer_link_tick(&o->dial) >= PEER_SECURING_BEATS) {
+            peer_link_end(&o->dial, "timed out");
+        }
+    }
+}
+
+void peer_offers_let_go(struct peers *p)
+{
+    list_for_each (&p->offers, link) {
+        peer_link_end(&CONTAINER_OF(link, struct peer_offer, link)->dial, "shutting down");
+    }
+}
+
+void peer_offers_free(struct peers *p)
+{
+    list_for_each (&p->offers, link) {
+        mem_free(CONTAINER_OF(link, struct peer_offer, link));
+    }
+}
+
+/* ---- the controller's side ---- */
+
+static bool makes_offers(const struct peer_inbound *g, int32_t node)
+{
+    return g->node == node && !g->joining && (g->flags & PEER_MAKES_OFFERS) != 0;
+}
+
+bool peer_awaits_offer(const struct peer_node *n)
+{
+    const struct peers *p = n->peers;
+
+    if ((p->hello.flags & PEER_WANTS_OFFERS) == 0) {
+        return false;
+    }
+    list_for_each (&p->guests, link) {
+        if (makes_offers(CONTAINER_OF(link, struct peer_inbound, here_link), n->id)) {
+            return true;
+        }
+    }
+    list_for_each (&p->guests_in, link) {
+        if (makes_offers(CONTAINER_OF(link, struct peer_inbound, in_link), n->id)) {
+            return true;
+        }
+    }
+    return false;
+}
