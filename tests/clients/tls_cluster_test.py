@@ -1,0 +1,295 @@
+#!/usr/bin/env python3
+"""Nodes that authenticate each other, in the layouts of Kafka's documentation, and a cluster that is secured while it runs."""
+import contextlib
+import os
+import pathlib
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+
+import certificates
+from certificates import Authority, broker_settings, write
+from node import WAIT_S, WEIR, Tests, free_port
+from sasl import entry
+from tls_node import AUTHORIZER, NODE_MAGIC, TlsClient, connect, read_to_end, until
+
+MARK = "a-record-that-must-stay-secret"
+
+
+class Member:
+    def __init__(self, folder, number):
+        self.number, self.base, self.process = number, os.path.join(folder, str(number)), None
+        self.ports = {name: free_port() for name in ("CLIENT", "INTERNAL", "CONTROLLER", "SECURE_CONTROLLER")}
+        self.settings = {"node.id": number, "log.dirs": self.base, "weir.cores": 1 + number % 2}
+        self.variables = {}
+
+    def at(self, listener):
+        return f"localhost:{self.ports[listener]}"
+
+    def listen(self, *names):
+        self.settings["listeners"] = ",".join(f"{name}://{self.at(name)}" for name in names)
+
+    def start(self):
+        write(self.base + ".properties", "".join(f"{key}={value}\n" for key, value in self.settings.items()))
+        with open(self.base + ".log", "ab") as log:
+            self.process = subprocess.Popen([WEIR, "broker", "-c", self.base + ".properties"], stdout=log, stderr=log,
+                                            env={**os.environ, **self.variables})
+
+    def stop(self, how=signal.SIGTERM):
+        if self.process:
+            self.process.send_signal(how)
+            status, self.process = self.process.wait(WAIT_S), None
+            assert status == 0 or how != signal.SIGTERM, self.logged()[-3000:]
+
+    def logged(self):
+        return pathlib.Path(self.base + ".log").read_text(encoding="utf-8", errors="replace")
+
+    def serving(self):
+        """How often it has become ready."""
+        assert self.process.poll() is None, self.logged()[-3000:]
+        return self.logged().count('"serving"')
+
+
+class Cluster:
+    def __init__(self, folder, count):
+        self.folder, self.members = folder, [Member(folder, i + 1) for i in range(count)]
+        self.ca = Authority(folder)
+        self.node = self.ca.issue("node")
+        self.client = {"security.protocol": "SSL", **broker_settings(self.node)}
+
+    def set(self, settings, members=None):
+        for member in members or self.members:
+            member.settings.update(settings)
+
+    def start(self, members=None):
+        for member in members or self.members:
+            member.start()
+        for member in members or self.members:
+            until(member.serving, f"node {member.number} serves")
+
+    def restart(self, member):
+        before = member.serving()
+        member.stop()
+        member.start()
+        until(lambda: member.serving() > before, f"node {member.number} serves again")
+
+    def weir(self, member, *command, stdin=None):
+        """Tries until it succeeds."""
+        file = write(self.folder + "/client.properties", "".join(f"{key}={value}\n" for key, value in self.client.items()))
+        results = []
+
+        def succeeds():
+            results.append(subprocess.run([WEIR, *command, "-b", member.at("CLIENT"), "--command-config", file],
+                                          input=stdin, capture_output=True, text=True, timeout=WAIT_S, check=False))
+            return results[-1].returncode == 0
+
+        try:
+            until(succeeds, command)
+        except AssertionError as error:
+            raise AssertionError(results[-1].stderr) from error
+        return results[-1].stdout
+
+    def check_replication(self, brokers, topic="t"):
+        """With min.insync.replicas at the maximum, an acknowledgement shows that the leader reaches the others."""
+        self.weir(brokers[-1], "topic", "create", topic, "-p", "6", "-r", str(len(brokers)))
+        self.weir(brokers[0], "config", "set", "--topic", topic, f"min.insync.replicas={len(brokers)}")
+        for partition in range(6):
+            self.weir(brokers[0], "produce", topic, "-p", str(partition), stdin=MARK * (1 + 4000 * (partition % 2)) + "\n")
+        assert self.weir(brokers[-1], "consume", topic, "-e").count(MARK + "\n") >= 6
+
+
+@contextlib.contextmanager
+def cluster_of(count):
+    with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
+        cluster = Cluster(folder, count)
+        try:
+            yield cluster
+            for member in cluster.members:
+                member.stop()
+        except Exception:
+            for member in cluster.members:
+                if member.process:
+                    print(f"---- node {member.number}\n{member.logged()[-2500:]}")
+            raise
+        finally:
+            for member in cluster.members:
+                member.stop(signal.SIGKILL)
+
+
+def voters(members, listener="CONTROLLER"):
+    return {"controller.quorum.voters": ",".join(f"{m.number}@{m.at(listener)}" for m in members),
+            "controller.listener.names": listener}
+
+
+def protocols(**listeners):
+    return {"listener.security.protocol.map": ",".join(f"{name}:{protocol}" for name, protocol in listeners.items()),
+            "inter.broker.listener.name": "INTERNAL"}
+
+
+def is_turned_away(member, listener, context, words):
+    """Does the broker close the connection at a node's first bytes, and log why?"""
+    before = member.logged().count(words)
+    with TlsClient(member.at(listener), context).socket if context else connect(member.at(listener)) as connection:
+        connection.sendall(NODE_MAGIC)
+        return read_to_end(connection) == b"" and until(lambda: member.logged().count(words) > before, words)
+
+
+def certificates_and_acls_admit_nodes_and_nobody_else():
+    with cluster_of(4) as cluster:
+        founders, late = cluster.members[:3], cluster.members[3]
+        for member in cluster.members:
+            member.listen("CLIENT", "INTERNAL", "CONTROLLER")
+        cluster.set({**protocols(CLIENT="SSL", INTERNAL="SSL", CONTROLLER="SSL"), **broker_settings(cluster.node),
+                     "controller.listener.names": "CONTROLLER", "ssl.client.auth": "required",
+                     "authorizer.class.name": AUTHORIZER, "super.users": "User:CN=node"})
+        cluster.set(voters(founders), founders)
+        cluster.start(founders)
+        alice = cluster.ca.context(cluster.ca.issue("alice"))
+        assert is_turned_away(founders[0], "CLIENT", cluster.ca.context(cluster.node), "only for clients")
+        assert is_turned_away(founders[0], "INTERNAL", alice, "without ClusterAction")
+        assert is_turned_away(founders[0], "CONTROLLER", alice, "without ClusterAction")
+
+        late.settings.update({"weir.seeds": founders[1].at("INTERNAL"), **broker_settings(cluster.ca.issue("late"))})
+        late.start()
+        until(lambda: "without ClusterAction" in founders[1].logged(), "the new node is refused")
+        cluster.weir(founders[0], "acl", "add", "User:CN=late", "--operation", "ClusterAction", "--cluster")
+        until(late.serving, "the new node serves")
+        cluster.check_replication(cluster.members)
+
+
+def a_node_with_the_wrong_name_in_its_certificate_is_not_dialed():
+    with cluster_of(2) as cluster:
+        first, second = cluster.members
+        for member in cluster.members:
+            member.listen("INTERNAL")
+        cluster.set({**protocols(INTERNAL="SSL"), **broker_settings(cluster.ca.issue("elsewhere", names="DNS:elsewhere"))})
+        second.settings["weir.seeds"] = first.at("INTERNAL")
+        cluster.start([first])
+        second.start()
+        until(lambda: "hostname mismatch" in second.logged(), "the mismatch is logged")
+        cluster.set({"ssl.endpoint.identification.algorithm": ""})
+        cluster.restart(first)
+        second.stop()
+        cluster.start([second])
+
+
+class Tap:
+    """Passes connections on to a port, and keeps what they send."""
+
+    def __init__(self, port):
+        self.target, self.seen = port, []
+        self.server = socket.create_server(("127.0.0.1", free_port()))
+        self.port = self.server.getsockname()[1]
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while near := self.server.accept()[0]:
+                threading.Thread(target=self.serve, args=(near,), daemon=True).start()
+
+    def serve(self, near):
+        with near, contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.target)) as far:
+            threading.Thread(target=self.copy, args=(far, near), daemon=True).start()
+            self.copy(near, far)
+
+    def copy(self, source, sink):
+        sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                self.seen.append(data)
+                sink.sendall(data)
+            sink.shutdown(socket.SHUT_WR)
+
+
+def records_stay_encrypted_beside_a_plaintext_controller_listener():
+    login = entry("SCRAM-SHA-512", 'username="node" password="node-secret"')
+    with cluster_of(3) as cluster:
+        taps = [Tap(member.ports["CONTROLLER"]) for member in cluster.members]
+        for member in cluster.members:
+            member.listen("CLIENT", "INTERNAL", "CONTROLLER")
+        cluster.set({**protocols(CLIENT="SSL", INTERNAL="SASL_SSL", CONTROLLER="PLAINTEXT"), **broker_settings(cluster.node),
+                     "controller.quorum.voters": ",".join(f"{i + 1}@127.0.0.1:{tap.port}" for i, tap in enumerate(taps)),
+                     "controller.listener.names": "CONTROLLER", "sasl.enabled.mechanisms": "SCRAM-SHA-512",
+                     "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512",
+                     "listener.name.internal.scram-sha-512.sasl.jaas.config": login})
+        cluster.start()
+        cluster.check_replication(cluster.members)
+        cluster.restart(cluster.members[0])
+        cluster.check_replication(cluster.members, "again")
+        assert is_turned_away(cluster.members[1], "INTERNAL", cluster.ca.context(), "without the SASL authentication")
+        seen = b"".join(data for tap in taps for data in tap.seen)
+        assert b"again" in seen and MARK.encode() not in seen
+        for tap in taps:
+            tap.server.close()
+
+
+def a_dedicated_controller_needs_no_credentials_for_brokers():
+    with cluster_of(3) as cluster:
+        controller, *brokers = cluster.members
+        jaas = write(cluster.folder + "/jaas.conf", "KafkaServer { %s };" % entry("PLAIN", 'username="node" password="s" user_node="s"'))
+        controller.listen("CONTROLLER")
+        cluster.set({**voters([controller]), "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.controller.protocol": "PLAIN"})
+        cluster.set({"process.roles": "controller", "listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT"}, [controller])
+        cluster.set({**protocols(CLIENT="SSL", INTERNAL="SSL", CONTROLLER="SASL_PLAINTEXT"), **broker_settings(cluster.node),
+                     "process.roles": "broker", "ssl.client.auth": "required"}, brokers)
+        for member in brokers:
+            member.listen("CLIENT", "INTERNAL")
+        for member in cluster.members:
+            member.variables["KAFKA_OPTS"] = f"-Xss1m -Djava.security.auth.login.config={jaas}"
+        cluster.start()
+        cluster.check_replication(brokers)
+        cluster.restart(controller)
+        cluster.restart(brokers[0])
+        cluster.check_replication(brokers, "again")
+
+
+def rolling_restarts_secure_a_running_cluster():
+    with cluster_of(3) as cluster:
+        members, written = cluster.members, []
+
+        def roll(settings, *listeners):
+            for member in members:
+                member.settings.update(settings)
+                member.listen(*listeners)
+                cluster.restart(member)
+                written.append(f"record-{len(written)}")
+                cluster.weir(member, "produce", "t", written[-1])
+
+        for member in members:
+            member.listen("CLIENT", "CONTROLLER")
+        cluster.set({**protocols(CLIENT="PLAINTEXT", INTERNAL="SSL", CONTROLLER="PLAINTEXT", SECURE_CONTROLLER="SSL"),
+                     **voters(members), "inter.broker.listener.name": "CLIENT"})
+        secure_client, cluster.client = cluster.client, {}
+        cluster.start()
+        cluster.weir(members[0], "topic", "create", "t", "-p", "3", "-r", "3")
+        everything = "CLIENT", "INTERNAL", "CONTROLLER", "SECURE_CONTROLLER"
+        roll({**broker_settings(cluster.node), "ssl.client.auth": "required", "weir.peer.listener.names": "CLIENT,INTERNAL",
+              "controller.listener.names": "CONTROLLER,SECURE_CONTROLLER"}, *everything)
+        roll({**voters(members, "SECURE_CONTROLLER"), "controller.listener.names": "SECURE_CONTROLLER,CONTROLLER",
+              "inter.broker.listener.name": "INTERNAL"}, *everything)
+        cluster.client = secure_client
+        for member in members:
+            member.ports["CLIENT"] = member.ports["INTERNAL"]
+        roll({"controller.listener.names": "SECURE_CONTROLLER", "weir.peer.listener.names": "",
+              "authorizer.class.name": AUTHORIZER, "super.users": "User:CN=node"}, "INTERNAL", "SECURE_CONTROLLER")
+        assert set(cluster.weir(members[0], "consume", "t", "-e").split()) == set(written)
+        cluster.check_replication(members, "secured")
+
+
+def main():
+    tests = Tests()
+    for case in (certificates_and_acls_admit_nodes_and_nobody_else, a_node_with_the_wrong_name_in_its_certificate_is_not_dialed,
+                 records_stay_encrypted_beside_a_plaintext_controller_listener,
+                 a_dedicated_controller_needs_no_credentials_for_brokers, rolling_restarts_secure_a_running_cluster):
+        if not certificates.available():
+            tests.skip(case.__name__, "openssl is not installed")
+        elif len(sys.argv) == 1 or sys.argv[1] in case.__name__:
+            tests.test(case)
+    tests.end()
+
+
+if __name__ == "__main__":
+    main()
