@@ -19,6 +19,7 @@
 #include "broker/image/await_leaders.h"
 #include "broker/image/cluster_view.h"
 #include "broker/security/audit_topic.h"
+#include "broker/security/quota.h"
 
 enum { EMPTY_MEANS_ALL_BEFORE = 1, LISTENER_NOT_FOUND_FROM = 6, IDS_FROM = 12 };
 
@@ -99,7 +100,7 @@ static void fill_missing(struct request *rq, const struct metadata_request *in, 
         return;
     }
     out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    if (creates && !audit_topic_reserves(name)) {
+    if (creates && !audit_topic_reserves(name) && quota_admits_auto_creation(rq)) {
         topic_auto_create(rq->core, name);
     }
 }

@@ -14,6 +14,7 @@ static const struct image_config fixed[AUDIT_TOPIC_CONFIG_COUNT - 1] = {
     {BYTES("cleanup.policy"), BYTES("delete")},
     {BYTES("max.message.bytes"), BYTES("2097152")},
     {BYTES("message.timestamp.type"), BYTES("LogAppendTime")},
+    {BYTES("min.insync.replicas"), BYTES("1")}, /* a commit needs a majority anyway */
     {BYTES("retention.bytes"), BYTES("-1")},
     {BYTES("segment.bytes"), BYTES("134217728")},
     {BYTES("unclean.leader.election.enable"), BYTES("false")},

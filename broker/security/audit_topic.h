@@ -29,7 +29,7 @@ bool audit_topic_allows_deletion(const struct config *config, struct bytes name)
 struct bytes audit_topic_check_configs(const struct config *config, struct own_configs old,
                                        struct own_configs next, struct arena *arena);
 
-enum { AUDIT_TOPIC_CONFIG_COUNT = 8 };
+enum { AUDIT_TOPIC_CONFIG_COUNT = 9 };
 
 struct audit_topic_plan {
     struct broker_produce_topic topic; /* points into this struct */

@@ -68,7 +68,7 @@ static void retry(struct broker_call *call)
     core_timer(call->core, &call->timer, RETRY_US);
 }
 
-static enum err err_of_status(uint8_t status)
+static enum err err_of_status(enum call_status status)
 {
     switch (status) {
     case CALL_BUSY:

@@ -158,7 +158,7 @@ void quota_request_handled(struct request *rq, uint64_t began_us)
 
 static double response_bytes(const struct request *rq, const struct dispatch_row *row)
 {
-    return (double)message_size(row->api->response, rq->version, rq->out);
+    return rq->close ? 0 : (double)message_size(row->api->response, rq->version, rq->out);
 }
 
 static uint32_t charge_bytes(struct request *rq, const struct dispatch_row *row)
@@ -249,6 +249,20 @@ bool quota_admits_mutation(struct core *controller, struct request *rq, int32_t 
     rq->throttle_ms = MAX(rq->throttle_ms, ms);
     report_throttle(rq, controller->node->options.api_find(rq->api_key));
     return !refuses;
+}
+
+bool quota_admits_auto_creation(struct request *rq)
+{
+    if (!is_subject(rq)) {
+        return true;
+    }
+    struct account a = account_of(rq->core, rq, QUOTA_MUTATION);
+    if (charge(&a, 0) > 0) {
+        rq->core->stats.quota_mutation_throttles++;
+        return false;
+    }
+    (void)charge(&a, (double)config_i64(rq->core->config, CONFIG_NUM_PARTITIONS));
+    return true;
 }
 
 void quota_request_forwarded(struct request *rq, struct bytes answer)

@@ -31,5 +31,8 @@ void quota_request_forwarded(struct request *rq, struct bytes answer);
  * this topic with THROTTLING_QUOTA_EXCEEDED. Request versions without that error are only throttled. */
 bool quota_admits_mutation(struct core *controller, struct request *rq, int32_t partitions);
 
+/* The same quota for a topic that a Metadata request would create, kept by the broker that was asked. False: do not create it now. */
+bool quota_admits_auto_creation(struct request *rq);
+
 /* Counts a new connection. False: its address is over its connection_creation_rate. */
 bool quota_admits_connection(struct core *c, const struct env_address *peer);

@@ -4,6 +4,7 @@
     quota_test.py [java]        also with Kafka's Java clients and kafka-configs
 """
 import pathlib
+import signal
 import sys
 import time
 
@@ -120,7 +121,11 @@ def mutations_are_refused_through_every_node(cluster):
                 assert client.call("api_versions", 0) is None, "the connection is not muted"
             except TimeoutError:
                 pass
+    with Client(cluster.members[0].at) as client:
+        for name in ("auto-1", "auto-2", "auto-3"):
+            client.call("metadata", 12, topics=[{"name": name}], allow_auto_topic_creation=True)
     unset_quota(cluster, "controller_mutation_rate", *OURS)
+    assert not {"auto-2", "auto-3"} & set(weir(cluster.at, "topic", "list", "-o", "name")[0].split())
 
 
 def request_time_is_throttled(cluster):
@@ -178,7 +183,7 @@ def connections_over_the_rate_are_closed_but_nodes_get_in(cluster):
     for member in cluster.members:
         until(lambda at=member.at: not is_served(at), "a refused connection")
     restarted = cluster.members[2]
-    assert restarted.end(15) == 0
+    assert restarted.end(signal.SIGTERM) == 0
     restarted.start()
 
     def is_back():
