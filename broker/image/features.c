@@ -13,6 +13,7 @@ enum { KAFKA_3_3 = 7, KAFKA_4_4 = 33 }; /* levels of metadata.version */
 static const struct feature features[] = {
     {BYTES("group.version"), 0, 1, 1, API_CONSUMER_GROUP_HEARTBEAT},
     {BYTES("metadata.version"), KAFKA_3_3, KAFKA_4_4, KAFKA_4_4, API_UPDATE_FEATURES},
+    {BYTES("share.version"), 0, 2, 2, API_SHARE_FETCH},
     {TRANSACTION_VERSION, 0, 0, 2, API_END_TXN},
     {WEIR_FEATURE_LEVEL, 0, 0, FEATURE_LEVEL_LATEST, API_UPDATE_FEATURES},
 };

@@ -1,0 +1,264 @@
+/* broker/coordinators/share/share_session.c: the share sessions of one core.
+ *
+ * When its connection closes, a session leaves the map at once. Its fetches are ended first and its locks released afterwards,
+ * or a waiting fetch would acquire the released records for a client that has gone.
+ */
+#include "broker/coordinators/share/share_session.h"
+
+#include "base/mem.h"
+#include "broker/core/node.h"
+
+struct share_sessions {
+    struct map by_name;
+    struct list closing; /* sessions whose locks are being released */
+    uint64_t seed;
+};
+
+struct session_name {
+    struct bytes group, member;
+};
+
+int share_partition_compare(const void *a, const void *b)
+{
+    const struct share_partition_id *x = a, *y = b;
+    int order = uuid_compare(x->topic_id, y->topic_id);
+
+    return order != 0 ? order : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+/* ---- the map ---- */
+
+static uint64_t hash_of(const struct share_sessions *all, struct bytes group, struct bytes member)
+{
+    return bytes_hash(member, bytes_hash(group, all->seed));
+}
+
+static bool has_name(const struct map_link *link, const void *key)
+{
+    const struct share_session *s = CONTAINER_OF(link, const struct share_session, link);
+    const struct session_name *name = key;
+
+    return bytes_equal(s->member, name->member) && bytes_equal(s->group, name->group);
+}
+
+struct share_session *share_session_find(struct core *c, struct bytes group, struct bytes member)
+{
+    const struct share_sessions *all = c->share_sessions;
+    const struct session_name name = {group, member};
+    struct map_link *link =
+        all == NULL ? NULL : map_find(&all->by_name, hash_of(all, group, member), has_name, &name);
+
+    return link == NULL ? NULL : CONTAINER_OF(link, struct share_session, link);
+}
+
+size_t share_session_count(const struct core *c)
+{
+    return c->share_sessions == NULL ? 0 : c->share_sessions->by_name.len;
+}
+
+static void session_unlist(struct share_session *s)
+{
+    map_remove(&s->core->share_sessions->by_name, &s->link);
+    close_watch_cancel(&s->watch);
+    s->core->stats.share_sessions--;
+}
+
+static void session_free(struct share_session *s)
+{
+    ASSERT(list_empty(&s->fetches));
+    if (list_linked(&s->closing_link)) {
+        list_remove(&s->core->share_sessions->closing, &s->closing_link);
+    }
+    timer_wheel_cancel(&s->core->timers, &s->timer);
+    if (s->release.parts != NULL) {
+        share_call_end(&s->release);
+        mem_free(s->release.parts);
+    }
+    mem_counted_free(s->partitions);
+    mem_counted_free(s);
+}
+
+/* ---- fetches ---- */
+
+static void fetch_unlink(struct share_session_fetch *fetch)
+{
+    list_remove(&fetch->session->fetches, &fetch->link);
+    fetch->session = NULL;
+}
+
+static void fetches_hurry(struct share_session *s)
+{
+    list_for_each (&s->fetches, link) {
+        share_call_hurry(CONTAINER_OF(link, struct share_session_fetch, link)->call);
+    }
+}
+
+void share_session_enter(struct share_session *s, struct share_session_fetch *fetch,
+                         struct share_call *call)
+{
+    fetch->call = call;
+    fetch->session = s;
+    list_add_last(&s->fetches, &fetch->link);
+}
+
+void share_session_leave(struct share_session_fetch *fetch)
+{
+    struct share_session *s = fetch->session;
+
+    if (s == NULL) {
+        return;
+    }
+    fetch_unlink(fetch);
+    if (list_linked(&s->closing_link) && !timer_pending(&s->timer)) {
+        core_timer(s->core, &s->timer, 0);
+    }
+}
+
+/* ---- closing ---- */
+
+/* Each step runs from the timer, because the step before may end inside a function of the connection or of a call. */
+
+static void free_due(struct timer *t)
+{
+    session_free(CONTAINER_OF(t, struct share_session, timer));
+}
+
+static void released(struct share_call *call)
+{
+    struct share_session *s = CONTAINER_OF(call, struct share_session, release);
+
+    s->timer.fire = free_due;
+    core_timer(s->core, &s->timer, 0);
+}
+
+static void release_due(struct timer *t)
+{
+    struct share_session *s = CONTAINER_OF(t, struct share_session, timer);
+
+    if (!list_empty(&s->fetches)) {
+        fetches_hurry(s); /* each starts the timer again when it leaves */
+        return;
+    }
+    struct share_part *parts = s->count == 0 ? NULL : mem_zalloc((size_t)s->count, sizeof(*parts));
+    if (parts == NULL) {
+        session_free(s); /* without memory, the locks are left to expire */
+        return;
+    }
+    for (int32_t i = 0; i < s->count; i++) {
+        parts[i].topic_id = s->partitions[i].topic_id;
+        parts[i].partition = s->partitions[i].partition;
+        parts[i].release = true;
+    }
+    s->release = (struct share_call){.core = s->core,
+                                     .group = s->group,
+                                     .member = s->member,
+                                     .parts = parts,
+                                     .count = s->count,
+                                     .done = released};
+    share_call_start(&s->release);
+}
+
+static void connection_closed(struct core *c, struct close_watch *w)
+{
+    struct share_session *s = CONTAINER_OF(w, struct share_session, watch);
+
+    session_unlist(s);
+    list_add_last(&c->share_sessions->closing, &s->closing_link);
+    s->timer.fire = release_due;
+    core_timer(c, &s->timer, 0);
+}
+
+/* ---- life ---- */
+
+static void *session_alloc(struct core *c, size_t bytes)
+{
+    struct groups_memory *memory = &c->groups_memory;
+
+    return memory->bytes + bytes > memory->bytes_max ? NULL
+                                                     : mem_counted_alloc(&memory->bytes, bytes);
+}
+
+static struct share_sessions *sessions_of(struct core *c)
+{
+    if (c->share_sessions == NULL &&
+        (c->share_sessions = mem_zalloc(1, sizeof(*c->share_sessions))) != NULL) {
+        c->share_sessions->seed = env_random(c->env);
+    }
+    return c->share_sessions;
+}
+
+struct share_session *share_session_open(struct core *c, struct bytes group, struct bytes member,
+                                         struct list *close_watches)
+{
+    struct share_sessions *all = sessions_of(c);
+    struct share_session *s =
+        all == NULL ? NULL : session_alloc(c, sizeof(*s) + group.len + member.len);
+
+    if (s == NULL) {
+        return NULL;
+    }
+    uint8_t *text = (uint8_t *)(s + 1);
+    s->group = (struct bytes){memcpy(text, group.at, group.len), group.len};
+    s->member = (struct bytes){memcpy(text + group.len, member.at, member.len), member.len};
+    s->core = c;
+    s->epoch = 1;
+    s->watch.closed = connection_closed;
+    close_watch_add(close_watches, &s->watch);
+    map_add(&all->by_name, hash_of(all, group, member), &s->link);
+    c->stats.share_sessions++;
+    return s;
+}
+
+bool share_session_resize(struct share_session *s, int32_t count)
+{
+    struct share_partition_id *partitions =
+        session_alloc(s->core, (size_t)count * sizeof(*partitions) + 1);
+
+    if (partitions == NULL) {
+        return false;
+    }
+    mem_counted_free(s->partitions);
+    s->partitions = partitions;
+    s->count = count;
+    return true;
+}
+
+void share_session_drop(struct share_session *s)
+{
+    session_unlist(s);
+    while (!list_empty(&s->fetches)) {
+        struct share_session_fetch *fetch =
+            CONTAINER_OF(list_first(&s->fetches), struct share_session_fetch, link);
+
+        fetch_unlink(fetch);
+        share_call_hurry(fetch->call);
+    }
+    session_free(s);
+}
+
+void share_sessions_stop(struct core *c)
+{
+    if (c->share_sessions == NULL) {
+        return;
+    }
+    map_for_each(&c->share_sessions->by_name, link)
+    {
+        fetches_hurry(CONTAINER_OF(link, struct share_session, link));
+    }
+}
+
+void share_sessions_free(struct core *c)
+{
+    struct share_sessions *all = c->share_sessions;
+
+    if (all == NULL) {
+        return;
+    }
+    ASSERT(all->by_name.len == 0); /* all connections have closed */
+    list_for_each (&all->closing, link) {
+        session_free(CONTAINER_OF(link, struct share_session, closing_link));
+    }
+    map_deinit(&all->by_name);
+    mem_free(all);
+    c->share_sessions = NULL;
+}

@@ -1,0 +1,315 @@
+#!/usr/bin/env python3
+"""Share groups on the wire: share sessions, acknowledgements and the offset admin requests, on one node with several cores and on
+three nodes."""
+import base64
+import signal
+import time
+import uuid
+
+from ask import GROUP, PATIENCE_S, Client, Refused, accept, api, patiently
+from batch import batch
+from cluster_test import NODES, PARTITIONS, Cluster, create, wait_for_replicas
+from node import Node, Tests
+
+ACCEPT, RELEASE, RENEW = 1, 2, 4
+CLOSE, SESSIONS_MAX, CORES = -1, 6, 3
+LONG_WAIT_MS = 15000
+
+
+def eventually(function, what):
+    end = time.monotonic() + PATIENCE_S
+    while not (result := function()):
+        assert time.monotonic() < end, f"timed out: {what}"
+        time.sleep(0.02)
+    return result
+
+
+def ack(first, last, *types):
+    return {"first_offset": first, "last_offset": last, "acknowledge_types": list(types)}
+
+
+def parts(answer):
+    return {p["partition_index"]: p for topic in accept(answer, "share request")["responses"] for p in topic["partitions"]}
+
+
+def acquired(answer):
+    """[(partition, offset, delivery count)]"""
+    return [(index, offset, r["delivery_count"]) for index, p in parts(answer).items() for r in p["acquired_records"]
+            for offset in range(r["first_offset"], r["last_offset"] + 1)]
+
+
+class Member(Client):
+    """A connection with one share session for one topic."""
+
+    def __init__(self, at, group, topic_id, member="m"):
+        super().__init__(at)
+        self.group, self.topic_id, self.member, self.epoch = group, topic_id, member, 0
+
+    def fields(self, partitions, epoch):
+        """partitions: {partition: acknowledgements}"""
+        if epoch is None:
+            epoch, self.epoch = self.epoch, self.epoch + 1
+        named = [{"partition_index": p, "acknowledgement_batches": acks} for p, acks in (partitions or {}).items()]
+        return {"group_id": self.group, "member_id": self.member, "share_session_epoch": epoch,
+                "topics": [{"topic_id": self.topic_id, "partitions": named}] if named else []}
+
+    def send_fetch(self, partitions=None, epoch=None, **more):
+        request = {**self.fields(partitions, epoch), "max_records": 100, **more}
+        assert self.send_bytes(api("share_fetch"), 2, api("share_fetch").request.write(request, 2))
+
+    def take_fetch(self):
+        return self.receive(api("share_fetch"), 2)
+
+    def share_fetch(self, partitions=None, epoch=None, **more):
+        self.send_fetch(partitions, epoch, **more)
+        return self.take_fetch()
+
+    def acquire(self, partitions=None, **more):
+        """Fetches until there are records."""
+        return acquired(self.share_fetch(partitions, max_wait_ms=LONG_WAIT_MS, **more)) or \
+            eventually(lambda: acquired(self.share_fetch(max_wait_ms=100, **more)), "records")
+
+    def acknowledge(self, partitions=None, epoch=None, **more):
+        return self.call("share_acknowledge", 2, **self.fields(partitions, epoch), **more)
+
+
+def queue(client, name, partitions=1, records=3):
+    """A topic with records in each partition, and a group of the same name that starts at the first."""
+    topic_id = client.create(name, partitions)
+    client.alter(GROUP, name, {"share.auto.offset.reset": "earliest", "share.assignment.interval.ms": "0"})
+    for partition in range(partitions):
+        for _ in range(records):
+            patiently(client.produce, name, partition, batch())
+    return topic_id
+
+
+def heartbeat(client, group, topic, epoch=0):
+    """The assigned partitions."""
+    def once():
+        return accept(client.call("share_group_heartbeat", 1, group_id=group, member_id="m", member_epoch=epoch,
+                                  subscribed_topic_names=[topic]), "heartbeat")
+
+    patiently(client.coordinator, group)
+    assignment = patiently(once)["assignment"]
+    return [p for t in assignment["topic_partitions"] for p in t["partitions"]] if assignment else []
+
+
+def offsets(client, group, topics=None, **more):
+    answer = client.call("describe_share_group_offsets", 1, groups=[{"group_id": group, "topics": topics}], **more)
+    return {p["partition_index"]: p for t in accept(answer["groups"][0], "offsets")["topics"] for p in t["partitions"]}
+
+
+def starts(client, group, topic, count):
+    found = offsets(client, group, [{"topic_name": topic, "partitions": list(range(count))}])
+    return [accept(found[p], "start offset")["start_offset"] for p in range(count)]
+
+
+def reset(client, group, topic, wanted):
+    """The error of each partition."""
+    answer = client.call("alter_share_group_offsets", 0, group_id=group, topics=[{
+        "topic_name": topic, "partitions": [{"partition_index": p, "start_offset": o} for p, o in wanted.items()]}])
+    return [p["error_code"] for p in accept(answer, "reset")["responses"][0]["partitions"]]
+
+
+def delete_group(client, group):
+    return client.call("delete_groups", 2, groups_names=[group])["results"][0]["error_code"]
+
+
+def refusal(function, *arguments):
+    try:
+        function(*arguments)
+    except Refused as error:
+        return error.name
+    return "NONE"
+
+
+# ---- sessions ----
+
+def session_epochs_are_checked(node, admin):
+    with Member(node.at, "epochs", queue(admin, "epochs")) as m:
+        assert m.share_fetch(epoch=1)["error_code"] == "SHARE_SESSION_NOT_FOUND"
+        assert m.acknowledge(epoch=CLOSE)["error_code"] == "SHARE_SESSION_NOT_FOUND"
+        assert m.acknowledge(epoch=0)["error_code"] == "INVALID_SHARE_SESSION_EPOCH"
+        assert m.share_fetch({0: [ack(0, 0, ACCEPT)]}, epoch=0)["error_code"] == "INVALID_REQUEST"
+        assert m.share_fetch(epoch=0, member_id="x" * 37)["error_code"] == "INVALID_REQUEST"
+        assert m.share_fetch(epoch=0, group_id=None)["error_code"] == "INVALID_REQUEST"
+        assert m.share_fetch(epoch=0, is_renew_ack=True)["error_code"] == "INVALID_REQUEST"
+        assert m.acquire({0: []}) == [(0, 0, 1), (0, 1, 1), (0, 2, 1)]
+        assert m.share_fetch(epoch=m.epoch + 1)["error_code"] == "INVALID_SHARE_SESSION_EPOCH"
+        answer = m.share_fetch()
+        assert parts(answer) == {} and answer["acquisition_lock_timeout_ms"] == 30000, answer
+        assert parts(m.acknowledge({0: [ack(0, 0, ACCEPT)]}, epoch=CLOSE))[0]["error_code"] == "NONE"
+        assert m.share_fetch()["error_code"] == "SHARE_SESSION_NOT_FOUND"
+        m.epoch = 0
+        assert m.acquire({0: []}) == [(0, 1, 2), (0, 2, 2)]
+
+
+def malformed_acknowledgements_change_nothing(node, admin):
+    with Member(node.at, "acks", queue(admin, "acks")) as m:
+        m.acquire({0: []})
+        for acks in ([ack(1, 0, ACCEPT)], [ack(-1, 0, ACCEPT)], [ack(0, 1, ACCEPT), ack(1, 2, ACCEPT)], [ack(0, 0)],
+                     [ack(0, 2, ACCEPT, ACCEPT)], [ack(0, 0, 5)], [ack(0, 0, -1)], [ack(0, 0, RENEW)], [ack(0, 2 ** 63 - 1, ACCEPT)]):
+            assert parts(m.acknowledge({0: acks}))[0]["error_code"] == "INVALID_REQUEST", acks
+        twice = m.fields({0: [ack(0, 0, ACCEPT)]}, None)
+        twice["topics"] *= 2
+        assert parts(m.call("share_acknowledge", 2, **twice))[0]["error_code"] == "INVALID_REQUEST"
+        assert parts(m.acknowledge({7: [ack(0, 0, ACCEPT)]}))[7]["error_code"] == "UNKNOWN_TOPIC_OR_PARTITION"
+        assert parts(m.acknowledge({0: [ack(0, 2, RENEW)]}, is_renew_ack=True))[0]["error_code"] == "NONE"
+        answer = m.share_fetch({0: [ack(0, 2, ACCEPT, RELEASE, ACCEPT)]}, max_wait_ms=LONG_WAIT_MS)
+        assert parts(answer)[0]["acknowledge_error_code"] == "NONE" and acquired(answer) == [(0, 1, 2)], answer
+
+
+def a_session_remembers_and_forgets_partitions(node, admin):
+    topic_id = queue(admin, "forget", 2, records=0)
+    with Member(node.at, "forget", topic_id) as m:
+        first = parts(m.share_fetch({0: [], 1: [], 2: []}))
+        assert [first[p]["error_code"] for p in range(3)] == ["NONE", "NONE", "UNKNOWN_TOPIC_OR_PARTITION"], first
+        assert parts(m.share_fetch(forgotten_topics_data=[{"topic_id": topic_id, "partitions": [0, 2, 2, 9]}])) == {}
+        admin.produce("forget", 0, batch())
+        m.send_fetch(max_wait_ms=LONG_WAIT_MS)
+        admin.produce("forget", 1, batch())
+        assert acquired(m.take_fetch()) == [(1, 0, 1)]
+        admin.delete("forget")
+        assert parts(m.share_fetch())[1]["error_code"] == "UNKNOWN_TOPIC_ID"
+
+
+def no_partition_starves_the_others(node, admin):
+    with Member(node.at, "fair", queue(admin, "fair", 3, records=20)) as m:
+        seen = m.acquire({0: [], 1: [], 2: []}, max_records=1, share_acquire_mode=1)
+        for _ in range(11):
+            seen += m.acquire(max_records=1, share_acquire_mode=1)
+        assert len(seen) == 12 and {partition for partition, _, _ in seen} == {0, 1, 2}, seen
+
+
+def a_closed_connection_releases_its_records_once(node, admin):
+    topic_id = queue(admin, "closed", records=1)
+    with Member(node.at, "closed", topic_id, "first") as m:
+        assert m.acquire({0: []}) == [(0, 0, 1)]
+        m.send_fetch(max_wait_ms=LONG_WAIT_MS)  # must not take the released record
+    with Member(node.at, "closed", topic_id, "second") as m:
+        assert m.acquire({0: []}) == [(0, 0, 2)]
+
+
+def a_session_is_found_from_every_connection(node, admin):
+    topic_id = queue(admin, "roaming", records=CORES + 1)
+    members = [Member(node.at, "roaming", topic_id) for _ in range(CORES + 1)]
+    assert len(members[0].acquire({0: []})) == len(members)
+    for i, m in enumerate(members):
+        assert parts(m.acknowledge({0: [ack(i, i, ACCEPT)]}, epoch=members[0].epoch + i))[0]["error_code"] == "NONE"
+    for m in members[1:]:  # each replaces the session before it
+        accept(m.share_fetch({0: []}, epoch=0), "open")
+        accept(members[0].share_fetch(epoch=1), "continue")
+    for m in members:
+        m.socket.close()
+
+
+def sessions_are_limited_over_all_cores(node, admin):
+    topic_id = queue(admin, "limit", records=0)
+    members = [Member(node.at, "limit", topic_id, f"m{i}") for i in range(SESSIONS_MAX + 1)]
+
+    def opens(m):
+        return m.share_fetch({0: []}, epoch=0)["error_code"] == "NONE"
+
+    for m in members[:-1]:
+        eventually(lambda m=m: opens(m), "a place")
+    assert members[-1].share_fetch({0: []}, epoch=0)["error_code"] == "SHARE_SESSION_LIMIT_REACHED"
+    members[0].socket.close()
+    eventually(lambda: opens(members[-1]), "the place of a closed session")
+    for m in members:
+        m.socket.close()
+
+
+# ---- groups ----
+
+def added_partitions_start_at_zero(node, admin):
+    topic_id = admin.create("growing", 1)
+    admin.alter(GROUP, "growing", {"share.assignment.interval.ms": "0"})
+    assert heartbeat(admin, "growing", "growing") == [0]
+    admin.grow("growing", 2)
+    patiently(admin.produce, "growing", 1, batch())
+    eventually(lambda: heartbeat(admin, "growing", "growing") == [0, 1], "the new partition")
+    with Member(node.at, "growing", topic_id) as m:
+        assert m.acquire({0: [], 1: []}) == [(1, 0, 1)]
+
+
+def offsets_are_described_reset_and_deleted(node, admin):
+    topic_id = queue(admin, "admin")
+    admin.create("unread", 1)
+    assert heartbeat(admin, "admin", "admin") == [0]
+    assert offsets(admin, "admin")[0]["start_offset"] == -1
+    with Member(node.at, "admin", topic_id) as m:
+        m.acquire({0: []})
+        m.acknowledge({0: [ack(0, 1, ACCEPT, RELEASE)]})
+        shown = offsets(admin, "admin", weir_records_max=10)[0]
+        assert (shown["start_offset"], shown["lag"], shown["weir_ready"], shown["weir_locked"]) == (1, 2, 1, 1), shown
+        assert [(r["first_offset"], r["member_id"]) for r in shown["weir_records"]] == [(1, None), (2, "m")], shown
+    assert refusal(reset, admin, "admin", "admin", {0: 0}) == delete_group(admin, "admin") == "NON_EMPTY_GROUP"
+    heartbeat(admin, "admin", "admin", -1)
+    assert reset(admin, "admin", "admin", {0: 0, 1: 0}) == ["NONE", "UNKNOWN_TOPIC_OR_PARTITION"]
+    assert reset(admin, "admin", "admin", {0: -2}) == ["INVALID_REQUEST"]
+    with Member(node.at, "admin", topic_id, "next") as m:
+        assert m.acquire({0: []}) == [(0, 0, 1), (0, 1, 1), (0, 2, 1)]
+        m.acknowledge({0: [ack(0, 2, ACCEPT)]}, epoch=CLOSE)
+    answer = admin.call("delete_share_group_offsets", 0, group_id="admin",
+                        topics=[{"topic_name": name} for name in ("unread", "admin", "missing")])
+    assert [t["error_code"] for t in answer["responses"]] == ["UNKNOWN_TOPIC_OR_PARTITION", "NONE", "UNKNOWN_TOPIC_OR_PARTITION"]
+    assert offsets(admin, "admin") == {} and starts(admin, "admin", "admin", 2) == [-1, -1]
+
+
+def a_node_stops_while_a_fetch_waits(node, admin):
+    with Member(node.at, "stop", queue(admin, "stop")) as m:
+        m.acquire({0: []})
+        m.send_fetch(max_wait_ms=LONG_WAIT_MS)
+        node.stop()
+
+
+def the_coordinator_reaches_every_leader(cluster):
+    create(cluster, "spread")
+    wait_for_replicas(cluster, "spread", NODES)
+    with Client(cluster.members[0].at) as client:
+        patiently(client.coordinator, "g")
+        topic_id = client.topics()["spread"][0]
+
+    def at_coordinator(function, *arguments):
+        with Client(next(m.at for m in cluster.members if m.process.poll() is None)) as client:
+            found = accept(client.call("find_coordinator", 4, coordinator_keys=["g"])["coordinators"][0], "coordinator")
+        with Client(cluster.members[found["node_id"] - 1].at) as client:
+            return function(client, *arguments)
+
+    zeros = dict.fromkeys(range(PARTITIONS), 0)
+    eventually(lambda: refusal(at_coordinator, reset, "g", "spread", zeros) == "NONE" and
+               refusal(at_coordinator, starts, "g", "spread", PARTITIONS) == "NONE" and
+               at_coordinator(starts, "g", "spread", PARTITIONS) == [0] * PARTITIONS, "the reset")
+    key = f"g:{base64.urlsafe_b64encode(uuid.UUID(topic_id).bytes).decode().rstrip('=')}:0"
+
+    def hint_names_the_leader():
+        with Client(cluster.members[0].at) as client:
+            leader = client.call("find_coordinator", 6, key_type=2, coordinator_keys=[key])["coordinators"][0]["node_id"]
+        with Member(cluster.members[leader % NODES].at, "g", topic_id) as m:
+            answer = m.share_fetch({0: []})
+        part = parts(answer)[0]
+        return (part["error_code"], part["current_leader"]["leader_id"], [n["node_id"] for n in answer["node_endpoints"]]) == \
+            ("NOT_LEADER_OR_FOLLOWER", leader, [leader])
+
+    eventually(hint_names_the_leader, "a leader hint")
+    cluster.members[0].end(signal.SIGKILL)
+    cluster.members[0].start()
+    eventually(lambda: patiently(at_coordinator, delete_group, "g") in ("NONE", "GROUP_ID_NOT_FOUND"), "the deletion")
+    assert patiently(at_coordinator, starts, "g", "spread", PARTITIONS) == [-1] * PARTITIONS
+
+
+def main():
+    tests = Tests()
+    with Node(f"weir.cores={CORES}", f"group.share.max.share.sessions={SESSIONS_MAX}") as node, Client(node.at) as admin:
+        for test in (session_epochs_are_checked, malformed_acknowledgements_change_nothing, a_session_remembers_and_forgets_partitions,
+                     no_partition_starves_the_others, a_closed_connection_releases_its_records_once,
+                     a_session_is_found_from_every_connection, sessions_are_limited_over_all_cores, added_partitions_start_at_zero,
+                     offsets_are_described_reset_and_deleted, a_node_stops_while_a_fetch_waits):
+            tests.test(test, node, admin)
+    with Cluster() as cluster:
+        tests.test(the_coordinator_reaches_every_leader, cluster)
+    tests.end()
+
+
+if __name__ == "__main__":
+    main()
