@@ -27,6 +27,7 @@
 #include "broker/controller/readiness.h"
 #include "broker/controller/registration.h"
 #include "broker/coordinators/group_machine.h"
+#include "broker/coordinators/share/share_session.h"
 #include "broker/coordinators/transactions/marker_sender.h"
 #include "broker/coordinators/transactions/transaction_call.h"
 #include "broker/coordinators/transactions/transaction_machine.h"
@@ -144,6 +145,7 @@ static const struct core_part parts[] = {
      .stop = connections_stop,
      .quiet = connections_quiet,
      .let_go = connections_free},
+    {.stop = share_sessions_stop, .let_go = share_sessions_free},
     {.turn_end = memory_follow},
     {.let_go = fetch_data_drop},
     {.free = auto_creations_free},

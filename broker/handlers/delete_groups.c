@@ -6,6 +6,7 @@
 #include "schema/delete_groups.h"
 #include "broker/controller/names.h"
 #include "broker/coordinators/group_machine.h"
+#include "broker/coordinators/share/share_job.h"
 #include "broker/handlers/handler.h"
 
 static struct bytes group_of_delete_groups(const struct coordinator_request *r)
@@ -73,6 +74,7 @@ void handle_delete_groups(struct request *rq, const struct delete_groups_request
     r->key_of = group_of_delete_groups;
     r->refuse = refuse_delete_groups;
     r->authorize = authorize;
+    r->done = share_groups_delete;
     r->writes = true;
     coordinator_request_start(r);
 }

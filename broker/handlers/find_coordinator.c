@@ -5,8 +5,8 @@
  *          version 4 a request has one key, then any number.
  * FIRST    The topic is made when somebody asks for the first time; COORDINATOR_NOT_AVAILABLE meanwhile makes the
  *          client ask again.
- * FAILURE  Share groups have no coordinator: COORDINATOR_NOT_AVAILABLE. A kind of key that does not exist, or a
- *          share group's key that is none, is INVALID_REQUEST.
+ * SHARE    Requests about a share group's state on a partition go to the leader of that partition.
+ * FAILURE  An unknown key type or a malformed share key is INVALID_REQUEST.
  */
 #include "schema/find_coordinator.h"
 #include "broker/controller/topic_plan.h"
@@ -34,14 +34,34 @@ static bool cut_last(struct bytes *key, struct bytes *out)
 }
 
 /* "group:topic id:partition" */
-static bool is_share_key(struct bytes key)
+static bool share_key_parse(struct bytes key, struct uuid *id, int64_t *number)
 {
     struct bytes partition, topic;
+
+    return cut_last(&key, &partition) && bytes_to_i64(partition, number) == OK &&
+           cut_last(&key, &topic) && uuid_parse(topic, id) == OK && key.len > 0;
+}
+
+static bool is_share_key(struct bytes key)
+{
     struct uuid id;
     int64_t number;
 
-    return cut_last(&key, &partition) && bytes_to_i64(partition, &number) == OK &&
-           cut_last(&key, &topic) && uuid_parse(topic, &id) == OK && key.len > 0;
+    return share_key_parse(key, &id, &number);
+}
+
+/* -1: there is none. */
+static int32_t share_leader_of(const struct request *rq, struct bytes key)
+{
+    const struct image_topic *topic;
+    struct uuid id;
+    int64_t number;
+
+    if (!share_key_parse(key, &id, &number) || number < 0 || number > INT32_MAX ||
+        access_topic_id(rq, id, ACL_DESCRIBE, &topic) != KAFKA_NONE) {
+        return -1;
+    }
+    return leader_of(topic, (int32_t)number).broker;
 }
 
 static struct bytes topic_of(int8_t key_type)
@@ -73,8 +93,7 @@ static enum kafka_error error_of(struct request *rq, int8_t key_type, struct byt
         (key_type == KEY_GROUP ? offsets_topic_create : transactions_topic_create)(rq->core);
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     case KEY_SHARE:
-        return rq->version >= SHARE_FROM && is_share_key(key) ? KAFKA_COORDINATOR_NOT_AVAILABLE
-                                                              : KAFKA_INVALID_REQUEST;
+        return rq->version >= SHARE_FROM && is_share_key(key) ? KAFKA_NONE : KAFKA_INVALID_REQUEST;
     default:
         return KAFKA_INVALID_REQUEST;
     }
@@ -90,6 +109,9 @@ static struct bytes message_of(enum kafka_error error)
  * asks again. */
 static int32_t coordinator_of(const struct request *rq, int8_t key_type, struct bytes key)
 {
+    if (key_type == KEY_SHARE) {
+        return share_leader_of(rq, key);
+    }
     const struct image_topic *topic = access_checked_topic(rq->image, topic_of(key_type));
     ASSERT(topic != NULL);
     int32_t partition = group_partition_of(key, topic->partition_count);
