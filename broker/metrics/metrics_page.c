@@ -22,7 +22,7 @@
 
 enum { LINES_PER_TURN = 2000, UNITS_PER_TURN = 10 * 1000, NAME_BYTES_MAX = 96 };
 
-enum unit { TOPIC, GROUP, GROUP_TOPIC };
+enum unit { TOPIC, GROUP, GROUP_TOPIC, SHARE };
 
 struct metrics_page {
     struct metrics_tour tour;
@@ -38,10 +38,11 @@ struct metrics_page {
     int32_t topic_at;
     const struct metrics_group *group;
     const struct metrics_topic *topic;
+    const struct metrics_share *share;
 };
 
 struct family {
-    const char *name, *help;
+    const char *name, *help; /* the name of a counter ends with _total */
     enum unit unit;
     void (*write)(struct metrics_page *p);
 };
@@ -318,6 +319,50 @@ static void write_position_sum(struct metrics_page *p)
     write_sum(p, position_of);
 }
 
+/* ---- share groups ---- */
+
+/* `label` NULL: no label besides group, topic and partition. */
+static void share_series(struct metrics_page *p, const char *label, const char *of, int64_t value)
+{
+    const struct share_metrics *m = &p->share->numbers;
+
+    metrics_text_unlabel(&p->text);
+    metrics_text_label(&p->text, "consumergroup", m->group);
+    metrics_text_label(&p->text, "topic", m->topic);
+    if (label != NULL) {
+        metrics_text_label(&p->text, label, bytes_of(of));
+    }
+    metrics_text_series(&p->text, m->partition, value);
+}
+
+static void write_share_depth(struct metrics_page *p)
+{
+    const struct share_depth *d = &p->share->numbers.depth;
+
+    share_series(p, "state", "ready", d->ready);
+    share_series(p, "state", "locked", d->locked);
+    share_series(p, "state", "waiting", d->waiting);
+    share_series(p, "state", "scheduled", d->scheduled);
+    share_series(p, "state", "dead_letter_pending", d->dead_letters_pending);
+}
+
+static void write_share_age(struct metrics_page *p)
+{
+    share_series(p, NULL, NULL, p->share->numbers.depth.oldest_ready_age_ms / 1000);
+}
+
+static void write_share_failures(struct metrics_page *p)
+{
+    share_series(p, NULL, NULL, (int64_t)p->share->numbers.dead_letter_failures);
+}
+
+static void write_share_outcomes(struct metrics_page *p)
+{
+    for (int o = 0; o < SHARE_OUTCOME_COUNT; o++) {
+        share_series(p, "outcome", share_outcome_name(o), (int64_t)p->share->numbers.outcomes[o]);
+    }
+}
+
 /* ---- all of it, a piece at a time ---- */
 
 static const struct family families[] = {
@@ -333,12 +378,22 @@ static const struct family families[] = {
      write_lags},
     {"kafka_consumergroup_current_offset", "committed offset of a group, by partition", GROUP_TOPIC,
      write_positions},
+    {"weir_share_depth", "unfinished records of a share group, by partition and state", SHARE,
+     write_share_depth},
+    {"weir_share_oldest_age_seconds",
+     "age of the oldest record that is ready for a share group, in seconds", SHARE,
+     write_share_age},
+    {"weir_share_dead_letter_failures_total",
+     "failed attempts to write the dead letters of a share group", SHARE, write_share_failures},
     {"kafka_topic_partition_leader", "node id of the leader of a partition, or -1 if it has none",
      TOPIC, write_leaders},
     {"kafka_topic_partition_in_sync_replica", "in-sync replicas of a partition", TOPIC,
      write_in_sync},
     {"kafka_topic_partition_current_offset", "end offset of a partition", TOPIC, write_ends},
     {"kafka_topic_partition_oldest_offset", "log start offset of a partition", TOPIC, write_starts},
+    {"weir_share_outcomes_total",
+     "records of a share group by outcome, since this node became the leader", SHARE,
+     write_share_outcomes},
 };
 
 /* To the next topic of any group, from the place p->group, p->topic on. */
@@ -352,8 +407,12 @@ static void skip_empty_groups(struct metrics_page *p)
 
 static void begin(struct metrics_page *p, const struct family *f)
 {
-    metrics_text_family(&p->text, f->name, f->help, METRIC_GAUGE);
+    const char *last_word = strrchr(f->name, '_');
+
+    metrics_text_family(&p->text, f->name, f->help,
+                        strcmp(last_word, "_total") == 0 ? METRIC_COUNTER : METRIC_GAUGE);
     p->begun = true;
+    p->share = p->tour.shares;
     p->topic_at = 0;
     p->group = p->tour.groups;
     p->topic = p->group == NULL ? NULL : p->group->topics;
@@ -364,6 +423,9 @@ static void begin(struct metrics_page *p, const struct family *f)
 
 static bool at_end(const struct metrics_page *p, enum unit unit)
 {
+    if (unit == SHARE) {
+        return p->share == NULL;
+    }
     return unit == TOPIC ? p->topic_at == image_topic_count(p->tour.image) : p->group == NULL;
 }
 
@@ -373,6 +435,8 @@ static void advance(struct metrics_page *p, enum unit unit)
         p->topic_at++;
     } else if (unit == GROUP) {
         p->group = p->group->next;
+    } else if (unit == SHARE) {
+        p->share = p->share->next;
     } else {
         p->topic = p->topic->next;
         skip_empty_groups(p);

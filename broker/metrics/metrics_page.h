@@ -10,6 +10,9 @@
  *     kafka_consumergroup_members{consumergroup}
  *     kafka_consumergroup_{current_offset,lag}{consumergroup,topic,partition}
  *     kafka_consumergroup_{current_offset,lag}_sum{consumergroup,topic}
+ *     weir_share_depth{consumergroup,topic,state,partition}   like the next three, only from the partition's leader
+ *     weir_share_outcomes_total{consumergroup,topic,outcome,partition}
+ *     weir_share_{oldest_age_seconds,dead_letter_failures_total}{consumergroup,topic,partition}
  *
  * Those that begin with kafka_ have the names that dashboards and alerts for Kafka know. Lag is never negative, and is
  * not there where it cannot be known: the topic is gone, or is another one of the same name.

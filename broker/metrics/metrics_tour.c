@@ -24,6 +24,10 @@ enum {
     SERIES_OF_GROUP = 2,
     SERIES_OF_POSITION = 2,
     SERIES_OF_PARTITION = 2,
+    SERIES_OF_SHARE = 7 + SHARE_OUTCOME_COUNT,
+    /* What the figures of one share group cost, in visits. On a queue topic the backlog of every lane is counted. */
+    SHARE_VISITS = 16,
+    SHARE_VISITS_OF_QUEUE = 1024,
     LATE_TRANSACTION_MS = 5 * 60 * 1000,
     ALIGN_BYTES = 16, /* what one allocation may cost more than it asks for */
     ARENA_FACTOR = 2, /* blocks of an arena are not filled to their end */
@@ -208,6 +212,24 @@ static void count_replica(struct metrics_replicas *r, const struct partition *p,
     }
 }
 
+static void take_share(void *context, const struct share_metrics *m)
+{
+    struct metrics_tour *t = context;
+    const struct image_topic *topic = image_topic_at(t->image, t->topic);
+    struct metrics_share *share = NULL;
+
+    t->visits_left -= topic->settings.queue.enabled ? SHARE_VISITS_OF_QUEUE : SHARE_VISITS;
+    if (has_room(t, sizeof(*share) + m->group.len + ALIGN_BYTES, SERIES_OF_SHARE)) {
+        share = ARENA_NEW(&t->arena, struct metrics_share);
+    }
+    if (share != NULL) {
+        *share = (struct metrics_share){.next = t->shares, .numbers = *m};
+        share->numbers.group = arena_copy(&t->arena, m->group);
+        share->numbers.topic = topic->name;
+        t->shares = share;
+    }
+}
+
 static void partition_take(struct core *on, struct metrics_tour *t, const struct image_topic *topic)
 {
     struct partition *p = NULL;
@@ -220,6 +242,7 @@ static void partition_take(struct core *on, struct metrics_tour *t, const struct
     }
     if (p != NULL) {
         count_replica(&t->replicas, p, &topic->partitions[t->partition]);
+        share_metrics_of(p, take_share, t);
     }
     if (p != NULL && t->ranges != NULL) {
         t->ranges[t->topic][t->partition] =
@@ -233,7 +256,7 @@ static bool gather_partitions(struct core *on, struct metrics_tour *t)
     if (t->image == NULL || t->arena.exhausted) {
         return false;
     }
-    for (int left = VISITS_PER_TURN; left > 0; left--) {
+    for (t->visits_left = VISITS_PER_TURN; t->visits_left > 0; t->visits_left--) {
         if (t->topic == image_topic_count(t->image)) {
             return false;
         }

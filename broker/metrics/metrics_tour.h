@@ -9,6 +9,7 @@
 #include "base/arena.h"
 #include "broker/coordinators/groups/groups.h"
 #include "broker/core/collect.h"
+#include "broker/queues/share_metrics.h"
 
 /* Memory for names, positions and ends; what does not fit is counted as left out. */
 enum { METRICS_TOUR_BYTES_MAX = 32 << 20 };
@@ -36,6 +37,12 @@ struct metrics_group {
     int32_t generation;
 };
 
+/* One share group on one partition that this node leads. Its names live as long as the tour. */
+struct metrics_share {
+    struct metrics_share *next;
+    struct share_metrics numbers;
+};
+
 /* First and next offset of a partition; end -1: not known. */
 struct metrics_range {
     int64_t start, end;
@@ -57,6 +64,7 @@ struct metrics_tour {
     struct arena arena;
     struct core_stats stats; /* of all cores */
     struct metrics_group *groups;
+    struct metrics_share *shares;
     struct metrics_replicas replicas;
     int64_t oldest_transaction_ms; /* when it began, since 1970; INT64_MAX: none is open */
     size_t loading;                /* coordinators whose groups are not known yet */
@@ -68,6 +76,7 @@ struct metrics_tour {
     size_t taken;        /* of METRICS_TOUR_BYTES_MAX */
     int32_t coordinator; /* the last one visited on this core; -1: none yet */
     int32_t topic, partition;
+    int visits_left;               /* in this turn */
     struct metrics_group *group;   /* whose positions come; NULL: it is left out */
     struct metrics_topic *current; /* likewise */
 };
