@@ -68,7 +68,7 @@ static void retry(struct broker_call *call)
     core_timer(call->core, &call->timer, RETRY_US);
 }
 
-static enum err err_of_status(enum call_status status)
+static enum err err_of_status(unsigned status)
 {
     switch (status) {
     case CALL_BUSY:
