@@ -15,7 +15,13 @@ from sasl import until
 
 try:
     from cryptography.hazmat.primitives import hashes, serialization
-    from cryptography.hazmat.primitives.asymmetric import ec, ed25519, padding, rsa, utils
+    from cryptography.hazmat.primitives.asymmetric import (
+        ec,
+        ed25519,
+        padding,
+        rsa,
+        utils,
+    )
     NO_PROVIDER = None
 except ImportError:
     NO_PROVIDER = "python3-cryptography is not installed"

@@ -3,7 +3,15 @@
 import os
 import pathlib
 
-from identity_servers import CLIENT_ID, CLIENT_SECRET, NO_KDC, NO_PROVIDER, Kdc, Key, Provider
+from identity_servers import (
+    CLIENT_ID,
+    CLIENT_SECRET,
+    NO_KDC,
+    NO_PROVIDER,
+    Kdc,
+    Key,
+    Provider,
+)
 from java_workload import HERE, KAFKA, NO_JAVA, PATIENCE_S, has_java
 from node import Tests, run
 from sasl import MODULES, SHA_256, SHA_512, TOKENS, SaslNode, entry, jaas
