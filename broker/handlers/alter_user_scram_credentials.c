@@ -2,18 +2,18 @@
  *
  * The client sends a salted password, so the broker never sees the password itself. Each user gets one result, and a user's
  * changes apply all or not at all. Kafka allows one change per user and request; Weir allows one per user and mechanism.
+ * A node's own request carries its initial users, which never replace anything (broker/security/scram_users.h).
  * Connections that have logged in already are not affected until they authenticate again.
  */
 #include "schema/alter_user_scram_credentials.h"
 #include "broker/handlers/handler.h"
 
-#include "base/text.h"
 #include "broker/security/access.h"
 #include "broker/security/scram_users.h"
 
 #include <stdlib.h>
 
-enum { CHANGES_MAX = 10000, NAME_BYTES_MAX = 1024, SALT_BYTES_MAX = 1024 };
+enum { CHANGES_MAX = 10000 };
 
 struct change {
     struct bytes name;
@@ -61,10 +61,10 @@ static void prepare(struct change *c)
     } else if (u->iterations < SCRAM_ITERATIONS_MIN || u->iterations > SCRAM_ITERATIONS_MAX) {
         refuse(c, KAFKA_UNACCEPTABLE_CREDENTIAL,
                u->iterations < SCRAM_ITERATIONS_MIN ? "Too few iterations" : "Too many iterations");
-    } else if (c->name.len > NAME_BYTES_MAX || bytes_find(c->name, 0) >= 0 ||
-               !text_is_utf8(c->name)) {
+    } else if (!scram_user_name_is_valid(c->name)) {
         refuse(c, KAFKA_UNACCEPTABLE_CREDENTIAL, "The user name is too long or is not text.");
-    } else if (u->salt.len == 0 || u->salt.len > SALT_BYTES_MAX || u->salted_password.len == 0) {
+    } else if (u->salt.len == 0 || u->salt.len > SCRAM_SALT_BYTES_MAX ||
+               u->salted_password.len == 0) {
         refuse(c, KAFKA_UNACCEPTABLE_CREDENTIAL,
                "The salt is empty or too long, or the salted password is empty.");
     } else {
@@ -91,6 +91,8 @@ static void decide(struct metadata *m, struct metadata_change *change)
 
         if (c->result->error_code == KAFKA_NONE && c->upsertion == NULL) {
             metadata_put_record(m, &remove_user_scram_credential_record_message, &removal);
+        } else if (c->result->error_code == KAFKA_NONE && a->rq->caller.is_node) {
+            scram_user_put_initial(m, c->name, scram_mechanism(c->type), &c->credential);
         } else if (c->result->error_code == KAFKA_NONE) {
             scram_user_put(m, c->name, scram_mechanism(c->type), &c->credential);
         }

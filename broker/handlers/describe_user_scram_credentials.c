@@ -43,13 +43,17 @@ void handle_describe_user_scram_credentials(
     bool all = in->users.len <= 0;
     struct string_array names = string_array_new(
         rq->arena, all ? image_record_count(rq->image, RECORDS_SCRAM) : in->users.len);
-    int32_t count = 0;
+    int32_t named = 0, count = 0;
 
     for (int32_t i = 0; i < names.len; i++) {
         const struct user_scram_credential_record *stored =
             all ? image_record_at(rq->image, RECORDS_SCRAM, i) : NULL;
-        names.at[i] = stored != NULL ? stored->name : in->users.at[i].name;
+
+        if (stored == NULL || !scram_record_is_marker(stored)) {
+            names.at[named++] = stored != NULL ? stored->name : in->users.at[i].name;
+        }
     }
+    names.len = named;
     if (names.len > 1) {
         qsort(names.at, (size_t)names.len, sizeof(*names.at), compare_names);
     }

@@ -1,6 +1,6 @@
-/* broker/security/credential_maintenance.h: the controller stores the initial SCRAM users and deletes expired delegation tokens.
+/* broker/security/credential_maintenance.h: a node has its initial SCRAM users stored, and the controller deletes expired tokens.
  *
- * It runs on core 0, and has a timer only while there are initial users to store or tokens that may expire.
+ * Both run on core 0, and have a timer only while there is something to do.
  */
 #pragma once
 
@@ -12,3 +12,4 @@ enum err credential_maintenance_new(struct node *n);
 /* Hooks of broker/core/part.h. */
 enum err credential_maintenance_open(struct core *c);
 void credential_maintenance_image_changed(struct core *c, const struct image *old);
+void credential_maintenance_let_go(struct core *c);

@@ -99,6 +99,8 @@ void sasl_session_abort(struct sasl_session *s, const char *why);
 void sasl_session_fail(struct sasl_session *s, enum err e);
 /* Records a failure that the client will learn about only in a later step. */
 void sasl_session_report_failure(struct sasl_session *s, const char *cause);
+/* False: too many steps of this core are waiting already, and this one has been aborted. */
+bool sasl_session_may_wait(struct sasl_session *s);
 /* Runs work() on the login lane, where it may use only the session and its offer. resume() then runs on the core. */
 void sasl_session_offload(struct sasl_session *s, enum err (*work)(struct sasl_session *s),
                           void (*resume)(struct sasl_session *s, enum err e));

@@ -109,14 +109,16 @@ static void keys_ready(struct oauth_wait *w)
     sasl_oauth_step(CONTAINER_OF(w, struct sasl_session, keys_wait));
 }
 
-/* Each login waits at most once. */
+/* Each login waits at most once. After true, the caller must not touch the session. */
 static bool wait_for_keys(struct sasl_session *s)
 {
     if (s->keys_wait.waited) {
         return false;
     }
     s->keys_wait = (struct oauth_wait){.waited = true, .ready = keys_ready};
-    oauth_keys_refresh(s->offer->keys, s->core, &s->keys_wait);
+    if (sasl_session_may_wait(s)) {
+        oauth_keys_refresh(s->offer->keys, s->core, &s->keys_wait);
+    }
     return true;
 }
 

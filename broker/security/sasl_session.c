@@ -13,7 +13,12 @@
 
 #include <stdio.h>
 
-enum { ARENA_BYTES_MAX = 1 << 20, TOKEN_BYTES_MAX = 96 << 10, LOGGED_NAME_BYTES_MAX = 128 };
+enum {
+    ARENA_BYTES_MAX = 1 << 20,
+    TOKEN_BYTES_MAX = 96 << 10,
+    LOGGED_NAME_BYTES_MAX = 128,
+    WAITING_MAX = 256,
+};
 #define SESSION_MS_MAX (INT64_C(1) << 40) /* 34 years; clients convert it to nanoseconds */
 
 /* ---- life ---- */
@@ -224,9 +229,21 @@ static void job_done(struct core *c, struct core_job *job)
     s->resume(s, s->job_err == OK ? OK : fail(s->job_err, "%s", s->job_cause));
 }
 
+bool sasl_session_may_wait(struct sasl_session *s)
+{
+    if (waiting_list(s)->len > WAITING_MAX) {
+        sasl_session_abort(s, "too many logins are waiting; the client should try again");
+        return false;
+    }
+    return true;
+}
+
 void sasl_session_offload(struct sasl_session *s, enum err (*work)(struct sasl_session *s),
                           void (*resume)(struct sasl_session *s, enum err e))
 {
+    if (!sasl_session_may_wait(s)) {
+        return;
+    }
     s->work = work;
     s->resume = resume;
     s->job = (struct core_job){.job = {.run = job_run, .home = s->core->poller}, .done = job_done};

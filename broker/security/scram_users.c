@@ -6,19 +6,28 @@
 #include "broker/security/scram_users.h"
 
 #include "base/base64.h"
-#include "broker/config/config_value.h"
+#include "base/text.h"
+#include "broker/config/listener_protocol.h"
 #include "broker/security/sasl_internal.h"
+
+enum { SAMPLED_RECORDS_MAX = 16 };
 
 struct initial_user {
     const struct initial_user *next;
     struct bytes name;
     enum sasl_mechanism mechanism;
     struct scram_credential credential;
+    struct bytes salted_password;
 };
 
-static int32_t stored_count(const struct image *image)
+bool scram_user_name_is_valid(struct bytes name)
 {
-    return image == NULL ? 0 : image_record_count(image, RECORDS_SCRAM);
+    return name.len <= SCRAM_NAME_BYTES_MAX && bytes_find(name, 0) < 0 && text_is_utf8(name);
+}
+
+static bool has_marker(const struct image *image, struct bytes name, enum sasl_mechanism mechanism)
+{
+    return scram_user_stored(image, name, (int8_t)-scram_type(mechanism)) != NULL;
 }
 
 static const struct initial_user *initial_find(const struct sasl_server *server, struct bytes name,
@@ -60,16 +69,26 @@ static enum err initial_add(const struct node *n, enum sasl_mechanism mechanism,
         (f->salted_password.len > 0 && f->salt.len == 0)) {
         return fail(ERR_USAGE, "it needs a name, and either password, or salt and saltedpassword");
     }
+    if (!scram_user_name_is_valid(f->name) || f->salt.len > SCRAM_SALT_BYTES_MAX) {
+        return fail(ERR_USAGE, "the name or the salt is too long, or the name is not UTF-8");
+    }
     if ((f->salt.len > 0 && base64_decode(a, f->salt, &salt) != OK) ||
         base64_decode(a, f->salted_password, &salted) != OK) {
         return fail(ERR_USAGE, "salt and saltedpassword must be base64");
     }
+    if (salted.len == 0) {
+        struct crypto_digest *derived = ARENA_NEW(a, struct crypto_digest);
+        TRY(derived == NULL ? fail(ERR_NOMEM, "out of memory for a user")
+                            : crypto_pbkdf2(scram_hash(mechanism), f->password, salt,
+                                            (int32_t)iterations, derived));
+        salted = crypto_digest_view(derived);
+    }
     *u = (struct initial_user){.next = n->sasl->initial_users,
                                .name = f->name,
                                .mechanism = mechanism,
-                               .credential = {.salt = salt, .iterations = (int32_t)iterations}};
-    TRY(salted.len > 0 ? scram_keys_from_salted(mechanism, salted, &u->credential)
-                       : scram_keys_from_password(mechanism, f->password, &u->credential));
+                               .credential = {.salt = salt, .iterations = (int32_t)iterations},
+                               .salted_password = salted};
+    TRY(scram_keys_from_salted(mechanism, salted, &u->credential));
     if (initial_find(n->sasl, f->name, mechanism) == NULL) {
         n->sasl->initial_users = u;
     }
@@ -142,38 +161,36 @@ enum err scram_users_start(struct node *n)
 enum err scram_users_add_node(const struct sasl_scope *scope, const struct jaas_module *module)
 {
     const struct config *config = scope->node->config;
-    bool to_controller =
-        config_list_has(config_text(config, CONFIG_CONTROLLER_LISTENER_NAMES), scope->listener);
-    struct bytes between_brokers = config_text(config, CONFIG_INTER_BROKER_LISTENER_NAME);
+    bool to_controller = bytes_equal_ignoring_case(scope->listener, controller_listener(config));
     struct user_fields f = {.name = jaas_option(module, "username"),
                             .password = jaas_option(module, "password")};
 
     if (f.name.len == 0 || f.password.len == 0 ||
         sasl_node_mechanism(config, to_controller) != scope->mechanism ||
-        (!to_controller && between_brokers.len > 0 &&
-         !bytes_equal_ignoring_case(between_brokers, scope->listener))) {
+        (!to_controller &&
+         !bytes_equal_ignoring_case(scope->listener, inter_broker_listener(config)))) {
         return OK;
     }
     return initial_add(scope->node, scope->mechanism, &f);
 }
 
-bool scram_users_initial_due(const struct node *n, const struct image *image)
+int32_t scram_users_unstored(const struct node *n, const struct image *image,
+                             struct alter_user_scram_credentials_request_upsertion *out)
 {
-    return n->sasl->initial_users != NULL && stored_count(image) == 0 &&
-           image_allows(image, FEATURE_LEVEL_1);
-}
+    int32_t count = 0;
 
-int scram_users_put_initial(struct metadata *m)
-{
-    const struct node *n = metadata_core(m)->node;
-    int count = 0;
-
-    if (!scram_users_initial_due(n, metadata_draft(m))) {
-        return 0;
-    }
     for (const struct initial_user *u = n->sasl->initial_users; u != NULL; u = u->next) {
-        scram_user_put(m, u->name, u->mechanism, &u->credential);
-        count++;
+        bool unstored = !has_marker(image, u->name, u->mechanism);
+
+        if (unstored && out != NULL) {
+            out[count] = (struct alter_user_scram_credentials_request_upsertion){
+                .name = u->name,
+                .mechanism = scram_type(u->mechanism),
+                .iterations = u->credential.iterations,
+                .salt = u->credential.salt,
+                .salted_password = u->salted_password};
+        }
+        count += unstored;
     }
     return count;
 }
@@ -203,12 +220,33 @@ void scram_user_put(struct metadata *m, struct bytes name, enum sasl_mechanism m
     metadata_put_record(m, &user_scram_credential_record_message, &record);
 }
 
+void scram_user_put_initial(struct metadata *m, struct bytes name, enum sasl_mechanism mechanism,
+                            const struct scram_credential *credential)
+{
+    uint8_t secret[SASL_DECOY_SECRET_BYTES]; /* for scram_users_decoy() */
+    struct user_scram_credential_record marker = {.name = name,
+                                                  .mechanism = (int8_t)-scram_type(mechanism),
+                                                  .salt = BYTES(""),
+                                                  .stored_key = BYTES(""),
+                                                  .server_key = {secret, sizeof(secret)}};
+
+    if (has_marker(metadata_draft(m), name, mechanism)) {
+        return;
+    }
+    if (scram_user_stored(metadata_draft(m), name, scram_type(mechanism)) == NULL) {
+        scram_user_put(m, name, mechanism, credential);
+    }
+    crypto_random(metadata_core(m)->env, secret, sizeof(secret));
+    metadata_put_record(m, &user_scram_credential_record_message, &marker);
+}
+
 bool scram_users_find(const struct node *n, const struct image *image, struct scram_exchange *x)
 {
     const struct user_scram_credential_record *r =
         scram_user_stored(image, x->username, scram_type(x->mechanism));
-    const struct initial_user *initial =
-        stored_count(image) > 0 ? NULL : initial_find(n->sasl, x->username, x->mechanism);
+    const struct initial_user *initial = r != NULL || has_marker(image, x->username, x->mechanism)
+                                             ? NULL
+                                             : initial_find(n->sasl, x->username, x->mechanism);
     size_t len = crypto_hash_bytes(scram_hash(x->mechanism));
 
     if (initial != NULL) {
@@ -225,7 +263,25 @@ bool scram_users_find(const struct node *n, const struct image *image, struct sc
     return true;
 }
 
-/* The first stored credential serves as a secret that all nodes share, and shows which iteration count is usual. */
+static int32_t stored_count(const struct image *image)
+{
+    return image == NULL ? 0 : image_record_count(image, RECORDS_SCRAM);
+}
+
+/* Most clusters use one iteration count for everybody, so a few credentials show it. */
+static int32_t usual_iterations(const struct image *image, enum sasl_mechanism mechanism)
+{
+    for (int32_t i = 0; i < MIN(stored_count(image), SAMPLED_RECORDS_MAX); i++) {
+        const struct user_scram_credential_record *r = image_record_at(image, RECORDS_SCRAM, i);
+
+        if (r->mechanism == scram_type(mechanism)) {
+            return r->iterations;
+        }
+    }
+    return SCRAM_ITERATIONS_MIN;
+}
+
+/* The first stored record provides a secret that all nodes share. */
 enum err scram_users_decoy(const struct node *n, const struct image *image,
                            struct scram_exchange *x)
 {
@@ -243,7 +299,7 @@ enum err scram_users_decoy(const struct node *n, const struct image *image,
     scram_make_printable(salt.at, SCRAM_RANDOM_BYTES);
     x->credential = (struct scram_credential){
         .salt = arena_copy(x->arena, (struct bytes){salt.at, SCRAM_RANDOM_BYTES}),
-        .iterations = first != NULL ? first->iterations : SCRAM_ITERATIONS_MIN,
+        .iterations = usual_iterations(image, x->mechanism),
         .stored_key.len = len,
         .server_key.len = len,
     };

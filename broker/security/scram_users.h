@@ -1,9 +1,12 @@
 /* broker/security/scram_users.h: where SCRAM credentials come from.
  *
  * Credentials live in the metadata. Weir has no format step that could put the first ones there, so a node also knows initial
- * users: those of weir.sasl.scram.initial.users, and the one that the node itself logs in with. They are valid exactly while the
- * metadata has no SCRAM credential at all, which includes the time before the cluster has formed. The controller then writes them
- * to the metadata (credential_maintenance.h), where they become ordinary users.
+ * users: those of weir.sasl.scram.initial.users, and the one that the node itself logs in with. It accepts them from its settings
+ * until the metadata has them, which covers the time before the cluster has formed. It asks the controller to store them
+ * (credential_maintenance.h), and they become ordinary users.
+ *
+ * Each initial credential is stored only once, so that a deleted user does not come back at the next start. A marker remembers
+ * that: a credential record with the same name and the negated mechanism number, which no login or API can reach.
  */
 #pragma once
 
@@ -11,6 +14,11 @@
 #include "broker/metadata/metadata.h"
 #include "broker/security/sasl_settings.h"
 #include "protocol/sasl/scram.h"
+#include "schema/alter_user_scram_credentials.h"
+
+enum { SCRAM_NAME_BYTES_MAX = 1024, SCRAM_SALT_BYTES_MAX = 1024 };
+
+bool scram_user_name_is_valid(struct bytes name);
 
 /* B, at startup. Reads weir.sasl.scram.initial.users. ERR_USAGE. */
 enum err scram_users_start(struct node *n);
@@ -30,7 +38,16 @@ const struct user_scram_credential_record *scram_user_stored(const struct image 
 void scram_user_put(struct metadata *m, struct bytes name, enum sasl_mechanism mechanism,
                     const struct scram_credential *credential);
 
-/* Does this node have initial users that the metadata lacks and could store? */
-bool scram_users_initial_due(const struct node *n, const struct image *image);
-/* Inside decide(). Returns how many credentials it wrote. */
-int scram_users_put_initial(struct metadata *m);
+/* Inside decide(): stores the credential unless it exists or has existed as an initial one. */
+void scram_user_put_initial(struct metadata *m, struct bytes name, enum sasl_mechanism mechanism,
+                            const struct scram_credential *credential);
+
+static inline bool scram_record_is_marker(const struct user_scram_credential_record *r)
+{
+    return r->mechanism < 0;
+}
+
+/* The initial credentials of this node that the controller has not seen yet. With `out` NULL it only counts them; otherwise `out`
+ * must have room for that many. */
+int32_t scram_users_unstored(const struct node *n, const struct image *image,
+                             struct alter_user_scram_credentials_request_upsertion *out);

@@ -2,9 +2,17 @@
 """Three nodes that log in to each other: users and tokens reach every node and survive a failover."""
 import contextlib
 
-from ask import accept
-from identity_servers import CLIENT_ID, CLIENT_SECRET, NO_KDC, NO_PROVIDER, Kdc, Key, Provider
-from node import Tests, free_port
+from ask import Refused, accept
+from identity_servers import (
+    CLIENT_ID,
+    CLIENT_SECRET,
+    NO_KDC,
+    NO_PROVIDER,
+    Kdc,
+    Key,
+    Provider,
+)
+from node import Node, Tests, free_port
 from sasl import SHA_256, TOKENS, SaslNode, entry, until, upsertion
 
 
@@ -30,10 +38,9 @@ def cluster(mechanism, options, *settings):
 
 def ask(node, login, question):
     """None while the node does not serve this user."""
-    with contextlib.suppress(ConnectionError), node.client() as client:
-        if node.accepts("scram", *login):
-            client.scram(*login)
-            return question(client)
+    with contextlib.suppress(ConnectionError, Refused), node.client() as client:
+        client.scram(*login)
+        return question(client)
     return None
 
 
@@ -61,6 +68,15 @@ def users_and_tokens_reach_every_node():
             assert all(node.accepts("token", token) for token in tokens) and not node.accepts("scram", "user0", "user0")
 
 
+def the_controller_stores_the_users_of_another_broker():
+    port = free_port()
+    common = (f"controller.quorum.voters=9@127.0.0.1:{port}", "controller.listener.names=CONTROLLER", "weir.cores=1",
+              "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURED:SASL_PLAINTEXT")
+    with Node("node.id=9", f"listeners=PLAINTEXT://127.0.0.1:{free_port()},CONTROLLER://127.0.0.1:{port}", *common), \
+            SaslNode(SHA_256, "node.id=1", "process.roles=broker", f"weir.sasl.scram.initial.users={SHA_256}=[name=ann,password=secret]", *common) as node:
+        until(lambda: users_of(node, ("ann", "secret")), "the stored user")
+
+
 def nodes_log_in_with(mechanism, options, settings):
     with cluster(mechanism, options, f"weir.sasl.scram.initial.users={SHA_256}=[name=ann,password=secret]", *settings) as nodes:
         for node in nodes:
@@ -81,6 +97,7 @@ def nodes_log_in_with_kerberos():
 
 tests = Tests()
 tests.test(users_and_tokens_reach_every_node)
+tests.test(the_controller_stores_the_users_of_another_broker)
 for test, why in (nodes_log_in_with_oauth, NO_PROVIDER), (nodes_log_in_with_kerberos, NO_KDC):
     if why:
         tests.skip(test.__name__.replace("_", " "), why)

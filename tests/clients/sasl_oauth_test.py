@@ -7,7 +7,18 @@ import tempfile
 import time
 
 from ask import api
-from identity_servers import AUDIENCE, CLIENT_ID, CLIENT_SECRET, ISSUER, NO_PROVIDER, Key, Provider, claims, encode, key_set
+from identity_servers import (
+    AUDIENCE,
+    CLIENT_ID,
+    CLIENT_SECRET,
+    ISSUER,
+    NO_PROVIDER,
+    Key,
+    Provider,
+    claims,
+    encode,
+    key_set,
+)
 from node import Tests, missing
 from sasl import TOKENS, SaslNode, entry, jaas, refusal, start_error, until
 
@@ -101,7 +112,8 @@ def unknown_keys_do_not_flood_or_block():
         with SaslNode(OAUTH, *provider.settings, "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms=600000",
                       "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms=600000", "weir.cores=2") as node:
             assert not any(node.accepts("oauth", key.token({"kid": str(i)})) for i in range(10)) and provider.key_reads == 1
-        with SaslNode(OAUTH, *provider.settings, "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms=0", "weir.cores=1") as node:
+        with SaslNode(OAUTH, *provider.settings, "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms=0", "weir.cores=1",
+                      "sasl.login.read.timeout.ms=60000") as node:
             node.login("oauth", key.token())
             provider.may_answer.clear()
             reads, request = provider.key_reads, api("sasl_authenticate")
@@ -110,6 +122,12 @@ def unknown_keys_do_not_flood_or_block():
                 message = f"n,,\1auth=Bearer {key.token({'kid': 'x'})}\1\1".encode()
                 leaving.send_bytes(request, 2, request.request.write({"auth_bytes": message}, 2))
                 until(lambda: provider.key_reads > reads, "the read that hangs")
+            node.login("oauth", key.token())
+            for _ in range(300):
+                with node.client() as leaving:
+                    leaving.handshake(OAUTH)
+                    leaving.send_bytes(request, 2, request.request.write({"auth_bytes": message}, 2))
+            until(lambda: "too many logins are waiting" in node.logged(), "the limit of waiting logins")
             node.login("oauth", key.token())
             provider.may_answer.set()
 

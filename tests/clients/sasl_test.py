@@ -7,7 +7,18 @@ import time
 
 from ask import accept
 from node import Tests, missing
-from sasl import SHA_256, SHA_512, TOKENS, SaslNode, entry, jaas, refusal, start_error, until, upsertion
+from sasl import (
+    SHA_256,
+    SHA_512,
+    TOKENS,
+    SaslNode,
+    entry,
+    jaas,
+    refusal,
+    start_error,
+    until,
+    upsertion,
+)
 
 PASSWORDS = f"PLAIN,{SHA_256},{SHA_512}"
 PLAIN_USERS = jaas("PLAIN", 'user_ann="ann-secret" user_bob="bob \\"b\\" secret" user_eve="eve-secret"')
@@ -67,7 +78,12 @@ def initial_users_become_ordinary_ones(node):
         until(lambda: client.users() == {"admin": {1: 4096, 2: 5000}}, "the stored users")
         assert client.alter_users([upsertion("admin", "changed")], [("admin", SHA_512)]) == {"admin": "NONE"}
     node.kill9()
+    node.set(f"{INITIAL},{SHA_256}=[name=rescue,password=later]")
     node.start()
+    with node.anonymous() as client:
+        until(lambda: client.users() == {"admin": {1: 4096}, "rescue": {1: 4096}}, "the added user, and not the deleted credential")
+        assert client.alter_users([], [("rescue", SHA_256), ("admin", -1)]) == {"rescue": "NONE", "admin": "UNSUPPORTED_SASL_MECHANISM"}
+        assert list(client.users()) == ["admin"] and not node.accepts("scram", "rescue", "later")
     node.login("scram", "admin", "changed")
     assert not node.accepts("scram", "admin", "a,]=secret") and not node.accepts("scram", "admin", "long-secret", SHA_512)
 
