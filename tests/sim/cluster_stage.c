@@ -13,6 +13,7 @@
 #include "broker/peers/peers.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/nemesis.h"
+#include "tests/sim/queue_ledger.h"
 #include "tests/sim/sim_mem.h"
 
 #include <stdio.h>
@@ -204,10 +205,16 @@ static void up(void *context, struct sim_node *machine)
 struct nemesis *cluster_stage_nemesis(struct cluster_stage *s, uint64_t gap_us_max,
                                       uint64_t last_us_max)
 {
+    return cluster_stage_nemesis_of(s, NEMESIS_ALL, gap_us_max, last_us_max);
+}
+
+struct nemesis *cluster_stage_nemesis_of(struct cluster_stage *s, uint32_t kinds,
+                                         uint64_t gap_us_max, uint64_t last_us_max)
+{
     for (int i = 0; i < s->count; i++) {
         s->victims[i] = s->brokers[i].machine;
     }
-    return nemesis_new(s->run->sim, &(struct nemesis_config){.kinds = NEMESIS_ALL,
+    return nemesis_new(s->run->sim, &(struct nemesis_config){.kinds = kinds,
                                                              .gap_us_max = gap_us_max,
                                                              .last_us_max = last_us_max,
                                                              .victims = s->victims,
@@ -221,8 +228,10 @@ struct nemesis *cluster_stage_nemesis(struct cluster_stage *s, uint64_t gap_us_m
 /* ---- moving ---- */
 
 /* Those that scenarios use; most have the first alone. */
-static const struct bytes moving[] = {BYTES(NODE_TOPIC), BYTES(LEDGER_TOPIC),
-                                      BYTES("__transaction_state"), BYTES("__consumer_offsets")};
+static const struct bytes moving[] = {
+    BYTES(NODE_TOPIC),           BYTES(LEDGER_TOPIC), BYTES("__transaction_state"),
+    BYTES("__consumer_offsets"), BYTES(QUEUE_TOPIC),  BYTES(QUEUE_DEAD_TOPIC),
+    BYTES("__share_group_state")};
 
 static void move_topic(struct metadata *m, struct move *move, const struct image_topic *topic)
 {

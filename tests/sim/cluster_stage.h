@@ -67,6 +67,9 @@ void cluster_stage_stop_end(struct cluster_stage *s, int broker);
 /* Makes trouble of all kinds for all brokers. The caller frees it. */
 struct nemesis *cluster_stage_nemesis(struct cluster_stage *s, uint64_t gap_us_max,
                                       uint64_t last_us_max);
+/* The same with only these kinds: bits 1 << enum nemesis_kind. */
+struct nemesis *cluster_stage_nemesis_of(struct cluster_stage *s, uint32_t kinds,
+                                         uint64_t gap_us_max, uint64_t last_us_max);
 /* Asks the controller, if there is one, to give every partition other brokers, of those drawn. */
 void cluster_stage_move(struct cluster_stage *s);
 /* The same for partition 0 alone, to these brokers; NULL: its move is called off. There is a controller. */
