@@ -150,8 +150,11 @@ static void tell_missing(struct cli *c, struct bytes name, uint32_t parts)
     if ((parts & GROUP_VIEW_QUIET) == 0) {
         (void)cli_fail(c, CLI_NOT_FOUND,
                        "there is no group %.*s\n"
-                       "  list groups with 'weir group list'",
-                       BYTES_ARG(name));
+                       "  list groups with 'weir group list'%s",
+                       BYTES_ARG(name),
+                       c->security.tls != NULL || c->security.sasl != NULL
+                           ? "; it leaves out those that this user may not see"
+                           : "");
     }
 }
 

@@ -20,6 +20,18 @@ int share_group_connect(struct cli *c)
     return exit;
 }
 
+int share_group_check_name(struct cli *c, struct bytes group)
+{
+    struct group_view v;
+    int exit = group_view_one(c, group, GROUP_VIEW_QUIET, &v);
+
+    if (exit == CLI_OK && v.groups[0].type != GROUP_SHARE) {
+        return cli_fail(c, CLI_REFUSED, "%.*s is a %s group; give the share group another name",
+                        BYTES_ARG(group), group_type_name(v.groups[0].type));
+    }
+    return exit == CLI_NOT_FOUND ? CLI_OK : exit;
+}
+
 int share_group_from(const struct cli *c, bool *from_end)
 {
     struct bytes from = cli_value(c, CLI_OPT_FROM);
@@ -131,8 +143,8 @@ share_group_start(const struct describe_share_group_offsets_response_topics *top
 
 /* ---- settings ---- */
 
-void share_group_prefer_start(struct cli *c, struct bytes group,
-                              const struct metadata_response_topic *topic)
+int share_group_prefer_start(struct cli *c, struct bytes group,
+                             const struct metadata_response_topic *topic)
 {
     struct configs_target target = {CONFIGS_GROUP, group, CLIENT_ANY_BROKER};
     struct incremental_alter_configs_request_config change = {.name = SHARE_OFFSET_RESET,
@@ -142,20 +154,23 @@ void share_group_prefer_start(struct cli *c, struct bytes group,
 
     if (share_group_describe(c, group, -1, &known) != OK ||
         share_group_has_topic(&known, topic->name)) {
-        return; /* an error shows again when the worker joins */
+        return CLI_OK; /* an error shows again when the worker joins */
+    }
+    int exit = share_group_check_name(c, group);
+    if (exit != CLI_OK) {
+        return exit;
     }
     bool readable = configs_find(c, &target, SHARE_OFFSET_RESET, &reset) == OK;
     if (readable && reset.config_source == CONFIGS_FROM_GROUP) {
-        return;
+        return CLI_OK;
     }
     if (readable && known.len == 0 &&
         configs_alter(c, &target, (struct incremental_alter_configs_request_configs){&change, 1}) ==
             CLI_OK) {
-        (void)cli_fail(c, CLI_OK, "%.*s is a new share group; it starts at the oldest record",
-                       BYTES_ARG(group));
-        return;
+        return cli_fail(c, CLI_OK, "%.*s is a new share group; it starts at the oldest record",
+                        BYTES_ARG(group));
     }
-    (void)cli_fail(
+    return cli_fail(
         c, CLI_OK,
         "%.*s has not read %.*s before, so by default it gets only records produced from now on\n"
         "  for older ones, stop its workers and run: weir group seek %.*s --topic %.*s --to start",

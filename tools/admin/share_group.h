@@ -13,6 +13,8 @@
 
 /* cli_connect(), and a check that the broker has share groups. */
 int share_group_connect(struct cli *c);
+/* Fails if a group of another type has this name. */
+int share_group_check_name(struct cli *c, struct bytes group);
 /* Reads --from, which is "start" (the default) or "end". */
 int share_group_from(const struct cli *c, bool *from_end);
 
@@ -29,8 +31,8 @@ share_group_start(const struct describe_share_group_offsets_response_topics *top
 
 /* Kafka starts a new group after the last record, which surprises someone who has just produced jobs. If the group has neither
  * offsets nor its own share.auto.offset.reset, this sets that to "earliest". It explains on standard error what will happen. */
-void share_group_prefer_start(struct cli *c, struct bytes group,
-                              const struct metadata_response_topic *topic);
+int share_group_prefer_start(struct cli *c, struct bytes group,
+                             const struct metadata_response_topic *topic);
 
 /* AlterShareGroupOffsets for the moves that have a target. It creates the group if necessary. Errors go to the moves. */
 enum err share_plan_alter(struct cli *c, struct group_plan *p);

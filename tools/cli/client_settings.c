@@ -146,6 +146,13 @@ static enum err take_property(struct cli *c, struct bytes name, struct bytes val
                     "%.*s uses a config provider, which is not supported; write the value itself",
                     BYTES_ARG(name));
     }
+    value = bytes_trim(value);
+    if (!client_setting_is_secret(name) && value.len > 1 &&
+        (value.at[0] == '"' || value.at[0] == '\'') && value.at[value.len - 1] == value.at[0]) {
+        return fail(ERR_USAGE,
+                    "%.*s: remove the quotes, which a properties file takes as part of the value",
+                    BYTES_ARG(name));
+    }
     return client_settings_add(c, name, value);
 }
 
@@ -153,7 +160,7 @@ int client_settings_read(struct cli *c, struct bytes path)
 {
     struct bytes text, name, value;
     struct properties p;
-    enum err e = read_whole_file(c, path, FILE_BYTES_MAX, &text);
+    enum err e = read_named_file(c, path, FILE_BYTES_MAX, &text);
 
     if (e != OK) {
         return cli_fail(c, CLI_USAGE, "cannot read the client settings: %s", err_reason());
@@ -167,7 +174,7 @@ int client_settings_read(struct cli *c, struct bytes path)
                                   : cli_fail(c, CLI_USAGE, "%.*s, line %d: %s", BYTES_ARG(path),
                                              MAX(p.line, 1), err_reason());
     properties_close(&p);
-    if (exit == CLI_OK && c->settings == before && bytes_trim(text).len > 0) {
+    if (exit == CLI_OK && c->settings == before) {
         (void)cli_fail(c, CLI_OK,
                        "warning: %.*s has no connection settings, such as security.protocol=SSL",
                        BYTES_ARG(path));
@@ -267,7 +274,7 @@ static enum err find_entry(struct cli *c, enum sasl_mechanism mechanism,
         return e == OK ? OK : fail(e, "sasl.jaas.config: %s", err_reason());
     }
     if (path.len > 0 && !has_user) {
-        TRY(read_whole_file(c, path, FILE_BYTES_MAX, &text));
+        TRY(read_named_file(c, path, FILE_BYTES_MAX, &text));
         enum err e = jaas_parse_file(c->arena, text, BYTES("KafkaClient"), out);
         if (e != OK || *out != NULL) {
             return e == OK ? OK : fail(e, "%.*s: %s", BYTES_ARG(path), err_reason());
@@ -302,8 +309,13 @@ static enum err load_sasl(struct cli *c)
         return fail(ERR_USAGE, "sasl.mechanism must be " SASL_MECHANISM_NAMES);
     }
     TRY(find_entry(c, mechanism, &entry));
-    TRY(sasl_credentials_read(mechanism, entry, (struct sasl_lookup){find_setting, c},
-                              credentials));
+    enum err e =
+        sasl_credentials_read(mechanism, entry, (struct sasl_lookup){find_setting, c}, credentials);
+    if (e != OK) {
+        return name.len > 0
+                   ? e
+                   : fail(e, "sasl.mechanism is not set, and its default fails: %s", err_reason());
+    }
     c->security.sasl = credentials;
     return OK;
 }

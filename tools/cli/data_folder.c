@@ -5,6 +5,7 @@
  */
 #include "tools/cli/data_folder.h"
 
+#include "base/env_linux_stream.h"
 #include "tools/cli/cli_internal.h"
 
 #include <stdlib.h>
@@ -67,6 +68,17 @@ enum err read_whole_file(struct cli *c, struct bytes path, size_t bytes_max, str
     (void)env_close(c->env, file);
     *out = (struct bytes){at, got};
     return e;
+}
+
+enum err read_named_file(struct cli *c, struct bytes path, size_t bytes_max, struct bytes *out)
+{
+    struct buf content;
+
+    buf_init(&content, bytes_max);
+    enum err e = env_linux_read_stream(cli_cstr(c->arena, path), &content);
+    *out = content.len == 0 ? BYTES("") : arena_copy(c->arena, buf_view(&content));
+    buf_deinit(&content);
+    return e == OK && out->at == NULL ? fail(ERR_NOMEM, "out of memory") : e;
 }
 
 enum err write_new_file(struct cli *c, struct bytes path, struct bytes content)

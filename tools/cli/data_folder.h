@@ -12,5 +12,7 @@ struct bytes home_folder(struct cli *c, const char *name);
 
 /* Into c->arena. ERR_LIMIT: larger than `bytes_max`. ERR_NOT_FOUND and the other errors of files. */
 enum err read_whole_file(struct cli *c, struct bytes path, size_t bytes_max, struct bytes *out);
+/* The same for a file that the user names, which may be a pipe. */
+enum err read_named_file(struct cli *c, struct bytes path, size_t bytes_max, struct bytes *out);
 /* Creates, writes and syncs a file; removes it again if that fails. ERR_EXISTS and the other errors of files. */
 enum err write_new_file(struct cli *c, struct bytes path, struct bytes content);

@@ -9,6 +9,8 @@
 #include "broker/config/config_value.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/configs.h"
+#include "tools/cli/client_settings.h"
+#include "tools/cli/password.h"
 
 #include <ctype.h>
 #include <fnmatch.h>
@@ -242,9 +244,16 @@ static const struct config_info *info_of(const struct configs_target *t, struct 
     if (t->resource == CONFIGS_GROUP && group_config_find(name) != GROUP_CONFIG_KEY_COUNT) {
         return group_config_info(group_config_find(name));
     }
-    return t->resource == CONFIGS_BROKER && config_find(name) != CONFIG_KEY_COUNT
-               ? config_info(config_find(name))
-               : NULL;
+    enum config_key key = config_name_of(name).key;
+    return t->resource == CONFIGS_BROKER && key != CONFIG_KEY_COUNT ? config_info(key) : NULL;
+}
+
+static bool is_secret(struct bytes name)
+{
+    struct config_name parts = config_name_of(name);
+
+    return parts.key != CONFIG_KEY_COUNT ? config_info(parts.key)->type == CONFIG_PASSWORD
+                                         : client_setting_is_secret(parts.base);
 }
 
 static struct bytes upper_case(struct arena *arena, struct bytes text)
@@ -301,11 +310,9 @@ static int apply(struct cli *c, struct incremental_alter_configs_request_configs
         failed += one != CLI_OK;
         exit = one != CLI_OK ? one : exit;
         for (int32_t k = 0; one == CLI_OK && k < changes.len; k++) {
-            const struct config_info *info = info_of(&targets.at[i], changes.at[k].name);
             cli_cell(table, configs_target_text(c, &targets.at[i]));
             cli_cell(table, changes.at[k].name);
-            cli_cell(table, info != NULL && info->type == CONFIG_PASSWORD ? BYTES_NULL
-                                                                          : changes.at[k].value);
+            cli_cell(table, is_secret(changes.at[k].name) ? BYTES_NULL : changes.at[k].value);
             cli_cell(table,
                      arena_format(c->arena, "%s%s", cli_has(c, CLI_OPT_DRY_RUN) ? "would be " : "",
                                   sets ? "set" : "unset"));
@@ -324,6 +331,13 @@ int command_config_set(struct cli *c)
     for (int32_t i = 0; i < changes.len; i++) {
         struct bytes text = c->arguments[i];
         ptrdiff_t equals = as_two_words ? (ptrdiff_t)text.len : bytes_find(text, '=');
+        if (equals < 0 && is_secret(text)) {
+            changes.at[i].name = text;
+            if (password_read(c, cli_cstr(c->arena, text), &changes.at[i].value) != CLI_OK) {
+                return CLI_USAGE;
+            }
+            continue;
+        }
         if (equals <= 0) {
             return cli_fail(c, CLI_USAGE, "%.*s: expected KEY=VALUE", BYTES_ARG(text));
         }

@@ -29,7 +29,7 @@ struct redrive {
     struct dead_letters letters;
     struct source *sources;
     struct arena record;
-    bool dry_run;
+    bool dry_run, discards;
     int64_t copied, gone;       /* since the last commit */
     int64_t committed, skipped; /* before it */
     uint64_t shown_us;
@@ -173,8 +173,12 @@ static int visit(void *context, const struct consumed *record, const struct dead
 {
     struct redrive *r = context;
     int exit = CLI_OK;
-    const struct source *s = source_of(r, letter->topic, &exit);
 
+    if (r->discards) {
+        r->copied++;
+        return CLI_OK;
+    }
+    const struct source *s = source_of(r, letter->topic, &exit);
     if (s == NULL) {
         return exit;
     }
@@ -212,6 +216,8 @@ static int run(struct redrive *r, int64_t count_max)
     static const struct cli_column columns[] = {{"GROUP", "group", CLI_TEXT},
                                                 {"REDRIVEN", "redriven", CLI_NUMBER},
                                                 {"GONE", "gone", CLI_NUMBER}};
+    static const struct cli_column discarded[] = {{"GROUP", "group", CLI_TEXT},
+                                                  {"DISCARDED", "discarded", CLI_NUMBER}};
     struct cli *c = r->cli;
     /* Committing first shows that the position can be stored, before anything is copied. */
     int exit = commit(r);
@@ -224,10 +230,13 @@ static int run(struct redrive *r, int64_t count_max)
     if (exit != CLI_OK && r->committed == 0) {
         return exit;
     }
-    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+    struct cli_table *t = r->discards ? cli_table_begin(c, discarded, COUNT_OF(discarded))
+                                      : cli_table_begin(c, columns, COUNT_OF(columns));
     cli_cell(t, r->letters.group);
     cli_cell_number(t, r->committed);
-    cli_cell_number(t, r->skipped);
+    if (!r->discards) {
+        cli_cell_number(t, r->skipped);
+    }
     int end = cli_table_end(t);
     if (r->dry_run) {
         (void)fputs("dry run: nothing was changed\n", stderr);
@@ -239,8 +248,10 @@ static int run(struct redrive *r, int64_t count_max)
 
 int command_dlq_redrive(struct cli *c)
 {
-    struct redrive r = {
-        .cli = c, .dry_run = cli_has(c, CLI_OPT_DRY_RUN), .shown_us = env_now_us(c->env)};
+    struct redrive r = {.cli = c,
+                        .dry_run = cli_has(c, CLI_OPT_DRY_RUN),
+                        .discards = cli_has(c, CLI_OPT_DISCARD),
+                        .shown_us = env_now_us(c->env)};
     int64_t count_max;
 
     if (!cli_count(c, &count_max)) {
@@ -248,6 +259,9 @@ int command_dlq_redrive(struct cli *c)
     }
     int exit = share_group_connect(c);
     exit = exit == CLI_OK ? dead_letters_open(c, c->arguments[0], &r.letters) : exit;
+    if (exit == CLI_OK && r.discards && !r.dry_run) {
+        exit = cli_confirm(c, "Mark the pending dead letters as done without sending them back");
+    }
     if (exit != CLI_OK) {
         return exit;
     }

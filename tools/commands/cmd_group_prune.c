@@ -3,7 +3,8 @@
  * WHY      Every experiment leaves a group behind, and each of them lags in every dashboard for ever.
  * FORMAT   A group goes when it is Empty and either has committed for topics that are all gone, or showed no sign of
  *          life for --older-than: no commit, no member. Signs of life stand in __consumer_offsets only, as times of
- *          commits and records. A group without any record there is left alone.
+ *          commits and records. A group without any record there is left alone. So is a share group, whose progress is
+ *          stored elsewhere.
  * FAILURE  A group that gets a member meanwhile is refused by its coordinator, told, and stays.
  */
 #include "tools/cli/cli_internal.h"
@@ -39,7 +40,7 @@ static enum err take(void *context, const struct group_record *r)
     const struct group_view_group *g =
         bsearch(&r->group, p->view.groups, (size_t)p->view.count, sizeof(*g), name_to_group);
 
-    if (g != NULL && !r->gone) {
+    if (g != NULL && !r->gone && g->type != GROUP_SHARE) {
         int64_t *sign = &p->signs[g - p->view.groups];
         *sign = MAX(*sign, MAX(r->timestamp_ms, r->commit_ms));
     }

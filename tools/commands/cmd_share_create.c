@@ -302,6 +302,7 @@ int command_share_create(struct cli *c)
     int exit = share_group_from(c, &k.from_end);
     exit = exit == CLI_OK ? take_settings(&k) : exit;
     exit = exit == CLI_OK ? share_group_connect(c) : exit;
+    exit = exit == CLI_OK ? share_group_check_name(c, k.group.name) : exit;
     exit = exit == CLI_OK ? plan_settings(&k) : exit;
     if (exit != CLI_OK) {
         return exit;

@@ -116,7 +116,7 @@ static void limit(void *context, struct share_limits *limits)
 
 static int read_text(struct cli *c, struct bytes path, struct bytes *out)
 {
-    enum err e = read_whole_file(c, path, FILE_BYTES_MAX, out);
+    enum err e = read_named_file(c, path, FILE_BYTES_MAX, out);
 
     if (e != OK) {
         return cli_fail_err(c, e, cli_cstr(c->arena, path));

@@ -52,21 +52,24 @@ static void pause_requests(struct push_endpoint *p, const struct http_response *
         p->resume_us = now_us + (uint64_t)p->pause_ms * US_PER_MS;
     }
     p->resume_us = MAX(p->resume_us, now_us + asked_us);
-    p->down = true;
 }
 
 enum share_outcome push_endpoint_judge(struct push_endpoint *p, const struct consumed *record,
                                        const struct http_response *response, uint64_t now_us)
 {
-    bool postpone = p->down || !response->sent;
-
     if (!is_retriable(response->status)) {
         /* A request from before the pause does not cancel a Retry-After. */
         *p = (struct push_endpoint){.resume_us = p->resume_us};
         return response->status < HTTP_REDIRECT ? SHARE_ACCEPT : SHARE_REJECT;
     }
-    note_failed(p, record);
-    if (postpone || is_unavailable(response->status) || p->failed_count == PUSH_FAILED_RECORDS) {
+    bool is_down = !response->sent || is_unavailable(response->status);
+    if (!is_down) {
+        note_failed(p, record);
+        is_down = p->failed_count == PUSH_FAILED_RECORDS;
+    }
+    bool postpone = !response->sent || (p->down && is_down);
+    p->down = is_down;
+    if (is_down) {
         pause_requests(p, response, now_us);
     }
     return postpone ? SHARE_POSTPONE : SHARE_RELEASE;

@@ -4,7 +4,8 @@
  *
  * The endpoint is down when a request cannot be sent, when it answers 429, 502, 503 or 504, or when PUSH_FAILED_RECORDS different
  * records fail in a row. From then on failed records are postponed instead of released, so they use no delivery attempts. One
- * request at a time is sent, after a pause that doubles. An accepted or rejected record ends that state.
+ * request at a time is sent, after a pause that doubles. The first result that meets none of the three
+ * conditions ends that state.
  *
  * The failures may be the fault of the postponed records. So after each failed response one more record is tried, up to
  * PUSH_PROBES_MAX.

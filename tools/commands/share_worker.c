@@ -363,11 +363,10 @@ int share_worker_run(struct cli *c, const struct share_handler *handler)
     exit = exit == CLI_OK ? share_group_from(c, &from_end) : exit;
     exit = exit == CLI_OK ? share_group_connect(c) : exit;
     exit = exit == CLI_OK ? cluster_topic(c, c->arena, c->arguments[1], &topic) : exit;
+    exit =
+        exit == CLI_OK && !from_end ? share_group_prefer_start(c, c->arguments[0], &topic) : exit;
     if (exit != CLI_OK) {
         return exit;
-    }
-    if (!from_end) {
-        share_group_prefer_start(c, c->arguments[0], &topic);
     }
     enum err e = open_worker(&w);
     if (e != OK) {

@@ -1,0 +1,7 @@
+/* base/env_linux_stream.h: reads a file that may be a pipe, such as the shell's <(command). */
+#pragma once
+
+#include "base/bytes.h"
+
+/* B. Appends everything up to the end of the file. ERR_LIMIT: it does not fit into `out`. Other errors as env_open(). */
+enum err env_linux_read_stream(const char *path, struct buf *out);

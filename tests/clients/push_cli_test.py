@@ -1,0 +1,197 @@
+#!/usr/bin/env python3
+"""`weir share push`, against HTTP servers on loopback."""
+import base64
+import hmac
+import http.server
+import json
+import pathlib
+import ssl
+import tempfile
+import threading
+import time
+import urllib.parse
+
+import certificates
+from cli import NOT_FOUND, USAGE, Running, command, rows, until, weir
+from node import WAIT_S, Node, Tests, free_port
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.server.requests.append((self.path, self.headers, body, time.monotonic()))
+        status, headers = self.server.answer(body), {}
+        if isinstance(status, tuple):
+            status, headers = status
+        self.send_response(status)
+        for name, value in {**headers, "Content-Length": "0"}.items():
+            self.send_header(name, value)
+        self.end_headers()
+
+    do_GET = do_POST
+
+    def log_message(self, *_):
+        pass
+
+
+class Endpoint(http.server.ThreadingHTTPServer):
+    """answer(body) returns a status, or a status and headers."""
+    request_queue_size = 64
+
+    def __init__(self, answer=lambda _: 200, port=0, identity=None):
+        super().__init__(("127.0.0.1", port), Handler)
+        self.answer, self.requests = answer, []
+        self.url = f"http{'s' if identity else ''}://127.0.0.1:{self.server_port}/hook"
+        if identity:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(identity.pem)
+            self.socket = context.wrap_socket(self.socket, server_side=True)
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+    def handle_error(self, *_):
+        """A client that has timed out is gone when the answer is written."""
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+    def attempts(self):
+        return [(body.decode(), int(headers["Weir-Delivery-Count"])) for _, headers, body, _ in self.requests]
+
+
+def create(at, queue, jobs, *options):
+    weir(at, "share", "create", queue, queue, "--attempts", "2", *options)
+    if jobs:
+        weir(at, "produce", queue, *jobs)
+
+
+def push(at, queue, url, *options, **how):
+    return weir(at, "share", "push", queue, queue, url, *options, **how)[1]
+
+
+def dead(at, queue):
+    return sorted(d["dead_letter"]["value"] for d in rows(at, "dlq", "show", queue))
+
+
+def the_status_decides(at, _):
+    def answer(body):
+        return 200 if (body.decode(), 2) in endpoint.attempts() else (int(body), {"Location": "/elsewhere"})
+
+    retried, rejected = ["408", "429", "500", "503"], ["301", "307", "400", "404"]
+    create(at, "status", [job for pair in zip(retried, rejected, strict=True) for job in pair] + ["200", "204"])
+    with Endpoint(answer) as endpoint:
+        assert "6 accepted, 4 released, 4 rejected" in push(at, "status", endpoint.url, "-j", "1", "-n", "14")
+    assert sorted(job for job, attempt in endpoint.attempts() if attempt == 2) == retried
+    assert {path for path, *_ in endpoint.requests} == {"/hook"}
+    until(lambda: dead(at, "status") == rejected, "the dead letters")
+
+
+def poison_and_slow_records_become_dead_letters(at, _):
+    over = threading.Event()
+    create(at, "poison", ["500"])
+    with Endpoint(lambda body: 500 if body == b"500" else over.wait(WAIT_S) and 200) as endpoint:
+        push(at, "poison", endpoint.url, "-n", "2")
+        weir(at, "produce", "poison", "slow")
+        assert "timed out" in push(at, "poison", endpoint.url, "-n", "2", "--job-timeout", "1s")
+        over.set()
+    until(lambda: dead(at, "poison") == ["500", "slow"], "the dead letters")
+
+
+def text_of_a_record_stays_text(at, folder):
+    odd = " a\r\nAuthorization: stolen\0 100% ü "
+    headers = [{"key": "Authorization", "value": "x"}, {"key": "a b:\r\n", "value": odd}, {"key": "content-type", "value": "a/b\r\nX: y"},
+               {"key": "empty", "value": None}, {"key": "long", "value": "y" * 9000}]
+    records = [{"key": odd, "value": odd, "headers": headers}, {"value": None, "headers": {"Content-Type": "text/csv"}}, {"value": "v"}]
+    weir(at, "produce", "text", "--input", "jsonl", stdin="\n".join(map(json.dumps, records)))
+    (folder / "headers").write_bytes(b"\xef\xbb\xbf# comment\r\nAuthorization: Bearer a=b\r\n")
+    with Endpoint() as endpoint:
+        push(at, "text", endpoint.url, "-j", "1", "-n", "2", "-H", f"@{folder}/headers", "-H", "X-Own=1:2")
+        push(at, "text", endpoint.url, "-n", "1", "--whole-record")
+    (_, first, body, _), (_, second, nothing, _), (_, third, whole, _) = endpoint.requests
+    assert body == odd.encode() and first.get_all("Authorization") == ["Bearer a=b"] and first["X-Own"] == "1:2" and "X" not in first
+    assert urllib.parse.unquote(first["Weir-Key"]) == urllib.parse.unquote(first["Weir-Header-a%20b%3A%0D%0A"]) == odd
+    assert (first["Weir-Header-empty"], first["Weir-Omitted"], first["Content-Type"]) == ("", "1", "application/octet-stream")
+    assert (first["Idempotency-Key"], second["Idempotency-Key"], first["Webhook-Signature"]) == ("text:0:0", "text:0:1", None)
+    assert (nothing, second["Weir-Tombstone"], second["Content-Type"]) == (b"", "1", "text/csv")
+    assert (json.loads(whole)["value"], third["Content-Type"]) == ("v", "application/json")
+
+
+def bodies_are_signed(at, folder):
+    weir(at, "produce", "signed", "a", "b")
+    (folder / "secret").write_text("whsec_" + base64.b64encode(b"\0binary").decode() + "\n")
+    with Endpoint() as endpoint:
+        push(at, "signed", endpoint.url, "-n", "1", "--secret-file", str(folder / "secret"))
+        push(at, "signed", endpoint.url, "-n", "1", env={"WEIR_PUSH_SECRET": "text"})
+    for secret, (_, headers, body, _) in zip((b"\0binary", b"text"), endpoint.requests, strict=True):
+        signed = f"{headers['Webhook-Id']}.{headers['Webhook-Timestamp']}.".encode() + body
+        assert headers["Webhook-Signature"] == "v1," + base64.b64encode(hmac.digest(secret, signed, "sha256")).decode()
+        assert abs(int(headers["Webhook-Timestamp"]) - time.time()) < 10 * WAIT_S
+
+
+def concurrency_is_limited(at, _):
+    go = threading.Event()
+    create(at, "many", "abcdefgh")
+    with Endpoint(lambda _: go.wait(WAIT_S) and 200) as endpoint, Running(command(at, "share", "push", "many", "many", endpoint.url, "-j", "3", "-n", "8")) as pusher:
+        until(lambda: len(endpoint.requests) >= 3, "three requests")
+        assert rows(at, "share", "status", "many")[0]["locked"] == len(endpoint.requests) == 3
+        go.set()
+        assert pusher.process.wait(WAIT_S) == 0
+    assert sorted(endpoint.attempts()) == [(job, 1) for job in "abcdefgh"]
+
+
+def the_queue_waits_for_an_endpoint_that_is_down(at, _):
+    jobs, port, status = [f"{n:02}" for n in range(20)], free_port(), [503]
+    create(at, "down", jobs)
+    with Running(command(at, "share", "push", "down", "down", f"http://127.0.0.1:{port}/?token=secret", "-j", "1", "-n", "20")) as pusher:
+        until(lambda: pusher.errors().count("will be sent again") >= 2, "two refused connections")
+        assert rows(at, "share", "status", "down")[0]["ready"] == 19
+        with Endpoint(lambda _: status[0], port) as endpoint:
+            until(lambda: "HTTP status 503" in pusher.errors(), "an answer")
+            status[0] = 200
+            assert pusher.process.wait(WAIT_S) == 0
+        assert "20 accepted, 0 released" in pusher.errors() and "up again" in pusher.errors() and "secret" not in pusher.errors()
+    assert set(endpoint.attempts()) == {(job, 1) for job in jobs}
+
+
+def retry_after_is_obeyed(at, _):
+    create(at, "busy", ["a"])
+    with Endpoint(lambda _: 200 if len(endpoint.requests) > 1 else (429, {"Retry-After": "1"})) as endpoint:
+        push(at, "busy", endpoint.url, "-n", "2")
+    assert endpoint.requests[1][3] - endpoint.requests[0][3] >= 1
+
+
+def https_is_verified(at, folder):
+    ca = certificates.Authority(folder)
+    create(at, "secure", ["a"])
+    with Endpoint(identity=ca.issue("server")) as endpoint:
+        with Running(command(at, "share", "push", "secure", "secure", endpoint.url)) as pusher:
+            until(lambda: "certificate" in pusher.errors(), "the refusal")
+            assert pusher.stop() == 0 and not endpoint.requests
+        assert "1 accepted" in push(at, "secure", endpoint.url, "-n", "1", "--ca-file", ca.certificate)
+
+
+def mistakes_take_no_job(at, folder):
+    create(at, "safe", ["a"])
+    url = f"http://127.0.0.1:{free_port()}/"
+    for wrong in (f"file://{folder}/x",), ("http://[",), (url, "-H", "no value"), (url, "-H", "a=b\rc"), (url, "--job-timeout", "0"):
+        push(at, "safe", *wrong, expect=USAGE)
+    for secret in "", "whsec_?":
+        push(at, "safe", url, env={"WEIR_PUSH_SECRET": secret}, expect=USAGE)
+    for option in "--secret-file", "--ca-file":
+        push(at, "safe", url, option, str(folder / "missing"), expect=NOT_FOUND)
+    assert rows(at, "share", "inflight", "safe") == []
+
+
+tests = Tests()
+with Node() as node:
+    for test in (the_status_decides, poison_and_slow_records_become_dead_letters, text_of_a_record_stays_text, bodies_are_signed,
+                 concurrency_is_limited, the_queue_waits_for_an_endpoint_that_is_down, retry_after_is_obeyed, https_is_verified,
+                 mistakes_take_no_job):
+        if test is https_is_verified and not certificates.available():
+            tests.skip("https is verified", "openssl is not installed")
+            continue
+        with tempfile.TemporaryDirectory() as scratch:
+            tests.test(test, node.at, pathlib.Path(scratch))
+tests.end()
