@@ -215,8 +215,8 @@ PROBES = [
     *(Probe("describe_delegation_token", need, lambda n: {"owners": None}, shows=lambda n: n.token, anonymous=False)
       for need in ("Describe DelegationToken", "DescribeTokens User")),
     # share groups
-    Probe("share_fetch", GROUP_AND_TOPIC, share_records, ids_from=0, on="leader"),
-    Probe("share_acknowledge", "Read Group", lambda n: {**share_records(n), "share_session_epoch": 1}),
+    Probe("share_fetch", GROUP_AND_TOPIC, lambda n: {**share_records(n), "max_records": 1}, ids_from=0, on="leader"),
+    Probe("share_acknowledge", "Read Group", lambda n: {**share_records(n), "share_session_epoch": 1}, given="Read Topic"),
     Probe("describe_share_group_offsets", "Describe Group,Describe Topic",
           lambda n: {"groups": [{"group_id": n.group, "topics": [{"topic_name": n.topic, "partitions": [0]}]}]}, on="leader"),
     Probe("alter_share_group_offsets", "Read Group", lambda n: {"group_id": n.group}),

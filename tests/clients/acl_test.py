@@ -29,12 +29,13 @@ from acl_cluster import (
     login,
 )
 from acl_probes import MEMBER
-from ask import Client, accept, patiently
+from ask import GROUP, Client, accept, patiently
 from batch import batch
 from cli import until
 from cluster_test import Member
 from feature_level_test import OLD
 from node import WEIR, Tests, free_port
+from share_protocol_test import ACCEPT, ack, acquired, heartbeat, offsets, reset
 
 DENIED = "TOPIC_AUTHORIZATION_FAILED"
 
@@ -189,6 +190,30 @@ def a_regex_matches_only_topics_that_may_be_described(cluster, _):
         until(lambda: assigned() == {second}, "the second topic")
 
 
+def a_share_group_gives_no_access_to_its_topic(cluster, _):
+    admin = cluster.admin
+    (topic_id,) = cluster.create("queue")
+    admin.alter(GROUP, "queue", {"share.auto.offset.reset": "earliest"})
+    admin.produce("queue", 0, batch())
+    assert patiently(reset, admin, "queue", "queue", {0: 0}) == ["NONE"]
+    cluster.add(acl("alice", "All Group", "queue"))
+    with login(cluster.nodes[0].at, "alice") as alice:
+        assert offsets(alice, "queue") == {} and reset(alice, "queue", "queue", {0: 1}) == [DENIED]
+        assert failures(alice.call("delete_share_group_offsets", 0, group_id="queue", topics=[{"topic_name": "queue"}])) == {DENIED}
+        until(lambda: heartbeat(admin, "queue", "queue"), "an assignment")
+        assert failures(alice.call("share_group_describe", 1, group_ids=["queue"])) == {DENIED}
+
+        def session(epoch, **partition):
+            return {"group_id": "queue", "member_id": "m", "share_session_epoch": epoch,
+                    "topics": [{"topic_id": topic_id, "partitions": [partition]}]}
+
+        cluster.add(acl("alice", "Read Topic", "queue"))
+        assert acquired(alice.call("share_fetch", 2, **session(0), max_records=1, max_wait_ms=15000)) == [(0, 0, 1)]
+        cluster.add(acl("alice", "Read Topic", "queue", permission=DENY))
+        assert failures(alice.call("share_acknowledge", 2, **session(1, acknowledgement_batches=[ack(0, 0, ACCEPT)]))) == {DENIED}
+        assert offsets(admin, "queue")[0]["start_offset"] == 0
+
+
 def acls_survive_a_crash(cluster, _):
     acls = [acl("alice", "Read Topic", f"kept-{i}") for i in range(500)]
     cluster.add(*acls)
@@ -249,7 +274,7 @@ def main():
                      a_change_applies_to_open_connections_and_fetch_sessions, deleting_a_topic_reveals_only_what_may_be_described,
                      only_allowed_topics_are_created_on_first_use, writing_any_topic_gives_a_producer_id,
                      authorized_operations_follow_the_acls, a_denied_topic_does_not_stop_the_others,
-                     a_regex_matches_only_topics_that_may_be_described, acls_survive_a_crash):
+                     a_regex_matches_only_topics_that_may_be_described, a_share_group_gives_no_access_to_its_topic, acls_survive_a_crash):
             cluster.clear()
             tests.test(test, cluster, alice)
     tests.test(a_controller_without_an_authorizer_gives_no_rights, (WEIR, WEIR))
