@@ -201,6 +201,12 @@ bool connection_login_answered(struct connection *c, struct exchange *e)
     if (c->serves_token && e->state == EXCHANGE_REPLY && e->rq.api_key == API_SASL_AUTHENTICATE) {
         unwrap_token(e);
     }
+    if (c->login.state == LOGIN_UNDER_WAY && e->state == EXCHANGE_REPLY &&
+        e->rq.api_key == API_API_VERSIONS &&
+        c->exchanges.len == 1) { /* Kafka answers this mistake before it closes */
+        wire_store_u16((uint8_t *)e->slices[0].at + RESPONSE_HEAD_BYTES, KAFKA_ILLEGAL_SASL_STATE);
+        login_fail(&c->login);
+    }
     if (c->login.state == LOGIN_FAILED && !c->input_ended) {
         if (!c->delays_failure) {
             c->delays_failure = true;

@@ -62,7 +62,9 @@ const char *login_refusal(const struct login *l, int16_t api_key, uint64_t now_u
                    : "this listener requires SASL authentication; check the client's "
                      "security.protocol";
     case LOGIN_UNDER_WAY:
-        return is_sasl_request(api_key) ? NULL : "unexpected request during SASL authentication";
+        return is_sasl_request(api_key) || api_key == API_API_VERSIONS
+                   ? NULL
+                   : "unexpected request during SASL authentication";
     case LOGIN_FAILED:
         break;
     }

@@ -229,7 +229,7 @@ def records_stay_encrypted_beside_a_plaintext_controller_listener():
 def a_dedicated_controller_needs_no_credentials_for_brokers():
     with cluster_of(3) as cluster:
         controller, *brokers = cluster.members
-        jaas = write(cluster.folder + "/jaas.conf", "KafkaServer { %s };" % entry("PLAIN", 'username="node" password="s" user_node="s"'))
+        jaas = write(cluster.folder + "/jaas.conf", "KafkaServer { " + entry("PLAIN", 'username="node" password="s" user_node="s"') + " };")
         controller.listen("CONTROLLER")
         cluster.set({**voters([controller]), "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.controller.protocol": "PLAIN"})
         cluster.set({"process.roles": "controller", "listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT"}, [controller])

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """TLS listeners of one broker: store formats, client certificates, protocols, reloads, and clients that misbehave."""
 import contextlib
+import importlib.util
 import os
 import pathlib
 import shutil
@@ -15,8 +16,17 @@ import certificates
 from ask import BROKER, Client, Refused, api
 from batch import batch, record
 from certificates import PASSWORD, Authority, broker_settings, read, write
-from node import Tests, missing, run
-from tls_node import AUTHORIZER, TlsClient, TlsNode, connect, is_served, read_to_end, until
+from node import WAIT_S, Tests, missing, run
+from sasl import entry
+from tls_node import (
+    AUTHORIZER,
+    TlsClient,
+    TlsNode,
+    connect,
+    is_served,
+    read_to_end,
+    until,
+)
 
 
 def refusal_to_start(settings):
@@ -155,7 +165,7 @@ def steady_load(node, ca):
                 while not stop.wait(0.01):
                     with TlsClient(node.secured, context) as new:
                         assert old.topics() == new.topics()
-        except Exception as error:  # pylint: disable=broad-except
+        except (OSError, AssertionError) as error:
             errors.append(error)
 
     thread = threading.Thread(target=work)
@@ -233,6 +243,23 @@ def the_wrong_protocol_and_silence_end_a_connection(ca, server):
             assert words in node.logged(), words
 
 
+def a_sasl_listener_serves_nothing_before_the_login(ca, server):
+    settings = {**broker_settings(server), "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SASL_SSL",
+                "sasl.enabled.mechanisms": "SCRAM-SHA-256", "listener.name.ssl.scram-sha-256.sasl.jaas.config": entry("SCRAM-SHA-256"),
+                "ssl.client.auth": "required", "sasl.server.max.receive.size": 1000}
+    with TlsNode(settings) as node:
+        assert not is_served(node.secured, ca.context(server))
+        with TlsClient(node.secured, ca.context()) as client:  # ssl.client.auth needs the listener's prefix here
+            assert client.call("api_versions", 0)["error_code"] == "NONE"
+            assert client.call("sasl_handshake", 1, mechanism="SCRAM-SHA-256")["error_code"] == "NONE"
+            assert client.call("api_versions", 0)["error_code"] == "ILLEGAL_SASL_STATE"
+            assert read_to_end(client.socket) == b""
+        with TlsClient(node.secured, ca.context()) as client:
+            client.socket.sendall(struct.pack(">i", 1001))
+            assert read_to_end(client.socket) == b""
+        assert "requires SASL" in node.logged() and "sasl.server.max.receive.size" in node.logged()
+
+
 def stalled_handshakes_do_not_keep_clients_out(ca, server):
     hello = client_hello(ca)
     settings = {**broker_settings(server), "weir.memory.limit.bytes": "64MiB", "weir.cores": 1, "weir.authentication.timeout.ms": 600000}
@@ -277,6 +304,18 @@ def librdkafka_produces_and_consumes(ca, server):
         assert run(*kcat, "-C", "-c", "200", "-q") == data
 
 
+def kafka_python_logs_in_over_tls(ca, server):
+    kafka = importlib.import_module("kafka")
+    with TlsNode({**broker_settings(server), "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SASL_SSL",
+                  "sasl.enabled.mechanisms": "PLAIN", "listener.name.ssl.plain.sasl.jaas.config": entry("PLAIN", 'user_ann="s"')}) as node:
+        producer = kafka.KafkaProducer(bootstrap_servers=node.secured, security_protocol="SASL_SSL", ssl_context=ca.context(),
+                                       sasl_mechanism="PLAIN", sasl_plain_username="ann", sasl_plain_password="s", api_version=(2, 5))
+        try:
+            assert producer.send("t", os.urandom(50_000)).get(WAIT_S).offset == 0
+        finally:
+            producer.close()
+
+
 def main():
     tests = Tests()
     if not certificates.available():
@@ -286,11 +325,16 @@ def main():
              protocols_and_suites_follow_the_settings, pipelined_requests_and_unread_responses_arrive_whole,
              a_changed_file_is_reloaded_unless_it_is_bad, a_dynamic_change_is_validated_and_survives_a_restart,
              the_wrong_protocol_and_silence_end_a_connection, stalled_handshakes_do_not_keep_clients_out,
+             a_sasl_listener_serves_nothing_before_the_login,
              a_client_that_has_closed_its_side_gets_its_response, the_variables_of_kafkas_image_are_honoured]
     if missing("kcat"):
         tests.skip("librdkafka", "kcat is not installed")
     else:
         cases.append(librdkafka_produces_and_consumes)
+    if importlib.util.find_spec("kafka") is None:
+        tests.skip("kafka-python", "python3-kafka is not installed")
+    else:
+        cases.append(kafka_python_logs_in_over_tls)
     with tempfile.TemporaryDirectory(prefix="weir-test-") as directory:
         ca = Authority(directory)
         server = ca.issue("server")
