@@ -38,11 +38,21 @@ static void write_figures(struct arena *a,
     }
 }
 
+/* Kafka has no start offset for a partition that has never had a record, unless an operator has set one. */
+static bool is_untouched(const struct read_share_group_state_summary_response_partition *summary)
+{
+    return summary->state_epoch == 0 && summary->start_offset == 0 && summary->weir_lag == 0 &&
+           summary->weir_scheduled == 0;
+}
+
 static void write_partition(const struct share_job *job, const struct share_work_item *item,
                             struct describe_share_group_offsets_response_partition *out)
 {
     out->partition_index = item->partition;
     out->start_offset = -1;
+    if (item->error == KAFKA_NONE && job->records_max < 0 && is_untouched(item->summary)) {
+        return;
+    }
     if (item->error == KAFKA_NONE) {
         out->start_offset = item->summary->start_offset;
         out->leader_epoch = item->summary->leader_epoch;

@@ -230,6 +230,7 @@ def added_partitions_start_at_zero(node, admin):
     eventually(lambda: heartbeat(admin, "growing", "growing") == [0, 1], "the new partition")
     with Member(node.at, "growing", topic_id) as m:
         assert m.acquire({0: [], 1: []}) == [(1, 0, 1)]
+        assert starts(admin, "growing", "growing", 2) == [-1, 0]  # the first has never had a record
 
 
 def offsets_are_described_reset_and_deleted(node, admin):

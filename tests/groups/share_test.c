@@ -197,6 +197,10 @@ TEST(a_share_member_is_asked_back_when_its_assignment_is_due)
     b = beat(h, "b", b->member_epoch, NULL);
     CHECK_EQ(partition_count(b), 1);
     CHECK_EQ(b->heartbeat_interval_ms, 5000);
+    fake_wait(h, 1000);
+    (void)beat(h, "c", 0, "x");
+    b = beat(h, "b", b->member_epoch, NULL);
+    CHECK(b->member_epoch == 4 && b->assignment == NULL); /* its partitions are the same */
     fake_host_end(h);
 }
 

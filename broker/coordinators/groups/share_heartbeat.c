@@ -275,6 +275,7 @@ static void stay(struct beat *b)
     share_topics_prepare(g, b->group, b->call->share_work);
     int64_t soon_ms = update_target(b);
     int64_t interval_ms = setting(g, b->group, GROUP_CONFIG_SHARE_HEARTBEAT_INTERVAL_MS);
+    bool has_missed_response = b->in->member_epoch != b->member->epoch;
     bool has_changed = reconcile(b);
 
     share_session_start(g, b->member);
@@ -282,8 +283,7 @@ static void stay(struct beat *b)
     b->out->member_epoch = b->member->epoch;
     b->out->heartbeat_interval_ms =
         (int32_t)(soon_ms < 0 ? interval_ms : MIN(soon_ms, interval_ms));
-    if (has_changed || b->in->member_epoch != b->member->epoch ||
-        b->in->subscribed_topic_names.len >= 0) {
+    if (has_changed || has_missed_response || b->in->subscribed_topic_names.len >= 0) {
         write_assignment(b);
     }
 }
