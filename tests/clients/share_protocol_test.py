@@ -138,6 +138,8 @@ def session_epochs_are_checked(node, admin):
         assert m.share_fetch(epoch=m.epoch + 1)["error_code"] == "INVALID_SHARE_SESSION_EPOCH"
         answer = m.share_fetch()
         assert parts(answer) == {} and answer["acquisition_lock_timeout_ms"] == 30000, answer
+        admin.alter(GROUP, "epochs", {"share.record.lock.duration.ms": "50000"})
+        eventually(lambda: m.acknowledge()["acquisition_lock_timeout_ms"] == 50000, "the new lock duration")
         assert parts(m.acknowledge({0: [ack(0, 0, ACCEPT)]}, epoch=CLOSE))[0]["error_code"] == "NONE"
         assert m.share_fetch()["error_code"] == "SHARE_SESSION_NOT_FOUND"
         m.epoch = 0

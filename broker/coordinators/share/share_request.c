@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 #include "broker/core/node.h"
-#include "broker/image/config_view.h"
 #include "broker/security/access.h"
 
 enum { MEMBER_ID_BYTES_MAX = 36 };
@@ -45,7 +44,7 @@ static void refuse(struct share_request *r, enum kafka_error error, struct bytes
 {
     r->error = error;
     r->message = message;
-    r->count = 0;
+    r->count = r->lock_ms = 0;
     finish(r);
 }
 
@@ -84,8 +83,6 @@ static void called(struct share_call *call)
     }
     r->count = shown;
     call->core->fetch_lent += r->lent_bytes;
-    r->lock_ms = (int32_t)group_config_i64(call->core->config, r->rq->image, call->group,
-                                           GROUP_CONFIG_SHARE_RECORD_LOCK_DURATION_MS);
     finish(r);
 }
 
@@ -279,6 +276,7 @@ static bool update_partitions(struct share_request *r, struct share_session *s)
 static struct share_session *use_session(struct share_request *r, struct share_session *s)
 {
     r->has_session = true;
+    r->lock_ms = share_session_lock_ms(s, r->rq->image);
     if (r->epoch == SHARE_SESSION_CLOSE) {
         (void)merge(r, s); /* an exhausted arena closes the connection */
         share_session_drop(s);
@@ -386,6 +384,7 @@ static void open_session(struct share_request *r, struct share_session *old)
         continue_with(r, s);
         return;
     }
+    r->lock_ms = share_session_lock_ms(s, r->rq->image);
     r->tour = (struct core_collect){.visit = open_visit, .done = open_done};
     core_collect_start(r->call.core, &r->tour);
 }

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "broker/image/config_view.h"
 
 struct share_sessions {
     struct map by_name;
@@ -221,6 +222,16 @@ bool share_session_resize(struct share_session *s, int32_t count)
     s->partitions = partitions;
     s->count = count;
     return true;
+}
+
+int32_t share_session_lock_ms(struct share_session *s, const struct image *image)
+{
+    if (s->lock_ms == 0 || s->lock_version != image_version(image)) {
+        s->lock_ms = (int32_t)group_config_i64(s->core->config, image, s->group,
+                                               GROUP_CONFIG_SHARE_RECORD_LOCK_DURATION_MS);
+        s->lock_version = image_version(image);
+    }
+    return s->lock_ms;
 }
 
 void share_session_drop(struct share_session *s)

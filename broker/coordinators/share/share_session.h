@@ -26,6 +26,8 @@ struct share_session {
     /* Private to share_session.c. */
     struct core *core;
     struct bytes group, member;
+    int32_t lock_ms;      /* 0: not known yet */
+    int64_t lock_version; /* of the image that lock_ms is from */
     struct map_link link;
     struct list_link closing_link;
     struct list fetches; /* struct share_session_fetch */
@@ -50,6 +52,8 @@ struct share_session *share_session_open(struct core *c, struct bytes group, str
 void share_session_drop(struct share_session *s);
 /* Replaces `partitions` by an array of `count`, which the caller fills. False: no memory, and nothing has changed. */
 bool share_session_resize(struct share_session *s, int32_t count);
+/* The group's share.record.lock.duration.ms, which every response states. */
+int32_t share_session_lock_ms(struct share_session *s, const struct image *image);
 /* Open sessions on this core. */
 size_t share_session_count(const struct core *c);
 
