@@ -206,7 +206,7 @@ void quota_request_ends(struct request *rq, const struct dispatch_row *row)
     uint32_t bytes_ms = charge_bytes(rq, row), time_ms = charge_time(rq, row);
     rq->throttle_ms = MAX(rq->throttle_ms, MAX(bytes_ms, time_ms));
     if (rq->throttle_ms > 0) {
-        rq->core->stats.quota_throttle_ms += rq->throttle_ms;
+        rq->core->stats.quota_throttle_time += rq->throttle_ms;
         report_throttle(rq, row);
     }
 }

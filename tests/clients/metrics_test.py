@@ -208,8 +208,8 @@ def everything_is_there_after_kill_9(node):
 
 
 def promtool_finds_nothing_wrong(node):
-    """But for the two names that end as those of histograms do, because dashboards know them so."""
-    page = "".join(line + "\n" for line in get(node)[0].splitlines() if not re.search(r"^(# \w+ )?kafka_\w+_sum\b", line))
+    """Except for names that dashboards already use: two end like those of histograms, and one has an abbreviated unit."""
+    page = "".join(line + "\n" for line in get(node)[0].splitlines() if not re.search(r"^(# \w+ )?(kafka_\w+_sum|weir_commit_us_total)\b", line))
     run("promtool", "check", "metrics", stdin=page.encode())
 
 

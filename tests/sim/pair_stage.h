@@ -32,7 +32,7 @@ struct place {
         struct sim_node *machine;
         struct config *config;
         struct node *node;
-        char host[16];
+        char host[ENV_ADDRESS_BYTES];
     } at[NODES + 1]; /* by node id */
     /* A client of the first node. */
     struct env *client;
