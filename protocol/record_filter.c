@@ -28,7 +28,7 @@ struct parser {
     struct record_filter *filter;
     struct bytes text;
     size_t at;
-    int depth, comparisons;
+    int depth, comparisons, words;
 };
 
 /* ---- parsing ---- */
@@ -151,6 +151,13 @@ static enum err parse_comparison(struct parser *p, int *out)
     }
     if (node.kind != NODE_EXISTS) {
         TRY(parse_text(p, "a word or a text in single quotes", &node.text));
+    }
+    for (size_t i = 0; node.kind == NODE_MATCHES && i < node.text.len; i++) {
+        p->words += i == 0 || node.text.at[i] == '.';
+    }
+    if (p->words > RECORD_FILTER_WORDS_MAX) {
+        return fail(ERR_USAGE, "the patterns of a filter may have at most %d words",
+                    RECORD_FILTER_WORDS_MAX);
     }
     *out = add_node(p, node);
     return OK;

@@ -296,6 +296,8 @@ static enum err walk_records(struct walk *w, int64_t end)
         if (!is_plain && w->span == NULL && next < end && !may_take_new(w->sp)) {
             w->is_over = true;
         }
+        w->sp->reader.work += share_verdict_work(w->sp, &record);
+        end = w->sp->reader.work > 2 * WORK_MAX ? next : end;
     }
     apply(w, next - 1, &plain);
     TRY(e == ERR_NOT_FOUND ? OK : e);

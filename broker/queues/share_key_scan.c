@@ -37,6 +37,8 @@ static enum err scan_batch(struct scan *scan, int64_t end)
         struct share_verdict v = share_verdict_of(sp, &record, NULL, 0);
 
         scan->at = record.offset + 1;
+        sp->reader.work += share_verdict_work(sp, &record);
+        end = sp->reader.work > 2 * scan->work_max ? scan->at : end;
         if (v.action == SHARE_DEFER &&
             !share_keys_scan_found(&sp->state, scan->from, v.key_hash, record.offset)) {
             scan->has_enough = true;

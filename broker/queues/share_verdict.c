@@ -7,6 +7,8 @@
 
 #include "broker/queues/share_keys.h"
 
+enum { PARSE_WEIGHT = 16, BYTE_PAIRS_PER_WORK = 1024 };
+
 bool share_verdict_uses_keys(const struct share_partition *sp)
 {
     /* Deferred records are known by a range of offsets, so the lanes must yield offsets in order. */
@@ -18,6 +20,13 @@ bool share_verdict_is_needed(const struct share_partition *sp)
 {
     return sp->filter != NULL || sp->settings.ttl_ms > 0 || sp->partition->settings.queue.enabled ||
            share_verdict_uses_keys(sp);
+}
+
+int64_t share_verdict_work(const struct share_partition *sp, const struct share_record *record)
+{
+    size_t bytes = record->record.key.len + record->record.headers.len;
+
+    return (int64_t)(bytes * (sp->filter_text.len + PARSE_WEIGHT) / BYTE_PAIRS_PER_WORK);
 }
 
 static bool is_for_group(const struct share_partition *sp, const struct record *record,

@@ -23,6 +23,8 @@ struct share_verdict {
 bool share_verdict_is_needed(const struct share_partition *sp);
 /* Do new records wait for earlier ones with the same key? */
 bool share_verdict_uses_keys(const struct share_partition *sp);
+/* What a verdict adds to share_reader.work. A long filter over long headers costs much more than reading the record. */
+int64_t share_verdict_work(const struct share_partition *sp, const struct share_record *record);
 /* `span` is the available span that has the record; NULL for a record that the lanes yield. */
 struct share_verdict share_verdict_of(const struct share_partition *sp,
                                       const struct share_record *record,

@@ -77,7 +77,7 @@ static void check_refused(struct bytes text, const char *reason)
 
 TEST(record_filter_says_what_is_wrong_and_where)
 {
-    struct bytes many = BYTES("key exists"), deep = many;
+    struct bytes many = BYTES("key exists"), deep = many, wordy = BYTES("key matches #");
 
     check_refused(BYTES(""), "expected 'key', 'header.NAME', 'not' or '(' at the end");
     check_refused(BYTES("value = 1"), "at position 1");
@@ -90,8 +90,10 @@ TEST(record_filter_says_what_is_wrong_and_where)
     for (int i = 0; i < RECORD_FILTER_COMPARISONS_MAX; i++) {
         many = arena_format(arena, "%.*s or key exists", BYTES_ARG(many));
         deep = arena_format(arena, "not %.*s", BYTES_ARG(deep));
+        wordy = arena_format(arena, "%.*s.a.b.c.d", BYTES_ARG(wordy));
     }
     check_refused(many, "at most 64 comparisons");
+    check_refused(wordy, "at most 256 words");
     check_refused(deep, "at most 16 levels");
     check_refused(arena_format(arena, "key = %*s", RECORD_FILTER_BYTES_MAX, "a"), "4096 bytes");
 }
