@@ -16,9 +16,10 @@
 enum {
     WORK_MAX = 16384, /* of share_reader.work: about half a millisecond */
     PIECE_WORK = 4,
-    PENDING_MAX = 4096,    /* unsaved entries; beyond them the group waits for its save */
-    WAITING_MIN = 256,     /* that a group may have when the core is short of memory */
-    BATCH_RANGES_MAX = 64, /* a batch with more is not cut down */
+    POLLING_MS = 10 * 1000, /* a group that has fetched within this time is being polled */
+    PENDING_MAX = 4096,     /* unsaved entries; beyond them the group waits for its save */
+    WAITING_MIN = 256,      /* that a group may have when the core is short of memory */
+    BATCH_RANGES_MAX = 64,  /* a batch with more is not cut down */
 };
 
 struct walk {
@@ -305,6 +306,15 @@ static enum err walk_records(struct walk *w, int64_t end)
     return OK;
 }
 
+/* Kafka lets members acquire transaction markers and acknowledge them as gaps, and applications see those offsets in their commit
+ * callbacks. A group that uses none of the additional features gets the same, but only once per marker. When no member is polling,
+ * the sweep skips the markers, so that they do not count as lag. */
+static bool hands_out_markers(const struct share_partition *sp)
+{
+    return !share_verdict_is_needed(sp) && sp->fetched_us != 0 &&
+           sp->partition->core->now_us - sp->fetched_us < (uint64_t)POLLING_MS * US_PER_MS;
+}
+
 /* Consumes the source up to the end of one batch. */
 static enum err walk_batch(struct walk *w)
 {
@@ -327,7 +337,11 @@ static enum err walk_batch(struct walk *w)
 
     int64_t end = MIN(w->end, batch_next_offset(h));
 
-    if (!is_deliverable) {
+    if (batch_is_control(h) && w->span == NULL && hands_out_markers(w->sp)) {
+        apply(
+            w, end - 1,
+            &(struct share_verdict){.action = SHARE_DELIVER, .expires_ms = w->now_ms + POLLING_MS});
+    } else if (!is_deliverable) {
         skip_to(w, end);
     } else if (w->needs_verdicts || h->record_count != (int64_t)h->last_offset_delta + 1) {
         return walk_records(w, end);
@@ -453,6 +467,7 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
                      .is_strict = call->record_limit || share_verdict_uses_keys(sp),
                      .room = MIN(part->records_max, free_locks(sp))};
 
+    sp->fetched_us = sp->partition->core->now_us;
     if (w.room <= 0 || !may_work(sp)) {
         return;
     }

@@ -42,8 +42,9 @@ struct share_partition {
     struct dead_letters dead_letters;
     int64_t log_start; /* as last seen */
 
-    struct list parked; /* struct share_part: fetches that wait, oldest first */
-    bool has_woken;     /* one of them was woken and has not come back */
+    struct list parked;  /* struct share_part: fetches that wait, oldest first */
+    uint64_t fetched_us; /* time of the last fetch; 0: none */
+    bool has_woken;      /* one of them was woken and has not come back */
 
     struct timer timer;
     int64_t next_due_ms; /* wall clock: a delayed record becomes ready; INT64_MAX: none */

@@ -5,6 +5,7 @@
 #include "broker/queues/share_admin.h"
 #include "broker/security/broker_produce.h"
 #include "schema/incremental_alter_configs.h"
+#include "schema/init_producer_id.h"
 #include "tests/sim/trio_stage.h"
 
 #define JOBS  BYTES("jobs")
@@ -106,6 +107,7 @@ struct stage_batch {
     const char *const *headers;
     enum codec codec;
     int64_t age_ms;
+    const struct init_producer_id_response *producer; /* of the transaction "t"; NULL: none */
 };
 
 static inline struct bytes stage_build(struct trio *t, struct stage_batch b)
@@ -133,6 +135,12 @@ static inline struct bytes stage_build(struct trio *t, struct stage_batch b)
         record.key = b.keys > 0 ? arena_format(t->arena, "%d", i % b.keys) : record.key;
         CHECK_OK(batch_builder_add(&builder, &record));
     }
+    if (b.producer != NULL) {
+        options.attributes = BATCH_TRANSACTIONAL;
+        options.producer_id = b.producer->producer_id;
+        options.producer_epoch = b.producer->producer_epoch;
+        options.base_sequence = 0;
+    }
     options.codec = b.codec;
     options.level = codec_level_default(b.codec);
     CHECK_OK(compression_new(&options.compression));
@@ -153,7 +161,10 @@ static inline struct produce_response_partition stage_send(struct trio *t, struc
                                           .partition_data = {&partition, 1}};
     struct produce_request in = {.acks = -1, .timeout_ms = 10000, .topic_data = {&topic, 1}};
     struct produce_response out;
+    struct batch_header h;
 
+    CHECK_OK(batch_header_read(batch, &h));
+    in.transactional_id = batch_is_transactional(&h) ? BYTES("t") : BYTES_NULL;
     CHECK_OK(trio_call(t, stage_leader(t), stage_leader(t),
                        (struct broker_call){.api = API_PRODUCE, .in = &in, .out = &out}));
     return out.responses.at[0].partition_responses.at[0];

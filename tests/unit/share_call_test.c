@@ -3,6 +3,8 @@
 
 #include "schema/delete_records.h"
 #include "schema/delete_topics.h"
+#include "schema/end_txn.h"
+#include "schema/find_coordinator.h"
 #include "tests/sim/share_stage.h"
 
 static struct stage_call *begin_waiting(struct trio *t, const char *member, int records_max)
@@ -236,6 +238,62 @@ TEST(share_groups_follow_the_log_start_offset)
     CHECK_EQ(stage_ack(&t, "a", 3, 3, SHARE_ACK_RELEASE), KAFKA_NONE);
     CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 0), 7, 8, 9);
     CHECK_EQ(stage_describe(&t).lag, 3);
+    trio_free(&t);
+}
+
+/* One record and its marker. */
+static void produce_transaction(struct trio *t, bool commit)
+{
+    struct init_producer_id_request init;
+    struct init_producer_id_response producer = {.error_code = KAFKA_NOT_COORDINATOR};
+    struct find_coordinator_request find = {
+        .key_type = 1, .coordinator_keys = {&(struct bytes){(const uint8_t *)"t", 1}, 1}};
+    struct find_coordinator_response found;
+    struct end_txn_response ended;
+
+    init_producer_id_request_init(&init);
+    init.transactional_id = BYTES("t");
+    init.transaction_timeout_ms = 60000;
+    CHECK_OK(trio_call(
+        t, 0, 0, (struct broker_call){.api = API_FIND_COORDINATOR, .in = &find, .out = &found}));
+    stage_run_ms(t, 1000);
+    CHECK_OK(trio_call(
+        t, 0, 0, (struct broker_call){.api = API_INIT_PRODUCER_ID, .in = &init, .out = &producer}));
+    CHECK_EQ(producer.error_code, KAFKA_NONE);
+    stage_produce(t, (struct stage_batch){.producer = &producer});
+
+    struct end_txn_request end = {.transactional_id = BYTES("t"),
+                                  .producer_id = producer.producer_id,
+                                  .producer_epoch = producer.producer_epoch,
+                                  .committed = commit};
+
+    CHECK_OK(
+        trio_call(t, 0, 0, (struct broker_call){.api = API_END_TXN, .in = &end, .out = &ended}));
+    CHECK_EQ(ended.error_code, KAFKA_NONE);
+    stage_run_ms(t, 100);
+}
+
+TEST(share_groups_skip_aborted_records_and_hand_out_a_marker_only_once)
+{
+    struct trio t = {.count = 1, .arena = arena};
+    struct stage_call *c;
+
+    stage_start(&t, NULL, PAIRS("share.isolation.level", "read_committed"));
+    produce_transaction(&t, false);
+    produce_transaction(&t, true);
+    c = stage_fetch(&t, "a", 9, 5000);
+    CHECK_ACQUIRED(c, 1, 2, 3);
+    stage_settle(&t, c, SHARE_ACK_RELEASE);
+    c = stage_fetch(&t, "a", 9, 0);
+    CHECK_ACQUIRED(c, 2);
+    stage_settle(&t, c, SHARE_ACK_ACCEPT);
+    produce_transaction(&t, false);
+    stage_run_ms(&t, 25000);
+    CHECK_EQ(stage_describe(&t).lag, 0);
+    stage_configure(&t, RESOURCE_GROUP, GROUP,
+                    PAIRS("share.isolation.level", "read_uncommitted", "weir.share.order", "key"));
+    produce_transaction(&t, false);
+    CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 0), 6);
     trio_free(&t);
 }
 
