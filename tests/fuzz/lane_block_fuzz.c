@@ -42,7 +42,8 @@ static void change_a_valid_block(struct bytes in)
     } while (r.err == OK && d->count < LANE_BLOCK_RECORDS);
     buf_init(&block, LANE_BLOCK_BYTES_MAX);
     ASSERT(lane_block_encode(&s, d, &block) == OK && decodes(buf_view(&block)));
-    block.at[at % block.len] = value;
+    block.at[at % block.len] ^= value;
+    ASSERT(decodes(buf_view(&block)) == (value == 0));
     wire_store_u32(block.at, crc32c(0, bytes_slice(buf_view(&block), sizeof(uint32_t), block.len)));
     (void)decodes(buf_view(&block));
     buf_deinit(&block);
