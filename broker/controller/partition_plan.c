@@ -6,6 +6,7 @@
  */
 #include "broker/controller/placement.h"
 #include "broker/controller/topic_plan.h"
+#include "broker/image/internal_topics.h"
 #include "broker/replica/replica_id.h"
 #include "raft/raft.h"
 
@@ -142,6 +143,13 @@ void topic_plan_partitions(struct topic_plan *plan, const struct image *image,
 
     plan->topic.partitions = partitions;
     plan->topic.partition_count = partitions == NULL ? 0 : added;
+    if (in->topic != NULL && bytes_equal(in->topic->name, SHARE_STATE_TOPIC)) {
+        (void)refuse_partitions(
+            plan, KAFKA_INVALID_PARTITIONS,
+            BYTES("The number of partitions of __share_group_state cannot change, because share "
+                  "groups would no longer find their state."));
+        return;
+    }
     if (!count_ok(plan, in->replication_factor, arena)) {
         return;
     }

@@ -366,7 +366,7 @@ static void maintain_files(struct lane_index *x)
 
 static int64_t indexable_end(const struct partition *p)
 {
-    return MIN(replica_promised(&p->replica), plog_durable_end(p->log));
+    return MIN(replica_promised(&p->replica), plog_end(p->log));
 }
 
 static enum err add_batches(struct lane_index *x, struct bytes rest)
@@ -407,6 +407,7 @@ static void take_read(struct lane_index *x)
     }
     if (e == OK) {
         lane_table_skip_to(&x->table, x->read.next_offset);
+        x->is_stuck = false;
     } else if (x->read.offset >= plog_start(x->partition->log)) {
         failed(x, "scan", e);
         x->is_stuck = true;
@@ -431,10 +432,10 @@ static bool scan(struct lane_index *x)
     if (x->is_stuck && timer_pending(&x->retry)) {
         return false;
     }
-    x->is_stuck = false;
+    x->is_stuck = x->is_stuck && x->table.end < end;
     if (x->read_state == READ_NONE && x->table.end < end) {
         if (unsaved_count(x) >= UNSAVED_MAX) {
-            x->is_stuck = timer_pending(&x->retry); /* the write has failed */
+            x->is_stuck = x->is_stuck || timer_pending(&x->retry); /* the write has failed */
             x->has_news = x->has_news || x->is_stuck;
             return false;
         }
@@ -549,6 +550,20 @@ static void closed(struct partition_observer *o)
     index_free(CONTAINER_OF(o, struct lane_index, observer));
 }
 
+/* Records that cannot be indexed, because they are damaged, are kept for the longest delay that they may have. */
+static int64_t unindexed_from(const struct lane_index *x, int64_t now_ms)
+{
+    const struct partition *p = x->partition;
+    int64_t from = MAX(x->table.end, plog_start(p->log));
+    struct plog_stamp stamp = plog_stamp_at(p->log, from);
+    int64_t age_ms = now_ms - stamp.append_ms;
+
+    return x->is_stuck && age_ms > p->settings.queue.delay_max_ms &&
+                   age_ms - p->settings.queue.delay_max_ms > p->settings.retention_ms
+               ? stamp.end
+               : from;
+}
+
 /* The retention time of a record starts when it is due. */
 static int64_t retained_from(struct partition_observer *o)
 {
@@ -563,7 +578,7 @@ static int64_t retained_from(struct partition_observer *o)
             return s->first;
         }
     }
-    return x->table.end;
+    return unindexed_from(x, now_ms);
 }
 
 static const struct partition_hooks hooks = {

@@ -1,6 +1,6 @@
 /* broker/queues/lane_index.h: keeps the lane index of a queue partition up to date, on every replica.
  *
- * The index follows the records that are committed and on this node's disk, so it never has to be truncated. Followers build it
+ * The index follows the records that are committed and synced, so it never has to be truncated. Followers build it
  * too, so that a new leader can deliver at once. It also keeps retention.ms from deleting records before they were due.
  * Everything runs on the partition's core.
  */

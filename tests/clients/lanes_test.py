@@ -78,6 +78,13 @@ def invalid_headers_and_settings_are_refused_by_name(node):
         assert client.end_of("strict", 0) == 0
 
 
+def the_state_topic_keeps_its_number_of_partitions(node):
+    with Client(node.at) as client, Member(node.at, "first", create(client, "first")) as member:
+        send(client, "first", jobs([{}]))
+        assert next_offsets(member) == [0]
+        assert "INVALID_PARTITIONS" in refusal(client.grow, "__share_group_state", 51)
+
+
 def a_high_priority_overtakes_the_backlog(node):
     with Client(node.at) as client, Member(node.at, "urgent", create(client, "urgent")) as member:
         send(client, "urgent", jobs([{}] * BATCH_RECORDS), min(BACKLOG, 1000000) // BATCH_RECORDS)
@@ -145,8 +152,9 @@ def duplicates_are_skipped_after_a_crash_too(node):
 
 def main():
     tests = Tests()
-    for test in (invalid_headers_and_settings_are_refused_by_name, a_high_priority_overtakes_the_backlog,
-                 delayed_records_cost_no_memory_and_hold_nothing_up, duplicates_are_skipped_after_a_crash_too):
+    for test in (invalid_headers_and_settings_are_refused_by_name, the_state_topic_keeps_its_number_of_partitions,
+                 a_high_priority_overtakes_the_backlog, delayed_records_cost_no_memory_and_hold_nothing_up,
+                 duplicates_are_skipped_after_a_crash_too):
         with Node() as node:
             tests.test(test, node)
     tests.end()

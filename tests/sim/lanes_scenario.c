@@ -335,3 +335,31 @@ SCENARIO(lanes_hold_retention_back_until_records_were_due, SIM_FEW_SEEDS)
     }
     lanes_stage_end(&s);
 }
+
+static void damage_first_batch(const struct lanes_stage *s, int broker, const char *path)
+{
+    if (strstr(path, "00000000000000000000.log") != NULL) {
+        (void)sim_disk_flip(sim_node_disk(s->cluster.brokers[broker].machine), path, 300, 1);
+    }
+}
+
+SCENARIO(lanes_do_not_keep_damaged_records_for_ever, SIM_FEW_SEEDS)
+{
+    struct lanes_stage s = stage_of(run, 1);
+
+    s.takes = false;
+    s.record_count = 2000;
+    s.delay_ms_max = 1000;
+    lanes_stage_begin(&s, "weir.queue.delay.max.ms", "10000");
+    lanes_stage_run_for(&s, SECOND_US);
+    restart(&s, 0);
+    SCENARIO_CHECK(each_file(&s, 0, "/" LANES_TOPIC "/", damage_first_batch) > 0, "no files");
+    restart(&s, 0);
+    sim_run_for(run->sim, SECOND_US);
+    lanes_stage_partition(&s, 0)->settings.retention_ms = 1000;
+    sim_run_for(run->sim, 4ULL * SECOND_US);
+    SCENARIO_CHECK(plog_start(lanes_stage_partition(&s, 0)->log) == 0, "they were deleted early");
+    sim_run_for(run->sim, 10ULL * SECOND_US);
+    SCENARIO_CHECK(plog_start(lanes_stage_partition(&s, 0)->log) == s.record_count, "they stay");
+    lanes_stage_end(&s);
+}

@@ -316,9 +316,8 @@ static void check_choice(const struct lanes_user *u, const struct lanes_run *run
             continue;
         }
         const struct lane_position *at = &position->lanes[priority];
-        if (offset >= at->offset && (offset >= MIN(replica_promised(&u->partition->replica),
-                                                   plog_durable_end(u->partition->log)) ||
-                                     at->due_ms > now_ms)) {
+        if (offset >= at->offset &&
+            (offset >= replica_promised(&u->partition->replica) || at->due_ms > now_ms)) {
             continue; /* not indexed yet, or the lane waits for the clock */
         }
         SCENARIO_CHECK(run != NULL && priority <= run->priority,
