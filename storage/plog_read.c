@@ -51,10 +51,29 @@ struct load {
 
 /* -- collecting from chunks -- */
 
+/* A reader that drains a backlog goes on in the chunk that was used last, or in the one after it. */
+static struct chunk *recent_chunk_of(const struct plog *l, int64_t offset)
+{
+    struct list_link *last = l->store == NULL ? NULL : list_last(&l->store->chunks->clean);
+    struct chunk *c = last == NULL ? NULL : CONTAINER_OF(last, struct chunk, lru);
+
+    if (c == NULL || c->log != &l->chunks) {
+        return NULL;
+    }
+    if (c->next_offset <= offset) {
+        c = read_chunk_after(l, c);
+    }
+    return c != NULL && c->base_offset <= offset && offset < c->next_offset ? c : NULL;
+}
+
 static struct chunk *chunk_of(const struct plog *l, int64_t offset)
 {
     struct list_link *link = list_last(&l->chunks);
+    struct chunk *recent = recent_chunk_of(l, offset);
 
+    if (recent != NULL) {
+        return recent;
+    }
     while (link != NULL) {
         struct chunk *c = CONTAINER_OF(link, struct chunk, in_log);
 
