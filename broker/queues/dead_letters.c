@@ -205,7 +205,11 @@ static enum err add_letter(struct dead_letter_write *w, const struct share_span 
     enum err e = sp->settings.dead_letter_copy ? read_original(&w->reader, offset, &original)
                                                : ERR_NOT_FOUND;
 
-    TRY(e == ERR_NOT_FOUND ? OK : e);
+    /* Without another replica the damage is permanent, and must not hold up the other letters. */
+    bool is_gone =
+        e == ERR_NOT_FOUND || (e == ERR_CORRUPT && !replica_is_replicated(&sp->partition->replica));
+
+    TRY(is_gone ? OK : e);
     TRY(compose(w, span, offset, e == OK ? &original.record : NULL, &letter));
     if (!fits(w, &letter) && w->letters.count > 0) {
         return ERR_LIMIT;

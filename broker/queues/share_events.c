@@ -180,7 +180,7 @@ static enum kafka_error admit(struct partition_observer *o, const char **message
 static int64_t retained_from(struct partition_observer *o)
 {
     const struct share_leader *l = leader_of_observer(o);
-    int64_t lowest = INT64_MAX;
+    int64_t lowest = l->phase == SHARE_LEADER_LOADING ? 0 : INT64_MAX;
 
     share_for_each_group(l, sp)
     {

@@ -1,6 +1,7 @@
 /* tests/unit/share_call_test.c: Kafka's rules for share partitions, on simulated nodes. */
 #include "broker/queues/share_call.h"
 
+#include "base/mem.h"
 #include "schema/delete_records.h"
 #include "schema/delete_topics.h"
 #include "schema/end_txn.h"
@@ -321,6 +322,35 @@ TEST(share_acknowledgements_survive_the_leader)
     c = stage_fetch(&t, "b", 9, 2000);
     CHECK_ACQUIRED(c, 0, 4, 5);
     CHECK_EQ(c->delivery_count, 2);
+    trio_free(&t);
+}
+
+/* Each fetch has another allocation that fails. */
+TEST(share_partitions_lose_no_record_when_memory_runs_out)
+{
+    struct trio t = {.count = 1, .arena = arena};
+    bool is_settled[200] = {false};
+
+    stage_start(&t, NULL, PAIRS("weir.share.filter", "key exists", "weir.share.order", "key"));
+    stage_produce(&t, (struct stage_batch){.count = 200, .keys = 2, .codec = CODEC_GZIP});
+    CHECK(!stage_describe(&t).exists);
+    for (uint64_t round = 1; round < 1000 && stage_describe(&t).lag != 0; round++) {
+        struct stage_call *c = stage_call(&t, round % 2 == 0 ? "a" : "b", 2);
+
+        (void)mem_fail_nth(round < 60 ? 1 + round / 2 : 0);
+        stage_do(&t, c);
+        (void)mem_fail_nth(0);
+        stage_run_ms(&t, 1000); /* for a reload */
+        for (int i = 0; i < c->count; i++) {
+            CHECK(!is_settled[c->offsets[i]]);
+            is_settled[c->offsets[i]] =
+                stage_ack(&t, (const char *)c->call.member.at, c->offsets[i], c->offsets[i],
+                          SHARE_ACK_ACCEPT) == KAFKA_NONE;
+        }
+    }
+    for (size_t i = 0; i < COUNT_OF(is_settled); i++) {
+        CHECK(is_settled[i]);
+    }
     trio_free(&t);
 }
 

@@ -134,6 +134,25 @@ TEST(share_dead_letters_wait_for_a_target_that_is_enabled)
     trio_free(&t);
 }
 
+TEST(share_records_outlast_their_retention_time_until_their_dead_letter_is_written)
+{
+    struct trio t = {
+        .count = 1, .arena = arena, .settings = PAIRS("log.retention.check.interval.ms", "1000")};
+    struct record letter;
+
+    stage_start(&t, PAIRS("retention.ms", "10000"), PAIRS(WITH_TARGET, WITH_COPY));
+    stage_produce(&t, (struct stage_batch){.count = 3, .value_bytes = 7});
+    stage_settle(&t, stage_fetch(&t, "a", 1, 5000), SHARE_ACK_REJECT);
+    stage_run_ms(&t, 60000);
+    stage_create(&t, LETTERS, PAIRS(ENABLE, "true"));
+    stage_run_ms(&t, 20000);
+    CHECK_EQ(read_letters(&t, &letter, 1), 1);
+    CHECK_EQ(letter.value.len, 7);
+    CHECK_EQ(stage_describe(&t).start_offset, 3);
+    CHECK_EQ(metrics(&t).outcomes[SHARE_REMOVED], 2);
+    trio_free(&t);
+}
+
 TEST(share_dead_letter_topics_are_created_if_the_broker_allows_it)
 {
     struct trio t = {.count = 1,
