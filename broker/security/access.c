@@ -18,8 +18,8 @@ void access_denied(const struct request *rq, enum acl_operation operation, enum 
                                        .peer = &rq->caller.peer,
                                        .client_id = rq->client_id,
                                        .api = bytes_of(api_find(rq->api_key)->name),
-                                       .operation = bytes_of(acl_operation_name(operation)),
-                                       .resource_type = bytes_of(acl_resource_name(type)),
+                                       .operation = bytes_of(acl_operation_name((int)operation)),
+                                       .resource_type = bytes_of(acl_resource_name((int)type)),
                                        .resource = name});
 }
 

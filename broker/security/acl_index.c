@@ -175,9 +175,10 @@ static void add_children(struct acl_index *index, struct tree_node *node)
 
 static void build_tree(struct acl_index *index)
 {
-    for (int8_t type = ACL_TOPIC; type < ACL_RESOURCE_END; type++) {
-        const struct access_control_entry_record wildcard = {
-            .resource_type = type, .resource_name = ACL_WILDCARD, .pattern_type = ACL_LITERAL};
+    for (int type = ACL_TOPIC; type < ACL_RESOURCE_END; type++) {
+        const struct access_control_entry_record wildcard = {.resource_type = (int8_t)type,
+                                                             .resource_name = ACL_WILDCARD,
+                                                             .pattern_type = ACL_LITERAL};
         struct run all = find_run(index, &wildcard, BY_TYPE);
 
         if (all.first < all.end) {

@@ -155,7 +155,7 @@ TEST(checks_agree_with_a_model_that_looks_at_every_acl)
             struct bytes name = random_name(arena);
 
             c.checks = i % 2 == 0 ? CALLER_DENIED_BY_DEFAULT : CALLER_ALLOWED_BY_DEFAULT;
-            bool expected = model_allows(&w, &c, operation, name);
+            bool expected = model_allows(&w, &c, (int)operation, name);
             CHECK_EQ(caller_allowed(&c, w.image, operation, ACL_TOPIC, name), expected);
             allowed += expected;
         }
