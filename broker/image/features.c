@@ -10,10 +10,12 @@
 
 enum { KAFKA_3_3 = 7, KAFKA_4_4 = 33 }; /* levels of metadata.version */
 
+#define SHARE_VERSION BYTES("share.version")
+
 static const struct feature features[] = {
     {BYTES("group.version"), 0, 1, 1, API_CONSUMER_GROUP_HEARTBEAT},
     {BYTES("metadata.version"), KAFKA_3_3, KAFKA_4_4, KAFKA_4_4, API_UPDATE_FEATURES},
-    {BYTES("share.version"), 0, 2, 2, API_SHARE_FETCH},
+    {SHARE_VERSION, 0, 2, 2, API_SHARE_FETCH},
     {TRANSACTION_VERSION, 0, 0, 2, API_END_TXN},
     {WEIR_FEATURE_LEVEL, 0, 0, FEATURE_LEVEL_LATEST, API_UPDATE_FEATURES},
 };
@@ -53,6 +55,9 @@ int16_t feature_level(const struct feature *f, const struct image *image)
 {
     if (bytes_equal(f->name, WEIR_FEATURE_LEVEL)) {
         return image == NULL ? f->lowest : image_feature_level(image);
+    }
+    if (bytes_equal(f->name, SHARE_VERSION) && !image_allows(image, FEATURE_LEVEL_1)) {
+        return 0; /* until all nodes know share groups */
     }
     int16_t set = image != NULL && bytes_equal(f->name, TRANSACTION_VERSION)
                       ? image_transaction_version(image)

@@ -8,7 +8,7 @@ import uuid
 
 from ask import GROUP, PATIENCE_S, Client, Refused, accept, api, patiently
 from batch import batch
-from cluster_test import NODES, PARTITIONS, Cluster, create, wait_for_replicas
+from cluster_test import NODES, PARTITIONS, Cluster, create, wait_for_replicas, weir
 from node import Node, Tests
 
 ACCEPT, RELEASE, RENEW = 1, 2, 4
@@ -266,6 +266,38 @@ def a_node_stops_while_a_fetch_waits(node, admin):
         node.stop()
 
 
+def share_groups_wait_for_the_feature_level():
+    with Node("weir.feature.level.max=0") as node, Member(node.at, "g", str(uuid.UUID(int=1))) as m:
+        m.create("t", 1)
+        for answer in (m.share_fetch({0: []}), m.call("share_group_heartbeat", 1, group_id="g", member_id="m")):
+            assert answer["error_code"] == "UNSUPPORTED_VERSION" and "upgrade all nodes" in answer["error_message"], answer
+        assert refusal(reset, m, "g", "t", {0: 0}) == "UNSUPPORTED_VERSION"
+        features = m.call("api_versions", 4, client_software_name="test", client_software_version="1")["finalized_features"]
+        assert not [f for f in features if f["name"] == "share.version" and f["max_version_level"] > 0], features
+
+
+def a_partition_without_a_leader_is_reported(cluster):
+    weir(cluster, "topic", "create", "single", "-p", str(NODES), "-r", "1")
+
+    def leaders():
+        with Client(cluster.members[0].at) as client:
+            found = client.call("metadata", 12, topics=[{"name": "single"}])["topics"][0]["partitions"]
+        ids = {p["leader_id"]: p["partition_index"] for p in found}
+        return ids if sorted(ids) == [m.number for m in cluster.members] else None
+
+    led = eventually(leaders, "leaders")
+    cluster.members[2].end(signal.SIGKILL)
+    try:
+        with Client(cluster.members[0].at) as client:
+            def is_reported():
+                found = offsets(client, "g", [{"topic_name": "single", "partitions": [led[2], led[3]]}])
+                return [found[led[n]]["error_code"] for n in (2, 3)] == ["NONE", "COORDINATOR_NOT_AVAILABLE"]
+
+            eventually(is_reported, "the error")
+    finally:
+        cluster.members[2].start()
+
+
 def the_coordinator_reaches_every_leader(cluster):
     create(cluster, "spread")
     wait_for_replicas(cluster, "spread", NODES)
@@ -309,8 +341,10 @@ def main():
                      a_session_is_found_from_every_connection, sessions_are_limited_over_all_cores, added_partitions_start_at_zero,
                      offsets_are_described_reset_and_deleted, a_node_stops_while_a_fetch_waits):
             tests.test(test, node, admin)
+    tests.test(share_groups_wait_for_the_feature_level)
     with Cluster() as cluster:
         tests.test(the_coordinator_reaches_every_leader, cluster)
+        tests.test(a_partition_without_a_leader_is_reported, cluster)
     tests.end()
 
 
