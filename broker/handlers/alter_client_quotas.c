@@ -191,10 +191,6 @@ static void decide_alter_quotas(struct metadata *m, struct metadata_change *chan
 {
     struct alteration *a = CONTAINER_OF(change, struct alteration, change);
 
-    if (!image_allows(metadata_draft(m), FEATURE_LEVEL_1)) {
-        refuse_entries(a, KAFKA_UNSUPPORTED_VERSION,
-                       BYTES("Quotas cannot be changed: " FEATURE_LEVEL_ADVICE "."));
-    }
     for (int32_t i = 0; i < a->out->entries.len && !a->in->validate_only; i++) {
         if (a->out->entries.at[i].error_code == KAFKA_NONE) {
             alter_entity(m, &a->entities[i], a->in->entries.at[i].ops);
@@ -247,6 +243,13 @@ void handle_alter_client_quotas(struct request *rq, const struct alter_client_qu
     echo_entities(a);
     if (!access_cluster(rq, ACL_ALTER_CONFIGS)) {
         refuse_entries(a, KAFKA_CLUSTER_AUTHORIZATION_FAILED, BYTES_NULL);
+        return;
+    }
+    if (!image_allows(
+            rq->image,
+            FEATURE_LEVEL_1)) { /* also when an older controller has refused the request */
+        refuse_entries(a, KAFKA_UNSUPPORTED_VERSION,
+                       BYTES("Quotas cannot be changed: " FEATURE_LEVEL_ADVICE "."));
         return;
     }
     check_entries(a, names);

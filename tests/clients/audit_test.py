@@ -11,6 +11,7 @@ from ask import BROKER, TOPIC, Client, Refused, accept
 from batch import batch
 from cli import rows, until, weir
 from cluster_test import Cluster, Member
+from cluster_test import weir as weir_with_retries
 from node import Tests, free_port
 
 AUDIT = "__audit_log"
@@ -60,7 +61,7 @@ def refusal(function, *arguments):
 def trail(cluster):
     if AUDIT not in weir(cluster.at, "topic", "list", "--internal")[0]:
         return []
-    return [json.loads(line) for line in weir(cluster.at, "consume", AUDIT, "--from", "start", "-e")[0].splitlines()]
+    return [json.loads(line) for line in weir_with_retries(cluster, "consume", AUDIT, "--from", "start", "-e").splitlines()]
 
 
 def wait_for(cluster, **fields):
@@ -142,7 +143,7 @@ def secrets_stay_out_of_the_trail_and_of_dumps(cluster):
 def main():
     tests = Tests()
     with SecuredCluster() as cluster:
-        until(lambda: len(rows(cluster.at, "cluster", "status")) == len(cluster.members), "all nodes")
+        weir_with_retries(cluster, "topic", "create", "any", "-r", "3", "--dry-run")  # waits for all nodes
         for test in (logins_and_denials_are_recorded, a_change_names_its_author_through_every_node, a_super_user_cannot_harm_the_trail,
                      the_trail_goes_on_after_its_leader_is_killed, secrets_stay_out_of_the_trail_and_of_dumps):
             tests.test(test, cluster)

@@ -12,6 +12,7 @@ from ask import Client, accept, patiently
 from batch import batch, record
 from cli import REFUSED, USAGE, rows, until, weir
 from cluster_test import Cluster
+from cluster_test import weir as weir_with_retries
 from node import Tests, missing, run
 
 KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
@@ -68,7 +69,7 @@ def a_producer_that_ignores_the_throttle_is_muted(cluster):
     set_quota(cluster, f"producer_byte_rate={RATE}", *OURS)
     with Client(leader_of(cluster, "t").at) as client:
         began = time.monotonic()
-        assert 0 < patiently(produce, client, "t", RATE * 3 // 2) <= 600
+        assert patiently(produce, client, "t", RATE * 3 // 2) >= 500
         produce(client, "t", 1)
         assert time.monotonic() - began >= 0.5
     unset_quota(cluster, "producer_byte_rate", *OURS)
@@ -205,8 +206,8 @@ def main():
         with open(f"{cluster.folder}/{member.number}.properties", "a", encoding="utf-8") as file:
             file.write("quota.window.num=2\nweir.cores=2\ngroup.initial.rebalance.delay.ms=0\noffsets.topic.num.partitions=1\n")
     with cluster:
-        until(lambda: len(rows(cluster.at, "cluster", "status")) == len(cluster.members), "all nodes")
-        weir(cluster.at, "topic", "create", "t", "-p", "1", "-r", "3")
+        weir_with_retries(cluster, "topic", "create", "t", "-p", "1", "-r", "3", "--if-not-exists")
+        weir_with_retries(cluster, "quota", "unset", "producer_byte_rate", *OURS)  # waits for the feature level
         for test in (the_command_line_sets_lists_and_refuses, a_producer_that_ignores_the_throttle_is_muted,
                      a_new_connection_does_not_escape_the_fetch_quota, a_fetch_session_goes_on_after_an_empty_response,
                      mutations_are_refused_through_every_node, request_time_is_throttled):
