@@ -325,6 +325,32 @@ TEST(share_acknowledgements_survive_the_leader)
     trio_free(&t);
 }
 
+TEST(share_leaders_that_are_cut_off_hand_out_nothing)
+{
+    struct trio t = {.count = 3, .arena = arena};
+    struct stage_call *plain = NULL, *with_ack = NULL;
+
+    stage_start(&t, NULL, NULL);
+    stage_produce(&t, (struct stage_batch){.count = 3});
+    CHECK_ACQUIRED(stage_fetch(&t, "a", 1, 10000), 0);
+
+    int old = stage_leader(&t);
+
+    sim_net_cut_both(t.at[old].machine, t.at[(old + 1) % 3].machine);
+    sim_net_cut_both(t.at[old].machine, t.at[(old + 2) % 3].machine);
+    with_ack = stage_call(&t, "a", 1);
+    with_ack->type = SHARE_ACK_ACCEPT;
+    with_ack->ack = (struct share_ack){0, 0, &with_ack->type, 1};
+    with_ack->part.acks = &with_ack->ack;
+    with_ack->part.ack_count = 1;
+    plain = stage_begin(&t, old, stage_call(&t, "b", 1));
+    CHECK_EQ(stage_wait(&t, stage_begin(&t, old, with_ack))->count, 0);
+    CHECK_EQ(with_ack->part.ack_error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    CHECK_EQ(stage_wait(&t, plain)->count, 0);
+    CHECK_EQ(plain->part.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    trio_free(&t);
+}
+
 /* Each fetch has another allocation that fails. */
 TEST(share_partitions_lose_no_record_when_memory_runs_out)
 {

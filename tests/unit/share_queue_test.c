@@ -153,6 +153,23 @@ TEST(share_records_outlast_their_retention_time_until_their_dead_letter_is_writt
     trio_free(&t);
 }
 
+TEST(share_dead_letters_that_the_target_refuses_are_kept)
+{
+    struct trio t = {.count = 1, .arena = arena};
+
+    stage_start(&t, NULL, PAIRS(WITH_TARGET));
+    stage_create(&t, LETTERS, PAIRS(ENABLE, "true", "cleanup.policy", "compact")); /* needs keys */
+    stage_produce(&t, (struct stage_batch){0});
+    stage_settle(&t, stage_fetch(&t, "a", 1, 5000), SHARE_ACK_REJECT);
+    stage_run_ms(&t, 20000);
+    CHECK_EQ(stage_describe(&t).depth.dead_letters_pending, 1);
+    stage_configure(&t, RESOURCE_TOPIC, LETTERS, PAIRS("cleanup.policy", "delete"));
+    stage_run_ms(&t, 10000);
+    CHECK_EQ(read_letters(&t, NULL, 0), 1);
+    CHECK_EQ(stage_describe(&t).lag, 0);
+    trio_free(&t);
+}
+
 TEST(share_dead_letter_topics_are_created_if_the_broker_allows_it)
 {
     struct trio t = {.count = 1,
