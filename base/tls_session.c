@@ -318,6 +318,12 @@ enum err tls_session_handshake(struct tls_session *s)
     if (result != 1) {
         call_stopped(s, result);
     }
+    if (s->failed != OK) {
+        /* Closing a socket with unread input resets the connection, and the peer may then miss the alert. */
+        s->reads_left = 1;
+        s->read_bytes = RECORD_BYTES;
+        (void)fill_input(s);
+    }
     enum err e = tls_session_flush(s);
     return is_over(s) ? failure(s) : result == 1 ? e : ERR_AGAIN;
 }

@@ -5,7 +5,7 @@
  * ORDER   Handshakes that have begun go before new ones, so that a storm finishes some instead of starting all. Connections to other
  *         nodes have a lane of their own and are never queued.
  * MEMORY  TLS state is created by the first step, so a connection that sends nothing costs only this struct. The struct is freed
- *         later in the turn, because an event of the same poll may still point to it.
+ *         by a timer, because an event of the same poll may still point to it.
  */
 #include "broker/security/handshake.h"
 
@@ -39,7 +39,6 @@ struct handshake {
     struct list_link link; /* handshakes->all */
     struct list_link state_link;
     struct list *state_list; /* the one that state_link is in, or NULL */
-    struct message release;
 
     /* The job's, while RUNNING. */
     struct core_job job;
@@ -51,10 +50,11 @@ struct handshake {
     struct buf subject, principal;
 };
 
-/* Apart from `all`, this is about accepted connections only. */
+/* Apart from `all` and `over`, this is about accepted connections only. */
 struct handshakes {
     struct core *core;
-    struct list all;
+    struct list all, over;
+    struct timer release_timer;                          /* pending while some are over */
     struct list queued_begun, queued_new, waiting_begun; /* oldest first */
     size_t begun, begun_max;
     int running;
@@ -126,10 +126,8 @@ static void run_step(struct env_job *job)
 
 /* ---- ending ---- */
 
-static void release(struct core *c, struct message *m)
+static void release(struct core *c, struct handshake *h)
 {
-    struct handshake *h = CONTAINER_OF(m, struct handshake, release);
-
     list_remove(&c->handshakes->all, &h->link);
     sasl_dialog_deinit(&h->dialog);
     buf_deinit(&h->subject);
@@ -138,11 +136,20 @@ static void release(struct core *c, struct message *m)
     mem_free(h);
 }
 
+static void release_over(struct timer *t)
+{
+    struct handshakes *hs = CONTAINER_OF(t, struct handshakes, release_timer);
+
+    while (!list_empty(&hs->over)) {
+        release(hs->core, CONTAINER_OF(list_take(&hs->over), struct handshake, state_link));
+    }
+}
+
 static void finish(struct handshake *h, enum err e, const char *reason)
 {
     struct core *c = h->core;
 
-    set_state(h, OVER, NULL);
+    set_state(h, OVER, &c->handshakes->over);
     c->handshakes->begun -= h->has_begun;
     if (e != OK || h->is_cancelled) {
         transport_close(&h->transport);
@@ -152,8 +159,9 @@ static void finish(struct handshake *h, enum err e, const char *reason)
                      &(struct handshake_result){e, reason, h->transport, buf_view(&h->subject),
                                                 buf_view(&h->principal)});
     }
-    h->release.run = release;
-    core_later(c, &h->release);
+    if (!timer_pending(&c->handshakes->release_timer)) {
+        core_timer(c, &c->handshakes->release_timer, 0);
+    }
 }
 
 /* ---- scheduling ---- */
@@ -267,6 +275,7 @@ static enum err handshakes_open(struct core *c)
     hs->core = c;
     hs->begun_max = MIN(MAX(fit, (size_t)BEGUN_MIN), (size_t)BEGUN_MAX);
     hs->timer.fire = timer_fired;
+    hs->release_timer.fire = release_over;
     c->handshakes = hs;
     return OK;
 }
@@ -324,9 +333,10 @@ void handshakes_free(struct core *c)
         if (h->state != OVER) {
             transport_close(&h->transport);
         }
-        release(c, &h->release);
+        release(c, h);
     }
     timer_wheel_cancel(&c->timers, &hs->timer);
+    timer_wheel_cancel(&c->timers, &hs->release_timer);
     mem_free(hs);
     c->handshakes = NULL;
 }

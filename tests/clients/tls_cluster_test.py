@@ -70,9 +70,9 @@ class Cluster:
         for member in members or self.members:
             until(member.serving, f"node {member.number} serves")
 
-    def restart(self, member):
+    def restart(self, member, how=signal.SIGTERM):
         before = member.serving()
-        member.stop()
+        member.stop(how)
         member.start()
         until(lambda: member.serving() > before, f"node {member.number} serves again")
 
@@ -217,7 +217,7 @@ def records_stay_encrypted_beside_a_plaintext_controller_listener():
                      "listener.name.internal.scram-sha-512.sasl.jaas.config": login})
         cluster.start()
         cluster.check_replication(cluster.members)
-        cluster.restart(cluster.members[0])
+        cluster.restart(cluster.members[0], signal.SIGKILL)
         cluster.check_replication(cluster.members, "again")
         assert is_turned_away(cluster.members[1], "INTERNAL", cluster.ca.context(), "without the SASL authentication")
         seen = b"".join(data for tap in taps for data in tap.seen)
@@ -241,7 +241,7 @@ def a_dedicated_controller_needs_no_credentials_for_brokers():
             member.variables["KAFKA_OPTS"] = f"-Xss1m -Djava.security.auth.login.config={jaas}"
         cluster.start()
         cluster.check_replication(brokers)
-        cluster.restart(controller)
+        cluster.restart(controller, signal.SIGKILL)
         cluster.restart(brokers[0])
         cluster.check_replication(brokers, "again")
 
