@@ -104,11 +104,11 @@ def health_checks_pass(node):
 
 
 def anything_else_is_refused_by_name(node):
-    pathlib.Path(node.data, "client.properties").write_text("# comment\nsecurity.protocol = SASL_SSL\n", encoding="utf-8")
+    pathlib.Path(node.data, "client.properties").write_text("# comment\ninterceptor.classes = x\n", encoding="utf-8")
     for line, name in (("topics --create --topic x --replica-assignment 1", "--replica-assignment"),
                        ("topics --list --group g", "--group"),
                        ("topics --list --delete", "--delete"),
-                       ("topics --list --command-config client.properties", "security.protocol"),
+                       ("topics --list --command-config client.properties", "interceptor.classes"),
                        ("console-consumer --topic x --property print.headers=true", "print.headers"),
                        ("console-producer --topic x --producer-property transactional.id=t", "transactional.id"),
                        ("consumer-groups --group g --reset-offsets --all-topics --by-duration PT1H", "--by-duration"),

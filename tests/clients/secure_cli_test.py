@@ -115,6 +115,15 @@ def properties_are_read_as_people_save_them(node, folder):
     weir(node.sasl.replace("localhost", "127.0.0.1"), "health", *saved(folder, {**login, "ssl.endpoint.identification.algorithm": ""}))
 
 
+def the_images_kafka_scripts_log_in(node, folder):
+    login = node.login()
+    login["sasl.jaas.config"] = login["sasl.jaas.config"].replace(" password", " \\\n  password")
+    (folder / "kafka-topics.sh").symlink_to(pathlib.Path(__file__).resolve().parents[2] / "docker" / "kafka-tool")
+    done = subprocess.run(["sh", folder / "kafka-topics.sh", "--create", "--topic", "scripted", *saved(folder, login)], capture_output=True,
+                          timeout=WAIT_S, check=False, env={**os.environ, "PATH": f"{os.path.dirname(WEIR)}:{os.environ['PATH']}"})
+    assert done.returncode == 0, done
+
+
 def errors_say_what_to_do(node, folder):
     for at, changes, status, advice in [
             (node.at, {}, NO_SERVER, "if the listener has no TLS"),
@@ -194,7 +203,8 @@ with tempfile.TemporaryDirectory() as keys, Secured(keys) as secured:
     for account in "ann", "bob":
         weir(secured.at, "user", "create", account, stdin=PASSWORD)
     for test in (profiles_keep_credentials, the_password_is_not_echoed, properties_are_read_as_people_save_them, errors_say_what_to_do,
-                 a_long_command_logs_in_again, a_user_with_few_rights_is_told_what_is_missing, config_set_hides_secrets):
+                 a_long_command_logs_in_again, a_user_with_few_rights_is_told_what_is_missing, config_set_hides_secrets,
+                 the_images_kafka_scripts_log_in):
         with tempfile.TemporaryDirectory() as scratch:
             tests.test(test, secured, pathlib.Path(scratch))
 tests.end()

@@ -11,22 +11,14 @@
 #include "base/env_linux.h"
 #include "tools/admin/nodes.h"
 #include "tools/cli/cli_position.h"
-#include "tools/cli/client_settings.h"
 #include "tools/cli/partition_list.h"
 #include "tools/cli/profile.h"
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
-enum {
-    CLI_ARENA_BYTES_MAX = 512 << 20,
-    CLI_TIMEOUT_MS = 10000,
-    CLI_PATIENCE_MS = 1000, /* with a broker that is just being started */
-    CLI_TIMEOUT_SECONDS_MAX = 1000000,
-    CLI_MESSAGE_BYTES = 4096
-};
+enum { CLI_ARENA_BYTES_MAX = 512 << 20, CLI_MESSAGE_BYTES = 4096 };
 
 const struct cli_option_info cli_options[CLI_OPT_COUNT_OF] = {
 #define OPTION_NAMES(id, takes, ...) [CLI_OPT_##id] = {CLI_TAKES_##takes, {__VA_ARGS__}},
@@ -100,7 +92,7 @@ int cli_fail(const struct cli *c, int exit, const char *format, ...)
     return exit;
 }
 
-static int exit_of(enum err e)
+int cli_exit_of(enum err e)
 {
     switch (e) {
     case OK:
@@ -154,12 +146,12 @@ int cli_fail_err(const struct cli *c, enum err e, const char *doing)
                         denial_advice(c->refusal));
     }
     if (e == ERR_CLOSED && lacks_controller(c)) {
-        return cli_fail(c, exit_of(e),
+        return cli_fail(c, cli_exit_of(e),
                         "%s: the cluster has no controller, because too few nodes are up\n"
                         "  'weir cluster health' shows which nodes are down",
                         doing);
     }
-    return cli_fail(c, exit_of(e), "%s: %.*s", doing, BYTES_ARG(why));
+    return cli_fail(c, cli_exit_of(e), "%s: %.*s", doing, BYTES_ARG(why));
 }
 
 int cli_fail_kafka(const struct cli *c, struct bytes what, enum kafka_error error,
@@ -475,78 +467,6 @@ int cli_confirm(const struct cli *c, const char *what)
         return cli_fail(c, CLI_USAGE, "cancelled; nothing was changed");
     }
     return CLI_OK;
-}
-
-int cli_connect(struct cli *c)
-{
-    int64_t seconds;
-
-    if (!cli_number(c, CLI_OPT_TIMEOUT, CLI_TIMEOUT_MS / 1000, &seconds)) {
-        return CLI_USAGE;
-    }
-    return cli_connect_within(c, MIN(MAX(seconds, 1), CLI_TIMEOUT_SECONDS_MAX) * 1000,
-                              CLI_PATIENCE_MS);
-}
-
-struct bytes cli_bootstrap(const struct cli *c)
-{
-    struct bytes given = cli_value(c, CLI_OPT_BOOTSTRAP);
-    const char *from_environment = getenv("WEIR_BOOTSTRAP");
-
-    if (given.at != NULL) {
-        return given;
-    }
-    return from_environment != NULL ? bytes_of(from_environment) : BYTES("localhost:9092");
-}
-
-int cli_client_options(struct cli *c, struct client_options *out)
-{
-    struct bytes id = client_settings_get(c, "client.id");
-    int exit = client_settings_secure(c);
-
-    *out = (struct client_options){.env = c->env,
-                                   .bootstrap = cli_bootstrap(c),
-                                   .client_id = id.len > 0 ? bytes_slice(id, 0, INT16_MAX)
-                                                           : BYTES("weir-cli"),
-                                   .is_stopped = env_linux_stop_asked,
-                                   .security = c->security,
-                                   .refusal = &c->refusal};
-    return exit;
-}
-
-int cli_connect_within(struct cli *c, int64_t timeout_ms, int64_t patience_ms)
-{
-    struct bytes bootstrap = cli_bootstrap(c);
-    struct client_options options;
-    int exit = cli_client_options(c, &options);
-
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    options.timeout_ms = timeout_ms;
-    options.patience_ms = patience_ms;
-    enum err e = client_new(&options, &c->client);
-    if (e == OK) {
-        return CLI_OK;
-    }
-    exit = e == ERR_NOT_FOUND             ? CLI_NO_SERVER
-           : client_is_denial(c->refusal) ? CLI_DENIED
-                                          : exit_of(e);
-    if (strchr(err_reason(), '\n') != NULL) { /* it has advice of its own */
-        return cli_fail(c, exit, "cannot connect to a broker at %.*s: %s", BYTES_ARG(bootstrap),
-                        err_reason());
-    }
-    if (c->profile.at != NULL) {
-        return cli_fail(
-            c, exit,
-            "cannot connect to a broker at %.*s (profile %.*s): %s\n"
-            "  check the addresses with 'weir profile list', or give others with -b HOST:PORT",
-            BYTES_ARG(bootstrap), BYTES_ARG(c->profile), err_reason());
-    }
-    return cli_fail(c, exit,
-                    "cannot connect to a broker at %.*s: %s\n"
-                    "  start one with 'weir dev', or give another address with -b HOST:PORT",
-                    BYTES_ARG(bootstrap), err_reason());
 }
 
 /* ---- running ---- */

@@ -17,6 +17,8 @@ extern const struct cli_option_info cli_options[CLI_OPT_COUNT_OF];
 extern const struct cli_command cli_commands[];
 extern const int cli_command_count;
 
+/* The exit code for an error. */
+int cli_exit_of(enum err e);
 /* False: for programs only ("__complete"), so help and manual leave it out. */
 bool cli_is_listed(const struct cli_command *command);
 /* "-b" or "--bootstrap"; CLI_OPT_COUNT_OF when there is none. */

@@ -27,7 +27,7 @@ static struct bytes read_line(uint8_t *to)
 int password_read(struct cli *c, const char *what, struct bytes *out)
 {
     uint8_t *line = arena_alloc(c->arena, SECRET_BYTES_MAX + 1);
-    struct termios before;
+    struct termios before = {0};
 
     if (line == NULL) {
         return cli_fail(c, CLI_REFUSED, "out of memory");

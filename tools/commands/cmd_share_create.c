@@ -100,8 +100,10 @@ static struct bytes set_default(struct create *k,
                                 const struct describe_configs_response_configs *now,
                                 struct bytes name, struct bytes value)
 {
-    if (find_setting(k, name) != NULL) {
-        return find_setting(k, name)->value;
+    const struct incremental_alter_configs_request_config *given = find_setting(k, name);
+
+    if (given != NULL) {
+        return given->value;
     }
     for (int32_t i = 0; i < now->len; i++) {
         if (bytes_equal(now->at[i].name, name) && now->at[i].config_source == CONFIGS_FROM_GROUP) {

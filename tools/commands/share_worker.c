@@ -81,7 +81,8 @@ static void check(struct worker *w, enum err e)
         w->trouble_last_us = now;
         if (!w->trouble_told && now - w->trouble_first_us > TROUBLE_US) {
             w->trouble_told = true;
-            (void)cli_fail(w->cli, CLI_OK, "%s; still trying", err_reason());
+            (void)cli_fail(w->cli, CLI_OK, "a broker is unavailable (%s); still trying",
+                           err_reason());
         }
     } else if (e != OK) {
         stop_with(w, e);

@@ -1,0 +1,88 @@
+/* tools/cli/cli_connect.c: connects a command to its cluster.
+ *
+ * profile_apply() has chosen the addresses and the settings. Certificates and credentials are loaded only here, on first use.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "base/env_linux.h"
+#include "tools/cli/client_settings.h"
+
+#include <stdlib.h>
+
+enum {
+    CLI_TIMEOUT_MS = 10000,
+    CLI_PATIENCE_MS = 1000, /* with a broker that is just being started */
+    CLI_TIMEOUT_SECONDS_MAX = 1000000,
+};
+
+int cli_connect(struct cli *c)
+{
+    int64_t seconds;
+
+    if (!cli_number(c, CLI_OPT_TIMEOUT, CLI_TIMEOUT_MS / 1000, &seconds)) {
+        return CLI_USAGE;
+    }
+    return cli_connect_within(c, MIN(MAX(seconds, 1), CLI_TIMEOUT_SECONDS_MAX) * 1000,
+                              CLI_PATIENCE_MS);
+}
+
+struct bytes cli_bootstrap(const struct cli *c)
+{
+    struct bytes given = cli_value(c, CLI_OPT_BOOTSTRAP);
+    const char *from_environment = getenv("WEIR_BOOTSTRAP");
+
+    if (given.at != NULL) {
+        return given;
+    }
+    return from_environment != NULL ? bytes_of(from_environment) : BYTES("localhost:9092");
+}
+
+int cli_client_options(struct cli *c, struct client_options *out)
+{
+    struct bytes id = client_settings_get(c, "client.id");
+    int exit = client_settings_secure(c);
+
+    *out = (struct client_options){.env = c->env,
+                                   .bootstrap = cli_bootstrap(c),
+                                   .client_id = id.len > 0 ? bytes_slice(id, 0, INT16_MAX)
+                                                           : BYTES("weir-cli"),
+                                   .is_stopped = env_linux_stop_asked,
+                                   .security = c->security,
+                                   .refusal = &c->refusal};
+    return exit;
+}
+
+int cli_connect_within(struct cli *c, int64_t timeout_ms, int64_t patience_ms)
+{
+    struct bytes bootstrap = cli_bootstrap(c);
+    struct client_options options;
+    int exit = cli_client_options(c, &options);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    options.timeout_ms = timeout_ms;
+    options.patience_ms = patience_ms;
+    enum err e = client_new(&options, &c->client);
+    if (e == OK) {
+        return CLI_OK;
+    }
+    exit = e == ERR_NOT_FOUND             ? CLI_NO_SERVER
+           : client_is_denial(c->refusal) ? CLI_DENIED
+                                          : cli_exit_of(e);
+    if (strchr(err_reason(), '\n') != NULL) { /* it has advice of its own */
+        return cli_fail(c, exit, "cannot connect to a broker at %.*s: %s", BYTES_ARG(bootstrap),
+                        err_reason());
+    }
+    if (c->profile.at != NULL) {
+        return cli_fail(
+            c, exit,
+            "cannot connect to a broker at %.*s (profile %.*s): %s\n"
+            "  check the addresses with 'weir profile list', or give others with -b HOST:PORT",
+            BYTES_ARG(bootstrap), BYTES_ARG(c->profile), err_reason());
+    }
+    return cli_fail(c, exit,
+                    "cannot connect to a broker at %.*s: %s\n"
+                    "  start one with 'weir dev', or give another address with -b HOST:PORT",
+                    BYTES_ARG(bootstrap), err_reason());
+}
