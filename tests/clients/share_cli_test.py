@@ -20,7 +20,7 @@ from cli import (
     weir,
 )
 from cluster_test import Cluster
-from node import WAIT_S, Node, Tests
+from node import WAIT_S, Node, Tests, missing, run
 
 # Prints its record, and waits until the file $1 exists.
 HOLD = 'echo "$(cat) $WEIR_DELIVERY_COUNT $$"; until [ -e "$1" ]; do sleep 0.05; done'
@@ -43,7 +43,7 @@ def create(at, queue, *options, jobs=()):
 
 
 def status(at, queue, column):
-    return sum(row[column] for row in rows(at, "share", "status", queue))
+    return sum(row[column] or 0 for row in rows(at, "share", "status", queue))
 
 
 def pending(at, queue):
@@ -232,6 +232,27 @@ def group_commands_know_share_groups(at, folder):
     weir(at, "share", "status", "moved", expect=NOT_FOUND)
 
 
+def transaction_markers_are_acknowledged(at, _):
+    weir(at, "topic", "create", "marked")
+    for job in b"a", b"b":
+        run("kcat", "-P", "-b", at, "-t", "marked", "-X", "transactional.id=t", stdin=job)
+    with Running(command(at, "share", "work", "marked", "marked", "-j", "4", "--", "sh", "-c", 'echo "$(cat)"')) as worker:
+        until(lambda: sorted(worker.lines()) == ["a", "b"], "both jobs")
+        until(lambda: rows(at, "group", "describe", "marked")[0]["offsets"][0]["committed"] == 4, "the start offset after the markers")
+
+
+def a_job_that_spans_a_restart_runs_once(broker, folder):
+    """The worker gets the record again under a new lock while the job still runs."""
+    create(broker.at, "restart", jobs=["a"])
+    with holding(broker.at, "restart", folder / "go", "-j", "2") as worker:
+        until(worker.lines, "the job")
+        broker.kill9()
+        broker.start()
+        until(lambda: status(broker.at, "restart", "locked") == 1, "the new lock")
+        (folder / "go").touch()
+        assert worker.stop() == 0 and len(worker.lines()) == 1 and "1 accepted" in worker.errors(), worker.errors()
+
+
 def a_worker_outlasts_the_death_of_each_node():
     with Cluster() as cluster:
         until(lambda: len(rows(cluster.at, "cluster", "status")) == 3, "three nodes")
@@ -260,5 +281,11 @@ with Node("group.share.min.record.lock.duration.ms=1000") as node:
                  group_commands_know_share_groups):
         with tempfile.TemporaryDirectory() as scratch:
             tests.test(test, node.at, pathlib.Path(scratch))
+    if missing("kcat"):
+        tests.skip("transaction markers are acknowledged", "kcat is not installed")
+    else:
+        tests.test(transaction_markers_are_acknowledged, node.at, None)
+    with tempfile.TemporaryDirectory() as scratch:
+        tests.test(a_job_that_spans_a_restart_runs_once, node, pathlib.Path(scratch))
 tests.test(a_worker_outlasts_the_death_of_each_node)
 tests.end()
