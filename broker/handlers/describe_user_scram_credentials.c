@@ -21,7 +21,7 @@ static void describe(struct request *rq, struct describe_user_scram_credentials_
 
     r->credential_infos = describe_user_scram_credentials_response_credential_infos_new(
         rq->arena, COUNT_OF(mechanisms));
-    for (int32_t i = 0; i < r->credential_infos.len; i++) {
+    for (size_t i = 0; i < COUNT_OF(mechanisms) && r->credential_infos.len > 0; i++) {
         const struct user_scram_credential_record *stored =
             scram_user_stored(rq->image, r->user, scram_type(mechanisms[i]));
         if (stored != NULL) {

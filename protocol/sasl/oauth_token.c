@@ -175,7 +175,7 @@ static enum err make_unsecured(struct env *env, const struct jaas_module *option
         return fail(ERR_USAGE, "unsecuredLoginLifetimeSeconds must be a number of seconds");
     }
     json_t *claims =
-        json_pack("{sIsI}", "iat", (json_int_t)now_s, "exp", (json_int_t)(now_s + lifetime_s));
+        json_pack("{sIsI}", "iat", (json_int_t)now_s, "exp", (json_int_t)now_s + lifetime_s);
     size_t fixed = json_object_size(claims);
     enum err e = claims == NULL ? fail(ERR_NOMEM, "out of memory for a token") : OK;
     for (const struct jaas_option *o = options == NULL ? NULL : options->options;

@@ -5,7 +5,7 @@ import struct
 import tempfile
 import time
 
-from ask import accept
+from ask import BROKER, accept
 from node import Tests, missing
 from sasl import (
     SHA_256,
@@ -184,6 +184,15 @@ def only_owner_and_renewers_change_a_token(node):
         until(lambda: token["token_id"] not in listed(ann), "the deletion of the expired token")
 
 
+def no_setting_shows_a_secret(node):
+    with node.anonymous() as client:
+        broker_id = client.call("describe_cluster", 0)["brokers"][0]["broker_id"]
+        shown = client.settings(BROKER, str(broker_id))
+    assert shown["weir.sasl.scram.initial.users"][0] is None
+    assert not any(secret in text for secret in ("-secret", "a secret for") for text in (str(shown), node.logged()))
+    assert "ignored" not in node.logged(), node.logged()
+
+
 def kcat_logs_in(node):
     node.kcat("sasl.mechanism=PLAIN", "sasl.username=ann", "sasl.password=ann-secret")
     with node.anonymous() as client:
@@ -245,7 +254,8 @@ tests = Tests()
 with SaslNode(PASSWORDS, PLAIN_USERS, INITIAL, TOKENS, "delegation.token.expiry.check.interval.ms=100", "weir.cores=2") as broker:
     for test in (plain_checks_the_password, requests_must_come_in_order, malformed_tokens_fail, handshake_version_0_takes_bare_tokens,
                  initial_users_become_ordinary_ones, users_are_created_and_deleted, bad_changes_are_refused_per_user,
-                 an_unknown_scram_user_looks_like_a_known_one, a_token_logs_in_as_its_owner, only_owner_and_renewers_change_a_token):
+                 an_unknown_scram_user_looks_like_a_known_one, a_token_logs_in_as_its_owner, only_owner_and_renewers_change_a_token,
+                 no_setting_shows_a_secret):
         tests.test(test, broker)
     if missing("kcat"):
         tests.skip("kcat logs in", "kcat is not installed")
