@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import socket
+import ssl
 import subprocess
 import tempfile
 import threading
@@ -110,11 +111,16 @@ class Provider(http.server.ThreadingHTTPServer):
         def log_message(self, *_):
             pass
 
-    def __init__(self, *keys):
+    def __init__(self, *keys, identity=None):
+        """With an identity from certificates.py it speaks HTTPS."""
         super().__init__(("127.0.0.1", 0), self.Handler)
+        if identity:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(identity.pem)
+            self.socket = context.wrap_socket(self.socket, server_side=True)
         self.keys, self.is_down, self.key_reads, self.grants, self.may_answer = keys, False, 0, [], threading.Event()
         self.may_answer.set()
-        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.url = f"{'https' if identity else 'http'}://127.0.0.1:{self.server_port}"
         self.settings = (f"sasl.oauthbearer.jwks.endpoint.url={self.url}/keys", f"sasl.oauthbearer.expected.issuer={ISSUER}",
                          f"sasl.oauthbearer.expected.audience=other,{AUDIENCE}")
 

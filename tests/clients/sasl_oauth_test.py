@@ -6,6 +6,7 @@ import pathlib
 import tempfile
 import time
 
+import certificates
 from ask import api
 from identity_servers import (
     AUDIENCE,
@@ -132,6 +133,22 @@ def unknown_keys_do_not_flood_or_block():
             provider.may_answer.set()
 
 
+def https_endpoints_must_be_trusted():
+    key = Key("key")
+    with tempfile.TemporaryDirectory() as folder:
+        authority = certificates.Authority(folder)
+        trust = f'ssl.truststore.type=PEM ssl.truststore.location="{authority.certificate}"'
+        with Provider(key, identity=authority.issue("provider")) as provider:
+            with SaslNode(OAUTH, *provider.settings) as node:
+                assert not node.accepts("oauth", key.token()) and provider.key_reads == 0
+            with SaslNode(OAUTH, jaas(OAUTH, trust), *provider.settings) as node:
+                for options, succeeds in (trust, True), ("", False):
+                    done = node.weir({"sasl.mechanism": OAUTH, "sasl.oauthbearer.token.endpoint.url": f"{provider.url}/token",
+                                      "sasl.jaas.config": entry(OAUTH, f'clientId={CLIENT_ID} clientSecret="{CLIENT_SECRET}" {options}')},
+                                     "topic", "list")
+                    assert (done.returncode == 0) == succeeds and len(provider.grants) == 1, done
+
+
 def keys_come_from_a_file():
     old, new = Key("old"), Key("new")
     with tempfile.TemporaryDirectory(" keys") as folder:
@@ -181,4 +198,8 @@ with Provider(*(Key(name, name) for name in ("RS256", "ES256", "ES384", "ES512",
 for test in (keys_rotate_and_outlast_an_outage, a_removed_key_stops_working, unknown_keys_do_not_flood_or_block, keys_come_from_a_file,
              unsecured_tokens_need_to_be_asked_for, wrong_settings_stop_the_start):
     tests.test(test)
+if certificates.available():
+    tests.test(https_endpoints_must_be_trusted)
+else:
+    tests.skip("HTTPS endpoints", "openssl is not installed")
 tests.end()
