@@ -94,7 +94,7 @@ class Cluster:
 
     def check_replication(self, brokers, topic="t"):
         """With min.insync.replicas at the maximum, an acknowledgement shows that the leader reaches the others."""
-        self.weir(brokers[-1], "topic", "create", topic, "-p", "6", "-r", str(len(brokers)))
+        self.weir(brokers[-1], "topic", "create", "--if-not-exists", topic, "-p", "6", "-r", str(len(brokers)))
         self.weir(brokers[0], "config", "set", "--topic", topic, f"min.insync.replicas={len(brokers)}")
         for partition in range(6):
             self.weir(brokers[0], "produce", topic, "-p", str(partition), stdin=MARK * (1 + 4000 * (partition % 2)) + "\n")
@@ -130,11 +130,16 @@ def protocols(**listeners):
 
 
 def is_turned_away(member, listener, context, words):
-    """Does the broker close the connection at a node's first bytes, and log why?"""
+    """Does the broker close the connection at a node's first bytes, and log why? Such log lines are rate-limited."""
     before = member.logged().count(words)
-    with TlsClient(member.at(listener), context).socket if context else connect(member.at(listener)) as connection:
-        connection.sendall(NODE_MAGIC)
-        return read_to_end(connection) == b"" and until(lambda: member.logged().count(words) > before, words)
+
+    def attempt():
+        with TlsClient(member.at(listener), context).socket if context else connect(member.at(listener)) as connection:
+            connection.sendall(NODE_MAGIC)
+            assert read_to_end(connection) == b""
+        return member.logged().count(words) > before
+
+    return until(attempt, words)
 
 
 def certificates_and_acls_admit_nodes_and_nobody_else():
@@ -264,7 +269,7 @@ def rolling_restarts_secure_a_running_cluster():
                      **voters(members), "inter.broker.listener.name": "CLIENT"})
         secure_client, cluster.client = cluster.client, {}
         cluster.start()
-        cluster.weir(members[0], "topic", "create", "t", "-p", "3", "-r", "3")
+        cluster.weir(members[0], "topic", "create", "--if-not-exists", "t", "-p", "3", "-r", "3")
         everything = "CLIENT", "INTERNAL", "CONTROLLER", "SECURE_CONTROLLER"
         roll({**broker_settings(cluster.node), "ssl.client.auth": "required", "weir.peer.listener.names": "CLIENT,INTERNAL",
               "controller.listener.names": "CONTROLLER,SECURE_CONTROLLER"}, *everything)

@@ -233,14 +233,18 @@ def client_hello(ca):
 
 
 def the_wrong_protocol_and_silence_end_a_connection(ca, server):
-    with TlsNode({**broker_settings(server), "weir.authentication.timeout.ms": 300}) as node:
-        for address, data in ((node.secured, struct.pack(">ihhih", 10, 18, 0, 7, -1)), (node.at, client_hello(ca)),
-                              (node.secured, b""), (node.secured, client_hello(ca)[:50]), (node.secured, client_hello(ca))):
-            with connect(address) as connection:
-                connection.sendall(data)
-                read_to_end(connection)
-        for words in "does not use TLS", "this listener does not", "weir.authentication.timeout.ms":
-            assert words in node.logged(), words
+    def is_closed_with(node, address, data, words):
+        with connect(address) as connection, contextlib.suppress(ConnectionError):
+            connection.sendall(data)
+            read_to_end(connection)
+        return until(lambda: words in node.logged(), words)
+
+    with TlsNode(broker_settings(server)) as node:
+        assert is_closed_with(node, node.secured, struct.pack(">ihhih", 10, 18, 0, 7, -1), "does not use TLS")
+        assert is_closed_with(node, node.at, client_hello(ca), "this listener does not")
+    with TlsNode({**broker_settings(server), "weir.authentication.timeout.ms": 200}) as node:
+        for data in b"", client_hello(ca)[:50], client_hello(ca):
+            assert is_closed_with(node, node.secured, data, "weir.authentication.timeout.ms")
 
 
 def a_sasl_listener_serves_nothing_before_the_login(ca, server):
