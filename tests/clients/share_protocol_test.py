@@ -177,6 +177,9 @@ def a_session_remembers_and_forgets_partitions(node, admin):
 
 def no_partition_starves_the_others(node, admin):
     with Member(node.at, "fair", queue(admin, "fair", 3, records=20)) as m:
+        patiently(admin.coordinator, "fair")
+        # A partition is passed over while its state is being loaded, and a reset waits for that.
+        eventually(lambda: patiently(reset, admin, "fair", "fair", {0: 0, 1: 0, 2: 0}) == ["NONE"] * 3, "the reset")
         seen = m.acquire({0: [], 1: [], 2: []}, max_records=1, share_acquire_mode=1)
         for _ in range(11):
             seen += m.acquire(max_records=1, share_acquire_mode=1)
