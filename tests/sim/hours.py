@@ -35,6 +35,7 @@ SEEDS = {
     "a_queue_gives_each_job_to_one_worker": 16,
     "a_queue_loses_no_job_in_trouble": 48,
     "a_queue_loses_no_job_while_its_partitions_move": 32,
+    "dead_letters_wait_until_their_topic_is_back": 8,
     "a_cluster_begins_once": 20,
     "clusters_go_on_without_one_disk": 15,
     "clusters_repair_the_ends_of_logs": 10,

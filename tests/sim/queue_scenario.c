@@ -16,6 +16,7 @@ enum {
     SECOND_US = 1000 * 1000,
     WORKERS = 2 * QUEUE_PARTITIONS,
     TROUBLE_SECONDS = 20,
+    OUTAGE_US = 40 * SECOND_US, /* longer than one attempt to write dead letters */
     FINISH_SECONDS = 240,
     JOIN_TRIES = 100,
     GAP_US_MAX = 2 * SECOND_US,
@@ -33,7 +34,8 @@ struct queue_stage {
     struct queue_ledger ledger;
     struct queue_producer *producers[QUEUE_PARTITIONS];
     struct queue_worker *workers[WORKERS];
-    int64_t dead_end; /* dead letters were read up to this offset */
+    bool has_lone_dead_topic; /* its only replica is on broker 0 */
+    int64_t dead_end;         /* dead letters were read up to this offset */
 };
 
 static struct uuid id_of(const struct queue_stage *q, const char *topic)
@@ -73,7 +75,7 @@ static void configure(struct queue_stage *q)
     struct script_topic dead = {QUEUE_DEAD_TOPIC,
                                 1,
                                 {0, 1, 2},
-                                q->cluster.count,
+                                q->has_lone_dead_topic ? 1 : q->cluster.count,
                                 {"errors.deadletterqueue.group.enable", "true"}};
 
     if ((features & QUEUE_HEADERS) != 0) {
@@ -290,5 +292,19 @@ SCENARIO(a_queue_loses_no_job_while_its_partitions_move, SIM_FEW_SEEDS)
     *q = (struct queue_stage){.ledger.is_calm = false};
     begin(q, run, 3);
     make_trouble(q, true);
+    finish(q);
+}
+
+SCENARIO(dead_letters_wait_until_their_topic_is_back, SIM_FEW_SEEDS)
+{
+    struct queue_stage *q = ARENA_NEW(run->arena, struct queue_stage);
+
+    *q = (struct queue_stage){.has_lone_dead_topic = true};
+    begin(q, run, 3);
+    sim_node_power_off(q->cluster.brokers[0].machine);
+    cluster_stage_down(&q->cluster, 0);
+    sim_run_for(run->sim, OUTAGE_US);
+    (void)sim_node_restart(q->cluster.brokers[0].machine);
+    (void)cluster_stage_up(&q->cluster, 0);
     finish(q);
 }

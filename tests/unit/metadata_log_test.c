@@ -308,7 +308,7 @@ static bool come_and_go(const struct place *p, struct coming *now, int changes, 
 
 static void check_coming(const struct place *p, struct coming *now)
 {
-    char name[8];
+    char name[16];
 
     for (int i = 0; i < (int)COUNT_OF(now->there); i++) {
         (void)snprintf(name, sizeof(name), "t%d", i);
