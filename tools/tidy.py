@@ -31,7 +31,7 @@ STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "re
              "controller": "security", "partition": "controller", "clients": "controller", "queues": "partition",
              "coordinators": "queues", "metrics": "coordinators", "http": "metrics", "handlers": "coordinators"}
 LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|wire|varint)\.h",
-               "tools": r"broker/(broker_main|cluster/quorum_rebuild|config/(config|config_value|properties))\.h"}  # `weir broker`
+               "tools": r"broker/(broker_main|http/api_exchange|cluster/quorum_rebuild|config/(config|config_value|properties))\.h"}  # `weir broker`
 
 # Calls with the files they may stand in, and what others use instead; tests/ obeys the last two rows only.
 ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/core/(mailbox|node)|broker/image/(image(_tree|_records)?|leaders)|broker/security/quota_buckets|base/(env_linux\w*|log))\.[ch]"  # image: any core counts

@@ -15,6 +15,7 @@
 #include "broker/core/collect.h"
 #include "broker/core/idle_disk.h"
 
+struct api_exchange;
 struct core_part;
 struct machine_kind;
 struct peer_handler;
@@ -51,6 +52,7 @@ struct node_options {
     uint64_t spin_us;         /* 0 with one processor and in simulation */
     /* Which APIs are served; NULL: dispatch_find, all that have a handler. */
     const struct dispatch_row *(*api_find)(int16_t api_key);
+    void (*api_serve)(struct api_exchange *x); /* broker/http/api_exchange.h; NULL: no HTTP API */
 };
 
 struct node {

@@ -54,6 +54,7 @@ enum peer_kind {
     PEER_LEADERSHIP = 20,
     PEER_QUEUE_STATE = 30,
     PEER_CALL = 25,
+    PEER_STATS = 26,
     PEER_KIND_MAX = 63
 };
 
