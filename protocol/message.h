@@ -183,6 +183,9 @@ struct message_gap {
 struct message_gaps {
     struct message_gap *at;
     int32_t len, max;
+    /* May be NULL. Called for each error code other than NONE that is written. */
+    void (*on_error)(void *context, int16_t code);
+    void *context;
 };
 
 /* Size without the records, and how many gaps there will be. */

@@ -100,6 +100,14 @@ static void put_gap(struct writing *c, struct bytes records)
     c->gap_count++;
 }
 
+static void put_error(struct writing *c, int16_t code)
+{
+    put_u16(c, (uint16_t)code);
+    if (code != 0 && c->gaps != NULL && c->gaps->on_error != NULL) {
+        c->gaps->on_error(c->gaps->context, code);
+    }
+}
+
 /* As much of a string as the protocol can hold. */
 static struct bytes fitting(struct bytes text)
 {
@@ -192,7 +200,7 @@ static void write_value(struct writing *c, const struct field_info *f, const voi
         put_bytes(c, (struct bytes){at, sizeof(struct uuid)});
         break;
     case FIELD_ERROR:
-        put_u16(c, (uint16_t)((const int32_t *)at)[0]);
+        put_error(c, (int16_t)((const int32_t *)at)[0]);
         break;
     case FIELD_STRING:
     case FIELD_BYTES:

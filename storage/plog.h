@@ -130,6 +130,13 @@ struct plog_stamp {
 /* Of the segment that holds `offset`. The time goes with copies of its records: plog_append_copy(). */
 struct plog_stamp plog_stamp_at(const struct plog *l, int64_t offset);
 
+/* What the index in memory says about the timestamps around `offset`, if they rise with the offsets: the record's is between the
+ * two. BATCH_NO_TIMESTAMP: not known. No I/O. */
+struct plog_time_bounds {
+    int64_t earliest_ms, latest_ms;
+};
+struct plog_time_bounds plog_time_bounds(const struct plog *l, int64_t offset);
+
 /* What a log may keep; -1: all. */
 struct plog_retention {
     int64_t ms;       /* since a segment's last client append, by store_now() */

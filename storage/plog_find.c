@@ -37,6 +37,23 @@ struct plog_find_work {
     bool found;
 };
 
+struct plog_time_bounds plog_time_bounds(const struct plog *l, int64_t offset)
+{
+    const struct segment *g = plog_segment_of(l, offset);
+    struct plog_time_bounds b = {BATCH_NO_TIMESTAMP, BATCH_NO_TIMESTAMP};
+
+    if (g == NULL) {
+        return b;
+    }
+    const struct index_sample *s = g->index_loaded ? index_find_offset(&g->index, offset) : NULL;
+    uint32_t next = s == NULL ? 0 : (uint32_t)(s - g->index.at) + 1;
+
+    b.earliest_ms = s == NULL ? BATCH_NO_TIMESTAMP : s->max_timestamp_before;
+    b.latest_ms = g->index_loaded && next < g->index.count ? g->index.at[next].max_timestamp_before
+                                                           : g->summary.max_timestamp;
+    return b;
+}
+
 /* -- on a helper: the record in a batch -- */
 
 static enum err search_records(struct plog_find_work *w, const struct batch_header *h,

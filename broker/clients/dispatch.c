@@ -117,7 +117,7 @@ static bool encode(struct exchange *e)
 {
     const struct api_info *api = e->row->api;
     int16_t version = e->rq.version;
-    struct message_gaps gaps = {0};
+    struct message_gaps gaps = {.on_error = request_count_error, .context = &e->rq};
     size_t body_bytes = message_size_gaps(api->response, version, e->rq.out, &gaps.max);
     size_t head_bytes = frame_response_size(api, version), total = head_bytes + body_bytes;
     uint8_t *at = exchange_reply_alloc(e, total);
@@ -155,6 +155,15 @@ static void refuse_request(struct exchange *e, const char *why)
     finish_as(e, EXCHANGE_CLOSE);
 }
 
+/* The core reads its clock once per turn. That is exact enough for Produce, which waits for a later turn. */
+static void count_latency(const struct request *rq)
+{
+    struct core *c = rq->core;
+    uint64_t now_us = rq->api_key == API_PRODUCE ? c->now_us : env_now_us(c->env);
+
+    core_stats_latency(&c->stats, rq->api_key, now_us - rq->received_us);
+}
+
 /* The last hold is gone. */
 static void request_finished(struct request *rq)
 {
@@ -165,6 +174,7 @@ static void request_finished(struct request *rq)
         audit_request(rq, e->row);
     }
     quota_request_ends(rq, e->row);
+    count_latency(rq);
     if (rq->close || e->connection == NULL) {
         finish_as(e, EXCHANGE_CLOSE);
     } else if (e->arena.exhausted) {

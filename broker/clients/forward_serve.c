@@ -63,7 +63,10 @@ static struct bytes encode(struct served *s)
     struct wire_writer w = wire_writer_of(at, total);
     wire_put_u8(&w, CONTROLLER_ANSWERED);
     frame_write_response(&w, api, version, s->rq.correlation_id, body);
-    message_write(&w, api->response, version, s->rq.out);
+    /* These responses have no records. The sender passes on the controller's answer unread, so its errors are counted here. */
+    struct message_gaps gaps = {.on_error = s->row->for_controller ? request_count_error : NULL,
+                                .context = &s->rq};
+    message_write_gaps(&w, api->response, version, s->rq.out, &gaps);
     if (s->tells_version) {
         wire_put_u64(&w, (uint64_t)image_version(s->rq.core->image));
     }

@@ -65,6 +65,22 @@ struct core_spare {
     bool giving;
 };
 
+/* What the node uses of its machine: broker/core/resources.h. */
+struct resources {
+    bool has_disk, has_process;      /* false: the next line, or the one after it, is unknown */
+    struct env_disk_space disk;      /* the file system of the data directory */
+    uint64_t resident_bytes, cpu_ms; /* of the process */
+};
+
+/* broker/core/resources.c's own. */
+struct core_resources {
+    struct resources last, next; /* `next` is the job's */
+    struct core_job job;
+    bool is_measuring;
+    struct list waiters;
+    struct timer timer;
+};
+
 enum { CORE_CHORE_US = 500, CORE_DISK_WHY_BYTES = 256 };
 
 /* broker/partition/maintenance.h's own. */
@@ -165,6 +181,8 @@ struct core {
     uint64_t auto_seed;
     struct http_listeners *http;        /* core 0 only: http/http_listeners.h; NULL: none */
     struct core_spare spare;            /* core/spare_memory.c */
+    struct core_resources resources;    /* core 0 only: core/resources.c */
+    struct map departed_traffic;        /* partition/traffic.c */
     struct groups_memory groups_memory; /* core/memory_held.h */
     size_t memory_held;                 /* when its bounds were last set */
 

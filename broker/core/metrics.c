@@ -12,8 +12,12 @@ static const struct metric_info infos[] = {
 #include "broker/core/metrics.def"
 };
 
-static_assert(sizeof(struct core_stats) == (COUNT_OF(infos) + METRICS_API_COUNT) * sizeof(uint64_t),
-              "core_stats holds the listed numbers and nothing else");
+static_assert(offsetof(struct core_stats, requests) == COUNT_OF(infos) * sizeof(uint64_t),
+              "core_stats begins with the listed numbers");
+
+static const uint64_t latency_bounds_us[METRICS_LATENCY_BUCKETS] = {
+    250,    500,    1000,    2500,    5000,    10000,    25000,    50000,     100000,
+    250000, 500000, 1000000, 2500000, 5000000, 10000000, 30000000, UINT64_MAX};
 
 const struct metric_info *metric_info(size_t at)
 {
@@ -36,5 +40,47 @@ void core_stats_add(struct core_stats *sum, const struct core_stats *more)
     }
     for (int i = 0; i < METRICS_API_COUNT; i++) {
         sum->requests[i] += more->requests[i];
+        sum->latency[i].sum_us += more->latency[i].sum_us;
+        for (int b = 0; b < METRICS_LATENCY_BUCKETS; b++) {
+            sum->latency[i].buckets[b] += more->latency[i].buckets[b];
+        }
+    }
+    for (size_t i = 0; i < more->error_kinds; i++) {
+        core_stats_errors(sum, more->errors[i]);
+    }
+}
+
+uint64_t metrics_latency_bound_us(int bucket)
+{
+    ASSERT(bucket >= 0 && bucket < METRICS_LATENCY_BUCKETS);
+    return latency_bounds_us[bucket];
+}
+
+void core_stats_latency(struct core_stats *s, int16_t api_key, uint64_t us)
+{
+    int bucket = 0;
+
+    if (api_key < 0 || api_key >= METRICS_API_COUNT) {
+        return;
+    }
+    while (us > latency_bounds_us[bucket]) {
+        bucket++;
+    }
+    s->latency[api_key].buckets[bucket]++;
+    s->latency[api_key].sum_us += us;
+}
+
+void core_stats_errors(struct core_stats *s, struct metrics_error more)
+{
+    for (size_t i = 0; i < s->error_kinds; i++) {
+        if (s->errors[i].api_key == more.api_key && s->errors[i].code == more.code) {
+            s->errors[i].count += more.count;
+            return;
+        }
+    }
+    if (s->error_kinds < METRICS_ERROR_KINDS_MAX) {
+        s->errors[s->error_kinds++] = more;
+    } else {
+        s->request_errors_unlisted += more.count;
     }
 }

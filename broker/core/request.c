@@ -44,6 +44,13 @@ void request_close(struct request *rq, const char *why)
     rq->close = true;
 }
 
+void request_count_error(void *request, int16_t code)
+{
+    struct request *rq = request;
+
+    core_stats_errors(&rq->core->stats, (struct metrics_error){rq->api_key, code, 1});
+}
+
 void request_attach(struct request *rq, struct bytes at)
 {
     struct reply_range *r = ARENA_NEW(rq->arena, struct reply_range);

@@ -69,6 +69,8 @@ void request_close(struct request *rq, const char *why);
 void request_attach(struct request *rq, struct bytes at);
 /* Has the client gone? Long waits may stop early. */
 bool request_abandoned(const struct request *rq);
+/* Counts an error code of its response. Made for message_gaps.on_error, with the request as context. */
+void request_count_error(void *request, int16_t code);
 /* The Kafka error a client is told when one of our own calls failed. */
 enum kafka_error kafka_error_of(enum err e);
 /* Calls fn(timer) on the request's core after the delay, unless cancelled (t->fire = fn before). */

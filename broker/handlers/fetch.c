@@ -297,6 +297,7 @@ static void attach(struct request *rq, const struct fetch_part *part)
 {
     for (int i = 0; part->data != NULL && i < part->data->read.range_count; i++) {
         request_attach(rq, part->data->read.ranges[i].at);
+        part->data->is_sent = true;
     }
 }
 

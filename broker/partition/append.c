@@ -26,6 +26,7 @@
 
 #include "base/log.h"
 #include "broker/partition/in_sync.h"
+#include "broker/partition/traffic.h"
 #include "storage/store.h"
 
 #include <stdio.h>
@@ -257,6 +258,7 @@ static bool try_append(struct append *a, struct partition *p)
     a->base_offset = at.base_offset;
     a->last_offset = at.last_offset;
     partition_appended(p, a->batch.len);
+    traffic_produced(p, a->batch.len, at.last_offset - at.base_offset + 1);
     appended(a, p);
     return true;
 }

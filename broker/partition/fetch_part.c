@@ -18,15 +18,37 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/partition/near_replica.h"
+#include "broker/partition/traffic.h"
 
 enum { ABORTED_PER_READ = 1000, ABORTED_BYTES_MAX = 16 << 20 };
 
 /* ---- what was read goes home ---- */
 
+/* Only compaction leaves gaps between offsets, so other topics are spared the walk over their batches. */
+static int64_t record_count(const struct fetch_data *d)
+{
+    struct batch batch;
+    int64_t count = 0;
+
+    if ((d->partition->settings.cleanup & CLEANUP_COMPACT) == 0) {
+        return d->read.next_offset - d->read.offset;
+    }
+    for (int i = 0; i < d->read.range_count; i++) {
+        for (struct bytes rest = d->read.ranges[i].at;
+             rest.len > 0 && batch_next(&rest, &batch) == OK;) {
+            count += batch.header.record_count;
+        }
+    }
+    return count;
+}
+
 static void release(struct fetch_data *d)
 {
     struct partition *p = d->partition;
 
+    if (d->is_sent) {
+        traffic_fetched(p, d->read.bytes, record_count(d));
+    }
     list_remove(&d->home->fetches_out, &d->out);
     plog_read_release(&d->read);
     buf_deinit(&d->aborted);

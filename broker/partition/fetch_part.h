@@ -16,7 +16,8 @@
 struct fetch_data {
     struct plog_read read; /* ranges, range_count and bytes are for the borrower to look at */
     struct buf
-        aborted; /* struct aborted_transaction: what lies among them and is to be passed over */
+        aborted;  /* struct aborted_transaction: what lies among them and is to be passed over */
+    bool is_sent; /* set by the borrower: it is part of a response, and counts as traffic */
     struct core *home;
     struct partition *partition; /* kept by it */
     struct message message;

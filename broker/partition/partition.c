@@ -30,6 +30,7 @@
 #include "broker/partition/marker.h"
 #include "broker/partition/reassignment_apply.h"
 #include "broker/partition/throttle.h"
+#include "broker/partition/traffic.h"
 #include "broker/partition/trim.h"
 #include "broker/replica/replica_id.h"
 #include "raft/raft.h"
@@ -510,6 +511,7 @@ static enum err follow_topic(struct following *f, const struct image_topic *topi
             continue;
         }
         if (p != NULL) {
+            traffic_keep(p);
             let_go(p, KAFKA_NOT_LEADER_OR_FOLLOWER);
         }
         enum err e = id == 0 ? OK : open_new(f, topic, i);
@@ -528,6 +530,9 @@ static void follow(void *context, const struct image_topic *old, const struct im
         if (p != NULL) {
             let_go(p, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
         }
+    }
+    if (old != NULL && now == NULL) {
+        traffic_forget(f->core, &old->id);
     }
     enum err e = now == NULL ? OK : follow_topic(f, now);
     f->err = f->err == OK ? e : f->err;
@@ -602,6 +607,7 @@ void partitions_close(struct core *c)
         mem_free(p);
     }
     map_deinit(&c->partitions);
+    traffic_free(c);
     maintenance_stop(c);
     timer_wheel_cancel(&c->timers, &c->partitions_timer);
     image_unref(c->followed);

@@ -21,6 +21,11 @@ struct partition_mark {
 
 enum { PARTITION_MARKS = 8 };
 
+/* broker/partition/traffic.h */
+struct traffic {
+    uint64_t produced_bytes, produced_records, fetched_bytes, fetched_records;
+};
+
 struct partition {
     struct core *core;
     struct map_link link; /* core->partitions */
@@ -56,6 +61,7 @@ struct partition {
     struct timer room_timer;
     /* Bytes appended since the log was opened; of these, below the high watermark. */
     uint64_t appended_bytes, visible_bytes;
+    struct traffic traffic;
     int64_t followed_end;                         /* the high watermark as fetches were last told */
     struct partition_mark marks[PARTITION_MARKS]; /* what lies between the two; in order */
     int mark_count;

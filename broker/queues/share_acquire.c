@@ -7,6 +7,7 @@
 #include "broker/queues/share_acquire.h"
 
 #include "broker/core/request.h"
+#include "broker/partition/traffic.h"
 #include "broker/queues/share_key_scan.h"
 #include "broker/queues/share_keys.h"
 #include "broker/queues/share_leader.h"
@@ -478,6 +479,7 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
     }
     part->record_count = sp->state.failed ? 0 : part->record_count;
     if (part->record_count > 0) {
+        traffic_fetched(sp->partition, part->record_bytes.len, part->record_count);
         return;
     }
     if (e == OK || e == ERR_AGAIN) {

@@ -1,0 +1,62 @@
+/* broker/metrics/node_summary.c: measures the resources, then adds up the counters core by core.
+ *
+ * Storage keeps its own counters. They are copied into the core's when it is visited.
+ */
+#include "broker/metrics/node_summary.h"
+
+#include "storage/scrub.h"
+#include "storage/store.h"
+
+static void copy_storage_stats(struct core *on)
+{
+    struct scrub_stats scrub;
+    struct store_stats store;
+
+    store_scrub_stats(on->store, &scrub);
+    store_stats(on->store, &store);
+    on->stats.scrub_bytes = scrub.bytes;
+    on->stats.scrub_passes = scrub.passes;
+    on->stats.replicas_corrupt = scrub.corrupt_logs;
+    on->stats.replica_repairs = store.mended_ranges;
+    on->stats.replicas_failed = store.failed_logs;
+}
+
+static bool visit(struct core *on, struct core_collect *collect)
+{
+    struct node_summary *s = CONTAINER_OF(collect, struct node_summary, collect);
+
+    if (on->store != NULL) {
+        copy_storage_stats(on);
+        s->disk_is_full = s->disk_is_full || store_is_full(on->store);
+    }
+    core_stats_add(&s->stats, &on->stats);
+    return false;
+}
+
+static void collected(struct core_collect *collect)
+{
+    struct node_summary *s = CONTAINER_OF(collect, struct node_summary, collect);
+
+    s->done(s);
+}
+
+static void measured(struct resources_wait *w, const struct resources *now)
+{
+    struct node_summary *s = CONTAINER_OF(w, struct node_summary, wait);
+
+    s->resources = *now;
+    core_collect_start(w->core, &s->collect);
+}
+
+void node_summary_start(struct core *zero, struct node_summary *s,
+                        void (*done)(struct node_summary *s))
+{
+    *s = (struct node_summary){
+        .done = done, .collect = {.visit = visit, .done = collected}, .wait = {.done = measured}};
+    resources_measure(zero, &s->wait);
+}
+
+void node_summary_cancel(struct node_summary *s)
+{
+    resources_cancel(&s->wait);
+}

@@ -1,0 +1,22 @@
+/* broker/partition/traffic.h: counts the records that clients write to and read from the partitions of a core.
+ *
+ * Bytes are those of the record batches, as compressed. Replication is not counted. A topic's total is the sum over its
+ * partitions. It must not fall when a replica moves to another node, because Prometheus would take that for a restart and show a
+ * spike. So the core keeps the counts of departed replicas until their topic is deleted.
+ *
+ * OWNER  The partition's core.
+ */
+#pragma once
+
+#include "broker/partition/partition.h"
+
+void traffic_produced(struct partition *p, size_t bytes, int64_t records);
+void traffic_fetched(struct partition *p, size_t bytes, int64_t records);
+void traffic_add(struct traffic *sum, const struct traffic *more);
+
+/* The replica leaves this node, and its topic stays. Without memory its counts are lost. */
+void traffic_keep(const struct partition *p);
+/* The counts of the topic's departed replicas; NULL: there are none. */
+const struct traffic *traffic_kept(const struct core *c, const struct uuid *topic_id);
+void traffic_forget(struct core *c, const struct uuid *topic_id);
+void traffic_free(struct core *c);
