@@ -137,6 +137,7 @@ struct env_vtable {
 
     /* helpers and actors */
     enum err (*lane_new)(struct env *, const char *name, int width, struct env_lane **out);
+    void (*lane_lower_priority)(struct env *, struct env_lane *);
     void (*lane_free)(struct env *, struct env_lane *);
     void (*job_submit)(struct env *, struct env_lane *, struct env_job *);
     void (*each)(struct env *, uint32_t count, env_each_step *step, void *context);
@@ -337,6 +338,11 @@ static inline enum err env_lane_new(struct env *e, const char *name, int width,
                                     struct env_lane **out)
 {
     return e->v->lane_new(e, name, width, out);
+}
+/* Before its first job. Its threads yield to all others, but keep a small share of a busy processor. For jobs that only compute. */
+static inline void env_lane_lower_priority(struct env *e, struct env_lane *l)
+{
+    e->v->lane_lower_priority(e, l);
 }
 /* Waits for its jobs to end. */
 static inline void env_lane_free(struct env *e, struct env_lane *l)

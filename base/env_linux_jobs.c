@@ -18,12 +18,14 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <sys/resource.h>
 
 enum {
     LANE_WIDTH_MAX = 64,
     EACH_WIDTH_MAX = 32,
     EACH_STEPS_MIN = 4,
     NAME_BYTES = 16,
+    LOW_NICENESS = 10, /* about a tenth of a processor that another thread wants */
     ACTOR_STACK_BYTES = 1 << 20
 };
 
@@ -41,7 +43,7 @@ struct env_lane {
     struct env_job *first, *last; /* waiting, oldest first */
     int queued;
     int idle, started; /* threads */
-    bool ending;
+    bool ending, has_low_priority;
     pthread_t threads[];
 };
 
@@ -104,11 +106,20 @@ static struct env_job *take_job(struct env_lane *l)
     return job;
 }
 
+/* Linux applies this to the calling thread only. If it fails, the thread works at its normal priority. */
+static void lower_own_priority(void)
+{
+    (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + LOW_NICENESS);
+}
+
 static void *help(void *context)
 {
     struct env_lane *l = context;
     struct env_job *job;
 
+    if (l->has_low_priority) {
+        lower_own_priority();
+    }
     (void)pthread_mutex_lock(&l->lock);
     while ((job = take_job(l)) != NULL) {
         (void)pthread_mutex_unlock(&l->lock);
@@ -133,6 +144,13 @@ static enum err lane_new(struct env *e, const char *name, int width, struct env_
     (void)pthread_cond_init(&l->changed, NULL);
     *out = l;
     return OK;
+}
+
+static void lane_lower_priority(struct env *e, struct env_lane *l)
+{
+    (void)e;
+    ASSERT(l->started == 0);
+    l->has_low_priority = true;
 }
 
 static void lane_free(struct env *e, struct env_lane *l)
@@ -255,6 +273,7 @@ static void thread_join(struct env *e, struct env_thread *t)
 void env_linux_job_calls(struct env_vtable *v)
 {
     v->lane_new = lane_new;
+    v->lane_lower_priority = lane_lower_priority;
     v->lane_free = lane_free;
     v->job_submit = job_submit;
     v->each = each;

@@ -78,6 +78,13 @@ static uint64_t world_random(struct env *e)
     return sim_random_next(&sim_process_of(e)->node->random);
 }
 
+/* Simulated jobs take no processor time. */
+static void lane_lower_priority(struct env *e, struct env_lane *l)
+{
+    (void)e;
+    (void)l;
+}
+
 const struct env_vtable sim_vtable = {
     .now_us = world_now,
     .wall_ms = world_wall,
@@ -115,6 +122,7 @@ const struct env_vtable sim_vtable = {
     .poll = sim_env_poll,
     .wake = sim_env_wake,
     .lane_new = sim_env_lane_new,
+    .lane_lower_priority = lane_lower_priority,
     .lane_free = sim_env_lane_free,
     .job_submit = sim_env_job_submit,
     .each = sim_env_each,
