@@ -96,6 +96,7 @@ def every_weir_command_and_option_exists():
     wrong = []
     for page, text in PAGES.items():
         for call in re.findall(r"(?:`|^ *|\| |\$ |until |&& )weir ([a-z][^`|;&#\n]*)", text, re.M):
+            call = call.partition(" -- ")[0]  # the rest is another program's command line
             words = call.split()
             known = helps.get(" ".join(words[:2])) or helps.get(words[0])
             if known is None:
