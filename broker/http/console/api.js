@@ -1,0 +1,64 @@
+// Requests to the HTTP API, which ../openapi.yaml describes. A path is a list of segments.
+
+import { sentence } from "./format.js";
+import { parseExact } from "./json.js";
+import { address } from "./router.js";
+import { PAGE_ROWS, pageStart } from "./table.js";
+
+const TIMEOUT_MS = 45_000;
+const UNREACHABLE = 0;
+const LOGIN_NEEDED = 401;
+
+/** Who is logged in and what the listener allows: the latest answer of /session. */
+export const session = {};
+
+export class ApiError extends Error {
+  constructor(status, message) {
+    super(sentence(/[.?!]$/.test(message) ? message : `${message}.`).replaceAll(/\n\s*/g, "; "));
+    this.status = status;
+    this.temporary = status === UNREACHABLE || status === 429 || status >= 500;
+  }
+}
+
+async function request(path, query, options) {
+  const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), options.signal].filter(Boolean));
+  let response, answer;
+  try {
+    response = await fetch(`api/v1/${address(path, query)}`, { ...options, signal });
+    answer = await response.text();
+  } catch {
+    throw new ApiError(UNREACHABLE, "This node is not responding.");
+  }
+  if (response.status === LOGIN_NEEDED && path[0] !== "session") dispatchEvent(new Event("sessionended"));
+  if (!response.headers.get("Content-Type")?.includes("json")) throw new ApiError(response.status, `The server answered with status ${response.status}.`);
+  if (!response.ok) throw new ApiError(response.status, parseExact(answer).error);
+  return parseExact(answer);
+}
+
+/** A change that succeeded only in part is reported as an error. */
+async function change(path, query, options) {
+  const answer = await request(path, query, options);
+  if (answer.partial) throw new ApiError(409, `Only part of this succeeded: ${answer.messages.join("; ")}`);
+  return answer;
+}
+
+const posting = (body) => ({ method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) });
+
+export const get = (path, query, signal) => request(path, query, { signal });
+export const post = (path, body = {}) => change(path, {}, posting(body));
+export const remove = (path, query) => change(path, query, { method: "DELETE" });
+
+/** A read whose parameters may be too long for a URL. */
+export const search = (path, body, signal) => request(path, {}, { ...posting(body), signal });
+
+export const getOne = async (path, signal) => (await get(path, {}, signal)).items[0];
+
+/** The page of a list that the address asks for. */
+export function getPage(path, query, signal, parameters) {
+  return get(path, { search: query.q, sort: query.sort, offset: pageStart(query), limit: PAGE_ROWS, ...parameters }, signal);
+}
+
+/** For one part of a screen: resolves to the error if the node refuses, so that the other parts still appear. */
+export function attempt(promise) {
+  return promise.catch((error) => (error.status > UNREACHABLE ? error : Promise.reject(error)));
+}

@@ -1,0 +1,103 @@
+// The cluster's tabs. Nodes and transactions are here; the others have files of their own.
+
+import { aclsTab, quotasTab, usersTab } from "./access.js";
+import { action } from "./actions.js";
+import { attempt, get, post } from "./api.js";
+import { openForm } from "./dialog.js";
+import { h } from "./dom.js";
+import { ago, bytes, count, duration, plain, sentence, words } from "./format.js";
+import { partitionsTab, reassignmentsTab } from "./partitions.js";
+import { settingsTab } from "./settings.js";
+import { tabbedScreen } from "./tabbed.js";
+import { listing, pageOf, table, toggle } from "./table.js";
+import { badge, card, code, emptyState, muted, orError } from "./widgets.js";
+
+const NODE_COLUMNS = [
+  { title: "Node", cell: (row) => h("strong", `Node ${row.node}`) },
+  { title: "State", cell: (row) => badge(row.state === "up" ? "good" : "bad", sentence(row.state)) },
+  { title: "Address", minor: true, cell: (row) => code(row.address) },
+  { title: "Rack", minor: true, cell: (row) => plain(row.rack) },
+  { title: "Role", cell: (row) => sentence(row.role) },
+  { title: "Leaders", number: true, cell: (row) => count(row.leads) },
+  { title: "Replicas", number: true, minor: true, cell: (row) => count(row.replicas) },
+  { title: "Out of sync", number: true, minor: true, cell: (row) => (row.behind > 0 ? badge("warn", count(row.behind)) : count(row.behind)) },
+  { title: "Size", number: true, minor: true, cell: (row) => bytes(row.bytes) },
+  { title: "Disk free", number: true, minor: true, cell: (row) => bytes(row.disk_free) },
+];
+
+const VOTER_COLUMNS = [
+  NODE_COLUMNS[0],
+  { title: "Role", cell: (row) => sentence(row.role) },
+  { title: "Epoch", number: true, minor: true, cell: (row) => plain(row.epoch) },
+  { title: "End offset", number: true, minor: true, cell: (row) => plain(row.end) },
+  { title: "Lag", number: true, cell: (row) => count(row.lag) },
+  { title: "Silent for", number: true, cell: (row) => duration(row.silent_ms) },
+];
+
+export function clusterScreen(tab) {
+  return tabbedScreen({
+    title: "Cluster",
+    path: ["cluster"],
+    tab,
+    all: {
+      nodes: nodesTab(),
+      partitions: partitionsTab(),
+      reassignments: reassignmentsTab(),
+      transactions: transactionsTab(),
+      users: usersTab(),
+      acls: aclsTab(),
+      quotas: quotasTab(),
+      settings: settingsTab({}),
+    },
+  });
+}
+
+function nodesTab() {
+  return {
+    label: "Nodes",
+    load: (query, signal) => Promise.all(["cluster", "nodes", "quorum"].map((name) => attempt(get([name], {}, signal)))),
+    view: ([cluster, nodes, quorum]) => [
+      card("Nodes", orError(nodes, ({ items }) => table({ label: "Nodes", columns: NODE_COLUMNS, rows: items })),
+        cluster.items && muted(["Cluster ", code(cluster.items[0].cluster_id)])),
+      card("Metadata quorum", orError(quorum, ({ items }) => table({ label: "Metadata quorum", columns: VOTER_COLUMNS, rows: items }))),
+    ],
+  };
+}
+
+function transactionsTab() {
+  const isOpen = (row) => row.since !== null || row.partitions > 0;
+  const columns = [
+    { title: "Transactional id", sort: "transactional_id", class: "wrap", cell: (row) => row.transactional_id ?? muted("Unknown to any coordinator") },
+    { title: "State", sort: "state", cell: (row) => badge(isOpen(row) ? "info" : "quiet", words(row.state)) },
+    { title: "Began", sort: "since", minor: true, cell: (row) => ago(row.since) },
+    { title: "Producer id", number: true, minor: true, cell: (row) => plain(row.producer_id) },
+    { title: "Partitions", number: true, minor: true, cell: (row) => count(row.partitions) },
+    { title: "Records blocked", sort: "blocks", number: true, cell: (row) => count(row.blocks) },
+    { title: "Action", class: "narrow", cell: (row) => isOpen(row) && row.transactional_id && action("Abort", () => openAbort(row.transactional_id)) },
+  ];
+  return {
+    label: "Transactions",
+    load: (query, signal) => get(["transactions"], {}, signal),
+    view: ({ items }, query) => listing({
+      label: "Transactions",
+      columns,
+      key: (row) => row.transactional_id ?? row.producer_id,
+      tools: toggle("finished", "Show finished"),
+      ...pageOf(query.finished ? items : items.filter(isOpen), (row) => row.transactional_id ?? ""),
+      empty: emptyState("No open transactions", null, "check"),
+    }),
+  };
+}
+
+function openAbort(id) {
+  openForm({
+    title: `Abort the transaction of ${id}?`,
+    action: "Abort transaction",
+    danger: true,
+    fields: () => h("p", "Its records are discarded and its producer is fenced. Consumers that it blocks continue."),
+    async submit() {
+      await post(["transactions", id, "abort"]);
+      return `Aborted the transaction of ${id}.`;
+    },
+  });
+}

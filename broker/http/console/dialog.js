@@ -1,0 +1,70 @@
+// Forms in a modal dialog, and the short message that confirms a change.
+
+import { h, render } from "./dom.js";
+import { sentence } from "./format.js";
+import { refresh } from "./screen.js";
+import { button, icon, notice, withCommands } from "./widgets.js";
+
+const TOAST_MS = 6000;
+let toastTimer;
+
+export function toast(text, symbol = "check") {
+  const region = document.getElementById("toast");
+  render(region, h("p", icon(symbol), text));
+  clearTimeout(toastTimer);
+  toastTimer = setTimeout(() => render(region), TOAST_MS);
+}
+
+/**
+ * `fields(values)` returns the controls, and is called again after each input. `submit(values, previewed)` makes the change and
+ * returns the text that confirms it. If it throws, the dialog stays open and shows the error.
+ *
+ * With `preview`, the first submission only calls preview.load(values) and shows preview.view(result). Any input discards the
+ * preview, so the user always confirms what is on the screen.
+ */
+export function openForm({ title, action, danger, fields, preview, submit }) {
+  const dialog = document.body.appendChild(document.createElement("dialog"));
+  const state = { values: {}, previewed: null, error: null, busy: false };
+  const needsPreview = () => preview && !state.previewed;
+  const update = (changes) => render(dialog, view(Object.assign(state, changes)));
+  const read = (form) => Object.fromEntries(new FormData(form));
+
+  async function onsubmit(event) {
+    event.preventDefault();
+    if (state.busy) return;
+    const values = read(event.target);
+    update({ values, busy: true, error: null });
+    try {
+      if (needsPreview()) {
+        const previewed = await preview.load(values);
+        update({ busy: false, previewed: state.values === values ? previewed : null });
+      } else {
+        toast(await submit(values, state.previewed));
+        dialog.close();
+        refresh();
+      }
+    } catch (error) {
+      update({ busy: false, error });
+    }
+  }
+
+  function onedit(event) {
+    const values = read(event.currentTarget);
+    if (JSON.stringify(values) !== JSON.stringify(state.values)) update({ values, previewed: null, error: null });
+  }
+
+  const view = ({ values, previewed, error, busy }) =>
+    h("form", { onsubmit, oninput: onedit, onchange: onedit },
+      h("h2", { id: "dialog-title" }, title),
+      fields(values),
+      h("div.outcome", { "aria-live": "polite" },
+        previewed && preview.view(previewed), error && notice("bad", withCommands(sentence(error.message)))),
+      h("div.actions", button("Cancel", () => dialog.close()),
+        h("button.button", { type: "submit", key: "submit", class: danger && !needsPreview() ? "danger" : "primary", "aria-disabled": busy },
+          needsPreview() ? "Preview" : action)));
+
+  dialog.setAttribute("aria-labelledby", "dialog-title");
+  dialog.onclose = () => dialog.remove();
+  update();
+  dialog.showModal();
+}

@@ -1,0 +1,160 @@
+// The list of groups, and one group with its lag, members and rebalances.
+
+import { action, confirmDeletion } from "./actions.js";
+import { get, getOne, getPage, remove } from "./api.js";
+import { chart } from "./chart.js";
+import { h } from "./dom.js";
+import { UNKNOWN, count, duration, plain, sentence, time, words } from "./format.js";
+import { groupColumns, lagSamples, recordLag, trendOf } from "./lag.js";
+import { openReset } from "./reset.js";
+import { navigate } from "./router.js";
+import { settingsTab } from "./settings.js";
+import { tabbedScreen } from "./tabbed.js";
+import { listing, pageOf } from "./table.js";
+import { badge, code, emptyState, figures, link, pageHeader, partialNotice, topicLink } from "./widgets.js";
+
+const EVENTS_SHOWN = 200;
+
+const GROUP_COLUMNS = [
+  { ...groupColumns.group, sort: "group" },
+  { ...groupColumns.status, sort: "status" },
+  { title: "Type", sort: "type", minor: true, cell: (row) => sentence(row.type) },
+  { title: "Members", sort: "members", number: true, minor: true, cell: (row) => count(row.members) },
+  { ...groupColumns.lag, sort: "lag" },
+  { ...groupColumns.behind, sort: "lag_ms" },
+  groupColumns.trend,
+];
+
+export function groupsScreen() {
+  return { ...groupListTab({}), title: "Groups", header: () => pageHeader({ title: "Groups" }) };
+}
+
+/** All groups, or with { topic } those that read it. */
+export function groupListTab(filter) {
+  return {
+    label: "Groups",
+    async load(query, signal) {
+      const page = await getPage(["groups"], query, signal, filter);
+      recordLag(page.items);
+      return page;
+    },
+    view: (page) => [partialNotice(page), listing({
+      label: "Groups",
+      columns: GROUP_COLUMNS,
+      rows: page.items,
+      total: page.total,
+      key: (row) => row.group,
+      empty: emptyState("No groups", "A group appears when a consumer joins it, if you may see it.", "groups"),
+    })],
+  };
+}
+
+export function groupScreen(group, tab) {
+  return tabbedScreen({
+    title: group,
+    parent: { title: "Groups", path: ["groups"] },
+    path: ["groups", group],
+    tab,
+    all: { lag: lagTab(group), members: membersTab(group), rebalances: rebalancesTab(group), settings: settingsTab({ group }) },
+    actions: groupActions(group, "groups"),
+  });
+}
+
+/** `section` is where to go after the group has been deleted. */
+export function groupActions(group, section) {
+  const openDelete = () => confirmDeletion({
+    kind: "group",
+    name: group,
+    consequence: "Its offsets are deleted. The records stay in their topics.",
+    submit: () => remove(["groups", group]).then(() => navigate([section])),
+  });
+  return [action("Delete", openDelete), action("Reset offsets", () => openReset(group), { symbol: "undo" })];
+}
+
+function lagTab(group) {
+  return {
+    label: "Lag",
+    async load(query, signal) {
+      const detail = await getOne(["groups", group], signal);
+      recordLag([detail]);
+      return detail;
+    },
+    view: (detail) => [
+      figures({
+        State: words(detail.state),
+        Trend: trendOf(group),
+        Members: count(detail.members.length),
+        Protocol: sentence(detail.type),
+        Coordinator: detail.coordinator === null ? UNKNOWN : `Node ${detail.coordinator}`,
+      }),
+      h("div.columns",
+        chart({ title: "Lag in records", samples: lagSamples(group), series: { lag: "Not yet committed" }, format: (lag) => count(lag && Math.round(lag)) }),
+        chart({ title: "Lag in time", samples: lagSamples(group), series: { lag_ms: "Age of the oldest unread record" }, format: duration })),
+      offsetList(detail),
+    ],
+  };
+}
+
+function offsetList({ offsets, members }) {
+  const clients = new Map(members.map(({ member, client }) => [member, client]));
+  const nextRecord = ({ topic, partition, committed }) =>
+    (committed === null ? UNKNOWN : link(["topics", topic, "messages"], plain(committed), { partition, from: committed }));
+  return listing({
+    label: "Partitions",
+    columns: [
+      { title: "Topic", sort: "topic", class: "wrap", cell: (row) => topicLink(row.topic) },
+      { title: "Partition", number: true, cell: (row) => row.partition },
+      { title: "Committed", number: true, minor: true, cell: nextRecord },
+      { title: "End offset", number: true, minor: true, cell: (row) => plain(row.end) },
+      { ...groupColumns.lag, sort: "lag" },
+      { ...groupColumns.behind, sort: "lag_ms" },
+      { title: "Client", minor: true, cell: (row) => h("span", { title: row.member }, plain(clients.get(row.member))) },
+    ],
+    key: (row) => `${row.topic} ${row.partition}`,
+    ...pageOf(offsets, (row) => row.topic),
+    empty: emptyState("No committed offsets"),
+  });
+}
+
+export function membersTab(group) {
+  const assignment = (partitions) => [...Map.groupBy(partitions, (place) => place.topic)].map(([topic, places]) =>
+    h("div", topicLink(topic), ` ${places.map((place) => place.partition).join(", ")}`));
+  const columns = [
+    { title: "Client", sort: "client", class: "wrap", cell: (row) => plain(row.client) },
+    { title: "Host", sort: "host", cell: (row) => plain(row.host?.replace(/^\//, "")) },
+    { title: "Member id", class: "wrap", minor: true, cell: (row) => [code(row.member), row.instance && [" ", badge("quiet", `static: ${row.instance}`)]] },
+    { title: "Assigned partitions", class: "wrap", cell: (row) => (row.partitions.length > 0 ? assignment(row.partitions) : "None") },
+  ];
+  return {
+    label: "Members",
+    load: (query, signal) => getOne(["groups", group], signal),
+    view: ({ members }) => listing({
+      label: "Members",
+      columns,
+      key: (row) => row.member,
+      ...pageOf(members, (row) => `${row.client} ${row.host} ${row.member}`),
+      empty: emptyState("No members", "No client is connected to this group.", "groups"),
+    }),
+  };
+}
+
+function rebalancesTab(group) {
+  const columns = [
+    { title: "Time", class: "narrow", cell: (row) => time(row.time) },
+    { title: "Event", cell: (row) => badge({ joined: "good", left: "warn", rebalanced: "info" }[row.event] ?? "quiet", sentence(row.event)) },
+    { title: "Epoch", number: true, minor: true, cell: (row) => plain(row.epoch) },
+    { title: "Members", number: true, minor: true, cell: (row) => count(row.members) },
+    { title: "Pause", number: true, minor: true, cell: (row) => duration(row.pause_ms) },
+    { title: "Client or cause", class: "wrap", cell: (row) => [row.client, row.host?.replace(/^\//, ""), row.reason].filter(Boolean).join(" · ") },
+  ];
+  return {
+    label: "Rebalances",
+    load: (query, signal) => get(["groups", group, "events"], { count: EVENTS_SHOWN }, signal),
+    view: ({ items }) => listing({
+      label: "Events",
+      columns,
+      ...pageOf(items.toReversed(), (row) => `${row.event} ${row.client} ${row.member} ${row.reason}`),
+      empty: emptyState("No rebalances", "No member has joined or left this group recently."),
+    }),
+  };
+}

@@ -1,0 +1,93 @@
+// The first screen: is all well, how much traffic is there, and who is behind?
+
+import { attempt, get } from "./api.js";
+import { chart } from "./chart.js";
+import { h } from "./dom.js";
+import { UNKNOWN, ago, bytes, duration, plural, rate, sentence } from "./format.js";
+import { groupColumns, recordLag } from "./lag.js";
+import { table } from "./table.js";
+import { recordTraffic, trafficSamples } from "./traffic.js";
+import { card, emptyState, icon, link, meter, muted, orError, pageHeader, withCommands } from "./widgets.js";
+
+const GROUPS_SHOWN = 5;
+const FIRST_SAMPLES = 4; // come sooner, so that the charts do not stay empty for long
+const FIRST_SAMPLES_MS = 1000;
+const DISK_WARN = 0.8;
+const DISK_BAD = 0.95;
+
+export function overviewScreen() {
+  return {
+    title: "Overview",
+    header: () => pageHeader({ title: "Overview" }),
+    load,
+    interval: ({ stats }) => (stats.items && trafficSamples().length < FIRST_SAMPLES ? FIRST_SAMPLES_MS : null),
+    view: ({ health, nodes, topics, stats, disks, groups }) => [
+      health instanceof Error ? card("Health", orError(health)) : healthCard(health.items, { nodes, topics, groups }),
+      stats instanceof Error ? card("Traffic", orError(stats)) : trafficCharts(),
+      h("div.columns.uneven", { key: "details" },
+        card("Groups furthest behind", orError(groups, groupsBehind), link(["groups"], "All groups", { sort: "-lag_ms" })),
+        card("Disks", orError(disks, diskList), link(["cluster"], "All nodes"))),
+    ],
+  };
+}
+
+async function load(query, signal) {
+  const part = (name, parameters) => attempt(get([name], parameters, signal));
+  const [health, nodes, topics, stats, disks, groups] = await Promise.all([
+    part("health"), part("nodes"), part("topics", { limit: 1 }), part("stats"), part("disks"),
+    part("groups", { sort: "-lag_ms", limit: GROUPS_SHOWN })]);
+  recordTraffic(stats.items ?? []);
+  recordLag(groups.items ?? []);
+  return { health, nodes, topics, stats, disks, groups };
+}
+
+function healthCard(findings, { nodes, topics, groups }) {
+  const problems = findings.filter((finding) => finding.result !== "ok");
+  const isOutage = problems.some(({ check }) => ["controller", "leader", "min_isr", "storage"].includes(check));
+  const facts = [
+    nodes.items && `${nodes.items.filter((node) => node.state === "up").length} of ${plural(nodes.total, "node")} up`,
+    topics.items && plural(topics.total, "topic"),
+    groups.items && plural(groups.total, "group"),
+  ];
+  return h("section.health.card", { class: problems.length === 0 ? "good" : isOutage ? "bad" : "warn" },
+    h("div.verdict", icon(problems.length === 0 ? "check" : "alert"),
+      h("div", h("h2", { "aria-live": "polite" }, problems.length === 0 ? "The cluster is healthy." : `The cluster has ${plural(problems.length, "problem")}.`),
+        h("p.muted", facts.filter(Boolean).join(" · ")))),
+    problems.length > 0 && h("ol", problems.map(({ what, since_ms, advice }) =>
+      h("li", h("p", headline(sentence(what)), since_ms && muted(` · began ${ago(since_ms)}`)),
+        advice && h("p.muted", withCommands(sentence(advice)))))));
+}
+
+/** Emphasizes the part before the details. */
+function headline(text) {
+  const [first, ...details] = text.split(": ");
+  return [h("strong", first), details.map((detail) => `: ${detail}`)];
+}
+
+function trafficCharts() {
+  const samples = trafficSamples();
+  const byteRate = (value) => (value === null ? UNKNOWN : `${bytes(value)}/s`);
+  return h("div.columns", { key: "charts" },
+    chart({ title: "Throughput", samples, series: { bytes_in: "In", bytes_out: "Out" }, format: byteRate, base: 1024 }),
+    chart({ title: "Records and requests", samples, series: { records_in: "Records in", requests: "Requests" }, format: rate }),
+    chart({ title: "Produce latency", samples, series: { p50: "Median", p99: "99th percentile" }, format: duration }));
+}
+
+function groupsBehind({ items, total }) {
+  return table({
+    label: "Groups furthest behind",
+    columns: Object.values(groupColumns),
+    rows: items.filter((group) => group.lag > 0),
+    key: (row) => row.group,
+    empty: total > 0 ? emptyState("No group is behind", null, "check") : emptyState("No groups yet", "A group appears when a consumer joins it.", "groups"),
+  });
+}
+
+function diskList({ items }) {
+  return h("div.disks", items.map(({ node, path, error, total_bytes, free_bytes }) => {
+    const used = total_bytes > 0 ? 1 - free_bytes / total_bytes : 0;
+    return h("div",
+      h("div.disk-label", h("span", { title: path }, `Node ${node}`), muted(error ?? `${bytes(free_bytes)} free of ${bytes(total_bytes)}`)),
+      meter(used, `Disk of node ${node} used`, used >= DISK_BAD ? "bad" : used >= DISK_WARN ? "warn" : "info"));
+  }));
+}

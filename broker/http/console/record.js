@@ -1,0 +1,114 @@
+// One record: a line in a table that opens to its key, value and headers as JSON, text or hexadecimal.
+
+import { toast } from "./dialog.js";
+import { h } from "./dom.js";
+import { bytes, hexDump, plain, time } from "./format.js";
+import { highlightJson, isJson } from "./json.js";
+import { redraw } from "./screen.js";
+import { badge, code, iconButton, muted, notice, segmented } from "./widgets.js";
+
+const PREVIEW_CHARACTERS = 240;
+const PREVIEW_BYTES = 32;
+const HIGHLIGHT_CHARACTERS_MAX = 100_000;
+
+/** Which rows of a table are open, and in which formats they show their key and value. */
+export class Expander {
+  #open = new Map();
+
+  constructor(onToggle) {
+    this.onToggle = onToggle;
+  }
+
+  get isAnyOpen() {
+    return this.#open.size > 0;
+  }
+
+  closeAll() {
+    this.#open.clear();
+  }
+
+  /** The options for table() that make its rows open on a click. */
+  rows(key, detail, columns) {
+    const isOpen = (row) => this.#open.has(key(row));
+    const opener = (row) => iconButton("right", `Details of record ${key(row)}`, null, { "aria-expanded": isOpen(row) });
+    return {
+      key,
+      columns: [{ title: h("span.unseen", "Details"), class: "narrow", cell: opener }, ...columns],
+      detail: (row) => isOpen(row) && detail(row, this.#open.get(key(row))),
+      onRowClick: (row, { target }) => {
+        if (target.closest("a") || (!target.closest("button") && !getSelection().isCollapsed)) return;
+        if (!this.#open.delete(key(row))) this.#open.set(key(row), {});
+        redraw();
+        this.onToggle?.();
+      },
+    };
+  }
+}
+
+// The API sends valid UTF-8 as text, such as `value`, and anything else as `value_base64`.
+const base64Of = (holder, name) => holder[`${name}_base64`];
+const isNull = (holder, name) => (holder[name] ?? base64Of(holder, name) ?? null) === null;
+const decodeBase64 = (text) => Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+const bytesOf = (holder, name) => (base64Of(holder, name) ? decodeBase64(base64Of(holder, name)) : new TextEncoder().encode(holder[name]));
+const toHex = (data) => [...data].map((byte) => byte.toString(16).padStart(2, "0")).join(" ");
+
+/** Shows control characters, and those that reorder the text around them, as escapes. */
+function visible(text) {
+  return text.replace(/[^\P{Cc}\t\n\r]|\p{Bidi_Control}/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+
+/** The start of the key or value of a record or a header. */
+export function preview(holder, name, length = PREVIEW_CHARACTERS) {
+  if (isNull(holder, name)) return muted("null");
+  const base64 = base64Of(holder, name);
+  if (!base64) return holder[name] === "" ? muted("empty") : code(visible(holder[name].slice(0, length)));
+  const data = decodeBase64(base64.slice(0, 4 * Math.ceil(length / 4)));
+  return [badge("quiet", "binary"), " ", code(toHex(length > PREVIEW_CHARACTERS ? data : data.subarray(0, PREVIEW_BYTES)))];
+}
+
+/** `formats` remembers the user's choice for key and value. `extra` appears below the value. */
+export function recordDetail(record, formats, extra) {
+  const headers = record.headers ?? [];
+  return h("div.record",
+    h("div.record-side",
+      payload(record, "value", formats),
+      record.value_bytes && notice("info", `This is the start of a value of ${bytes(record.value_bytes)}.`),
+      extra),
+    h("div.record-side",
+      payload(record, "key", formats),
+      h("div", h("h2", "Headers"), headers.length === 0 ? muted("None") : pairs(headers.map((header) =>
+        [preview(header, "key", Infinity), preview(header, "value", Infinity)]))),
+      pairs([["Time", time(record.timestamp)], ["Partition", record.partition], ["Offset", plain(record.offset)]])));
+}
+
+export const pairs = (list) => h("dl.pairs", list.map(([name, value]) => [h("dt", name), h("dd", value)]));
+
+function payload(record, name, formats) {
+  const title = name === "key" ? "Key" : "Value";
+  if (isNull(record, name)) return h("div", h("div.record-heading", h("h2", title)), muted(name === "key" ? "null" : "null (a tombstone)"));
+
+  const data = bytesOf(record, name);
+  const isBinary = Boolean(base64Of(record, name));
+  const text = isBinary ? new TextDecoder().decode(data) : record[name];
+  const choices = isBinary ? ["Hex", "Text"] : text.length <= HIGHLIGHT_CHARACTERS_MAX && isJson(text) ? ["JSON", "Text", "Hex"] : ["Text", "Hex"];
+  const format = formats[name] ?? choices[0];
+  const content = { JSON: () => highlightJson(visible(text)), Text: () => visible(text), Hex: () => hexDump(data) }[format]();
+  const choose = (choice) => {
+    formats[name] = choice;
+    redraw();
+  };
+  const copy = () => navigator.clipboard.writeText(format === "Hex" ? toHex(data) : text)
+    .then(() => toast(`Copied the ${name}.`), () => toast("The browser did not allow copying.", "alert"));
+
+  return h("div",
+    h("div.record-heading", h("h2", `${title} · ${bytes(data.length)}`), segmented(`Format of the ${name}`, choices, format, choose),
+      navigator.clipboard && iconButton("copy", `Copy the ${name}`, copy),
+      iconButton("download", `Download the ${name}`, () => download(`${record.topic}-${record.partition}-${record.offset}.${name}`, data))),
+    h("pre", { class: format === "Hex" && "hex", tabindex: 0 }, content));
+}
+
+export function download(name, content) {
+  const url = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));
+  Object.assign(document.createElement("a"), { href: url, download: name }).click();
+  URL.revokeObjectURL(url);
+}

@@ -1,0 +1,58 @@
+// The form that resets a group's offsets. It shows the old and new offsets before it changes anything.
+
+import { post } from "./api.js";
+import { openForm } from "./dialog.js";
+import { h } from "./dom.js";
+import { count, plain, plural, sum } from "./format.js";
+import { table } from "./table.js";
+import { field, input, notice, select, timeInput } from "./widgets.js";
+
+const TARGETS = [["start", "The oldest record"], ["end", "The end"], ["time", "A time"], ["offset", "An offset"], ["shift", "Forwards or back by"]];
+const PREVIEW_ROWS_MAX = 500;
+
+const COLUMNS = [
+  { title: "Topic", class: "wrap", cell: (row) => row.topic },
+  { title: "Partition", number: true, cell: (row) => row.partition },
+  { title: "Now", number: true, cell: (row) => plain(row.old) },
+  { title: "New", number: true, cell: (row) => plain(row.new) },
+  { title: "Change", number: true, cell: (row) => `${row.delta > 0 ? "+" : ""}${count(row.delta)}` },
+];
+
+export function openReset(group) {
+  const seek = (values, dry_run) => post(["groups", group, "seek"], { ...parametersOf(values), dry_run });
+  openForm({
+    title: `Reset the offsets of ${group}`,
+    action: "Reset offsets",
+    danger: true,
+    fields: ({ target = "start" }) => [
+      h("p.muted", "Stop the group's consumers first. Nothing changes until you confirm the preview."),
+      h("div.field-row",
+        field("Move to", select("target", TARGETS, target)),
+        target === "time" && field("Local time", timeInput("moment")),
+        target === "offset" && field("Offset", input("offset", { inputmode: "numeric", pattern: "\\d{1,18}", required: true })),
+        target === "shift" && field("Records", input("shift", { type: "number", placeholder: "-100", required: true }))),
+      h("div.field-row",
+        field("Topic", input("topic", { placeholder: "All with offsets" })),
+        field("Partitions", input("partitions", { placeholder: "All, or such as 0,2,5-7" }))),
+    ],
+    preview: { load: (values) => seek(values, true), view: ({ items }) => previewOf(items) },
+    async submit(values) {
+      return `Reset the offsets of ${plural((await seek(values, false)).items.length, "partition")}.`;
+    },
+  });
+}
+
+function parametersOf({ target, moment, offset, shift, topic, partitions }) {
+  const position = target === "shift" ? { shift: Number(shift) } : { to: { offset, time: `@${new Date(moment).getTime()}` }[target] ?? target };
+  return { ...position, topic: topic ? [topic] : undefined, partitions: partitions || undefined };
+}
+
+function previewOf(rows) {
+  const again = Math.abs(sum(rows.filter((row) => row.delta < 0), "delta"));
+  const skipped = sum(rows.filter((row) => row.delta > 0), "delta");
+  return [
+    notice(skipped > 0 ? "warn" : "info", `The group will read ${plural(again, "record")} again and skip ${count(skipped)}.`),
+    table({ label: "New offsets", columns: COLUMNS, rows: rows.slice(0, PREVIEW_ROWS_MAX) }),
+    rows.length > PREVIEW_ROWS_MAX && h("p.muted", `And ${plural(rows.length - PREVIEW_ROWS_MAX, "more partition")}.`),
+  ];
+}

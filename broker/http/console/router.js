@@ -1,0 +1,33 @@
+// The address of a screen: #/topics/orders/messages?from=start. Searches, sort orders and pages are part of it, so every view
+// can be bookmarked and shared.
+
+export function currentRoute() {
+  const [path, ...query] = location.hash.replace(/^#\/?/, "").split("?");
+  return { path: path.split("/").filter(Boolean).map(decode), query: Object.fromEntries(new URLSearchParams(query.join("?"))) };
+}
+
+function decode(segment) {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    return segment;
+  }
+}
+
+/** "a/b?x=1" from ["a", "b"] and { x: 1 }. Empty parameters are left out. */
+export function address(path, query = {}) {
+  const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== null && value !== "");
+  return path.map(encodeURIComponent).join("/") + (given.length ? `?${new URLSearchParams(given)}` : "");
+}
+
+export const href = (path, query) => `#/${address(path, query)}`;
+
+export function navigate(path, query) {
+  location.hash = href(path, query);
+}
+
+/** Changes parameters of the current screen and loads it again, without adding to the browser's history. */
+export function setQuery(changes) {
+  const { path, query } = currentRoute();
+  location.replace(href(path, { ...query, ...changes }));
+}

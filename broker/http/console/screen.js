@@ -1,0 +1,66 @@
+// Runs the current screen: loads its data, draws it, and loads it again at intervals while the tab is visible.
+//
+// A screen is { title, load(query, signal), view(data, query), header(), interval(data) }. The header also appears before the
+// first load has finished and after it has failed. interval() is optional, and returns the milliseconds until the next load or null
+// for the default. Only one load runs at a time.
+
+import { h, render } from "./dom.js";
+import { clock } from "./format.js";
+import { currentRoute } from "./router.js";
+import { errorState, notice } from "./widgets.js";
+
+const REFRESH_MS = 3000;
+const REFRESH_MAX_MS = 10_000;
+const RETRY_MS = 2000;
+const IDLE_PER_LOAD = 4; // wait this many times as long as a load took, so that a busy node is asked less often
+
+const main = document.querySelector("main");
+let current = null;
+
+export function show(screen) {
+  stop();
+  current = { screen, data: undefined, error: null, loadedAt: null, timer: null, loading: null };
+  document.title = `${screen.title} · Weir`;
+  redraw();
+  refresh();
+}
+
+function stop() {
+  clearTimeout(current?.timer);
+  current?.loading?.abort();
+  current = null;
+  render(document.getElementById("banner"));
+}
+
+/** Loads the screen now. A load that is still running is abandoned. */
+export async function refresh() {
+  const state = current;
+  if (!state) return;
+  clearTimeout(state.timer);
+  state.loading?.abort();
+  const { signal } = (state.loading = new AbortController());
+  const began = performance.now();
+  const outcome = await state.screen.load(currentRoute().query, signal).then(
+    (data) => ({ data, error: null, loadedAt: Date.now() }),
+    (error) => (error.temporary ? { error } : { error, data: undefined }));
+  if (signal.aborted) return;
+
+  Object.assign(state, outcome);
+  const usual = Math.min(REFRESH_MAX_MS, Math.max(REFRESH_MS, IDLE_PER_LOAD * (performance.now() - began)));
+  const wait = state.error ? RETRY_MS : (state.screen.interval?.(state.data) ?? usual);
+  if (Number.isFinite(wait)) state.timer = setTimeout(() => document.hidden || refresh(), wait);
+  redraw();
+  if (state.error && state.error.status === undefined) reportError(state.error); // a bug in the console, not a failed request
+}
+
+export function redraw() {
+  if (!current) return;
+  const { screen, data, error, loadedAt } = current;
+  const loading = h("div.loading", { role: "status" }, "Loading…");
+  const content = data !== undefined ? screen.view(data, currentRoute().query) : error ? h("div.card", errorState(error)) : loading;
+  render(main, screen.header(), content);
+  render(document.getElementById("banner"), error?.temporary && data !== undefined &&
+    notice("warn", `${error.message} Showing data from ${clock(loadedAt)}, and trying again.`));
+}
+
+document.addEventListener("visibilitychange", () => document.hidden || refresh());

@@ -1,0 +1,14 @@
+// A screen that has several tabs below one heading.
+
+import { pageHeader, tabs } from "./widgets.js";
+
+/** `all` maps the last segment of each tab's path to { label, load, view, interval }. An unknown `tab` selects the first. */
+export function tabbedScreen({ title, parent, path, tab, all, actions }) {
+  const current = Object.hasOwn(all, tab) ? tab : Object.keys(all)[0];
+  const labels = Object.fromEntries(Object.entries(all).map(([name, { label }]) => [name, label]));
+  return {
+    ...all[current],
+    title: `${title} · ${labels[current]}`,
+    header: () => [pageHeader({ title, parent, actions }), tabs(path, labels, current)],
+  };
+}
