@@ -51,8 +51,10 @@ static void measured(struct resources_wait *w, const struct resources *now)
 void node_summary_start(struct core *zero, struct node_summary *s,
                         void (*done)(struct node_summary *s))
 {
-    *s = (struct node_summary){
-        .done = done, .collect = {.visit = visit, .done = collected}, .wait = {.done = measured}};
+    memset(s, 0, sizeof(*s)); /* too large for a temporary on the stack */
+    s->done = done;
+    s->collect = (struct core_collect){.visit = visit, .done = collected};
+    s->wait.done = measured;
     resources_measure(zero, &s->wait);
 }
 

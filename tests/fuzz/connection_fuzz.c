@@ -69,8 +69,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         answer_one(&e);
     }
     engine_run(&e, PIECE_US);
-    ASSERT(engine_stats(&e).connections_open == 0);
-    ASSERT(engine_stats(&e).requests_running == 0);
+    ASSERT(engine_stats(&e)->connections_open == 0);
+    ASSERT(engine_stats(&e)->requests_running == 0);
     ASSERT(engine_charged(&e) == 0);
     engine_stop(&e);
     arena_deinit(&arena);

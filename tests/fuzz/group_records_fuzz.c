@@ -240,7 +240,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         ASSERT(made == OK);
         w.image = image_with_topic();
     }
-    w = (struct world){.image = w.image, .now_us = short_us, .memory.bytes_max = SIZE_MAX};
+    const struct image *image = w.image;
+
+    memset(&w, 0, sizeof(w));
+    w.image = image;
+    w.now_us = short_us;
+    w.memory.bytes_max = SIZE_MAX;
     timer_wheel_init(&w.wheel, w.now_us);
     struct coordinator_host host = {.context = &w,
                                     .config = config,

@@ -220,14 +220,16 @@ static inline void engine_stop(struct engine *e)
     sim_free(e->sim);
 }
 
-static inline struct core_stats engine_stats(const struct engine *e)
+/* Valid until the next call: the struct is too large for the stack. */
+static inline const struct core_stats *engine_stats(const struct engine *e)
 {
-    struct core_stats sum = {0};
+    static struct core_stats sum;
 
+    memset(&sum, 0, sizeof(sum));
     for (int i = 0; i < node_core_count(e->node); i++) {
         core_stats_add(&sum, &node_core(e->node, i)->stats);
     }
-    return sum;
+    return &sum;
 }
 
 /* Memory that requests of all cores are charged for. */

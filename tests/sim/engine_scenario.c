@@ -135,10 +135,10 @@ static void act(struct party *p, struct guest *g)
 
 static void check_nothing_left(struct party *p)
 {
-    struct core_stats s = engine_stats(&p->engine);
+    const struct core_stats *s = engine_stats(&p->engine);
 
-    SCENARIO_CHECK(s.connections_open == 0, "%" PRIu64 " connections left", s.connections_open);
-    SCENARIO_CHECK(s.requests_running == 0, "%" PRIu64 " requests left", s.requests_running);
+    SCENARIO_CHECK(s->connections_open == 0, "%" PRIu64 " connections left", s->connections_open);
+    SCENARIO_CHECK(s->requests_running == 0, "%" PRIu64 " requests left", s->requests_running);
     SCENARIO_CHECK(engine_charged(&p->engine) == 0, "%zu bytes left", engine_charged(&p->engine));
 }
 

@@ -105,7 +105,10 @@ static void replay_start(struct replay *r, struct group_world *w)
         .lost = replay_lost,
     };
 
-    *r = (struct replay){.world = w, .end = w->log_end, .memory.bytes_max = SIZE_MAX};
+    memset(r, 0, sizeof(*r));
+    r->world = w;
+    r->end = w->log_end;
+    r->memory.bytes_max = SIZE_MAX;
     timer_wheel_init(&r->wheel, sim_now(w->sim));
     SCENARIO_CHECK(groups_new(&host, 8, &r->groups) == OK, "no memory");
 }
@@ -363,7 +366,7 @@ static void compact(const struct group_world *w, struct bytes *keys, bool *keep)
 
 void group_replay_check(struct group_world *w)
 {
-    struct replay r;
+    static struct replay r; /* too large for the stack */
 
     if (!group_world_serves(w) || sim_now(w->sim) < w->no_room_until_us) {
         return;

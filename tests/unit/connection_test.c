@@ -8,10 +8,10 @@ enum { A_WHILE_US = 20 * 1000, SECOND_US = 1000 * 1000, MIB = 1 << 20 };
 
 static void check_all_gone(struct engine *e)
 {
-    struct core_stats s = engine_stats(e);
+    const struct core_stats *s = engine_stats(e);
 
-    CHECK_EQ(s.connections_open, 0);
-    CHECK_EQ(s.requests_running, 0);
+    CHECK_EQ(s->connections_open, 0);
+    CHECK_EQ(s->requests_running, 0);
     CHECK_EQ(engine_charged(e), 0);
 }
 
@@ -46,7 +46,7 @@ TEST(a_burst_of_requests_is_answered_in_order_by_one_send)
     for (int i = 0; i < 16; i++) {
         CHECK_EQ(client_id_of(&c, i), i);
     }
-    CHECK_EQ(engine_stats(&e).sends, 1);
+    CHECK_EQ(engine_stats(&e)->sends, 1);
     buf_deinit(&burst);
     client_close(&c);
     engine_stop(&e);
@@ -142,7 +142,7 @@ TEST(every_prefix_of_a_request_then_a_close_leaves_nothing_behind)
     }
     engine_run(&e, A_WHILE_US);
     check_all_gone(&e);
-    CHECK_EQ(engine_stats(&e).connections_closed, frame.len);
+    CHECK_EQ(engine_stats(&e)->connections_closed, frame.len);
     engine_stop(&e);
 }
 
@@ -199,7 +199,7 @@ TEST(a_large_frame_has_memory_of_its_own)
     engine_run(&e, SECOND_US);
     CHECK_EQ(client_replies(&c), 2);
     CHECK_EQ(client_id_of(&c, 1), 2);
-    CHECK(engine_stats(&e).frames_big >= 1);
+    CHECK(engine_stats(&e)->frames_big >= 1);
     client_close(&c);
     engine_run(&e, A_WHILE_US);
     check_all_gone(&e);
@@ -282,7 +282,7 @@ TEST(a_frame_waits_until_the_budget_has_room)
 
     client_send_some(&second, engine_produce_frame(&e, 2, -1, 3 * MIB));
     engine_run(&e, A_WHILE_US);
-    CHECK_EQ(engine_stats(&e).budget_waits, 1);
+    CHECK_EQ(engine_stats(&e)->budget_waits, 1);
     struct client third = client_connect(&e);
     client_send(&third, engine_now(&e, 3)); /* nobody overtakes */
     engine_run(&e, A_WHILE_US);
@@ -316,7 +316,7 @@ TEST(who_holds_memory_and_does_not_move_gives_way)
     client_send(&next, bytes_slice(frame, sent, frame.len));
     engine_run(&e, A_WHILE_US);
     CHECK_EQ(client_replies(&next), 1);
-    CHECK_EQ(engine_stats(&e).connections_stalled_closed, 1);
+    CHECK_EQ(engine_stats(&e)->connections_stalled_closed, 1);
     client_close(&stalled);
     client_close(&next);
     engine_stop(&e);
@@ -335,7 +335,7 @@ TEST(a_request_larger_than_the_budget_is_served_when_alone)
     engine_run(&e, A_WHILE_US);
     size_t sent = client_send_some(&large, frame);
     engine_run(&e, A_WHILE_US);
-    CHECK_EQ(engine_stats(&e).budget_waits, 1);
+    CHECK_EQ(engine_stats(&e)->budget_waits, 1);
     client_send(&first, bytes_slice(small_frame, 100, small_frame.len));
     engine_run(&e, A_WHILE_US);
     CHECK_EQ(client_replies(&first), 1);
@@ -460,8 +460,8 @@ TEST(a_connection_may_die_while_its_requests_are_served)
     engine_run(&e, A_WHILE_US);
     sim_net_reset(e.server, e.clients);
     engine_run(&e, 2 * CONNECTION_HALF_CLOSED_US);
-    CHECK_EQ(engine_stats(&e).connections_open, 0);
-    CHECK_EQ(engine_stats(&e).requests_running, CLIENTS);
+    CHECK_EQ(engine_stats(&e)->connections_open, 0);
+    CHECK_EQ(engine_stats(&e)->requests_running, CLIENTS);
     for (int i = 0; i < CLIENTS; i++) {
         CHECK(request_abandoned(engine_seen()->held[i]));
         engine_release(&e, i);
@@ -509,7 +509,7 @@ TEST(a_silent_connection_ends_but_not_while_it_waits_for_us)
     CHECK(silent.closed);
     CHECK(!busy.closed);
     CHECK(!waits.closed);
-    CHECK_EQ(engine_stats(&e).connections_idle_closed, 1);
+    CHECK_EQ(engine_stats(&e)->connections_idle_closed, 1);
     engine_release(&e, 0);
     engine_run(&e, A_WHILE_US);
     CHECK_EQ(client_replies(&waits), 1);
@@ -572,7 +572,7 @@ TEST(past_max_connections_clients_wait_for_one_to_end)
     client_send(&c, engine_now(&e, 1));
     engine_run(&e, SECOND_US);
     CHECK_EQ(client_replies(&c), 0);
-    CHECK_EQ(engine_stats(&e).connections_open, 2);
+    CHECK_EQ(engine_stats(&e)->connections_open, 2);
     client_close(&a);
     engine_run(&e, A_WHILE_US);
     CHECK_EQ(client_replies(&c), 1);
@@ -612,7 +612,7 @@ TEST(without_descriptors_accepting_pauses_and_goes_on)
     client_send(&b, engine_now(&e, 1));
     engine_run(&e, SECOND_US);
     CHECK_EQ(client_replies(&b), 0);
-    CHECK(engine_stats(&e).accepts_paused > 0);
+    CHECK(engine_stats(&e)->accepts_paused > 0);
     client_close(&a);
     engine_run(&e, SECOND_US);
     CHECK_EQ(client_replies(&b), 1);

@@ -67,9 +67,9 @@ TEST(a_node_without_work_does_not_turn)
 
     client_send(&c, engine_now(&e, 1));
     engine_run(&e, SECOND_US);
-    uint64_t turns = engine_stats(&e).turns;
+    uint64_t turns = engine_stats(&e)->turns;
     engine_run(&e, 300 * (uint64_t)SECOND_US);
-    CHECK_EQ(engine_stats(&e).turns, turns);
+    CHECK_EQ(engine_stats(&e)->turns, turns);
     client_close(&c);
     engine_stop(&e);
 }

@@ -116,7 +116,7 @@ TEST(flipped_bits_are_refused_or_answered_and_nothing_breaks)
         client_close(&c);
     }
     engine_run(&e, 10 * 1000 * 1000);
-    CHECK_EQ(engine_stats(&e).requests_running, 0);
+    CHECK_EQ(engine_stats(&e)->requests_running, 0);
     CHECK_EQ(engine_charged(&e), 0);
     engine_stop(&e);
 }

@@ -17,9 +17,9 @@ static void check_served(struct arena *arena, const struct engine_options *optio
         clients[i] = client_connect(&e);
     }
     engine_run(&e, A_WHILE_US);
-    CHECK_EQ(engine_stats(&e).connections_open, at_first);
+    CHECK_EQ(engine_stats(&e)->connections_open, at_first);
     engine_run(&e, then_us);
-    CHECK_EQ(engine_stats(&e).connections_open, at_last);
+    CHECK_EQ(engine_stats(&e)->connections_open, at_last);
     for (int i = 0; i < CLIENTS; i++) {
         client_close(&clients[i]);
     }

@@ -243,7 +243,7 @@ TEST(what_does_not_fit_waits_and_keeps_its_place)
 
 TEST(a_mailbox_without_memory_is_an_error)
 {
-    struct core c = {0};
+    static struct core c;
     struct core *cores[] = {&c};
 
     (void)mem_fail_nth(1);
