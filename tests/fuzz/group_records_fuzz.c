@@ -240,10 +240,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         ASSERT(made == OK);
         w.image = image_with_topic();
     }
-    const struct image *image = w.image;
+    const struct image *kept = w.image;
 
     memset(&w, 0, sizeof(w));
-    w.image = image;
+    w.image = kept;
     w.now_us = short_us;
     w.memory.bytes_max = SIZE_MAX;
     timer_wheel_init(&w.wheel, w.now_us);
