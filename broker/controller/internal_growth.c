@@ -135,7 +135,7 @@ static struct bytes growth_request(struct internal_growth *g, const struct growi
 
     alter_partition_reassignments_request_init(&in);
     in.topics = alter_partition_reassignments_request_topics_new(&g->arena, 1);
-    if (topic == NULL || in.topics.len == 0) {
+    if (topic == NULL || !topic->internal || in.topics.len == 0) {
         return BYTES_NULL;
     }
     in.topics.at[0].name = t->name;

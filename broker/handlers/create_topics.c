@@ -163,7 +163,7 @@ static bool answers_new(struct creation *c)
         } else if (!access_whole_cluster(c->rq, ACL_CREATE) &&
                    !access_allowed(c->rq, ACL_CREATE, ACL_TOPIC, out->name)) {
             answer(out, KAFKA_TOPIC_AUTHORIZATION_FAILED, BYTES("Authorization failed."));
-        } else if (audit_topic_reserves(out->name) && !caller_is_audit(&c->rq->caller)) {
+        } else if (audit_topic_reserves(c->rq, out->name)) {
             answer(out, KAFKA_POLICY_VIOLATION, AUDIT_RESERVED_MESSAGE);
         }
     }

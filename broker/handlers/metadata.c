@@ -89,7 +89,7 @@ static void fill_missing(struct request *rq, const struct metadata_request *in, 
     struct bytes why;
 
     out->name = name;
-    out->is_internal = topic_name_is_internal(name);
+    out->is_internal = topic_is_internal(name, (struct own_configs){0});
     if (creates && !access_whole_cluster(rq, ACL_CREATE) &&
         !access_allowed(rq, ACL_CREATE, ACL_TOPIC, name)) {
         out->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
@@ -100,7 +100,7 @@ static void fill_missing(struct request *rq, const struct metadata_request *in, 
         return;
     }
     out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    if (creates && !audit_topic_reserves(name) && quota_admits_auto_creation(rq)) {
+    if (creates && !audit_topic_reserves(rq, name) && quota_admits_auto_creation(rq)) {
         topic_auto_create(rq->core, name);
     }
 }

@@ -229,8 +229,11 @@ static bool is_transactional(struct bytes records)
     return batch_header_read(records, &header) == OK && batch_is_transactional(&header);
 }
 
-static bool may_write_internal(const struct request *rq, const struct image_topic *topic)
+static bool may_write(const struct request *rq, const struct image_topic *topic)
 {
+    if (!topic->internal) {
+        return !caller_is_audit(&rq->caller);
+    }
     return bytes_equal(topic->name, AUDIT_TOPIC)
                ? caller_is_audit(&rq->caller)
                : bytes_equal(rq->client_id, BYTES("__admin_client"));
@@ -250,7 +253,7 @@ static enum kafka_error refusal(const struct produce_part *part)
     if (acks < -1 || acks > 1) {
         return KAFKA_INVALID_REQUIRED_ACKS;
     }
-    if (part->topic->internal && !may_write_internal(rq, part->topic)) {
+    if (!may_write(rq, part->topic)) {
         return KAFKA_INVALID_TOPIC_EXCEPTION;
     }
     /* A batch that will be retried goes to its partition to be refused there (append.unverified). */

@@ -1,7 +1,7 @@
 /* broker/image/internal_topics.h: the names of the topics in which coordinators store their state. */
 #pragma once
 
-#include "base/bytes.h"
+#include "broker/image/config_view.h"
 
 #define OFFSETS_TOPIC      BYTES("__consumer_offsets")
 #define TRANSACTIONS_TOPIC BYTES("__transaction_state")
@@ -14,3 +14,12 @@ static inline bool topic_name_is_internal(struct bytes name)
     return bytes_equal(name, OFFSETS_TOPIC) || bytes_equal(name, TRANSACTIONS_TOPIC) ||
            bytes_equal(name, SHARE_STATE_TOPIC) || bytes_equal(name, AUDIT_TOPIC);
 }
+
+enum { AUDIT_TOPIC_SETTING_COUNT = 8 };
+
+/* The settings that could lose or refuse records. They are set on the audit topic itself, so that the cluster's defaults do not
+ * reach it. */
+extern const struct image_config audit_topic_settings[AUDIT_TOPIC_SETTING_COUNT];
+
+/* For a topic that exists. One with the audit topic's name but without its settings belongs to a client. */
+bool topic_is_internal(struct bytes name, struct own_configs configs);

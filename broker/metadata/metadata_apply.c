@@ -91,6 +91,8 @@ static void close_topic(struct metadata_applier *a)
     }
     now->topic.partitions = now->partitions;
     now->topic.configs = now->configs;
+    now->topic.internal = topic_is_internal(
+        now->topic.name, (struct own_configs){now->configs, now->topic.config_count});
     resolve_topic(a, &now->topic);
     image_edit_topic_put(a->edit, &now->topic);
     *now = (struct open_topic){0};
@@ -142,7 +144,6 @@ static enum err apply_topic(struct metadata_applier *a, const void *record)
     now->topic = (struct image_topic){
         .id = r->topic_id,
         .name = arena_copy(a->arena, r->name),
-        .internal = topic_name_is_internal(r->name),
     };
     return a->arena->exhausted ? fail(ERR_NOMEM, "no memory for metadata") : OK;
 }

@@ -2,6 +2,7 @@
  *
  * FLOW     Event -> `queue` -> after at most LINGER_US one batch in `batch` -> broker_produce. One batch is under way at a time, and
  *          is retried until it is written, so a record may appear twice but the order of a core's records is kept.
+ *          A change that does not fit moves the queue, as a batch, to the end of `backlog`, which is written first.
  * LEVEL    Below feature level 1 nothing is written, because older nodes would not protect the topic.
  */
 #include "broker/security/audit.h"
@@ -24,6 +25,7 @@ enum {
     WRITE_US = 5 * 1000 * 1000, /* after which the topic is planned again */
     SHUTDOWN_US = 1000 * 1000,
     FAILURE_LOG_US = 60 * 1000 * 1000,
+    SMALL_REQUEST_BYTES = 4 << 10, /* its text is always within the limits */
 };
 
 /* An event of the current window. */
@@ -37,7 +39,8 @@ struct audit {
     struct core *core;
     struct audit_json json; /* the record being made */
     struct batch_builder queue;
-    struct buf batch; /* not empty: being written, or waiting for a retry */
+    struct buf backlog; /* whole batches */
+    struct buf batch;   /* not empty: being written, or waiting for a retry */
     int32_t batch_records;
     struct caller caller;
     struct audit_topic_plan plan;
@@ -118,19 +121,43 @@ static void written(struct broker_produce *p, enum kafka_error error)
     a->core->stats.audit_records += (uint64_t)a->batch_records;
     a->core->stats.audit_records_queued -= (uint64_t)a->batch_records;
     buf_reset(&a->batch);
-    if (a->queue.count > 0) {
+    if (a->queue.count > 0 || a->backlog.len > 0) {
         write_within(a, 0);
     }
 }
 
-static enum err seal_batch(struct audit *a)
+static enum err seal_queue(struct audit *a, struct buf *to)
 {
     const struct batch_builder_options options = batch_builder_options_default();
 
-    TRY(batch_builder_finish(&a->queue, &options, &a->batch));
-    a->batch_records = a->queue.count;
+    TRY(batch_builder_finish(&a->queue, &options, to));
     batch_builder_reset(&a->queue);
     return OK;
+}
+
+static enum err take_batch(struct audit *a)
+{
+    struct batch_header h;
+
+    if (a->backlog.len == 0) {
+        a->batch_records = a->queue.count;
+        return seal_queue(a, &a->batch);
+    }
+    TRY(batch_header_read(buf_view(&a->backlog), &h));
+    TRY(buf_add(&a->batch, bytes_slice(buf_view(&a->backlog), 0, batch_size(&h))));
+    a->batch_records = h.record_count;
+    a->backlog.len -= a->batch.len;
+    memmove(a->backlog.at, a->backlog.at + a->batch.len, a->backlog.len);
+    if (a->backlog.len == 0) {
+        buf_deinit(&a->backlog);
+        buf_init(&a->backlog, AUDIT_BACKLOG_BYTES);
+    }
+    return OK;
+}
+
+static const struct image_topic *topic_of(const struct core *c)
+{
+    return image_topic_by_name(c->image, AUDIT_TOPIC);
 }
 
 static void write_due(struct timer *t)
@@ -142,7 +169,11 @@ static void write_due(struct timer *t)
         write_failed(a, FEATURE_LEVEL_ADVICE);
         return;
     }
-    if (a->batch.len == 0 && seal_batch(a) != OK) {
+    if (topic_of(c) != NULL && !topic_of(c)->internal) {
+        write_failed(a, "an ordinary topic is named __audit_log; move its records and delete it");
+        return;
+    }
+    if (a->batch.len == 0 && take_batch(a) != OK) {
         write_failed(a, "out of memory");
         return;
     }
@@ -190,14 +221,18 @@ static struct audit_json *record_begin(struct audit *a, const char *event)
     return j;
 }
 
-/* False: there is no room. An urgent record may use the reserved half of the queue, and does not linger. */
+/* False: there is no room. An urgent record may use the reserved half of the queue and the backlog, and does not linger. */
 static bool record_end(struct audit *a, bool urgent)
 {
     audit_json_add(&a->json, BYTES("}"));
     const struct batch_builder_record r = {.timestamp_ms = a->core->wall_ms,
                                            .value = buf_view(&a->json.text)};
-    if (a->json.failed || (!urgent && batch_builder_size(&a->queue) > AUDIT_QUEUE_BYTES / 2) ||
-        batch_builder_add(&a->queue, &r) != OK) {
+    if (a->json.failed || (!urgent && batch_builder_size(&a->queue) > AUDIT_QUEUE_BYTES / 2)) {
+        return false;
+    }
+    if (batch_builder_add(&a->queue, &r) != OK &&
+        (!urgent || a->queue.count == 0 || seal_queue(a, &a->backlog) != OK ||
+         batch_builder_add(&a->queue, &r) != OK)) {
         return false;
     }
     a->core->stats.audit_records_queued++;
@@ -329,23 +364,43 @@ static bool is_administrative(int16_t api_key)
     return false;
 }
 
+static bool is_audited(const struct request *rq)
+{
+    return rq->core->audit != NULL && !rq->caller.is_node && is_administrative(rq->api_key);
+}
+
+/* Small requests are always served, so that a cluster whose audit topic is unavailable can be repaired. */
+bool audit_admits(const struct request *rq, const struct dispatch_row *row)
+{
+    return rq->frame_bytes <= SMALL_REQUEST_BYTES || !is_audited(rq) ||
+           (rq->core->audit->backlog.len <= AUDIT_BACKLOG_BYTES / 4 &&
+            audit_json_fits(rq, row->api));
+}
+
 void audit_request(const struct request *rq, const struct dispatch_row *row)
 {
     struct audit *a = rq->core->audit;
+    struct audit_position at = {0};
+    bool more = is_audited(rq) && !rq->close && !audit_changed_nothing(rq, row->api);
 
-    if (a == NULL || rq->caller.is_node || rq->close || !is_administrative(rq->api_key) ||
-        audit_changed_nothing(rq, row->api)) {
-        return;
-    }
-    struct audit_json *j = record_begin(a, "change");
-    audit_json_event(j, &(struct audit_event){.principal = caller_principal(&rq->caller),
-                                              .listener = rq->caller.listener,
-                                              .peer = &rq->caller.peer,
-                                              .client_id = rq->client_id,
-                                              .api = bytes_of(row->api->name)});
-    audit_json_exchange(j, rq, row->api);
-    if (!record_end(a, true)) {
-        drop(a, 1);
+    for (int part = 1; more && part <= AUDIT_PARTS_MAX; part++) {
+        struct audit_json *j = record_begin(a, "change");
+
+        audit_json_event(j, &(struct audit_event){.principal = caller_principal(&rq->caller),
+                                                  .listener = rq->caller.listener,
+                                                  .peer = &rq->caller.peer,
+                                                  .client_id = rq->client_id,
+                                                  .api = bytes_of(row->api->name)});
+        more = audit_json_exchange(j, rq, row->api, &at);
+        if (more || part > 1) {
+            audit_json_number(j, "part", part);
+        }
+        if (j->truncated || (more && part == AUDIT_PARTS_MAX)) {
+            audit_json_add(j, BYTES(",\"truncated\":true"));
+        }
+        if (!record_end(a, true)) {
+            drop(a, 1);
+        }
     }
 }
 
@@ -376,7 +431,7 @@ static bool is_wanted(const struct core *c)
             return true;
         }
     }
-    return access_is_enabled(c->config) || image_topic_by_name(c->image, AUDIT_TOPIC) != NULL;
+    return access_is_enabled(c->config) || (topic_of(c) != NULL && topic_of(c)->internal);
 }
 
 enum err audit_open(struct core *c)
@@ -395,6 +450,7 @@ enum err audit_open(struct core *c)
     a->window_timer.fire = window_ended;
     buf_init(&a->json.text, AUDIT_RECORD_BYTES_MAX);
     buf_init(&a->batch, AUDIT_QUEUE_BYTES + BATCH_HEADER_BYTES);
+    buf_init(&a->backlog, AUDIT_BACKLOG_BYTES);
     batch_builder_init(&a->queue, AUDIT_QUEUE_BYTES);
     return OK;
 }
@@ -447,6 +503,7 @@ void audit_free(struct core *c)
     }
     buf_deinit(&a->json.text);
     buf_deinit(&a->batch);
+    buf_deinit(&a->backlog);
     batch_builder_deinit(&a->queue);
     mem_free(a);
     c->audit = NULL;

@@ -19,7 +19,9 @@ enum {
     AUDIT_WINDOW_US = 10 * 1000 * 1000,
     /* Distinct denials, and distinct failed logins, that a core records per window. It keeps unauthenticated clients from filling the disk. */
     AUDIT_DISTINCT_MAX = 256,
-    AUDIT_QUEUE_BYTES = 1 << 20, /* per core; half of it is reserved for changes */
+    AUDIT_QUEUE_BYTES = 1 << 20,    /* per core; half of it is reserved for changes */
+    AUDIT_BACKLOG_BYTES = 32 << 20, /* per core: changes that did not fit into the queue */
+    AUDIT_PARTS_MAX = 128, /* records for one change; a request needs at most half of them */
 };
 
 enum audit_kind {
@@ -46,6 +48,9 @@ struct audit_event {
 
 /* Records the event. Call it on core `c`. It never blocks and never fails. */
 void audit_record(struct core *c, const struct audit_event *event);
+/* Call it before a handler runs. False: the trail could not hold the whole of this administrative request, so it must not be served.
+ * Otherwise a client could hide a change behind padding. */
+bool audit_admits(const struct request *rq, const struct dispatch_row *row);
 /* Call it when a handler has finished. Records the request if it is an administrative one that may have changed something. */
 void audit_request(const struct request *rq, const struct dispatch_row *row);
 

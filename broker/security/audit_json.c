@@ -10,12 +10,6 @@
 
 #include <math.h>
 
-enum {
-    /* Arrays stop growing at these lengths of the text. The rest of a record is room for the elements that were begun. */
-    REQUEST_END_BYTES = AUDIT_RECORD_BYTES_MAX / 2,
-    RESPONSE_END_BYTES = AUDIT_RECORD_BYTES_MAX / 4 * 3,
-};
-
 static void note(struct audit_json *j, enum err e)
 {
     j->failed = j->failed || e != OK;
@@ -26,12 +20,12 @@ void audit_json_add(struct audit_json *j, struct bytes raw)
     note(j, buf_add(&j->text, raw));
 }
 
-static void add_string(struct audit_json *j, struct bytes text)
+static void add_string(struct audit_json *j, struct bytes text, size_t bytes_max)
 {
-    j->truncated = j->truncated || text.len > AUDIT_TEXT_BYTES_MAX;
-    text = bytes_slice(text, 0, AUDIT_TEXT_BYTES_MAX);
+    size_t end = j->text.len + bytes_max;
+
     audit_json_add(j, BYTES("\""));
-    while (text.len > 0) {
+    while (text.len > 0 && j->text.len < end && !j->failed) {
         size_t len = text_character(text);
 
         if (len == 0) {
@@ -44,6 +38,7 @@ static void add_string(struct audit_json *j, struct bytes text)
         }
         text = bytes_slice(text, MAX(len, (size_t)1), text.len);
     }
+    j->truncated = j->truncated || text.len > 0;
     audit_json_add(j, BYTES("\""));
 }
 
@@ -56,7 +51,7 @@ void audit_json_text(struct audit_json *j, const char *name, struct bytes text)
 {
     if (text.at != NULL) {
         note(j, buf_add_format(&j->text, ",\"%s\":", name));
-        add_string(j, text);
+        add_string(j, text, AUDIT_EVENT_TEXT_BYTES_MAX);
     }
 }
 
@@ -81,6 +76,10 @@ struct walk {
     int16_t version;
     size_t end_bytes;
     bool is_response;
+    int depth; /* of arrays */
+    struct audit_position
+        at; /* while `seeks`, where the part begins; after `is_full`, where the next one does */
+    bool seeks, is_full;
 };
 
 static bool is_named(const struct field_info *f, const char *name)
@@ -163,9 +162,9 @@ static int64_t integer_of(const struct field_info *f, const void *at)
     }
 }
 
-static void add_struct(const struct walk *w, const struct struct_info *s, const uint8_t *object);
+static void add_struct(struct walk *w, const struct struct_info *s, const uint8_t *object);
 
-static void add_value(const struct walk *w, const struct field_info *f, const void *at)
+static void add_value(struct walk *w, const struct field_info *f, const void *at)
 {
     struct audit_json *j = w->json;
     char id[UUID_TEXT_BYTES + 1];
@@ -175,12 +174,13 @@ static void add_value(const struct walk *w, const struct field_info *f, const vo
     } else if (f->kind == FIELD_BOOL) {
         audit_json_add(j, *(const bool *)at ? BYTES("true") : BYTES("false"));
     } else if (f->kind == FIELD_ERROR) {
-        add_string(j, bytes_of(kafka_error_info(*(const enum kafka_error *)at)->name));
+        add_string(j, bytes_of(kafka_error_info(*(const enum kafka_error *)at)->name),
+                   AUDIT_EVENT_TEXT_BYTES_MAX);
     } else if (f->kind == FIELD_UUID) {
         uuid_text(*(const struct uuid *)at, id);
-        add_string(j, bytes_of(id));
+        add_string(j, bytes_of(id), AUDIT_EVENT_TEXT_BYTES_MAX);
     } else if (f->kind == FIELD_STRING && ((const struct bytes *)at)->at != NULL) {
-        add_string(j, *(const struct bytes *)at);
+        add_string(j, *(const struct bytes *)at, AUDIT_MESSAGE_TEXT_BYTES_MAX);
     } else if (f->kind == FIELD_FLOAT64 && isfinite(*(const double *)at)) {
         note(j, buf_add_format(&j->text, "%.15g", *(const double *)at));
     } else if (f->kind == FIELD_STRING || f->kind == FIELD_FLOAT64) {
@@ -190,25 +190,49 @@ static void add_value(const struct walk *w, const struct field_info *f, const vo
     }
 }
 
-static void add_array(const struct walk *w, const struct field_info *f,
-                      const struct message_array *array)
+/* The index of the first element that no earlier part has completed. */
+static int32_t first_element(struct walk *w, const struct field_info *f, int32_t len)
 {
-    int32_t i = 0;
+    if (!w->seeks) {
+        return 0;
+    }
+    if (w->at.path[w->depth].array != f) {
+        return len;
+    }
+    if (w->depth + 1 == w->at.depth) {
+        w->seeks = false;
+        w->end_bytes += w->json->text.len;
+    }
+    return w->at.path[w->depth].index;
+}
 
+static void add_array(struct walk *w, const struct field_info *f, const struct message_array *array)
+{
     if (array->len < 0) {
         audit_json_add(w->json, BYTES("null"));
         return;
     }
+    ASSERT(w->depth < AUDIT_NESTING_MAX);
+    int32_t first = first_element(w, f, array->len);
+
     audit_json_add(w->json, BYTES("["));
-    for (; i < array->len && w->json->text.len < w->end_bytes && !w->json->failed; i++) {
-        audit_json_add(w->json, i == 0 ? BYTES("") : BYTES(","));
+    for (int32_t i = first; i < array->len && !w->is_full && !w->json->failed; i++) {
+        w->at.path[w->depth].array = f;
+        w->at.path[w->depth].index = i;
+        if (!w->seeks && w->json->text.len >= w->end_bytes) {
+            w->is_full = true;
+            w->at.depth = w->depth + 1;
+            break;
+        }
+        audit_json_add(w->json, i == first ? BYTES("") : BYTES(","));
+        w->depth++;
         add_value(w, f, (const uint8_t *)array->at + (size_t)i * element_bytes(f));
+        w->depth--;
     }
-    w->json->truncated = w->json->truncated || i < array->len;
     audit_json_add(w->json, BYTES("]"));
 }
 
-static void add_struct(const struct walk *w, const struct struct_info *s, const uint8_t *object)
+static void add_struct(struct walk *w, const struct struct_info *s, const uint8_t *object)
 {
     const char *comma = "";
 
@@ -224,7 +248,7 @@ static void add_struct(const struct walk *w, const struct struct_info *s, const 
         if ((f->flags & FIELD_ARRAY) != 0) {
             add_array(w, f, (const void *)(object + f->offset));
         } else if (is_secret(s, f, object)) {
-            add_string(w->json, BYTES("[hidden]"));
+            audit_json_add(w->json, BYTES("\"[hidden]\""));
         } else {
             add_value(w, f, object + f->offset);
         }
@@ -232,15 +256,33 @@ static void add_struct(const struct walk *w, const struct struct_info *s, const 
     audit_json_add(w->json, BYTES("}"));
 }
 
-void audit_json_exchange(struct audit_json *j, const struct request *rq, const struct api_info *api)
+bool audit_json_exchange(struct audit_json *j, const struct request *rq, const struct api_info *api,
+                         struct audit_position *at)
 {
+    struct walk w = {.json = j,
+                     .version = rq->version,
+                     .end_bytes = AUDIT_PART_BYTES,
+                     .at = *at,
+                     .seeks = at->depth > 0};
+
     audit_json_add(j, BYTES(",\"request\":"));
-    add_struct(&(struct walk){j, rq->version, REQUEST_END_BYTES, false}, api->request->body,
-               rq->in);
+    add_struct(&w, api->request->body, rq->in);
     audit_json_add(j, BYTES(",\"response\":"));
-    add_struct(&(struct walk){j, rq->version, RESPONSE_END_BYTES, true}, api->response->body,
-               rq->out);
-    audit_json_add(j, j->truncated ? BYTES(",\"truncated\":true") : BYTES(""));
+    w.is_response = true;
+    add_struct(&w, api->response->body, rq->out);
+    *at = w.at;
+    return w.is_full;
+}
+
+bool audit_json_fits(const struct request *rq, const struct api_info *api)
+{
+    struct audit_json j = {0};
+    struct walk w = {.json = &j, .version = rq->version, .end_bytes = SIZE_MAX};
+
+    buf_init(&j.text, AUDIT_REQUEST_BYTES_MAX);
+    add_struct(&w, api->request->body, rq->in);
+    buf_deinit(&j.text);
+    return !j.failed && !j.truncated;
 }
 
 /* ---- outcomes ---- */

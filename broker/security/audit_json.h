@@ -1,13 +1,30 @@
 /* broker/security/audit_json.h: the JSON text of audit records.
  *
- * The text is valid UTF-8 and valid JSON whatever a client sent. Strings are cut to AUDIT_TEXT_BYTES_MAX. Functions append members
- * that begin with a comma, so the caller writes the first member and the braces.
+ * The text is valid UTF-8 and valid JSON whatever a client sent. Functions append members that
+ * begin with a comma, so the caller writes the first member and the braces.
  */
 #pragma once
 
 #include "broker/security/audit.h"
 
-enum { AUDIT_TEXT_BYTES_MAX = 512, AUDIT_RECORD_BYTES_MAX = 256 << 10 };
+enum {
+    /* Longer strings are cut, counted after escaping. Kafka's strings have at most 32 KiB before it. */
+    AUDIT_EVENT_TEXT_BYTES_MAX = 1 << 10,
+    AUDIT_MESSAGE_TEXT_BYTES_MAX = 40 << 10,
+    AUDIT_PART_BYTES = 128 << 10,       /* of array elements, after which a new record begins */
+    AUDIT_RECORD_BYTES_MAX = 896 << 10, /* a part, and the strings around its elements */
+    AUDIT_REQUEST_BYTES_MAX = 8 << 20,  /* of the text of one request */
+    AUDIT_NESTING_MAX = 8,
+};
+
+/* The array element with which the next part begins. Zero: the beginning. */
+struct audit_position {
+    int depth;
+    struct {
+        const struct field_info *array;
+        int32_t index;
+    } path[AUDIT_NESTING_MAX];
+};
 
 struct audit_json {
     struct buf text;
@@ -23,9 +40,12 @@ void audit_json_text(struct audit_json *j, const char *name, struct bytes text);
 void audit_json_event(struct audit_json *j, const struct audit_event *event);
 
 /* "request" and "response", with Kafka's field names. Left out: binary fields, which hold keys and salted passwords; error messages,
- * which may quote a value; values of settings that are passwords or unknown. Arrays are cut to fit into a record, and then
- * "truncated" is true. */
-void audit_json_exchange(struct audit_json *j, const struct request *rq,
-                         const struct api_info *api);
+ * which may quote a value; values of settings that are passwords or unknown.
+ * Writes the part that begins at *at, and moves *at. True: another part follows. A part has the same structure as the whole, without
+ * the array elements of other parts. */
+bool audit_json_exchange(struct audit_json *j, const struct request *rq, const struct api_info *api,
+                         struct audit_position *at);
+/* Is the text of the request within the limits, so that nothing of it would be cut? False also without memory. */
+bool audit_json_fits(const struct request *rq, const struct api_info *api);
 /* Is it a dry run, or has every part of it been refused for good? */
 bool audit_changed_nothing(const struct request *rq, const struct api_info *api);

@@ -1,25 +1,14 @@
-/* broker/security/audit_topic.c: the settings of the audit topic.
+/* broker/security/audit_topic.c: protects the audit topic's name, records and settings.
  *
- * WHY      Every setting that could lose or refuse records is set on the topic itself, so that a change of the cluster's defaults
- *          does not reach it.
+ * A cluster without security has no audit trail, so its clients may use the name as they could in older versions.
  */
 #include "broker/security/audit_topic.h"
 
 #include "broker/config/config_value.h"
+#include "broker/core/request.h"
 #include "broker/image/cordon.h"
 
 #define RETENTION_MS BYTES("retention.ms")
-
-static const struct image_config fixed[AUDIT_TOPIC_CONFIG_COUNT - 1] = {
-    {BYTES("cleanup.policy"), BYTES("delete")},
-    {BYTES("max.message.bytes"), BYTES("2097152")},
-    {BYTES("message.timestamp.type"), BYTES("LogAppendTime")},
-    {BYTES("min.insync.replicas"), BYTES("1")}, /* a commit needs a majority anyway */
-    {BYTES("retention.bytes"), BYTES("-1")},
-    {BYTES("segment.bytes"), BYTES("134217728")},
-    {BYTES("unclean.leader.election.enable"), BYTES("false")},
-    {BYTES("weir.durability"), BYTES("fsync")},
-};
 
 /* These cannot lose a record. Reassignment tools set the first two. */
 static const struct bytes harmless[] = {BYTES("follower.replication.throttled.replicas"),
@@ -31,19 +20,28 @@ bool caller_is_audit(const struct caller *caller)
     return caller->is_node && bytes_equal(caller->principal, CALLER_AUDIT.principal);
 }
 
-bool audit_topic_reserves(struct bytes name)
+/* A separate controller may have no security settings, and then it knows of them only by the caller. */
+static bool is_secured(const struct request *rq)
+{
+    struct bytes who = caller_principal(&rq->caller);
+
+    return rq->core->audit != NULL || rq->caller.checks != CALLER_UNCHECKED ||
+           (bytes_starts_with(who, BYTES("User:")) && !bytes_equal(who, CALLER_ANONYMOUS));
+}
+
+bool audit_topic_reserves(const struct request *rq, struct bytes name)
 {
     bool same = name.len == AUDIT_TOPIC.len;
 
     for (size_t i = 0; same && i < name.len; i++) {
         same = (name.at[i] == '.' ? '_' : name.at[i]) == AUDIT_TOPIC.at[i];
     }
-    return same;
+    return same && is_secured(rq) && !caller_is_audit(&rq->caller);
 }
 
-bool audit_topic_allows_deletion(const struct config *config, struct bytes name)
+bool audit_topic_allows_deletion(const struct config *config, const struct image_topic *topic)
 {
-    return !bytes_equal(name, AUDIT_TOPIC) ||
+    return !topic->internal || !bytes_equal(topic->name, AUDIT_TOPIC) ||
            bytes_equal_ignoring_case(config_text(config, CONFIG_WEIR_AUDIT_ENABLE), BYTES("false"));
 }
 
@@ -70,6 +68,11 @@ static bool may_change(const struct config *config, struct bytes key, struct byt
 struct bytes audit_topic_check_configs(const struct config *config, struct own_configs old,
                                        struct own_configs next, struct arena *arena)
 {
+    if (!topic_is_internal(AUDIT_TOPIC, old)) { /* its records must not pass as an audit trail */
+        return topic_is_internal(AUDIT_TOPIC, next)
+                   ? BYTES("This combination of settings is reserved for the audit trail.")
+                   : BYTES_NULL;
+    }
     for (int32_t i = 0; i < old.len + next.len; i++) {
         struct bytes key = i < old.len ? old.at[i].key : next.at[i - old.len].key;
 
@@ -93,8 +96,8 @@ void audit_topic_plan(struct audit_topic_plan *plan, const struct config *config
     int64_t replicas = MIN(config_i64(config, CONFIG_OFFSETS_TOPIC_REPLICATION_FACTOR),
                            (int64_t)MAX(cordon_open_count(image), 1));
 
-    memcpy(plan->configs, fixed, sizeof(fixed));
-    plan->configs[COUNT_OF(fixed)] =
+    memcpy(plan->configs, audit_topic_settings, sizeof(audit_topic_settings));
+    plan->configs[AUDIT_TOPIC_SETTING_COUNT] =
         (struct image_config){RETENTION_MS, config_text(config, CONFIG_WEIR_AUDIT_RETENTION_MS)};
     plan->topic = (struct broker_produce_topic){.partitions = 1,
                                                 .replication_factor = (int16_t)replicas,

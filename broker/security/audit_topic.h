@@ -2,7 +2,8 @@
  *
  * Clients read it like any topic, subject to ACLs. No client, not even a super user, can create it, write to it, delete its records
  * or change a setting so that records are lost. Deleting it needs weir.audit.enable=false on the controller. The first audit
- * event creates it, with one partition.
+ * event creates it, with one partition. A client's topic that already has the name stays an ordinary topic, and no trail is
+ * written until it is deleted.
  */
 #pragma once
 
@@ -20,16 +21,19 @@
         "The audit topic can be deleted only while weir.audit.enable is false on the " \
         "controller.")
 
+struct request;
+
 bool caller_is_audit(const struct caller *caller);
-/* The topic's name, or a name that would collide with it because '.' and '_' count as equal. */
-bool audit_topic_reserves(struct bytes name);
+/* The topic's name, or a name that would collide with it because '.' and '_' count as equal. Only on a
+ * cluster with security, and not for CALLER_AUDIT. */
+bool audit_topic_reserves(const struct request *rq, struct bytes name);
 /* False only for the audit topic, unless the audit trail is switched off. */
-bool audit_topic_allows_deletion(const struct config *config, struct bytes name);
+bool audit_topic_allows_deletion(const struct config *config, const struct image_topic *topic);
 /* Null if the audit topic's settings may change from `old` to `next`; otherwise why not. */
 struct bytes audit_topic_check_configs(const struct config *config, struct own_configs old,
                                        struct own_configs next, struct arena *arena);
 
-enum { AUDIT_TOPIC_CONFIG_COUNT = 9 };
+enum { AUDIT_TOPIC_CONFIG_COUNT = AUDIT_TOPIC_SETTING_COUNT + 1 };
 
 struct audit_topic_plan {
     struct broker_produce_topic topic; /* points into this struct */

@@ -5,6 +5,7 @@
 #include "broker/security/entry.h"
 
 #include "broker/security/access.h"
+#include "broker/security/audit.h"
 #include "schema/dispatch.h"
 
 static struct bytes resource_name(const struct request *rq, const struct dispatch_need *need)
@@ -34,7 +35,9 @@ void request_enter(struct request *rq, const struct dispatch_row *row)
 {
     ASSERT(rq->holds > 0);
     access_classify(rq->core->config, &rq->caller);
-    if (rq->caller.checks == CALLER_UNCHECKED || check_needs(rq, row)) {
+    if (!audit_admits(rq, row)) {
+        request_close(rq, "the request is too large for the audit trail; send smaller ones");
+    } else if (rq->caller.checks == CALLER_UNCHECKED || check_needs(rq, row)) {
         row->handle(rq, rq->in, rq->out);
     }
 }

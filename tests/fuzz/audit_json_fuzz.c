@@ -31,7 +31,8 @@ static void add_exchange(struct audit_json *j, const struct api_info *api, uint8
         message_init(api->response, rq.out);
     }
     (void)audit_changed_nothing(&rq, api);
-    audit_json_exchange(j, &rq, api);
+    (void)audit_json_fits(&rq, api);
+    (void)audit_json_exchange(j, &rq, api, &(struct audit_position){0});
     arena_deinit(&arena);
 }
 

@@ -4,6 +4,7 @@
 #include "broker/security/audit_json.h"
 #include "broker/security/audit_topic.h"
 #include "protocol/frame.h"
+#include "protocol/message_json.h"
 #include "schema/alter_user_scram_credentials.h"
 #include "schema/delete_records.h"
 #include "schema/delete_topics.h"
@@ -225,6 +226,100 @@ TEST(audit_topic_cannot_be_made_to_lose_records)
     trio_free(&t);
 }
 
+TEST(audit_leaves_a_clients_topic_of_its_name_alone)
+{
+    struct trio t = {.count = 1, .arena = arena};
+    struct create_topics_request_topic topic = {
+        .name = AUDIT_TOPIC, .num_partitions = 1, .replication_factor = 1};
+    struct create_topics_response created;
+    const struct caller anonymous = {0};
+
+    trio_start(&t);
+    CHECK_OK(
+        trio_call(&t, 0, BROKER_CALL_ANY,
+                  (struct broker_call){.caller = &anonymous,
+                                       .api = API_CREATE_TOPICS,
+                                       .in = &(struct create_topics_request){.topics = {&topic, 1}},
+                                       .out = &created}));
+    CHECK_EQ(created.topics.at[0].error_code, KAFKA_NONE);
+    CHECK_EQ(configure(&t, "retention.ms", BYTES("100000")), KAFKA_NONE);
+    CHECK(node_core(t.at[0].node, 0)->audit == NULL);
+    for (int i = 0; i < AUDIT_TOPIC_SETTING_COUNT; i++) {
+        const struct image_config *s = &audit_topic_settings[i];
+        CHECK_EQ(configure(&t, (const char *)s->key.at, s->value),
+                 i + 1 < AUDIT_TOPIC_SETTING_COUNT ? KAFKA_NONE : KAFKA_POLICY_VIOLATION);
+    }
+
+    trio_stop(&t, 0);
+    trio_set(t.at[0].config, "weir.audit.enable", "true");
+    trio_up(&t, 0);
+    record(&t, 0, AUDIT_LOGIN, BYTES("User:waits"));
+    wait_s(&t, 5);
+    CHECK(!image_topic_by_name(trio_image(&t, 0), AUDIT_TOPIC)->internal);
+    CHECK_EQ(count_records(&t, 0, "", ""), 0);
+    CHECK_EQ(delete_topic(&t), KAFKA_NONE);
+    wait_s(&t, 5);
+    CHECK_EQ(count_records(&t, 0, "User:waits", ""), 1);
+    trio_free(&t);
+}
+
+static int occurrences(struct trio *t, const char *part)
+{
+    struct bytes *values = ARENA_ARRAY(t->arena, struct bytes, RECORDS_MAX);
+    int found = 0;
+
+    for (int i = trio_read(t, 0, AUDIT_TOPIC, values, RECORDS_MAX) - 1; i >= 0; i--) {
+        json_t *parsed = json_loadb((const char *)values[i].at, values[i].len, 0, NULL);
+
+        CHECK(parsed != NULL);
+        json_decref(parsed);
+        for (size_t at = 0; at < values[i].len; at++) {
+            found += bytes_starts_with(bytes_slice(values[i], at, strlen(part)), bytes_of(part));
+        }
+    }
+    return found;
+}
+
+/* Sets retention.ms of the topic "orders", after `count` settings for a topic that does not exist. */
+static enum err configure_after_padding(struct trio *t, int32_t count, struct bytes value)
+{
+    struct incremental_alter_configs_request_config last = {.name = BYTES("retention.ms"),
+                                                            .value = value};
+    struct incremental_alter_configs_request_resource resources[] = {
+        {.resource_type = RESOURCE_TOPIC,
+         .resource_name = BYTES("absent"),
+         .configs = incremental_alter_configs_request_configs_new(t->arena, count)},
+        {.resource_type = RESOURCE_TOPIC, .resource_name = BYTES("orders"), .configs = {&last, 1}}};
+    struct incremental_alter_configs_request in = {.resources = {resources, COUNT_OF(resources)}};
+    struct incremental_alter_configs_response out;
+
+    for (int32_t i = 0; i < count; i++) {
+        resources[0].configs.at[i].name = BYTES("padding");
+    }
+    return trio_call(
+        t, 0, BROKER_CALL_ANY,
+        (struct broker_call){
+            .caller = &alice, .api = API_INCREMENTAL_ALTER_CONFIGS, .in = &in, .out = &out});
+}
+
+TEST(audit_records_the_whole_of_a_padded_change_or_refuses_it)
+{
+    struct trio t = {.count = 1, .settings = audited, .arena = arena};
+    enum { PADDING = 25000 }; /* more than the queue holds */
+
+    trio_start(&t);
+    CHECK_EQ(create(&t, BYTES("orders"), false), KAFKA_NONE);
+    CHECK_OK(configure_after_padding(&t, PADDING, arena_format(arena, "%30000s", "77001")));
+    CHECK_EQ(configure_after_padding(&t, 8 * PADDING, BYTES("77002")), ERR_CLOSED);
+    wait_s(&t, 5);
+    CHECK_EQ(occurrences(&t, "\"padding\""), PADDING);
+    CHECK_EQ(occurrences(&t, " 77001"), 1);
+    CHECK_EQ(count_records(&t, 0, "\"part\":", "\"errorCode\":\"NONE\""), 1);
+    CHECK_EQ(count_records(&t, 0, "truncated", "") + count_records(&t, 0, "77002", ""), 0);
+    CHECK_EQ(node_core(t.at[0].node, 1)->stats.audit_records_queued, 0);
+    trio_free(&t);
+}
+
 static struct bytes exchange_text(struct arena *arena, int16_t key, void *in)
 {
     const struct api_info *api = api_find(key);
@@ -234,7 +329,7 @@ static struct bytes exchange_text(struct arena *arena, int16_t key, void *in)
     struct audit_json j = {0};
 
     buf_init(&j.text, AUDIT_RECORD_BYTES_MAX);
-    audit_json_exchange(&j, &rq, api);
+    (void)audit_json_exchange(&j, &rq, api, &(struct audit_position){0});
     CHECK(!j.failed);
     struct bytes text = arena_copy(arena, buf_view(&j.text));
     buf_deinit(&j.text);
@@ -260,7 +355,7 @@ TEST(audit_records_hold_no_secrets_and_have_a_bound)
         exchange_text(arena, API_INCREMENTAL_ALTER_CONFIGS,
                       &(struct incremental_alter_configs_request){.resources = {&resource, 1}});
     CHECK(!contains(text, "hunter2") && contains(text, "\"12345\"") &&
-          contains(text, "\"truncated\":true"));
+          text.len < 2 * AUDIT_PART_BYTES);
     scram.upsertions.at[0].name = BYTES("bob");
     scram.upsertions.at[0].salt = scram.upsertions.at[0].salted_password = BYTES("hunter2");
     text = exchange_text(arena, API_ALTER_USER_SCRAM_CREDENTIALS, &scram);
