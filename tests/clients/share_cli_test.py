@@ -89,7 +89,7 @@ def the_command_gets_the_record(at, _):
         {"key": "reply-to", "value": "old"}, {"key": "Reply.To", "value": "a\nb"}, {"key": "zero", "value": "\0"},
         {"key": "long", "value": "y" * 200000}]}
     weir(at, "produce", "env", "--input", "jsonl", stdin=json.dumps(record) + '\n{"value":null}\n' + json.dumps(record))
-    out = weir(at, "share", "work", "env", "env", "-n", "1", "--", "env", "-0", env={"WEIR_HEADER_STALE": "1"})[0]
+    out = weir(at, "share", "work", "env", "env", "-n", "1", "--", "env", "-0", env={"WEIR_HEADER_STALE": "1", "WEIR_PASSWORD": "secret"})[0]
     seen = dict(v.split("=", 1) for v in out.split("\0") if v.startswith("WEIR_"))
     assert {k: v for k, v in seen.items() if k not in os.environ} == {
         "WEIR_GROUP": "env", "WEIR_TOPIC": "env", "WEIR_PARTITION": "0", "WEIR_OFFSET": "0", "WEIR_TIMESTAMP": "1700000000000",

@@ -46,13 +46,13 @@ struct environment {
     int32_t omitted;
 };
 
-/* A worker that another worker's job has started must not pass on that job's record. */
-static bool is_about_record(const char *variable)
+/* A job gets neither the worker's secrets, nor the record of an outer job that has started this worker. */
+static bool is_withheld(const char *variable)
 {
     static const char *const prefixes[] = {
         "WEIR_GROUP=",     "WEIR_TOPIC=",          "WEIR_PARTITION=", "WEIR_OFFSET=",
         "WEIR_TIMESTAMP=", "WEIR_DELIVERY_COUNT=", "WEIR_KEY=",       "WEIR_TOMBSTONE=",
-        "WEIR_OMITTED=",   "WEIR_HEADER_"};
+        "WEIR_OMITTED=",   "WEIR_HEADER_",         "WEIR_PASSWORD=",  "WEIR_PUSH_SECRET="};
 
     for (size_t i = 0; i < COUNT_OF(prefixes); i++) {
         if (bytes_starts_with(bytes_of(variable), bytes_of(prefixes[i]))) {
@@ -147,7 +147,7 @@ static const char **environment_of(struct work *w, const struct share_record *r)
         return NULL;
     }
     for (size_t i = 0; i < inherited; i++) {
-        if (!is_about_record(environ[i])) {
+        if (!is_withheld(environ[i])) {
             e.at[e.len++] = environ[i];
         }
     }
