@@ -7,6 +7,7 @@
 #include "broker/config/config_guard.h"
 
 #include "broker/config/config_value.h"
+#include "broker/config/image_variables.h"
 #include "broker/config/listener_protocol.h"
 
 #define STANDARD_AUTHORIZER BYTES("org.apache.kafka.metadata.authorizer.StandardAuthorizer")
@@ -173,6 +174,30 @@ static enum err check_provider(const struct config *c, const char *name, struct 
     return fail(ERR_USAGE, "%s: config.providers is not supported. Write the value itself", name);
 }
 
+/* Any other algorithm is that of a Java security provider, which has its own rules about whom to trust. */
+static enum err check_trust_manager(const struct config *c, const char *name, struct bytes value)
+{
+    value = bytes_trim(value);
+    if (value.len == 0 || !config_has_secured_listener(c) ||
+        config_list_has(BYTES("PKIX,SunPKIX,SunX509,X509,X.509,IbmX509,IbmPKIX"), value)) {
+        return OK;
+    }
+    return fail(ERR_USAGE, "%s: only PKIX is supported, with the ssl.truststore.* settings", name);
+}
+
+/* From an option of the Java runtime in KAFKA_OPTS. */
+static enum err check_revocation(const struct config *c, const struct config_extra *extra)
+{
+    if (strcmp(extra->name, JAVA_CHECK_REVOCATION) != 0 || !config_has_secured_listener(c) ||
+        !bytes_equal_ignoring_case(bytes_of(extra->value), BYTES("true"))) {
+        return OK;
+    }
+    return fail(ERR_USAGE,
+                "%s is not supported: Weir would accept revoked certificates. Remove the option, "
+                "and deny their principals with ACLs",
+                extra->name);
+}
+
 enum err config_guards_check(const struct config *c)
 {
     const struct config_extra *extra;
@@ -191,9 +216,15 @@ enum err config_guards_check(const struct config *c)
     for (int i = 0; (extra = config_extra(c, i)) != NULL; i++) {
         TRY(check_setting(extra->name, config_listener_key(bytes_of(extra->name)),
                           bytes_of(extra->value)));
+        TRY(check_revocation(c, extra));
+        if (config_listener_key(bytes_of(extra->name)) == CONFIG_SSL_TRUSTMANAGER_ALGORITHM) {
+            TRY(check_trust_manager(c, extra->name, bytes_of(extra->value)));
+        }
         if (config_name_of(bytes_of(extra->name)).of_listener) {
             TRY(check_provider(c, extra->name, bytes_of(extra->value)));
         }
     }
+    TRY(check_trust_manager(c, config_info(CONFIG_SSL_TRUSTMANAGER_ALGORITHM)->name,
+                            config_text(c, CONFIG_SSL_TRUSTMANAGER_ALGORITHM)));
     return check_listeners(c);
 }

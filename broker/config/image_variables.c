@@ -111,9 +111,11 @@ enum err image_variables_take_options(struct config *c, struct bytes options)
 {
     struct bytes jaas = option_value(options, BYTES("-Djava.security.auth.login.config="));
     struct bytes kerberos = option_value(options, BYTES("-Djava.security.krb5.conf="));
+    struct bytes revocation = option_value(options, BYTES("-D" JAVA_CHECK_REVOCATION "="));
 
     if (jaas.len > 0 && config_source(c, CONFIG_WEIR_SASL_JAAS_FILE) < CONFIG_FROM_ENVIRONMENT) {
         TRY(set(c, CONFIG_WEIR_SASL_JAAS_FILE, jaas));
     }
+    TRY(revocation.len > 0 ? config_note(c, BYTES(JAVA_CHECK_REVOCATION), revocation) : OK);
     return kerberos.len > 0 ? config_note(c, BYTES("java.security.krb5.conf"), kerberos) : OK;
 }

@@ -16,5 +16,8 @@ bool image_variable_names_secret(struct bytes name);
 /* B. Turns them into ssl.* settings, if a listener is secured. ERR_USAGE: a password file cannot be read. */
 enum err image_variables_resolve(struct env *env, struct config *c);
 
-/* Takes the value of KAFKA_OPTS. Other options than those two are for the JVM, and are ignored. */
+/* An option that Weir cannot honour. It is kept as an unknown setting, which broker/config/config_guard.c rejects. */
+#define JAVA_CHECK_REVOCATION "com.sun.net.ssl.checkRevocation"
+
+/* Takes the value of KAFKA_OPTS. Other options than these three are for the JVM, and are ignored. */
 enum err image_variables_take_options(struct config *c, struct bytes options);

@@ -6,7 +6,7 @@
  * FAILURE  Rejected content is logged once, and the old contexts stay. It is tried again every RETRY_CHECKS checks, because a
  *          certificate may become valid later.
  * STARTUP  An expired certificate is only a warning at startup. If dynamic settings cannot be used, the static ones are, because
- *          the dynamic ones can only be corrected while the node runs.
+ *          the dynamic ones can only be corrected while the node runs. The start fails instead if that would admit more clients.
  */
 #include "broker/security/node_tls.h"
 
@@ -411,6 +411,22 @@ static enum err load_first(struct node_tls *t, const struct config_view *v, int 
     return t->zero->node->options.clustered ? check_own_trust(env, l->pair) : OK;
 }
 
+static bool has_truststore(const struct tls_settings *s)
+{
+    return s->truststore_location.len + s->truststore_certificates.len > 0;
+}
+
+/* Would the static settings admit clients without a certificate, or with one of any public authority, while the dynamic ones do not? */
+static bool admits_more(const struct config_view *fixed, const struct config_view *dynamic,
+                        struct bytes listener)
+{
+    struct tls_settings f, d;
+
+    return settings_of(fixed, listener, &f) == OK && settings_of(dynamic, listener, &d) == OK &&
+           ((d.client_auth == TLS_CLIENT_AUTH_REQUIRED && f.client_auth != d.client_auth) ||
+            (f.client_auth != TLS_CLIENT_AUTH_NONE && has_truststore(&d) && !has_truststore(&f)));
+}
+
 static enum err open_entry(struct node_tls *t, int i)
 {
     const struct config *config = t->zero->config;
@@ -419,6 +435,12 @@ static enum err open_entry(struct node_tls *t, int i)
     struct entry *entry = &t->entries[i];
 
     if (load_first(t, &v, i) != OK) { /* the first check logs what is wrong with dynamic settings */
+        if (admits_more(&fixed, &v, entry->name)) {
+            return fail(ERR_USAGE,
+                        "%s. Correct that, or put ssl.client.auth=required and a trust store into "
+                        "the configuration",
+                        err_reason());
+        }
         TRY(load_first(t, &fixed, i));
     }
     log_loaded(t->zero->env, "TLS certificate loaded", entry->name, t->loaded[i].pair);

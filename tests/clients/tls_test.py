@@ -86,6 +86,8 @@ def unusable_settings_stop_the_start(ca, server):
         ({**good, "ssl.cipher.suites": "TLS_RSA_WITH_NULL_SHA256"}, "no supported suite"),
         ({**good, "listener.name.ssl.ssl.client.auth": "requird"}, "ssl.client.auth must be"),
         ({**good, "ssl.principal.mapping.rules": "RULE:(/x/"}, "ssl.principal.mapping.rules"),
+        ({**good, "ssl.trustmanager.algorithm": "Spiffe"}, "only PKIX"),
+        ({**good, "listener.name.ssl.ssl.trustmanager.algorithm": "Spiffe"}, "only PKIX"),
     ):
         said = refusal_to_start(settings)
         assert words in said and "guess" not in said, said
@@ -225,6 +227,23 @@ def a_dynamic_change_is_validated_and_survives_a_restart(ca, server):
         assert is_served(node.secured, ca.context(alice))
 
 
+def a_start_does_not_fall_back_to_weaker_settings(ca, server):
+    trusted = shutil.copy(ca.certificate, ca.base + ".trusted")
+    with TlsNode({"ssl.keystore.location": server.pem}) as node:
+        with Client(node.at) as admin:
+            admin.alter(BROKER, "1", {"listener.name.ssl.ssl.client.auth": "required", "listener.name.ssl.ssl.truststore.location": trusted})
+        node.stop()
+        os.remove(trusted)
+        for correction in "ssl.client.auth=required", f"ssl.truststore.location={ca.certificate}":
+            try:
+                node.start()
+            except RuntimeError as error:
+                assert "ca.trusted" in str(error), error
+            assert node.process is None, "it has started without the stored settings"
+            node.set(correction)
+        assert is_served(node.start().secured, ca.context(server)) and not is_served(node.secured, ca.context())
+
+
 def client_hello(ca):
     output = ssl.MemoryBIO()
     with contextlib.suppress(ssl.SSLWantReadError):
@@ -329,7 +348,7 @@ def main():
              protocols_and_suites_follow_the_settings, pipelined_requests_and_unread_responses_arrive_whole,
              a_changed_file_is_reloaded_unless_it_is_bad, a_dynamic_change_is_validated_and_survives_a_restart,
              the_wrong_protocol_and_silence_end_a_connection, stalled_handshakes_do_not_keep_clients_out,
-             a_sasl_listener_serves_nothing_before_the_login,
+             a_sasl_listener_serves_nothing_before_the_login, a_start_does_not_fall_back_to_weaker_settings,
              a_client_that_has_closed_its_side_gets_its_response, the_variables_of_kafkas_image_are_honoured]
     if missing("kcat"):
         tests.skip("librdkafka", "kcat is not installed")
