@@ -4,6 +4,7 @@
  */
 #include "broker/security/sasl_server.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/config/listener_protocol.h"
 #include "broker/image/listener_settings.h"
@@ -35,13 +36,37 @@ enum err sasl_check_class(const struct sasl_offer *offer, enum config_key key,
                         config_info(key)->name, BYTES_ARG(name));
 }
 
-static enum err offer_configure(struct sasl_server *server, struct sasl_offer *offer)
+/* Kafka starts if a JAAS section has modules only for other mechanisms, and then fails every login with this one. */
+static bool lacks_module(const struct sasl_offer *offer, const struct jaas_module *jaas)
+{
+    const struct sasl_scope *scope = &offer->scope;
+    bool needs_module =
+        scope->mechanism == SASL_OAUTHBEARER
+            ? sasl_setting(scope, CONFIG_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL).len == 0
+            : !sasl_is_scram(scope->mechanism);
+
+    return needs_module && jaas != NULL && offer->module == NULL &&
+           sasl_setting(scope, CONFIG_SASL_SERVER_CALLBACK_HANDLER_CLASS).len == 0;
+}
+
+/* Sets *is_usable if the listener should offer the mechanism. */
+static enum err offer_configure(struct sasl_server *server, struct sasl_offer *offer,
+                                bool *is_usable)
 {
     enum sasl_mechanism mechanism = offer->scope.mechanism;
     const struct jaas_module *jaas = NULL;
 
     TRY(sasl_jaas(&offer->scope, &server->arena, &jaas));
     offer->module = jaas_find(jaas, sasl_login_module(mechanism));
+    *is_usable = !lacks_module(offer, jaas);
+    if (!*is_usable) {
+        log_warn(
+            "a SASL mechanism is not offered, because the JAAS configuration lacks its login "
+            "module",
+            "listener=%.*s mechanism=%s", BYTES_ARG(offer->scope.listener),
+            sasl_mechanism_name(mechanism));
+        return OK;
+    }
     TRY(sasl_setting_number(&offer->scope, CONFIG_CONNECTIONS_MAX_REAUTH_MS, &offer->session_ms));
     return mechanism == SASL_PLAIN         ? sasl_plain_configure(server, offer)
            : mechanism == SASL_OAUTHBEARER ? sasl_oauth_configure(server, offer)
@@ -68,15 +93,19 @@ static enum err listener_configure(struct node *n, struct sasl_listener *l)
                         BYTES_ARG(name));
         }
         seen |= 1U << mechanism;
-        struct sasl_offer *offer = &l->offers[l->count++];
+        struct sasl_offer *offer = &l->offers[l->count];
+        bool is_usable = false;
         offer->scope = (struct sasl_scope){n, l->name, mechanism};
-        if (offer_configure(n->sasl, offer) != OK) {
+        if (offer_configure(n->sasl, offer, &is_usable) != OK) {
             return fail(ERR_USAGE, "listener %.*s, mechanism %s: %s", BYTES_ARG(l->name),
                         sasl_mechanism_name(mechanism), err_reason());
         }
+        l->count += is_usable;
     }
     return l->count > 0 ? OK
-                        : fail(ERR_USAGE, "listener %.*s: sasl.enabled.mechanisms is empty",
+                        : fail(ERR_USAGE,
+                               "listener %.*s: sasl.enabled.mechanisms is empty, or the JAAS "
+                               "configuration has a login module for none of them",
                                BYTES_ARG(l->name));
 }
 

@@ -5,7 +5,9 @@ import pathlib
 import shlex
 import subprocess
 
+from acl_cluster import AUTHORIZER
 from ask import BROKER, TOPIC, Client
+from cli import rows
 from node import WAIT_S, WEIR, Node, Tests, missing
 
 SCRIPT = pathlib.Path(__file__).resolve().parents[2] / "docker" / "kafka-tool"
@@ -96,6 +98,31 @@ def quotas_are_changed(node):
     assert "connection_creation_rate" in kafka(node, "configs --entity-type ips --describe")
 
 
+def users_are_changed(node):
+    user = "configs --entity-type users --entity-name bob"
+    kafka(node, f"{user} --alter --add-config 'SCRAM-SHA-256=[iterations=8192,password=a b],SCRAM-SHA-512=[password=a b]'")
+    assert "SCRAM-SHA-256,SCRAM-SHA-512" in kafka(node, f"{user} --describe")
+    kafka(node, "configs --user bob --alter --delete-config SCRAM-SHA-512")
+    described = kafka(node, f"{user} --describe")
+    assert "8192" in described and "SCRAM-SHA-512" not in described and "a b" not in described, described
+
+
+def acls_are_changed(node):
+    def listed():
+        return sorted(" ".join(str(row[k]) for k in ("principal", "permission", "operation", "resource_name", "pattern_type", "host")).lower()
+                      for row in rows(node.at, "acl", "list"))
+
+    reader = "--allow-principal User:ann --allow-host 10.0.0.1 --operation Read --operation Describe --topic a --resource-pattern-type PREFIXED"
+    kafka(node, f"acls --add {reader}")
+    kafka(node, "acls --add --deny-principal 'User:*' --topic b --cluster")
+    assert listed() == ["user:* deny all b literal *", "user:* deny all kafka-cluster literal *",
+                        "user:ann allow describe a prefixed 10.0.0.1", "user:ann allow read a prefixed 10.0.0.1"], listed()
+    kafka(node, f"acls --remove --force {reader}")
+    kafka(node, "acls --add --allow-principal User:bob --producer --consumer --topic c --group g")
+    assert len(listed()) == 7 and "User:bob" in kafka(node, "acls --list --group g"), listed()
+    assert call(node, "acls --remove --allow-principal User:bob --topic c").returncode == 2
+
+
 def health_checks_pass(node):
     assert kafka(node, "cluster cluster-id") == "Cluster ID: scripts\n"
     kafka(node, "broker-api-versions")
@@ -121,8 +148,10 @@ def anything_else_is_refused_by_name(node):
 
 
 tests = Tests()
-with Node("cluster.id=scripts", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1") as broker:
+with Node("cluster.id=scripts", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", AUTHORIZER,
+          "super.users=User:ANONYMOUS", "weir.audit.enable=false") as broker:
     for test in (topics_are_created_described_and_deleted, records_have_keys_and_kafkas_format, a_group_commits_and_is_reset,
-                 settings_are_changed, quotas_are_changed, health_checks_pass, anything_else_is_refused_by_name):
+                 settings_are_changed, quotas_are_changed, users_are_changed, acls_are_changed, health_checks_pass,
+                 anything_else_is_refused_by_name):
         tests.test(test, broker)
 tests.end()

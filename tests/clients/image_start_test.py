@@ -1,0 +1,132 @@
+#!/usr/bin/env python3
+"""The image's start scripts (docker/run), with the security settings that compose files for Kafka's images commonly have."""
+import contextlib
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+
+import certificates
+from certificates import PASSWORD, Authority, write
+from node import WAIT_S, WEIR, Tests, free_port, missing
+from sasl import SHA_256, SHA_512, entry
+from tls_node import AUTHORIZER
+
+DOCKER = pathlib.Path(__file__).resolve().parents[2] / "docker"
+SHELL = ["sh"] if missing("busybox") else ["busybox", "sh"]
+ODD_PASSWORD = "a b\\n$x'=*"
+
+
+class Container:
+    def __init__(self, folder):
+        self.folder, self.ca = folder, Authority(folder)
+        self.at, self.controller = (f"localhost:{free_port()}" for _ in range(2))
+        self.variables = {"PATH": f"{os.path.dirname(WEIR)}:{os.environ['PATH']}", "XDG_CONFIG_HOME": folder,
+                          "KAFKA_LOG_DIRS": folder + "/data", "KAFKA_WEIR_CORES": "1"}
+        for name, script in ("storage", "kafka-tool"), ("server-start", "run"):
+            pathlib.Path(folder, f"kafka-{name}.sh").symlink_to(DOCKER / script)
+
+    def layout(self, protocol):
+        return {"node.id": "1", "process.roles": "broker,controller", "controller.quorum.voters": f"1@{self.controller}",
+                "listeners": f"MY_CLIENTS://{self.at},CONTROLLER://{self.controller}", "controller.listener.names": "CONTROLLER",
+                "listener.security.protocol.map": f"MY_CLIENTS:{protocol},CONTROLLER:{protocol}",
+                "inter.broker.listener.name": "MY_CLIENTS", "sasl.mechanism.controller.protocol": "PLAIN",
+                "sasl.mechanism.inter.broker.protocol": "PLAIN"}
+
+    def set(self, prefix, settings):
+        self.variables |= {prefix + key.upper().replace(".", "_"): value for key, value in settings.items()}
+
+    def properties(self, name, settings):
+        return write(f"{self.folder}/{name}", "".join(f"{k}={v}\n".replace("\\", "\\\\") for k, v in settings.items()))
+
+    def format(self, *arguments):
+        subprocess.run([*SHELL, self.folder + "/kafka-storage.sh", "format", "-t", "id", *arguments], env=self.variables,
+                       stdout=subprocess.DEVNULL, timeout=WAIT_S, check=True)
+
+    @contextlib.contextmanager
+    def running(self, *command):
+        log = pathlib.Path(self.folder, "log")
+        with log.open("w", encoding="utf-8") as errors, subprocess.Popen(
+                [*SHELL, *(command or [DOCKER / "run"])], env=self.variables, stdout=subprocess.PIPE, stderr=errors, text=True) as broker:
+            try:
+                assert broker.stdout.readline().startswith("ready"), log.read_text(encoding="utf-8")
+                yield log
+            finally:
+                broker.terminate()
+
+    def accepts(self, mechanism, user, password, tls=True):
+        escaped = password.replace("\\", "\\\\")
+        client = {"security.protocol": "SASL_SSL" if tls else "SASL_PLAINTEXT", "sasl.mechanism": mechanism,
+                  "sasl.jaas.config": entry(mechanism, f'username="{user}" password="{escaped}"'),
+                  **({"ssl.truststore.location": self.ca.certificate} if tls else {})}
+        return subprocess.run([WEIR, "topic", "list", "-b", self.at, "--command-config", self.properties("client", client)],
+                              env=self.variables, capture_output=True, timeout=WAIT_S, check=False).returncode == 0
+
+
+def apache_variables_with_formatted_users(box):
+    plain, secret = entry("PLAIN", 'username="admin" password="one" user_admin="one"'), write(box.folder + "/secret", PASSWORD + "\n")
+    box.set("KAFKA_", {
+        **box.layout("SASL_SSL"), "sasl.enabled.mechanisms": "PLAIN", "authorizer.class.name": AUTHORIZER, "super.users": "User:admin",
+        "listener.name.my_clients.sasl.enabled.mechanisms": f"PLAIN,{SHA_256},{SHA_512}",
+        "listener.name.my_clients.plain.sasl.jaas.config": plain, "listener.name.controller.plain.sasl.jaas.config": plain,
+        "listener.name.my__clients.scram___sha___256.sasl.jaas.config": entry(SHA_256),
+        "ssl.keystore.filename": box.ca.issue("server", names="DNS:localhost").pkcs12(), "ssl.keystore.credentials": secret,
+        "ssl.key.credentials": secret, "ssl.truststore.filename": box.ca.pkcs12(), "ssl.truststore.credentials": secret,
+        "ssl.endpoint.identification.algorithm": "", "ssl.client.auth": "required", "early.start.listeners": "CONTROLLER"})
+    box.format("--add-scram", f'{SHA_256}=[name="ann",password="a,b"]', "-S", f"{SHA_512}=[name=bob,password={ODD_PASSWORD}]")
+    assert os.stat(box.folder + "/data/initial-users").st_mode & 0o077 == 0
+    for _ in range(2):
+        with box.running():
+            assert box.accepts(SHA_256, "ann", "a,b") and box.accepts(SHA_512, "bob", ODD_PASSWORD) and box.accepts("PLAIN", "admin", "one")
+            assert not box.accepts(SHA_512, "ann", "a,b")
+
+
+def a_properties_file_with_more_mechanisms_than_login_modules(box):
+    del box.variables["KAFKA_LOG_DIRS"]
+    file = box.properties("server.properties", {
+        **box.layout("SASL_PLAINTEXT"), "log.dirs": box.folder + "/logs", "sasl.enabled.mechanisms": "GSSAPI",
+        "sasl.mechanism.controller.protocol": SHA_256, "sasl.mechanism.inter.broker.protocol": SHA_256})
+    box.variables["KAFKA_OPTS"] = "-Djava.security.auth.login.config=" + write(
+        box.folder + "/jaas.conf", "KafkaServer {\n" + entry(SHA_256, 'username="admin" password="one"') + "\n};\n")
+    box.format("--config", file, f"--add-scram={SHA_256}=[name=ann,password=two]", "--ignore-formatted")
+    with box.running(box.folder + "/kafka-server-start.sh", file, "--override",
+                     f"sasl.enabled.mechanisms=PLAIN,GSSAPI,OAUTHBEARER,{SHA_256}") as log:
+        assert box.accepts(SHA_256, "ann", "two", tls=False) and not box.accepts("PLAIN", "admin", "one", tls=False)
+        assert log.read_text(encoding="utf-8").count("is not offered") >= 3
+
+
+def bitnami_variables(box, store):
+    server = box.ca.issue("server")
+    files = {"keystore.key": server.encrypted_key(), "keystore.pem": server.certificate, "truststore.pem": box.ca.certificate} \
+        if store == "PEM" else {"keystore.jks": server.pkcs12(), "truststore.jks": box.ca.pkcs12()}
+    for name, path in files.items():
+        shutil.copy(path, f"{box.folder}/kafka.{name}")
+    box.set("KAFKA_CFG_", box.layout("SASL_SSL"))
+    box.set("KAFKA_", {"client.users": "ann,bob", "client.passwords": f"one,{ODD_PASSWORD}", "inter.broker.user": "node",
+                       "inter.broker.password": "three", "controller.user": "voter", "controller.password": "four",
+                       "certs.dir": box.folder, "certificate.password": PASSWORD, "tls.type": store})
+    with box.running():
+        assert box.accepts("PLAIN", "bob", ODD_PASSWORD) and box.accepts(SHA_512, "bob", ODD_PASSWORD) and box.accepts(SHA_256, "ann", "one")
+        assert not box.accepts("PLAIN", "ann", ODD_PASSWORD) and not box.accepts("PLAIN", "user", "bitnami")
+    box.variables["KAFKA_TLS_MY_CLIENTS_CLIENT_AUTH"] = "required"
+    with box.running():
+        assert not box.accepts("PLAIN", "ann", "one")
+
+
+def revocation_checks_are_refused(box):
+    box.set("KAFKA_", {**box.layout("SSL"), "opts": "-Xmx1g -Dcom.sun.net.ssl.checkRevocation=true",
+                       "ssl.keystore.location": box.ca.issue("server").pem, "ssl.truststore.location": box.ca.certificate})
+    done = subprocess.run([*SHELL, DOCKER / "run"], env=box.variables, capture_output=True, text=True, timeout=WAIT_S, check=False)
+    assert done.returncode != 0 and "revoked certificates" in done.stderr, done
+
+
+tests = Tests()
+if not certificates.available():
+    tests.skip("start scripts", "openssl is not installed")
+    tests.end()
+for test, *more in ((apache_variables_with_formatted_users,), (a_properties_file_with_more_mechanisms_than_login_modules,),
+                    (bitnami_variables, "PEM"), (bitnami_variables, "JKS"), (revocation_checks_are_refused,)):
+    with tempfile.TemporaryDirectory(prefix="weir-test-") as directory:
+        tests.test(test, Container(directory), *more)
+tests.end()
