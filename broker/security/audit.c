@@ -24,6 +24,7 @@ enum {
     RETRY_US = 1000 * 1000,
     WRITE_US = 5 * 1000 * 1000, /* after which the topic is planned again */
     SHUTDOWN_US = 1000 * 1000,
+    FAILURE_QUIET_US = 10 * 1000 * 1000, /* a new cluster or a change of leader needs no warning */
     FAILURE_LOG_US = 60 * 1000 * 1000,
     SMALL_REQUEST_BYTES = 4 << 10, /* its text is always within the limits */
 };
@@ -50,10 +51,10 @@ struct audit {
     uint64_t seed;
     struct seen seen[AUDIT_KIND_COUNT][AUDIT_DISTINCT_MAX];
     int seen_count[AUDIT_KIND_COUNT];
-    uint64_t dropped;           /* since the last overflow record */
-    uint64_t dropped_logged;    /* of those */
-    uint64_t failure_logged_us; /* 0: never */
-    uint64_t shutdown_us;       /* 0: the node is not stopping */
+    uint64_t dropped;        /* since the last overflow record */
+    uint64_t dropped_logged; /* of those */
+    uint64_t warn_us;        /* when a failure is logged next; 0: the last write succeeded */
+    uint64_t shutdown_us;    /* 0: the node is not stopping */
 };
 
 static const char *const kind_names[AUDIT_KIND_COUNT] = {"login", "login_failed", "denied"};
@@ -101,8 +102,10 @@ static void write_failed(struct audit *a, const char *reason)
 {
     uint64_t now_us = a->core->now_us;
 
-    if (a->failure_logged_us == 0 || now_us - a->failure_logged_us >= FAILURE_LOG_US) {
-        a->failure_logged_us = now_us;
+    if (a->warn_us == 0) {
+        a->warn_us = now_us + FAILURE_QUIET_US;
+    } else if (now_us >= a->warn_us) {
+        a->warn_us = now_us + FAILURE_LOG_US;
         log_warn("cannot write audit records, keeping them for a retry",
                  "records=%" PRIu64 " reason=\"%s\"", a->core->stats.audit_records_queued, reason);
     }
@@ -118,6 +121,7 @@ static void written(struct broker_produce *p, enum kafka_error error)
         write_failed(a, kafka_error_info(error)->name);
         return;
     }
+    a->warn_us = 0;
     a->core->stats.audit_records += (uint64_t)a->batch_records;
     a->core->stats.audit_records_queued -= (uint64_t)a->batch_records;
     buf_reset(&a->batch);
