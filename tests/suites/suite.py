@@ -18,11 +18,14 @@ sys.dont_write_bytecode = True
 from node import WEIR, Node  # noqa: E402 pylint: disable=wrong-import-position
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "weir"
-SERVED = "core,idem,group,group848,admin,txn,compaction,follower"
+SERVED = "core,idem,group,group848,admin,txn,compaction,follower,quota"
+OPEN_AUTHORIZER = ("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                   "allow.everyone.if.no.acl.found=true")
 
 
 class Suite:
-    def __init__(self, name, doc, limit, options=None):
+    def __init__(self, name, doc, limit, options=None, security=""):
+        """security: which of acl and sasl the runner sets up. It does so only on a single node of its own."""
         self.results = {}
         parser = argparse.ArgumentParser(description=doc, formatter_class=argparse.RawDescriptionHelpFormatter)
         parser.add_argument("--bootstrap", help="a server that runs already; without it one is started")
@@ -36,6 +39,8 @@ class Suite:
         self.args = parser.parse_args()
         if self.args.nodes > 1:
             self.args.needs += ",nodes"
+        elif not self.args.bootstrap and self.args.needs == SERVED:
+            self.args.needs += "," + security
         self.called(name)
 
     def called(self, name):
@@ -44,6 +49,9 @@ class Suite:
         self.logs = CACHE / "logs" / name
         self.logs.mkdir(parents=True, exist_ok=True)
         self.expected = self.read_expected()
+
+    def needs(self, part):
+        return part in self.args.needs.split(",")
 
     def read_expected(self):
         """{test: points} of what is to run."""
