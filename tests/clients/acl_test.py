@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """The ACL APIs, and the rules that take more than one request to show. acl_matrix_test.py has the access of each API.
 
-    [WEIR_OLD=path/to/a/build/of/level/0] acl_test.py
+    [WEIR_OLD=path/to/a/build/of/level/0] acl_test.py [long]
 
-Without WEIR_OLD the mixed cluster is skipped.
+Without WEIR_OLD the mixed cluster is skipped. With `long`, a node is filled with 200,000 ACLs.
 """
 import contextlib
 import signal
+import sys
 import tempfile
 
 from acl_cluster import (
@@ -34,7 +35,7 @@ from batch import batch
 from cli import until
 from cluster_test import Member
 from feature_level_test import OLD
-from node import WEIR, Tests, free_port
+from node import WEIR, Node, Tests, free_port
 from share_protocol_test import ACCEPT, ack, acquired, heartbeat, offsets, reset
 
 DENIED = "TOPIC_AUTHORIZATION_FAILED"
@@ -82,6 +83,15 @@ def one_request_changes_a_bounded_number(cluster, _):
     assert errors(cluster.admin.call("delete_acls", 3, filters=[EVERYTHING])) == {"INVALID_REQUEST"}
     answer = cluster.admins[1].call("delete_acls", 3, filters=[{**EVERYTHING, "principal_filter": "User:a"}])
     assert len(answer["filter_results"][0]["matching_acls"]) == 10000 and len(listed(cluster.admin)) == 1
+
+
+def a_cluster_has_a_bounded_number():
+    with Node(AUTHORIZER, "super.users=User:ANONYMOUS") as node, Client(node.at) as admin:
+        def create(first, count):
+            return errors(admin.call("create_acls", 3, creations=[acl("a", "Read Topic", str(first + i)) for i in range(count)]))
+
+        assert all(create(first, 10000) == {"NONE"} for first in range(0, 200000, 10000))
+        assert create(200000, 1) == {"POLICY_VIOLATION"} and create(0, 1) == {"NONE"}
 
 
 def a_change_applies_to_open_connections_and_fetch_sessions(cluster, _):
@@ -278,6 +288,8 @@ def main():
             cluster.clear()
             tests.test(test, cluster, alice)
     tests.test(a_controller_without_an_authorizer_gives_no_rights, (WEIR, WEIR))
+    if "long" in sys.argv:
+        tests.test(a_cluster_has_a_bounded_number)
     if OLD:
         tests.test(a_controller_without_an_authorizer_gives_no_rights, (OLD, WEIR))
         for settings in ((), (AUTHORIZER, "allow.everyone.if.no.acl.found=true")):

@@ -103,6 +103,22 @@ def a_handler_without_an_api_is_refused(out):
     return code != 0 and "pong.c: no API has that name" in text
 
 
+def a_handler_needs_valid_access(out):
+    cases = ((None, "must declare"), ({}, "must declare"), ({"entry": []}, "must declare"), ({"later": ["Read Topic"]}, "must declare"),
+             ({"handler": ["Eat Topic"]}, "is not an operation"), ({"entry": ["Read Table"]}, "is not an operation"),
+             ({"entry": ["Read Group"]}, "cannot be checked on entry"), ({"entry": ["Read Topic"]}, "cannot be checked on entry"),
+             ("none", None), ({"entry": ["Alter Cluster"], "handler": ["Read Topic"]}, None))
+    with tempfile.TemporaryDirectory() as handlers:
+        open(os.path.join(handlers, "ping.c"), "w", encoding="utf-8").close()
+        for access, words in cases:
+            schema = RIGHT if access is None else change(["access"], access)
+            code, text = generate({"ping.json": schema, "errors.json": ERRORS}, out, "dispatch", handlers)
+            if (code == 0) != (words is None) or (words or "") not in text:
+                print(f"access {access}: status {code}, {text}")
+                return False
+    return True
+
+
 def all_files(folder):
     out = {}
     for at, _, names in os.walk(folder):
@@ -125,7 +141,7 @@ def the_same_schemas_give_the_same_bytes(out):
 def main():
     passed = failed = 0
     for test in (a_right_schema_is_taken, mistakes_are_refused, two_apis_of_one_key_are_refused,
-                 a_handler_without_an_api_is_refused, the_same_schemas_give_the_same_bytes):
+                 a_handler_without_an_api_is_refused, a_handler_needs_valid_access, the_same_schemas_give_the_same_bytes):
         with tempfile.TemporaryDirectory() as out:
             if test(os.path.join(out, "made")):
                 passed += 1
