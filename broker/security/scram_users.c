@@ -205,6 +205,25 @@ const struct user_scram_credential_record *scram_user_stored(const struct image 
     return image == NULL ? NULL : image_record_find(image, RECORDS_SCRAM, &probe);
 }
 
+static void put_marker(struct metadata *m, struct bytes name, enum sasl_mechanism mechanism,
+                       struct bytes content)
+{
+    struct user_scram_credential_record marker = {.name = name,
+                                                  .mechanism = (int8_t)-scram_type(mechanism),
+                                                  .salt = BYTES(""),
+                                                  .stored_key = BYTES(""),
+                                                  .server_key = content};
+
+    metadata_put_record(m, &user_scram_credential_record_message, &marker);
+}
+
+/* The marker of the empty name holds the secret for decoy salts. It is random, because a salt that was derived from a user's key
+ * would let anybody test guesses of that user's password without logging in. */
+static const struct user_scram_credential_record *shared_secret(const struct image *image)
+{
+    return scram_user_stored(image, BYTES(""), (int8_t)-scram_type(SASL_SCRAM_SHA_256));
+}
+
 void scram_user_put(struct metadata *m, struct bytes name, enum sasl_mechanism mechanism,
                     const struct scram_credential *credential)
 {
@@ -217,27 +236,25 @@ void scram_user_put(struct metadata *m, struct bytes name, enum sasl_mechanism m
         .iterations = credential->iterations,
     };
 
+    if (shared_secret(metadata_draft(m)) == NULL) {
+        uint8_t secret[SASL_DECOY_SECRET_BYTES];
+
+        crypto_random(metadata_core(m)->env, secret, sizeof(secret));
+        put_marker(m, BYTES(""), SASL_SCRAM_SHA_256, (struct bytes){secret, sizeof(secret)});
+    }
     metadata_put_record(m, &user_scram_credential_record_message, &record);
 }
 
 void scram_user_put_initial(struct metadata *m, struct bytes name, enum sasl_mechanism mechanism,
                             const struct scram_credential *credential)
 {
-    uint8_t secret[SASL_DECOY_SECRET_BYTES]; /* for scram_users_decoy() */
-    struct user_scram_credential_record marker = {.name = name,
-                                                  .mechanism = (int8_t)-scram_type(mechanism),
-                                                  .salt = BYTES(""),
-                                                  .stored_key = BYTES(""),
-                                                  .server_key = {secret, sizeof(secret)}};
-
     if (has_marker(metadata_draft(m), name, mechanism)) {
         return;
     }
     if (scram_user_stored(metadata_draft(m), name, scram_type(mechanism)) == NULL) {
         scram_user_put(m, name, mechanism, credential);
     }
-    crypto_random(metadata_core(m)->env, secret, sizeof(secret));
-    metadata_put_record(m, &user_scram_credential_record_message, &marker);
+    put_marker(m, name, mechanism, BYTES(""));
 }
 
 bool scram_users_find(const struct node *n, const struct image *image, struct scram_exchange *x)
@@ -281,14 +298,12 @@ static int32_t usual_iterations(const struct image *image, enum sasl_mechanism m
     return SCRAM_ITERATIONS_MIN;
 }
 
-/* The first stored record provides a secret that all nodes share. */
 enum err scram_users_decoy(const struct node *n, const struct image *image,
                            struct scram_exchange *x)
 {
-    const struct user_scram_credential_record *first =
-        stored_count(image) > 0 ? image_record_at(image, RECORDS_SCRAM, 0) : NULL;
-    struct bytes secret = first != NULL
-                              ? first->server_key
+    const struct user_scram_credential_record *shared = shared_secret(image);
+    struct bytes secret = shared != NULL
+                              ? shared->server_key
                               : (struct bytes){n->sasl->decoy_secret, SASL_DECOY_SECRET_BYTES};
     struct bytes label =
         arena_format(x->arena, "decoy %d %.*s", scram_type(x->mechanism), BYTES_ARG(x->username));

@@ -122,6 +122,10 @@ def an_unknown_scram_user_looks_like_a_known_one(node):
     node.stop()
     node.start()
     assert salt("nobody") == seen != salt("somebody") and seen.endswith(",i=4096")
+    with node.anonymous() as client:
+        assert client.alter_users([upsertion("AAA", "first in order")]) == {"AAA": "NONE"}
+        assert salt("nobody") == seen, "the salt depends on a user's password"
+        client.alter_users([], [("AAA", SHA_256)])
     known, unknown = (refusal(node.login, "scram", user, "wrong") for user in ("admin", "nobody"))
     assert (known.name, known.message) == (unknown.name, unknown.message)
 
