@@ -16,6 +16,7 @@
 #include "broker/config/listener_protocol.h"
 #include "broker/config/memory_shares.h"
 #include "broker/controller/readiness.h"
+#include "broker/http/http_listeners.h"
 #include "broker/node_life.h"
 
 #include <stdio.h>
@@ -106,6 +107,10 @@ static void print_ready(const struct node *n, const char *hint, uint64_t took_us
             hint, at, hint, at);
     }
     (void)fflush(stdout);
+    if (hint != NULL &&
+        http_listeners_url(node_core(n, 0))[0] != 0) { /* programs count the lines above */
+        (void)fprintf(stderr, "open  %s\n", http_listeners_url(node_core(n, 0)));
+    }
     if (!joining) {
         readiness_announce();
     }
@@ -249,6 +254,7 @@ static int run_in(struct env *env, const struct broker_options *o)
         .voters = bootstrap_config.voters.at,
         .seeds = bootstrap_config.seeds,
         .network = &network,
+        .api_serve = o->api_serve,
         .spin_us = env_linux_core_count() > 1 ? SPIN_US : 0,
     };
 

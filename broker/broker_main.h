@@ -3,12 +3,14 @@
 
 #include "base/bytes.h"
 
+struct api_exchange;
 struct config;
 
 struct broker_options {
     struct config *config; /* checked; node.id and cluster.id may follow from other nodes */
     struct bytes data_dir; /* null: log.dirs, else log.dir, one of which is set */
     const char *hint; /* how `weir` is called here: commands to try follow "ready"; NULL: none */
+    void (*api_serve)(struct api_exchange *x); /* broker/http/api_exchange.h */
 };
 
 enum { BROKER_EXIT_OK = 0, BROKER_EXIT_FAILED = 1, BROKER_EXIT_USAGE = 2 };

@@ -16,3 +16,13 @@ endif()
 
 weir_module(broker weir_storage weir_raft weir_protocol weir_base PkgConfig::PCRE2 llhttp)
 weir_dispatch(weir_broker)
+
+# The console's files and the description of the HTTP API are part of the program.
+file(GLOB static_files CONFIGURE_DEPENDS broker/http/openapi.yaml broker/http/console/*.html broker/http/console/*.css
+     broker/http/console/*.js broker/http/console/*.svg)
+add_custom_command(
+  OUTPUT ${CMAKE_BINARY_DIR}/static_files_table.c
+  COMMAND Python3::Interpreter ${CMAKE_SOURCE_DIR}/broker/http/embed.py ${CMAKE_BINARY_DIR}/static_files_table.c ${static_files}
+  DEPENDS broker/http/embed.py ${static_files}
+  COMMENT "broker: embed the console")
+target_sources(weir_broker PRIVATE ${CMAKE_BINARY_DIR}/static_files_table.c)

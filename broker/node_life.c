@@ -188,6 +188,7 @@ static const struct peer_handler takers[] = {
     {.kind = PEER_FAREWELL, .take = broker_watch_take_farewell},
     {.kind = PEER_PRODUCE, .asked = forward_produce_asked},
     {.kind = PEER_CALL, .asked = broker_call_asked},
+    {.kind = PEER_STATS, .asked = http_stats_asked},
     {.kind = PEER_SNAPSHOT, .asked = metadata_snapshot_asked},
     {.kind = PEER_RAFT, .take = raft_groups_take, .changed = raft_groups_peer_changed},
     {.kind = PEER_FORMATION, .asked = formation_asked, .changed = formation_peer_changed},

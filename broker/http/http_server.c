@@ -10,7 +10,10 @@
 #include "base/mem.h"
 #include "base/transport.h"
 #include "broker/core/acceptor.h"
+#include "broker/security/audit.h"
+#include "broker/security/broker_call.h"
 #include "broker/security/handshake.h"
+#include "broker/security/login.h"
 #include "broker/security/node_tls.h"
 
 enum { INPUT_BYTES = 16 << 10, DRAIN_US = 250 * 1000 };
@@ -29,6 +32,7 @@ struct http_connection {
     struct core_socket socket;
     struct transport transport; /* not during the handshake, which owns the socket */
     struct handshake *handshake;
+    struct buf principal;
     enum { HANDSHAKE, READING, SERVING, WRITING, DRAINING } state;
     uint32_t interest; /* of the poller */
     struct timer deadline;
@@ -88,6 +92,7 @@ static void connection_free(struct http_connection *c)
     timer_wheel_cancel(&s->core->timers, &c->resume);
     list_remove(&s->connections, &c->link);
     http_parser_free(c->parser);
+    buf_deinit(&c->principal);
     arena_deinit(&c->request.arena);
     mem_free(c);
 }
@@ -127,7 +132,9 @@ void http_respond(struct http_request *rq, const struct http_response *r)
 
     ASSERT(c->state == SERVING);
     c->is_last = c->is_refused || !c->server->options.keep_alive || !rq->message->keep_alive;
-    c->body = bytes_equal(rq->message->method, BYTES("HEAD")) ? BYTES_NULL : r->body;
+    c->body = bytes_equal(rq->message->method, BYTES("HEAD")) || r->status == HTTP_NOT_MODIFIED
+                  ? BYTES_NULL
+                  : r->body;
     c->head = arena_format(&rq->arena,
                            "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\n%s"
                            "X-Content-Type-Options: nosniff\r\nCache-Control: %s\r\n%s\r\n",
@@ -272,16 +279,40 @@ static void begin_reading(struct http_connection *c)
     }
 }
 
+static void audit_certificate(const struct http_connection *c, const struct handshake_result *r)
+{
+    bool failed = r->err != OK;
+
+    audit_record(c->server->core,
+                 &(struct audit_event){.kind = failed ? AUDIT_LOGIN_FAILED : AUDIT_LOGIN,
+                                       .principal = failed ? r->subject : r->principal,
+                                       .listener = c->server->options.tls_listener,
+                                       .peer = &c->request.peer,
+                                       .client_id = BROKER_CALL_CLIENT_ID,
+                                       .mechanism = BYTES("SSL"),
+                                       .reason = bytes_of(failed ? r->reason : NULL)});
+}
+
 static void handshake_done(void *owner, const struct handshake_result *result)
 {
     struct http_connection *c = owner;
 
     c->handshake = NULL;
+    if (result->err == ERR_USAGE || result->principal.len > 0) {
+        audit_certificate(c, result);
+    }
     if (result->err != OK) {
         connection_end(c);
         return;
     }
     c->transport = result->transport;
+    c->state = READING;
+    buf_init(&c->principal, LOGIN_PRINCIPAL_BYTES_MAX);
+    if (result->principal.len > 0 && buf_add(&c->principal, result->principal) != OK) {
+        connection_end(c);
+        return;
+    }
+    c->request.certified = buf_view(&c->principal);
     begin_reading(c);
 }
 
@@ -346,11 +377,12 @@ static void take(struct acceptor *a, int socket, const struct env_address *peer,
         begin_reading(c);
         return;
     }
-    const struct handshake_plan plan = {.socket = socket,
-                                        .context =
-                                            node_tls_pair(s->core, s->options.tls_listener).server,
-                                        .done = handshake_done,
-                                        .owner = c};
+    const struct handshake_plan plan = {
+        .socket = socket,
+        .context = node_tls_pair(s->core, s->options.tls_listener).server,
+        .rules = node_tls_rules(s->core->node, s->options.tls_listener),
+        .done = handshake_done,
+        .owner = c};
 
     if (plan.context == NULL || handshake_start(s->core, &plan, &c->handshake) != OK) {
         env_close_socket(s->core->env, socket);

@@ -25,7 +25,8 @@ struct http_request {
     const struct http_message *message;
     struct env_address peer, local;
     bool is_tls;
-    struct arena arena; /* ends with the request */
+    struct bytes certified; /* the principal of the client's certificate; empty: none */
+    struct arena arena;     /* ends with the request */
 
     /* The handler's. release() is called once when the request ends: its response was sent, its connection broke or timed out, or
      * the server closes. It cancels what is still under way, and frees what the response pointed to. May be NULL. */

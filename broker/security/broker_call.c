@@ -92,6 +92,11 @@ static enum err decode_answer(struct broker_call *call, struct bytes answer)
         return ERR_NOMEM;
     }
     struct wire_reader r = wire_reader_of(kept);
+    if (call->of_client != NULL) {
+        call->of_client->throttle_ms = wire_u32(&r);
+        call->of_client->response = bytes_slice(kept, sizeof(uint32_t), kept.len);
+        return kept.len >= sizeof(uint32_t) ? OK : ERR_CLOSED;
+    }
     enum err e = message_read(&r, call->arena, api->response, api->last_stable, call->out);
     return e == OK || e == ERR_NOMEM ? e : ERR_CLOSED;
 }
@@ -160,15 +165,19 @@ static bool encode_call(struct broker_call *call, const struct api_info *api)
     const struct caller *caller = call->caller == NULL ? &CALLER_NODE : call->caller;
     size_t head_bytes = HEAD_FIXED_BYTES + caller_size(caller);
     uint8_t *head = arena_alloc(call->arena, head_bytes);
+    const struct client_request *client = call->of_client;
 
-    call->body = message_bytes(call->arena, api->request, api->last_stable, call->in);
+    call->body = client != NULL
+                     ? client->request
+                     : message_bytes(call->arena, api->request, api->last_stable, call->in);
     if (call->arena->exhausted) {
         return false;
     }
     struct wire_writer w = wire_writer_of(head, head_bytes);
-    wire_put_u8(&w, call->node == BROKER_CALL_ANY);
+    wire_put_u8(&w, (call->node == BROKER_CALL_ANY ? CALL_FOR_CONTROLLER : 0) |
+                        (client != NULL ? CALL_OF_CLIENT : 0));
     wire_put_u16(&w, (uint16_t)api->key);
-    wire_put_u16(&w, (uint16_t)api->last_stable);
+    wire_put_u16(&w, (uint16_t)(client != NULL ? client->version : api->last_stable));
     caller_write(&w, caller);
     call->head = (struct bytes){head, head_bytes};
     return true;

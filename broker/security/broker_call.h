@@ -24,15 +24,31 @@ enum {
     BROKER_CALL_SERVED_MAX = 4096, /* calls that one core serves at a time */
 };
 
+struct login;
 struct served_call;
+
+/* A request that a client of the HTTP API makes. Quotas apply to it, and the caller encodes and decodes, so that a core need not. */
+struct client_request {
+    int16_t version;
+    struct bytes request;     /* without a header; it lives until the call ends */
+    struct env_address local; /* where the client has reached this node */
+    struct login *login;      /* for the SASL APIs, on this node; may be NULL */
+    /* Set if done() gets OK. */
+    struct bytes response; /* without a header, in the call's arena */
+    uint32_t throttle_ms;
+};
+
+/* Their client id, for quotas and the audit trail. */
+#define BROKER_CALL_CLIENT_ID BYTES("weir-http")
 
 struct broker_call {
     const struct caller *caller; /* NULL: CALLER_NODE. Read only during broker_call_start() */
     int16_t api;
-    const void *in;      /* read only during broker_call_start() */
-    void *out;           /* filled in if done() gets OK */
-    struct arena *arena; /* holds the encoded request and what `out` points to */
-    uint64_t timeout_us; /* 0: BROKER_CALL_US */
+    const void *in;                   /* read only during broker_call_start() */
+    void *out;                        /* filled in if done() gets OK */
+    struct client_request *of_client; /* if set, it takes the place of `in` and `out` */
+    struct arena *arena;              /* holds the encoded request and what `out` points to */
+    uint64_t timeout_us;              /* 0: BROKER_CALL_US */
     /* Optional: on another node, the core that owns this partition serves the call, instead of core 0. */
     struct uuid topic_id;
     int32_t partition;

@@ -11,6 +11,7 @@
 #include "broker/metadata/metadata.h"
 #include "broker/security/audit.h"
 #include "broker/security/entry.h"
+#include "broker/security/quota.h"
 #include "schema/dispatch.h"
 
 enum { SERVED_ARENA_BYTES = 256 << 20 };
@@ -21,6 +22,7 @@ struct served_call {
     struct message message;
     struct arena arena;
     const struct dispatch_row *row;
+    bool is_of_client;
     /* Who waits: another node, or a call of this core, or nobody any more. */
     struct peer_request *remote;
     struct broker_call *local;
@@ -61,7 +63,9 @@ static struct bytes encode_answer(struct served_call *s)
     const struct reply_range *range = s->rq.ranges_first;
     struct message_gaps gaps = {0};
     size_t plain_bytes = message_size_gaps(m, s->rq.version, s->rq.out, &gaps.max);
-    size_t total = 1 + message_size(m, s->rq.version, s->rq.out), from = 0;
+    size_t total = 1 + (s->is_of_client ? sizeof(uint32_t) : 0) +
+                   message_size(m, s->rq.version, s->rq.out),
+           from = 0;
     uint8_t *plain = arena_alloc(&s->arena, plain_bytes), *at = arena_alloc(&s->arena, total);
 
     gaps.at = ARENA_ARRAY(&s->arena, struct message_gap, gaps.max);
@@ -72,6 +76,9 @@ static struct bytes encode_answer(struct served_call *s)
     message_write_gaps(&w, m, s->rq.version, s->rq.out, &gaps);
     w = wire_writer_of(at, total);
     wire_put_u8(&w, CALL_ANSWERED);
+    if (s->is_of_client) {
+        wire_put_u32(&w, s->rq.throttle_ms);
+    }
     for (int32_t i = 0; i < gaps.len; i++) {
         wire_put_bytes(&w, (struct bytes){plain + from, gaps.at[i].position - from});
         put_records(&w, gaps.at[i].records, &range);
@@ -86,6 +93,10 @@ static void served_finished(struct request *rq)
 {
     static const uint8_t refused = CALL_REFUSED;
     struct served_call *s = CONTAINER_OF(rq, struct served_call, rq);
+
+    if (s->is_of_client) {
+        quota_request_ends(rq, s->row);
+    }
     struct bytes answer =
         rq->close || rq->abandoned || s->arena.exhausted ? BYTES_NULL : encode_answer(s);
 
@@ -111,13 +122,15 @@ static enum call_status decode(struct served_call *s, struct bytes head, struct 
     if (s->arena.exhausted) {
         return CALL_BUSY;
     }
-    bool for_controller = wire_u8(&h) != 0;
+    uint8_t flags = wire_u8(&h);
+    s->is_of_client = (flags & CALL_OF_CLIENT) != 0;
+    rq->client_id = s->is_of_client ? BROKER_CALL_CLIENT_ID : BYTES_NULL;
     rq->api_key = (int16_t)wire_u16(&h);
     rq->version = (int16_t)wire_u16(&h);
     if (!caller_read(&h, &rq->caller)) {
         return CALL_REFUSED;
     }
-    if (for_controller && !metadata_decides(rq->core)) {
+    if ((flags & CALL_FOR_CONTROLLER) != 0 && !metadata_decides(rq->core)) {
         return CALL_NOT_CONTROLLER;
     }
     s->row = rq->core->node->options.api_find(rq->api_key);
@@ -141,7 +154,9 @@ static void serve(struct core *c, struct message *m)
 
     s->rq.image = c->image == NULL ? NULL : image_ref(c->image);
     s->rq.holds = 1;
+    uint64_t began_us = s->is_of_client ? quota_request_begins(&s->rq) : 0;
     request_enter(&s->rq, s->row);
+    quota_request_handled(&s->rq, began_us);
     request_release(&s->rq);
 }
 
@@ -181,12 +196,17 @@ enum call_status served_call_start(struct broker_call *call,
         call->served->local = call;
         call->served->answer = answer;
     }
+    if (status == CALL_ANSWERED && call->of_client != NULL) {
+        call->served->rq.local = call->of_client->local;
+        call->served->rq.login = call->of_client->login;
+    }
     return status;
 }
 
 void served_call_abandon(struct served_call *s)
 {
     s->local = NULL;
+    s->rq.login = NULL;
     s->rq.abandoned = true;
 }
 

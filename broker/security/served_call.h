@@ -1,11 +1,14 @@
 /* broker/security/served_call.h: the serving side of broker/security/broker_call.h, and the bytes between the two sides.
  *
- * FORMAT   The head of a call: u8 1 if only the controller may serve it, i16 API key, i16 version, the caller. Its body is the
- *          request without a header. The answer: u8 status, then for CALL_ANSWERED the response without a header.
+ * FORMAT   The head of a call: u8 call_flags, i16 API key, i16 version, the caller. Its body is the
+ *          request without a header. The answer: u8 status, then for CALL_ANSWERED u32 throttle milliseconds (only with
+ *          CALL_OF_CLIENT) and the response without a header.
  */
 #pragma once
 
 #include "broker/security/broker_call.h"
+
+enum call_flags { CALL_FOR_CONTROLLER = 1, CALL_OF_CLIENT = 2 };
 
 enum call_status {
     CALL_ANSWERED = 0,

@@ -433,7 +433,8 @@ enum err group_view_times(struct cli *c, struct group_view *v)
     struct times t = {.cli = c};
 
     TRY(compression_new(&t.compression));
-    buf_init(&t.unpacked, UNPACKED_BYTES_MAX);
+    buf_init(&t.unpacked,
+             client_is_relayed(c->client) ? RELAYED_UNPACKED_BYTES_MAX : UNPACKED_BYTES_MAX);
     arena_init(&t.round, ROUND_BYTES_MAX);
     enum err e = run_pass(&t, v, true);
     e = e == OK ? run_pass(&t, v, false) : e;

@@ -97,6 +97,11 @@ struct chosen {
     struct bytes one;                /* only this one; null: by arguments */
 };
 
+static bool is_pattern(const struct cli *c, int argument)
+{
+    return c->embedding == NULL && cli_is_glob(c->arguments[argument]);
+}
+
 static bool is_chosen(struct cli *c, struct chosen *by, struct bytes group)
 {
     if (by->one.at != NULL) {
@@ -106,9 +111,9 @@ static bool is_chosen(struct cli *c, struct chosen *by, struct bytes group)
     const char *name = yes ? "" : cli_cstr(c->arena, group);
 
     for (int i = 0; i < c->argument_count; i++) {
-        if (by->exact[i] ? bytes_equal(c->arguments[i], group)
-                         : cli_is_glob(c->arguments[i]) &&
-                               fnmatch(cli_cstr(c->arena, c->arguments[i]), name, 0) == 0) {
+        if (by->exact[i]
+                ? bytes_equal(c->arguments[i], group)
+                : is_pattern(c, i) && fnmatch(cli_cstr(c->arena, c->arguments[i]), name, 0) == 0) {
             by->matched[i] = yes = true;
         }
     }
@@ -168,7 +173,7 @@ static int count_missing(struct cli *c, const struct chosen *by, const struct gr
         tell_missing(c, by->one, parts);
     }
     for (int i = 0; by->one.at == NULL && i < c->argument_count; i++) {
-        if (!by->matched[i] && !cli_is_glob(c->arguments[i])) {
+        if (!by->matched[i] && !is_pattern(c, i)) {
             missing++;
             tell_missing(c, c->arguments[i], parts);
         }

@@ -55,6 +55,9 @@ enum err moves_list(struct cli *c, struct list_partition_reassignments_response_
     list_partition_reassignments_request_init(&rq);
     rq.topics.len = -1;
     TRY(client_do(c->client, &call, c->arena));
+    if (client_is_denial(rs.error_code)) {
+        return client_refused(c->client, "the controller refused", rs.error_code, BYTES_NULL);
+    }
     if (rs.error_code != KAFKA_NONE) {
         return fail(ERR_AGAIN, "the controller responded with %s",
                     kafka_error_info(rs.error_code)->name);

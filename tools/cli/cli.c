@@ -81,14 +81,13 @@ int cli_fail(const struct cli *c, int exit, const char *format, ...)
     char text[CLI_MESSAGE_BYTES];
     va_list args;
 
-    (void)c;
     va_start(args, format);
     int len = vsnprintf(text, sizeof(text), format, args);
     va_end(args);
     for (char *at = text; *at != 0; at++) { /* names may contain terminal escapes */
         *at = ((unsigned char)*at >= ' ' || *at == '\n') && *at != 0x7f ? *at : '?';
     }
-    (void)fprintf(stderr, "weir: %s%s\n", text, len >= CLI_MESSAGE_BYTES ? "..." : "");
+    (void)fprintf(cli_err(c), "weir: %s%s\n", text, len >= CLI_MESSAGE_BYTES ? "..." : "");
     return exit;
 }
 

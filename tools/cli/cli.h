@@ -15,6 +15,8 @@
 #include "base/env.h"
 #include "tools/client/client.h"
 
+#include <stdio.h>
+
 /* Exit codes; 6 and 7 are answers, not accidents. */
 enum cli_exit {
     CLI_OK = 0,
@@ -50,6 +52,14 @@ struct cli_value {
     struct bytes value; /* null: the option takes none, or may be left without */
 };
 
+/* A command that runs inside a broker, for the HTTP API (tools/api/). It must leave the process's streams, files, signals and
+ * environment alone, and takes names literally. */
+struct cli_embedding {
+    FILE *out, *err;
+    struct client_relay *relay;
+    struct bytes password; /* what password_read() returns */
+};
+
 struct cli {
     struct env *env;
     const char *program; /* as it was called */
@@ -66,9 +76,21 @@ struct cli {
     const struct client_setting
         *settings; /* of the profile and --command-config: tools/cli/client_settings.h */
     struct client_security security;
-    struct client *client;    /* cli_connect() */
-    enum kafka_error refusal; /* the client's */
+    struct client *client;                 /* cli_connect() */
+    enum kafka_error refusal;              /* the client's */
+    const struct cli_embedding *embedding; /* NULL: it was started from a command line */
 };
+
+/* Where results and messages go. Commands that have a route in tools/api/api_routes.c must print only to these. */
+static inline FILE *cli_out(const struct cli *c)
+{
+    return c->embedding == NULL ? stdout : c->embedding->out;
+}
+
+static inline FILE *cli_err(const struct cli *c)
+{
+    return c->embedding == NULL ? stderr : c->embedding->err;
+}
 
 /* An option as one command documents it. */
 struct cli_option_use {

@@ -52,8 +52,23 @@ int cli_client_options(struct cli *c, struct client_options *out)
     return exit;
 }
 
+static int connect_embedded(struct cli *c, int64_t timeout_ms)
+{
+    enum err e = client_new(&(struct client_options){.env = c->env,
+                                                     .bootstrap = BYTES("this node"),
+                                                     .timeout_ms = timeout_ms,
+                                                     .refusal = &c->refusal,
+                                                     .relay = c->embedding->relay},
+                            &c->client);
+
+    return e == OK ? CLI_OK : cli_fail_err(c, e, "the node does not answer");
+}
+
 int cli_connect_within(struct cli *c, int64_t timeout_ms, int64_t patience_ms)
 {
+    if (c->embedding != NULL) {
+        return connect_embedded(c, timeout_ms);
+    }
     struct bytes bootstrap = cli_bootstrap(c);
     struct client_options options;
     int exit = cli_client_options(c, &options);

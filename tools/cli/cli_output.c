@@ -206,10 +206,10 @@ void cli_cell_none(struct cli_table *t)
 }
 
 /* Bytes of users may hold zeros: printf("%.*s") would end at the first. */
-static void put(struct bytes text)
+static void put(FILE *out, struct bytes text)
 {
     if (text.len > 0) {
-        (void)fwrite(text.at, 1, text.len, stdout);
+        (void)fwrite(text.at, 1, text.len, out);
     }
 }
 
@@ -218,7 +218,7 @@ static void print_padded(struct bytes text, size_t width, bool right, bool last)
     int blanks = (int)(width - MIN(width, width_of(text)));
 
     (void)printf("%*s", right ? blanks : 0, "");
-    put(text);
+    put(stdout, text);
     (void)printf("%*s", right || last ? 0 : blanks, "");
     (void)fputs(last ? "\n" : "  ", stdout);
 }
@@ -244,21 +244,23 @@ static void print_line(const struct cli_table *t, const struct row *r)
 
 static void print_object(const struct cli_table *t, const struct row *r)
 {
-    (void)putchar('{');
+    FILE *out = cli_out(t->cli);
+
+    (void)fputc('{', out);
     for (int i = 0; i < t->column_count; i++) {
         struct bytes text = r->cells[i].text;
-        (void)printf("%s\"%s\":", i == 0 ? "" : ",", t->columns[i].key);
+        (void)fprintf(out, "%s\"%s\":", i == 0 ? "" : ",", t->columns[i].key);
         if (text.at == NULL) {
-            (void)fputs("null", stdout);
+            (void)fputs("null", out);
         } else if (t->columns[i].kind == CLI_NUMBERS) {
-            (void)printf("[%.*s]", BYTES_ARG(text));
+            (void)fprintf(out, "[%.*s]", BYTES_ARG(text));
         } else if (t->columns[i].kind != CLI_TEXT) {
-            put(text);
+            put(out, text);
         } else {
-            json_text_print(stdout, text);
+            json_text_print(out, text);
         }
     }
-    (void)putchar('}');
+    (void)fputc('}', out);
 }
 
 struct bytes cli_quoted(struct arena *arena, struct bytes text)
@@ -298,7 +300,7 @@ void cli_print_csv_cell(struct bytes text)
                 text.at[i] == '\r';
     }
     if (!quote) {
-        put(text);
+        put(stdout, text);
         return;
     }
     (void)putchar('"');
@@ -354,13 +356,13 @@ static void print_row(const struct cli_table *t, const struct row *r)
         break;
     case CLI_JSONL:
         print_object(t, r);
-        (void)putchar('\n');
+        (void)fputc('\n', cli_out(t->cli));
         break;
     case CLI_CSV:
         print_csv_line(t, r);
         break;
     case CLI_NAME:
-        put(r->cells[0].text);
+        put(stdout, r->cells[0].text);
         (void)putchar('\n');
         break;
     }
@@ -395,7 +397,7 @@ int cli_table_end(struct cli_table *t)
     if (!whole) {
         return cli_fail(t->cli, CLI_REFUSED, "out of memory for all rows");
     }
-    return fflush(stdout) == 0 ? CLI_OK : CLI_REFUSED;
+    return fflush(cli_out(t->cli)) == 0 ? CLI_OK : CLI_REFUSED;
 }
 
 int cli_table_drop(struct cli_table *t)

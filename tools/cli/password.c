@@ -26,6 +26,10 @@ static struct bytes read_line(uint8_t *to)
 
 int password_read(struct cli *c, const char *what, struct bytes *out)
 {
+    if (c->embedding != NULL) {
+        *out = c->embedding->password;
+        return out->len > 0 ? CLI_OK : cli_fail(c, CLI_USAGE, "%s: nothing was given", what);
+    }
     uint8_t *line = arena_alloc(c->arena, SECRET_BYTES_MAX + 1);
     struct termios before = {0};
 

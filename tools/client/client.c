@@ -33,6 +33,7 @@ struct version_range {
 struct client_connection {
     int32_t broker; /* CLIENT_ANY_BROKER: a bootstrap address */
     struct channel channel;
+    bool is_relayed; /* the relay has brought its versions; the channel stays closed */
     bool has_served; /* it has answered more than ApiVersions, at any time */
     struct version_range versions[API_KEYS_MAX];
 };
@@ -68,6 +69,7 @@ static enum err close_on_error(struct client *c, struct client_connection *conn,
 {
     if (e != OK) {
         channel_close(&conn->channel);
+        conn->is_relayed = false;
     }
     if (e == ERR_UNSUPPORTED && conn->channel.denied) {
         note_refusal(c, KAFKA_SASL_AUTHENTICATION_FAILED);
@@ -75,10 +77,32 @@ static enum err close_on_error(struct client *c, struct client_connection *conn,
     return e;
 }
 
+static enum err exchange_by_relay(struct client *c, const struct api_info *api,
+                                  const struct client_call *call, struct arena *arena)
+{
+    struct client_relay *relay = c->options.relay;
+    struct bytes request = message_bytes(arena, api->request, call->version, call->request);
+    struct bytes response = BYTES_NULL;
+
+    if (request.at == NULL) {
+        return fail(ERR_NOMEM, "out of memory for a request");
+    }
+    TRY(relay->call(relay, call, request, c->options.timeout_ms + call->wait_ms, &response));
+    struct bytes kept = arena_copy(arena, response);
+    if (kept.at == NULL) {
+        return fail(ERR_NOMEM, "out of memory for a response of %zu bytes", response.len);
+    }
+    struct wire_reader r = wire_reader_of(kept);
+    return message_read(&r, arena, api->response, call->version, call->response);
+}
+
 /* One request and its response over a connection that stands. */
 static enum err exchange(struct client *c, struct client_connection *conn,
                          const struct api_info *api, struct client_call *call, struct arena *arena)
 {
+    if (client_is_relayed(c)) {
+        return exchange_by_relay(c, api, call, arena);
+    }
     uint64_t deadline_us = deadline_of(c, call->wait_ms);
     struct frame_request rq = {.api = api,
                                .key = api->key,
@@ -135,7 +159,11 @@ static enum err ask_versions(struct client *c, struct client_connection *conn)
     struct arena arena;
     struct api_versions_request rq;
     struct api_versions_response rs;
-    struct client_call call = {.request = &rq, .response = &rs, .version = 3};
+    struct client_call call = {.broker = conn->broker,
+                               .api = API_API_VERSIONS,
+                               .request = &rq,
+                               .response = &rs,
+                               .version = 3};
 
     arena_init(&arena, CLIENT_RESPONSE_BYTES_MAX);
     api_versions_request_init(&rq);
@@ -177,6 +205,11 @@ static enum err greet(struct client *c, struct client_connection *conn)
 /* Connects unless it is connected, and logs in when that is due. */
 static enum err connect_to(struct client *c, struct client_connection *conn)
 {
+    if (client_is_relayed(c)) {
+        TRY(conn->is_relayed ? OK : ask_versions(c, conn));
+        conn->is_relayed = true;
+        return OK;
+    }
     enum err e = conn->channel.is_open ? OK : greet(c, conn);
 
     return close_on_error(c, conn, e == OK ? channel_log_in(&conn->channel, deadline_of(c, 0)) : e);
@@ -238,7 +271,7 @@ static enum err connect_any(struct client *c, struct client_connection **out)
 
 static enum err connect_broker(struct client *c, int32_t broker, struct client_connection **out)
 {
-    if (broker == CLIENT_ANY_BROKER) {
+    if (broker == CLIENT_ANY_BROKER && !client_is_relayed(c)) {
         return connect_any(c, out);
     }
     *out = connection_of(c, broker);
@@ -254,6 +287,17 @@ struct env_poller *client_poller(struct client *c)
 int64_t client_timeout_ms(const struct client *c)
 {
     return c->options.timeout_ms;
+}
+
+bool client_is_relayed(const struct client *c)
+{
+    return c->options.relay != NULL;
+}
+
+static bool is_stopped(const struct client *c)
+{
+    return (c->setup.is_stopped != NULL && c->setup.is_stopped()) ||
+           (client_is_relayed(c) && c->options.relay->is_over);
 }
 
 void client_ignore_stop(struct client *c)
@@ -272,7 +316,7 @@ bool client_retry(struct client *c, struct client_retry *r)
     uint64_t until = now + ((uint64_t)RETRY_FIRST_MS * US_PER_MS << MIN(r->count, RETRY_DOUBLINGS));
     r->count++;
     while (now < until) {
-        if (now >= r->deadline_us || (c->setup.is_stopped != NULL && c->setup.is_stopped())) {
+        if (now >= r->deadline_us || is_stopped(c)) {
             return false;
         }
         (void)env_poll(c->env, c->setup.poller, events, CLIENT_EVENTS, (int64_t)(until - now));
@@ -287,7 +331,7 @@ bool client_wait(struct client *c, int64_t ms)
     uint64_t now = env_now_us(c->env), until = now + (uint64_t)ms * US_PER_MS;
 
     for (; now < until; now = env_now_us(c->env)) {
-        if (c->setup.is_stopped != NULL && c->setup.is_stopped()) {
+        if (is_stopped(c)) {
             return false;
         }
         (void)env_poll(c->env, c->setup.poller, events, CLIENT_EVENTS, (int64_t)(until - now));
@@ -375,7 +419,8 @@ static void note_broker(struct client *c, const struct metadata_response_broker 
     }
     for (int i = 0; conn == NULL && i < c->connection_count; i++) {
         struct client_connection *other = &c->connections[i];
-        if (other->broker == CLIENT_ANY_BROKER && other->channel.address.port == address.port &&
+        if (other->broker == CLIENT_ANY_BROKER && !client_is_relayed(c) &&
+            other->channel.address.port == address.port &&
             strcmp(other->channel.address.host, address.host) == 0) {
             conn = other;
         }

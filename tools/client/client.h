@@ -15,6 +15,18 @@
 #include "tools/client/channel.h"
 
 struct client;
+struct client_call;
+
+/* Carries the requests of a client that runs inside a broker, in place of sockets. */
+struct client_relay {
+    /* `request` and *response are messages without a header. *response is valid until the next call. Errors as client_do(). */
+    enum err (*call)(struct client_relay *relay, const struct client_call *call,
+                     struct bytes request, int64_t timeout_ms, struct bytes *response);
+    bool is_over; /* every further call will fail, so the client no longer waits or retries */
+};
+
+/* Such a client shares the broker's memory. */
+enum { RELAYED_FETCH_BYTES = 2 << 20, RELAYED_UNPACKED_BYTES_MAX = 32 << 20 };
 
 struct client_options {
     struct env *env;
@@ -27,6 +39,7 @@ struct client_options {
     /* May be NULL. After ERR_UNSUPPORTED it has the broker's reason, if there is one. A rejected certificate or login is
      * KAFKA_SASL_AUTHENTICATION_FAILED. */
     enum kafka_error *refusal;
+    struct client_relay *relay; /* NULL: sockets */
 };
 
 enum { CLIENT_ANY_BROKER = -1, CLIENT_RESPONSE_BYTES_MAX = 128 << 20 };
@@ -40,6 +53,7 @@ void client_free(struct client *c);
 /* Wakes a client that waits, so that it asks is_stopped. */
 struct env_poller *client_poller(struct client *c);
 int64_t client_timeout_ms(const struct client *c);
+bool client_is_relayed(const struct client *c);
 
 /* From now on is_stopped no longer interrupts calls: for the last requests after Ctrl-C. */
 void client_ignore_stop(struct client *c);

@@ -115,7 +115,7 @@ static enum err fetch(struct consumer *c, int32_t leader)
     rq.max_wait_ms = c->wait_ms > 0 ? c->wait_ms : CONSUMER_WAIT_MS;
     rq.isolation_level = c->options.read_committed;
     rq.min_bytes = 1;
-    rq.max_bytes = FETCH_BYTES_MAX;
+    rq.max_bytes = client_is_relayed(c->options.client) ? RELAYED_FETCH_BYTES : FETCH_BYTES_MAX;
     rq.topics = topics_of(c, leader, has_id ? version : MIN(version, VERSION_WITH_ID - 1));
     fetch_response_init(&c->response);
     c->topic_at = c->partition_at = 0;
@@ -399,7 +399,8 @@ enum err topic_reader_new(const struct consumer_options *options, struct consume
     c->options = *options;
     c->leader = -1;
     arena_init(&c->arena, 2 * CLIENT_RESPONSE_BYTES_MAX);
-    buf_init(&c->unpacked, UNPACKED_BYTES_MAX);
+    buf_init(&c->unpacked,
+             client_is_relayed(options->client) ? RELAYED_UNPACKED_BYTES_MAX : UNPACKED_BYTES_MAX);
     fetch_response_init(&c->response);
     enum err e = compression_new(&c->compression);
     if (e != OK) {

@@ -12,6 +12,7 @@
 
 #include "broker/broker_main.h"
 #include "broker/config/config.h"
+#include "tools/api/api.h"
 #include "tools/cli/data_folder.h"
 #include "tools/commands/dev_cluster.h"
 
@@ -128,6 +129,10 @@ static int take_options(struct cli *c, struct config *config, const char *host)
     if (exit == CLI_OK && host[0] != 0) {
         exit = offer_metrics(c, config);
     }
+    if (exit == CLI_OK && host[0] != 0 && !config_is_set(config, CONFIG_WEIR_HTTP_LISTENER)) {
+        exit = set(c, config, "weir.http.listener",
+                   arena_format(c->arena, "localhost:%u", (unsigned)dev_console_port(c, 0)));
+    }
     if (exit == CLI_OK && cli_has(c, CLI_OPT_SEED)) {
         exit = set(c, config, "weir.seeds", cli_value(c, CLI_OPT_SEED));
     }
@@ -200,8 +205,10 @@ static int run(struct cli *c, bool dev)
         if (ignored.len > 0) {
             (void)fprintf(stderr, "ignored: %.*s\n", BYTES_ARG(ignored));
         }
-        exit = broker_main(&(struct broker_options){
-            .config = config, .data_dir = data, .hint = dev ? c->program : NULL});
+        exit = broker_main(&(struct broker_options){.config = config,
+                                                    .data_dir = data,
+                                                    .hint = dev ? c->program : NULL,
+                                                    .api_serve = api_serve});
     }
     config_free(config);
     return exit;

@@ -106,19 +106,20 @@ static int add_row(void *context, const struct consumed *record, const struct de
     return CLI_OK;
 }
 
-static void print_text(const char *name, struct bytes text)
+static void print_text(FILE *out, const char *name, struct bytes text)
 {
-    (void)printf(",\"%s\":", name);
+    (void)fprintf(out, ",\"%s\":", name);
     if (text.at == NULL) {
-        (void)fputs("null", stdout);
+        (void)fputs("null", out);
     } else {
-        json_text_print(stdout, text);
+        json_text_print(out, text);
     }
 }
 
 static int print_object(void *context, const struct consumed *r, const struct dead_letter *letter)
 {
     struct show *s = context;
+    FILE *out = cli_out(s->cli);
     bool lines = s->cli->format == CLI_JSONL;
 
     arena_reset(&s->record);
@@ -130,24 +131,25 @@ static int print_object(void *context, const struct consumed *r, const struct de
                                r->value,
                                consumed_headers(&s->record, r),
                                r->header_count};
-    (void)fputs(lines ? "{\"topic\":" : s->count == 0 ? "[{\"topic\":" : ",\n {\"topic\":", stdout);
-    json_text_print(stdout, letter->topic);
-    (void)printf(",\"partition\":%d,\"offset\":%" PRId64 ",\"delivery_count\":", letter->partition,
-                 letter->offset);
+    (void)fputs(lines ? "{\"topic\":" : s->count == 0 ? "[{\"topic\":" : ",\n {\"topic\":", out);
+    json_text_print(out, letter->topic);
+    (void)fprintf(out,
+                  ",\"partition\":%d,\"offset\":%" PRId64 ",\"delivery_count\":", letter->partition,
+                  letter->offset);
     if (letter->delivery_count < 0) {
-        (void)fputs("null", stdout);
+        (void)fputs("null", out);
     } else {
-        (void)printf("%" PRId64, letter->delivery_count);
+        (void)fprintf(out, "%" PRId64, letter->delivery_count);
     }
-    print_text("reason", letter->message);
-    print_text("history", letter->history);
-    (void)fputs(",\"dead_letter\":", stdout);
-    if (json.headers == NULL || record_json_print(stdout, &s->record, &json) != OK) {
+    print_text(out, "reason", letter->message);
+    print_text(out, "history", letter->history);
+    (void)fputs(",\"dead_letter\":", out);
+    if (json.headers == NULL || record_json_print(out, &s->record, &json) != OK) {
         return cli_fail(s->cli, CLI_REFUSED, "out of memory for a record");
     }
-    (void)fputs(lines ? "}\n" : "}", stdout);
+    (void)fputs(lines ? "}\n" : "}", out);
     s->count++;
-    return ferror(stdout) == 0 ? CLI_OK : CLI_REFUSED;
+    return ferror(out) == 0 ? CLI_OK : CLI_REFUSED;
 }
 
 static int show_table(struct show *s, int64_t count_max)

@@ -206,7 +206,7 @@ static int commit(void *context)
     }
     if (c->terminal_err && env_now_us(c->env) - r->shown_us > PROGRESS_US) {
         r->shown_us = env_now_us(c->env);
-        (void)fprintf(stderr, "%" PRId64 " so far\n", r->committed);
+        (void)fprintf(cli_err(r->cli), "%" PRId64 " so far\n", r->committed);
     }
     return exit;
 }
@@ -239,7 +239,7 @@ static int run(struct redrive *r, int64_t count_max)
     }
     int end = cli_table_end(t);
     if (r->dry_run) {
-        (void)fputs("dry run: nothing was changed\n", stderr);
+        (void)fputs("dry run: nothing was changed\n", cli_err(r->cli));
     }
     return env_linux_stop_asked()             ? CLI_INTERRUPTED
            : exit != CLI_OK || r->skipped > 0 ? CLI_PARTLY
@@ -266,7 +266,7 @@ int command_dlq_redrive(struct cli *c)
         return exit;
     }
     client_ignore_stop(c->client); /* Ctrl-C stops between records, and commits those before */
-    if (env_linux_on_stop(c->env, client_poller(c->client)) != OK) {
+    if (c->embedding == NULL && env_linux_on_stop(c->env, client_poller(c->client)) != OK) {
         return cli_fail(c, CLI_REFUSED, "cannot install signal handlers: %s", err_reason());
     }
     arena_init(&r.record, RECORD_BYTES_MAX);

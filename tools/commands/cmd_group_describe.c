@@ -90,109 +90,109 @@ static int print_text(struct cli *c, const struct group_view_group *g)
 
 /* ---- for programs ---- */
 
-static void print_name(const char *name)
+static void print_name(FILE *out, const char *name)
 {
-    (void)printf(",\"%s\":", name);
+    (void)fprintf(out, ",\"%s\":", name);
 }
 
-static void print_text_or_null(const char *name, struct bytes text)
+static void print_text_or_null(FILE *out, const char *name, struct bytes text)
 {
-    print_name(name);
+    print_name(out, name);
     if (text.len == 0) {
-        (void)fputs("null", stdout);
+        (void)fputs("null", out);
     } else {
-        json_text_print(stdout, text);
+        json_text_print(out, text);
     }
 }
 
-static void print_number_or_null(const char *name, int64_t n)
+static void print_number_or_null(FILE *out, const char *name, int64_t n)
 {
-    print_name(name);
+    print_name(out, name);
     if (n < 0) {
-        (void)fputs("null", stdout);
+        (void)fputs("null", out);
     } else {
-        (void)printf("%" PRId64, n);
+        (void)fprintf(out, "%" PRId64, n);
     }
 }
 
-static void print_places(const char *name, const struct group_places *p)
+static void print_places(FILE *out, const char *name, const struct group_places *p)
 {
-    print_name(name);
+    print_name(out, name);
     for (int32_t i = 0; i < p->len; i++) {
-        (void)fputs(i == 0 ? "[{\"topic\":" : ",{\"topic\":", stdout);
-        json_text_print(stdout, p->at[i].topic);
-        (void)printf(",\"partition\":%d}", p->at[i].partition);
+        (void)fputs(i == 0 ? "[{\"topic\":" : ",{\"topic\":", out);
+        json_text_print(out, p->at[i].topic);
+        (void)fprintf(out, ",\"partition\":%d}", p->at[i].partition);
     }
-    (void)fputs(p->len == 0 ? "[]" : "]", stdout);
+    (void)fputs(p->len == 0 ? "[]" : "]", out);
 }
 
-static void print_topics(const struct string_array *topics)
+static void print_topics(FILE *out, const struct string_array *topics)
 {
-    print_name("topics");
+    print_name(out, "topics");
     for (int32_t i = 0; i < topics->len; i++) {
-        (void)putchar(i == 0 ? '[' : ',');
-        json_text_print(stdout, topics->at[i]);
+        (void)fputc(i == 0 ? '[' : ',', out);
+        json_text_print(out, topics->at[i]);
     }
-    (void)fputs(topics->len <= 0 ? "[]" : "]", stdout);
+    (void)fputs(topics->len <= 0 ? "[]" : "]", out);
 }
 
-static void print_member(const struct group_member *m)
+static void print_member(FILE *out, const struct group_member *m)
 {
-    (void)fputs("{\"member\":", stdout);
-    json_text_print(stdout, m->id);
-    print_text_or_null("instance", m->instance);
-    print_text_or_null("client", m->client_id);
-    print_text_or_null("host", m->host);
-    print_number_or_null("epoch", m->epoch);
-    print_topics(&m->topics);
-    print_text_or_null("pattern", m->pattern);
-    print_places("partitions", &m->assigned);
+    (void)fputs("{\"member\":", out);
+    json_text_print(out, m->id);
+    print_text_or_null(out, "instance", m->instance);
+    print_text_or_null(out, "client", m->client_id);
+    print_text_or_null(out, "host", m->host);
+    print_number_or_null(out, "epoch", m->epoch);
+    print_topics(out, &m->topics);
+    print_text_or_null(out, "pattern", m->pattern);
+    print_places(out, "partitions", &m->assigned);
     if (m->has_target) {
-        print_places("target", &m->target);
+        print_places(out, "target", &m->target);
     } else {
-        (void)fputs(",\"target\":null", stdout);
+        (void)fputs(",\"target\":null", out);
     }
-    (void)putchar('}');
+    (void)fputc('}', out);
 }
 
-static void print_offset(const struct group_offset *o)
+static void print_offset(FILE *out, const struct group_offset *o)
 {
-    (void)fputs("{\"topic\":", stdout);
-    json_text_print(stdout, o->topic);
-    (void)printf(",\"partition\":%d", o->partition);
-    print_number_or_null("committed", o->committed);
-    print_number_or_null("end", o->end);
-    print_number_or_null("lag", o->lag);
-    print_number_or_null("lag_ms", o->lag_time_ms);
-    print_text_or_null("metadata", o->metadata);
-    print_text_or_null("member", o->member == NULL ? BYTES_NULL : o->member->id);
-    (void)putchar('}');
+    (void)fputs("{\"topic\":", out);
+    json_text_print(out, o->topic);
+    (void)fprintf(out, ",\"partition\":%d", o->partition);
+    print_number_or_null(out, "committed", o->committed);
+    print_number_or_null(out, "end", o->end);
+    print_number_or_null(out, "lag", o->lag);
+    print_number_or_null(out, "lag_ms", o->lag_time_ms);
+    print_text_or_null(out, "metadata", o->metadata);
+    print_text_or_null(out, "member", o->member == NULL ? BYTES_NULL : o->member->id);
+    (void)fputc('}', out);
 }
 
-static void print_object(const struct group_view_group *g)
+static void print_object(FILE *out, const struct group_view_group *g)
 {
-    (void)fputs("{\"group\":", stdout);
-    json_text_print(stdout, g->name);
-    (void)printf(",\"type\":\"%s\"", group_type_name(g->type));
-    print_text_or_null("state", g->state);
-    print_text_or_null("protocol", g->protocol_type);
-    print_text_or_null("assignor", g->assignor);
-    print_number_or_null("coordinator", g->coordinator);
-    print_number_or_null("epoch", g->epoch);
-    print_number_or_null("assignment_epoch", g->assignment_epoch);
-    print_number_or_null("lag", group_lag(g));
-    print_number_or_null("lag_ms", group_lag_time_ms(g));
-    (void)fputs(",\"members\":[", stdout);
+    (void)fputs("{\"group\":", out);
+    json_text_print(out, g->name);
+    (void)fprintf(out, ",\"type\":\"%s\"", group_type_name(g->type));
+    print_text_or_null(out, "state", g->state);
+    print_text_or_null(out, "protocol", g->protocol_type);
+    print_text_or_null(out, "assignor", g->assignor);
+    print_number_or_null(out, "coordinator", g->coordinator);
+    print_number_or_null(out, "epoch", g->epoch);
+    print_number_or_null(out, "assignment_epoch", g->assignment_epoch);
+    print_number_or_null(out, "lag", group_lag(g));
+    print_number_or_null(out, "lag_ms", group_lag_time_ms(g));
+    (void)fputs(",\"members\":[", out);
     for (int32_t i = 0; i < g->member_count; i++) {
-        (void)fputs(i == 0 ? "" : ",", stdout);
-        print_member(&g->members[i]);
+        (void)fputs(i == 0 ? "" : ",", out);
+        print_member(out, &g->members[i]);
     }
-    (void)fputs("],\"offsets\":[", stdout);
+    (void)fputs("],\"offsets\":[", out);
     for (int32_t i = 0; i < g->offset_count; i++) {
-        (void)fputs(i == 0 ? "" : ",", stdout);
-        print_offset(&g->offsets[i]);
+        (void)fputs(i == 0 ? "" : ",", out);
+        print_offset(out, &g->offsets[i]);
     }
-    (void)fputs("]}", stdout);
+    (void)fputs("]}", out);
 }
 
 /* ---- the commands ---- */
@@ -203,9 +203,9 @@ static int print_all(struct cli *c, const struct group_view *v)
 
     for (int32_t i = 0; i < v->count && exit == CLI_OK; i++) {
         if (c->format == CLI_JSON || c->format == CLI_JSONL) {
-            (void)fputs(c->format == CLI_JSONL ? "" : i == 0 ? "[" : ",\n ", stdout);
-            print_object(&v->groups[i]);
-            (void)fputs(c->format == CLI_JSONL ? "\n" : "", stdout);
+            (void)fputs(c->format == CLI_JSONL ? "" : i == 0 ? "[" : ",\n ", cli_out(c));
+            print_object(cli_out(c), &v->groups[i]);
+            (void)fputs(c->format == CLI_JSONL ? "\n" : "", cli_out(c));
         } else {
             (void)fputs(i == 0 ? "" : "\n", stdout);
             exit = print_text(c, &v->groups[i]);

@@ -70,6 +70,16 @@ static const char *status_of(const struct group_view_group *g, int64_t lag, int6
     return lag_time_ms >= BEHIND_MS ? "behind" : "ok";
 }
 
+static bool reads_topic(const struct group_view_group *g, struct bytes topic)
+{
+    for (int32_t i = 0; i < g->offset_count; i++) {
+        if (bytes_equal(g->offsets[i].topic, topic)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int command_group_list(struct cli *c)
 {
     static const struct cli_column columns[] = {
@@ -89,6 +99,9 @@ int command_group_list(struct cli *c)
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < v.count; i++) {
         const struct group_view_group *g = &v.groups[i];
+        if (cli_has(c, CLI_OPT_TOPIC) && !reads_topic(g, cli_value(c, CLI_OPT_TOPIC))) {
+            continue;
+        }
         int64_t lag = group_lag(g), lag_time_ms = group_lag_time_ms(g);
         cli_cell(t, g->name);
         cli_cell(t, bytes_of(group_type_name(g->type)));

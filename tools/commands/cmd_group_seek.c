@@ -251,11 +251,10 @@ static int tell_active(const struct seek *s)
 
 /* ---- doing ---- */
 
-static int apply(struct seek *s)
+static int save_undo(struct seek *s)
 {
     struct cli *c = s->cli;
     struct bytes name;
-    int failed = 0, exit = CLI_OK;
 
     enum err e = group_undo_write(c, &s->plan, &name);
     if (e != OK) {
@@ -270,7 +269,18 @@ static int apply(struct seek *s)
         (void)fprintf(stderr, "undo with: weir group seek %.*s --undo %.*s\n", BYTES_ARG(group),
                       BYTES_ARG(name));
     }
-    e = group_plan_apply(c, &s->plan);
+    return CLI_OK;
+}
+
+static int apply(struct seek *s)
+{
+    struct cli *c = s->cli;
+    int failed = 0, exit = c->embedding == NULL ? save_undo(s) : CLI_OK;
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    enum err e = group_plan_apply(c, &s->plan);
     if (e != OK) {
         return cli_fail_err(c, e, "seek");
     }
@@ -302,7 +312,7 @@ static int go(struct seek *s)
         (void)fputs(
             "a share group also forgets its delivery counts, and which later records it has "
             "finished; --undo cannot restore those\n",
-            stderr);
+            cli_err(s->cli));
     }
     exit = cli_confirm(s->cli, "Reset the group's offsets");
     return exit == CLI_OK ? apply(s) : exit;

@@ -70,7 +70,7 @@ static void ask_configs(struct cli *c, struct description *d)
         keep_set(&d->configs);
         return;
     }
-    (void)fprintf(stderr, "weir: cannot get the settings of %.*s\n", BYTES_ARG(d->topic.name));
+    (void)cli_fail(c, CLI_OK, "cannot get the settings of %.*s", BYTES_ARG(d->topic.name));
 }
 
 static int ask_all(struct cli *c, struct bytes name, struct description *d)
@@ -88,7 +88,7 @@ static int ask_all(struct cli *c, struct bytes name, struct description *d)
     }
     if (cluster_offsets(c->client, c->arena, starts, count, CLUSTER_READ_ALL) != OK ||
         cluster_offsets(c->client, c->arena, ends, count, CLUSTER_READ_ALL) != OK) {
-        (void)fprintf(stderr, "weir: cannot get some offsets: %s\n", err_reason());
+        (void)cli_fail(c, CLI_OK, "cannot get some offsets: %s", err_reason());
     }
     d->starts = starts;
     d->ends = ends;
@@ -159,73 +159,73 @@ static void print_summary(const struct description *d)
 
 /* ---- for programs ---- */
 
-static void print_list(const char *name, const struct int32_array *list)
+static void print_list(FILE *out, const char *name, const struct int32_array *list)
 {
-    (void)printf(",\"%s\":[", name);
+    (void)fprintf(out, ",\"%s\":[", name);
     for (int32_t i = 0; i < list->len; i++) {
-        (void)printf("%s%d", i == 0 ? "" : ",", list->at[i]);
+        (void)fprintf(out, "%s%d", i == 0 ? "" : ",", list->at[i]);
     }
-    (void)putchar(']');
+    (void)fputc(']', out);
 }
 
-static void print_offset(const char *name, const struct cluster_offset *o)
+static void print_offset(FILE *out, const char *name, const struct cluster_offset *o)
 {
     if (o->error == KAFKA_NONE) {
-        (void)printf(",\"%s\":%" PRId64, name, o->offset);
+        (void)fprintf(out, ",\"%s\":%" PRId64, name, o->offset);
     } else {
-        (void)printf(",\"%s\":null", name);
+        (void)fprintf(out, ",\"%s\":null", name);
     }
 }
 
-static void print_partition(const struct description *d, int32_t i)
+static void print_partition(FILE *out, const struct description *d, int32_t i)
 {
     const struct metadata_response_partition *p = &d->topic.partitions.at[i];
 
-    (void)printf("%s{\"partition\":%d", i == 0 ? "" : ",", p->partition_index);
+    (void)fprintf(out, "%s{\"partition\":%d", i == 0 ? "" : ",", p->partition_index);
     if (p->leader_id >= 0) {
-        (void)printf(",\"leader\":%d", p->leader_id);
+        (void)fprintf(out, ",\"leader\":%d", p->leader_id);
     } else {
-        (void)fputs(",\"leader\":null", stdout);
+        (void)fputs(",\"leader\":null", out);
     }
-    (void)printf(",\"leader_epoch\":%d", p->leader_epoch);
-    print_list("replicas", &p->replica_nodes);
-    print_list("isr", &p->isr_nodes);
-    print_list("offline", &p->offline_replicas);
-    print_offset("start", &d->starts[i]);
-    print_offset("end", &d->ends[i]);
+    (void)fprintf(out, ",\"leader_epoch\":%d", p->leader_epoch);
+    print_list(out, "replicas", &p->replica_nodes);
+    print_list(out, "isr", &p->isr_nodes);
+    print_list(out, "offline", &p->offline_replicas);
+    print_offset(out, "start", &d->starts[i]);
+    print_offset(out, "end", &d->ends[i]);
     const struct cluster_size *next = next_deletion(d, p->partition_index);
     if (next == NULL) {
-        (void)fputs(",\"next_deletion_ms\":null,\"next_deletion_by\":null", stdout);
+        (void)fputs(",\"next_deletion_ms\":null,\"next_deletion_by\":null", out);
     } else {
-        (void)printf(",\"next_deletion_ms\":%" PRId64 ",\"next_deletion_by\":",
-                     next->next_deletion_ms);
-        json_text_print(stdout, next->next_deletion_by);
+        (void)fprintf(
+            out, ",\"next_deletion_ms\":%" PRId64 ",\"next_deletion_by\":", next->next_deletion_ms);
+        json_text_print(out, next->next_deletion_by);
     }
-    (void)putchar('}');
+    (void)fputc('}', out);
 }
 
-static void print_object(const struct description *d)
+static void print_object(FILE *out, const struct description *d)
 {
     char id[UUID_TEXT_BYTES + 1];
 
     uuid_text(d->topic.topic_id, id);
-    (void)fputs("{\"topic\":", stdout);
-    json_text_print(stdout, d->topic.name);
-    (void)printf(",\"id\":\"%s\",\"internal\":%s,\"configs\":[", id,
-                 d->topic.is_internal ? "true" : "false");
+    (void)fputs("{\"topic\":", out);
+    json_text_print(out, d->topic.name);
+    (void)fprintf(out, ",\"id\":\"%s\",\"internal\":%s,\"configs\":[", id,
+                  d->topic.is_internal ? "true" : "false");
     for (int32_t i = 0; i < d->configs.len; i++) {
         const struct describe_configs_response_config *k = &d->configs.at[i];
-        (void)fputs(i == 0 ? "{\"name\":" : ",{\"name\":", stdout);
-        json_text_print(stdout, k->name);
-        (void)fputs(",\"value\":", stdout);
-        json_text_print(stdout, k->value);
-        (void)printf(",\"source\":\"%s\"}", source_name(k->config_source));
+        (void)fputs(i == 0 ? "{\"name\":" : ",{\"name\":", out);
+        json_text_print(out, k->name);
+        (void)fputs(",\"value\":", out);
+        json_text_print(out, k->value);
+        (void)fprintf(out, ",\"source\":\"%s\"}", source_name(k->config_source));
     }
-    (void)fputs("],\"partitions\":[", stdout);
+    (void)fputs("],\"partitions\":[", out);
     for (int32_t i = 0; i < d->topic.partitions.len; i++) {
-        print_partition(d, i);
+        print_partition(out, d, i);
     }
-    (void)fputs("]}", stdout);
+    (void)fputs("]}", out);
 }
 
 /* ---- the command ---- */
@@ -251,9 +251,9 @@ static struct cli_table *begin(struct cli *c)
 static int print_one(struct cli *c, const struct description *d, int at)
 {
     if (c->format == CLI_JSON || c->format == CLI_JSONL) {
-        (void)fputs(c->format == CLI_JSONL ? "" : at == 0 ? "[" : ",\n ", stdout);
-        print_object(d);
-        (void)fputs(c->format == CLI_JSONL ? "\n" : "", stdout);
+        (void)fputs(c->format == CLI_JSONL ? "" : at == 0 ? "[" : ",\n ", cli_out(c));
+        print_object(cli_out(c), d);
+        (void)fputs(c->format == CLI_JSONL ? "\n" : "", cli_out(c));
         return CLI_OK;
     }
     (void)fputs(at == 0 ? "" : "\n", stdout);

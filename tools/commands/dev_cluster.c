@@ -38,10 +38,39 @@ struct dev_nodes {
     struct bytes data;
     int count;
     uint16_t ports[DEV_NODES_MAX];
+    uint16_t console_ports[DEV_NODES_MAX];
     struct dev_node at[DEV_NODES_MAX];
 };
 
 /* ---- where ---- */
+
+uint16_t dev_console_port(const struct cli *c, int index)
+{
+    struct env_endpoint at = {.host = "localhost", .port = (uint16_t)(DEV_CONSOLE_PORT + index)};
+    uint16_t port = 0;
+    int socket;
+
+    if (cli_has(c, CLI_OPT_PORT) || env_listen(c->env, &at, &socket, &port) != OK) {
+        return 0;
+    }
+    env_close_socket(c->env, socket);
+    return port;
+}
+
+/* While the nodes' other ports are held. A node keeps its port when it is started again, so that an open page goes on working. */
+static void choose_console_ports(struct dev_nodes *d)
+{
+    int sockets[DEV_NODES_MAX], taken = 0;
+
+    for (int i = 0; i < d->count; i++) {
+        struct env_endpoint at = {.host = "localhost", .port = dev_console_port(d->cli, i)};
+
+        taken += env_listen(d->cli->env, &at, &sockets[taken], &d->console_ports[i]) == OK;
+    }
+    while (taken > 0) {
+        env_close_socket(d->cli->env, sockets[--taken]);
+    }
+}
 
 static int choose_ports(struct dev_nodes *d)
 {
@@ -62,6 +91,7 @@ static int choose_ports(struct dev_nodes *d)
                                   .port = (uint16_t)(first == 0 ? 0 : first + taken)};
         e = env_listen(c->env, &at, &sockets[taken], &d->ports[taken]);
     }
+    choose_console_ports(d);
     int missing = taken;
     while (taken > 0) {
         env_close_socket(c->env, sockets[--taken]);
@@ -146,6 +176,8 @@ static void tell_node(const struct dev_nodes *d, struct dev_node *n, int number)
     add_number(&a, "default.replication.factor", MIN(d->count, 3));
     add_number(&a, "weir.memory.limit.bytes",
                (int64_t)(env_linux_memory_bytes() / (uint64_t)d->count));
+    add_set(&a, arena_format(c->arena, "weir.http.listener=localhost:%u",
+                             (unsigned)d->console_ports[number - 1]));
     for (int i = 0; cli_value_at(c, CLI_OPT_SET, i, &value); i++) {
         add_set(&a, value);
     }
@@ -299,6 +331,18 @@ static bool wait_formed(struct dev_nodes *d)
     return formed;
 }
 
+static bool sets_console_address(const struct cli *c)
+{
+    struct bytes setting;
+
+    for (int i = 0; cli_value_at(c, CLI_OPT_SET, i, &setting); i++) {
+        if (bytes_starts_with(setting, BYTES("weir.http.listener="))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void print_ready(const struct dev_nodes *d, uint64_t took_us)
 {
     const char *program = d->cli->program;
@@ -316,6 +360,9 @@ static void print_ready(const struct dev_nodes *d, uint64_t took_us)
                  took_us / US_PER_MS, BYTES_ARG(list_of(d, ",", false)), BYTES_ARG(d->data),
                  program, at, program, at, d->at[d->count - 1].child.process, d->count);
     (void)fflush(stdout);
+    if (!sets_console_address(d->cli)) {
+        (void)fprintf(stderr, "open  http://localhost:%u\n", (unsigned)d->console_ports[0]);
+    }
 }
 
 static int run(struct dev_nodes *d)

@@ -7,7 +7,10 @@
 
 #include "tools/cli/cli.h"
 
-enum { DEV_NODES_MAX = 7 };
+enum { DEV_NODES_MAX = 7, DEV_CONSOLE_PORT = 9680 };
+
+/* The usual port for the console of the node with this index. 0 if it is in use, or if --port asks for a place of its own. */
+uint16_t dev_console_port(const struct cli *c, int index);
 
 /* Runs until SIGTERM or SIGINT; 2 <= nodes <= DEV_NODES_MAX. Returns the exit code. */
 int dev_cluster(struct cli *c, int nodes);

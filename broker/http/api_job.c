@@ -1,0 +1,312 @@
+/* broker/http/api_job.c: questions from a helper thread to core 0, and the answers.
+ *
+ * MESSAGES A finished job is the one thing that env delivers from any thread to a poller. So a message is a job that does nothing:
+ *          it passes through the messenger lane and arrives at the receiver's poller. No state is shared, and nothing needs a lock.
+ * ORDER    The helper waits for the answer to each question, so a job never ends while one is under way. Only when no core runs
+ *          any more does an abandonment take the answer's place.
+ */
+#include "broker/http/api_job.h"
+
+#include "base/mem.h"
+#include "broker/core/node.h"
+#include "schema/apis.h"
+#include "schema/dispatch.h"
+
+#include <stdio.h>
+
+enum {
+    ARENA_BYTES_MAX = 2 * API_BODY_BYTES_MAX,
+    CALL_ARENA_BYTES_MAX = 64 << 20,
+    THROTTLE_WAIT_MS_MAX = 1000, /* a longer throttle ends the request */
+};
+
+static void do_nothing(struct env_job *message)
+{
+    (void)message;
+}
+
+static void post(const struct api_job *job, struct env_job *message, struct env_poller *to)
+{
+    *message = (struct env_job){.run = do_nothing, .home = to};
+    env_job_submit(job->exchange.env, job->jobs->messenger, message);
+}
+
+/* ---- on core 0 ---- */
+
+/* Like Kafka's quotas, a throttle is for producing, for fetching, or for everything else. */
+static uint64_t throttle_key(const struct api_job *job)
+{
+    int16_t api = job->asked.api;
+
+    return bytes_hash(caller_principal(&job->caller), api == API_PRODUCE ? 1
+                                                      : api == API_FETCH ? 2
+                                                                         : 3);
+}
+
+/* The user's entry, or else the one that ends first. */
+static struct api_throttle *throttle_of(const struct api_job *job)
+{
+    struct api_throttle *all = job->jobs->throttles, *first = all;
+    uint64_t key = throttle_key(job);
+
+    for (struct api_throttle *t = all; t < all + API_THROTTLES_MAX; t++) {
+        if (t->key == key) {
+            return t;
+        }
+        first = t->until_us < first->until_us ? t : first;
+    }
+    return first;
+}
+
+static void answer(struct api_job *job, enum err e)
+{
+    job->is_calling = false;
+    job->result = e;
+    job->is_last = job->is_cancelled || job->jobs->core->now_us >= job->until_us;
+    post(job, &job->answer, job->poller);
+}
+
+static void call_ended(struct broker_call *call, enum err e)
+{
+    struct api_job *job = CONTAINER_OF(call, struct api_job, call);
+
+    if (e == OK && job->request.throttle_ms > 0) {
+        *throttle_of(job) = (struct api_throttle){
+            throttle_key(job),
+            job->jobs->core->now_us + (uint64_t)job->request.throttle_ms * US_PER_MS};
+    }
+    job->request.throttle_ms = 0;
+    answer(job, e);
+}
+
+static void stats_ended(struct stats_call *call, enum err e, struct bytes json)
+{
+    struct api_job *job = CONTAINER_OF(call, struct api_job, stats);
+
+    job->request.response = arena_copy(&job->call_arena, json);
+    answer(job, job->call_arena.exhausted ? ERR_NOMEM : e);
+}
+
+static void start_call(struct core *zero, struct api_job *job, uint64_t timeout_us)
+{
+    const struct api_call *asked = &job->asked;
+    const struct dispatch_row *row = zero->node->options.api_find(asked->api);
+    bool is_for_any = asked->node == API_ANY_NODE || (row != NULL && row->for_controller);
+
+    job->call = (struct broker_call){.caller = &job->caller,
+                                     .api = asked->api,
+                                     .of_client = &job->request,
+                                     .arena = &job->call_arena,
+                                     .timeout_us = timeout_us,
+                                     .done = call_ended};
+    broker_call_start(zero, is_for_any ? BROKER_CALL_ANY : asked->node, &job->call);
+}
+
+static void question_arrived(struct core *zero, struct core_job *question)
+{
+    struct api_job *job = CONTAINER_OF(question, struct api_job, question);
+    const struct api_throttle *throttle = throttle_of(job);
+
+    arena_reset(&job->call_arena);
+    job->request =
+        (struct client_request){.version = job->asked.version,
+                                .request = job->asked.request,
+                                .local = job->local,
+                                .login = job->kind == API_JOB_LOGIN ? &job->login : NULL};
+    if (job->is_cancelled || zero->now_us >= job->until_us) {
+        answer(job, ERR_AGAIN);
+        return;
+    }
+    if (job->kind == API_JOB_REQUEST && throttle->key == throttle_key(job) &&
+        throttle->until_us > zero->now_us) {
+        job->request.throttle_ms = (uint32_t)((throttle->until_us - zero->now_us) / US_PER_MS + 1);
+        answer(job, ERR_LIMIT);
+        return;
+    }
+    uint64_t timeout_us =
+        MIN((uint64_t)job->asked.timeout_ms * US_PER_MS, job->until_us - zero->now_us);
+    job->is_calling = true;
+    if (job->asked.api == API_NODE_STATS) {
+        job->stats =
+            (struct stats_call){.done = stats_ended, .summaries = &job->jobs->stats_summaries};
+        stats_call_start(zero, job->asked.node, timeout_us, &job->stats);
+    } else {
+        start_call(zero, job, timeout_us);
+    }
+}
+
+/* ---- on the helper thread ---- */
+
+/* The message that arrived in that time, or NULL. Of two, one is the abandonment. */
+static const struct env_job *receive(struct api_job *job, int64_t timeout_us)
+{
+    struct env_event events[2];
+    int count = env_poll(job->exchange.env, job->poller, events, COUNT_OF(events), timeout_us);
+
+    return count == 0 ? NULL : count == 1 ? events[0].tag : &job->abandonment;
+}
+
+/* False: the node has stopped. */
+static bool ask(struct api_job *job)
+{
+    const struct env_job *message = NULL;
+
+    post(job, &job->question.job, job->jobs->core->poller);
+    while (message == NULL) {
+        message = receive(job, -1);
+    }
+    return message == &job->answer;
+}
+
+static enum err explain(const struct api_job *job)
+{
+    char node[sizeof("node -2147483648")] = "the cluster";
+
+    if (job->asked.node != API_ANY_NODE) {
+        (void)snprintf(node, sizeof(node), "node %d", job->asked.node);
+    }
+    if (job->result == ERR_UNSUPPORTED) {
+        return fail(ERR_UNSUPPORTED, "%s cannot serve this yet; finish the upgrade of all nodes",
+                    node);
+    }
+    if (job->result == ERR_NOMEM) {
+        return fail(ERR_NOMEM, "the response of %s is too large", node);
+    }
+    return fail(ERR_CLOSED, "%s %s", node,
+                job->result == ERR_AGAIN ? "did not respond in time" : "cannot be reached");
+}
+
+static enum err call_from_helper(struct api_exchange *x, const struct api_call *call,
+                                 struct bytes *response)
+{
+    struct api_job *job = CONTAINER_OF(x, struct api_job, exchange);
+
+    while (!x->is_over) {
+        job->asked = *call;
+        if (!ask(job)) {
+            break;
+        }
+        uint32_t throttle_ms = job->request.throttle_ms;
+        if (throttle_ms == 0) {
+            x->is_over = job->is_last && job->result != OK;
+            *response = job->request.response;
+            return job->result == OK ? OK : explain(job);
+        }
+        x->throttle_ms = throttle_ms > THROTTLE_WAIT_MS_MAX ? throttle_ms : 0;
+        x->is_over = x->throttle_ms > 0 || receive(job, (int64_t)throttle_ms * US_PER_MS) != NULL;
+    }
+    x->is_over = true;
+    return x->throttle_ms > 0 ? fail(ERR_LIMIT, "a quota is exceeded")
+                              : fail(ERR_CLOSED, "the request was ended");
+}
+
+static void work(struct env_job *work)
+{
+    struct api_job *job = CONTAINER_OF(work, struct api_job, work.job);
+
+    if (!job->arena.exhausted) {
+        job->run(&job->exchange);
+    }
+}
+
+/* ---- life ---- */
+
+static void job_free(struct api_job *job)
+{
+    list_remove(&job->jobs->all[job->kind], &job->link);
+    login_deinit(&job->login);
+    env_poller_free(job->exchange.env, job->poller);
+    buf_deinit(&job->exchange.response);
+    arena_deinit(&job->call_arena);
+    arena_deinit(&job->arena);
+    mem_free(job);
+}
+
+static void work_ended(struct core *zero, struct core_job *work)
+{
+    struct api_job *job = CONTAINER_OF(work, struct api_job, work);
+
+    ASSERT_ON_CORE(zero);
+    if (!job->is_cancelled) {
+        job->done(job);
+    }
+    job_free(job);
+}
+
+struct api_job *api_job_new(struct api_jobs *jobs, enum api_job_kind kind)
+{
+    struct core *zero = jobs->core;
+    struct api_job *job = jobs->all[kind].len < API_JOBS_MAX ? mem_zalloc(1, sizeof(*job)) : NULL;
+
+    if (job == NULL || env_poller_new(zero->env, &job->poller) != OK) {
+        mem_free(job);
+        return NULL;
+    }
+    job->exchange =
+        (struct api_exchange){.env = zero->env,
+                              .is_crowded = jobs->all[kind].len >= API_THREADS_FOR_WAITS,
+                              .call = call_from_helper,
+                              .status = HTTP_UNAVAILABLE};
+    buf_init(&job->exchange.response, API_RESPONSE_BYTES_MAX);
+    arena_init(&job->arena, ARENA_BYTES_MAX);
+    arena_init(&job->call_arena, CALL_ARENA_BYTES_MAX);
+    job->jobs = jobs;
+    job->kind = kind;
+    job->until_us = zero->now_us + API_JOB_US;
+    job->work = (struct core_job){.job = {.run = work, .home = zero->poller}, .done = work_ended};
+    job->question.done = question_arrived;
+    list_add_last(&jobs->all[kind], &job->link);
+    return job;
+}
+
+void api_job_start(struct api_job *job)
+{
+    env_job_submit(job->exchange.env, job->jobs->lanes[job->kind], &job->work.job);
+}
+
+void api_job_cancel(struct api_job *job)
+{
+    job->is_cancelled = true;
+    if (job->is_calling) {
+        broker_call_cancel(&job->call);
+        stats_call_cancel(&job->stats);
+        answer(job, ERR_AGAIN);
+    }
+}
+
+enum err api_jobs_open(struct core *zero, struct api_jobs *jobs)
+{
+    jobs->core = zero;
+    TRY(env_lane_new(zero->env, "http messages", 1, &jobs->messenger));
+    TRY(env_lane_new(zero->env, "http api", API_THREADS, &jobs->lanes[API_JOB_REQUEST]));
+    return env_lane_new(zero->env, "http login", API_LOGIN_THREADS, &jobs->lanes[API_JOB_LOGIN]);
+}
+
+void api_jobs_free(struct api_jobs *jobs)
+{
+    stats_summaries_free(&jobs->stats_summaries);
+    if (jobs->messenger == NULL) {
+        return;
+    }
+    for (int kind = 0; kind < API_JOB_KINDS; kind++) {
+        list_for_each (&jobs->all[kind], link) {
+            struct api_job *job = CONTAINER_OF(link, struct api_job, link);
+
+            post(job, &job->abandonment, job->poller);
+        }
+        if (jobs->lanes[kind] != NULL) {
+            env_lane_free(jobs->core->env, jobs->lanes[kind]);
+        }
+    }
+    env_lane_free(jobs->core->env, jobs->messenger);
+    core_jobs_drop(jobs->core);
+    for (int kind = 0; kind < API_JOB_KINDS; kind++) {
+        list_for_each (&jobs->all[kind], link) {
+            struct api_job *job = CONTAINER_OF(link, struct api_job, link);
+
+            while (receive(job, 0) != NULL) {
+            }
+            job_free(job);
+        }
+    }
+}

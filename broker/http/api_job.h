@@ -1,0 +1,77 @@
+/* broker/http/api_job.h: runs a blocking function on a helper thread, and serves its Kafka requests on core 0.
+ *
+ * API requests and logins are such jobs. Each kind has a lane of its own, so failed logins cannot starve those who are logged in.
+ *
+ * OWNER  Core 0. Between api_job_start() and done(), the exchange belongs to the helper thread.
+ */
+#pragma once
+
+#include "broker/http/api_exchange.h"
+#include "broker/http/node_stats.h"
+#include "broker/security/broker_call.h"
+#include "broker/security/login.h"
+
+enum {
+    API_THREADS = 12,
+    API_THREADS_FOR_WAITS = 8, /* with more jobs than this, long polls are cut short */
+    API_LOGIN_THREADS = 2,
+    API_JOBS_MAX = 64, /* of each kind, running or queued */
+    API_JOB_US = 30 * 1000 * 1000,
+    API_THROTTLES_MAX = 256,
+};
+
+enum api_job_kind { API_JOB_REQUEST, API_JOB_LOGIN, API_JOB_KINDS };
+
+struct api_jobs {
+    struct core *core;
+    struct env_lane *lanes[API_JOB_KINDS], *messenger;
+    struct list all[API_JOB_KINDS];
+    struct list stats_summaries; /* broker/http/node_stats.h */
+    /* Users that are over a quota. It takes the place of a Kafka connection that is not read for a while. */
+    struct api_throttle {
+        uint64_t key, until_us;
+    } throttles[API_THROTTLES_MAX];
+};
+
+struct api_job {
+    struct api_exchange exchange;
+    struct arena arena; /* for the owner's copies of what the job reads */
+    struct caller caller;
+    struct env_address local;
+    struct login login; /* API_JOB_LOGIN: the state that the SASL handlers keep */
+    void (*run)(struct api_exchange *x);
+    void (*done)(struct api_job *job); /* the job is freed afterwards */
+    void *owner;
+    const void *input; /* for run() */
+
+    /* Private from here on. */
+    struct api_jobs *jobs;
+    enum api_job_kind kind;
+    struct list_link link;
+    struct env_poller *poller; /* the helper thread's */
+    struct core_job work, question;
+    struct env_job answer, abandonment;
+    uint64_t until_us;
+    /* One call. These belong to the core from `question` to `answer`. */
+    struct api_call asked;
+    struct client_request request;
+    enum err result;
+    bool is_last;
+    struct arena call_arena;
+    /* The core's. */
+    struct broker_call call;
+    struct stats_call stats;
+    bool is_calling, is_cancelled;
+};
+
+/* B. After an error api_jobs_free() is still right. */
+enum err api_jobs_open(struct core *zero, struct api_jobs *jobs);
+/* B. No core runs any more, and every job has been cancelled. Waits for the helper threads. */
+void api_jobs_free(struct api_jobs *jobs);
+
+/* NULL: there are too many, or no memory. The caller fills in the public fields and starts it. */
+struct api_job *api_job_new(struct api_jobs *jobs, enum api_job_kind kind);
+/* If the job's arena is exhausted, done() gets status 503 and run() is not called. */
+void api_job_start(struct api_job *job);
+/* done() will not be called. The job's calls fail from now on, and it is freed when run() has returned. */
+void api_job_cancel(struct api_job *job);

@@ -1,0 +1,34 @@
+/* broker/http/http_login.h: checks a password or an OAuth token that arrived over HTTP.
+ *
+ * A job plays the SASL client against this node's own SaslHandshake and SaslAuthenticate handlers. So users, token rules, logs,
+ * metrics and the audit trail are those of a Kafka login, and the slow key derivation runs on a helper thread.
+ *
+ * OWNER  Core 0.
+ */
+#pragma once
+
+#include "broker/http/api_job.h"
+#include "protocol/sasl/credentials.h"
+
+enum { HTTP_CREDENTIALS_BYTES_MAX = 32 << 10 };
+
+/* What this node's listeners for clients ask for. */
+struct login_methods {
+    bool is_required; /* also if no method below is available, as with Kerberos alone */
+    bool password, token;
+};
+
+struct login_methods http_login_methods(const struct node *n, bool is_local);
+
+/* Both set username and password, or token, in the arena. ERR_MALFORMED, ERR_NOMEM. */
+enum err http_credentials_from_header(struct arena *a, struct bytes authorization,
+                                      struct sasl_credentials *out);
+enum err http_credentials_from_json(struct arena *a, struct bytes body,
+                                    struct sasl_credentials *out);
+
+/* Makes `job` a login with these credentials; http_login_methods() must offer their kind. When it is done, job->login has the result. */
+void http_login_prepare(struct core *zero, struct api_job *job,
+                        const struct sasl_credentials *given, bool is_local);
+
+/* A number that changes when the user's SCRAM password is changed or deleted. */
+uint64_t http_login_stamp(const struct core *zero, struct bytes user);

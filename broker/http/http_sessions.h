@@ -1,0 +1,42 @@
+/* broker/http/http_sessions.h: who has logged in over HTTP.
+ *
+ * A session is found by a secret: the value of a cookie, or a whole Authorization header, which then is not verified again for
+ * a minute. Only a keyed hash of the secret is kept. Sessions live in the memory of one node.
+ *
+ * OWNER  Core 0.
+ */
+#pragma once
+
+#include "base/crypto.h"
+#include "broker/core/core.h"
+
+enum {
+    HTTP_SESSIONS_MAX = 1024,
+    HTTP_USER_SESSIONS_MAX = 32, /* so that one user cannot push out the others */
+    HTTP_SESSION_S = 12 * 60 * 60,
+    HTTP_SESSION_IDLE_S = 60 * 60,
+    HTTP_HEADER_SESSION_S = 60,
+    HTTP_SECRET_BYTES = 32,
+};
+
+struct http_sessions {
+    struct core *core;
+    struct list all; /* the least recently used first */
+    uint8_t key[HTTP_SECRET_BYTES];
+};
+
+void http_sessions_init(struct core *zero, struct http_sessions *s);
+void http_sessions_deinit(struct http_sessions *s);
+
+struct http_login {
+    struct bytes principal;
+    uint64_t expires_us;
+    uint64_t stamp; /* http_login_stamp() from before the password was checked */
+};
+
+/* Copies the principal. When there are too many, the least recently used session ends. ERR_NOMEM. */
+enum err http_session_add(struct http_sessions *s, struct bytes secret,
+                          const struct http_login *login);
+/* The principal, valid until the next call. Null: there is no such session, it has expired, or the user's password has changed. */
+struct bytes http_session_find(struct http_sessions *s, struct bytes secret);
+void http_session_end(struct http_sessions *s, struct bytes secret);

@@ -1,0 +1,940 @@
+openapi: 3.1.0
+info:
+  title: Weir HTTP API
+  version: "1"
+  description: |
+    Every operation runs as the logged-in user, so ACLs, quotas and the audit trail apply. The items are those that the matching
+    `weir` command prints with `-o json`. Times are milliseconds since 1970; null means unknown.
+
+    GET and DELETE take query parameters; repeat one for a list. POST takes a JSON object with `Content-Type: application/json`.
+    A position (`from`, `to`) is `start`, `end`, an offset, `-N` (before the end of each partition), `+N`, `@MILLISECONDS`, `@-1h`
+    or `@2027-01-31T08:00Z`. `partitions` is a list such as `0,2,5-7`.
+
+    Every GET that returns items, except records and dead letters, also takes `search`, `sort`, `offset` and `limit` (see
+    components/parameters).
+servers: [{url: /api/v1}]
+security: [{}, {cookie: []}, {basic: []}, {bearer: []}]
+paths:
+  /session:
+    get:
+      summary: Who the client is and what it may do. Needs no login
+      responses: {"200": {$ref: "#/components/responses/Session"}, default: {$ref: "#/components/responses/Error"}}
+    post:
+      summary: Log in with user and password, or with an OAuth token. Sets the session cookie
+      requestBody: {content: {application/json: {schema: {properties: {user: {type: string}, password: {type: string}, token: {type: string}}}}}}
+      responses: {"200": {$ref: "#/components/responses/Session"}, default: {$ref: "#/components/responses/Error"}}
+    delete:
+      summary: Log out
+      responses: {"200": {$ref: "#/components/responses/Session"}, default: {$ref: "#/components/responses/Error"}}
+  /cluster:
+    get:
+      summary: The cluster id
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/ClusterId"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /health:
+    get:
+      summary: The problems that `weir cluster health` finds; none if all is well
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Finding"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /nodes:
+    get:
+      summary: Each node with its state and load
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Node"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /quorum:
+    get:
+      summary: The metadata quorum
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Voter"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /disks:
+    get:
+      summary: The log directories of all brokers
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Disk"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /stats:
+    get:
+      summary: Counters since each node started; subtract two samples for a rate. Bytes are those of records. Buckets are cumulative, and fetch latency includes the wait for records
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Stats"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /partitions:
+    get:
+      summary: Leaders and replicas
+      parameters:
+        - {name: topic, in: query, schema: {type: string}}
+        - {name: unhealthy, in: query, schema: {type: boolean}}
+        - {name: internal, in: query, schema: {type: boolean}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Partition"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /partitions/elect:
+    post:
+      summary: Elect the preferred leaders
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                topic: {type: string}
+                partitions: {type: string}
+                dry_run: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Election"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /reassignments:
+    get:
+      summary: Reassignments in progress
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Reassignment"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /topics:
+    get:
+      summary: List topics
+      parameters:
+        - {name: internal, in: query, schema: {type: boolean}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Topic"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Create a topic; each config is KEY=VALUE
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                topic: {type: string}
+                partitions: {type: integer}
+                replicas: {type: integer}
+                config: {type: array, items: {type: string}}
+                dry_run: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/TopicCreated"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}:
+    parameters: [{name: topic, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: One topic
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/TopicDetail"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Delete a topic
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/TopicResult"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/partitions:
+    parameters: [{name: topic, in: path, required: true, schema: {type: string}}]
+    post:
+      summary: Raise the number of partitions to count
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                count: {type: integer}
+                dry_run: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/TopicGrown"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/trim:
+    parameters: [{name: topic, in: path, required: true, schema: {type: string}}]
+    post:
+      summary: Delete the records before a position
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                to: {type: string}
+                partitions: {type: string}
+                dry_run: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Trimmed"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/offsets:
+    parameters: [{name: topic, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: Start, last stable and end offsets
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Offsets"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/records:
+    parameters: [{name: topic, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: Read records
+      parameters:
+        - {name: from, in: query, schema: {type: string}}
+        - {name: cursor, in: query, schema: {type: string}}
+        - {name: partitions, in: query, schema: {type: string}}
+        - {name: count, in: query, schema: {type: integer}}
+        - {name: key, in: query, schema: {type: string}}
+        - {name: header, in: query, schema: {type: array, items: {type: string}}}
+        - {name: text, in: query, schema: {type: string}}
+        - {name: isolation, in: query, schema: {type: string}}
+        - {name: wait_ms, in: query, schema: {type: integer}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Records", properties: {items: {items: {$ref: "#/components/schemas/Record"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Write records with acks=all
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                records: {type: array, items: {$ref: "#/components/schemas/NewRecord"}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Written"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/search:
+    parameters: [{name: topic, in: path, required: true, schema: {type: string}}]
+    post:
+      summary: Read records, with a cursor too long for a URL
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                from: {type: string}
+                cursor: {type: string}
+                partitions: {type: string}
+                count: {type: integer}
+                key: {type: string}
+                header: {type: array, items: {type: string}}
+                text: {type: string}
+                isolation: {type: string}
+                wait_ms: {type: integer}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Records", properties: {items: {items: {$ref: "#/components/schemas/Record"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /settings:
+    get:
+      summary: Settings of a topic, a group, a broker, or else the cluster
+      parameters:
+        - {name: topic, in: query, schema: {type: string}}
+        - {name: group, in: query, schema: {type: string}}
+        - {name: broker, in: query, schema: {type: integer}}
+        - {name: changed, in: query, schema: {type: boolean}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Setting"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Change settings; each is KEY=VALUE
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                topic: {type: string}
+                group: {type: string}
+                broker: {type: integer}
+                set: {type: array, items: {type: string}}
+                dry_run: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/SettingResult"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Reset settings to their defaults
+      parameters:
+        - {name: topic, in: query, schema: {type: string}}
+        - {name: group, in: query, schema: {type: string}}
+        - {name: broker, in: query, schema: {type: integer}}
+        - {name: name, in: query, schema: {type: array, items: {type: string}}}
+        - {name: dry_run, in: query, schema: {type: boolean}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/SettingResult"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /groups:
+    get:
+      summary: Consumer and share groups with their lag
+      parameters:
+        - {name: topic, in: query, schema: {type: string}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Group"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /groups/{group}:
+    parameters: [{name: group, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: One group with its members and offsets
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/GroupDetail"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Delete an inactive group
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/GroupResult"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /groups/{group}/events:
+    parameters: [{name: group, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: Joins, leaves and rebalances
+      parameters:
+        - {name: count, in: query, schema: {type: integer}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/GroupEvent"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /groups/{group}/seek:
+    parameters: [{name: group, in: path, required: true, schema: {type: string}}]
+    post:
+      summary: Reset offsets; dry_run gives the preview
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                to: {type: string}
+                shift: {type: integer}
+                topic: {type: array, items: {type: string}}
+                partitions: {type: string}
+                dry_run: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Seek"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /queues:
+    get:
+      summary: Depth of each partition of each share group
+      parameters:
+        - {name: group, in: query, schema: {type: string}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Queue"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /queues/{group}/inflight:
+    parameters: [{name: group, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: Records that are locked or wait for a retry
+      parameters:
+        - {name: count, in: query, schema: {type: integer}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/InFlight"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /dead-letters:
+    get:
+      summary: Share groups with a dead-letter topic
+      parameters:
+        - {name: group, in: query, schema: {type: string}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/DeadLetterTopic"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /dead-letters/{group}:
+    parameters: [{name: group, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: Pending dead letters (100 unless count says otherwise)
+      parameters:
+        - {name: count, in: query, schema: {type: integer}}
+        - {name: all, in: query, schema: {type: boolean}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/DeadLetter"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /dead-letters/{group}/redrive:
+    parameters: [{name: group, in: path, required: true, schema: {type: string}}]
+    post:
+      summary: Send dead letters back to their queue (at most 10000 unless count says otherwise)
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                count: {type: integer}
+                discard: {type: boolean}
+                dry_run: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Redriven"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /transactions:
+    get:
+      summary: Transactional ids and open transactions
+      parameters:
+        - {name: hanging, in: query, schema: {type: string}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Transaction"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /transactions/{id}:
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: One transaction with its partitions
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/TransactionPartition"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /transactions/{id}/abort:
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    post:
+      summary: Abort a transaction
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Aborted"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /users:
+    get:
+      summary: SCRAM users
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/User"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Create a SCRAM user
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                user: {type: string}
+                password: {type: string}
+                mechanism: {type: string}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/User"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /users/{user}/password:
+    parameters: [{name: user, in: path, required: true, schema: {type: string}}]
+    post:
+      summary: Change a password
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                password: {type: string}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/User"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /users/{user}:
+    parameters: [{name: user, in: path, required: true, schema: {type: string}}]
+    delete:
+      summary: Delete a SCRAM user
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/User"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /acls:
+    get:
+      summary: List ACLs
+      parameters:
+        - {name: principal, in: query, schema: {type: array, items: {type: string}}}
+        - {name: topic, in: query, schema: {type: array, items: {type: string}}}
+        - {name: group, in: query, schema: {type: array, items: {type: string}}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Acl"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Add ACLs, as `weir acl add` does
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                principal: {type: array, items: {type: string}}
+                topic: {type: array, items: {type: string}}
+                group: {type: array, items: {type: string}}
+                transactional_id: {type: array, items: {type: string}}
+                cluster: {type: boolean}
+                prefixed: {type: boolean}
+                operation: {type: string}
+                role: {type: string}
+                host: {type: array, items: {type: string}}
+                deny: {type: boolean}
+                dry_run: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Acl"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Delete the ACLs that match
+      parameters:
+        - {name: principal, in: query, schema: {type: array, items: {type: string}}}
+        - {name: topic, in: query, schema: {type: array, items: {type: string}}}
+        - {name: group, in: query, schema: {type: array, items: {type: string}}}
+        - {name: transactional_id, in: query, schema: {type: array, items: {type: string}}}
+        - {name: cluster, in: query, schema: {type: boolean}}
+        - {name: prefixed, in: query, schema: {type: boolean}}
+        - {name: operation, in: query, schema: {type: string}}
+        - {name: role, in: query, schema: {type: string}}
+        - {name: host, in: query, schema: {type: array, items: {type: string}}}
+        - {name: deny, in: query, schema: {type: boolean}}
+        - {name: dry_run, in: query, schema: {type: boolean}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Acl"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /quotas:
+    get:
+      summary: Client quotas
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Quota"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Set quotas; each is KEY=VALUE
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                set: {type: array, items: {type: string}}
+                user: {type: string}
+                user_defaults: {type: boolean}
+                client_id: {type: string}
+                client_defaults: {type: boolean}
+                ip: {type: string}
+                ip_defaults: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Quota"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Remove quotas
+      parameters:
+        - {name: name, in: query, schema: {type: array, items: {type: string}}}
+        - {name: user, in: query, schema: {type: string}}
+        - {name: user_defaults, in: query, schema: {type: boolean}}
+        - {name: client_id, in: query, schema: {type: string}}
+        - {name: client_defaults, in: query, schema: {type: boolean}}
+        - {name: ip, in: query, schema: {type: string}}
+        - {name: ip_defaults, in: query, schema: {type: boolean}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Quota"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+components:
+  securitySchemes:
+    cookie: {type: apiKey, in: cookie, name: weir_session_PORT_NODE}
+    basic: {type: http, scheme: basic}
+    bearer: {type: http, scheme: bearer}
+  parameters:
+    search: {name: search, in: query, schema: {type: string}, description: "Only items whose first field contains this text, in any case"}
+    sort: {name: sort, in: query, schema: {type: string}, description: "A field of the items; -FIELD sorts descending. Nulls come last"}
+    offset: {name: offset, in: query, schema: {type: integer, default: 0}}
+    limit: {name: limit, in: query, schema: {type: integer}, description: "Default: all items"}
+  responses:
+    Session: {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Session"}}}}
+    Error:
+      description: >
+        400 bad parameters, 401 login needed or failed, 403 not allowed, 404 not found, 409 refused by the cluster, 429 too many
+        requests, 503 the cluster did not answer
+      content: {application/json: {schema: {required: [error], properties: {error: {type: string}}}}}
+  schemas:
+    Session:
+      required: [user, login_required, login_methods, can_write, can_read_records, node, version]
+      properties:
+        user: {type: [string, "null"], description: "The principal, such as User:alice or User:ANONYMOUS; null until a required login"}
+        login_required: {type: boolean}
+        login_methods: {type: array, items: {enum: [password, token, certificate]}}
+        can_write: {type: boolean, description: "False if the listener is read-only for this client. ACLs apply in any case"}
+        can_read_records: {type: boolean}
+        node: {type: integer}
+        version: {type: string}
+    Page:
+      required: [items, total, messages]
+      properties:
+        items: {type: array}
+        total: {type: integer, description: Items before offset and limit are applied}
+        partial: {type: boolean, description: "Present if part of the operation failed; messages says which"}
+        messages: {type: array, items: {type: string}, description: Warnings and notes for people}
+    Records:
+      description: >
+        Up to `count` records (default 100, at most 1000), in order within each partition. `from` defaults to start. `key` and `text` (in key, value or
+        headers) match parts; `header` is NAME or NAME=PART. `isolation` is committed (default) or uncommitted. With `wait_ms` (at most
+        5000) the request waits for the first record. A request reads for about a second, so a filter may return no items before the end.
+      $ref: "#/components/schemas/Page"
+      required: [cursor, scanned, at_end]
+      properties:
+        items: {type: array}
+        cursor: {type: string, description: Pass it in place of `from` to continue}
+        scanned: {type: integer, description: Records that were looked at}
+        at_end: {type: boolean}
+    NewRecord:
+      description: Without a partition the key decides. A value that is not a string is stored as JSON text
+      properties:
+        key: {type: [string, "null"]}
+        key_base64: {type: string}
+        value: {}
+        value_base64: {type: string}
+        headers: {type: array, items: {$ref: "#/components/schemas/Header"}}
+        partition: {type: integer}
+        timestamp: {type: integer}
+    Finding:
+      required: [check, result, what, since_ms, advice]
+      properties:
+        check: {type: string}
+        result: {type: string}
+        what: {type: string}
+        since_ms: {type: [integer, "null"]}
+        advice: {type: [string, "null"]}
+    Node:
+      required: [node, address, rack, state, role, leads, replicas, behind, bytes, disk_free]
+      properties:
+        node: {type: integer}
+        address: {type: [string, "null"]}
+        rack: {type: [string, "null"]}
+        state: {type: [string, "null"]}
+        role: {type: [string, "null"]}
+        leads: {type: [integer, "null"]}
+        replicas: {type: [integer, "null"]}
+        behind: {type: [integer, "null"]}
+        bytes: {type: [integer, "null"]}
+        disk_free: {type: [integer, "null"]}
+    ClusterId:
+      required: [cluster_id]
+      properties:
+        cluster_id: {type: [string, "null"]}
+    Voter:
+      required: [node, role, epoch, committed, end, lag, silent_ms, behind_ms]
+      properties:
+        node: {type: integer}
+        role: {type: [string, "null"]}
+        epoch: {type: [integer, "null"]}
+        committed: {type: [integer, "null"]}
+        end: {type: [integer, "null"]}
+        lag: {type: [integer, "null"]}
+        silent_ms: {type: [integer, "null"]}
+        behind_ms: {type: [integer, "null"]}
+    Disk:
+      required: [node, path, error, partitions, bytes, total_bytes, free_bytes]
+      properties:
+        node: {type: integer}
+        path: {type: string}
+        error: {type: [string, "null"]}
+        partitions: {type: [integer, "null"]}
+        bytes: {type: [integer, "null"]}
+        total_bytes: {type: [integer, "null"]}
+        free_bytes: {type: [integer, "null"]}
+    Bucket:
+      required: [le_us, count]
+      properties:
+        le_us: {type: [integer, "null"]}
+        count: {type: integer}
+    Stats:
+      required: [node, time_ms, bytes_in, bytes_out, records_in, records_out, requests, connections, produce_latency, fetch_latency]
+      properties:
+        node: {type: integer}
+        time_ms: {type: integer}
+        bytes_in: {type: integer}
+        bytes_out: {type: integer}
+        records_in: {type: integer}
+        records_out: {type: integer}
+        requests: {type: integer}
+        connections: {type: integer}
+        produce_latency: {type: array, items: {$ref: "#/components/schemas/Bucket"}}
+        fetch_latency: {type: array, items: {$ref: "#/components/schemas/Bucket"}}
+    Topic:
+      required: [topic, partitions, replicas, id, bytes, next_deletion_ms, next_deletion_by]
+      properties:
+        topic: {type: string}
+        partitions: {type: [integer, "null"]}
+        replicas: {type: [integer, "null"]}
+        id: {type: [string, "null"]}
+        bytes: {type: [integer, "null"]}
+        next_deletion_ms: {type: [integer, "null"]}
+        next_deletion_by: {type: [string, "null"]}
+    TopicSetting:
+      required: [name, value, source]
+      properties:
+        name: {type: string}
+        value: {type: string}
+        source: {type: string}
+    TopicPartition:
+      required: [partition, leader, leader_epoch, replicas, isr, offline, start, end, next_deletion_ms, next_deletion_by]
+      properties:
+        partition: {type: integer}
+        leader: {type: [integer, "null"]}
+        leader_epoch: {type: [integer, "null"]}
+        replicas: {type: array, items: {type: integer}}
+        isr: {type: array, items: {type: integer}}
+        offline: {type: array, items: {type: integer}}
+        start: {type: [integer, "null"]}
+        end: {type: [integer, "null"]}
+        next_deletion_ms: {type: [integer, "null"]}
+        next_deletion_by: {type: [string, "null"]}
+    TopicDetail:
+      required: [topic, id, internal, configs, partitions]
+      properties:
+        topic: {type: string}
+        id: {type: [string, "null"]}
+        internal: {type: boolean}
+        configs: {type: array, items: {$ref: "#/components/schemas/TopicSetting"}}
+        partitions: {type: array, items: {$ref: "#/components/schemas/TopicPartition"}}
+    TopicCreated:
+      required: [topic, result, partitions, replicas, id]
+      properties:
+        topic: {type: string}
+        result: {type: string}
+        partitions: {type: [integer, "null"]}
+        replicas: {type: [integer, "null"]}
+        id: {type: [string, "null"]}
+    TopicResult:
+      required: [topic, result]
+      properties:
+        topic: {type: string}
+        result: {type: string}
+    TopicGrown:
+      required: [topic, result, partitions]
+      properties:
+        topic: {type: string}
+        result: {type: string}
+        partitions: {type: [integer, "null"]}
+    Trimmed:
+      required: [topic, partition, start, deleted]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        start: {type: [integer, "null"]}
+        deleted: {type: [integer, "null"]}
+    Offsets:
+      required: [topic, partition, start, stable, end]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        start: {type: [integer, "null"]}
+        stable: {type: [integer, "null"]}
+        end: {type: [integer, "null"]}
+    Header:
+      properties:
+        key: {type: [string, "null"]}
+        key_base64: {type: [string, "null"]}
+        value: {type: [string, "null"]}
+        value_base64: {type: [string, "null"]}
+    Record:
+      description: Bytes that are not UTF-8 are under key_base64 or value_base64 instead. A value over 256 KiB is cut, and value_bytes has its size
+      required: [topic, partition, offset, timestamp, headers]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        offset: {type: integer}
+        timestamp: {type: [integer, "null"]}
+        key: {type: [string, "null"]}
+        key_base64: {type: [string, "null"]}
+        value: {type: [string, "null"]}
+        value_base64: {type: [string, "null"]}
+        headers: {type: array, items: {$ref: "#/components/schemas/Header"}}
+        value_bytes: {type: [integer, "null"]}
+    Written:
+      required: [topic, partition, first, last, records]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        first: {type: [integer, "null"]}
+        last: {type: [integer, "null"]}
+        records: {type: integer}
+    Setting:
+      required: [name, value, source, read_only]
+      properties:
+        name: {type: string}
+        value: {type: [string, "null"]}
+        source: {type: [string, "null"]}
+        read_only: {type: [boolean, "null"]}
+        broker: {type: [integer, "null"]}
+    SettingResult:
+      required: [target, name, value, result]
+      properties:
+        target: {type: string}
+        name: {type: string}
+        value: {type: [string, "null"]}
+        result: {type: string}
+    Partition:
+      required: [topic, partition, leader, leader_epoch, state]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        leader: {type: [integer, "null"]}
+        leader_epoch: {type: [integer, "null"]}
+        replicas: {type: [array, "null"], items: {type: integer}}
+        isr: {type: [array, "null"], items: {type: integer}}
+        state: {type: [string, "null"]}
+        copied_percent: {type: [integer, "null"]}
+        left_ms: {type: [integer, "null"]}
+    Reassignment:
+      required: [topic, partition, replicas, adding, removing, copied_percent, left_ms]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        replicas: {type: array, items: {type: integer}}
+        adding: {type: array, items: {type: integer}}
+        removing: {type: array, items: {type: integer}}
+        copied_percent: {type: [integer, "null"]}
+        left_ms: {type: [integer, "null"]}
+    Election:
+      required: [topic, partition, from, to, result]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        from: {type: [integer, "null"]}
+        to: {type: [integer, "null"]}
+        result: {type: [string, "null"]}
+    Group:
+      required: [group, type, state, members, topics, lag, lag_ms, status]
+      properties:
+        group: {type: string}
+        type: {type: string}
+        state: {type: [string, "null"]}
+        members: {type: [integer, "null"]}
+        topics: {type: [integer, "null"]}
+        lag: {type: [integer, "null"]}
+        lag_ms: {type: [integer, "null"]}
+        status: {type: string}
+    Place:
+      required: [topic, partition]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+    Member:
+      required: [member, instance, client, host, epoch, topics, pattern, partitions]
+      properties:
+        member: {type: string}
+        instance: {type: [string, "null"]}
+        client: {type: [string, "null"]}
+        host: {type: [string, "null"]}
+        epoch: {type: [integer, "null"]}
+        topics: {type: array, items: {type: string}}
+        pattern: {type: [string, "null"]}
+        partitions: {type: array, items: {$ref: "#/components/schemas/Place"}}
+        target: {type: [array, "null"], items: {$ref: "#/components/schemas/Place"}}
+    GroupOffset:
+      required: [topic, partition, committed, end, lag, lag_ms, metadata, member]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        committed: {type: [integer, "null"]}
+        end: {type: [integer, "null"]}
+        lag: {type: [integer, "null"]}
+        lag_ms: {type: [integer, "null"]}
+        metadata: {type: [string, "null"]}
+        member: {type: [string, "null"]}
+    GroupDetail:
+      required: [group, type, state, protocol, assignor, coordinator, epoch, assignment_epoch, lag, lag_ms, members, offsets]
+      properties:
+        group: {type: string}
+        type: {type: string}
+        state: {type: [string, "null"]}
+        protocol: {type: [string, "null"]}
+        assignor: {type: [string, "null"]}
+        coordinator: {type: [integer, "null"]}
+        epoch: {type: [integer, "null"]}
+        assignment_epoch: {type: [integer, "null"]}
+        lag: {type: [integer, "null"]}
+        lag_ms: {type: [integer, "null"]}
+        members: {type: array, items: {$ref: "#/components/schemas/Member"}}
+        offsets: {type: array, items: {$ref: "#/components/schemas/GroupOffset"}}
+    GroupEvent:
+      required: [time, event, epoch, members, member, client, host, pause_ms, reason]
+      properties:
+        time: {type: [integer, "null"]}
+        event: {type: string}
+        epoch: {type: [integer, "null"]}
+        members: {type: [integer, "null"]}
+        member: {type: [string, "null"]}
+        client: {type: [string, "null"]}
+        host: {type: [string, "null"]}
+        pause_ms: {type: [integer, "null"]}
+        reason: {type: [string, "null"]}
+    Seek:
+      required: [topic, partition, old, new, delta]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        old: {type: [integer, "null"]}
+        new: {type: [integer, "null"]}
+        delta: {type: [integer, "null"]}
+    GroupResult:
+      required: [group, result]
+      properties:
+        group: {type: string}
+        result: {type: string}
+    Queue:
+      required: [group, topic, partition, lag, ready, locked, waiting, scheduled, dead_letters_pending, oldest_ready_ms]
+      properties:
+        group: {type: string}
+        topic: {type: [string, "null"]}
+        partition: {type: [integer, "null"]}
+        lag: {type: [integer, "null"]}
+        ready: {type: [integer, "null"]}
+        locked: {type: [integer, "null"]}
+        waiting: {type: [integer, "null"]}
+        scheduled: {type: [integer, "null"]}
+        dead_letters_pending: {type: [integer, "null"]}
+        oldest_ready_ms: {type: [integer, "null"]}
+    InFlight:
+      required: [group, topic, partition, offset, state, delivery_count, remaining_ms, member, client, host]
+      properties:
+        group: {type: string}
+        topic: {type: string}
+        partition: {type: integer}
+        offset: {type: integer}
+        state: {type: [string, "null"]}
+        delivery_count: {type: [integer, "null"]}
+        remaining_ms: {type: [integer, "null"]}
+        member: {type: [string, "null"]}
+        client: {type: [string, "null"]}
+        host: {type: [string, "null"]}
+    DeadLetterTopic:
+      required: [group, topic, pending, records]
+      properties:
+        group: {type: string}
+        topic: {type: [string, "null"]}
+        pending: {type: [integer, "null"]}
+        records: {type: [integer, "null"]}
+    DeadLetter:
+      required: [topic, partition, offset, delivery_count, reason, history, dead_letter]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        offset: {type: integer}
+        delivery_count: {type: [integer, "null"]}
+        reason: {type: [string, "null"]}
+        history: {type: [string, "null"]}
+        dead_letter: {$ref: "#/components/schemas/Record"}
+    Redriven:
+      required: [group]
+      properties:
+        group: {type: string}
+        redriven: {type: [integer, "null"]}
+        gone: {type: [integer, "null"]}
+        discarded: {type: [integer, "null"]}
+    Transaction:
+      required: [transactional_id, producer_id, producer_epoch, state, since, partitions, blocks]
+      properties:
+        transactional_id: {type: [string, "null"]}
+        producer_id: {type: [integer, "null"]}
+        producer_epoch: {type: [integer, "null"]}
+        state: {type: [string, "null"]}
+        since: {type: [integer, "null"]}
+        partitions: {type: [integer, "null"]}
+        blocks: {type: [integer, "null"]}
+    TransactionPartition:
+      required: [transactional_id, producer_id, producer_epoch, state, since, timeout_ms, topic, partition, first_offset, last_write, blocks]
+      properties:
+        transactional_id: {type: [string, "null"]}
+        producer_id: {type: [integer, "null"]}
+        producer_epoch: {type: [integer, "null"]}
+        state: {type: [string, "null"]}
+        since: {type: [integer, "null"]}
+        timeout_ms: {type: [integer, "null"]}
+        topic: {type: [string, "null"]}
+        partition: {type: [integer, "null"]}
+        first_offset: {type: [integer, "null"]}
+        last_write: {type: [integer, "null"]}
+        blocks: {type: [integer, "null"]}
+    Aborted:
+      required: [transactional_id, producer_id, result]
+      properties:
+        transactional_id: {type: [string, "null"]}
+        producer_id: {type: [integer, "null"]}
+        result: {type: [string, "null"]}
+    User:
+      required: [user, mechanisms]
+      properties:
+        user: {type: string}
+        mechanisms: {type: [string, "null"]}
+        iterations: {type: [array, "null"], items: {type: integer}}
+    Acl:
+      required: [principal, permission, operation, resource_type, resource_name, pattern_type, host]
+      properties:
+        principal: {type: string}
+        permission: {type: string}
+        operation: {type: string}
+        resource_type: {type: string}
+        resource_name: {type: string}
+        pattern_type: {type: string}
+        host: {type: string}
+    Quota:
+      required: [user, client_id, ip, key, value]
+      properties:
+        user: {type: [string, "null"]}
+        client_id: {type: [string, "null"]}
+        ip: {type: [string, "null"]}
+        key: {type: string}
+        value: {type: [number, "null"]}

@@ -1,0 +1,243 @@
+#!/usr/bin/env python3
+"""The HTTP API on one node and on three: every operation of broker/http/openapi.yaml, compared with the command line."""
+import base64
+import concurrent.futures
+import json
+import pathlib
+import re
+import signal
+import time
+
+from ask import Client, accept, patiently
+from cluster_test import Cluster
+from http_api import ROOT, SEEN, SPEC, Api, operations, quote, with_console
+from node import WEIR, Node, Tests, free_port, run
+from sasl import until
+from txn_cli_test import Producer
+
+AUTHORIZER = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+
+def weir(node, *words):
+    return json.loads(run(WEIR, *words, "-b", node.at, "-o", "json"))
+
+
+def values(items):
+    return [item["value"] for item in items]
+
+
+def the_file_and_the_server_have_the_same_routes_and_parameters(api):
+    table = (ROOT / "tools/api/api_routes.c").read_text(encoding="utf-8")
+    routes = set(re.findall(r'^    \w+\((\w+), "(.*?)"', table, re.MULTILINE)) | {(m, "/session") for m in ("GET", "POST", "DELETE")}
+    assert routes == {(method, re.sub(r"{\w+}", "*", path)) for method, path in operations()}
+    for (method, path), operation in operations().items():
+        body = operation.get("requestBody", {}).get("content", {}).get("application/json", {}).get("schema", {})
+        for name in [*(p["name"] for p in operation.get("parameters", [])), *body.get("properties", {})]:
+            _, answer = api.ask(method, re.sub(r"{\w+}", "absent", path), **{name: "?", "stop": 1})
+            assert path == "/session" or answer["error"] == "unknown parameter stop", (method, path, name, answer)
+    assert api.raw("GET", "/api/v1/nothing")[0] == 404 and api.raw("PUT", "/api/v1/topics")[0] == 405
+    assert api.raw("GET", "/openapi.yaml") == (200, (ROOT / "broker/http/openapi.yaml").read_bytes())
+
+
+def topics_and_settings(node, api):
+    assert api.post("/topics", topic="shop", partitions=2, config=["retention.ms=1d"])[0]["result"] == "created"
+    assert api.status("POST", "/topics", topic="shop") == 409 and api.status("GET", "/topics/absent") == 404
+    api.post("/topics", topic="never", dry_run=True)
+    api.post("/topics/shop/partitions", count=3)
+    until(lambda: [p["end"] for p in api.get("/topics/shop")[0]["partitions"]] == [0, 0, 0], "the new partition")
+    assert api.get("/topics/shop") == weir(node, "topic", "describe", "shop")
+    assert api.get("/topics/shop/offsets") == weir(node, "offsets", "shop")
+    assert api.get("/partitions", topic="shop") == weir(node, "partition", "list", "shop")
+    api.post("/settings", topic="shop", set=["max.message.bytes=2MiB"])
+    api.delete("/settings", topic="shop", name=["retention.ms"])
+    assert [(s["name"], s["value"]) for s in api.get("/settings", topic="shop", changed=True)] == [("max.message.bytes", "2097152")]
+    assert api.status("POST", "/settings", broker=1, set=["listener.name.x.ssl.keystore.location=/"]) == 400
+    assert api.status("POST", "/settings", set=["sasl.jaas.config"]) == 400
+    for name, partitions in ("b", 10), ("a", 9), ("Shed", 1):
+        api.post("/topics", topic=name, partitions=partitions)
+    page = api.page("GET", "/topics", sort="-partitions", offset=1, limit=2)
+    assert (page["total"], [t["topic"] for t in page["items"]]) == (4, ["a", "shop"]), page
+    assert [t["topic"] for t in api.get("/topics", search="SH", sort="topic")] == ["Shed", "shop"]
+    api.delete("/topics/b")
+    assert api.status("GET", "/topics/b") == 404
+
+
+def bad_requests_are_explained(api):
+    for method, path, parameters, text in (
+            ("GET", "/topics", {"sort": "colour"}, "no field"), ("GET", "/topics", {"limit": -1}, "integer"),
+            ("GET", "/topics", {"internal": "yes"}, "true or false"), ("POST", "/topics", {}, "topic is missing"),
+            ("POST", "/topics", {"topic": {"a": 1}}, "must be a string"), ("POST", "/topics", {"topic": "a\0"}, "zero byte"),
+            ("POST", "/topics", {"topic": "x" * 40000}, "longer than"), ("POST", "/topics", {"topic": ["t"] * 300}, "more than"),
+            ("POST", "/users", {"user": ["a", "b"], "password": "p"}, "several"), ("GET", "/topics/%zz", {}, "escape"),
+            ("POST", "/groups/g/seek", {"undo": "file"}, "unknown parameter"), ("GET", "/topics/shop/records", {"cursor": "9:0"}, "cursor"),
+            ("GET", "/topics/shop/records", {"from": "soon"}, "soon"), ("GET", "/topics/shop/records", {"count": 1001}, "1000"),
+            ("POST", "/topics/shop/records", {"records": [{"value": 1}, {"vlaue": 2}]}, "record 2"),
+            ("POST", "/topics/shop/records", {"records": [{"partition": 7}]}, "no partition 7"),
+            ("POST", "/topics/shop/records", {"records": [{}] * 50000}, "values"), ("POST", "/topics/shop/records", {}, "one or more")):
+        status, answer = api.ask(method, path, **parameters)
+        assert status == 400 and text in answer["error"], (path, status, answer)
+    for body in "{", "[]", '{"topic":"a","topic":"b"}':
+        assert api.raw("POST", "/api/v1/topics", body, {"Content-Type": "application/json"})[0] == 400
+    assert api.get("/topics/shop/records") == []
+    assert api.post("/topics", topic="--dry-run")[0]["topic"] == api.get("/topics/--dry-run")[0]["topic"] == "--dry-run"
+
+
+def records_are_written_read_and_filtered(node, api):
+    raw = base64.b64encode(b"\xff\x00<b>").decode()
+    api.post("/topics/shop/records", records=[
+        {"partition": n % 3, "key": f"k{n}", "value": f"value {n}", "timestamp": 1000 * (n + 1), "headers": {"even": str(n % 2 == 0)}}
+        for n in range(30)])
+    assert api.post("/topics/shop/records", records=[{"partition": 0, "key_base64": raw, "value": None}])[0]["first"] == 10
+    everything = api.get("/topics/shop/records")
+    assert sorted(everything, key=str) == sorted(weir(node, "consume", "shop", "-e"), key=str) and len(everything) == 31
+    assert api.get("/topics/shop/records", partitions=0, **{"from": -1})[0]["key_base64"] == raw
+    assert values(api.get("/topics/shop/records", partitions="1", count=2, **{"from": "@11000"})) == ["value 10", "value 13"]
+    assert values(api.get("/topics/shop/records", key="K29")) == values(api.post("/topics/shop/search", text="UE 29")) == ["value 29"]
+    assert len(api.get("/topics/shop/records", header=["even=true", "even"])) == 15
+    paged, page = [], {"cursor": "", "at_end": False}
+    for _ in range(8):
+        page = api.page("GET", "/topics/shop/records", count=4, cursor=page["cursor"])
+        paged += page["items"]
+    assert page["at_end"] and sorted(paged, key=str) == sorted(everything, key=str)
+    api.post("/topics/a/records", records=[{"value": "€" * 100000}])
+    (cut,) = api.get("/topics/a/records")
+    assert cut["value_bytes"] == 300000 and cut["value"] == "€" * (262144 // 3)
+    assert api.status("POST", "/topics/a/records", records=[{"value": "x" * 1500000}]) in (400, 409)
+    api.post("/topics/shop/trim", to=4, partitions=1)
+    assert api.get("/topics/shop/records", cursor="1:0", count=1)[0]["offset"] == 4
+
+
+def a_tail_waits_for_records(api):
+    cursor, began = api.page("GET", "/topics/shop/records", **{"from": "end"})["cursor"], time.monotonic()
+    assert api.get("/topics/shop/records", cursor=cursor, wait_ms=300) == [] and time.monotonic() - began >= 0.3
+    with concurrent.futures.ThreadPoolExecutor(20) as pool:
+        def tail():
+            return until(lambda: Api(api.port).get("/topics/shop/records", cursor=cursor, wait_ms=5000), "the record")
+        tails = [pool.submit(tail) for _ in range(20)]  # more than there are threads
+        api.post("/topics/shop/records", records=[{"value": {"new": 0.10}}])
+        assert all(values(t.result()) == ['{"new":0.1}'] for t in tails)
+
+
+def groups_have_lag_and_can_be_reset(node, api):
+    name = 'odd/name* "<b>'
+    with Client(node.at) as client:
+        for group in name, name.replace("*", "s"):
+            patiently(client.coordinator, group)
+            patiently(client.commit, group, "shop", {0: 4})
+    path = "/groups/" + quote(name)
+    (shown,), (printed,) = api.get(path), weir(node, "group", "describe", name)
+    assert shown["lag"] == printed["lag"] > 0 and shown["lag_ms"] > 0 and shown["offsets"][0]["committed"] == 4
+    assert api.post(path + "/seek", to="start", dry_run=True) == [{"topic": "shop", "partition": 0, "old": 4, "new": 0, "delta": -4}]
+    assert api.get(path)[0]["offsets"][0]["committed"] == 4
+    api.post(path + "/seek", shift=2)
+    assert api.get(path)[0]["offsets"][0]["committed"] == 6 and not list(pathlib.Path().glob("*.undo"))
+    run(WEIR, "consume", "a", "-g", "reader", "-e", "-b", node.at)
+    assert api.get("/groups/reader/events") == weir(node, "group", "events", "reader")
+    assert [g["group"] for g in api.get("/groups", topic="a")] == ["reader"] == [g["group"] for g in weir(node, "group", "list", "-t", "a")]
+    assert api.status("DELETE", "/groups/*") == 404
+    api.delete(path)
+    assert len(api.get("/groups")) == 2
+
+
+def dead_letters_are_shown_and_redriven(node, api):
+    run(WEIR, "share", "create", "mailers", "mail", "--backoff", "10m", "-b", node.at)
+    api.post("/topics/mail/records", records=[{"value": "65"}, {"value": "1"}])
+    run(WEIR, "share", "work", "mailers", "mail", "-n", "2", "-b", node.at, "--", "sh", "-c", "exit $(cat)")
+    (letter,) = until(lambda: api.get("/dead-letters/mailers"), "the dead letter")
+    assert letter["dead_letter"]["value"] == "65" and [letter] == weir(node, "dlq", "show", "mailers")
+    assert [r["offset"] for r in until(lambda: api.get("/queues/mailers/inflight"), "the retry") if r["offset"] == 1] == [1]
+    assert api.get("/queues", group="mailers")[0]["waiting"] == 1 and api.get("/dead-letters")[0]["pending"] == 1
+    assert api.post("/dead-letters/mailers/redrive")[0]["redriven"] == 1 and api.get("/dead-letters/mailers") == []
+    assert values(api.get("/topics/mail/records")) == ["65", "1", "65"]
+
+
+def a_transaction_is_shown_and_aborted(node, api):
+    with Client(node.at) as client:
+        Producer(client, "payer").send("Shed", 0, b"open")
+    assert api.get("/transactions")[0]["state"] == "Ongoing" and api.get("/transactions/payer")[0]["topic"] == "Shed"
+    assert api.get("/topics/Shed/records") == [] and values(api.get("/topics/Shed/records", isolation="uncommitted")) == ["open"]
+    api.post("/transactions/payer/abort")
+    until(lambda: api.page("GET", "/topics/Shed/records")["cursor"] == "0:2", "the marker")
+    assert api.get("/topics/Shed/records") == []
+
+
+def users_acls_and_quotas(node, api):
+    api.post("/users", user="ann", password="first")
+    api.post("/users/ann/password", password="second")
+    assert api.get("/users") == weir(node, "user", "list") != [] and api.status("POST", "/users", user="bob") == 400
+    api.delete("/users/ann")
+    added = api.post("/acls", principal="ann", role="producer", topic="shop")
+    assert sorted(api.get("/acls"), key=str) == sorted(added, key=str) == sorted(api.delete("/acls", principal="ann"), key=str)
+    api.post("/quotas", user="ann", set=["producer_byte_rate=1MiB", "consumer_byte_rate=2MiB"])
+    api.delete("/quotas", user="ann", name="consumer_byte_rate")
+    assert api.get("/quotas") == [{"user": "ann", "client_id": None, "ip": None, "key": "producer_byte_rate", "value": 1 << 20}]
+
+
+def commands_print_nothing_into_the_brokers_output(node):
+    log = pathlib.Path(node.data, "log").read_text(encoding="utf-8")
+    assert all(re.match(r"\d{4}-|ignored", line) for line in log.splitlines()), log
+    node.process.send_signal(signal.SIGTERM)
+    assert node.process.stdout.read() == ""
+
+
+def three_nodes_of_which_one_dies():
+    cluster, ports = Cluster(), [free_port(), free_port()]
+    for number, port in enumerate(ports, 1):  # the third has no HTTP listener
+        with open(f"{cluster.folder}/{number}.properties", "a", encoding="utf-8") as file:
+            file.write(f"\nweir.http.listener=127.0.0.1:{port}\n")
+    with cluster:
+        one, two = map(Api, ports)
+        for api in one, two:
+            until(lambda api=api: [n["state"] for n in api.ask("GET", "/nodes")[1].get("items", [])] == ["up"] * 3, "three nodes")
+        until(lambda: one.status("POST", "/topics", topic="wide", partitions=3, replicas=2) == 200, "the topic")
+        until(lambda: two.status("GET", "/topics/wide") == 200, "the topic on the second node")
+        two.post("/topics/wide/records", records=[{"partition": n % 3, "value": str(n)} for n in range(9)])
+        assert sorted(values(one.get("/topics/wide/records"))) == list("012345678")
+        assert [s["node"] for s in two.get("/stats", sort="node")] == [d["node"] for d in two.get("/disks", sort="node")] == [1, 2, 3]
+        assert sum(s["records_in"] for s in one.get("/stats")) == 9 and len(one.get("/quorum")) == 3
+        assert one.get("/cluster") == two.get("/cluster") == weir(cluster, "cluster", "id")
+        until(lambda: one.get("/health") == [], "health")
+
+        cluster.members[2].end(signal.SIGKILL)
+        until(lambda: any(f["result"] == "wrong" and "3" in f["what"] for f in one.ask("GET", "/health")[1].get("items", [])), "the problem")
+        until(lambda: one.status("POST", "/topics", topic="still", replicas=1) in (200, 409) and one.get("/topics", search="still"), "a change")
+        page = until(lambda: (p := two.ask("GET", "/topics/wide/records")[1]).get("items") and p, "the records that are left")
+        assert len(page["items"]) == 9 or (page["partial"] and "no leader" in page["messages"][0]), page
+        with Client(cluster.members[0].at) as client:
+            answer = accept(client.call("alter_partition_reassignments", 0, timeout_ms=30000, topics=[
+                {"name": "still", "partitions": [{"partition_index": 0, "replicas": [1, 2, 3]}]}]), "move")
+            accept(answer["responses"][0]["partitions"][0], "move")
+        assert 3 in until(lambda: one.get("/reassignments"), "the reassignment")[0]["adding"]
+        cluster.members[2].start()
+        until(lambda: one.ask("GET", "/reassignments")[1].get("items") == [], "the end of the reassignment")
+        until(lambda: one.status("POST", "/partitions/elect") == 200, "an election")
+
+
+def every_operation_has_answered_with_an_item():
+    # The session is in http_login_test.py, changing a quota gives no items, and neither does an election if the cluster was quicker.
+    missing = {(method, path) for method, path in set(operations()) - SEEN if path not in ("/session", "/partitions/elect")}
+    assert missing == {("POST", "/quotas"), ("DELETE", "/quotas")}, missing
+
+
+def main():
+    tests = Tests()
+    if not SPEC:
+        tests.skip("the HTTP API", "python3-yaml is not installed")
+        tests.end()
+    with with_console(Node(AUTHORIZER, "super.users=User:ANONYMOUS", "group.initial.rebalance.delay.ms=0", "weir.cores=2")) as node:
+        api = Api(node.http)
+        tests.test(the_file_and_the_server_have_the_same_routes_and_parameters, api)
+        tests.test(topics_and_settings, node, api)
+        tests.test(bad_requests_are_explained, api)
+        tests.test(records_are_written_read_and_filtered, node, api)
+        tests.test(a_tail_waits_for_records, api)
+        for test in groups_have_lag_and_can_be_reset, dead_letters_are_shown_and_redriven, a_transaction_is_shown_and_aborted, users_acls_and_quotas:
+            tests.test(test, node, api)
+        tests.test(commands_print_nothing_into_the_brokers_output, node)
+    tests.test(three_nodes_of_which_one_dies)
+    tests.test(every_operation_has_answered_with_an_item)
+    tests.end()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,356 @@
+/* tools/api/api.c: from a request to a command, and from the command's output to a response.
+ *
+ * No command line is built or parsed. Parameters go straight into the arguments and option values of struct cli, so a user's text
+ * is never taken for an option. The command prints JSON lines into memory; its messages become the error or the notes.
+ */
+#include "tools/api/api.h"
+
+#include "base/mem.h"
+#include "tools/api/api_internal.h"
+#include "tools/api/api_page.h"
+#include "tools/records/json_text.h"
+
+enum { ARENA_BYTES_MAX = 96 << 20, MESSAGES_BYTES_MAX = 64 << 10 };
+
+static ssize_t append(void *buf, const char *at, size_t len)
+{
+    return buf_add(buf, (struct bytes){(const uint8_t *)at, len}) == OK ? (ssize_t)len : 0;
+}
+
+/* NULL without memory. */
+static FILE *stream_into(struct buf *buf)
+{
+    return fopencookie(buf, "w", (cookie_io_functions_t){.write = append});
+}
+
+static enum err relay_call(struct client_relay *relay, const struct client_call *call,
+                           struct bytes request, int64_t timeout_ms, struct bytes *response)
+{
+    struct api_exchange *x = CONTAINER_OF(relay, struct api_request, relay)->exchange;
+    const struct api_call relayed = {call->broker == CLIENT_ANY_BROKER ? API_ANY_NODE
+                                                                       : call->broker,
+                                     call->api, call->version, request, timeout_ms};
+    enum err e = x->call(x, &relayed, response);
+
+    relay->is_over = x->is_over;
+    return e;
+}
+
+/* ---- the request ---- */
+
+/* *name gets the part of the path that a "*" stands for. */
+static bool path_matches(struct bytes pattern, struct bytes path, struct bytes *name)
+{
+    *name = BYTES_NULL;
+    while (pattern.len > 0 && path.len > 0) {
+        struct bytes wanted = api_take_field(&pattern, '/'), given = api_take_field(&path, '/');
+
+        if (bytes_equal(wanted, BYTES("*")) && given.len > 0) {
+            *name = given;
+        } else if (!bytes_equal(wanted, given)) {
+            return false;
+        }
+    }
+    return pattern.len == 0 && path.len == 0;
+}
+
+static enum http_status find_route(struct api_request *r, struct bytes *name)
+{
+    const struct api_exchange *x = r->exchange;
+    enum http_status status = HTTP_NOT_FOUND;
+
+    for (int i = 0; i < api_route_count; i++) {
+        if (!path_matches(bytes_of(api_routes[i].path), x->path, name)) {
+            continue;
+        }
+        if (bytes_equal(bytes_of(api_routes[i].method), x->method)) {
+            r->route = &api_routes[i];
+            return HTTP_OK;
+        }
+        status = HTTP_METHOD_NOT_ALLOWED;
+    }
+    return status;
+}
+
+static bool is_known(const struct api_request *r, struct bytes name)
+{
+    for (const struct api_route_parameter *p = r->route->parameters; p->name != NULL; p++) {
+        if (bytes_equal(name, bytes_of(p->name))) {
+            return true;
+        }
+    }
+    return api_page_has_parameter(name) && r->route->access == API_VIEW;
+}
+
+static enum err give(struct api_request *r, const struct api_route_parameter *p, struct bytes value)
+{
+    struct cli *c = &r->cli;
+
+    static_assert(API_PARAMETERS_MAX + API_ROUTE_PARAMETERS_MAX <
+                      MIN(CLI_VALUES_MAX, CLI_ARGUMENTS_MAX),
+                  "all fit");
+    if (p->use == API_ARGUMENT || p->use == API_OPTIONAL_ARGUMENT) {
+        c->arguments[c->argument_count++] = value;
+    } else if (p->use == API_PASSWORD) {
+        r->embedding.password = value;
+    } else if (p->use != API_OWN) {
+        bool is_flag = cli_options[p->use].kind == CLI_TAKES_FLAG;
+
+        if (is_flag && !bytes_equal(value, BYTES("true"))) {
+            return bytes_equal(value, BYTES("false"))
+                       ? OK
+                       : fail(ERR_MALFORMED, "%s must be true or false", p->name);
+        }
+        c->values[c->value_count++] = (struct cli_value){(enum cli_option)p->use, bytes_of(p->name),
+                                                         is_flag ? BYTES_NULL : value};
+    }
+    return OK;
+}
+
+static enum err give_all(struct api_request *r, const struct api_route_parameter *p)
+{
+    const struct api_parameters *given = &r->parameters;
+
+    if (api_parameter(given, p->name).at == NULL && p->use == API_ARGUMENT) {
+        return fail(ERR_MALFORMED, "the parameter %s is missing", p->name);
+    }
+    if (api_parameter(given, p->name).at == NULL && p->otherwise != NULL) {
+        return give(r, p, bytes_of(p->otherwise));
+    }
+    for (int i = 0; i < given->count; i++) {
+        TRY(bytes_equal(given->at[i].name, bytes_of(p->name)) ? give(r, p, given->at[i].value)
+                                                              : OK);
+    }
+    return OK;
+}
+
+static enum err prepare_command(struct api_request *r, struct bytes name)
+{
+    const struct api_exchange *x = r->exchange;
+    struct cli *c = &r->cli;
+
+    TRY(api_parameters_from_query(c->arena, x->query, &r->parameters));
+    TRY(api_parameters_from_json(c->arena, x->body, &r->parameters));
+    for (int i = 0; i < r->parameters.count; i++) {
+        if (!is_known(r, r->parameters.at[i].name)) {
+            return fail(ERR_MALFORMED, "unknown parameter %.*s",
+                        BYTES_ARG(r->parameters.at[i].name));
+        }
+    }
+    if (name.at != NULL) {
+        TRY(api_percent_decode(c->arena, name, false, &c->arguments[c->argument_count++]));
+    }
+    for (const struct api_route_parameter *p = r->route->parameters; p->name != NULL; p++) {
+        TRY(give_all(r, p));
+    }
+    c->values[c->value_count++] = (struct cli_value){CLI_OPT_YES, BYTES("--yes"), BYTES_NULL};
+    c->values[c->value_count++] = (struct cli_value){CLI_OPT_OUTPUT, BYTES("-o"), BYTES("jsonl")};
+    for (int i = 0; i < cli_command_count; i++) {
+        c->command = cli_commands[i].run == r->route->command ? &cli_commands[i] : c->command;
+    }
+    if (c->command != NULL && c->command->argument_max >= 0 &&
+        c->argument_count > c->command->argument_max) {
+        return fail(ERR_MALFORMED, "a parameter that takes one value has several");
+    }
+    return OK;
+}
+
+/* The protocol's strings have a 16-bit length. TLS settings are tried before they are applied only on a Kafka connection. */
+static enum err check_values(const struct api_request *r)
+{
+    for (int i = 0; i < r->parameters.count; i++) {
+        const struct api_parameter *p = &r->parameters.at[i];
+        struct bytes rest = p->value, key = api_take_field(&rest, '=');
+        bool is_setting =
+            r->route->command == command_config_set || r->route->command == command_config_unset;
+
+        if (is_setting &&
+            (bytes_equal(p->name, BYTES("set")) || bytes_equal(p->name, BYTES("name"))) &&
+            api_text_contains(key, BYTES("ssl."))) {
+            return fail(ERR_MALFORMED,
+                        "change TLS settings with 'weir config', which tries them first");
+        }
+        if (p->value.len > INT16_MAX / 2 && !bytes_equal(p->name, BYTES("cursor"))) {
+            return fail(ERR_MALFORMED, "%.*s is longer than %d bytes", BYTES_ARG(p->name),
+                        INT16_MAX / 2);
+        }
+    }
+    return OK;
+}
+
+static enum http_status status_of(int exit)
+{
+    switch (exit) {
+    case CLI_OK:
+    case CLI_PARTLY:
+    case CLI_CHECK:
+        return HTTP_OK;
+    case CLI_USAGE:
+        return HTTP_BAD_REQUEST;
+    case CLI_NOT_FOUND:
+        return HTTP_NOT_FOUND;
+    case CLI_DENIED:
+        return HTTP_FORBIDDEN;
+    case CLI_REFUSED:
+        return HTTP_CONFLICT;
+    default:
+        return HTTP_UNAVAILABLE;
+    }
+}
+
+static enum http_status refuse(const struct api_request *r, enum http_status status,
+                               const char *why)
+{
+    (void)cli_fail(&r->cli, CLI_OK, "%s", why);
+    return status;
+}
+
+static enum http_status run(struct api_request *r)
+{
+    const struct api_exchange *x = r->exchange;
+    struct bytes name;
+    enum http_status status = find_route(r, &name);
+
+    if (status != HTTP_OK) {
+        return refuse(r, status, "no such operation; /openapi.yaml lists them");
+    }
+    if (r->route->access == API_CHANGE && !x->may_write) {
+        return refuse(r, HTTP_FORBIDDEN,
+                      "without authentication, clients on other machines cannot change anything; "
+                      "configure a login, or set weir.http.anonymous.access=full");
+    }
+    if (r->route->access == API_RECORDS && !x->may_read_records) {
+        return refuse(r, HTTP_FORBIDDEN,
+                      "without authentication, clients on other machines cannot read records; "
+                      "configure a login, or set weir.http.anonymous.access=records");
+    }
+    enum err e = prepare_command(r, name);
+    if (e != OK || (e = check_values(r)) != OK) {
+        return refuse(r, e == ERR_NOMEM ? HTTP_UNAVAILABLE : HTTP_BAD_REQUEST, err_reason());
+    }
+    int exit = r->route->own != NULL ? r->route->own(r) : r->route->command(&r->cli);
+    if (fflush(r->embedding.out) != 0 || ferror(r->embedding.out) != 0 || r->cli.arena->exhausted) {
+        return refuse(r, HTTP_UNAVAILABLE, "the result is too large; ask for less");
+    }
+    if (x->is_over && (exit != CLI_PARTLY || r->route->access != API_CHANGE)) {
+        return refuse(r, x->throttle_ms > 0 ? HTTP_TOO_MANY_REQUESTS : HTTP_UNAVAILABLE,
+                      x->throttle_ms > 0 ? "a quota is exceeded; try again later"
+                                         : "the request took too long");
+    }
+    if (exit == CLI_PARTLY) {
+        r->more = arena_format(r->cli.arena, "%.*s,\"partial\":true", BYTES_ARG(r->more));
+    }
+    return status_of(exit);
+}
+
+/* ---- the response ---- */
+
+/* A message is a line, and the indented lines that follow it. */
+static struct bytes take_message(struct bytes *rest)
+{
+    const struct bytes prefix = BYTES("weir: ");
+    struct bytes all =
+        bytes_slice(*rest, bytes_starts_with(*rest, prefix) ? prefix.len : 0, rest->len);
+
+    *rest = all;
+    do {
+        (void)api_take_field(rest, '\n');
+    } while (bytes_starts_with(*rest, BYTES(" ")));
+    return bytes_trim(bytes_slice(all, 0, all.len - rest->len));
+}
+
+static void print_page(struct api_request *r, const struct api_page *page, FILE *to)
+{
+    const char *separator = "";
+
+    (void)fputs("{\"items\":[", to);
+    for (size_t i = 0; i < page->count; i++) {
+        (void)fprintf(to, "%s%.*s", i == 0 ? "" : ",\n", BYTES_ARG(page->rows[i]));
+    }
+    (void)fprintf(to, "],\"total\":%zu%.*s,\"messages\":[", page->total, BYTES_ARG(r->more));
+    for (struct bytes rest = buf_view(&r->err); rest.len > 0; separator = ",") {
+        (void)fputs(separator, to);
+        json_text_print(to, take_message(&rest));
+    }
+    (void)fputs("]}\n", to);
+}
+
+/* The last message is the one that ended the command. */
+static void print_error(const struct api_request *r, FILE *to)
+{
+    struct bytes last = BYTES("the operation failed");
+
+    for (struct bytes rest = buf_view(&r->err); rest.len > 0;) {
+        last = take_message(&rest);
+    }
+    (void)fputs("{\"error\":", to);
+    json_text_print(to, last);
+    (void)fputs("}\n", to);
+}
+
+static enum http_status respond(struct api_request *r, FILE *to)
+{
+    struct api_page page = {0};
+    enum http_status status = run(r);
+    enum err e = status == HTTP_OK
+                     ? api_page_make(r->cli.arena, buf_view(&r->out), &r->parameters, &page)
+                     : OK;
+
+    if (e != OK) {
+        status = refuse(r, e == ERR_NOMEM ? HTTP_UNAVAILABLE : HTTP_BAD_REQUEST, err_reason());
+    }
+    (void)fflush(r->embedding.err);
+    if (status == HTTP_OK) {
+        print_page(r, &page, to);
+    } else {
+        print_error(r, to);
+    }
+    return status;
+}
+
+/* False: it was not opened, or a write has failed. */
+static bool stream_close(FILE *f)
+{
+    bool is_whole = f != NULL && ferror(f) == 0;
+
+    return f != NULL && fclose(f) == 0 && is_whole;
+}
+
+void api_serve(struct api_exchange *x)
+{
+    struct api_request *r = mem_zalloc(1, sizeof(*r));
+    struct arena arena;
+
+    x->status = HTTP_UNAVAILABLE;
+    if (r == NULL) {
+        return;
+    }
+    arena_init(&arena, ARENA_BYTES_MAX);
+    buf_init(&r->out, API_RESPONSE_BYTES_MAX / 2);
+    buf_init(&r->err, MESSAGES_BYTES_MAX);
+    r->exchange = x;
+    r->more = BYTES("");
+    r->relay.call = relay_call;
+    r->embedding =
+        (struct cli_embedding){stream_into(&r->out), stream_into(&r->err), &r->relay, BYTES_NULL};
+    r->cli.env = x->env;
+    r->cli.program = "weir";
+    r->cli.arena = &arena;
+    r->cli.format = CLI_JSONL;
+    r->cli.embedding = &r->embedding;
+    FILE *to = stream_into(&x->response);
+    if (to != NULL && r->embedding.out != NULL && r->embedding.err != NULL) {
+        x->status = respond(r, to);
+    }
+    if (!stream_close(to)) {
+        x->status = HTTP_UNAVAILABLE;
+        buf_reset(&x->response);
+    }
+    (void)stream_close(r->embedding.out);
+    (void)stream_close(r->embedding.err);
+    client_free(r->cli.client);
+    buf_deinit(&r->out);
+    buf_deinit(&r->err);
+    arena_deinit(&arena);
+    mem_free(r);
+}

@@ -1,0 +1,7 @@
+/* tools/api/api.h: the HTTP API, which runs the commands of the command line inside the broker. */
+#pragma once
+
+struct api_exchange;
+
+/* B. Any thread. Always sets the status; without memory the response stays empty. See broker/http/api_exchange.h. */
+void api_serve(struct api_exchange *x);

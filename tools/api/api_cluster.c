@@ -1,0 +1,154 @@
+/* tools/api/api_cluster.c: the routes about the cluster that have no command: disks, counters and reassignments.
+ *
+ * A broker that does not answer is left out with a message, and the result is marked as partial.
+ */
+#include "tools/api/api_internal.h"
+
+#include "schema/describe_log_dirs.h"
+#include "tools/admin/group_text.h"
+#include "tools/admin/move_progress.h"
+#include "tools/admin/moves.h"
+
+static int load_brokers(struct cli *c, struct metadata_response *m)
+{
+    const struct bytes no_topic = BYTES("");
+    int exit = cluster_nodes_connect(c);
+    enum err e = exit == CLI_OK ? client_metadata(c->client, c->arena, &no_topic, 0, m) : OK;
+
+    return e == OK ? exit : cli_fail_err(c, e, "metadata");
+}
+
+static int describe_disks(struct cli *c, int32_t node, bool with_topics,
+                          struct describe_log_dirs_response *rs)
+{
+    struct describe_log_dirs_request rq;
+    struct client_call call = {
+        .broker = node, .api = API_DESCRIBE_LOG_DIRS, .request = &rq, .response = rs};
+
+    describe_log_dirs_request_init(&rq);
+    rq.topics.len = with_topics ? -1 : 0;
+    enum err e = client_do(c->client, &call, c->arena);
+    if (e != OK) {
+        return cli_fail_err(c, e, "describe the node");
+    }
+    return rs->error_code == KAFKA_NONE
+               ? CLI_OK
+               : cli_fail_kafka(c, BYTES("describe the node"), rs->error_code, BYTES_NULL);
+}
+
+static void add_disk(struct cli_table *t, int32_t node,
+                     const struct describe_log_dirs_response_result *dir)
+{
+    int64_t partitions = 0, bytes = 0;
+
+    for (int32_t i = 0; i < dir->topics.len; i++) {
+        for (int32_t k = 0; k < dir->topics.at[i].partitions.len; k++, partitions++) {
+            bytes += dir->topics.at[i].partitions.at[k].partition_size;
+        }
+    }
+    cli_cell_number(t, node);
+    cli_cell(t, dir->log_dir);
+    cli_cell(t, dir->error_code == KAFKA_NONE ? BYTES_NULL
+                                              : bytes_of(kafka_error_info(dir->error_code)->name));
+    cli_cell_number(t, partitions);
+    cli_cell_number(t, bytes);
+    group_cell(t, dir->total_bytes);
+    group_cell(t, dir->usable_bytes);
+}
+
+int api_disks(struct api_request *r)
+{
+    static const struct cli_column columns[] = {
+        {"", "node", CLI_NUMBER},       {"", "path", CLI_TEXT},  {"", "error", CLI_TEXT},
+        {"", "partitions", CLI_NUMBER}, {"", "bytes", CLI_SIZE}, {"", "total_bytes", CLI_SIZE},
+        {"", "free_bytes", CLI_SIZE}};
+    struct cli *c = &r->cli;
+    struct metadata_response m = {0};
+    int exit = load_brokers(c, &m), failed = 0;
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+    for (int32_t i = 0; i < m.brokers.len; i++) {
+        struct describe_log_dirs_response rs = {0};
+        int result = describe_disks(c, m.brokers.at[i].node_id, true, &rs);
+
+        for (int32_t k = 0; result == CLI_OK && k < rs.results.len; k++) {
+            add_disk(t, m.brokers.at[i].node_id, &rs.results.at[k]);
+        }
+        failed += result != CLI_OK;
+        exit = result != CLI_OK ? result : exit;
+    }
+    return cli_table_end_partly(t, m.brokers.len - failed, failed, exit);
+}
+
+int api_stats(struct api_request *r)
+{
+    struct cli *c = &r->cli;
+    struct metadata_response m = {0};
+    struct describe_log_dirs_response unused;
+    int exit = load_brokers(c, &m), failed = 0;
+
+    /* The counters need the same right as the disks: Describe on the cluster. */
+    exit = exit == CLI_OK ? describe_disks(c, CLIENT_ANY_BROKER, false, &unused) : exit;
+    for (int32_t i = 0; exit == CLI_OK && i < m.brokers.len; i++) {
+        const struct api_call call = {
+            .node = m.brokers.at[i].node_id, .api = API_NODE_STATS, .timeout_ms = NODES_TIMEOUT_MS};
+        struct bytes stats = BYTES_NULL;
+        enum err e = r->exchange->call(r->exchange, &call, &stats);
+
+        if (e == OK) {
+            (void)fprintf(cli_out(c), "%.*s\n", BYTES_ARG(stats));
+        } else {
+            failed++;
+            (void)cli_fail(c, CLI_OK, "no counters: %s", err_reason());
+        }
+    }
+    return failed > 0 ? CLI_PARTLY : exit;
+}
+
+static void add_reassignment(struct cli *c, struct cli_table *t, struct bytes topic,
+                             const struct list_partition_reassignments_response_partition *p,
+                             const struct moves_progress *all)
+{
+    const struct move_progress *one = move_progress_find(all, topic, p->partition_index);
+
+    cli_cell(t, topic);
+    cli_cell_number(t, p->partition_index);
+    cli_cell(t, numbers_text(c->arena, &p->replicas));
+    cli_cell(t, numbers_text(c->arena, &p->adding_replicas));
+    cli_cell(t, numbers_text(c->arena, &p->removing_replicas));
+    group_cell(t, one == NULL || one->all == 0 ? -1 : move_percent(one->copied, one->all));
+    group_cell(t, one == NULL ? -1 : move_left_ms(all, one->before, one->copied, one->all));
+}
+
+int api_reassignments(struct api_request *r)
+{
+    static const struct cli_column columns[] = {
+        {"", "topic", CLI_TEXT},       {"", "partition", CLI_NUMBER},
+        {"", "replicas", CLI_NUMBERS}, {"", "adding", CLI_NUMBERS},
+        {"", "removing", CLI_NUMBERS}, {"", "copied_percent", CLI_NUMBER},
+        {"", "left_ms", CLI_DURATION}};
+    struct cli *c = &r->cli;
+    struct list_partition_reassignments_response_topics now = {0};
+    struct metadata_response m = {0};
+    int exit = cluster_nodes_connect(c);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    enum err e = moves_list(c, &now);
+    e = e == OK && now.len > 0 ? client_metadata(c->client, c->arena, NULL, 0, &m) : e;
+    if (e != OK) {
+        return cli_fail_err(c, e, "list reassignments");
+    }
+    struct moves_progress progress = moves_progress(c, &m, &now);
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+    for (int32_t i = 0; i < now.len; i++) {
+        for (int32_t k = 0; k < now.at[i].partitions.len; k++) {
+            add_reassignment(c, t, now.at[i].name, &now.at[i].partitions.at[k], &progress);
+        }
+    }
+    return cli_table_end(t);
+}

@@ -1,0 +1,57 @@
+/* tools/api/api_internal.h: what the parts of the HTTP API share. */
+#pragma once
+
+#include "broker/http/api_exchange.h"
+#include "tools/api/api_parameters.h"
+#include "tools/cli/cli_internal.h"
+
+enum { API_ROUTE_PARAMETERS_MAX = 12 };
+
+/* Besides an enum cli_option, a parameter may be one of these. */
+enum {
+    API_ARGUMENT = CLI_OPT_COUNT_OF, /* a required positional argument */
+    API_OPTIONAL_ARGUMENT,
+    API_PASSWORD,
+    API_OWN, /* the route's own function reads it */
+};
+
+struct api_route_parameter {
+    const char *name;
+    int use;
+    const char *otherwise; /* its default; may be NULL */
+};
+
+enum api_access { API_VIEW, API_RECORDS, API_CHANGE };
+
+struct api_request;
+
+struct api_route {
+    const char *method, *path; /* a "*" in the path is the command's first argument */
+    enum api_access access;
+    int (*command)(struct cli *c);
+    struct api_route_parameter parameters[API_ROUTE_PARAMETERS_MAX + 1];
+    int (*own)(struct api_request *r); /* if there is no such command */
+};
+
+/* Commands and the routes' own functions print one JSON object per line, and return an exit code. */
+struct api_request {
+    struct api_exchange *exchange;
+    const struct api_route *route;
+    struct api_parameters parameters;
+    struct cli cli;
+    struct cli_embedding embedding;
+    struct client_relay relay;
+    struct buf out, err; /* behind the embedding's streams */
+    struct bytes more;   /* further members of the response, each with a comma in front */
+};
+
+extern const struct api_route api_routes[];
+extern const int api_route_count;
+
+/* api_read.c, api_write.c */
+int api_read_records(struct api_request *r);
+int api_write_records(struct api_request *r);
+/* api_cluster.c */
+int api_disks(struct api_request *r);
+int api_stats(struct api_request *r);
+int api_reassignments(struct api_request *r);

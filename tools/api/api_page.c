@@ -1,0 +1,132 @@
+/* tools/api/api_page.c: works on the text of rows, without parsing them.
+ *
+ * The rows are our own output: no blanks between tokens, and a quote inside a string is always escaped. So "name": behind a brace
+ * or a comma can only be a member.
+ */
+#include "tools/api/api_page.h"
+
+#include <stdlib.h>
+
+struct row {
+    struct bytes text;
+    struct bytes key; /* null: it has none */
+    int64_t number;
+    bool is_number, descends;
+};
+
+bool api_page_has_parameter(struct bytes name)
+{
+    return bytes_equal(name, BYTES("search")) || bytes_equal(name, BYTES("sort")) ||
+           bytes_equal(name, BYTES("offset")) || bytes_equal(name, BYTES("limit"));
+}
+
+bool api_text_contains(struct bytes text, struct bytes part)
+{
+    for (size_t i = 0; part.len > 0 && i + part.len <= text.len; i++) {
+        if ((text.at[i] | 0x20) == (part.at[0] | 0x20) &&
+            bytes_equal_ignoring_case(bytes_slice(text, i, part.len), part)) {
+            return true;
+        }
+    }
+    return part.len == 0;
+}
+
+/* The value at the front. A string loses its quotes and the backslashes before quotes and backslashes. */
+static struct bytes value_at(struct arena *a, struct bytes text)
+{
+    size_t len = 0;
+
+    if (!bytes_starts_with(text, BYTES("\""))) {
+        while (len < text.len && text.at[len] != ',' && text.at[len] != '}') {
+            len++;
+        }
+        return bytes_starts_with(text, BYTES("null")) ? BYTES_NULL : bytes_slice(text, 0, len);
+    }
+    uint8_t *to = arena_alloc(a, text.len);
+    for (size_t i = 1; to != NULL && i < text.len && text.at[i] != '"'; i++) {
+        i += text.at[i] == '\\' && i + 1 < text.len &&
+             (text.at[i + 1] == '"' || text.at[i + 1] == '\\');
+        to[len++] = text.at[i];
+    }
+    return (struct bytes){to, len};
+}
+
+/* What follows "name": in the row; null if it has no such member. */
+static struct bytes behind(struct bytes row, struct bytes label)
+{
+    const uint8_t *at = memmem(row.at, row.len, label.at, label.len);
+
+    return at == NULL ? BYTES_NULL : bytes_slice(row, (size_t)(at - row.at) + label.len, row.len);
+}
+
+static int by_key(const void *a, const void *b)
+{
+    const struct row *x = a, *y = b;
+    int order = (x->key.at == NULL) - (y->key.at == NULL);
+
+    if (order == 0 && x->key.at != NULL) {
+        order = x->is_number != y->is_number ? y->is_number - x->is_number
+                : x->is_number               ? (x->number > y->number) - (x->number < y->number)
+                                             : bytes_compare(x->key, y->key);
+        order = x->descends ? (order < 0) - (order > 0) : order;
+    }
+    return order != 0 ? order : (x->text.at > y->text.at) - (x->text.at < y->text.at);
+}
+
+static enum err sort_rows(struct arena *a, struct bytes field, struct api_page *page)
+{
+    bool descends = bytes_starts_with(field, BYTES("-"));
+    struct bytes name = bytes_slice(field, descends, field.len);
+    struct bytes label = arena_format(a, "\"%.*s\":", BYTES_ARG(name));
+    struct row *rows = ARENA_ARRAY(a, struct row, page->total);
+
+    if (a->exhausted) {
+        return fail(ERR_NOMEM, "out of memory for sorting");
+    }
+    for (size_t i = 0; i < page->total; i++) {
+        struct bytes rest = behind(page->rows[i], label);
+
+        if (rest.at == NULL) {
+            return fail(ERR_MALFORMED, "sort: the items have no field %.*s", BYTES_ARG(name));
+        }
+        rows[i] =
+            (struct row){.text = page->rows[i], .key = value_at(a, rest), .descends = descends};
+        rows[i].is_number =
+            rows[i].key.at == rest.at && bytes_to_i64(rows[i].key, &rows[i].number) == OK;
+    }
+    qsort(rows, page->total, sizeof(*rows), by_key);
+    for (size_t i = 0; i < page->total; i++) {
+        page->rows[i] = rows[i].text;
+    }
+    return OK;
+}
+
+enum err api_page_make(struct arena *a, struct bytes lines, const struct api_parameters *p,
+                       struct api_page *out)
+{
+    struct bytes search = api_parameter(p, "search"), sort = api_parameter(p, "sort");
+    int64_t offset = 0, limit = INT32_MAX;
+    size_t count = 0;
+
+    TRY(api_parameter_number(p, "offset", INT32_MAX, &offset));
+    TRY(api_parameter_number(p, "limit", INT32_MAX, &limit));
+    for (struct bytes rest = lines; rest.len > 0; count++) {
+        (void)api_take_field(&rest, '\n');
+    }
+    *out = (struct api_page){.rows = ARENA_ARRAY(a, struct bytes, count)};
+    while (out->rows != NULL && lines.len > 0) {
+        struct bytes row = api_take_field(&lines, '\n');
+
+        if (search.len == 0 || api_text_contains(value_at(a, behind(row, BYTES("\":"))), search)) {
+            out->rows[out->total++] = row;
+        }
+    }
+    TRY(sort.len > 0 ? sort_rows(a, sort, out) : OK);
+    if (a->exhausted) {
+        return fail(ERR_NOMEM, "out of memory for %zu items", count);
+    }
+    size_t skipped = MIN((size_t)offset, out->total);
+    out->rows += skipped;
+    out->count = MIN((size_t)limit, out->total - skipped);
+    return OK;
+}

@@ -1,0 +1,32 @@
+/* tools/api/api_parameters.h: the parameters of an API request, from its query or from its JSON body. */
+#pragma once
+
+#include "base/arena.h"
+
+enum { API_PARAMETERS_MAX = 200, API_JSON_VALUES_MAX = 50000 };
+
+struct api_parameter {
+    struct bytes name, value; /* neither has a NUL */
+};
+
+/* A list is a repeated name. Numbers and booleans are their text, and null is left out. */
+struct api_parameters {
+    struct api_parameter at[API_PARAMETERS_MAX];
+    int count;
+    struct bytes records; /* the JSON text of the body's "records" array; null: none */
+};
+
+/* These three allocate in the arena. ERR_MALFORMED, with a reason for the client; ERR_NOMEM. */
+enum err api_percent_decode(struct arena *a, struct bytes text, bool plus_is_space,
+                            struct bytes *out);
+enum err api_parameters_from_query(struct arena *a, struct bytes query, struct api_parameters *p);
+enum err api_parameters_from_json(struct arena *a, struct bytes body, struct api_parameters *p);
+
+/* The last value of that name; null: none. */
+struct bytes api_parameter(const struct api_parameters *p, const char *name);
+/* Leaves *value alone if there is none. ERR_MALFORMED unless it is an integer from 0 to `max`. */
+enum err api_parameter_number(const struct api_parameters *p, const char *name, int64_t max,
+                              int64_t *value);
+
+/* Removes the text up to the first separator, and the separator, from the front of *rest. */
+struct bytes api_take_field(struct bytes *rest, uint8_t separator);

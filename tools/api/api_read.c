@@ -1,0 +1,368 @@
+/* tools/api/api_read.c: reads one page of a topic's records.
+ *
+ * CURSOR   "partition:offset,...": the next offset of each partition. The server keeps nothing between two requests.
+ * TAIL     A request that waits asks for the end offsets a few times a second. It holds no fetch, so producers never wake it.
+ * SHARES   Without a filter each partition gets a share of the page, so that a long partition does not hide the others.
+ */
+#include "tools/api/api_internal.h"
+
+#include "tools/admin/cluster.h"
+#include "tools/admin/nodes.h"
+#include "tools/api/api_page.h"
+#include "tools/cli/cli_position.h"
+#include "tools/cli/partition_list.h"
+#include "tools/client/consumer.h"
+#include "tools/records/record_json.h"
+
+enum {
+    COUNT_DEFAULT = 100,
+    COUNT_MAX = 1000,
+    WAIT_MS_MAX = 5000,
+    POLL_MS = 200,
+    FILTER_BYTES_MAX = 1024,
+    SCAN_US = 1000 * 1000,
+    CLOCK_EVERY_RECORDS = 64,
+    VALUE_BYTES_MAX = 256 << 10,
+    PAGE_BYTES = 2 << 20, /* the page ends with the record that exceeds this */
+    SCRATCH_BYTES_MAX = 16 << 20,
+};
+
+struct reading {
+    struct api_request *request;
+    struct cli *cli;
+    struct metadata_response_topic topic;
+    struct consumer_partition *partitions; /* `end` is -1 while the leader does not answer */
+    int32_t partition_count;
+    struct bytes key, text;
+    bool is_committed;
+    int64_t count_max, wait_ms, count, scanned;
+    uint64_t scan_until_us;
+    struct arena scratch;
+};
+
+/* ---- filters ---- */
+
+/* `wanted` is NAME or NAME=PART. */
+static bool has_header(const struct consumed *record, struct bytes wanted)
+{
+    struct bytes name = api_take_field(&wanted, '='), rest = record->headers;
+    struct record_header h;
+
+    while (record_header_next(&rest, &h)) {
+        if (bytes_equal(h.key, name) && api_text_contains(h.value, wanted)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool matches(const struct reading *g, const struct consumed *record)
+{
+    struct bytes wanted, rest = record->headers;
+    struct record_header h;
+
+    for (int i = 0; cli_value_at(g->cli, CLI_OPT_HEADER, i, &wanted); i++) {
+        if (!has_header(record, wanted)) {
+            return false;
+        }
+    }
+    if (!api_text_contains(record->key, g->key)) {
+        return false;
+    }
+    bool has_text =
+        api_text_contains(record->key, g->text) || api_text_contains(record->value, g->text);
+    while (!has_text && record_header_next(&rest, &h)) {
+        has_text = api_text_contains(h.key, g->text) || api_text_contains(h.value, g->text);
+    }
+    return has_text;
+}
+
+/* ---- positions ---- */
+
+/* One answer for each partition, in g->scratch. Those of a partition without a leader have an error. */
+static int list_offsets(struct reading *g, int64_t at, struct cluster_offset **out)
+{
+    struct cluster_offset *q = *out =
+        ARENA_ARRAY(&g->scratch, struct cluster_offset, g->partition_count);
+    int32_t answered = 0;
+
+    if (q == NULL) {
+        return cli_fail(g->cli, CLI_REFUSED, "out of memory");
+    }
+    for (int32_t i = 0; i < g->partition_count; i++) {
+        q[i] = (struct cluster_offset){.topic = g->topic.name,
+                                       .partition = g->partitions[i].index,
+                                       .leader = g->partitions[i].leader,
+                                       .at = at};
+    }
+    (void)cluster_offsets(g->cli->client, &g->scratch, q, g->partition_count,
+                          g->is_committed ? CLUSTER_READ_COMMITTED : CLUSTER_READ_ALL);
+    for (int32_t i = 0; i < g->partition_count; i++) {
+        answered += q[i].error == KAFKA_NONE;
+        g->partitions[i].leader = q[i].error == KAFKA_NONE ? q[i].leader : -1;
+    }
+    if (answered == 0) {
+        int exit = cli_fail_kafka(g->cli, g->topic.name, q[0].error, BYTES_NULL);
+
+        return exit == CLI_REFUSED ? CLI_NO_SERVER : exit;
+    }
+    return CLI_OK;
+}
+
+/* Sets start and end. A partition without a position (-1) gets `from`. */
+static int load_bounds(struct reading *g, const struct cli_position *from)
+{
+    struct cluster_offset *starts = NULL, *ends = NULL, *times = NULL;
+
+    arena_reset(&g->scratch);
+    int exit = list_offsets(g, CLUSTER_OFFSET_START, &starts);
+    exit = exit == CLI_OK ? list_offsets(g, CLUSTER_OFFSET_END, &ends) : exit;
+    if (exit == CLI_OK && from->kind == CLI_POSITION_TIME) {
+        exit = list_offsets(g, from->value, &times);
+    }
+    for (int32_t i = 0; exit == CLI_OK && starts != NULL && ends != NULL && i < g->partition_count;
+         i++) {
+        struct consumer_partition *p = &g->partitions[i];
+
+        p->start = starts[i].offset;
+        p->end = p->leader < 0 || starts[i].error != KAFKA_NONE || ends[i].error != KAFKA_NONE
+                     ? -1
+                     : ends[i].offset;
+        if (p->end >= 0) {
+            p->at = p->at >= 0 ? MAX(p->at, p->start)
+                               : position_resolve(from, p->start, p->end,
+                                                  times == NULL ? -1 : times[i].offset);
+        }
+    }
+    return exit;
+}
+
+static void add_partition(struct reading *g, int32_t index, int64_t at)
+{
+    g->partitions[g->partition_count++] = (struct consumer_partition){
+        .index = index, .leader = g->topic.partitions.at[index].leader_id, .at = at};
+}
+
+static int take_cursor(struct reading *g, struct bytes cursor)
+{
+    for (int64_t before = -1; cursor.len > 0;) {
+        struct bytes offset = api_take_field(&cursor, ','),
+                     partition = api_take_field(&offset, ':');
+        int64_t index, at;
+
+        if (bytes_to_i64(partition, &index) != OK || bytes_to_i64(offset, &at) != OK ||
+            index <= before || index >= g->topic.partitions.len) {
+            return cli_fail(g->cli, CLI_USAGE, "the cursor is not one of this topic");
+        }
+        add_partition(g, (int32_t)index, MAX(at, -1));
+        before = index;
+    }
+    return CLI_OK;
+}
+
+static int choose_partitions(struct reading *g)
+{
+    struct cli *c = g->cli;
+    struct bytes cursor = api_parameter(&g->request->parameters, "cursor");
+    struct partition_list chosen;
+    int exit = cli_partitions(c, &chosen);
+
+    g->partitions = ARENA_ARRAY(c->arena, struct consumer_partition, g->topic.partitions.len);
+    if (g->partitions == NULL) {
+        return cli_fail(c, CLI_REFUSED, "out of memory");
+    }
+    exit = exit == CLI_OK ? take_cursor(g, cursor) : exit;
+    for (int32_t i = 0; cursor.len == 0 && i < g->topic.partitions.len; i++) {
+        if (partition_list_has(&chosen, i)) {
+            add_partition(g, i, -1);
+        }
+    }
+    return exit == CLI_OK && g->partition_count == 0
+               ? cli_fail(c, CLI_NOT_FOUND, "%.*s has no such partition", BYTES_ARG(g->topic.name))
+               : exit;
+}
+
+static int32_t count_unread(const struct reading *g)
+{
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < g->partition_count; i++) {
+        count += g->partitions[i].at < g->partitions[i].end;
+    }
+    return count;
+}
+
+/* ---- records ---- */
+
+static enum err print_record(struct reading *g, const struct consumed *record)
+{
+    enum { CONTINUATION_MASK = 0xc0, CONTINUATION = 0x80, CHARACTER_BYTES_MAX = 4 };
+    FILE *out = cli_out(g->cli);
+    struct bytes value = record->value;
+
+    arena_reset(&g->scratch);
+    value.len = MIN(value.len, (size_t)VALUE_BYTES_MAX);
+    while (value.len < record->value.len && value.len > VALUE_BYTES_MAX - CHARACTER_BYTES_MAX &&
+           (value.at[value.len] & CONTINUATION_MASK) == CONTINUATION) {
+        value.len--;
+    }
+    const struct record_json json = {g->topic.name,
+                                     record->partition,
+                                     record->offset,
+                                     record->timestamp_ms,
+                                     record->key,
+                                     value,
+                                     consumed_headers(&g->scratch, record),
+                                     record->header_count};
+    TRY(json.headers == NULL ? fail(ERR_NOMEM, "out of memory for a record")
+                             : record_json_print(out, &g->scratch, &json));
+    if (value.len < record->value.len && fflush(out) == 0) {
+        g->request->out.len--; /* the closing brace */
+        (void)fprintf(out, ",\"value_bytes\":%zu}", record->value.len);
+    }
+    (void)fputc('\n', out);
+    g->count++;
+    return OK;
+}
+
+static bool is_full(const struct reading *g)
+{
+    return g->count == g->count_max || g->request->out.len >= PAGE_BYTES;
+}
+
+static bool is_late(const struct reading *g)
+{
+    return env_now_us(g->cli->env) >= g->scan_until_us;
+}
+
+/* Reads each partition up to its `to`. */
+static int read_round(struct reading *g)
+{
+    const struct consumer_options options = {g->cli->client, g->topic.name,      g->topic.topic_id,
+                                             g->partitions,  g->partition_count, g->is_committed};
+    struct consumer *reader;
+    enum err e = topic_reader_new(&options, &reader);
+
+    if (e != OK) {
+        return cli_fail_err(g->cli, e, "read records");
+    }
+    topic_reader_set_wait(reader, 1);
+    for (bool goes_on = true; goes_on;) {
+        struct consumed record;
+
+        e = topic_reader_next(reader, &record);
+        g->scanned += e == OK;
+        e = e == OK && matches(g, &record) ? print_record(g, &record) : e;
+        goes_on = e == OK ? !is_full(g) && (g->scanned % CLOCK_EVERY_RECORDS != 0 || !is_late(g))
+                          : e == ERR_AGAIN && !is_late(g);
+    }
+    int exit = e == OK || e == ERR_AGAIN || e == ERR_NOT_FOUND ? CLI_OK
+               : e == ERR_USAGE ? cli_fail_kafka(g->cli, g->topic.name,
+                                                 topic_reader_refused(reader)->error, BYTES_NULL)
+                                : cli_fail_err(g->cli, e, "read records");
+    topic_reader_free(reader);
+    return exit;
+}
+
+/* Shares grow with each round, because compaction and transactions leave gaps between offsets. */
+static int read_to_ends(struct reading *g)
+{
+    bool filters = g->key.len > 0 || g->text.len > 0 || cli_has(g->cli, CLI_OPT_HEADER);
+    int exit = CLI_OK;
+
+    g->scan_until_us = env_now_us(g->cli->env) + SCAN_US;
+    for (int64_t growth = 1; exit == CLI_OK && !is_full(g) && !is_late(g);
+         growth = MIN(growth * 4, (int64_t)INT32_MAX)) {
+        int32_t unread = count_unread(g);
+
+        if (unread == 0) {
+            break;
+        }
+        int64_t share = filters ? INT64_MAX : ((g->count_max - g->count) / unread + 1) * growth;
+        for (int32_t i = 0; i < g->partition_count; i++) {
+            struct consumer_partition *p = &g->partitions[i];
+
+            p->to = p->at < p->end ? p->at + MIN(p->end - p->at, share) : p->at;
+        }
+        exit = read_round(g);
+    }
+    return exit;
+}
+
+static int read_page(struct reading *g, const struct cli_position *from)
+{
+    uint64_t until_us = env_now_us(g->cli->env) + (uint64_t)g->wait_ms * US_PER_MS;
+    int exit;
+
+    do {
+        exit = load_bounds(g, from);
+        exit = exit == CLI_OK ? read_to_ends(g) : exit;
+    } while (exit == CLI_OK && g->count == 0 && env_now_us(g->cli->env) < until_us &&
+             client_wait(g->cli->client, POLL_MS));
+    return exit;
+}
+
+static int end_page(struct reading *g)
+{
+    struct buf cursor;
+    int exit = CLI_OK;
+    enum err e = OK;
+
+    buf_init(&cursor, API_BODY_BYTES_MAX);
+    for (int32_t i = 0; e == OK && i < g->partition_count; i++) {
+        const struct consumer_partition *p = &g->partitions[i];
+
+        e = buf_add_format(&cursor, "%s%d:%" PRId64, i == 0 ? "" : ",", p->index, p->at);
+        if (p->end < 0) {
+            exit =
+                cli_fail(g->cli, CLI_PARTLY, "partition %d has no leader that answers", p->index);
+        }
+    }
+    g->request->more = arena_format(
+        g->cli->arena, ",\"cursor\":\"%.*s\",\"scanned\":%" PRId64 ",\"at_end\":%s",
+        BYTES_ARG(buf_view(&cursor)), g->scanned, count_unread(g) == 0 ? "true" : "false");
+    buf_deinit(&cursor);
+    return e == OK ? exit : cli_fail_err(g->cli, e, "the cursor");
+}
+
+static int take_parameters(struct reading *g, struct cli_position *from)
+{
+    const struct api_parameters *p = &g->request->parameters;
+    struct bytes isolation = api_parameter(p, "isolation");
+
+    g->key = api_parameter(p, "key");
+    g->text = api_parameter(p, "text");
+    g->is_committed = !bytes_equal(isolation, BYTES("uncommitted"));
+    if (g->is_committed && isolation.at != NULL && !bytes_equal(isolation, BYTES("committed"))) {
+        return cli_fail(g->cli, CLI_USAGE, "isolation must be committed or uncommitted");
+    }
+    if (g->key.len > FILTER_BYTES_MAX || g->text.len > FILTER_BYTES_MAX) {
+        return cli_fail(g->cli, CLI_USAGE, "a filter may have %d bytes", FILTER_BYTES_MAX);
+    }
+    if (api_parameter_number(p, "count", COUNT_MAX, &g->count_max) != OK ||
+        api_parameter_number(p, "wait_ms", WAIT_MS_MAX, &g->wait_ms) != OK) {
+        return cli_fail(g->cli, CLI_USAGE, "%s", err_reason());
+    }
+    g->wait_ms = g->request->exchange->is_crowded ? MIN(g->wait_ms, (int64_t)POLL_MS) : g->wait_ms;
+    return !cli_has(g->cli, CLI_OPT_FROM) ||
+                   cli_position(g->cli, cli_value(g->cli, CLI_OPT_FROM), from)
+               ? CLI_OK
+               : CLI_USAGE;
+}
+
+int api_read_records(struct api_request *r)
+{
+    struct cli *c = &r->cli;
+    struct reading g = {.request = r, .cli = c, .count_max = COUNT_DEFAULT};
+    struct cli_position from = {CLI_POSITION_START, 0};
+    int exit = take_parameters(&g, &from);
+
+    arena_init(&g.scratch, SCRATCH_BYTES_MAX);
+    exit = exit == CLI_OK ? cluster_nodes_connect(c) : exit;
+    exit = exit == CLI_OK ? cluster_topic(c, c->arena, c->arguments[0], &g.topic) : exit;
+    exit = exit == CLI_OK ? choose_partitions(&g) : exit;
+    exit = exit == CLI_OK ? read_page(&g, &from) : exit;
+    exit = exit == CLI_OK ? end_page(&g) : exit;
+    arena_deinit(&g.scratch);
+    return exit;
+}

@@ -1,0 +1,83 @@
+/* tools/api/api_routes.c: every route of the HTTP API, with the command behind it. broker/http/openapi.yaml describes them.
+ *
+ * A parameter can only become the option that is listed here, so none names a file, a profile or another cluster. Before adding a
+ * route, check that its command keeps the rules of struct cli_embedding.
+ */
+#include "tools/api/api_internal.h"
+
+/* clang-format off */
+#define P(name, option) {name, CLI_OPT_##option, NULL}
+#define NEEDS(name) {name, API_ARGUMENT, NULL}
+#define MAY(name) {name, API_OPTIONAL_ARGUMENT, NULL}
+#define OWN(name) {name, API_OWN, NULL}
+#define NONE {NULL, 0, NULL}
+#define PASSWORD {"password", API_PASSWORD, NULL}
+#define DRY_RUN P("dry_run", DRY_RUN)
+#define PARTITIONS P("partitions", PARTITIONS)
+#define TARGET P("topic", TOPIC), P("group", GROUP), P("broker", BROKER)
+#define READING P("from", FROM), OWN("cursor"), PARTITIONS, OWN("count"), OWN("key"), P("header", HEADER), OWN("text"), \
+                OWN("isolation"), OWN("wait_ms")
+#define ACL P("topic", TOPIC), P("group", GROUP), P("transactional_id", TRANSACTIONAL_ID), P("cluster", CLUSTER), \
+            P("prefixed", PREFIXED), P("operation", OPERATION), P("role", ROLE), P("host", HOST), P("deny", DENY), DRY_RUN
+#define QUOTA P("user", USER), P("user_defaults", USER_DEFAULTS), P("client_id", CLIENT_ID), \
+              P("client_defaults", CLIENT_DEFAULTS), P("ip", IP), P("ip_defaults", IP_DEFAULTS)
+
+#define COMMAND(method, path, access, command, ...) {#method, path, API_##access, command_##command, {__VA_ARGS__}, NULL}
+#define FUNCTION(method, path, access, function, ...) {#method, path, API_##access, NULL, {__VA_ARGS__}, api_##function}
+
+const struct api_route api_routes[] = {
+    COMMAND(GET, "/cluster", VIEW, cluster_id, NONE),
+    COMMAND(GET, "/health", VIEW, cluster_health, NONE),
+    COMMAND(GET, "/nodes", VIEW, cluster_status, NONE),
+    COMMAND(GET, "/quorum", VIEW, raft_status, NONE),
+    FUNCTION(GET, "/disks", VIEW, disks, NONE),
+    FUNCTION(GET, "/stats", VIEW, stats, NONE),
+    COMMAND(GET, "/partitions", VIEW, partition_list, MAY("topic"), P("unhealthy", UNHEALTHY), P("internal", INTERNAL)),
+    COMMAND(POST, "/partitions/elect", CHANGE, partition_elect, MAY("topic"), PARTITIONS, DRY_RUN),
+    FUNCTION(GET, "/reassignments", VIEW, reassignments, NONE),
+
+    COMMAND(GET, "/topics", VIEW, topic_list, P("internal", INTERNAL)),
+    COMMAND(POST, "/topics", CHANGE, topic_create, NEEDS("topic"), PARTITIONS, P("replicas", REPLICAS), P("config", CONFIG), DRY_RUN),
+    COMMAND(GET, "/topics/*", VIEW, topic_describe, NONE),
+    COMMAND(DELETE, "/topics/*", CHANGE, topic_delete, NONE),
+    COMMAND(POST, "/topics/*/partitions", CHANGE, topic_add_partitions, NEEDS("count"), DRY_RUN),
+    COMMAND(POST, "/topics/*/trim", CHANGE, topic_trim, P("to", TO), PARTITIONS, DRY_RUN),
+    COMMAND(GET, "/topics/*/offsets", VIEW, offsets, NONE),
+    FUNCTION(GET, "/topics/*/records", RECORDS, read_records, READING),
+    FUNCTION(POST, "/topics/*/search", RECORDS, read_records, READING),
+    FUNCTION(POST, "/topics/*/records", CHANGE, write_records, OWN("records")),
+
+    COMMAND(GET, "/settings", VIEW, config_get, TARGET, P("changed", CHANGED)),
+    COMMAND(POST, "/settings", CHANGE, config_set, TARGET, NEEDS("set"), DRY_RUN),
+    COMMAND(DELETE, "/settings", CHANGE, config_unset, TARGET, NEEDS("name"), DRY_RUN),
+
+    COMMAND(GET, "/groups", VIEW, group_list, P("topic", TOPIC)),
+    COMMAND(GET, "/groups/*", VIEW, group_describe, NONE),
+    COMMAND(DELETE, "/groups/*", CHANGE, group_delete, NONE),
+    COMMAND(GET, "/groups/*/events", VIEW, group_events, P("count", COUNT)),
+    COMMAND(POST, "/groups/*/seek", CHANGE, group_seek, P("to", TO), P("shift", SHIFT), P("topic", TOPIC), PARTITIONS, DRY_RUN),
+
+    COMMAND(GET, "/queues", VIEW, share_status, MAY("group")),
+    COMMAND(GET, "/queues/*/inflight", VIEW, share_inflight, P("count", COUNT)),
+    COMMAND(GET, "/dead-letters", VIEW, dlq_list, MAY("group")),
+    COMMAND(GET, "/dead-letters/*", RECORDS, dlq_show, {"count", CLI_OPT_COUNT, "100"}, P("all", ALL)),
+    COMMAND(POST, "/dead-letters/*/redrive", CHANGE, dlq_redrive, {"count", CLI_OPT_COUNT, "10000"}, P("discard", DISCARD), DRY_RUN),
+
+    COMMAND(GET, "/transactions", VIEW, txn_list, P("hanging", HANGING)),
+    COMMAND(GET, "/transactions/*", VIEW, txn_describe, NONE),
+    COMMAND(POST, "/transactions/*/abort", CHANGE, txn_abort, NONE),
+
+    COMMAND(GET, "/users", VIEW, user_list, NONE),
+    COMMAND(POST, "/users", CHANGE, user_create, NEEDS("user"), PASSWORD, P("mechanism", MECHANISM)),
+    COMMAND(POST, "/users/*/password", CHANGE, user_password, PASSWORD),
+    COMMAND(DELETE, "/users/*", CHANGE, user_delete, NONE),
+    COMMAND(GET, "/acls", VIEW, acl_list, MAY("principal"), P("topic", TOPIC), P("group", GROUP)),
+    COMMAND(POST, "/acls", CHANGE, acl_add, NEEDS("principal"), ACL),
+    COMMAND(DELETE, "/acls", CHANGE, acl_delete, NEEDS("principal"), ACL),
+    COMMAND(GET, "/quotas", VIEW, quota_list, NONE),
+    COMMAND(POST, "/quotas", CHANGE, quota_set, NEEDS("set"), QUOTA),
+    COMMAND(DELETE, "/quotas", CHANGE, quota_unset, NEEDS("name"), QUOTA),
+};
+/* clang-format on */
+
+const int api_route_count = (int)COUNT_OF(api_routes);

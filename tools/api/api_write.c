@@ -1,0 +1,125 @@
+/* tools/api/api_write.c: writes the records of a request, with acks=all and idempotence.
+ *
+ * All records are checked before the first is sent. A topic is never created as a side effect.
+ */
+#include "tools/api/api_internal.h"
+
+#include "tools/admin/cluster.h"
+#include "tools/admin/group_text.h"
+#include "tools/client/producer.h"
+#include "tools/records/json_source.h"
+#include "tools/records/record_json.h"
+
+struct written {
+    int64_t first, last, count;
+};
+
+struct pending {
+    struct pending *next;
+    struct producer_record record;
+};
+
+static void on_sent(void *context, int32_t partition, int64_t offset, int32_t count)
+{
+    struct written *w = (struct written *)context + partition;
+
+    w->first = w->count == 0 ? offset : w->first;
+    w->last = offset < 0 ? -1 : offset + count - 1;
+    w->count += count;
+}
+
+static int parse_records(struct api_request *r, int32_t partition_count, struct pending **tail)
+{
+    struct cli *c = &r->cli;
+    struct json_source texts = json_source_of(r->parameters.records);
+    int64_t now_ms = env_wall_ms(c->env);
+
+    for (int number = 1; texts.rest.len > 0; number++) {
+        struct record_json json;
+
+        if (record_json_parse(c->arena, json_source_next(&texts), &json) != OK) {
+            return cli_fail(c, CLI_USAGE, "record %d: %s", number, err_reason());
+        }
+        if (json.partition >= partition_count) {
+            return cli_fail(c, CLI_USAGE, "record %d: there is no partition %d", number,
+                            json.partition);
+        }
+        if ((*tail = ARENA_NEW(c->arena, struct pending)) == NULL) {
+            return cli_fail(c, CLI_REFUSED, "out of memory");
+        }
+        (*tail)->record =
+            (struct producer_record){json.timestamp_ms < 0 ? now_ms : json.timestamp_ms,
+                                     json.key,
+                                     json.value,
+                                     json.headers,
+                                     json.header_count,
+                                     json.partition};
+        tail = &(*tail)->next;
+    }
+    return CLI_OK;
+}
+
+static int send_records(struct cli *c, const struct producer_options *options,
+                        const struct pending *p)
+{
+    struct producer *producer;
+    enum err e = producer_new(options, &producer);
+
+    if (e != OK) {
+        return cli_fail_err(c, e, "write records");
+    }
+    for (; e == OK && p != NULL; p = p->next) {
+        e = producer_add(producer, &p->record);
+    }
+    e = e == OK ? producer_flush(producer) : e;
+    const struct producer_outcome *o = producer_outcome(producer);
+    int exit = e != OK ? cli_fail_err(c, e, "write records")
+               : o->failed > 0
+                   ? cli_fail_kafka(c, options->topic->name, o->error, bytes_of(o->message))
+                   : CLI_OK;
+    producer_free(producer);
+    return exit;
+}
+
+int api_write_records(struct api_request *r)
+{
+    static const struct cli_column columns[] = {{"", "topic", CLI_TEXT},
+                                                {"", "partition", CLI_NUMBER},
+                                                {"", "first", CLI_NUMBER},
+                                                {"", "last", CLI_NUMBER},
+                                                {"", "records", CLI_NUMBER}};
+    struct cli *c = &r->cli;
+    struct metadata_response_topic topic = {0};
+    struct pending *records = NULL;
+    int exit = r->parameters.records.at != NULL
+                   ? cli_connect(c)
+                   : cli_fail(c, CLI_USAGE, "records must be a list of one or more records");
+    int done = 0;
+
+    exit = exit == CLI_OK ? cluster_topic(c, c->arena, c->arguments[0], &topic) : exit;
+    exit = exit == CLI_OK ? parse_records(r, topic.partitions.len, &records) : exit;
+    struct written *written = ARENA_ARRAY(c->arena, struct written, topic.partitions.len);
+    if (exit != CLI_OK || written == NULL) {
+        return exit != CLI_OK ? exit : cli_fail(c, CLI_REFUSED, "out of memory");
+    }
+    exit = send_records(c,
+                        &(struct producer_options){.env = c->env,
+                                                   .client = c->client,
+                                                   .topic = &topic,
+                                                   .acks = PRODUCER_ACKS_ALL,
+                                                   .on_sent = on_sent,
+                                                   .context = written},
+                        records);
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+    for (int32_t i = 0; i < topic.partitions.len; i++) {
+        if (written[i].count > 0) {
+            cli_cell(t, topic.name);
+            cli_cell_number(t, i);
+            group_cell(t, written[i].first);
+            group_cell(t, written[i].last);
+            cli_cell_number(t, written[i].count);
+            done++;
+        }
+    }
+    return cli_table_end_partly(t, done, exit != CLI_OK, exit);
+}
