@@ -193,6 +193,9 @@ def config_set_hides_secrets(node, _):
     for words, typed in ((f"{key}=hunter2",), ""), ((key,), "hunter2\n"):
         out, errors = weir(node.at, "config", "set", *words, "--broker", broker, "--dry-run", stdin=typed)
         assert key in out and "hunter2" not in out + errors and "not a known" not in errors, (out, errors)
+    with Node() as plain:  # a secured node refuses to change SASL settings
+        out, errors = weir(plain.at, "config", "set", "listener.name.a.plain.sasl.jaas.config=hunter2", "--broker", "1")
+        assert "hunter2" not in out + errors and "not a known" not in errors, (out, errors)
 
 
 tests = Tests()

@@ -235,6 +235,14 @@ int command_config_get(struct cli *c)
 
 /* ---- set and unset ---- */
 
+/* Also behind the prefix of a listener and a SASL mechanism. */
+static enum config_key broker_key_of(struct bytes name)
+{
+    enum config_key key = config_name_of(name).key;
+
+    return key != CONFIG_KEY_COUNT ? key : config_listener_key(name);
+}
+
 /* NULL: not a setting of this kind of target, as far as this build knows. */
 static const struct config_info *info_of(const struct configs_target *t, struct bytes name)
 {
@@ -244,16 +252,16 @@ static const struct config_info *info_of(const struct configs_target *t, struct 
     if (t->resource == CONFIGS_GROUP && group_config_find(name) != GROUP_CONFIG_KEY_COUNT) {
         return group_config_info(group_config_find(name));
     }
-    enum config_key key = config_name_of(name).key;
+    enum config_key key = broker_key_of(name);
     return t->resource == CONFIGS_BROKER && key != CONFIG_KEY_COUNT ? config_info(key) : NULL;
 }
 
 static bool is_secret(struct bytes name)
 {
-    struct config_name parts = config_name_of(name);
+    enum config_key key = broker_key_of(name);
 
-    return parts.key != CONFIG_KEY_COUNT ? config_info(parts.key)->type == CONFIG_PASSWORD
-                                         : client_setting_is_secret(parts.base);
+    return key != CONFIG_KEY_COUNT ? config_info(key)->type == CONFIG_PASSWORD
+                                   : client_setting_is_secret(config_name_of(name).base);
 }
 
 static struct bytes upper_case(struct arena *arena, struct bytes text)
