@@ -3,16 +3,18 @@
  * PEM     A properties file or a variable often has the whole text on one line, with spaces or "\n" for the line breaks. Each
  *         block is therefore wrapped again before OpenSSL reads it.
  * PKCS12  The bags are read one by one, because Java allows the key to have another password than the store. Stores from Java 8
- *         use RC2, for which OpenSSL's legacy provider is loaded while the file is read.
+ *         protect their certificates with RC2. OpenSSL offers that in a provider that a static binary cannot load, so this file
+ *         calls the deprecated RC2 functions.
  */
+#define OPENSSL_SUPPRESS_DEPRECATED
 #include "base/tls_internal.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/pkcs12.h>
-#include <openssl/provider.h>
+#include <openssl/rc2.h>
 
-enum { PEM_LINE_BYTES = 64, DER_SEQUENCE = 0x30 };
+enum { PEM_LINE_BYTES = 64, DER_SEQUENCE = 0x30, RC2_KEY_BYTES = 5 };
 
 /* A password as the two arguments that OpenSSL takes. */
 #define BYTES_TEXT(b) ((b).len == 0 ? "" : (const char *)(b).at), (int)(b).len
@@ -199,22 +201,56 @@ static enum err add_bag(struct tls_store *s, const struct tls_source *from,
                       from->setting);
 }
 
+/* The key or the initial vector, as in RFC 7292, appendix B. */
+static bool derive(const PBEPARAM *how, struct bytes password, int purpose, uint8_t *out, int len)
+{
+    long rounds = ASN1_INTEGER_get(how->iter);
+
+    return rounds > 0 && rounds <= INT32_MAX &&
+           PKCS12_key_gen_utf8(BYTES_TEXT(password), how->salt->data, how->salt->length, purpose,
+                               (int)rounds, len, out, EVP_sha1()) == 1;
+}
+
+/* Decrypts the safe in place. NULL if it uses another cipher or is damaged. */
+static STACK_OF(PKCS12_SAFEBAG) * unpack_rc2(PKCS7 *safe, struct bytes password)
+{
+    PKCS7_ENC_CONTENT *content = PKCS7_type_is_encrypted(safe) && safe->d.encrypted != NULL
+                                     ? safe->d.encrypted->enc_data
+                                     : NULL;
+    uint8_t secret[RC2_KEY_BYTES], vector[RC2_BLOCK];
+    RC2_KEY key;
+
+    if (content == NULL || content->enc_data == NULL ||
+        content->enc_data->length % RC2_BLOCK != 0 ||
+        OBJ_obj2nid(content->algorithm->algorithm) != NID_pbe_WithSHA1And40BitRC2_CBC) {
+        return NULL;
+    }
+    PBEPARAM *how =
+        ASN1_TYPE_unpack_sequence(ASN1_ITEM_rptr(PBEPARAM), content->algorithm->parameter);
+    bool has_key = how != NULL && derive(how, password, PKCS12_KEY_ID, secret, sizeof(secret)) &&
+                   derive(how, password, PKCS12_IV_ID, vector, sizeof(vector));
+    PBEPARAM_free(how);
+    if (!has_key) {
+        return NULL;
+    }
+    ASN1_OCTET_STRING *text = content->enc_data;
+    RC2_set_key(&key, RC2_KEY_BYTES, secret, RC2_KEY_BYTES * 8);
+    RC2_cbc_encrypt(text->data, text->data, text->length, &key, vector, RC2_DECRYPT);
+    return ASN1_item_unpack(text, ASN1_ITEM_rptr(PKCS12_SAFEBAGS)); /* it stops at the padding */
+}
+
 static enum err add_safe(struct tls_store *s, const struct tls_source *from, PKCS7 *safe)
 {
-    OSSL_PROVIDER *legacy = NULL;
     STACK_OF(PKCS12_SAFEBAG) *bags =
         PKCS7_type_is_data(safe) ? PKCS12_unpack_p7data(safe)
                                  : PKCS12_unpack_p7encdata(safe, BYTES_TEXT(from->password));
     enum err e = OK;
 
-    if (bags == NULL && (legacy = OSSL_PROVIDER_try_load(NULL, "legacy", 1)) != NULL) {
-        bags = PKCS12_unpack_p7encdata(safe, BYTES_TEXT(from->password));
-        (void)OSSL_PROVIDER_unload(legacy);
-    }
+    bags = bags != NULL ? bags : unpack_rc2(safe, from->password);
     if (bags == NULL) {
         return fail(ERR_USAGE,
-                    "%s: cannot decrypt the certificates. If the store is from Java 8, copy it "
-                    "with a current keytool -importkeystore",
+                    "%s: cannot decrypt the certificates. If the store is old, copy it with a "
+                    "current keytool -importkeystore",
                     from->setting);
     }
     for (int i = 0; e == OK && i < sk_PKCS12_SAFEBAG_num(bags); i++) {
