@@ -15,17 +15,21 @@
 #include "base/mem.h"
 
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 enum {
     LANE_WIDTH_MAX = 64,
     EACH_WIDTH_MAX = 32,
     EACH_STEPS_MIN = 4,
     NAME_BYTES = 16,
-    LOW_NICENESS = 10, /* about a tenth of a processor that another thread wants */
+    LOW_NICENESS = 5,               /* about a quarter of a processor that another thread wants */
+    LOW_SLICE_NS = 4 * 1000 * 1000, /* longer than the kernel's default */
     ACTOR_STACK_BYTES = 1 << 20
 };
 
@@ -106,10 +110,22 @@ static struct env_job *take_job(struct env_lane *l)
     return job;
 }
 
-/* Linux applies this to the calling thread only. If it fails, the thread works at its normal priority. */
+/* Niceness only limits the thread's share. SCHED_BATCH keeps it from preempting another thread, and since Linux 6.12 the long
+ * slice lets another thread preempt it at once. SCHED_IDLE would starve it. If the call fails, the priority stays normal. */
 static void lower_own_priority(void)
 {
-    (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + LOW_NICENESS);
+    struct { /* struct sched_attr, which older C libraries lack */
+        uint32_t size, policy;
+        uint64_t flags;
+        int32_t nice;
+        uint32_t priority;
+        uint64_t runtime, deadline, period;
+    } how = {.size = sizeof(how),
+             .policy = SCHED_BATCH,
+             .nice = getpriority(PRIO_PROCESS, 0) + LOW_NICENESS, /* the kernel caps it */
+             .runtime = LOW_SLICE_NS};
+
+    (void)syscall(SYS_sched_setattr, 0, &how, 0);
 }
 
 static void *help(void *context)
