@@ -5,6 +5,7 @@
 #include "broker/security/sasl_settings.h"
 
 #include "base/crypto.h"
+#include "base/http_client.h"
 #include "base/kerberos.h"
 #include "broker/config/config_value.h"
 #include "broker/image/listener_settings.h"
@@ -138,6 +139,16 @@ static struct bytes find_setting(const void *scope, const char *name)
     return key == CONFIG_KEY_COUNT ? BYTES_NULL : sasl_setting(scope, key);
 }
 
+/* Without libcurl, every login to another node would fail later. */
+static enum err check_token_endpoint(const struct sasl_credentials *credentials)
+{
+    struct http_client *client = NULL;
+
+    TRY(sasl_url_is_http(credentials->token_url) ? http_client_open(&client) : OK);
+    http_client_close(client);
+    return OK;
+}
+
 enum err sasl_node_credentials(const struct node *n, struct bytes listener, bool to_controller,
                                struct arena *a, struct sasl_credentials *out)
 {
@@ -150,7 +161,8 @@ enum err sasl_node_credentials(const struct node *n, struct bytes listener, bool
     }
     if (sasl_jaas(&scope, a, &jaas) != OK ||
         sasl_credentials_read(scope.mechanism, jaas, (struct sasl_lookup){find_setting, &scope},
-                              out) != OK) {
+                              out) != OK ||
+        check_token_endpoint(out) != OK) {
         return fail(ERR_USAGE, "this node cannot log in at listener %.*s with %s=%s: %s",
                     BYTES_ARG(listener), setting, sasl_mechanism_name(scope.mechanism),
                     err_reason());
