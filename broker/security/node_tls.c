@@ -466,6 +466,7 @@ enum err node_tls_open(struct core *c)
     t->zero = c;
     t->timer.fire = start_check;
     TRY(env_lane_new(n->env, "handshake", MAX(n->core_count / 2, 1), &t->handshake_lane));
+    env_lane_lower_priority(n->env, t->handshake_lane);
     TRY(env_lane_new(n->env, "login", WAITING_LANE_WIDTH, &t->waiting_lane));
     for (int i = 0; i < n->endpoints.count + n->endpoints.count_controllers; i++) {
         add_entry(t, n->endpoints.listeners[i].name, false);
