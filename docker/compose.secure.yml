@@ -6,6 +6,7 @@
 #   weir user create alice --profile secure
 #   weir acl add alice --role producer --topic orders --profile secure
 #
+# The web console is at https://localhost:9680, and at 9681 and 9682 for the other nodes. It takes the same users.
 # Inside the containers, `weir` logs in as admin. Containers in the same network connect to weir-1:9092, weir-2:9092 and weir-3:9092.
 # For clients on other machines, set WEIR_HOST for both make-secrets and Compose.
 version: "3.8"
@@ -37,6 +38,8 @@ x-cluster: &cluster
   KAFKA_SASL_ENABLED_MECHANISMS: SCRAM-SHA-512
   KAFKA_AUTHORIZER_CLASS_NAME: org.apache.kafka.metadata.authorizer.StandardAuthorizer
   KAFKA_SUPER_USERS: User:admin;User:CN=weir-node
+  KAFKA_WEIR_HTTP_LISTENER: 0.0.0.0:9680
+  KAFKA_WEIR_HTTP_TLS_LISTENER: HOST
   WEIR_COMMAND_CONFIG: /etc/kafka/secrets/admin.properties
 
 services:
@@ -46,7 +49,7 @@ services:
       <<: *cluster
       KAFKA_NODE_ID: 1
       KAFKA_ADVERTISED_LISTENERS: CLIENTS://weir-1:9092,HOST://${WEIR_HOST:-localhost}:9092,NODES://weir-1:9093
-    ports: ["9092:19092"]
+    ports: ["9092:19092", "127.0.0.1:9680:9680"]
     volumes:
       - secure-data-1:/var/lib/kafka/data
       - {type: bind, source: "${WEIR_SECRETS:-./secrets}/weir-1", target: /etc/kafka/secrets, read_only: true}
@@ -56,7 +59,7 @@ services:
       <<: *cluster
       KAFKA_NODE_ID: 2
       KAFKA_ADVERTISED_LISTENERS: CLIENTS://weir-2:9092,HOST://${WEIR_HOST:-localhost}:9093,NODES://weir-2:9093
-    ports: ["9093:19092"]
+    ports: ["9093:19092", "127.0.0.1:9681:9680"]
     volumes:
       - secure-data-2:/var/lib/kafka/data
       - {type: bind, source: "${WEIR_SECRETS:-./secrets}/weir-2", target: /etc/kafka/secrets, read_only: true}
@@ -66,7 +69,7 @@ services:
       <<: *cluster
       KAFKA_NODE_ID: 3
       KAFKA_ADVERTISED_LISTENERS: CLIENTS://weir-3:9092,HOST://${WEIR_HOST:-localhost}:9094,NODES://weir-3:9093
-    ports: ["9094:19092"]
+    ports: ["9094:19092", "127.0.0.1:9682:9680"]
     volumes:
       - secure-data-3:/var/lib/kafka/data
       - {type: bind, source: "${WEIR_SECRETS:-./secrets}/weir-3", target: /etc/kafka/secrets, read_only: true}

@@ -3,6 +3,7 @@
 #   docker compose -f docker/compose.yml up -d
 #   weir produce orders "first record" -b localhost:9092,localhost:9093,localhost:9094
 #
+# The web console is at http://localhost:9680, and at 9681 and 9682 for the other nodes.
 # Containers in the same network connect to weir-1:9092, weir-2:9092 and weir-3:9092.
 # For clients on other machines, set WEIR_HOST to the name or address by which they reach this machine.
 version: "3.8"
@@ -19,6 +20,9 @@ x-cluster: &cluster
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@weir-1:9092,2@weir-2:9092,3@weir-3:9092
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
+  # The console may change things, as every client may here. Without this it only shows, because Docker's proxy is not loopback.
+  KAFKA_WEIR_HTTP_ANONYMOUS_ACCESS: full
+  KAFKA_WEIR_HTTP_LISTENER: 0.0.0.0:9680
 
 services:
   weir-1:
@@ -27,7 +31,7 @@ services:
       <<: *cluster
       KAFKA_NODE_ID: 1
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://weir-1:9092,HOST://${WEIR_HOST:-localhost}:9092
-    ports: ["9092:19092"]
+    ports: ["9092:19092", "127.0.0.1:9680:9680"]
     volumes: ["data-1:/var/lib/kafka/data"]
   weir-2:
     <<: *node
@@ -35,7 +39,7 @@ services:
       <<: *cluster
       KAFKA_NODE_ID: 2
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://weir-2:9092,HOST://${WEIR_HOST:-localhost}:9093
-    ports: ["9093:19092"]
+    ports: ["9093:19092", "127.0.0.1:9681:9680"]
     volumes: ["data-2:/var/lib/kafka/data"]
   weir-3:
     <<: *node
@@ -43,7 +47,7 @@ services:
       <<: *cluster
       KAFKA_NODE_ID: 3
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://weir-3:9092,HOST://${WEIR_HOST:-localhost}:9094
-    ports: ["9094:19092"]
+    ports: ["9094:19092", "127.0.0.1:9682:9680"]
     volumes: ["data-3:/var/lib/kafka/data"]
 
 volumes: {data-1: , data-2: , data-3: }

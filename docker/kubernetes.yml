@@ -2,7 +2,9 @@
 #
 #   kubectl apply -f docker/kubernetes.yml
 #
-# Clients in the namespace use bootstrap.servers=weir:9092.
+# Clients in the namespace use bootstrap.servers=weir:9092. To open the web console at http://localhost:9680:
+#
+#   kubectl port-forward service/weir-console 9680
 ---
 # Gives each pod a stable DNS name. The names must resolve before the pods are ready, because the pods need each other to get ready.
 apiVersion: v1
@@ -28,6 +30,19 @@ spec:
   selector: {app.kubernetes.io/name: weir}
   ports:
     - {name: kafka, port: 9092}
+---
+# The web console and the HTTP API. Other pods can look, but cannot read records or change anything here.
+apiVersion: v1
+kind: Service
+metadata:
+  name: weir-console
+  labels: {app.kubernetes.io/name: weir}
+spec:
+  selector: {app.kubernetes.io/name: weir}
+  # Each node keeps its own login sessions.
+  sessionAffinity: ClientIP
+  ports:
+    - {name: console, port: 9680}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -103,6 +118,10 @@ spec:
               value: PLAINTEXT://$(POD).$(DOMAIN):9092
             - name: KAFKA_WEIR_METRICS_LISTENER
               value: 0.0.0.0:9644
+            - name: KAFKA_WEIR_HTTP_LISTENER
+              value: 0.0.0.0:9680
+            - name: KAFKA_WEIR_HTTP_HOSTS
+              value: weir-console,weir-console.$(NAMESPACE),weir-console.$(NAMESPACE).svc,weir-console.$(NAMESPACE).svc.cluster.local
             - name: KAFKA_DEFAULT_REPLICATION_FACTOR
               value: "3"
             # A subdirectory, because the root of a volume may hold lost+found.
@@ -111,6 +130,7 @@ spec:
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: http, containerPort: 9644}
+            - {name: console, containerPort: 9680}
           # The HTTP listener opens after crash recovery, which may take up to 30 minutes here.
           startupProbe:
             httpGet: {path: /livez, port: http}
