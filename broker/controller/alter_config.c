@@ -14,6 +14,7 @@
 #include "broker/config/config_value.h"
 #include "broker/controller/loggers.h"
 #include "broker/controller/names.h"
+#include "broker/controller/queue_topics.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/security/audit_topic.h"
 
@@ -308,6 +309,10 @@ static bool plan_topic(struct plan *p, const struct image *image)
         if (why.at != NULL) {
             return refuse_alteration(p, KAFKA_POLICY_VIOLATION, why);
         }
+    }
+    why = queue_topic_check_configs(image, topic->name, (struct own_configs){p->at, p->count});
+    if (why.at != NULL) {
+        return refuse_alteration(p, KAFKA_INVALID_CONFIG, why);
     }
     p->a->error = topic_configs_check(&p->view, (struct own_configs){p->at, p->count}, p->arena,
                                       &p->a->message);

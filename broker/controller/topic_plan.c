@@ -9,6 +9,7 @@
 
 #include "base/limits.h"
 #include "broker/config/config_value.h"
+#include "broker/controller/queue_topics.h"
 #include "broker/core/memory_held.h"
 #include "broker/core/node.h"
 #include "broker/image/cordon.h"
@@ -153,11 +154,15 @@ enum kafka_error topic_configs_check(const struct config_view *view, struct own_
     return plan.error;
 }
 
-static bool check_together(struct topic_plan *plan, const struct config_view *view,
-                           struct arena *arena)
+static bool check_together(struct topic_plan *plan, const struct image *image,
+                           const struct config_view *view, struct arena *arena)
 {
     struct own_configs own = {plan->topic.configs, plan->topic.config_count};
+    struct bytes why = queue_topic_check_configs(image, plan->topic.name, own);
 
+    if (why.at != NULL) {
+        return refuse_plan(plan, KAFKA_INVALID_CONFIG, why);
+    }
     plan->error = topic_configs_check(view, own, arena, &plan->message);
     return plan->error == KAFKA_NONE;
 }
@@ -165,9 +170,12 @@ static bool check_together(struct topic_plan *plan, const struct config_view *vi
 static void plan_configs(struct topic_plan *plan, const struct create_topics_request_topic *in,
                          struct arena *arena)
 {
-    struct image_config *configs = ARENA_ARRAY(arena, struct image_config, in->configs.len);
+    struct image_config *configs = ARENA_ARRAY(arena, struct image_config, in->configs.len + 1);
     int32_t count = 0;
 
+    if (configs != NULL && bytes_equal(in->name, SHARE_STATE_TOPIC)) {
+        configs[count++] = SHARE_STATE_POLICY;
+    }
     for (int32_t i = 0; configs != NULL && i < in->configs.len; i++) {
         struct bytes name = in->configs.at[i].name, value = in->configs.at[i].value;
         int32_t at = 0;
@@ -278,7 +286,7 @@ void topic_plan_make(struct topic_plan *plan, const struct image *image,
         return;
     }
     plan_configs(plan, in, arena);
-    if (!check_together(plan, &view, arena)) {
+    if (!check_together(plan, image, &view, arena)) {
         return;
     }
     if (in->assignments.len > 0) {

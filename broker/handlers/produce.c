@@ -234,6 +234,10 @@ static bool may_write(const struct request *rq, const struct image_topic *topic)
     if (!topic->internal) {
         return !caller_is_audit(&rq->caller);
     }
+    /* One malformed record there would keep the state of many share groups from loading. */
+    if (bytes_equal(topic->name, SHARE_STATE_TOPIC)) {
+        return false;
+    }
     return bytes_equal(topic->name, AUDIT_TOPIC)
                ? caller_is_audit(&rq->caller)
                : bytes_equal(rq->client_id, BYTES("__admin_client"));
