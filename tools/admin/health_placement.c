@@ -143,6 +143,8 @@ void health_check_placement(struct findings *f, const struct cluster_nodes *n)
             check_factor(f, t, "offsets.topic.replication.factor", &capacity);
         } else if (bytes_equal(t->name, BYTES("__transaction_state"))) {
             check_factor(f, t, "transaction.state.log.replication.factor", &capacity);
+        } else if (bytes_equal(t->name, BYTES("__share_group_state"))) {
+            check_factor(f, t, "share.coordinator.state.topic.replication.factor", &capacity);
         }
         for (int32_t k = 0; capacity.racks > 1 && k < t->partitions.len; k++) {
             const struct metadata_response_partition *p = &t->partitions.at[k];

@@ -64,16 +64,24 @@ enum err record_text_escape(struct arena *arena, struct bytes b, struct bytes *o
 
 /* ---- metadata ---- */
 
-bool record_text_is_metadata(struct bytes path)
+static bool mentions(struct bytes path, struct bytes name)
 {
-    struct bytes name = BYTES("__cluster_metadata");
-
     for (size_t i = 0; i + name.len <= path.len; i++) {
         if (bytes_starts_with(bytes_slice(path, i, path.len), name)) {
             return true;
         }
     }
     return false;
+}
+
+bool record_text_is_metadata(struct bytes path)
+{
+    return mentions(path, BYTES("__cluster_metadata"));
+}
+
+bool record_text_is_share_state(struct bytes path)
+{
+    return mentions(path, BYTES("__share_group_state"));
 }
 
 static const struct message_info *metadata_message(uint32_t type)

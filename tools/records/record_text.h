@@ -12,6 +12,8 @@ struct record_text {
 
 /* Is this path one of a log of metadata (its records are messages then)? */
 bool record_text_is_metadata(struct bytes path);
+/* Is it one of __share_group_state (tools/records/share_state_text.h)? */
+bool record_text_is_share_state(struct bytes path);
 /* ERR_NOMEM. What cannot be understood is shown as bytes. */
 enum err record_text(struct arena *arena, const struct batch_header *h, const struct record *r,
                      bool metadata, struct record_text *out);
