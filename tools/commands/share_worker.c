@@ -41,6 +41,7 @@ struct worker {
     int64_t finished;
     int64_t confirmed[SHARE_ACK_RENEW], unconfirmed;
     uint64_t active_us;                         /* when a record was last held */
+    uint64_t started_us;                        /* of the newest job */
     uint64_t trouble_first_us, trouble_last_us; /* of the current outage; 0: none */
     bool trouble_told, served, stopping, signalled;
     int exit;
@@ -161,6 +162,7 @@ static void start_task(struct worker *w, struct task *t)
     }
     w->running[t->job.slot] = t;
     w->running_count++;
+    w->started_us = now_us(w);
     env_job_submit(w->cli->env, w->lane, &t->on_helper);
 }
 
@@ -269,7 +271,9 @@ static bool fetch(struct worker *w, struct share_limits limits)
 {
     int32_t held = held_count(w),
             count = MIN(limits.held - held, limits.running - w->running_count);
-    int32_t wait_ms = held > 0         ? WAIT_BUSY_MS
+    /* A job that ends during the fetch is acknowledged after it, so the wait is no longer than the newest job has run. */
+    int32_t busy_ms = (int32_t)MIN((now_us(w) - w->started_us) / US_PER_MS, (uint64_t)WAIT_BUSY_MS);
+    int32_t wait_ms = held > 0         ? busy_ms
                       : w->idle_ms < 0 ? WAIT_IDLE_MS
                                        : (int32_t)MIN(w->idle_ms, WAIT_IDLE_MS);
 
