@@ -166,9 +166,12 @@ static bool collect(struct plog_read *r)
     bool after_records = false;
     int64_t begin;
 
+    if (c == NULL) { /* a miss walks all chunks of the log, so it is not repeated below */
+        return r->bytes > 0 || r->next_offset >= offset_end;
+    }
     do {
         begin = r->next_offset;
-        size_t from = c == NULL ? 0 : first_look(l, c, begin);
+        size_t from = first_look(l, c, begin);
         while (c != NULL && collect_chunk(r, c, from, &after_records)) {
             c = read_chunk_after(l, c);
             from = 0;
