@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/queues/share_partition.h"
+#include "broker/queues/share_stored.h"
 #include "broker/security/broker_produce.h"
 #include "protocol/batch_builder.h"
 
@@ -326,13 +327,14 @@ static struct dead_letter_write *write_new(struct share_partition *sp)
     return w;
 }
 
-/* The operator has removed the dead-letter topic from the group's settings. */
+/* The operator has removed the dead-letter topic from the group's settings. Each commit brings the next portion. */
 static void discard(struct share_partition *sp)
 {
     struct share_span *span;
 
     dead_letters_close(sp);
-    while ((span = share_state_next(&sp->state, SHARE_RECORD_DEAD)) != NULL) {
+    while (share_stored_pending(&sp->state) < SHARE_PENDING_MAX &&
+           (span = share_state_next(&sp->state, SHARE_RECORD_DEAD)) != NULL) {
         share_state_finish(&sp->state, span);
     }
 }

@@ -502,22 +502,47 @@ static enum err adopt(struct lanes_reader *r, const struct lanes_position *posit
     return OK;
 }
 
-static bool has_yielded_all(const struct lanes_reader *r)
+/* Judged by the summaries of the blocks, so it may be true although the lane has no record in the range itself. */
+static bool may_have_records(const struct lane_table *t, int lane, int64_t from, int64_t end)
 {
-    for (int i = 0; i < LANES_MAX; i++) {
-        if (r->position.lanes[i].offset != r->position.lanes[0].offset ||
-            skipped_count(&r->lanes[i]) > 0) {
-            return false;
+    for (size_t i = lane_table_find(t, from);
+         from < end && i < lane_table_count(t) && lane_table_at(t, i)->summary.first < end; i++) {
+        if (lane_table_at(t, i)->summary.records[lane] > 0) {
+            return true;
         }
     }
-    return r->generation != 0;
+    return false;
+}
+
+/* The offset that has all yielded records below it and all others from it on. -1: there is none, or the index is not ready. */
+static int64_t dividing_offset(struct lanes_reader *r)
+{
+    if (r->position.order != LANES_PRIORITY) {
+        return r->position.lanes[0].offset;
+    }
+    const struct lane_table *t = lanes_table(r);
+    int64_t lowest = INT64_MAX;
+
+    for (int i = 0; i < LANES_MAX; i++) {
+        if (t == NULL || skipped_count(&r->lanes[i]) > 0) {
+            return -1;
+        }
+        lowest = MIN(lowest, MAX(r->position.lanes[i].offset, lanes_floor(r)));
+    }
+    for (int i = 0; i < LANES_MAX; i++) {
+        if (may_have_records(t, i, lowest, r->position.lanes[i].offset)) {
+            return -1;
+        }
+    }
+    return lowest;
 }
 
 void lanes_reorder(struct lanes_reader *r, enum lanes_order order)
 {
-    if (order != r->position.order && (r->position.order != LANES_PRIORITY || has_yielded_all(r))) {
-        const struct lanes_position position =
-            lanes_position_at(order, r->position.lanes[0].offset);
+    int64_t offset = order == r->position.order ? -1 : dividing_offset(r);
+
+    if (offset >= 0) {
+        const struct lanes_position position = lanes_position_at(order, offset);
 
         (void)adopt(r, &position); /* or with the next call */
     }

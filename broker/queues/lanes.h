@@ -60,7 +60,8 @@ void lanes_close(struct lanes_reader *r);
 const struct lanes_position *lanes_position(const struct lanes_reader *r);
 
 /* Adopts the order that the topic's and the group's settings ask for, as soon as that repeats and drops no record: at once when
- * the reader has one lane, else when it has yielded everything. Cheap; call it before lanes_peek(). */
+ * the reader has one lane, else when no record was yielded ahead of an earlier one and none is scheduled. Cheap; call it before
+ * lanes_peek(). */
 void lanes_reorder(struct lanes_reader *r, enum lanes_order order);
 
 /* Consecutive offsets of one lane. Runs of fresh records ascend within a lane; runs that became due need not. */

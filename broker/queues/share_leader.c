@@ -12,6 +12,7 @@ enum {
     WAIT_US = 5 * US_PER_S, /* for a load or a commit */
     TICK_US = 250 * US_PER_MS,
     RELOAD_US = 250 * US_PER_MS,
+    GATHER_US = US_PER_MS,
 };
 
 static_assert((int)LANES_POSITION_BYTES_MAX <= (int)SHARE_POSITION_BYTES_MAX, "position");
@@ -72,6 +73,7 @@ void share_leader_await(struct share_leader *l, struct share_waiter *w)
         list_add_last(&l->await_load, &w->link);
     } else if (!list_empty(&l->unsaved) || l->has_dropped) {
         list_add_last(&l->await_save, &w->link);
+        share_leader_save_soon(l, NULL);
     } else if (l->is_saving) {
         list_add_last(&l->await_commit, &w->link);
     } else {
@@ -166,6 +168,7 @@ void share_leader_unload(struct share_leader *l)
         list_remove(&c->share_core->unsaved, &l->save_link);
     }
     timer_wheel_cancel(&c->timers, &l->drain_timer);
+    timer_wheel_cancel(&c->timers, &l->gather_timer);
     l->phase = SHARE_LEADER_IDLE;
     l->is_saving = l->has_dropped = false;
     l->drain_since_us = l->transfer_to = 0;
@@ -268,6 +271,27 @@ static void save_all(struct core *on, struct message *m)
     sc->is_save_posted = false;
 }
 
+static void gathered(struct timer *t)
+{
+    share_leader_save_soon(CONTAINER_OF(t, struct share_leader, gather_timer), NULL);
+}
+
+/* The members that the last commit has released are about to acknowledge again. */
+static bool is_gathering(struct share_leader *l)
+{
+    struct core *c = l->partition->core;
+    uint64_t until_us = l->committed_us + GATHER_US;
+
+    if (l->expected_waiters <= MAX(l->await_save.len, 1) || c->now_us >= until_us) {
+        return false;
+    }
+    if (!timer_pending(&l->gather_timer)) {
+        l->gather_timer.fire = gathered;
+        timer_wheel_add(&c->timers, &l->gather_timer, until_us);
+    }
+    return true;
+}
+
 void share_leader_save_soon(struct share_leader *l, struct share_partition *sp)
 {
     struct core *c = l->partition->core;
@@ -276,9 +300,10 @@ void share_leader_save_soon(struct share_leader *l, struct share_partition *sp)
     if (sp != NULL && !list_linked(&sp->unsaved)) {
         list_add_last(&l->unsaved, &sp->unsaved);
     }
-    if (l->is_saving || list_linked(&l->save_link)) {
+    if (l->is_saving || list_linked(&l->save_link) || is_gathering(l)) {
         return;
     }
+    timer_wheel_cancel(&c->timers, &l->gather_timer);
     list_add_last(&sc->unsaved, &l->save_link);
     if (!sc->is_save_posted) {
         sc->is_save_posted = true;
@@ -295,6 +320,8 @@ static void committed(void *context, uint64_t mark)
         return;
     }
     l->is_saving = false;
+    l->committed_us = l->partition->core->now_us;
+    l->expected_waiters = l->await_commit.len + l->await_save.len;
     answer_until(l, &l->await_commit, UINT64_MAX, KAFKA_NONE);
     while (!list_empty(&l->saving)) {
         struct share_partition *sp =

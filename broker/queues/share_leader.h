@@ -6,7 +6,8 @@
  * handled. Partitions of queue topics are loaded without a request, because their limits must hold while no consumer runs.
  *
  * One save is in flight at a time. Whatever changes meanwhile goes into the next one, so a busy partition saves once per commit
- * and not once per acknowledgement. Everything runs on the partition's core.
+ * and not once per acknowledgement. A commit costs more than the requests that it serves, so for a millisecond or two after one, the
+ * next waits until as many members wait for it as were busy. A single member never waits. Everything runs on the partition's core.
  */
 #pragma once
 
@@ -35,6 +36,10 @@ struct share_leader {
     struct list await_load, await_save, await_commit; /* struct share_waiter */
     bool is_saving, has_dropped;
     uint64_t mark; /* of the save in flight */
+    /* The last commit, and the waiters that there were at that moment. */
+    uint64_t committed_us;
+    size_t expected_waiters;
+    struct timer gather_timer;
     struct timer timer;
     uint64_t load_after_us; /* after a failure */
 

@@ -86,6 +86,9 @@ void share_partition_refresh(struct share_partition *sp)
             sp->state.outcomes[SHARE_REMOVED] += (uint64_t)MAX(log_start - reached, 0);
         }
         sp->log_start = log_start;
+        sp->state.needs_trim = true;
+    }
+    if (sp->state.needs_trim) {
         share_state_trim(&sp->state, log_start);
     }
     lanes_reorder(sp->lanes, share_partition_order(sp));

@@ -362,9 +362,14 @@ void share_state_trim(struct share_state *s, int64_t log_start)
 {
     struct share_span *span = share_state_from(s, 0);
 
+    s->needs_trim = false;
     while (span != NULL && span_first(span) < log_start) {
         bool goes = span->state == SHARE_RECORD_AVAILABLE || span->state == SHARE_RECORD_WAITING;
 
+        if (goes && share_stored_pending(s) >= SHARE_PENDING_MAX) {
+            s->needs_trim = true;
+            return;
+        }
         if (goes && !share_state_cut(s, span, log_start - 1)) {
             return;
         }

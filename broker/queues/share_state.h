@@ -131,6 +131,7 @@ struct share_state {
     int64_t generation;      /* of the next save, from 1 */
     int64_t committed;       /* the last generation that is durable */
     bool wants_save, failed; /* acquiring alone does not ask for a save */
+    bool needs_trim;         /* share_state_trim() has stopped because too much is unsaved */
 };
 
 static inline int64_t span_first(const struct share_span *span)
@@ -183,7 +184,8 @@ void share_state_finish(struct share_state *s, struct share_span *span);
 
 /* Ends up to `max` locks and waits whose time has come. */
 void share_state_advance(struct share_state *s, struct share_time now, int max);
-/* The log starts here now. Locked and dead records stay until they are acknowledged or written. */
+/* The log starts here now. Locked and dead records stay until they are acknowledged or written.
+ * Call it again after the next save if it sets `needs_trim`. */
 void share_state_trim(struct share_state *s, int64_t log_start);
 /* The log has lost the records from `end` on. */
 void share_state_truncate(struct share_state *s, int64_t end);

@@ -12,6 +12,9 @@
 
 enum { SHARE_POSITION_BYTES_MAX = 512, SHARE_HEAD_SPANS_MAX = 128 };
 
+/* Of share_stored_pending(). A save has a limited size, so work that can wait stops here until the next one. */
+enum { SHARE_PENDING_MAX = 4096 };
+
 /* What is stored together with the state. */
 struct share_head {
     int32_t state_epoch;
