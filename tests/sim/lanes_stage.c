@@ -391,7 +391,8 @@ static void act(struct lanes_stage *s, struct lanes_user *u, struct partition *p
     append_some(s, p);
     if (u->partition == NULL) {
         user_open(s, u, p);
-    } else if (!s->stays_open && sim_random_below(s->random, 150) == 0) {
+    } else if ((!s->stays_open || u->reader == NULL) && sim_random_below(s->random, 150) == 0) {
+        /* The broker opens the state of a queue topic too. Two loads can fence each other until one of them ends. */
         user_close(u);
     } else if (u->reader != NULL && s->takes && queue_state_has_room(u->state) && take_some(u)) {
         change_scratch(u);
