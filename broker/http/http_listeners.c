@@ -30,7 +30,7 @@ static void serve_metrics_listener(struct http_request *rq)
 {
     struct http_listeners *l = rq->context;
 
-    if (!monitoring_serve(&l->monitoring, rq)) {
+    if (!monitoring_serve(&l->monitoring, rq, METRICS_NAMES_ALL)) {
         http_respond_text(rq, HTTP_NOT_FOUND, "not found: try /metrics, /livez or /readyz");
     }
 }
@@ -74,7 +74,7 @@ static void serve_console_listener(struct http_request *rq)
                           "this broker has authentication: scrape weir.metrics.listener instead");
         return;
     }
-    if (monitoring_serve(&l->monitoring, rq)) {
+    if (monitoring_serve(&l->monitoring, rq, METRICS_NAMES_STRICT)) {
         return;
     }
     if (!is_own_host(rq->core, http_host_name(m))) {

@@ -8,12 +8,12 @@
 
 #include "base/mem.h"
 #include "broker/controller/readiness.h"
-#include "broker/metrics/metrics_page.h"
 
 struct shared_page {
     struct list_link link; /* monitoring.pages */
     struct monitoring *monitoring;
     struct metrics_page *page;
+    enum metrics_names names;
     size_t readers;
     bool is_made;
 };
@@ -22,6 +22,7 @@ struct scrape {
     struct list_link link; /* monitoring.scrapes, until it has a response */
     struct monitoring *monitoring;
     struct http_request *rq;
+    enum metrics_names names;
     struct shared_page *shared; /* NULL: its page is not begun */
 };
 
@@ -67,20 +68,22 @@ static void page_made(void *context, struct metrics_page *page)
 }
 
 /* NULL without memory. */
-static struct shared_page *shared_page_new(struct monitoring *m, struct core *zero)
+static struct shared_page *shared_page_new(struct monitoring *m, const struct scrape *first)
 {
     struct shared_page *shared = mem_zalloc(1, sizeof(*shared));
 
-    if (shared == NULL || metrics_page_start(zero, page_made, shared, &shared->page) != OK) {
+    if (shared == NULL ||
+        metrics_page_start(first->rq->core, first->names, page_made, shared, &shared->page) != OK) {
         mem_free(shared);
         return NULL;
     }
     shared->monitoring = m;
+    shared->names = first->names;
     list_add_last(&m->pages, &shared->link);
     return shared;
 }
 
-/* One page for all scrapes that have none. */
+/* One page for the oldest scrape that has none, and for all others that want the same names. */
 static void begin_page(struct monitoring *m)
 {
     struct shared_page *shared = NULL;
@@ -91,10 +94,10 @@ static void begin_page(struct monitoring *m)
     list_for_each (&m->scrapes, link) {
         struct scrape *s = CONTAINER_OF(link, struct scrape, link);
 
-        if (s->shared != NULL) {
+        if (s->shared != NULL || (shared != NULL && shared->names != s->names)) {
             continue;
         }
-        s->shared = shared = shared == NULL ? shared_page_new(m, s->rq->core) : shared;
+        s->shared = shared = shared == NULL ? shared_page_new(m, s) : shared;
         if (shared == NULL) {
             respond(s);
         } else {
@@ -117,7 +120,7 @@ static void scrape_ended(struct http_request *rq)
     }
 }
 
-static void serve_metrics(struct monitoring *m, struct http_request *rq)
+static void serve_metrics(struct monitoring *m, struct http_request *rq, enum metrics_names names)
 {
     struct scrape *s = ARENA_NEW(&rq->arena, struct scrape);
 
@@ -125,14 +128,14 @@ static void serve_metrics(struct monitoring *m, struct http_request *rq)
         http_respond_text(rq, HTTP_UNAVAILABLE, "out of memory");
         return;
     }
-    *s = (struct scrape){.monitoring = m, .rq = rq};
+    *s = (struct scrape){.monitoring = m, .rq = rq, .names = names};
     rq->state = s;
     rq->release = scrape_ended;
     list_add_last(&m->scrapes, &s->link);
     begin_page(m);
 }
 
-bool monitoring_serve(struct monitoring *m, struct http_request *rq)
+bool monitoring_serve(struct monitoring *m, struct http_request *rq, enum metrics_names names)
 {
     const struct bytes path = rq->message->path;
     bool is_metrics = bytes_equal(path, BYTES("/metrics"));
@@ -146,7 +149,9 @@ bool monitoring_serve(struct monitoring *m, struct http_request *rq)
                                                  .headers = "Allow: GET\r\n",
                                                  .body = BYTES("only GET is supported\n")});
     } else if (is_metrics) {
-        serve_metrics(m, rq);
+        bool is_strict = bytes_equal(rq->message->query, BYTES("strict=true"));
+
+        serve_metrics(m, rq, is_strict ? METRICS_NAMES_STRICT : names);
     } else if (is_live) {
         http_respond_text(rq, HTTP_OK, "ok");
     } else {

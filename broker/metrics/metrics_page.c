@@ -12,15 +12,10 @@
 #include "broker/metrics/metrics_page.h"
 
 #include "base/mem.h"
-#include "broker/core/node.h"
 #include "broker/image/leaders.h"
-#include "broker/metrics/metrics_text.h"
-#include "broker/metrics/metrics_tour.h"
-#include "schema/dispatch.h"
+#include "broker/metrics/metrics_node.h"
 
-#include <stdio.h>
-
-enum { LINES_PER_TURN = 2000, UNITS_PER_TURN = 10 * 1000, NAME_BYTES_MAX = 96 };
+enum { LINES_PER_TURN = 2000, UNITS_PER_TURN = 10 * 1000 };
 
 enum unit { TOPIC, GROUP, GROUP_TOPIC, SHARE };
 
@@ -31,6 +26,7 @@ struct metrics_page {
     struct core *core;
     void (*done)(void *context, struct metrics_page *page);
     void *context;
+    enum metrics_names names;
     bool is_done;
     /* What comes next. */
     size_t family;
@@ -52,105 +48,6 @@ static void plain_series(struct metrics_page *p, int64_t value)
     metrics_text_series(&p->text, METRICS_NO_PARTITION, value);
 }
 
-/* ---- the node's own numbers ---- */
-
-static void write_stats(struct metrics_page *p)
-{
-    const struct metric_info *m;
-    char name[NAME_BYTES_MAX];
-
-    for (size_t i = 0; (m = metric_info(i)) != NULL; i++) {
-        (void)snprintf(name, sizeof(name), "weir_%s%s", m->name,
-                       m->kind == METRIC_COUNTER ? "_total" : "");
-        metrics_text_family(&p->text, name, m->text, m->kind);
-        plain_series(p, (int64_t)metric_value(&p->tour.stats, m));
-    }
-}
-
-static void write_requests(struct metrics_page *p)
-{
-    metrics_text_family(&p->text, "weir_requests_total", "requests served, by API", METRIC_COUNTER);
-    for (int i = 0; i < METRICS_API_COUNT; i++) {
-        const struct dispatch_row *row = p->core->node->options.api_find((int16_t)i);
-        if (row != NULL && p->tour.stats.requests[i] > 0) {
-            metrics_text_label(&p->text, "api", bytes_of(row->api->name));
-            plain_series(p, (int64_t)p->tour.stats.requests[i]);
-            metrics_text_unlabel(&p->text);
-        }
-    }
-}
-
-static int32_t fenced_count(const struct image *image)
-{
-    int32_t count = 0;
-
-    for (int32_t i = 0; i < image_broker_count(image); i++) {
-        const struct image_broker *b = image_broker_at(image, i);
-        count += b->fenced && !b->only_controls;
-    }
-    return count;
-}
-
-/* Under the names that dashboards and alerts for Apache Kafka know. */
-static void write_cluster(struct metrics_page *p)
-{
-    const struct metrics_replicas *r = &p->tour.replicas;
-    const struct image *image = p->tour.image;
-    bool controls = image_controller_id(image) == p->core->node->broker_id;
-    const struct {
-        const char *name, *help;
-        size_t value;
-    } all[] = {
-        {"kafka_controller_kafkacontroller_activecontrollercount",
-         "1 if this node is the active controller, otherwise 0", controls},
-        {"kafka_controller_kafkacontroller_fencedbrokercount", "fenced brokers",
-         (size_t)fenced_count(image)},
-        {"kafka_controller_kafkacontroller_offlinepartitionscount",
-         "partitions in the cluster that have no leader", r->offline},
-        {"kafka_server_replicamanager_partitioncount", "partitions with a replica on this node",
-         r->here},
-        {"kafka_server_replicamanager_leadercount", "partitions led by this node", r->led},
-        {"kafka_server_replicamanager_underreplicatedpartitions",
-         "partitions led by this node that have an out-of-sync replica", r->behind},
-        {"kafka_server_replicamanager_underminisrpartitioncount",
-         "partitions led by this node that reject acks=all because too few replicas are in sync",
-         r->refusing},
-        {"kafka_server_replicamanager_reassigningpartitions",
-         "partitions led by this node that are being reassigned", r->moving},
-        {"kafka_server_replicamanager_partitionswithlatetransactionscount",
-         "partitions led by this node that have a hanging transaction", r->late}};
-
-    for (size_t i = 0; i < COUNT_OF(all); i++) {
-        metrics_text_family(&p->text, all[i].name, all[i].help, METRIC_GAUGE);
-        plain_series(p, (int64_t)all[i].value);
-    }
-}
-
-static int64_t oldest_transaction_seconds(const struct metrics_page *p)
-{
-    int64_t began_ms = p->tour.oldest_transaction_ms;
-
-    return began_ms == INT64_MAX ? 0 : MAX(p->core->wall_ms - began_ms, 0) / 1000;
-}
-
-static void write_node(struct metrics_page *p)
-{
-    write_stats(p);
-    write_requests(p);
-    if (p->tour.image == NULL) {
-        return;
-    }
-    metrics_text_family(&p->text, "weir_group_coordinators_loading",
-                        "group coordinators that are still loading their groups", METRIC_GAUGE);
-    plain_series(p, (int64_t)p->tour.loading);
-    metrics_text_family(&p->text, "weir_txn_oldest_open_seconds",
-                        "age of the oldest open transaction, in seconds", METRIC_GAUGE);
-    plain_series(p, oldest_transaction_seconds(p));
-    metrics_text_family(&p->text, "kafka_brokers", "brokers in the cluster", METRIC_GAUGE);
-    plain_series(p, image_host_count(p->tour.image));
-    write_cluster(p);
-}
-
 /* ---- topics ---- */
 
 static void write_partition_count(struct metrics_page *p)
@@ -159,6 +56,43 @@ static void write_partition_count(struct metrics_page *p)
 
     metrics_text_label(&p->text, "topic", topic->name);
     plain_series(p, topic->partition_count);
+}
+
+/* A figure at this offset of struct metrics_usage, for a topic that has or had a replica here. */
+static void write_usage(struct metrics_page *p, size_t offset)
+{
+    uint64_t value;
+
+    if (p->tour.usages != NULL && p->tour.usages[p->topic_at].is_here) {
+        memcpy(&value, (const uint8_t *)&p->tour.usages[p->topic_at] + offset, sizeof(value));
+        metrics_text_label(&p->text, "topic", image_topic_at(p->tour.image, p->topic_at)->name);
+        plain_series(p, (int64_t)value);
+    }
+}
+
+static void write_size(struct metrics_page *p)
+{
+    write_usage(p, offsetof(struct metrics_usage, size_bytes));
+}
+
+static void write_produced_bytes(struct metrics_page *p)
+{
+    write_usage(p, offsetof(struct metrics_usage, traffic.produced_bytes));
+}
+
+static void write_produced_records(struct metrics_page *p)
+{
+    write_usage(p, offsetof(struct metrics_usage, traffic.produced_records));
+}
+
+static void write_fetched_bytes(struct metrics_page *p)
+{
+    write_usage(p, offsetof(struct metrics_usage, traffic.fetched_bytes));
+}
+
+static void write_fetched_records(struct metrics_page *p)
+{
+    write_usage(p, offsetof(struct metrics_usage, traffic.fetched_records));
 }
 
 static void write_ranges(struct metrics_page *p, bool ends)
@@ -309,6 +243,14 @@ static void write_lag_sum(struct metrics_page *p)
     write_sum(p, lag_of);
 }
 
+static void write_lag_time(struct metrics_page *p)
+{
+    if (p->topic->lag_ms != LAG_TIME_UNKNOWN) {
+        label_group_topic(p);
+        plain_series(p, p->topic->lag_ms / 1000);
+    }
+}
+
 static void write_positions(struct metrics_page *p)
 {
     write_each(p, position_of);
@@ -367,6 +309,19 @@ static void write_share_outcomes(struct metrics_page *p)
 
 static const struct family families[] = {
     {"kafka_topic_partitions", "partitions of a topic", TOPIC, write_partition_count},
+    {"weir_topic_size_bytes", "size of this node's replicas of a topic", TOPIC, write_size},
+    {"weir_topic_produced_bytes_total",
+     "bytes of record batches that clients wrote to a topic on this node", TOPIC,
+     write_produced_bytes},
+    {"weir_topic_produced_records_total", "records that clients wrote to a topic on this node",
+     TOPIC, write_produced_records},
+    {"weir_topic_fetched_bytes_total",
+     "bytes of record batches of a topic that this node sent to consumers", TOPIC,
+     write_fetched_bytes},
+    {"weir_topic_fetched_records_total", "records of a topic that this node sent to consumers",
+     TOPIC, write_fetched_records},
+    {"weir_group_lag_seconds", "age of the oldest record that a group has not committed, by topic",
+     GROUP_TOPIC, write_lag_time},
     {"kafka_consumergroup_members", "members of a group", GROUP, write_members},
     {"weir_group_generation", "generation (epoch) of a group; increases with every rebalance",
      GROUP, write_generation},
@@ -405,12 +360,19 @@ static void skip_empty_groups(struct metrics_page *p)
     }
 }
 
-static void begin(struct metrics_page *p, const struct family *f)
+static enum metric_kind kind_of(const struct family *f, enum metrics_names names)
 {
     const char *last_word = strrchr(f->name, '_');
 
-    metrics_text_family(&p->text, f->name, f->help,
-                        strcmp(last_word, "_total") == 0 ? METRIC_COUNTER : METRIC_GAUGE);
+    if (names == METRICS_NAMES_STRICT && strcmp(last_word, "_sum") == 0) {
+        return METRIC_UNTYPED;
+    }
+    return strcmp(last_word, "_total") == 0 ? METRIC_COUNTER : METRIC_GAUGE;
+}
+
+static void begin(struct metrics_page *p, const struct family *f)
+{
+    metrics_text_family(&p->text, f->name, f->help, kind_of(f, p->names));
     p->begun = true;
     p->share = p->tour.shares;
     p->topic_at = 0;
@@ -495,12 +457,12 @@ static void toured(struct metrics_tour *t)
 {
     struct metrics_page *p = CONTAINER_OF(t, struct metrics_page, tour);
 
-    write_node(p);
+    metrics_node_write(&p->text, p->core, t, p->names);
     p->step.run = write_some;
     core_later(p->core, &p->step);
 }
 
-enum err metrics_page_start(struct core *zero,
+enum err metrics_page_start(struct core *zero, enum metrics_names names,
                             void (*done)(void *context, struct metrics_page *page), void *context,
                             struct metrics_page **out)
 {
@@ -510,6 +472,7 @@ enum err metrics_page_start(struct core *zero,
         return fail(ERR_NOMEM, "out of memory for the metrics page");
     }
     p->core = zero;
+    p->names = names;
     p->done = done;
     p->context = context;
     metrics_text_init(&p->text, METRICS_SERIES_MAX, METRICS_TEXT_BYTES_MAX);

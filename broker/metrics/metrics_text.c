@@ -17,6 +17,7 @@ enum {
     LABELS_BYTES_MAX = 8 * METRICS_LABEL_BYTES_MAX,
     ESCAPE_FACTOR = 3, /* the longest replacement of one byte */
     DECIMAL = 10,
+    US_PER_SECOND = 1000 * 1000,
     END_BYTES = 128, /* kept free for metrics_text_end() */
 };
 
@@ -65,10 +66,14 @@ static bool reserve(struct metrics_text *t, size_t bytes)
 void metrics_text_family(struct metrics_text *t, const char *name, const char *help,
                          enum metric_kind kind)
 {
+    static const char *const types[] = {[METRIC_COUNTER] = " counter\n",
+                                        [METRIC_GAUGE] = " gauge\n",
+                                        [METRIC_HISTOGRAM] = " histogram\n",
+                                        [METRIC_UNTYPED] = " untyped\n"};
     struct bytes key = bytes_of(name), text = bytes_of(help);
 
     t->family = name;
-    if (!reserve(t, 2 * key.len + text.len + sizeof("# HELP  \n# TYPE  counter\n"))) {
+    if (!reserve(t, 2 * key.len + text.len + sizeof("# HELP  \n# TYPE  histogram\n"))) {
         return;
     }
     put(&t->text, BYTES("# HELP "));
@@ -77,7 +82,12 @@ void metrics_text_family(struct metrics_text *t, const char *name, const char *h
     put(&t->text, text);
     put(&t->text, BYTES("\n# TYPE "));
     put(&t->text, key);
-    put(&t->text, kind == METRIC_COUNTER ? BYTES(" counter\n") : BYTES(" gauge\n"));
+    put(&t->text, bytes_of(types[kind]));
+}
+
+void metrics_text_rename(struct metrics_text *t, const char *name)
+{
+    t->family = name;
 }
 
 /* ---- labels ---- */
@@ -158,16 +168,17 @@ static void put_partition(struct buf *b, bool first, int32_t partition)
     put_u8(b, '"');
 }
 
-void metrics_text_series(struct metrics_text *t, int32_t partition, int64_t value)
+/* Writes what comes before the value, and reserves room for the rest. False: the series is left out. */
+static bool begin_line(struct metrics_text *t, int32_t partition)
 {
     struct bytes name = bytes_of(t->family);
     bool labelled = t->labels.len > 0 || partition != METRICS_NO_PARTITION;
 
     if (t->labels_failed || t->series >= t->series_max ||
         !reserve(t, name.len + t->labels.len + PARTITION_LABEL.len + 2 * NUMBER_BYTES_MAX +
-                        sizeof("{,\"} \n"))) {
+                        sizeof("{,\"} .\n"))) {
         t->left_out++;
-        return;
+        return false;
     }
     put(&t->text, name);
     if (labelled) {
@@ -181,9 +192,29 @@ void metrics_text_series(struct metrics_text *t, int32_t partition, int64_t valu
         put_u8(&t->text, '}');
     }
     put_u8(&t->text, ' ');
-    put_number(&t->text, value);
-    put_u8(&t->text, '\n');
     t->series++;
+    return true;
+}
+
+void metrics_text_series(struct metrics_text *t, int32_t partition, int64_t value)
+{
+    if (begin_line(t, partition)) {
+        put_number(&t->text, value);
+        put_u8(&t->text, '\n');
+    }
+}
+
+void metrics_text_seconds(struct metrics_text *t, uint64_t us)
+{
+    if (!begin_line(t, METRICS_NO_PARTITION)) {
+        return;
+    }
+    put_number(&t->text, (int64_t)(us / US_PER_SECOND));
+    put_u8(&t->text, '.');
+    for (uint64_t unit = US_PER_SECOND / DECIMAL; unit > 0; unit /= DECIMAL) {
+        put_u8(&t->text, (uint8_t)('0' + us / unit % DECIMAL));
+    }
+    put_u8(&t->text, '\n');
 }
 
 void metrics_text_leave_out(struct metrics_text *t, size_t series)

@@ -43,6 +43,10 @@ void metrics_text_label(struct metrics_text *t, const char *name, struct bytes v
 void metrics_text_unlabel(struct metrics_text *t);
 /* One line; `partition` is a further label, or METRICS_NO_PARTITION. */
 void metrics_text_series(struct metrics_text *t, int32_t partition, int64_t value);
+/* One line whose value is in seconds, with six decimals. */
+void metrics_text_seconds(struct metrics_text *t, uint64_t us);
+/* The lines that follow have this name, and stay in the family: the _bucket, _sum and _count of a histogram. `name` is kept. */
+void metrics_text_rename(struct metrics_text *t, const char *name);
 /* Series that nobody could even name. */
 void metrics_text_leave_out(struct metrics_text *t, size_t series);
 /* Says what was left out. */

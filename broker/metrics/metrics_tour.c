@@ -16,18 +16,21 @@
 #include "broker/core/node.h"
 #include "broker/image/leaders.h"
 #include "broker/partition/in_sync.h"
+#include "broker/partition/traffic.h"
 #include "broker/peers/peers.h"
-#include "storage/scrub.h"
 
 enum {
     VISITS_PER_TURN = 4096,
     SERIES_OF_GROUP = 2,
     SERIES_OF_POSITION = 2,
     SERIES_OF_PARTITION = 2,
+    SERIES_OF_TOPIC = 5,
     SERIES_OF_SHARE = 7 + SHARE_OUTCOME_COUNT,
     /* What the figures of one share group cost, in visits. On a queue topic the backlog of every lane is counted. */
     SHARE_VISITS = 16,
     SHARE_VISITS_OF_QUEUE = 1024,
+    LAG_VISITS = 2,
+    LAG_READ_VISITS = 256,
     LATE_TRANSACTION_MS = 5 * 60 * 1000,
     ALIGN_BYTES = 16, /* what one allocation may cost more than it asks for */
     ARENA_FACTOR = 2, /* blocks of an arena are not filled to their end */
@@ -90,6 +93,7 @@ static struct metrics_topic *topic_add(struct metrics_tour *t, const struct grou
     }
     topic->name = arena_copy(&t->arena, p->topic);
     topic->image_at = image_topic_index(t->image, p->topic);
+    topic->lag_ms = LAG_TIME_UNKNOWN;
     topic->at = at;
     topic->next = t->group->topics;
     t->group->topics = topic;
@@ -230,6 +234,17 @@ static void take_share(void *context, const struct share_metrics *m)
     }
 }
 
+static void add_usage(struct metrics_tour *t, const struct traffic *traffic, uint64_t size_bytes)
+{
+    if (t->usages != NULL && traffic != NULL) {
+        struct metrics_usage *u = &t->usages[t->topic];
+
+        traffic_add(&u->traffic, traffic);
+        u->size_bytes += size_bytes;
+        u->is_here = true;
+    }
+}
+
 static void partition_take(struct core *on, struct metrics_tour *t, const struct image_topic *topic)
 {
     struct partition *p = NULL;
@@ -242,6 +257,7 @@ static void partition_take(struct core *on, struct metrics_tour *t, const struct
     }
     if (p != NULL) {
         count_replica(&t->replicas, p, &topic->partitions[t->partition]);
+        add_usage(t, &p->traffic, plog_bytes(p->log));
         share_metrics_of(p, take_share, t);
     }
     if (p != NULL && t->ranges != NULL) {
@@ -256,7 +272,7 @@ static bool gather_partitions(struct core *on, struct metrics_tour *t)
     if (t->image == NULL || t->arena.exhausted) {
         return false;
     }
-    for (t->visits_left = VISITS_PER_TURN; t->visits_left > 0; t->visits_left--) {
+    for (; t->visits_left > 0; t->visits_left--) {
         if (t->topic == image_topic_count(t->image)) {
             return false;
         }
@@ -265,6 +281,7 @@ static bool gather_partitions(struct core *on, struct metrics_tour *t)
             partition_take(on, t, topic);
             t->partition++;
         } else {
+            add_usage(t, traffic_kept(on, &topic->id), 0);
             t->topic++;
             t->partition = 0;
         }
@@ -301,6 +318,62 @@ static void ranges_new(struct metrics_tour *t)
     t->ranges = ranges;
 }
 
+static void usages_new(struct metrics_tour *t)
+{
+    size_t topics = (size_t)image_topic_count(t->image);
+
+    if (has_room(t, topics * sizeof(struct metrics_usage), SERIES_OF_TOPIC * topics)) {
+        t->usages = ARENA_ARRAY(&t->arena, struct metrics_usage, topics);
+    }
+}
+
+/* ---- lag in time ---- */
+
+static void measure_lag(struct core *on, struct metrics_tour *t, const struct metrics_position *at)
+{
+    struct metrics_topic *topic = t->current;
+
+    if (topic->image_at < 0 || at->of_other || at->offset < 0) {
+        return;
+    }
+    const struct partition *p =
+        partition_find(on, &image_topic_at(t->image, topic->image_at)->id, at->partition);
+    int reads = t->reads_left;
+
+    if (p != NULL) {
+        int64_t ms = lag_time_ms(p, at->offset, &t->reads_left);
+
+        topic->lag_ms = MAX(topic->lag_ms, ms);
+        t->visits_left -= LAG_VISITS + (reads - t->reads_left) * LAG_READ_VISITS;
+    }
+}
+
+static void begin_group(struct metrics_tour *t, struct metrics_group *g)
+{
+    t->group = g;
+    t->current = g == NULL ? NULL : g->topics;
+    t->position = 0;
+}
+
+/* Some committed offsets; false: there are none left. */
+static bool gather_lags(struct core *on, struct metrics_tour *t)
+{
+    if (t->arena.exhausted) {
+        return false;
+    }
+    for (; t->visits_left > 0 && t->group != NULL; t->visits_left--) {
+        if (t->current == NULL) {
+            begin_group(t, t->group->next);
+        } else if (t->position < t->current->count) {
+            measure_lag(on, t, &t->current->at[t->position++]);
+        } else {
+            t->current = t->current->next;
+            t->position = 0;
+        }
+    }
+    return t->group != NULL;
+}
+
 /* ---- the way ---- */
 
 /* A core was left, or none was visited yet. */
@@ -308,22 +381,8 @@ static void begin_core(struct metrics_tour *t)
 {
     t->coordinator = -1;
     t->topic = t->partition = 0;
-}
-
-static void copy_storage_stats(struct core *on)
-{
-    struct scrub_stats scrub;
-    struct store_stats store;
-
-    if (on->store == NULL) {
-        return;
-    }
-    store_scrub_stats(on->store, &scrub);
-    store_stats(on->store, &store);
-    on->stats.scrub_bytes = scrub.bytes;
-    on->stats.scrub_passes = scrub.passes;
-    on->stats.replicas_corrupt = scrub.corrupt_logs;
-    on->stats.replica_repairs = store.mended_ranges;
+    t->reads_left = MAX(LAG_TIME_READS_MAX / node_core_count(t->zero->node), 1);
+    begin_group(t, t->groups);
 }
 
 static bool first_visit(struct core *on, struct core_collect *tour)
@@ -331,8 +390,6 @@ static bool first_visit(struct core *on, struct core_collect *tour)
     struct metrics_tour *t = CONTAINER_OF(tour, struct metrics_tour, tour);
 
     if (t->coordinator == -1) {
-        copy_storage_stats(on);
-        core_stats_add(&t->stats, &on->stats);
         find_oldest_transaction(on, t);
     }
     if (gather_groups(on, t)) {
@@ -346,7 +403,8 @@ static bool second_visit(struct core *on, struct core_collect *tour)
 {
     struct metrics_tour *t = CONTAINER_OF(tour, struct metrics_tour, tour);
 
-    if (gather_partitions(on, t)) {
+    t->visits_left = VISITS_PER_TURN;
+    if (gather_partitions(on, t) || gather_lags(on, t)) {
         return true;
     }
     begin_core(t);
@@ -367,24 +425,35 @@ static void first_done(struct core_collect *tour)
     core_collect_start(tour->home, tour);
 }
 
+static void summarized(struct node_summary *summary)
+{
+    struct metrics_tour *t = CONTAINER_OF(summary, struct metrics_tour, summary);
+
+    if (t->zero->image != NULL) {
+        t->image = image_ref(t->zero->image);
+        ranges_new(t);
+        usages_new(t);
+    }
+    core_collect_start(t->zero, &t->tour);
+}
+
 void metrics_tour_start(struct core *zero, struct metrics_tour *t,
                         void (*done)(struct metrics_tour *t))
 {
     ASSERT_ON_CORE(zero);
-    *t = (struct metrics_tour){.tour = {.visit = first_visit, .done = first_done},
-                               .done = done,
-                               .oldest_transaction_ms = INT64_MAX,
-                               .coordinator = -1};
+    memset(t, 0, sizeof(*t));
+    t->tour = (struct core_collect){.visit = first_visit, .done = first_done};
+    t->zero = zero;
+    t->done = done;
+    t->oldest_transaction_ms = INT64_MAX;
+    t->coordinator = -1;
     arena_init(&t->arena, (size_t)ARENA_FACTOR * METRICS_TOUR_BYTES_MAX);
-    if (zero->image != NULL) {
-        t->image = image_ref(zero->image);
-        ranges_new(t);
-    }
-    core_collect_start(zero, &t->tour);
+    node_summary_start(zero, &t->summary, summarized);
 }
 
 void metrics_tour_deinit(struct metrics_tour *t)
 {
+    node_summary_cancel(&t->summary);
     arena_deinit(&t->arena);
     if (t->image != NULL) {
         image_unref(t->image);

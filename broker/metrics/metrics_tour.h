@@ -1,14 +1,15 @@
 /* broker/metrics/metrics_tour.h: what a page of metrics is made of, gathered from core to core.
  *
- * ROUNDS   The first asks every core for its counters and its groups with their positions, the second for the ends of
- *          its partitions: so a position never lies behind an end for being younger.
+ * ROUNDS   After the node's summary, the first round asks every core for its groups and their committed offsets. The second asks
+ *          for its partitions and the lag in them. In this order, no committed offset is newer than the end offset.
  * OWNER    Core 0 makes, keeps and frees it; while it is under way whatever core it visits writes in it.
  */
 #pragma once
 
 #include "base/arena.h"
 #include "broker/coordinators/groups/groups.h"
-#include "broker/core/collect.h"
+#include "broker/metrics/lag_time.h"
+#include "broker/metrics/node_summary.h"
 #include "broker/queues/share_metrics.h"
 
 /* Memory for names, positions and ends; what does not fit is counted as left out. */
@@ -25,6 +26,7 @@ struct metrics_topic {
     struct metrics_topic *next;
     struct bytes name;
     int32_t image_at; /* in the image; -1: not there any more */
+    int64_t lag_ms;   /* the highest of its partitions, or LAG_TIME_UNKNOWN */
     size_t count;
     struct metrics_position *at;
 };
@@ -48,6 +50,13 @@ struct metrics_range {
     int64_t start, end;
 };
 
+/* Of the replicas of one topic on this node. */
+struct metrics_usage {
+    struct traffic traffic;
+    uint64_t size_bytes;
+    bool is_here;
+};
+
 struct metrics_replicas {
     /* On this node. */
     size_t here, led;
@@ -62,7 +71,7 @@ struct metrics_tour {
     struct core_collect tour;
     const struct image *image; /* of the whole tour; NULL: the node keeps nothing */
     struct arena arena;
-    struct core_stats stats; /* of all cores */
+    struct node_summary summary;
     struct metrics_group *groups;
     struct metrics_share *shares;
     struct metrics_replicas replicas;
@@ -71,14 +80,19 @@ struct metrics_tour {
     size_t left_out;               /* series for which there was no room */
     /* By topic of the image, by partition; NULL: no room. */
     struct metrics_range *const *ranges;
+    struct metrics_usage *usages; /* by topic of the image; NULL: no room */
     /* The tour's own. */
+    struct core *zero;
     void (*done)(struct metrics_tour *t);
     size_t taken;        /* of METRICS_TOUR_BYTES_MAX */
     int32_t coordinator; /* the last one visited on this core; -1: none yet */
     int32_t topic, partition;
-    int visits_left;               /* in this turn */
-    struct metrics_group *group;   /* whose positions come; NULL: it is left out */
-    struct metrics_topic *current; /* likewise */
+    int visits_left; /* in this turn */
+    /* First round: whose offsets are arriving; NULL: it is left out. Second round: whose lag is next, with `position`. */
+    struct metrics_group *group;
+    struct metrics_topic *current;
+    size_t position;
+    int reads_left; /* for lag_time_ms(), on this core */
 };
 
 /* On core 0. `done` is called there, in a later turn, unless the node ends before. When arena.exhausted is set by then,

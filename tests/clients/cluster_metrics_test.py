@@ -2,6 +2,7 @@
 """What three nodes tell Prometheus of replicas, elections, commits and each other, while one of them is away."""
 import signal
 
+from ask import Client
 from cluster_cli_test import until, weir
 from cluster_test import NODES, Cluster, create
 from kill_test import PARTITIONS
@@ -53,6 +54,27 @@ def commits_and_their_bytes_are_counted(cluster):
     assert sent < more["weir_peer_bytes_out_total"] and sent < more["weir_peer_bytes_in_total"], more
 
 
+def the_traffic_of_a_topic_stays_when_a_replica_leaves(cluster):
+    first, key = cluster.members[0], ("weir_topic_produced_records_total", 'topic="moved"')
+    weir(cluster.at, "topic", "create", "moved", "-p", "1", "-r", "1")
+    weir(cluster.at, "partition", "move", "moved", "--onto", "1")
+    weir(cluster.at, "produce", "moved", "a", "b")
+    assert numbers(first)[key] == 2
+    weir(cluster.at, "partition", "move", "moved", "--onto", "2")
+    until(lambda: numbers(first)["weir_topic_size_bytes", key[1]] == 0)
+    assert [numbers(node).get(key, 0) for node in cluster.members] == [2, 0, 0]
+    weir(cluster.at, "topic", "delete", "moved", "--yes")
+    until(lambda: key not in numbers(first))
+
+
+def an_error_of_the_controller_is_counted_once(cluster):
+    for node in cluster.members:
+        with Client(node.at) as client:
+            client.call("create_topics", 7, timeout_ms=60000, topics=[{"name": "orders", "num_partitions": 1, "replication_factor": 1}])
+    key = ("weir_request_errors_total", 'api="CreateTopics",error="TOPIC_ALREADY_EXISTS"')
+    assert sum(numbers(node).get(key, 0) for node in cluster.members) == NODES
+
+
 def a_node_that_is_away_shows(cluster):
     cluster.members[1].end(signal.SIGKILL)
     left = [cluster.members[0], cluster.members[2]]
@@ -75,6 +97,8 @@ def main():
         create(cluster, "orders")
         tests.test(all_is_led_and_in_sync, cluster)
         tests.test(commits_and_their_bytes_are_counted, cluster)
+        tests.test(the_traffic_of_a_topic_stays_when_a_replica_leaves, cluster)
+        tests.test(an_error_of_the_controller_is_counted_once, cluster)
         tests.test(a_node_that_is_away_shows, cluster)
     tests.end()
 

@@ -13,7 +13,7 @@ from ask import Client
 from node import WAIT_S, WEIR, Node, Tests, free_port, missing, run
 from transaction_test import Producer, repeat, wait_until
 
-LINE = re.compile(r'([a-zA-Z_:][a-zA-Z0-9_:]*)(?:\{((?:[a-z_]+="(?:\\[\\"n]|[^"\\\n])*",?)*)\})? (-?\d+)')
+LINE = re.compile(r'([a-zA-Z_:][a-zA-Z0-9_:]*)(?:\{((?:[a-z_]+="(?:\\[\\"n]|[^"\\\n])*",?)*)\})? (-?\d+(?:\.\d+)?)')
 
 
 def get(node, path="/metrics", method="GET"):
@@ -28,15 +28,16 @@ def numbers(node):
     for line in get(node)[0].splitlines():
         if line.startswith("# TYPE "):
             name, kind = line.split()[2:]
-            assert name not in types and kind in ("counter", "gauge"), line
+            assert name not in types and kind in ("counter", "gauge", "histogram"), line
             assert (kind == "counter") == name.endswith("_total"), line
             types[name] = kind
         elif not line.startswith("# HELP "):
             found = LINE.fullmatch(line)
-            assert found and found.group(1) in types, line
+            assert found, line
+            assert found.group(1) in types or types[re.sub("_(bucket|sum|count)$", "", found.group(1))] == "histogram", line
             key = (found.group(1), found.group(2) or "")
             assert key not in values, line
-            values[key] = int(found.group(3))
+            values[key] = float(found.group(3)) if "." in found.group(3) else int(found.group(3))
     return values
 
 
@@ -191,26 +192,44 @@ def what_is_not_there_is_refused(node):
 
 def many_scrapers_at_once_are_all_answered(node):
     texts = []
-    threads = [threading.Thread(target=lambda: texts.append(get(node)[0])) for _ in range(40)]
+    threads = [threading.Thread(target=lambda path=path: texts.append(get(node, path)[0]))
+               for path in ("/metrics", "/metrics?strict=true") * 20]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
     assert len(texts) == 40 and all("\nkafka_brokers 1\n" in text for text in texts)
+    assert sum("weir_commit_us_total" in text for text in texts) == 20
 
 
 def everything_is_there_after_kill_9(node):
-    before = of(node, "billing")
+    def stored():
+        return {key: value for key, value in of(node, "billing").items() if key[0] != "weir_group_lag_seconds"}
+
+    before = stored()
     node.kill9()
     node.start()
     wait_for(node, "billing", "kafka_consumergroup_members", 0)
-    assert of(node, "billing") == before
+    assert stored() == before
 
 
 def promtool_finds_nothing_wrong(node):
-    """Except for names that dashboards already use: two end like those of histograms, and one has an abbreviated unit."""
-    page = "".join(line + "\n" for line in get(node)[0].splitlines() if not re.search(r"^(# \w+ )?(kafka_\w+_sum|weir_commit_us_total)\b", line))
-    run("promtool", "check", "metrics", stdin=page.encode())
+    """The strict page differs only in the released names that break the rules."""
+    pages = [get(node, path)[0] for path in ("/metrics", "/metrics?strict=true")]
+    run("promtool", "check", "metrics", stdin=pages[1].encode())
+    full, strict = (set(re.findall(r"(?m)^# TYPE (.*)", page)) for page in pages)
+    sums = ("kafka_consumergroup_lag_sum", "kafka_consumergroup_current_offset_sum")
+    assert full - strict == {"weir_commit_us_total counter", *(f"{name} gauge" for name in sums)}, full - strict
+    assert strict - full == {f"{name} untyped" for name in sums}, strict - full
+
+
+def the_http_listener_has_the_strict_page():
+    port = free_port()
+    with Node(f"weir.http.listener=127.0.0.1:{port}") as node:
+        node.metrics_port = port
+        produce(node, "orders", 0, 1)
+        weir(node, "group", "seek", "billing", "--to", "0", "--topic", "orders", "--yes")
+        run("promtool", "check", "metrics", stdin=get(node)[0].encode())
 
 
 def main():
@@ -232,6 +251,7 @@ def main():
             tests.skip("promtool finds nothing wrong", "it is not installed")
         else:
             tests.test(promtool_finds_nothing_wrong, node)
+            tests.test(the_http_listener_has_the_strict_page)
     tests.end()
 
 

@@ -112,7 +112,7 @@ static bool begin(struct engine *e, struct ask *a)
 
     *a = (struct ask){0};
     (void)core_act_as(zero);
-    enum err result = metrics_page_start(zero, page_done, a, &a->page);
+    enum err result = metrics_page_start(zero, METRICS_NAMES_ALL, page_done, a, &a->page);
     (void)core_act_as(NULL);
     env_wake(zero->env, zero->poller);
     CHECK(result == OK || result == ERR_NOMEM);

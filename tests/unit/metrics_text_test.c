@@ -14,6 +14,20 @@ static struct bytes line_of(struct metrics_text *t, struct bytes value)
     return buf_view(&t->text);
 }
 
+TEST(a_histogram_has_other_names_and_times_have_six_decimals)
+{
+    struct metrics_text t;
+
+    metrics_text_init(&t, 100, 1 << 16);
+    metrics_text_family(&t, "a", "h", METRIC_HISTOGRAM);
+    metrics_text_rename(&t, "a_sum");
+    metrics_text_seconds(&t, 50);
+    metrics_text_seconds(&t, UINT64_MAX);
+    CHECK_BYTES_EQ(buf_view(&t.text), BYTES("# HELP a h\n# TYPE a histogram\n"
+                                            "a_sum 0.000050\na_sum 18446744073709.551615\n"));
+    metrics_text_deinit(&t);
+}
+
 TEST(a_family_is_a_head_and_its_lines)
 {
     struct metrics_text t;

@@ -1,0 +1,251 @@
+/* broker/metrics/metrics_node.c: writes the counters, requests, resources and cluster state of a node.
+ *
+ * LIMITS  Only APIs and errors that have occurred get series, so their number is at most that of the tables in core_stats.
+ */
+#include "broker/metrics/metrics_node.h"
+
+#include "broker/core/node.h"
+#include "broker/security/node_tls.h"
+#include "schema/dispatch.h"
+#include "schema/errors.h"
+
+#include <stdio.h>
+
+enum { NAME_BYTES_MAX = 96, NUMBER_BYTES = 32, MS_PER_SECOND = 1000, US_PER_SECOND = 1000 * 1000 };
+
+static void series(struct metrics_text *out, uint64_t value)
+{
+    metrics_text_series(out, METRICS_NO_PARTITION, (int64_t)value);
+}
+
+static void gauge(struct metrics_text *out, const char *name, const char *help, uint64_t value)
+{
+    metrics_text_family(out, name, help, METRIC_GAUGE);
+    series(out, value);
+}
+
+static void time_counter(struct metrics_text *out, const char *name, const char *help, uint64_t us)
+{
+    metrics_text_family(out, name, help, METRIC_COUNTER);
+    metrics_text_seconds(out, us);
+}
+
+/* ---- counters ---- */
+
+/* Times are shown in seconds. The one in microseconds was released under its own name. */
+static bool is_shown_as_is(const struct metric_info *m, enum metrics_names names)
+{
+    return m->offset != offsetof(struct core_stats, quota_throttle_time) &&
+           (m->offset != offsetof(struct core_stats, commit_us) || names == METRICS_NAMES_ALL);
+}
+
+static void write_counters(struct metrics_text *out, const struct core_stats *stats,
+                           enum metrics_names names)
+{
+    const struct metric_info *m;
+    char name[NAME_BYTES_MAX];
+
+    for (size_t i = 0; (m = metric_info(i)) != NULL; i++) {
+        if (is_shown_as_is(m, names)) {
+            (void)snprintf(name, sizeof(name), "weir_%s%s", m->name,
+                           m->kind == METRIC_COUNTER ? "_total" : "");
+            metrics_text_family(out, name, m->text, m->kind);
+            series(out, metric_value(stats, m));
+        }
+    }
+    time_counter(out, "weir_commit_seconds_total",
+                 "total time from append to commit of batches with acks=all", stats->commit_us);
+    time_counter(out, "weir_quota_throttle_seconds_total",
+                 "total throttle time that quotas imposed on responses",
+                 stats->quota_throttle_time * US_PER_MS);
+}
+
+/* ---- requests ---- */
+
+/* Starts the labels again. The API is served, because requests of other APIs are not counted. */
+static void label_api(struct metrics_text *out, const struct node *n, int api_key)
+{
+    const struct dispatch_row *row = n->options.api_find((int16_t)api_key);
+
+    ASSERT(row != NULL);
+    metrics_text_unlabel(out);
+    metrics_text_label(out, "api", bytes_of(row->api->name));
+}
+
+static void write_histogram(struct metrics_text *out, const struct node *n, int api_key,
+                            const struct metrics_latency *latency)
+{
+    char bound[NUMBER_BYTES];
+    uint64_t count = 0;
+
+    metrics_text_rename(out, "weir_request_duration_seconds_bucket");
+    for (int i = 0; i < METRICS_LATENCY_BUCKETS; i++) {
+        uint64_t us = metrics_latency_bound_us(i);
+
+        (void)snprintf(bound, sizeof(bound), "%g", (double)us / US_PER_SECOND);
+        count += latency->buckets[i];
+        label_api(out, n, api_key);
+        metrics_text_label(out, "le", us == UINT64_MAX ? BYTES("+Inf") : bytes_of(bound));
+        series(out, count);
+    }
+    label_api(out, n, api_key);
+    metrics_text_rename(out, "weir_request_duration_seconds_sum");
+    metrics_text_seconds(out, latency->sum_us);
+    metrics_text_rename(out, "weir_request_duration_seconds_count");
+    series(out, count);
+}
+
+static void write_requests(struct metrics_text *out, const struct node *n,
+                           const struct core_stats *stats)
+{
+    metrics_text_family(out, "weir_requests_total", "requests served, by API", METRIC_COUNTER);
+    for (int i = 0; i < METRICS_API_COUNT; i++) {
+        if (stats->requests[i] > 0) {
+            label_api(out, n, i);
+            series(out, stats->requests[i]);
+        }
+    }
+    metrics_text_family(out, "weir_request_duration_seconds",
+                        "time from receiving a request to having its response, by API; includes "
+                        "waits that the client asked for",
+                        METRIC_HISTOGRAM);
+    for (int i = 0; i < METRICS_API_COUNT; i++) {
+        if (stats->requests[i] > 0) {
+            write_histogram(out, n, i, &stats->latency[i]);
+        }
+    }
+    metrics_text_family(out, "weir_request_errors_total",
+                        "error codes in responses, by API; a response can have one per partition",
+                        METRIC_COUNTER);
+    for (size_t i = 0; i < stats->error_kinds; i++) {
+        const struct metrics_error *e = &stats->errors[i];
+
+        label_api(out, n, e->api_key);
+        metrics_text_label(out, "error", bytes_of(kafka_error_info(e->code)->name));
+        series(out, e->count);
+    }
+    metrics_text_unlabel(out);
+}
+
+/* ---- the process and its machine ---- */
+
+static void write_identity(struct metrics_text *out, const struct node *n)
+{
+    char id[NUMBER_BYTES];
+
+    (void)snprintf(id, sizeof(id), "%d", n->broker_id);
+    metrics_text_label(out, "node_id", bytes_of(id));
+    metrics_text_label(out, "version", BYTES(WEIR_VERSION));
+    gauge(out, "weir_build_info", "always 1; the labels name this node and its version", 1);
+    metrics_text_unlabel(out);
+}
+
+static void write_resources(struct metrics_text *out, const struct node *n,
+                            const struct node_summary *summary)
+{
+    const struct resources *r = &summary->resources;
+
+    if (r->has_disk) {
+        gauge(out, "weir_disk_size_bytes", "size of the file system of the data directory",
+              r->disk.total_bytes);
+        gauge(out, "weir_disk_free_bytes", "free space on the file system of the data directory",
+              r->disk.free_bytes);
+    }
+    gauge(out, "weir_disk_full", "1 while this node rejects writes because its disk is full",
+          summary->disk_is_full);
+    gauge(out, "weir_memory_limit_bytes", "memory that this node may use", n->options.memory_bytes);
+    gauge(out, "weir_cores", "cores that this node runs on", (uint64_t)n->core_count);
+    if (r->has_process) {
+        gauge(out, "process_resident_memory_bytes", "resident memory of the process",
+              r->resident_bytes);
+        time_counter(out, "process_cpu_seconds_total", "user and system CPU time of the process",
+                     r->cpu_ms * US_PER_MS);
+    }
+}
+
+static void write_certificates(struct metrics_text *out, const struct core *zero)
+{
+    const struct endpoints *e = &zero->node->endpoints;
+    struct tls_certificate certificate;
+
+    metrics_text_family(out, "weir_tls_certificate_expiry_timestamp_seconds",
+                        "when the certificate that a listener uses expires, in Unix time",
+                        METRIC_GAUGE);
+    for (int i = 0; i < e->count + e->count_controllers; i++) {
+        const struct tls_context *server = node_tls_pair(zero, e->listeners[i].name).server;
+
+        if (server != NULL) {
+            tls_context_certificate(server, &certificate);
+            metrics_text_label(out, "listener", e->listeners[i].name);
+            metrics_text_series(out, METRICS_NO_PARTITION,
+                                certificate.not_after_ms / MS_PER_SECOND);
+            metrics_text_unlabel(out);
+        }
+    }
+}
+
+/* ---- the cluster ---- */
+
+static size_t fenced_count(const struct image *image)
+{
+    size_t count = 0;
+
+    for (int32_t i = 0; i < image_broker_count(image); i++) {
+        const struct image_broker *b = image_broker_at(image, i);
+        count += b->fenced && !b->only_controls;
+    }
+    return count;
+}
+
+/* Under the names that dashboards and alerts for Apache Kafka know. */
+static void write_cluster(struct metrics_text *out, const struct node *n,
+                          const struct metrics_tour *tour)
+{
+    const struct metrics_replicas *r = &tour->replicas;
+
+    gauge(out, "kafka_brokers", "brokers in the cluster", (uint64_t)image_host_count(tour->image));
+    gauge(out, "kafka_controller_kafkacontroller_activecontrollercount",
+          "1 if this node is the active controller, otherwise 0",
+          image_controller_id(tour->image) == n->broker_id);
+    gauge(out, "kafka_controller_kafkacontroller_fencedbrokercount", "fenced brokers",
+          fenced_count(tour->image));
+    gauge(out, "kafka_controller_kafkacontroller_offlinepartitionscount",
+          "partitions in the cluster that have no leader", r->offline);
+    gauge(out, "kafka_server_replicamanager_partitioncount",
+          "partitions with a replica on this node", r->here);
+    gauge(out, "kafka_server_replicamanager_leadercount", "partitions led by this node", r->led);
+    gauge(out, "kafka_server_replicamanager_underreplicatedpartitions",
+          "partitions led by this node that have an out-of-sync replica", r->behind);
+    gauge(out, "kafka_server_replicamanager_underminisrpartitioncount",
+          "partitions led by this node that reject acks=all because too few replicas are in sync",
+          r->refusing);
+    gauge(out, "kafka_server_replicamanager_reassigningpartitions",
+          "partitions led by this node that are being reassigned", r->moving);
+    gauge(out, "kafka_server_replicamanager_partitionswithlatetransactionscount",
+          "partitions led by this node that have a hanging transaction", r->late);
+}
+
+static void write_coordinators(struct metrics_text *out, const struct core *zero,
+                               const struct metrics_tour *tour)
+{
+    int64_t began_ms = MIN(tour->oldest_transaction_ms, zero->wall_ms);
+
+    gauge(out, "weir_group_coordinators_loading",
+          "group coordinators that are still loading their groups", tour->loading);
+    gauge(out, "weir_txn_oldest_open_seconds", "age of the oldest open transaction, in seconds",
+          (uint64_t)((zero->wall_ms - began_ms) / MS_PER_SECOND));
+}
+
+void metrics_node_write(struct metrics_text *out, const struct core *zero,
+                        const struct metrics_tour *tour, enum metrics_names names)
+{
+    write_identity(out, zero->node);
+    write_counters(out, &tour->summary.stats, names);
+    write_requests(out, zero->node, &tour->summary.stats);
+    write_resources(out, zero->node, &tour->summary);
+    write_certificates(out, zero);
+    if (tour->image != NULL) {
+        write_coordinators(out, zero, tour);
+        write_cluster(out, zero->node, tour);
+    }
+}

@@ -1,0 +1,357 @@
+# promtool test rules alerts_test.yml
+#
+# In each test the alert is quiet at first. Later it fires for job "a", and stays quiet for the series of job "b".
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+
+tests:
+  # Weir is recognized by its metrics or by the job's name. Other targets are quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_build_info{job="a", instance="n1"}', values: 1x9 stale}
+      - {series: 'up{job="a", instance="n1"}', values: 1x9 0x20}
+      - {series: 'up{job="weir", instance="n3"}', values: 1x9 0x20}
+      - {series: 'up{job="b", instance="n2"}', values: 0x30}
+    alert_rule_test:
+      - {alertname: WeirNodeDown, eval_time: 10m, exp_alerts: []}
+      - alertname: WeirNodeDown
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, instance: n1}
+            exp_annotations:
+              summary: "Node n1 does not answer scrapes."
+              runbook_url: docs/monitoring.md#weirnodedown
+          - exp_labels: {severity: critical, job: weir, instance: n3}
+            exp_annotations:
+              summary: "Node n3 does not answer scrapes."
+              runbook_url: docs/monitoring.md#weirnodedown
+
+  # A short episode and a Kafka cluster are quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_build_info{job="a", instance="n1"}', values: 1x90}
+      - {series: 'weir_build_info{job="b", instance="n2"}', values: 1x90}
+      - {series: 'kafka_controller_kafkacontroller_fencedbrokercount{job="a", instance="n1"}', values: 0x9 2x20}
+      - {series: 'kafka_controller_kafkacontroller_fencedbrokercount{job="b", instance="n2"}', values: 0x14 2 0x14}
+      - {series: 'kafka_controller_kafkacontroller_fencedbrokercount{job="kafka", instance="k"}', values: 2x30}
+    alert_rule_test:
+      - {alertname: WeirNodeFenced, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirNodeFenced
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a}
+            exp_annotations:
+              summary: "Brokers without contact to the controller: 2."
+              runbook_url: docs/monitoring.md#weirnodefenced
+
+  # A controller that moves to another node is quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_build_info{job="a", instance="n1"}', values: 1x90}
+      - {series: 'weir_build_info{job="b", instance="n2"}', values: 1x90}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="a", instance="n1"}', values: 1x9 0x20}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="b", instance="n2"}', values: 1x9 0x20}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="b", instance="n3"}', values: 0x9 1x20}
+    alert_rule_test:
+      - {alertname: WeirNoController, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirNoController
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a}
+            exp_annotations:
+              summary: "The cluster has no controller."
+              runbook_url: docs/monitoring.md#weirnocontroller
+
+  # A short episode and a Kafka cluster are quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_build_info{job="a", instance="n1"}', values: 1x90}
+      - {series: 'weir_build_info{job="b", instance="n2"}', values: 1x90}
+      - {series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="a", instance="n1"}', values: 0x9 2x20}
+      - {series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="b", instance="n2"}', values: 0x14 2 0x14}
+      - {series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="kafka", instance="k"}', values: 2x30}
+    alert_rule_test:
+      - {alertname: WeirOfflinePartitions, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirOfflinePartitions
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a}
+            exp_annotations:
+              summary: "Partitions without a leader: 2."
+              runbook_url: docs/monitoring.md#weirofflinepartitions
+
+  # A short episode and a Kafka cluster are quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_build_info{job="a", instance="n1"}', values: 1x90}
+      - {series: 'weir_build_info{job="b", instance="n2"}', values: 1x90}
+      - {series: 'kafka_server_replicamanager_underminisrpartitioncount{job="a", instance="n1"}', values: 0x9 2x20}
+      - {series: 'kafka_server_replicamanager_underminisrpartitioncount{job="b", instance="n2"}', values: 0x14 2 0x14}
+      - {series: 'kafka_server_replicamanager_underminisrpartitioncount{job="kafka", instance="k"}', values: 2x30}
+    alert_rule_test:
+      - {alertname: WeirUnderMinIsr, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirUnderMinIsr
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a}
+            exp_annotations:
+              summary: "Partitions that reject acks=all: 2."
+              runbook_url: docs/monitoring.md#weirunderminisr
+
+  # A short episode and a Kafka cluster are quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_build_info{job="a", instance="n1"}', values: 1x90}
+      - {series: 'weir_build_info{job="b", instance="n2"}', values: 1x90}
+      - {series: 'kafka_server_replicamanager_underreplicatedpartitions{job="a", instance="n1"}', values: 0x9 2x20}
+      - {series: 'kafka_server_replicamanager_underreplicatedpartitions{job="b", instance="n2"}', values: 0x14 2 0x14}
+      - {series: 'kafka_server_replicamanager_underreplicatedpartitions{job="kafka", instance="k"}', values: 2x30}
+    alert_rule_test:
+      - {alertname: WeirUnderReplicatedPartitions, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirUnderReplicatedPartitions
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a}
+            exp_annotations:
+              summary: "Partitions with an out-of-sync replica: 2."
+              runbook_url: docs/monitoring.md#weirunderreplicatedpartitions
+
+  # A disk that stays at the same level is quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_disk_size_bytes{job="a", instance="n1"}', values: 1000x90}
+      - {series: 'weir_disk_size_bytes{job="b", instance="n2"}', values: 1000x90}
+      - {series: 'weir_disk_free_bytes{job="a", instance="n1"}', values: 600-3x90}
+      - {series: 'weir_disk_free_bytes{job="b", instance="n2"}', values: 200x90}
+    alert_rule_test:
+      - {alertname: WeirDiskFilling, eval_time: 30m, exp_alerts: []}
+      - alertname: WeirDiskFilling
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, instance: n1}
+            exp_annotations:
+              summary: "The disk of n1 will be full within 6 hours."
+              runbook_url: docs/monitoring.md#weirdiskfilling
+
+  # A disk with 11% free is quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_disk_size_bytes{job="a", instance="n1"}', values: 1000x90}
+      - {series: 'weir_disk_size_bytes{job="b", instance="n2"}', values: 1000x90}
+      - {series: 'weir_disk_free_bytes{job="a", instance="n1"}', values: 500x9 50x20}
+      - {series: 'weir_disk_free_bytes{job="b", instance="n2"}', values: 110x30}
+    alert_rule_test:
+      - {alertname: WeirDiskAlmostFull, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirDiskAlmostFull
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, instance: n1}
+            exp_annotations:
+              summary: "The disk of n1 has 5% free."
+              runbook_url: docs/monitoring.md#weirdiskalmostfull
+
+  # It keeps firing while retention frees a little space again and again.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_disk_full{job="a", instance="n1"}', values: 0x9 1 0 1 0}
+      - {series: 'weir_disk_full{job="b", instance="n2"}', values: 0x30}
+    alert_rule_test:
+      - {alertname: WeirDiskFull, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirDiskFull
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, instance: n1}
+            exp_annotations:
+              summary: "n1 rejects writes because its disk is full."
+              runbook_url: docs/monitoring.md#weirdiskfull
+
+  # It fires at once.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_replicas_failed{job="a", instance="n1"}', values: 0x9 3x20}
+      - {series: 'weir_replicas_failed{job="b", instance="n2"}', values: 0x30}
+    alert_rule_test:
+      - {alertname: WeirDiskFailed, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirDiskFailed
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, instance: n1}
+            exp_annotations:
+              summary: "Replicas on n1 that are offline after a disk error: 3."
+              runbook_url: docs/monitoring.md#weirdiskfailed
+
+  # Corruption that is repaired soon is quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_replicas_corrupt{job="a", instance="n1"}', values: 0x9 1x20}
+      - {series: 'weir_replicas_corrupt{job="b", instance="n2"}', values: 0x13 1x3 0x10}
+    alert_rule_test:
+      - {alertname: WeirCorruptData, eval_time: 12m, exp_alerts: []}
+      - alertname: WeirCorruptData
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, instance: n1}
+            exp_annotations:
+              summary: "Replicas on n1 with corruption that is not repaired: 1."
+              runbook_url: docs/monitoring.md#weircorruptdata
+
+  # A steady lag of a minute is quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_group_lag_seconds{job="a", instance="n1", consumergroup="g", topic="t"}', values: 0+60x30}
+      - {series: 'weir_group_lag_seconds{job="b", instance="n2", consumergroup="g", topic="t"}', values: 60x30}
+    alert_rule_test:
+      - {alertname: WeirConsumerLag, eval_time: 5m, exp_alerts: []}
+      - alertname: WeirConsumerLag
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, consumergroup: g, topic: t}
+            exp_annotations:
+              summary: "Group g is at least 10m 0s behind on t."
+              runbook_url: docs/monitoring.md#weirconsumerlag
+
+  # The coordinator has no replica. A group that keeps up, and one that stands before a marker, are quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_build_info{job="a", instance="n1"}', values: 1x90}
+      - {series: 'weir_build_info{job="b", instance="n2"}', values: 1x90}
+      - {series: 'kafka_topic_partition_current_offset{job="a", instance="n3", topic="t", partition="0"}', values: 0+100x30}
+      - {series: 'kafka_topic_partition_current_offset{job="a", instance="n3", topic="idle", partition="0"}', values: 8x30}
+      - {series: 'kafka_consumergroup_current_offset{job="a", instance="n1", consumergroup="g", topic="t", partition="0"}', values: 0x30}
+      - {series: 'kafka_consumergroup_current_offset{job="a", instance="n1", consumergroup="fast", topic="t", partition="0"}', values: 0+90x30}
+      - {series: 'kafka_consumergroup_current_offset{job="a", instance="n1", consumergroup="g", topic="idle", partition="0"}', values: 7x30}
+    alert_rule_test:
+      - {alertname: WeirConsumerLag, eval_time: 5m, exp_alerts: []}
+      - alertname: WeirConsumerLag
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, consumergroup: g, topic: t}
+            exp_annotations:
+              summary: "Group g is at least 5m 0s behind on t."
+              runbook_url: docs/monitoring.md#weirconsumerlag
+
+  # A job that has waited a minute is quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_share_oldest_age_seconds{job="a", instance="n1", consumergroup="g", topic="t"}', values: 0+60x30}
+      - {series: 'weir_share_oldest_age_seconds{job="b", instance="n2", consumergroup="g", topic="t"}', values: 60x30}
+    alert_rule_test:
+      - {alertname: WeirQueueAge, eval_time: 5m, exp_alerts: []}
+      - alertname: WeirQueueAge
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, consumergroup: g, topic: t}
+            exp_annotations:
+              summary: "A job in t has waited 10m 0s for g."
+              runbook_url: docs/monitoring.md#weirqueueage
+
+  # Old dead letters and other outcomes are quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_share_outcomes_total{job="a", instance="n1", consumergroup="g", topic="t", outcome="dead_lettered"}', values: 0x9 1x20}
+      - {series: 'weir_share_outcomes_total{job="b", instance="n2", consumergroup="g", topic="t", outcome="dead_lettered"}', values: 7x30}
+      - {series: 'weir_share_outcomes_total{job="b", instance="n2", consumergroup="g", topic="t", outcome="accepted"}', values: 0+9x30}
+    alert_rule_test:
+      - {alertname: WeirDeadLetters, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirDeadLetters
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, consumergroup: g, topic: t}
+            exp_annotations:
+              summary: "Group g has new dead letters from t."
+              runbook_url: docs/monitoring.md#weirdeadletters
+
+  # A single failure is quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_share_dead_letter_failures_total{job="a", instance="n1", consumergroup="g", topic="t"}', values: 0x9 9+9x20}
+      - {series: 'weir_share_dead_letter_failures_total{job="b", instance="n2", consumergroup="g", topic="t"}', values: 0x14 1x15}
+    alert_rule_test:
+      - {alertname: WeirDeadLettersBlocked, eval_time: 12m, exp_alerts: []}
+      - alertname: WeirDeadLettersBlocked
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, consumergroup: g, topic: t}
+            exp_annotations:
+              summary: "The dead letters of g cannot be written."
+              runbook_url: docs/monitoring.md#weirdeadlettersblocked
+
+  # A short episode and a Kafka cluster are quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_build_info{job="a", instance="n1"}', values: 1x90}
+      - {series: 'weir_build_info{job="b", instance="n2"}', values: 1x90}
+      - {series: 'kafka_server_replicamanager_partitionswithlatetransactionscount{job="a", instance="n1"}', values: 0x9 2x20}
+      - {series: 'kafka_server_replicamanager_partitionswithlatetransactionscount{job="b", instance="n2"}', values: 0x14 2 0x14}
+      - {series: 'kafka_server_replicamanager_partitionswithlatetransactionscount{job="kafka", instance="k"}', values: 2x30}
+    alert_rule_test:
+      - {alertname: WeirHangingTransaction, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirHangingTransaction
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a}
+            exp_annotations:
+              summary: "Partitions that a hanging transaction blocks: 2."
+              runbook_url: docs/monitoring.md#weirhangingtransaction
+
+  # Both kinds add up. One failure a minute is quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_sasl_logins_failed_total{job="a", instance="n1"}', values: 0x9 2+2x20}
+      - {series: 'weir_sasl_logins_failed_total{job="b", instance="n2"}', values: 0+1x30}
+      - {series: 'weir_tls_handshakes_failed_total{job="a", instance="n1"}', values: 0x9 2+2x20}
+      - {series: 'weir_tls_handshakes_failed_total{job="b", instance="n2"}', values: 0x30}
+    alert_rule_test:
+      - {alertname: WeirAuthenticationFailures, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirAuthenticationFailures
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a}
+            exp_annotations:
+              summary: "More than 10 logins or TLS handshakes failed in 5 minutes."
+              runbook_url: docs/monitoring.md#weirauthenticationfailures
+
+  # Old failures are quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_tls_reloads_failed_total{job="a", instance="n1"}', values: 0x9 1x20}
+      - {series: 'weir_tls_reloads_failed_total{job="b", instance="n2"}', values: 4x30}
+    alert_rule_test:
+      - {alertname: WeirCertificateReloadFailed, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirCertificateReloadFailed
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, instance: n1}
+            exp_annotations:
+              summary: "n1 rejected a new certificate or TLS setting."
+              runbook_url: docs/monitoring.md#weircertificatereloadfailed
+
+  # The clock starts at 0, and 7 days are 604800 seconds.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_tls_certificate_expiry_timestamp_seconds{job="a", instance="n1", listener="SSL"}', values: 605400x30}
+      - {series: 'weir_tls_certificate_expiry_timestamp_seconds{job="b", instance="n2", listener="SSL"}', values: 2592000x30}
+    alert_rule_test:
+      - {alertname: WeirCertificateExpiring, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirCertificateExpiring
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, instance: n1, listener: SSL}
+            exp_annotations:
+              summary: "The certificate of listener SSL on n1 has less than 7 days left."
+              runbook_url: docs/monitoring.md#weircertificateexpiring
+
+  # A restart, which resets the counter, is quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_audit_records_dropped_total{job="a", instance="n1"}', values: 0x9 5x20}
+      - {series: 'weir_audit_records_dropped_total{job="b", instance="n2"}', values: 4x5 0x24}
+    alert_rule_test:
+      - {alertname: WeirAuditRecordsDropped, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirAuditRecordsDropped
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, instance: n1}
+            exp_annotations:
+              summary: "n1 has lost audit events."
+              runbook_url: docs/monitoring.md#weirauditrecordsdropped
