@@ -18,7 +18,6 @@ enum {
     WORK_MAX = 16384, /* of share_reader.work: about half a millisecond */
     PIECE_WORK = 4,
     POLLING_MS = 10 * 1000, /* a group that has fetched within this time is being polled */
-    PENDING_MAX = 4096,     /* unsaved entries; beyond them the group waits for its save */
     WAITING_MIN = 256,      /* that a group may have when the core is short of memory */
     BATCH_RANGES_MAX = 64,  /* a batch with more is not cut down */
 };
@@ -51,7 +50,8 @@ struct walk {
 static bool may_work(const struct share_partition *sp)
 {
     return share_partition_is_started(sp) && !sp->state.failed &&
-           !share_leader_is_draining(sp->leader) && share_stored_pending(&sp->state) < PENDING_MAX;
+           !share_leader_is_draining(sp->leader) &&
+           share_stored_pending(&sp->state) < SHARE_PENDING_MAX;
 }
 
 static bool may_take_new(const struct share_partition *sp)

@@ -1,5 +1,5 @@
-# tests/bench/module.cmake: weir_group_load and weir_produce_load, the loads behind `tools/dev bench groups` and `produce`.
-foreach(load group produce)
+# tests/bench/module.cmake: the loads behind `tools/dev bench groups`, `produce` and `queues`.
+foreach(load group produce queue)
   add_executable(weir_${load}_load ${CMAKE_SOURCE_DIR}/tests/bench/${load}_load.c ${CMAKE_SOURCE_DIR}/tests/bench/load_link.c)
   target_include_directories(weir_${load}_load PRIVATE ${CMAKE_SOURCE_DIR})
   target_link_libraries(weir_${load}_load PRIVATE weir_protocol weir_base)
