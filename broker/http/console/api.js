@@ -14,10 +14,16 @@ export const session = {};
 
 export class ApiError extends Error {
   constructor(status, message) {
-    super(sentence(/[.?!]$/.test(message) ? message : `${message}.`).replaceAll(/\n\s*/g, "; "));
+    super(readable(message));
     this.status = status;
     this.temporary = status === UNREACHABLE || status === 429 || status >= 500;
   }
+}
+
+/** The server's lines as sentences, without protocol error codes where words follow. A leading name keeps its case. */
+function readable(message) {
+  return message.replace(/\b[A-Z_]+ \(\d+\): /g, "").split(/\n\s*/).map((line) =>
+    (/^\S+:/.test(line) ? line : sentence(line)) + (/[.?!]$/.test(line) ? "" : ".")).join(" ");
 }
 
 async function request(path, query, options) {

@@ -58,7 +58,7 @@ function nodesTab() {
     load: (query, signal) => Promise.all(["cluster", "nodes", "quorum"].map((name) => attempt(get([name], {}, signal)))),
     view: ([cluster, nodes, quorum]) => [
       card("Nodes", orError(nodes, ({ items }) => table({ label: "Nodes", columns: NODE_COLUMNS, rows: items })),
-        cluster.items && muted(["Cluster ", code(cluster.items[0].cluster_id)])),
+        cluster.items?.[0] && muted(["Cluster ", code(cluster.items[0].cluster_id)])),
       card("Metadata quorum", orError(quorum, ({ items }) => table({ label: "Metadata quorum", columns: VOTER_COLUMNS, rows: items }))),
     ],
   };

@@ -76,7 +76,7 @@ function openRedrive(group, discard) {
     fields: () => [
       h("p.muted", discard ? "Discarded records are no longer pending. They stay in the dead-letter topic until retention deletes them."
         : "Each record goes back to its partition with a new count of attempts. Fix the cause first."),
-      field("How many", input("limit", { type: "number", min: 1, placeholder: "All" }), "The oldest come first."),
+      field("How many", input("limit", { type: "number", min: 1, placeholder: "All, up to 10,000" }), "The oldest come first."),
     ],
     preview: {
       load: ({ limit }) => send({ count: Number(limit) || undefined, dry_run: true }),

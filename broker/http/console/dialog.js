@@ -1,7 +1,6 @@
 // Forms in a modal dialog, and the short message that confirms a change.
 
 import { h, render } from "./dom.js";
-import { sentence } from "./format.js";
 import { refresh } from "./screen.js";
 import { button, icon, notice, withCommands } from "./widgets.js";
 
@@ -58,7 +57,7 @@ export function openForm({ title, action, danger, fields, preview, submit }) {
       h("h2", { id: "dialog-title" }, title),
       fields(values),
       h("div.outcome", { "aria-live": "polite" },
-        previewed && preview.view(previewed), error && notice("bad", withCommands(sentence(error.message)))),
+        previewed && preview.view(previewed), error && notice("bad", withCommands(error.message))),
       h("div.actions", button("Cancel", () => dialog.close()),
         h("button.button", { type: "submit", key: "submit", class: danger && !needsPreview() ? "danger" : "primary", "aria-disabled": busy },
           needsPreview() ? "Preview" : action)));

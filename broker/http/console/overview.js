@@ -5,9 +5,10 @@ import { chart } from "./chart.js";
 import { h } from "./dom.js";
 import { UNKNOWN, ago, bytes, duration, plural, rate, sentence } from "./format.js";
 import { groupColumns, recordLag } from "./lag.js";
+import { SlowPart } from "./screen.js";
 import { table } from "./table.js";
 import { recordTraffic, trafficSamples } from "./traffic.js";
-import { card, emptyState, icon, link, meter, muted, orError, pageHeader, withCommands } from "./widgets.js";
+import { card, emptyState, errorState, icon, link, loading, meter, muted, orError, pageHeader, withCommands } from "./widgets.js";
 
 const GROUPS_SHOWN = 5;
 const FIRST_SAMPLES = 4; // come sooner, so that the charts do not stay empty for long
@@ -16,29 +17,34 @@ const DISK_WARN = 0.8;
 const DISK_BAD = 0.95;
 
 export function overviewScreen() {
+  const behind = new SlowPart(loadGroupsBehind); // needs the lag of every group
   return {
     title: "Overview",
     header: () => pageHeader({ title: "Overview" }),
-    load,
+    async load(query, signal) {
+      behind.refresh();
+      const part = (name, parameters) => attempt(get([name], parameters, signal));
+      const [health, nodes, topics, stats, disks] = await Promise.all([
+        part("health"), part("nodes"), part("topics", { limit: 1 }), part("stats"), part("disks")]);
+      recordTraffic(stats.items ?? []);
+      return { health, nodes, topics, stats, disks };
+    },
     interval: ({ stats }) => (stats.items && trafficSamples().length < FIRST_SAMPLES ? FIRST_SAMPLES_MS : null),
-    view: ({ health, nodes, topics, stats, disks, groups }) => [
-      health instanceof Error ? card("Health", orError(health)) : healthCard(health.items, { nodes, topics, groups }),
-      stats instanceof Error ? card("Traffic", orError(stats)) : trafficCharts(),
+    view: ({ health, nodes, topics, stats, disks }) => [
+      health instanceof Error ? card("Health", errorState(health)) : healthCard(health.items, { nodes, topics, groups: behind.result }),
+      stats instanceof Error ? card("Traffic", errorState(stats)) : trafficCharts(),
       h("div.columns.uneven", { key: "details" },
-        card("Groups furthest behind", orError(groups, groupsBehind), link(["groups"], "All groups", { sort: "-lag_ms" })),
+        card("Groups furthest behind", behind.result ? orError(behind.result, groupsBehind) : loading(),
+          link(["groups"], "All groups", { sort: "-lag_ms" })),
         card("Disks", orError(disks, diskList), link(["cluster"], "All nodes"))),
     ],
   };
 }
 
-async function load(query, signal) {
-  const part = (name, parameters) => attempt(get([name], parameters, signal));
-  const [health, nodes, topics, stats, disks, groups] = await Promise.all([
-    part("health"), part("nodes"), part("topics", { limit: 1 }), part("stats"), part("disks"),
-    part("groups", { sort: "-lag_ms", limit: GROUPS_SHOWN })]);
-  recordTraffic(stats.items ?? []);
-  recordLag(groups.items ?? []);
-  return { health, nodes, topics, stats, disks, groups };
+async function loadGroupsBehind() {
+  const page = await get(["groups"], { sort: "-lag_ms", limit: GROUPS_SHOWN });
+  recordLag(page.items);
+  return page;
 }
 
 function healthCard(findings, { nodes, topics, groups }) {
@@ -47,7 +53,7 @@ function healthCard(findings, { nodes, topics, groups }) {
   const facts = [
     nodes.items && `${nodes.items.filter((node) => node.state === "up").length} of ${plural(nodes.total, "node")} up`,
     topics.items && plural(topics.total, "topic"),
-    groups.items && plural(groups.total, "group"),
+    groups?.items && plural(groups.total, "group"),
   ];
   return h("section.health.card", { class: problems.length === 0 ? "good" : isOutage ? "bad" : "warn" },
     h("div.verdict", icon(problems.length === 0 ? "check" : "alert"),
@@ -69,7 +75,7 @@ function trafficCharts() {
   const byteRate = (value) => (value === null ? UNKNOWN : `${bytes(value)}/s`);
   return h("div.columns", { key: "charts" },
     chart({ title: "Throughput", samples, series: { bytes_in: "In", bytes_out: "Out" }, format: byteRate, base: 1024 }),
-    chart({ title: "Records and requests", samples, series: { records_in: "Records in", requests: "Requests" }, format: rate }),
+    chart({ title: "Records", samples, series: { records_in: "In", records_out: "Out" }, format: rate }),
     chart({ title: "Produce latency", samples, series: { p50: "Median", p99: "99th percentile" }, format: duration }));
 }
 

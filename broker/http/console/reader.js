@@ -47,8 +47,7 @@ export class Reader {
   async tail(signal) {
     const records = await this.#read({ from: "end", count: PAGE_RECORDS, wait_ms: TAIL_WAIT_MS }, signal);
     this.records = [...records.sort(newestFirst), ...this.records].slice(0, this.#limit);
-    this.skipped = !this.#atEnd && records.length === PAGE_RECORDS;
-    if (this.skipped) this.#cursor = null;
+    if (!this.#atEnd && records.length === PAGE_RECORDS) [this.skipped, this.#cursor] = [true, null];
   }
 
   more() {

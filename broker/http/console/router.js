@@ -22,8 +22,10 @@ export function address(path, query = {}) {
 
 export const href = (path, query) => `#/${address(path, query)}`;
 
+/** Shows the other screen at once. The browser's own event would come too late to keep a deleted topic from being loaded again. */
 export function navigate(path, query) {
   location.hash = href(path, query);
+  dispatchEvent(new Event("hashchange"));
 }
 
 /** Changes parameters of the current screen and loads it again, without adding to the browser's history. */

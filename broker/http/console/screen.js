@@ -7,7 +7,7 @@
 import { h, render } from "./dom.js";
 import { clock } from "./format.js";
 import { currentRoute } from "./router.js";
-import { errorState, notice } from "./widgets.js";
+import { errorState, loading, notice } from "./widgets.js";
 
 const REFRESH_MS = 3000;
 const REFRESH_MAX_MS = 10_000;
@@ -56,11 +56,29 @@ export async function refresh() {
 export function redraw() {
   if (!current) return;
   const { screen, data, error, loadedAt } = current;
-  const loading = h("div.loading", { role: "status" }, "Loading…");
-  const content = data !== undefined ? screen.view(data, currentRoute().query) : error ? h("div.card", errorState(error)) : loading;
+  const content = data !== undefined ? screen.view(data, currentRoute().query) : error ? h("div.card", errorState(error)) : loading();
   render(main, screen.header(), content);
   render(document.getElementById("banner"), error?.temporary && data !== undefined &&
     notice("warn", `${error.message} Showing data from ${clock(loadedAt)}, and trying again.`));
+}
+
+/** A part of a screen that may take long to load. The rest of the screen does not wait for it. */
+export class SlowPart {
+  result = null; // the latest data, or the error if the node refused
+  #notBefore = 0;
+
+  constructor(load) {
+    this.load = load;
+  }
+
+  async refresh() {
+    const began = performance.now();
+    if (began < this.#notBefore) return;
+    this.#notBefore = Infinity;
+    this.result = await this.load().catch((error) => (error.temporary && this.result ? this.result : error));
+    this.#notBefore = performance.now() + IDLE_PER_LOAD * (performance.now() - began);
+    redraw();
+  }
 }
 
 document.addEventListener("visibilitychange", () => document.hidden || refresh());

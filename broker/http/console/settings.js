@@ -12,7 +12,7 @@ export function settingsTab(target) {
   const ownSource = Object.keys(target)[0] ?? "cluster";
   const isOwn = (setting) => setting.source === ownSource;
   const columns = [
-    { title: "Setting", class: "wrap", cell: (row) => h("code", { title: row.doc }, row.name) },
+    { title: "Setting", class: "wrap", cell: (row) => code(row.name) },
     { title: "Value", class: "wrap", cell: (row) => [code(row.value), muted(inUnits(row))] },
     { title: "Source", minor: true, cell: (row) => (isOwn(row) ? badge("info", "Set here") : muted(sentence(row.source))) },
     { title: "Change", class: "narrow", cell: (row) => !row.read_only && [
@@ -37,12 +37,12 @@ function inUnits({ name, value }) {
   return name.endsWith(".ms") ? ` · ${duration(value)}` : name.endsWith(".bytes") ? ` · ${bytes(value)}` : "";
 }
 
-function edit(target, { name, value, doc }) {
+function edit(target, { name, value }) {
   const hint = name.endsWith(".ms") ? "Milliseconds, or with a unit: 30s, 12h, 7d." : name.endsWith(".bytes") && "Bytes, or with a unit: 512MiB, 10GiB.";
   openForm({
     title: `Edit ${name}`,
     action: "Save",
-    fields: () => [doc && h("p.muted", sentence(doc)), field("Value", input("value", { value }), hint)],
+    fields: () => field("Value", input("value", { value }), hint),
     async submit(values) {
       await post(["settings"], { ...target, set: [`${name}=${values.value}`] });
       return `Saved ${name}.`;

@@ -3,7 +3,7 @@
 import { sum } from "./format.js";
 import { addSample, samplesOf } from "./history.js";
 
-const COUNTERS = ["bytes_in", "bytes_out", "records_in", "requests"];
+const COUNTERS = ["bytes_in", "bytes_out", "records_in", "records_out"];
 let previous = new Map(); // node id -> its counters
 
 export const trafficSamples = () => samplesOf("traffic");

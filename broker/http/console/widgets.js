@@ -46,6 +46,8 @@ export function figures(values) {
   return h("dl.figures", Object.entries(values).map(([label, value]) => h("div", h("dt", label), h("dd", value))));
 }
 
+export const loading = () => h("div.loading", { role: "status" }, "Loading…");
+
 export function emptyState(title, text, symbol = "inbox") {
   return h("div.empty", icon(symbol), h("p.empty-title", title), text && h("p", text));
 }
