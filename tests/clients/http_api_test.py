@@ -76,7 +76,7 @@ def bad_requests_are_explained(api):
             ("POST", "/topics/shop/records", {"records": [{}] * 50000}, "values"), ("POST", "/topics/shop/records", {}, "one or more")):
         status, answer = api.ask(method, path, **parameters)
         assert status == 400 and text in answer["error"], (path, status, answer)
-    for body in "{", "[]", '{"topic":"a","topic":"b"}':
+    for body in "{", "[]", '{"a":' + "[" * 2000 + "]" * 2000 + "}", '{"topic":"a","topic":"b"}':
         assert api.raw("POST", "/api/v1/topics", body, {"Content-Type": "application/json"})[0] == 400
     assert api.get("/topics/shop/records") == []
     assert api.post("/topics", topic="--dry-run")[0]["topic"] == api.get("/topics/--dry-run")[0]["topic"] == "--dry-run"
@@ -137,6 +137,17 @@ def groups_have_lag_and_can_be_reset(node, api):
     assert api.status("DELETE", "/groups/*") == 404
     api.delete(path)
     assert len(api.get("/groups")) == 2
+
+
+def many_groups_on_many_topics_fit_into_memory(api):
+    topics, headers = [f"many-{n}" for n in range(190)], {"Content-Type": "application/json"}
+    api.post("/topics", topic=topics)
+    for topic in topics:
+        assert api.raw("POST", f"/api/v1/topics/{topic}/records", '{"records":[{}]}', headers)[0] == 200
+    for n in range(400):
+        assert api.raw("POST", f"/api/v1/groups/many-{n}/seek", json.dumps({"to": "start", "topic": topics}), headers)[0] == 200
+    page = api.page("GET", "/groups", search="many-", limit=1)
+    assert (page["total"], page["items"][0]["lag"]) == (400, 190) and page["items"][0]["lag_ms"] is not None
 
 
 def dead_letters_are_shown_and_redriven(node, api):
@@ -233,6 +244,7 @@ def main():
         tests.test(a_tail_waits_for_records, api)
         for test in groups_have_lag_and_can_be_reset, dead_letters_are_shown_and_redriven, a_transaction_is_shown_and_aborted, users_acls_and_quotas:
             tests.test(test, node, api)
+        tests.test(many_groups_on_many_topics_fit_into_memory, api)
         tests.test(commands_print_nothing_into_the_brokers_output, node)
     tests.test(three_nodes_of_which_one_dies)
     tests.test(every_operation_has_answered_with_an_item)

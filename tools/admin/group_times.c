@@ -178,8 +178,8 @@ static enum err walk_batch(struct times *t, const struct batch *b, struct want *
 static void pass(struct times *t, struct want *from, const struct want *to, int64_t offset,
                  bool hidden)
 {
-    for (struct want *w = from; w < to; w++) {
-        if (w->done || w->at >= offset) {
+    for (struct want *w = from; w < to && (w->done || w->at < offset); w++) { /* sorted by `at` */
+        if (w->done) {
             continue;
         }
         if (hidden && t->counting) {
@@ -197,13 +197,21 @@ static void count_batches(struct times *t, const struct fetch_response_partition
     struct aborted_filter aborted;
     struct bytes batches = p->records;
     struct batch b;
+    int64_t visible_end =
+        -1; /* visible batches are passed together, because that visits every want */
 
     t->bytes += batches.len;
     aborted_filter_init(&aborted, p->aborted_transactions);
     while (batch_next(&batches, &b) == OK) {
         bool dropped = aborted_filter_drops(&aborted, &b.header);
-        pass(t, from, to, batch_next_offset(&b.header), dropped || batch_is_control(&b.header));
+        if (dropped || batch_is_control(&b.header)) {
+            pass(t, from, to, visible_end, false);
+            pass(t, from, to, batch_next_offset(&b.header), true);
+        } else {
+            visible_end = batch_next_offset(&b.header);
+        }
     }
+    pass(t, from, to, visible_end, false);
     for (struct want *w = from; w < to; w++) {
         bool found_first = w->of->unread < w->at;
         bool large = w->of->end - w->of->unread > EXACT_LAG_MAX;
@@ -218,9 +226,8 @@ static void walk(struct times *t, struct bytes batches, struct want *from, struc
 {
     struct batch b;
 
-    while (first_open(from, to) < to && batch_next(&batches, &b) == OK) {
-        const struct want *w = first_open(from, to);
-        if (batch_next_offset(&b.header) <= w->at) {
+    while ((from = first_open(from, to)) < to && batch_next(&batches, &b) == OK) {
+        if (batch_next_offset(&b.header) <= from->at) {
             continue;
         }
         if (!batch_is_control(&b.header) &&
@@ -268,6 +275,18 @@ static int32_t partition_end(const struct times *t, int32_t from)
     return end;
 }
 
+/* How many partitions of the topic of wants[from] follow from there. */
+static int32_t partitions_of_topic(const struct times *t, int32_t from, int32_t to)
+{
+    int32_t count = 0;
+
+    for (int32_t i = from; i < to && bytes_equal(t->wants[i].of->topic, t->wants[from].of->topic);
+         i = partition_end(t, i)) {
+        count++;
+    }
+    return count;
+}
+
 /* More is asked for where more groups wait. */
 static int32_t probe_bytes(const struct times *t, int32_t wants)
 {
@@ -289,7 +308,8 @@ static struct fetch_request_topics topics_of(struct times *t, int32_t from, int3
         if (topic == NULL || !bytes_equal(topic->topic, w->of->topic)) {
             topic = &topics.at[len++];
             topic->topic = w->of->topic;
-            topic->partitions = fetch_request_partitions_new(&t->round, to - i);
+            topic->partitions =
+                fetch_request_partitions_new(&t->round, partitions_of_topic(t, i, to));
             topic->partitions.len = 0;
         }
         if (topic->partitions.at != NULL) {

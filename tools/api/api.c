@@ -319,20 +319,21 @@ static bool stream_close(FILE *f)
 void api_serve(struct api_exchange *x)
 {
     struct api_request *r = mem_zalloc(1, sizeof(*r));
-    struct arena arena;
+    struct arena arena, tables;
 
     x->status = HTTP_UNAVAILABLE;
     if (r == NULL) {
         return;
     }
     arena_init(&arena, ARENA_BYTES_MAX);
+    arena_init(&tables, ARENA_BYTES_MAX);
     buf_init(&r->out, API_RESPONSE_BYTES_MAX / 2);
     buf_init(&r->err, MESSAGES_BYTES_MAX);
     r->exchange = x;
     r->more = BYTES("");
     r->relay.call = relay_call;
-    r->embedding =
-        (struct cli_embedding){stream_into(&r->out), stream_into(&r->err), &r->relay, BYTES_NULL};
+    r->embedding = (struct cli_embedding){stream_into(&r->out), stream_into(&r->err), &r->relay,
+                                          &tables, BYTES_NULL};
     r->cli.env = x->env;
     r->cli.program = "weir";
     r->cli.arena = &arena;
@@ -352,5 +353,6 @@ void api_serve(struct api_exchange *x)
     buf_deinit(&r->out);
     buf_deinit(&r->err);
     arena_deinit(&arena);
+    arena_deinit(&tables);
     mem_free(r);
 }

@@ -57,6 +57,8 @@ struct cli_value {
 struct cli_embedding {
     FILE *out, *err;
     struct client_relay *relay;
+    struct arena *
+        tables; /* apart from the command's, so that running out of that one cannot end the broker */
     struct bytes password; /* what password_read() returns */
 };
 

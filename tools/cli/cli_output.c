@@ -42,7 +42,8 @@ struct cli_table {
 
 struct cli_table *cli_table_begin(struct cli *c, const struct cli_column *columns, int column_count)
 {
-    struct cli_table *t = ARENA_NEW(c->arena, struct cli_table);
+    struct cli_table *t =
+        ARENA_NEW(c->embedding == NULL ? c->arena : c->embedding->tables, struct cli_table);
 
     ASSERT(column_count > 0 && column_count <= CLI_COLUMNS_MAX && t != NULL);
     t->cli = c;
