@@ -13,8 +13,10 @@ import time
 
 from ask import TOPIC, Client, Refused, patiently
 from batch import batch, record, records
+from cli import until
 from disk.mounted import inside
-from node import Node, Tests, run
+from metrics_test import numbers
+from node import Node, Tests, free_port, run
 
 MEBIBYTES, BATCHES_MAX, WAIT_S = 96, 1000, 20
 PARTITIONS = 2
@@ -132,6 +134,23 @@ def each_way_to_make_room_works(cores):
                 client.trim("kept", partition)
 
 
+def the_metrics_show_a_full_disk():
+    def disk():
+        told = numbers(node)
+        return told["weir_disk_full", ""], told["weir_disk_free_bytes", ""] / told["weir_disk_size_bytes", ""] < 0.1
+
+    port = free_port()
+    with small_disk() as folder, Node(f"weir.metrics.listener=127.0.0.1:{port}", f"log.dirs={folder}/data") as node, Client(node.at) as client:
+        node.metrics_port = port
+        for topic in ("old", "kept"):
+            client.create(topic, PARTITIONS)
+        assert disk() == (0, False), disk()
+        fill(client, {})
+        until(lambda: disk()[0] == 1, "the disk to show as full")
+        client.delete("old")
+        until(lambda: disk() == (0, False), "the disk to show free space")
+
+
 def main():
     tests, obstacle = Tests(), inside((), ())
     if obstacle:
@@ -140,6 +159,7 @@ def main():
     for cores in sys.argv[1:] or (1, 2):
         tests.test(a_full_disk_can_be_emptied, int(cores))
         tests.test(each_way_to_make_room_works, int(cores))
+    tests.test(the_metrics_show_a_full_disk)
     tests.end()
 
 
