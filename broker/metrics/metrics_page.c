@@ -301,7 +301,8 @@ static void write_share_failures(struct metrics_page *p)
 static void write_share_outcomes(struct metrics_page *p)
 {
     for (int o = 0; o < SHARE_OUTCOME_COUNT; o++) {
-        share_series(p, "outcome", share_outcome_name(o), (int64_t)p->share->numbers.outcomes[o]);
+        share_series(p, "outcome", share_outcome_name((enum share_outcome)o),
+                     (int64_t)p->share->numbers.outcomes[o]);
     }
 }
 

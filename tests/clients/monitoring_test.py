@@ -96,6 +96,11 @@ def produce_an_hour_ago(cluster, topic):
     until(at_any_node, f"a leader of {topic}")
 
 
+def seek(cluster, position):
+    """In the cluster's folder, because the command leaves an undo file."""
+    cli.weir(cluster.at, "group", "seek", "stalled", "--to", position, "--topic", "old", "--yes", folder=cluster.folder)
+
+
 # ---- without a cluster ----
 
 def every_alert_has_a_runbook():
@@ -157,14 +162,14 @@ def a_healthy_cluster_raises_no_alert(_, prometheus):
 def stalled_consumers_and_dead_letters_raise_alerts(cluster, prometheus):
     weir(cluster, "produce", "jobs", "poison")
     cli.weir(cluster.at, "share", "work", "workers", "jobs", "-n", "1", "--", "sh", "-c", "exit 65")
-    weir(cluster, "group", "seek", "stalled", "--to", "start", "--topic", "old", "--yes")
+    seek(cluster, "start")
     for topic in ("old", "jobs"):
         produce_an_hour_ago(cluster, topic)
     prometheus.wait_for("WeirDeadLetters", consumergroup="workers")
     prometheus.wait_for("WeirQueueAge", consumergroup="workers", topic="jobs")
     prometheus.wait_for("WeirConsumerLag", consumergroup="stalled", topic="old")
     assert not prometheus.fires("WeirConsumerLag", consumergroup="billing")
-    weir(cluster, "group", "seek", "stalled", "--to", "end", "--topic", "old", "--yes")
+    seek(cluster, "end")
     until(lambda: not prometheus.fires("WeirConsumerLag"), "the alert to end")
 
 
