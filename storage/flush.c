@@ -505,6 +505,14 @@ static void leave_dirty(struct plog *l, uint64_t from)
     }
 }
 
+static void forget_lack_of_space(struct store *s)
+{
+    if (s->flush_err == ERR_NOSPACE) {
+        s->flush_err = OK;
+        store_state_changed(s, "segment file");
+    }
+}
+
 static void succeeded(struct plog *l, struct flush_job *f)
 {
     struct store *s = l->store;
@@ -519,10 +527,7 @@ static void succeeded(struct plog *l, struct flush_job *f)
         leave_dirty(l, l->after_flush);
     }
     plog_drop_old(l);
-    if (s->flush_err == ERR_NOSPACE) {
-        s->flush_err = OK;
-        store_state_changed(s, "segment file");
-    }
+    forget_lack_of_space(s);
     flush_durable(l);
 }
 
@@ -718,5 +723,9 @@ void flush_run(struct store *s)
             break;
         }
         flush_start(CONTAINER_OF(link, struct plog, flush_link));
+    }
+    if (s->flushes == 0 && list_empty(&s->flush_queue)) {
+        forget_lack_of_space(
+            s); /* nothing is left to retry: the log that failed may have been deleted */
     }
 }

@@ -79,6 +79,21 @@ TEST(a_full_disk_takes_metadata_and_a_restart_and_records_when_there_is_room)
     }
 }
 
+/* So it is when the log that found no space is deleted before its retry. The first round leaves nothing dirty. */
+TEST(a_failed_flush_that_is_never_repeated_does_not_refuse_records_for_ever)
+{
+    struct sim *sim;
+    struct storage_host *h = host_new(&sim, 1, 1);
+
+    for (int round = 0; round < 2; round++) {
+        store_flush_failed(h->logs[RECORDS].log->store, ERR_NOSPACE, "segment file");
+        CHECK_ERR(append(h, RECORDS), ERR_NOSPACE);
+        pass_seconds(h, 4);
+    }
+    takes(h, RECORDS);
+    work_end(h, sim);
+}
+
 TEST(metadata_is_not_refused_even_once)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
