@@ -5,7 +5,7 @@ import { get, getOne, getPage, remove } from "./api.js";
 import { chart } from "./chart.js";
 import { h } from "./dom.js";
 import { UNKNOWN, count, duration, plain, sentence, time, words } from "./format.js";
-import { groupColumns, lagSamples, recordLag, trendOf } from "./lag.js";
+import { groupColumns, lagSamples, noGroups, recordLag, trendOf } from "./lag.js";
 import { openReset } from "./reset.js";
 import { navigate } from "./router.js";
 import { settingsTab } from "./settings.js";
@@ -44,7 +44,7 @@ export function groupListTab(filter) {
       rows: page.items,
       total: page.total,
       key: (row) => row.group,
-      empty: emptyState("No groups", "A group appears when a consumer joins it, if you may see it.", "groups"),
+      empty: noGroups(),
     })],
   };
 }

@@ -3,7 +3,7 @@
 import { sparkline } from "./chart.js";
 import { count, duration, sentence } from "./format.js";
 import { addSample, samplesOf } from "./history.js";
-import { badge, link } from "./widgets.js";
+import { badge, emptyState, link } from "./widgets.js";
 
 const TREND_WINDOW_MS = 60_000;
 const TREND_SAMPLES_MIN = 4;
@@ -24,6 +24,8 @@ export function trendOf(group) {
   const [earlier, later] = [lags.slice(0, lags.length / 2), lags.slice(lags.length / 2)].map((half) => Math.min(...half));
   return later > earlier ? "Falling behind" : later < earlier ? "Catching up" : "Steady";
 }
+
+export const noGroups = () => emptyState("No groups", "There are none yet, or none that you may see.", "groups");
 
 export const groupColumns = {
   group: { title: "Group", class: "wrap", cell: (row) => link([row.type === "share" ? "queues" : "groups", row.group], row.group) },

@@ -4,7 +4,7 @@ import { attempt, get } from "./api.js";
 import { chart } from "./chart.js";
 import { h } from "./dom.js";
 import { UNKNOWN, ago, bytes, duration, plural, rate, sentence } from "./format.js";
-import { groupColumns, recordLag } from "./lag.js";
+import { groupColumns, noGroups, recordLag } from "./lag.js";
 import { SlowPart } from "./screen.js";
 import { table } from "./table.js";
 import { recordTraffic, trafficSamples } from "./traffic.js";
@@ -31,7 +31,7 @@ export function overviewScreen() {
     },
     interval: ({ stats }) => (stats.items && trafficSamples().length < FIRST_SAMPLES ? FIRST_SAMPLES_MS : null),
     view: ({ health, nodes, topics, stats, disks }) => [
-      health instanceof Error ? card("Health", errorState(health)) : healthCard(health.items, { nodes, topics, groups: behind.result }),
+      health instanceof Error ? card("Health", errorState(health)) : healthCard(health.items, { nodes, topics, stats, groups: behind.result }),
       stats instanceof Error ? card("Traffic", errorState(stats)) : trafficCharts(),
       h("div.columns.uneven", { key: "details" },
         card("Groups furthest behind", behind.result ? orError(behind.result, groupsBehind) : loading(),
@@ -47,9 +47,10 @@ async function loadGroupsBehind() {
   return page;
 }
 
-function healthCard(findings, { nodes, topics, groups }) {
+function healthCard(findings, { nodes, topics, stats, groups }) {
   const problems = findings.filter((finding) => finding.result !== "ok");
   const isOutage = problems.some(({ check }) => ["controller", "leader", "min_isr", "storage"].includes(check));
+  const allWell = stats.status === 403 ? "No problems in what you may see." : "The cluster is healthy.";
   const facts = [
     nodes.items && `${nodes.items.filter((node) => node.state === "up").length} of ${plural(nodes.total, "node")} up`,
     topics.items && plural(topics.total, "topic"),
@@ -57,7 +58,7 @@ function healthCard(findings, { nodes, topics, groups }) {
   ];
   return h("section.health.card", { class: problems.length === 0 ? "good" : isOutage ? "bad" : "warn" },
     h("div.verdict", icon(problems.length === 0 ? "check" : "alert"),
-      h("div", h("h2", { "aria-live": "polite" }, problems.length === 0 ? "The cluster is healthy." : `The cluster has ${plural(problems.length, "problem")}.`),
+      h("div", h("h2", { "aria-live": "polite" }, problems.length === 0 ? allWell : `The cluster has ${plural(problems.length, "problem")}.`),
         h("p.muted", facts.filter(Boolean).join(" · ")))),
     problems.length > 0 && h("ol", problems.map(({ what, since_ms, advice }) =>
       h("li", h("p", headline(sentence(what)), since_ms && muted(` · began ${ago(since_ms)}`)),
@@ -85,7 +86,7 @@ function groupsBehind({ items, total }) {
     columns: Object.values(groupColumns),
     rows: items.filter((group) => group.lag > 0),
     key: (row) => row.group,
-    empty: total > 0 ? emptyState("No group is behind", null, "check") : emptyState("No groups yet", "A group appears when a consumer joins it.", "groups"),
+    empty: total > 0 ? emptyState("No group is behind", null, "check") : noGroups(),
   });
 }
 
