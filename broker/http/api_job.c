@@ -91,7 +91,9 @@ static void start_call(struct core *zero, struct api_job *job, uint64_t timeout_
 {
     const struct api_call *asked = &job->asked;
     const struct dispatch_row *row = zero->node->options.api_find(asked->api);
-    bool is_for_any = asked->node == API_ANY_NODE || (row != NULL && row->for_controller);
+    /* InitProducerId must reach the transaction's coordinator, which asks the controller itself. */
+    bool is_for_any = asked->node == API_ANY_NODE ||
+                      (row != NULL && row->for_controller && asked->api != API_INIT_PRODUCER_ID);
 
     job->call = (struct broker_call){.caller = &job->caller,
                                      .api = asked->api,
