@@ -12,7 +12,7 @@ const LOGIN_NEEDED = 401;
 /** Who is logged in and what the listener allows: the latest answer of /session. */
 export const session = {};
 
-export class ApiError extends Error {
+class ApiError extends Error {
   constructor(status, message) {
     super(readable(message));
     this.status = status;

@@ -5,6 +5,7 @@ import { refresh } from "./screen.js";
 import { button, icon, notice, withCommands } from "./widgets.js";
 
 const TOAST_MS = 6000;
+const SETTLE_MS = 500; // the node that serves the console may learn of a change just after the controller has confirmed it
 let toastTimer;
 
 export function toast(text, symbol = "check") {
@@ -41,6 +42,7 @@ export function openForm({ title, action, danger, fields, preview, submit }) {
         toast(await submit(values, state.previewed));
         dialog.close();
         refresh();
+        setTimeout(refresh, SETTLE_MS);
       }
     } catch (error) {
       update({ busy: false, error });
