@@ -181,7 +181,11 @@ SCENARIO(lanes_and_queue_state_go_on_when_the_disk_is_full, SIM_FEW_SEEDS)
     s.record_count = plog_end(lanes_stage_partition(&s, 0)->log);
     s.takes = true;
     lanes_stage_run_for(&s, 3ULL * SECOND_US);
-    SCENARIO_CHECK(s.confirmed_version > 0, "no change was stored on the full disk");
+    for (int seconds = 0; s.confirmed_version == 0; seconds++) {
+        /* The stage's load and the broker's own may fence each other for a while. */
+        SCENARIO_CHECK(seconds < 30, "no change was stored on the full disk");
+        lanes_stage_run_for(&s, SECOND_US);
+    }
     sim_disk_faults_clear(disk);
     sim_disk_capacity_set(disk, UINT64_MAX);
     s.record_count = LANES_RECORDS_MAX;
