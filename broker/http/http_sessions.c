@@ -75,9 +75,10 @@ static void make_room(struct http_sessions *s, struct bytes principal)
             oldest_own = one;
         }
     }
-    if (own >= HTTP_USER_SESSIONS_MAX) {
+    if (oldest_own != NULL && own >= HTTP_USER_SESSIONS_MAX) {
         session_free(s, oldest_own);
     } else if (s->all.len >= HTTP_SESSIONS_MAX) {
+        ASSERT(list_first(&s->all) != NULL);
         session_free(s, CONTAINER_OF(list_first(&s->all), struct session, link));
     }
 }

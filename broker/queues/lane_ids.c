@@ -52,6 +52,7 @@ bool lane_ids_repeat(const struct lane_ids *ids, const struct lane_id *id, int64
 /* An older id of the same value leaves the table, and stays in the ring until its turn. */
 static void push(struct lane_ids *ids, const struct lane_id *id)
 {
+    ASSERT(ids->capacity > 0 && ids->count < ids->capacity);
     uint32_t at = (ids->first + ids->count++) % ids->capacity, *link = find(ids, id);
 
     ids->ring[at] = *id;

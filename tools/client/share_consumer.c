@@ -342,7 +342,7 @@ static struct bytes copy_to(uint8_t **at, struct bytes b)
 {
     struct bytes copy = {b.at == NULL ? NULL : *at, b.len};
 
-    if (b.len > 0) {
+    if (b.at != NULL && b.len > 0) {
         memcpy(*at, b.at, b.len);
     }
     *at += b.len;

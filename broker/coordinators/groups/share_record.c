@@ -301,6 +301,7 @@ static enum err apply_epoch(struct groups *g, const struct share_group_metadata_
 
     TRY(group_of_record(g, key->group_id, v != NULL, &group));
     if (v != NULL) {
+        ASSERT(group != NULL);
         group->share->epoch = v->epoch;
         group->share->metadata_hash = v->metadata_hash;
     } else if (group != NULL && groups_is_loading(g)) {

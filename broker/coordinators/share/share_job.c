@@ -257,6 +257,7 @@ static void call_leader(struct leader_call *c)
 {
     struct share_job *job = c->job;
 
+    ASSERT(job != NULL);
     c->call = (struct broker_call){
         .out = &c->out, .arena = job->rq->arena, .timeout_us = CALL_US, .done = leader_answered};
     if (job->work.kind == SHARE_WORK_DELETE) {
