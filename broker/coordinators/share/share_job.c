@@ -107,9 +107,15 @@ static const struct share_work_item *item_of(const struct leader_call *c, int32_
     return &c->job->work.items[c->items[at]];
 }
 
+static struct arena *arena_of(const struct leader_call *c)
+{
+    ASSERT(c->job != NULL);
+    return c->job->rq->arena;
+}
+
 static const void *initialize_request(const struct leader_call *c)
 {
-    struct arena *a = c->job->rq->arena;
+    struct arena *a = arena_of(c);
     struct initialize_share_group_state_request *in =
         ARENA_NEW(a, struct initialize_share_group_state_request);
     struct initialize_share_group_state_request_topics topics =
@@ -134,7 +140,7 @@ static const void *initialize_request(const struct leader_call *c)
 
 static const void *delete_request(const struct leader_call *c)
 {
-    struct arena *a = c->job->rq->arena;
+    struct arena *a = arena_of(c);
     struct delete_share_group_state_request *in =
         ARENA_NEW(a, struct delete_share_group_state_request);
     struct delete_share_group_state_request_topics topics =
@@ -157,7 +163,7 @@ static const void *delete_request(const struct leader_call *c)
 
 static const void *describe_request(const struct leader_call *c)
 {
-    struct arena *a = c->job->rq->arena;
+    struct arena *a = arena_of(c);
     struct read_share_group_state_summary_request *in =
         ARENA_NEW(a, struct read_share_group_state_summary_request);
     struct read_share_group_state_summary_request_topics topics =
@@ -257,7 +263,6 @@ static void call_leader(struct leader_call *c)
 {
     struct share_job *job = c->job;
 
-    ASSERT(job != NULL);
     c->call = (struct broker_call){
         .out = &c->out, .arena = job->rq->arena, .timeout_us = CALL_US, .done = leader_answered};
     if (job->work.kind == SHARE_WORK_DELETE) {
