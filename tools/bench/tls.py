@@ -49,7 +49,7 @@ def secured(name: str, address: str, stores: dict[str, str]) -> Server:
 
 def bulk(client: TlsClient, pid: int, topic: str, count: int) -> str:
     data = batch(records=record(value=os.urandom(VALUE_BYTES)))
-    client.create(topic, 1)
+    client.create(topic, 1, {"retention.ms": "-1"})  # the batch has an old timestamp
     until(lambda: topic in client.topics(), "the topic exists")
     patiently(client.end_of, topic, 0)
     start = cpu_seconds(pid)
