@@ -259,6 +259,9 @@ static uint64_t index_behind(const struct plog *l, const struct segment *g)
 static enum err repair_start(struct plog *l, struct segment *g, const struct damage_place *place,
                              int64_t target, struct bytes entries)
 {
+    if (l->store->flush_lane == NULL) {
+        return fail(ERR_CLOSED, "the store is closing");
+    }
     struct repairing *m = mem_zalloc(1, sizeof(*m));
     char dir[ENV_PATH_BYTES];
 
