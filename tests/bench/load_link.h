@@ -1,4 +1,4 @@
-/* tests/bench/load_link.h: many connections to one broker in one thread, one request in flight on each.
+/* tests/bench/load_link.h: many connections to brokers in one thread.
  *
  * A failure of any kind ends the program with a line on standard error: a load that loses requests measures
  * nothing.
@@ -7,6 +7,7 @@
 
 #include "base/arena.h"
 #include "base/env.h"
+#include "protocol/message.h"
 #include "schema/apis.h"
 #include "schema/errors.h"
 
@@ -17,11 +18,14 @@ struct load;
 struct load_link {
     struct load *load;
     int socket, index;
-    bool connected, closed;
+    bool connected;
+    uint32_t interest;    /* what the poller watches */
     uint64_t wake_us;     /* idle: call `due` then; 0: never */
-    int16_t api, version; /* of the request in flight; api -1: none */
+    int in_flight;        /* requests without a response */
+    int16_t api, version; /* of all those requests */
     int32_t correlation_id;
     struct buf in, out;
+    struct message_gap gap; /* the records that belong into `out` */
     size_t sent;
     void *state; /* the program's own */
 };
@@ -29,23 +33,41 @@ struct load_link {
 struct load {
     struct env *env;
     struct env_poller *poller;
-    struct env_endpoint server;
     struct load_link *links;
-    int count;
+    int count, links_max;
     struct arena arena; /* of one answer and the request it leads to */
     bool stop;
-    /* Both may send on the link. */
+    /* All callbacks may send. `due`, `drained` and `tick` may be NULL. */
     void (*up)(struct load_link *l);
     void (*answer)(struct load_link *l, int16_t api, const void *response);
     void (*due)(struct load_link *l);
+    /* The socket has taken the rest of a request that did not fit at first. */
+    void (*drained)(struct load_link *l);
+    /* Called before each wait. Returns the longest time to wait, in microseconds. */
+    uint64_t (*tick)(struct load *l);
     uint64_t now_us;
 };
 
 _Noreturn void load_fail(const char *format, ...) PRINTF_LIKE(1, 2);
+/* Cleared memory for mem_free(); never NULL. */
+void *load_alloc(size_t count, size_t bytes);
+struct env_endpoint load_endpoint(struct bytes host_port);
 
-/* Connects `count` links; up() is called for each as it stands. */
+/* Prepares the event loop, without links. */
+void load_init(struct load *l, int links_max);
+/* Adds a link; up() is called when it is connected. */
+struct load_link *load_connect(struct load *l, const struct env_endpoint *to, void *state);
+/* Both of the above, for `count` links to one broker. */
 void load_open(struct load *l, const char *host_port, int count);
 /* Until load->stop, or the deadline (then false). */
 bool load_run(struct load *l, uint64_t deadline_us);
 void load_close(struct load *l);
+
+static inline bool load_can_send(const struct load_link *l)
+{
+    return l->connected && l->out.len == 0;
+}
+
+/* Requires load_can_send(). If the request has exactly one field of records, they are not copied, and must stay unchanged until
+ * load_can_send() is true again. */
 void load_send(struct load_link *l, int16_t api, int16_t version, const void *request);

@@ -1,9 +1,18 @@
-# tests/bench/module.cmake: the loads behind `tools/dev bench groups`, `produce` and `queues`.
-foreach(load group produce queue)
-  add_executable(weir_${load}_load ${CMAKE_SOURCE_DIR}/tests/bench/${load}_load.c ${CMAKE_SOURCE_DIR}/tests/bench/load_link.c)
+# tests/bench/module.cmake: the load generators behind `tools/dev bench`.
+foreach(load group record queue)
+  add_executable(weir_${load}_load tests/bench/${load}_load.c tests/bench/load_link.c)
   target_include_directories(weir_${load}_load PRIVATE ${CMAKE_SOURCE_DIR})
   target_link_libraries(weir_${load}_load PRIVATE weir_protocol weir_base)
 endforeach()
+foreach(part probe producer reader topic window)
+  target_sources(weir_record_load PRIVATE tests/bench/load_${part}.c)
+endforeach()
+
+pkg_check_modules(RDKAFKA IMPORTED_TARGET rdkafka)
+if(RDKAFKA_FOUND)
+  add_executable(weir_rdkafka_load tests/bench/rdkafka_load.c)
+  target_link_libraries(weir_rdkafka_load PRIVATE PkgConfig::RDKAFKA)
+endif()
 
 # weir_acl_bench needs no broker process.
 add_executable(weir_acl_bench ${CMAKE_SOURCE_DIR}/tests/bench/acl_bench.c)

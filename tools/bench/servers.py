@@ -77,6 +77,6 @@ def load_program(name: str) -> str:
 def load(program: str, server: Server, *words: object) -> dict[str, float]:
     """The load's figures, with the processor seconds of the broker meanwhile."""
     before = cpu_seconds(server.pid())
-    figures = json.loads(run(load_program(program), server.at, *map(str, words), timeout=600))
+    figures = json.loads(run(load_program(program), server.at, *map(str, words), timeout=600).splitlines()[-1])
     figures["cpu_s"] = cpu_seconds(server.pid()) - before
     return figures

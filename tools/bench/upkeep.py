@@ -62,7 +62,7 @@ class Work:
 
 
 def span(server: Server) -> float:
-    return load("weir_produce_load", server, "load", 8, 16, SPAN_S, 1, 1000)["p99_ms"]
+    return load("weir_record_load", server, "produce", "load", "connections=16", "warm=1", f"seconds={SPAN_S}")["produced_p99_ms"]
 
 
 def noticed(name: str, gb: float) -> str:

@@ -1,0 +1,158 @@
+/* tests/bench/rdkafka_load.c: a librdkafka producer, then a consumer in a group, both with default settings.
+ *
+ *     weir_rdkafka_load BOOTSTRAP TOPIC RECORDS RECORD_BYTES
+ *
+ * The first quarter of the records is the warm-up. Prints a window for each client, in the form that load_window.h describes.
+ */
+#include <librdkafka/rdkafka.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+enum { ERROR_BYTES = 512, PATIENCE_MS = 60000, WARM_DIVISOR = 4, POLL_EVERY = 1000 };
+
+struct run {
+    const char *bootstrap, *topic, *flow;
+    long records, record_bytes, done;
+    double begin;
+};
+
+static _Noreturn void die(const char *what, const char *why)
+{
+    (void)fprintf(stderr, "weir_rdkafka_load: %s: %s\n", what, why);
+    exit(1);
+}
+
+static void must(const char *what, rd_kafka_resp_err_t e)
+{
+    if (e != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        die(what, rd_kafka_err2str(e));
+    }
+}
+
+static double now(void)
+{
+    struct timespec t;
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &t);
+    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
+}
+
+static void count_record(struct run *r)
+{
+    long warm = r->records / WARM_DIVISOR;
+
+    if (++r->done == warm) {
+        r->begin = now();
+        (void)puts("begin");
+        (void)fflush(stdout);
+    } else if (r->done == r->records) {
+        (void)printf("end\n{\"seconds\": %.6f, \"%s_bytes\": %ld}\n", now() - r->begin, r->flow,
+                     (r->records - warm) * r->record_bytes);
+        (void)fflush(stdout);
+    }
+}
+
+static void on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *m, void *run)
+{
+    (void)rk;
+    must("delivery", m->err);
+    count_record(run);
+}
+
+static void set(rd_kafka_conf_t *conf, const char *name, const char *value)
+{
+    char error[ERROR_BYTES];
+
+    if (rd_kafka_conf_set(conf, name, value, error, sizeof(error)) != RD_KAFKA_CONF_OK) {
+        die(name, error);
+    }
+}
+
+static rd_kafka_t *new_client(struct run *r, rd_kafka_type_t type)
+{
+    rd_kafka_conf_t *conf = rd_kafka_conf_new();
+    char error[ERROR_BYTES];
+
+    set(conf, "bootstrap.servers", r->bootstrap);
+    if (type == RD_KAFKA_PRODUCER) {
+        rd_kafka_conf_set_opaque(conf, r);
+        rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
+    } else {
+        set(conf, "group.id", r->topic);
+        set(conf, "auto.offset.reset", "earliest");
+    }
+    rd_kafka_t *rk = rd_kafka_new(type, conf, error, sizeof(error));
+    if (rk == NULL) {
+        die("new client", error);
+    }
+    r->flow = type == RD_KAFKA_PRODUCER ? "produced" : "fetched";
+    r->done = 0;
+    return rk;
+}
+
+static void produce(struct run *r)
+{
+    rd_kafka_t *rk = new_client(r, RD_KAFKA_PRODUCER);
+    rd_kafka_topic_t *topic = rd_kafka_topic_new(rk, r->topic, NULL);
+    char *value = calloc((size_t)r->record_bytes, 1);
+
+    if (topic == NULL || value == NULL) {
+        die("producer", "no memory");
+    }
+    for (long i = 0; i < r->records; i++) {
+        while (rd_kafka_produce(topic, RD_KAFKA_PARTITION_UA, 0, value, (size_t)r->record_bytes,
+                                NULL, 0, NULL) != 0) {
+            if (rd_kafka_last_error() != RD_KAFKA_RESP_ERR__QUEUE_FULL) {
+                must("produce", rd_kafka_last_error());
+            }
+            (void)rd_kafka_poll(rk, 1);
+        }
+        if (i % POLL_EVERY == 0) {
+            (void)rd_kafka_poll(rk, 0);
+        }
+    }
+    must("flush", rd_kafka_flush(rk, PATIENCE_MS));
+    rd_kafka_topic_destroy(topic);
+    rd_kafka_destroy(rk);
+    free(value);
+}
+
+static void consume(struct run *r)
+{
+    rd_kafka_t *rk = new_client(r, RD_KAFKA_CONSUMER);
+    rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(1);
+
+    (void)rd_kafka_topic_partition_list_add(topics, r->topic, RD_KAFKA_PARTITION_UA);
+    must("consumer", rd_kafka_poll_set_consumer(rk));
+    must("subscribe", rd_kafka_subscribe(rk, topics));
+    while (r->done < r->records) {
+        rd_kafka_message_t *m = rd_kafka_consumer_poll(rk, PATIENCE_MS);
+
+        must("consume", m == NULL ? RD_KAFKA_RESP_ERR__TIMED_OUT : m->err);
+        if ((long)m->len == r->record_bytes) { /* not the probe's records */
+            count_record(r);
+        }
+        rd_kafka_message_destroy(m);
+    }
+    must("close", rd_kafka_consumer_close(rk));
+    rd_kafka_topic_partition_list_destroy(topics);
+    rd_kafka_destroy(rk);
+}
+
+int main(int argc, char **argv)
+{
+    if (argc != 5) {
+        die("usage", "BOOTSTRAP TOPIC RECORDS RECORD_BYTES");
+    }
+    struct run r = {.bootstrap = argv[1],
+                    .topic = argv[2],
+                    .records = strtol(argv[3], NULL, 10),
+                    .record_bytes = strtol(argv[4], NULL, 10)};
+    if (r.records < WARM_DIVISOR || r.record_bytes < 1) {
+        die("usage", "RECORDS must be at least 4, and RECORD_BYTES at least 1");
+    }
+    produce(&r);
+    consume(&r);
+    return 0;
+}
