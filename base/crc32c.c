@@ -11,6 +11,8 @@
  *          Large stripes make the joins cheap, small ones serve short batches; the rest goes in words.
  * WIDE     With AVX-512 one clmul multiplies four words. Four registers hold 256 bytes; each round moves them past the next
  *          256 and adds those. What is left in the end has the checksum of the whole.
+ * MIXED    With AVX2 one clmul multiplies two words, which is only as fast as the crc32 instruction. But they use different units of the
+ *          processor, so one loop does both: vectors over the first part of a block, three streams over the rest.
  * AWAY     A store into a cache line that another processor has read, as the disk's driver or a hypervisor does with a buffer
  *          that is used again and again, waits until that processor has given the line up. Streaming stores do not. They
  *          want whole lines, and a fence before another thread may be told of the bytes.
@@ -31,8 +33,8 @@
 
 static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "words are loaded as they lie");
 
-/* Copied, then checked while in the first-level cache; one long block. */
-enum { COPY_CHUNK_BYTES = 6144 };
+/* Copied, then checked while in the first-level cache; four mixed blocks, or two long and some short ones. */
+enum { COPY_CHUNK_BYTES = 15872 };
 
 enum { LINE_BYTES = 64, AWAY_BYTES_MIN = 4096 };
 
@@ -163,7 +165,7 @@ static uint64_t carryless_product(uint32_t a, uint32_t b)
 
 #if defined(TARGET_CRC)
 
-enum { STRIPE_LONG_BYTES = 2048, STRIPE_SHORT_BYTES = 256, STREAMS = 3 };
+enum { STRIPE_LONG_BYTES = 2048, STRIPE_SHORT_BYTES = 256, STRIPE_TINY_BYTES = 64, STREAMS = 3 };
 
 /* How to move a checksum past one stripe and past two. */
 struct stripe {
@@ -173,6 +175,7 @@ struct stripe {
 
 static const struct stripe stripe_long = {STRIPE_LONG_BYTES, 0xa51b6135u, 0x82f89c77u};
 static const struct stripe stripe_short = {STRIPE_SHORT_BYTES, 0xb9e02b86u, 0xdd7e3b0cu};
+static const struct stripe stripe_tiny = {STRIPE_TINY_BYTES, 0x9e4addf8u, 0x0d3b6092u};
 
 TARGET_CRC static uint32_t move_past(uint32_t c, uint32_t factor)
 {
@@ -180,7 +183,7 @@ TARGET_CRC static uint32_t move_past(uint32_t c, uint32_t factor)
 }
 
 /* One block of STREAMS stripes. */
-TARGET_CRC static uint32_t block(uint32_t crc, const uint8_t *at, const struct stripe *s)
+TARGET_CRC static inline uint32_t block(uint32_t crc, const uint8_t *at, const struct stripe *s)
 {
     uint64_t a = crc, b = 0, c = 0;
 
@@ -192,7 +195,7 @@ TARGET_CRC static uint32_t block(uint32_t crc, const uint8_t *at, const struct s
     return move_past((uint32_t)a, s->past_two) ^ move_past((uint32_t)b, s->past_one) ^ (uint32_t)c;
 }
 
-TARGET_CRC static uint32_t blocks(uint32_t crc, struct bytes *data, const struct stripe *s)
+TARGET_CRC static inline uint32_t blocks(uint32_t crc, struct bytes *data, const struct stripe *s)
 {
     while (data->len >= STREAMS * s->bytes) {
         crc = block(crc, data->at, s);
@@ -208,6 +211,7 @@ TARGET_CRC uint32_t crc32c_fast(uint32_t crc, struct bytes data)
 
     c = blocks(c, &data, &stripe_long);
     c = blocks(c, &data, &stripe_short);
+    c = blocks(c, &data, &stripe_tiny);
     for (; data.len >= 8; data.at += 8, data.len -= 8) {
         c = (uint32_t)add_word(c, load_u64(data.at));
     }
@@ -310,7 +314,89 @@ static size_t wide(uint32_t *crc, struct bytes data, struct copy copy)
     return data.len;
 }
 
+#define TARGET_MIXED __attribute__((target("sse4.2,pclmul,avx2,vpclmulqdq")))
+
+enum {
+    MIXED_BYTES = 32,
+    MIXED_REGISTERS = 4,
+    MIXED_ROUNDS = 16,
+    MIXED_ROUND_BYTES = MIXED_REGISTERS * MIXED_BYTES,
+    MIXED_STEP_BYTES = 40, /* of each stream in a round: about as many cycles as the vectors take */
+    MIXED_STRIPE_BYTES = MIXED_ROUNDS * MIXED_STEP_BYTES,
+    MIXED_VECTOR_BYTES = MIXED_ROUNDS * MIXED_ROUND_BYTES,
+    MIXED_BLOCK_BYTES = MIXED_VECTOR_BYTES + STREAMS * MIXED_STRIPE_BYTES,
+};
+
+/* As past_round. */
+static const uint64_t past_mixed_round[2] = {0x6992cea2u, 0x0d3b6092u};
+static const uint64_t past_mixed_register[2] = {0x3da6d0cbu, 0xba4fc28eu};
+/* As in struct stripe: past one, two and three stripes; past a block. */
+static const uint32_t past_mixed_stripes[STREAMS] = {0x6b749fb2u, 0xdd66cbbbu, 0xf48642e9u};
+static const uint32_t past_mixed_block = 0xc776b648u;
+
+TARGET_MIXED static inline __m256i mixed_move(__m256i x, const uint64_t past[2])
+{
+    __m256i factors =
+        _mm256_broadcastsi128_si256(_mm_set_epi64x((int64_t)past[1], (int64_t)past[0]));
+
+    return _mm256_clmulepi64_epi128(x, factors, 0x00) ^ _mm256_clmulepi64_epi128(x, factors, 0x11);
+}
+
+/* The checksum of one block alone, so that it need not wait for the block before. */
+TARGET_MIXED static uint32_t mixed_block(const uint8_t *at)
+{
+    const uint8_t *stripes = at + MIXED_VECTOR_BYTES;
+    __m256i x[MIXED_REGISTERS] = {0};
+    uint64_t words[MIXED_BYTES / sizeof(uint64_t)], a = 0, b = 0, c = 0, v = 0;
+
+    for (int round = 0; round < MIXED_ROUNDS; round++) {
+#pragma GCC unroll 4
+        for (size_t i = 0; i < MIXED_REGISTERS; i++, at += MIXED_BYTES) {
+            x[i] = mixed_move(x[i], past_mixed_round) ^ _mm256_loadu_si256((const void *)at);
+        }
+#pragma GCC unroll 5
+        for (size_t i = 0; i < MIXED_STEP_BYTES; i += 8, stripes += 8) {
+            a = add_word(a, load_u64(stripes));
+            b = add_word(b, load_u64(stripes + MIXED_STRIPE_BYTES));
+            c = add_word(c, load_u64(stripes + 2 * MIXED_STRIPE_BYTES));
+        }
+    }
+#pragma GCC unroll 4
+    for (size_t i = 1; i < MIXED_REGISTERS; i++) {
+        x[0] = mixed_move(x[0], past_mixed_register) ^ x[i];
+    }
+    _mm256_storeu_si256((void *)words, x[0]);
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
+        v = add_word(v, words[i]);
+    }
+    return move_past((uint32_t)v, past_mixed_stripes[2]) ^
+           move_past((uint32_t)a, past_mixed_stripes[1]) ^
+           move_past((uint32_t)b, past_mixed_stripes[0]) ^ (uint32_t)c;
+}
+
+/* Takes the first bytes; how many. */
+static size_t mixed(uint32_t *crc, struct bytes data)
+{
+    size_t done = 0;
+
+    if (data.len < MIXED_BLOCK_BYTES || !__builtin_cpu_supports("avx2") ||
+        !__builtin_cpu_supports("vpclmulqdq") || !crc32c_has_fast()) {
+        return 0;
+    }
+    for (; data.len - done >= MIXED_BLOCK_BYTES; done += MIXED_BLOCK_BYTES) {
+        *crc = ~(move_past(~*crc, past_mixed_block) ^ mixed_block(data.at + done));
+    }
+    return done;
+}
+
 #else
+
+static size_t mixed(const uint32_t *crc, struct bytes data)
+{
+    (void)crc;
+    (void)data;
+    return 0;
+}
 
 static size_t wide(const uint32_t *crc, struct bytes data, struct copy copy)
 {
@@ -326,6 +412,7 @@ uint32_t crc32c(uint32_t crc, struct bytes data)
 {
     size_t done = wide(&crc, data, (struct copy){0});
 
+    done = done > 0 ? done : mixed(&crc, data);
     data = done == 0 ? data : (struct bytes){data.at + done, data.len - done};
     return crc32c_has_fast() ? crc32c_fast(crc, data) : crc32c_portable(crc, data);
 }

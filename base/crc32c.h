@@ -15,7 +15,7 @@ uint32_t crc32c_copy(uint32_t crc, void *to, struct bytes from);
 /* The same for a copy that a disk will read, and no thread: a large one passes by the processor's caches. */
 uint32_t crc32c_copy_away(uint32_t crc, void *to, struct bytes from);
 
-/* The ways without AVX-512, for tests. crc32c_fast must not be called where crc32c_has_fast() is false. */
+/* The ways without vector instructions, for tests. crc32c_fast must not be called where crc32c_has_fast() is false. */
 bool crc32c_has_fast(void);
 uint32_t crc32c_fast(uint32_t crc, struct bytes data);
 uint32_t crc32c_portable(uint32_t crc, struct bytes data);
