@@ -114,14 +114,27 @@ static void store_i64(uint8_t *at, int64_t v)
     wire_store_u64(at, (uint64_t)v);
 }
 
-enum err batch_header_read(struct bytes at, struct batch_header *out)
+static inline enum err check_header(struct bytes at)
 {
-    const uint8_t *p = at.at;
-
     if (at.len < BATCH_HEADER_BYTES) {
         return fail(ERR_MALFORMED, "%zu bytes are too few for a batch header", at.len);
     }
-    struct batch_header h = {
+    int8_t magic = (int8_t)at.at[AT_MAGIC];
+    int32_t length = load_i32(at.at + AT_LENGTH);
+    if (magic != BATCH_MAGIC) {
+        return fail(ERR_MALFORMED, "a batch has unsupported magic %d", magic);
+    }
+    if (length < BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES ||
+        length > INT32_MAX - BATCH_OVERHEAD_BYTES) {
+        return fail(ERR_MALFORMED, "a batch has invalid length %" PRId32, length);
+    }
+    return OK;
+}
+
+/* Straight into `out`: a copy of fields that were just stored stalls the processor, once for every batch that is read. */
+static inline void decode_header(const uint8_t *p, struct batch_header *out)
+{
+    *out = (struct batch_header){
         .base_offset = load_i64(p + AT_BASE_OFFSET),
         .length = load_i32(p + AT_LENGTH),
         .leader_epoch = load_i32(p + AT_LEADER_EPOCH),
@@ -136,14 +149,12 @@ enum err batch_header_read(struct bytes at, struct batch_header *out)
         .base_sequence = load_i32(p + AT_BASE_SEQUENCE),
         .record_count = load_i32(p + AT_RECORD_COUNT),
     };
-    if (h.magic != BATCH_MAGIC) {
-        return fail(ERR_MALFORMED, "a batch has unsupported magic %d", h.magic);
-    }
-    if (h.length < BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES ||
-        h.length > INT32_MAX - BATCH_OVERHEAD_BYTES) {
-        return fail(ERR_MALFORMED, "a batch has invalid length %" PRId32, h.length);
-    }
-    *out = h;
+}
+
+enum err batch_header_read(struct bytes at, struct batch_header *out)
+{
+    TRY(check_header(at));
+    decode_header(at.at, out);
     return OK;
 }
 
@@ -186,22 +197,20 @@ struct bytes batch_records(struct bytes batch)
 
 enum err batch_next(struct bytes *rest, struct batch *out)
 {
-    struct batch b;
-
     if (rest->len == 0) {
         return ERR_NOT_FOUND;
     }
     if (rest->len < BATCH_HEADER_BYTES) {
         return ERR_AGAIN;
     }
-    TRY(batch_header_read(*rest, &b.header));
-    size_t size = batch_size(&b.header);
+    TRY(check_header(*rest));
+    size_t size = BATCH_OVERHEAD_BYTES + (size_t)load_i32(rest->at + AT_LENGTH);
     if (size > rest->len) {
         return ERR_AGAIN;
     }
-    b.bytes = (struct bytes){rest->at, size};
-    *rest = bytes_slice(*rest, size, SIZE_MAX);
-    *out = b;
+    decode_header(rest->at, &out->header);
+    out->bytes = (struct bytes){rest->at, size};
+    *rest = (struct bytes){rest->at + size, rest->len - size};
     return OK;
 }
 
