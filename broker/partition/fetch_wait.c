@@ -158,9 +158,27 @@ static void timer_fired(struct timer *t)
     }
 }
 
+/* What counts towards bytes_min. As in Kafka, a partition with a backlog counts as its limit: whole batches rarely add up to that,
+ * and waiting would add nothing. */
+static uint64_t available_bytes(const struct fetch *f)
+{
+    uint64_t sum = 0;
+
+    for (int32_t i = 0; i < f->count; i++) {
+        const struct fetch_part *part = &f->parts[i];
+        const struct plog_read *r = part->data == NULL ? NULL : &part->data->read;
+
+        if (r != NULL) {
+            sum += r->next_offset < r->offset_end ? MAX(r->bytes, (size_t)MAX(part->bytes_max, 0))
+                                                  : r->bytes;
+        }
+    }
+    return sum;
+}
+
 static void start_wait(struct fetch *f)
 {
-    f->gained = f->bytes;
+    f->gained = available_bytes(f);
     fetch_data_return(f->rq->core, f->parts, f->count);
     f->state = FETCH_WAITING;
     f->timer.fire = timer_fired;
@@ -184,7 +202,8 @@ static void decide(struct fetch *f)
     if (f->waiting > 0) {
         return; /* a message is on its way; woken() comes here again */
     }
-    if (!f->urgent && f->live > 0 && f->bytes < f->bytes_min && rq->core->now_us < f->deadline_us) {
+    if (!f->urgent && f->live > 0 && f->bytes < f->bytes_min && rq->core->now_us < f->deadline_us &&
+        available_bytes(f) < f->bytes_min) {
         start_wait(f);
         return;
     }

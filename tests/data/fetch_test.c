@@ -232,6 +232,30 @@ TEST(too_few_bytes_wait_for_the_rest_and_wake_once)
     rig_end(rig);
 }
 
+TEST(a_backlog_satisfies_min_bytes_although_whole_batches_fall_short_of_it)
+{
+    struct rig *rig = rig_new(arena, 1);
+
+    rig_topic(rig, "t", 1, NULL);
+    rig_fill(rig, "t", 0, 10);
+    size_t one = rig_log(rig, "t", 0)->batches[0].len;
+    struct fetch_request *in = rig_fetch_of(rig, "t", 1, at_zero);
+    in->min_bytes = in->topics.at[0].partitions.at[0].partition_max_bytes = (int32_t)(3 * one + 1);
+    struct served *s = rig_fetch(rig, 0, 12, in);
+    CHECK(s->finished);
+    CHECK_EQ(served_fetched(s, 0)->records.len, 3 * one);
+    served_end(s);
+
+    in->topics.at[0].partitions.at[0].fetch_offset = 7; /* the last three: no backlog */
+    s = rig_fetch(rig, 0, 12, in);
+    CHECK(!s->finished);
+    rig_fill(rig, "t", 0, 1);
+    rig_run(rig);
+    CHECK_EQ(served_fetched(s, 0)->records.len, 3 * one);
+    served_end(s);
+    rig_end(rig);
+}
+
 TEST(bytes_of_several_partitions_add_up)
 {
     struct rig *rig = rig_new(arena, 3);
