@@ -17,6 +17,9 @@
 
 enum { SMALL_REPLY_BYTES = 2048, SMALL_BYTES_MIN = 4096 };
 
+/* A connection that has sent this much lets the core serve others. A socket may take many megabytes at once. */
+enum { TURN_BYTES = 1 << 20 };
+
 static size_t reply_bytes(const struct exchange *e)
 {
     size_t sum = 0;
@@ -195,18 +198,20 @@ static int gather(const struct connection *c, struct env_slice *out, size_t *byt
     }
     list_for_each (&c->output, link) {
         const struct exchange *e = CONTAINER_OF(link, struct exchange, link);
-        for (int i = e->slice_at; i < e->slice_count && n < CONNECTION_SLICES; i++) {
+        for (int i = e->slice_at;
+             i < e->slice_count && n < CONNECTION_SLICES && *bytes < TURN_BYTES; i++) {
             out[n++] = e->slices[i];
             *bytes += e->slices[i].len;
         }
-        if (n == CONNECTION_SLICES) {
+        if (n == CONNECTION_SLICES || *bytes >= TURN_BYTES) {
             break;
         }
     }
     return n;
 }
 
-static void send_once(struct connection *c)
+/* Returns the bytes sent. */
+static size_t send_once(struct connection *c)
 {
     struct env_slice slices[CONNECTION_SLICES];
     size_t bytes, sent = 0;
@@ -215,11 +220,11 @@ static void send_once(struct connection *c)
     enum err e = transport_send(&c->transport, slices, n, &sent);
     if (e == ERR_AGAIN) {
         c->blocked = true;
-        return;
+        return 0;
     }
     if (e != OK) {
         connection_end(c, NULL);
-        return;
+        return 0;
     }
     c->core->stats.sends++;
     c->core->stats.bytes_out += sent;
@@ -227,6 +232,7 @@ static void send_once(struct connection *c)
     c->active_us = c->core->now_us;
     c->blocked = sent < bytes || transport_has_unsent(&c->transport);
     output_sent(c, sent);
+    return sent;
 }
 
 /* What TLS has encrypted and the socket has not taken. */
@@ -256,9 +262,10 @@ void connection_flush(struct connection *c)
     if (!c->blocked && transport_has_unsent(&c->transport)) {
         send_unsent(c);
     }
+    size_t sent = 0;
     for (int left = CONNECTION_SENDS_PER_TURN;
-         left > 0 && c->open && !c->blocked && c->output_bytes > 0; left--) {
-        send_once(c);
+         left > 0 && sent < TURN_BYTES && c->open && !c->blocked && c->output_bytes > 0; left--) {
+        sent += send_once(c);
     }
     if (!c->open) {
         return;
