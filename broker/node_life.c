@@ -310,6 +310,7 @@ static enum err store_start(struct node *n, struct core *c)
         .scrub_interval_us = us_of_ms(config_i64(n->config, CONFIG_WEIR_SCRUB_INTERVAL_MS)),
         .recovery = n->recovery,
         .read_lane = n->read_lane,
+        .backlog_lane = n->backlog_lane,
         .slow_lane = n->slow_lane,
         .on_state = store_state,
         .context = c,
@@ -425,6 +426,8 @@ static enum err data_open(struct node *n)
     TRY(identity_check(n->env, n->data_dir, n->broker_id,
                        config_text(n->config, CONFIG_CLUSTER_ID)));
     TRY(env_lane_new(n->env, "read", READ_LANE_WIDTH, &n->read_lane));
+    TRY(env_lane_new(n->env, "backlog", 1, &n->backlog_lane));
+    env_lane_lower_priority(n->env, n->backlog_lane);
     TRY(env_lane_new(n->env, "slow", SLOW_LANE_WIDTH, &n->slow_lane));
     enum err e = store_recover(n->env, n->data_dir, &n->recovery);
     if (e == ERR_EXISTS) {
@@ -625,6 +628,9 @@ void node_free(struct node *n)
     sasl_stop(n);
     if (n->read_lane != NULL) {
         env_lane_free(n->env, n->read_lane);
+    }
+    if (n->backlog_lane != NULL) {
+        env_lane_free(n->env, n->backlog_lane);
     }
     if (n->slow_lane != NULL) {
         env_lane_free(n->env, n->slow_lane);

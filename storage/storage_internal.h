@@ -10,6 +10,7 @@
 #include "storage/journal/erasure.h"
 #include "storage/journal/journal.h"
 #include "storage/journal/sync_set.h"
+#include "storage/plog_load.h"
 #include "storage/plog_raft.h"
 #include "storage/recovery/checkpoint.h"
 #include "storage/reserve.h"
@@ -141,6 +142,7 @@ struct plog {
     uint64_t flushed_at;   /* below: in segment files */
     struct mark journaled; /* below: the journal names it, at the latest in the open group */
     struct stream stream;
+    struct log_loads loads;
     int64_t start;
     uint64_t start_ticket; /* of its last move */
     int64_t start_said;    /* by the log's own entries: the start follows (plog_start_follow()) */
@@ -239,8 +241,8 @@ struct store {
     uint64_t crowded_us;           /* when the journal last had no room for a heavy append */
     struct list unsynced_segments; /* open, and not in the next list */
     struct list files, indexes;    /* least recently used first */
-    struct list read_queue;        /* struct read_wait that wait for a load to end */
-    uint32_t loads, flushes;       /* in flight */
+    struct store_loads loads;
+    uint32_t flushes; /* in flight */
     uint64_t ticket_next, ticket_open, ticket_flying, ticket_durable;
     enum err journal_err, flush_err; /* why appends are refused */
     enum err state_told;
@@ -560,14 +562,6 @@ enum err entries_judge(const struct plog_read *r);
 bool entries_collect(struct plog_read *r);
 /* The segment with the next entry. */
 struct segment *entries_segment(const struct plog_read *r);
-
-struct read_wait {
-    struct list_link link;
-    /* e: OK, go on. ERR_CLOSED: the store goes; free yourself, call nobody. */
-    void (*resume)(struct read_wait *w, enum err e);
-};
-void read_resume_queue(struct store *s);
-void read_drop_queue(struct store *s);
 
 /* index_load.c: loads the index of a sealed segment; w->resume() is called later. ERR_NOMEM. */
 enum err segment_index_want(struct segment *g, struct store *s, struct read_wait *w);

@@ -186,6 +186,7 @@ void store_commit(struct store *s, uint64_t now_us)
     erasure_run(s);
     sync_run(s);
     flush_run(s);
+    loads_run(s);
     if (s->journal.busy || s->journal.open.entry_count > 0) {
         s->idle_us = now_us + IDLE_US;
     } else if (s->idle_us != 0 && now_us >= s->idle_us) {
@@ -200,7 +201,7 @@ uint64_t store_deadline_us(const struct store *s)
 
     at = MIN(at, MIN(removal_deadline_us(s), compaction_deadline_us(s)));
     at = MIN(at, MIN(erasure_deadline_us(s), scrub_deadline_us(s)));
-    if (s->gathering) {
+    if (s->gathering || loads_are_due(s)) {
         return s->now_us;
     }
     if (s->journal_err == ERR_NOSPACE || s->flush_err == ERR_NOSPACE) {
@@ -221,10 +222,22 @@ void store_stats(const struct store *s, struct store_stats *out)
 
 static void lists_init(struct store *s)
 {
-    struct list *all[] = {
-        &s->logs,      &s->jobs,       &s->open_logs,  &s->flying_logs, &s->failed_logs,
-        &s->told_logs, &s->dirty_logs, &s->stranded,   &s->flush_queue, &s->unsynced_segments,
-        &s->files,     &s->indexes,    &s->read_queue, &s->removals,    &s->streams};
+    struct list *all[] = {&s->logs,
+                          &s->jobs,
+                          &s->open_logs,
+                          &s->flying_logs,
+                          &s->failed_logs,
+                          &s->told_logs,
+                          &s->dirty_logs,
+                          &s->stranded,
+                          &s->flush_queue,
+                          &s->unsynced_segments,
+                          &s->files,
+                          &s->indexes,
+                          &s->loads.job_queue,
+                          &s->loads.turn_queue,
+                          &s->removals,
+                          &s->streams};
 
     for (size_t i = 0; i < COUNT_OF(all); i++) {
         list_init(all[i]);
@@ -317,7 +330,7 @@ void store_free(struct store *s)
     lanes_free(s);
     recovery_leave(s->recovery, s);
     compaction_end(s);
-    read_drop_queue(s);
+    loads_drop(s);
     while (!list_empty(&s->jobs)) {
         struct store_job *j = CONTAINER_OF(list_take_first(&s->jobs), struct store_job, link);
 

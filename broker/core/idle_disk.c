@@ -1,6 +1,6 @@
 /* broker/core/idle_disk.c: counts the groups of all journals.
  *
- * WHY      All cores share the disk, and a store knows only its own producers. The core that compacts asks, so that appends
+ * WHY      All cores share the disk, and a store knows only its own producers. The core that needs the answer asks, so that appends
  *          pay nothing for it.
  */
 #include "broker/core/idle_disk.h"
@@ -8,7 +8,7 @@
 #include "broker/core/node.h"
 #include "storage/store.h"
 
-enum { IDLE_US = 1000 * 1000 };
+enum { IDLE_US = 1000 * 1000, LOOK_US = 50 * 1000 };
 
 static bool count_groups(struct core *on, struct core_collect *t)
 {
@@ -28,14 +28,17 @@ static void groups_counted(struct core_collect *t)
         d->groups_before = d->groups;
         d->written_us = t->home->now_us;
     }
-    store_compaction_hurry(t->home->store, t->home->now_us - d->written_us >= IDLE_US);
+    bool is_idle = t->home->now_us - d->written_us >= IDLE_US;
+    store_compaction_hurry(t->home->store, is_idle);
+    store_disk_idle_set(t->home->store, is_idle);
 }
 
 void idle_disk_look(struct core *c)
 {
     struct idle_disk *d = &c->node->idle_disks[c->index];
 
-    if (!d->under_way) {
+    if (!d->under_way && c->now_us - d->looked_us >= LOOK_US) {
+        d->looked_us = c->now_us;
         d->under_way = true;
         d->groups = 0;
         d->tour = (struct core_collect){.visit = count_groups, .done = groups_counted};

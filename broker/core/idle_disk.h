@@ -1,4 +1,5 @@
-/* broker/core/idle_disk.h: a compaction hurries while no core of the node writes to its journal. */
+/* broker/core/idle_disk.h: compaction and reads of a backlog may take the whole disk while no core of the node writes to its
+ * journal. */
 #pragma once
 
 #include "broker/core/collect.h"
@@ -8,8 +9,10 @@ struct idle_disk {
     struct core_collect tour;
     bool under_way;
     uint64_t groups, groups_before; /* of all journals: by this tour, by the last one */
+    uint64_t looked_us;             /* when the last tour began */
     uint64_t written_us;            /* when they last differed */
 };
 
-/* Now and then, while the core's store compacts. Asks all cores, and tells the store later. */
+/* Call it regularly while the core's store compacts or loads from files. Asks all cores, unless it has just done so, and tells
+ * the store later. */
 void idle_disk_look(struct core *c);

@@ -216,6 +216,8 @@ static void read_some(struct fetch_part *part, struct partition *p)
     d->read.context = part;
     if (plog_read_start(&d->read)) {
         read_ended(part, d);
+    } else {
+        idle_disk_look(p->core);
     }
 }
 

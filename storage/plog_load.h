@@ -1,0 +1,50 @@
+/* storage/plog_load.h: a load copies a run of batches from a segment file into a chunk, verifies them, and caches the chunk.
+ * Storage's own; everything belongs to the log's core. plog_read.c decides what to load.
+ */
+#pragma once
+
+#include "storage/plog.h"
+
+struct segment;
+
+/* A read that waits for an index, a load, or its turn. */
+struct read_wait {
+    struct list_link link;
+    /* e: OK, continue. ERR_CLOSED: the store is being freed; free yourself and call nobody. */
+    void (*resume)(struct read_wait *w, enum err e);
+};
+
+/* A read that needs loads. */
+struct plog_read_work {
+    struct read_wait wait;
+    struct plog_read *read; /* NULL: released while it waited */
+    struct plog *log;
+    size_t need; /* size of a batch that did not fit into the last chunk */
+    int tries;
+};
+
+/* What a log remembers of its loads. It affects only speed. */
+struct log_loads {
+    uint64_t end_at;     /* where the last one ended; 0: there was none */
+    uint32_t keep_count; /* so many more stay cached, because a second reader follows closely */
+    bool is_cold;        /* the last one had to wait for the disk */
+};
+
+struct store_loads {
+    uint32_t job_count;     /* in flight */
+    struct list job_queue;  /* struct read_wait: wait for one of the jobs to end */
+    size_t turn_bytes;      /* that the core itself has copied since store_commit() */
+    struct list turn_queue; /* struct read_wait: wait for the next turn */
+    bool has_resumed;       /* in this turn; their callbacks may have left work for the next one */
+    bool is_disk_idle;      /* store_disk_idle_set() */
+};
+
+/* Loads the next batches of w->read from `g`, whose index is loaded. With OK, either *is_done: collect again; or w->wait is
+ * resumed later. ERR_AGAIN: a read that is `at_once` would have to wait. ERR_CORRUPT, ERR_NOMEM, the log's failure. */
+enum err load_start(struct plog_read_work *w, struct segment *g, bool *is_done);
+/* Once per turn: continues reads that had to wait for it. */
+void loads_run(struct store *s);
+/* Is another turn needed at once? */
+bool loads_are_due(const struct store *s);
+/* Resumes all queued reads with ERR_CLOSED. */
+void loads_drop(struct store *s);

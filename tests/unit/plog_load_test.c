@@ -1,0 +1,325 @@
+/* tests/unit/plog_load_test.c: reading a backlog that is larger than a piece, a chunk and the cache. */
+#include "storage/storage_internal.h"
+#include "tests/harness/test.h"
+#include "tests/sim/sim_storage.h"
+
+enum { KIB = 1 << 10, MIB = 1 << 20, PIECE_BYTES = 256 * KIB, TURNS_MAX = 10000 };
+enum { FIRST = 1, SECOND = 2 }; /* logs */
+
+struct backlog {
+    struct sim *sim;
+    struct storage_host *host;
+    char path[ENV_PATH_BYTES]; /* of the first log's only segment */
+};
+
+static void cache_miss_set(struct backlog *b, uint32_t ppm)
+{
+    struct sim_profile profile = sim_profile_calm();
+
+    profile.cache_miss_ppm = ppm;
+    sim_profile_set(b->sim, &profile);
+}
+
+static struct backlog backlog_begin(uint64_t seed)
+{
+    struct backlog b = {.sim = sim_new(seed, NULL)};
+
+    b.host = storage_host_new(b.sim, sim_node_add(b.sim, "10.0.0.1"));
+    b.host->memory_bytes = 16 * (size_t)MIB;
+    b.host->logs[FIRST].settings.segment_bytes = INT32_MAX;
+    b.host->logs[SECOND].settings.segment_bytes = INT32_MAX;
+    CHECK_OK(storage_start(b.host, 1));
+    cache_miss_set(&b, 0);
+    return b;
+}
+
+static void append(struct backlog *b, int log, int records, int32_t epoch)
+{
+    const struct storage_sent sent = {.records = records,
+                                      .value_bytes = 1000,
+                                      .timestamp = 1000 + b->host->logs[log].model.end,
+                                      .epoch = epoch,
+                                      .producer = -1};
+
+    if (!plog_has_room(b->host->logs[log].log, (size_t)records * 1100)) {
+        storage_settle(b->host);
+    }
+    CHECK_OK(storage_append(b->host, log, &sent));
+}
+
+static void forget_chunks(struct backlog *b)
+{
+    store_memory_set(b->host->stores[0], 0, SIZE_MAX);
+    store_memory_set(b->host->stores[0], b->host->memory_bytes, SIZE_MAX);
+}
+
+/* Everything is in the files and nothing in memory. */
+static void backlog_close(struct backlog *b)
+{
+    char dir[ENV_PATH_BYTES];
+
+    storage_settle(b->host);
+    CHECK_OK(storage_stop(b->host));
+    CHECK_OK(storage_start(b->host, 1));
+    forget_chunks(b);
+    plog_dir(b->host->logs[FIRST].log, dir);
+    segment_path(dir, &(struct segment_name){0}, ".log", b->path);
+}
+
+/* Both logs have so many MiB, in batches of 16 records. */
+static struct backlog backlog_of(int mib)
+{
+    struct backlog b = backlog_begin(1);
+
+    for (int i = 0; i < mib * 65; i++) {
+        append(&b, FIRST, 16, 0);
+        append(&b, SECOND, 16, 0);
+    }
+    backlog_close(&b);
+    return b;
+}
+
+static void backlog_end(struct backlog *b)
+{
+    storage_host_free(b->host);
+    sim_free(b->sim);
+}
+
+static struct store_stats stats_of(const struct backlog *b)
+{
+    struct store_stats stats;
+
+    store_stats(b->host->stores[0], &stats);
+    return stats;
+}
+
+/* Reads until `end`, or until the first error; compares with the model. Returns the offset reached. */
+static int64_t read_to(struct backlog *b, int64_t offset, int64_t end, size_t bytes_max,
+                       enum err *e)
+{
+    for (*e = OK; offset < end && *e == OK;) {
+        int64_t before = offset;
+
+        *e = storage_read(b->host, FIRST, offset, bytes_max, &offset);
+        CHECK(*e != OK || offset > before);
+    }
+    return offset;
+}
+
+/* Where a batch of the first log is in its file. */
+static uint64_t position_of(const struct backlog *b, const struct model_batch *batch)
+{
+    const struct storage_log *g = &b->host->logs[FIRST];
+
+    return plog_bytes(g->log) - g->model.bytes.len + batch->at;
+}
+
+static void note_done(struct plog_read *r)
+{
+    ++*(int *)r->context;
+}
+
+static struct plog_read read_of(const struct backlog *b, int log, int64_t offset, int *done)
+{
+    return (struct plog_read){.log = b->host->logs[log].log,
+                              .offset = offset,
+                              .offset_end = INT64_MAX,
+                              .bytes_max = MIB,
+                              .first_whole = true,
+                              .done = note_done,
+                              .context = done};
+}
+
+TEST(a_sequential_reader_of_a_backlog_uses_one_chunk_and_no_helper)
+{
+    struct backlog b = backlog_of(5);
+    int64_t end = b.host->logs[FIRST].model.end;
+    enum err e;
+    int64_t offset = read_to(&b, 0, 1, MIB, &e); /* a job opens the file */
+    uint64_t jobs = stats_of(&b).cold_reads;
+
+    CHECK_EQ(read_to(&b, offset, end, MIB, &e), end);
+    CHECK_EQ(stats_of(&b).cold_reads, jobs);
+    CHECK_EQ(stats_of(&b).chunk_bytes, MIB);
+    backlog_end(&b);
+}
+
+TEST(a_second_reader_close_behind_shares_the_chunks_of_the_first)
+{
+    struct backlog b = backlog_of(6);
+    int64_t end = b.host->logs[FIRST].model.end;
+    enum err e;
+    int64_t ahead = read_to(&b, 0, end / 4, MIB, &e);
+
+    CHECK_EQ(read_to(&b, 0, ahead, MIB, &e), ahead);
+    CHECK_EQ(read_to(&b, ahead, end, MIB, &e), end);
+    cache_miss_set(&b, 1000000);
+    uint64_t jobs = stats_of(&b).cold_reads;
+    CHECK_EQ(read_to(&b, ahead, end, MIB, &e), end);
+    CHECK_EQ(stats_of(&b).cold_reads, jobs);
+    backlog_end(&b);
+}
+
+TEST(a_chunk_that_is_still_being_sent_is_not_loaded_into)
+{
+    struct backlog b = backlog_of(3);
+    int64_t end = b.host->logs[FIRST].model.end;
+    int done = 0;
+    enum err e;
+
+    (void)read_to(&b, 0, 1, MIB, &e);
+    struct plog_read held = read_of(&b, FIRST, 0, &done);
+    CHECK(plog_read_start(&held));
+    CHECK_EQ(read_to(&b, held.next_offset, end, MIB, &e), end);
+    CHECK_EQ(held.range_count, 1);
+    CHECK_EQ(memcmp(held.ranges[0].at.at, b.host->logs[FIRST].model.bytes.at, held.bytes), 0);
+    plog_read_release(&held);
+    backlog_end(&b);
+}
+
+TEST(a_turn_copies_a_bounded_amount_and_the_next_turn_is_due_at_once)
+{
+    struct backlog b = backlog_of(8);
+    struct store *s = b.host->stores[0];
+    struct plog_read reads[6];
+    int done = 0;
+    enum err e;
+
+    (void)read_to(&b, 0, 1, MIB, &e);
+    for (size_t i = 0; i < COUNT_OF(reads); i++) {
+        reads[i] = read_of(&b, FIRST, (int64_t)(i + 1) * 1200, &done);
+        done += plog_read_start(&reads[i]) ? 1 : 0;
+    }
+    CHECK(done >= 1 && done <= 2);
+    plog_read_release(&reads[2]); /* while it waits */
+    int before = done;
+    CHECK(store_deadline_us(s) <= s->now_us);
+    store_commit(s, s->now_us);
+    CHECK(done > before && done <= before + 2);
+    CHECK(store_deadline_us(s) <= s->now_us);
+    for (size_t i = 0; i < COUNT_OF(reads); i++) {
+        CHECK_EQ(reads[i].err, OK);
+        plog_read_release(&reads[i]);
+    }
+    backlog_end(&b); /* with a read in the queue */
+}
+
+TEST(a_log_that_missed_the_page_cache_is_read_by_jobs_until_one_hits_it)
+{
+    struct backlog b = backlog_of(5);
+    enum err e;
+    int64_t offset = read_to(&b, 0, 1, MIB, &e);
+    uint64_t jobs = stats_of(&b).cold_reads;
+
+    cache_miss_set(&b, 1000000);
+    offset = read_to(&b, offset, offset + 1, MIB, &e);
+    CHECK_EQ(stats_of(&b).cold_reads, jobs + 1);
+    cache_miss_set(&b, 0);
+    offset = read_to(&b, offset, offset + 1, MIB, &e);
+    CHECK_EQ(stats_of(&b).cold_reads, jobs + 2);
+    (void)read_to(&b, offset, offset + 1, MIB, &e);
+    CHECK_EQ(stats_of(&b).cold_reads, jobs + 2);
+    backlog_end(&b);
+}
+
+/* Milliseconds until one load of each log has come from a disk that takes 10 ms per piece. */
+static int time_two_loads(struct backlog *b, bool is_disk_idle, bool entries)
+{
+    int done = 0, turns = 0;
+    struct plog_read reads[2] = {read_of(b, FIRST, 0, &done), read_of(b, SECOND, 0, &done)};
+
+    forget_chunks(b);
+    store_disk_idle_set(b->host->stores[0], is_disk_idle);
+    reads[1].entries = entries;
+    CHECK(!plog_read_start(&reads[0]) && !plog_read_start(&reads[1]));
+    for (; done < 2 && turns < TURNS_MAX; turns++) {
+        (void)storage_turn(b->host);
+        sim_run_for(b->sim, 1000);
+    }
+    CHECK(done == 2 && reads[0].err == OK && reads[1].err == OK);
+    plog_read_release(&reads[0]);
+    plog_read_release(&reads[1]);
+    return turns;
+}
+
+TEST(consumers_take_turns_on_a_busy_disk_and_replicas_do_not_wait_for_them)
+{
+    struct backlog b = backlog_of(2);
+    struct env_lane *lane;
+
+    CHECK_OK(env_lane_new(b.host->env, "backlog", 1, &lane));
+    b.host->stores[0]->config.backlog_lane = lane;
+    cache_miss_set(&b, 1000000);
+    (void)time_two_loads(&b, true, false); /* loads the indexes */
+    sim_disk_fault_add(sim_node_disk(b.host->node),
+                       &(struct sim_disk_fault){
+                           .op = SIM_DISK_READ, .nth = 1, .for_ever = true, .slow_us = 10000});
+    CHECK(time_two_loads(&b, false, false) >= 80);
+    CHECK(time_two_loads(&b, true, false) < 60);
+    CHECK(time_two_loads(&b, false, true) < 60);
+    env_lane_free(b.host->env, lane);
+    backlog_end(&b);
+}
+
+TEST(a_bad_sector_in_a_later_piece_does_not_fail_the_batches_before_it)
+{
+    struct backlog b = backlog_of(2);
+    const struct model *m = &b.host->logs[FIRST].model;
+    enum err e;
+
+    CHECK(sim_disk_bad_sector(sim_node_disk(b.host->node), b.path, 2 * PIECE_BYTES + 4096, 512));
+    CHECK_EQ(read_to(&b, 0, m->end, MIB, &e),
+             m->batches[2 * PIECE_BYTES / m->batches[0].len].base_offset);
+    CHECK_EQ(e, ERR_IO);
+    backlog_end(&b);
+}
+
+/* Batches from 1 KB to 1.3 MB in three epochs. */
+static struct backlog backlog_of_mixed_sizes(uint64_t seed)
+{
+    static const int records_max[] = {1, 1, 4, 20, 20, 20, 300, 1300};
+    struct backlog b = backlog_begin(seed);
+    const struct model *m = &b.host->logs[FIRST].model;
+
+    while (m->bytes.len < 3 * (size_t)MIB) {
+        int most = records_max[test_random_below(COUNT_OF(records_max))];
+
+        append(&b, FIRST, 1 + (int)test_random_below((uint64_t)most),
+               (int32_t)(m->bytes.len / MIB));
+    }
+    backlog_close(&b);
+    return b;
+}
+
+/* The checksum covers neither the first 17 bytes of a batch nor itself, so half of the flips are in the header. */
+static void check_one_flip(struct backlog *b)
+{
+    const struct model *m = &b->host->logs[FIRST].model;
+    const struct model_batch *bad = &m->batches[test_random_below(m->count)];
+    uint64_t position =
+        position_of(b, bad) + test_random_below(test_random_below(2) == 0 ? 21 : bad->len);
+    uint8_t mask = (uint8_t)(1 << test_random_below(8));
+    size_t bytes_max = 1 + test_random_below(2 * (uint64_t)MIB);
+    int64_t from = (int64_t)test_random_below((uint64_t)bad->base_offset + 1);
+    enum err e;
+
+    cache_miss_set(b, (uint32_t)test_random_below(3) * 300000);
+    CHECK(sim_disk_flip(sim_node_disk(b->host->node), b->path, position, mask));
+    forget_chunks(b);
+    CHECK_EQ(read_to(b, from, m->end, bytes_max, &e), bad->base_offset);
+    CHECK_EQ(e, ERR_CORRUPT);
+    CHECK(sim_disk_flip(sim_node_disk(b->host->node), b->path, position, mask));
+    CHECK_EQ(read_to(b, from, m->end, bytes_max, &e), m->end);
+}
+
+TEST(a_backlog_is_served_up_to_a_flipped_bit_whatever_the_sizes_and_the_page_cache)
+{
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        struct backlog b = backlog_of_mixed_sizes(seed);
+
+        for (int i = 0; i < 30; i++) {
+            check_one_flip(&b);
+        }
+        backlog_end(&b);
+    }
+}
