@@ -93,6 +93,7 @@ bool connection_may_read(const struct connection *c)
 {
     return c->open && c->has_socket && !c->input_ended && !list_linked(&c->waiter.link) &&
            !c->serves_alone && !timer_pending(&c->pause_timer) &&
+           (!c->move.is_due || c->frame.at != NULL || c->stash.at != NULL) &&
            (c->is_authenticated || c->output_bytes == 0) &&
            c->exchanges.len < CONNECTION_REQUESTS_MAX &&
            c->output_bytes < CONNECTION_OUTPUT_BYTES_MAX &&
@@ -127,6 +128,22 @@ void connection_unwatch(struct connection *c)
 
 /* ---- ending ---- */
 
+void connection_leave(struct connection *c)
+{
+    struct connections *cs = c->core->connections;
+
+    connection_unwatch(c);
+    timer_wheel_cancel(&c->core->timers, &c->timer);
+    if (list_linked(&c->dirty_link)) {
+        list_remove(&cs->dirty, &c->dirty_link);
+    }
+    if (list_linked(&c->resume_link)) {
+        list_remove(&cs->resume, &c->resume_link);
+    }
+    list_remove(&cs->open, &c->link);
+    c->core->stats.connections_open--;
+}
+
 void connection_end(struct connection *c, const char *why)
 {
     struct connections *cs = c->core->connections;
@@ -147,17 +164,9 @@ void connection_end(struct connection *c, const char *why)
     connection_output_drop(c);
     connection_login_close(c);
     close_watches_fire(c->core, &c->close_watches);
-    timer_wheel_cancel(&c->core->timers, &c->timer);
-    if (list_linked(&c->dirty_link)) {
-        list_remove(&cs->dirty, &c->dirty_link);
-    }
-    if (list_linked(&c->resume_link)) {
-        list_remove(&cs->resume, &c->resume_link);
-    }
-    list_remove(&cs->open, &c->link);
+    connection_leave(c);
     list_add_last(&cs->ended, &c->link);
     c->core->stats.connections_closed++;
-    c->core->stats.connections_open--;
 }
 
 /* Its answers are not waited for longer than this. */
@@ -258,22 +267,29 @@ static void ready(struct core *core, struct core_socket *s, uint32_t bits)
     }
 }
 
+bool connection_enter(struct core *on, struct connection *c)
+{
+    c->core = on;
+    c->active_us = on->now_us;
+    list_add_last(&on->connections->open, &c->link);
+    on->stats.connections_open++;
+    if (on->connections->stopping) {
+        connection_end(c, NULL);
+    }
+    return c->open;
+}
+
 static void arrived(struct core *on, struct message *m)
 {
     struct connection *c = CONTAINER_OF(m, struct connection, message);
-    struct connections *cs = on->connections;
 
-    c->core = on;
     c->socket.ready = ready;
     c->open = c->has_socket = true;
-    transport_open(on->env, c->socket.socket, &c->transport);
-    c->opened_us = c->active_us = on->now_us;
+    c->opened_us = on->now_us;
     c->timer.fire = silent;
-    list_add_last(&cs->open, &c->link);
+    c->move.first_core = on->index;
     on->stats.connections_accepted++;
-    on->stats.connections_open++;
-    if (cs->stopping) {
-        connection_end(c, NULL);
+    if (!connection_enter(on, c)) {
         return;
     }
     if (c->login.protocol == SECURITY_PLAINTEXT) {
@@ -288,6 +304,7 @@ static void arrived(struct core *on, struct message *m)
 void connection_lend(struct core *from, int to, struct connection *c)
 {
     ASSERT(c->ended != NULL && c->home == from->index);
+    transport_open(from->env, c->socket.socket, &c->transport);
     c->message.run = arrived;
     mailbox_send(from, to, &c->message);
 }
@@ -319,6 +336,7 @@ void connection_exchange_done(struct exchange *e)
     }
     struct connection *c = e->connection;
     connection_pause(c, (uint64_t)e->rq.throttle_ms * US_PER_MS);
+    connection_move_note(c, e);
     if (!c->serves_alone || connection_login_answered(c, e)) {
         connection_advance(c);
     }
@@ -403,10 +421,15 @@ bool connections_send(struct core *core)
 
     for (size_t left = cs->dirty.len; left > 0 && cs->dirty.len > 0; left--) {
         struct list_link *link = list_take_first(&cs->dirty);
-        connection_flush(CONTAINER_OF(link, struct connection, dirty_link));
+        struct connection *c = CONTAINER_OF(link, struct connection, dirty_link);
+        connection_flush(c);
+        if (c->open && c->move.is_due) {
+            connection_move_if_ready(c);
+        }
     }
     send_home(cs);
     (void)budget_serve(&cs->budget, SERVE_PER_TURN); /* what replies have given back */
+    connections_measure_load(core);
     return !list_empty(&cs->resume) || !list_empty(&cs->dirty);
 }
 

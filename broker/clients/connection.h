@@ -2,19 +2,21 @@
  *
  * BORN     The listener (core 0) makes a struct connection and lends it to a core; when it has ended it goes
  *          home, where it is counted off and freed.
+ * MOVES    It may move on to the core that owns its partitions: connection_move.c.
  * LOGIN    TLS and SASL come first where the listener has them: connection_login.c.
  * READING  A burst of small frames is read at once and served in one go; a frame that is not wholly there gets
  *          memory of its own and is received into it. Reading stops while the core's memory budget is
  *          used up, too many requests are being served, or the client does not take its replies.
  * REPLIES  In the order of the requests, whatever the order in which they are done (I17); all that is
  *          ready at the end of a turn goes out in one send.
- * OWNER    The core it was lent to.
+ * OWNER    The core it was lent to, or has moved to.
  * FAILURE  A connection that breaks the protocol ends, with one log line; the others do not notice.
  */
 #pragma once
 
 #include "base/transport.h"
 #include "broker/clients/budget.h"
+#include "broker/clients/core_load.h"
 #include "broker/clients/exchange.h"
 #include "broker/core/core.h"
 #include "broker/security/login.h"
@@ -53,6 +55,17 @@ struct connection_limits {
     uint64_t idle_us;       /* connections.max.idle.ms; 0: never */
 };
 
+/* connection_move.c's own. */
+struct connection_move {
+    int first_core;          /* that the listener chose */
+    int used_core, requests; /* so many requests in a row used only partitions of this core */
+    bool is_due;             /* no further frame is begun */
+    int to;
+    uint64_t stays_until_us;
+    struct client_state state; /* of its last request that had any */
+    void *carried;             /* that state, during the move */
+};
+
 struct connection {
     struct core_socket socket;
     struct env_address peer, local;
@@ -67,7 +80,8 @@ struct connection {
     void (*ended)(struct core *home, struct connection *c);
 
     /* From here on: broker/connection*.c only. */
-    struct core *core;
+    struct core *core; /* NULL: on its way to one */
+    struct connection_move move;
     struct list_link link;        /* connections->open or ->ended */
     struct list_link dirty_link;  /* something to send */
     struct list_link resume_link; /* something to go on with */
@@ -126,6 +140,8 @@ struct connections {
     uint64_t log_window_us;
     int log_lines;
     uint64_t log_dropped;
+    struct core_load load;
+    int moves; /* away from this core, in the present window of the load */
     struct timer parting_timer;
     bool parting, stopping;
 };
@@ -141,6 +157,8 @@ void connections_free(struct core *c);
 /* Lends the connection to core `to`. Memory from mem_alloc, cleared; socket, addresses, listener, home and
  * ended are set. On core `from`. */
 void connection_lend(struct core *from, int to, struct connection *c);
+/* Closes a connection that was on its way to a core when the node stopped. No core runs any more. */
+void connection_drop_in_transit(struct connection *c);
 
 /* Parts of a turn. First: goes on with connections that could not be served to the end. */
 void connections_go_on(struct core *c);
@@ -174,6 +192,17 @@ void connection_watch(struct connection *c);
 void connection_unwatch(struct connection *c);
 /* Its first login is complete, so the time limit for that ends. */
 void connection_logged_in(struct connection *c);
+/* Makes it one of this core's. False: the core is stopping, so the connection has ended. */
+bool connection_enter(struct core *on, struct connection *c);
+/* Takes it out of its core's poller, timers and lists. */
+void connection_leave(struct connection *c);
+/* connection_move.c */
+/* The exchange has left RUNNING. May set move.is_due. */
+void connection_move_note(struct connection *c, const struct exchange *e);
+/* After a flush, while move.is_due. The connection may belong to another core afterwards. */
+void connection_move_if_ready(struct connection *c);
+/* At the end of a turn. */
+void connections_measure_load(struct core *c);
 /* connection_login.c */
 void connection_login_open(struct connection *c);
 void connection_login_close(struct connection *c);

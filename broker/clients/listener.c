@@ -381,8 +381,8 @@ void listeners_free(struct core *zero)
     listeners_stop(zero);
     while ((link = list_take_first(&ls->guests)) != NULL) {
         struct guest *g = CONTAINER_OF(link, struct guest, link);
-        if (g->connection.core == NULL) { /* on its way to a core */
-            env_close_socket(zero->env, g->connection.socket.socket);
+        if (g->connection.core == NULL) {
+            connection_drop_in_transit(&g->connection);
         }
         host_leave(ls, g->host);
         mem_free(g);

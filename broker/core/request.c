@@ -7,6 +7,7 @@
  */
 #include "broker/core/request.h"
 
+#include "base/limits.h"
 #include "schema/apis.h"
 
 bool request_may_use(const struct request *rq, const struct api_info *api)
@@ -65,6 +66,15 @@ void request_attach(struct request *rq, struct bytes at)
         rq->ranges_last->next = r;
     }
     rq->ranges_last = r;
+}
+
+void request_uses_partition(struct request *rq, const struct uuid *topic_id, int32_t partition)
+{
+    static_assert(CORE_COUNT_MAX <= 64, "one bit per core");
+    if ((rq->partition_cores & (rq->partition_cores - 1)) == 0) {
+        rq->partition_cores |= UINT64_C(1)
+                               << core_of_partition(rq->core->node, topic_id, partition);
+    }
 }
 
 bool request_abandoned(const struct request *rq)

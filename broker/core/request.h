@@ -19,7 +19,19 @@ struct reply_range {
     struct reply_range *next;
 };
 
+/* What a core keeps for a client between requests, such as a fetch session. It follows the connection to another core. */
+struct client_state {
+    const struct client_state_kind {
+        /* Removes the state from the core. NULL: there is none with this id. */
+        void *(*take)(struct core *from, int32_t id);
+        /* Adds it to the core. Frees it if there is no room, or if `to` is NULL. */
+        void (*put)(struct core *to, void *state);
+    } * kind; /* NULL: none */
+    int32_t id;
+};
+
 struct login;
+struct uuid;
 
 struct request {
     struct core *core;
@@ -37,9 +49,11 @@ struct request {
     size_t frame_bytes;
     /* The connection's (broker/core/close_watch.h), unless the request is abandoned. NULL: it has no connection. */
     struct list *close_watches;
-    uint32_t throttle_ms; /* set by quotas: its connection is not read for this long */
-    uint64_t cpu_us;      /* counted for the request quota */
-    void *in, *out;       /* typed by the API */
+    struct client_state client_state; /* set by the handler */
+    uint64_t partition_cores; /* request_uses_partition()'s: one bit per core, two at most */
+    uint32_t throttle_ms;     /* set by quotas: its connection is not read for this long */
+    uint64_t cpu_us;          /* counted for the request quota */
+    void *in, *out;           /* typed by the API */
     /* Called once the reply was handed to the socket or the connection died: release what the reply
      * pointed to (chunks). May be NULL. Also called for a request that is still under way when the node is
      * taken apart (node->closing): then it takes the request's timers away as well. */
@@ -67,6 +81,8 @@ void request_close(struct request *rq, const char *why);
  * holds their sum as length and any non-NULL address. Without any attached range, records are sent from where
  * the fields point. */
 void request_attach(struct request *rq, struct bytes at);
+/* Notes a partition that the request reads or writes. A connection whose requests all use one core moves to that core. */
+void request_uses_partition(struct request *rq, const struct uuid *topic_id, int32_t partition);
 /* Has the client gone? Long waits may stop early. */
 bool request_abandoned(const struct request *rq);
 /* Counts an error code of its response. Made for message_gaps.on_error, with the request as context. */

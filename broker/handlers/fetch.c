@@ -442,6 +442,7 @@ static void fetched(struct fetch *fetch)
     if (f->create) {
         create_session(f);
     }
+    fetch_session_used(f->fetch.rq, f->out->session_id);
 }
 
 void handle_fetch(struct request *rq, const struct fetch_request *in, struct fetch_response *out)

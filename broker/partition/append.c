@@ -471,6 +471,7 @@ void append_submit(struct request *rq, struct append *a)
     a->op.done = append_back_home;
     a->base_offset = -1;
     a->log_start_offset = -1;
+    request_uses_partition(rq, &a->op.topic_id, a->op.partition);
     request_hold(rq);
     partition_op_submit(rq->core, &a->op);
 }

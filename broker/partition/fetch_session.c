@@ -86,23 +86,21 @@ static bool is_topic(const struct map_link *link, const void *key)
            (k->name.len == 0 || memcmp(t->name.at, k->name.at, k->name.len) == 0);
 }
 
-static uint64_t topic_hash(const struct fetch_sessions *s, const struct topic_key *k)
+static uint64_t topic_hash(const struct fetch_session *one, const struct topic_key *k)
 {
-    return bytes_hash((struct bytes){k->id.at, sizeof(k->id.at)}, s->seed) ^
-           bytes_hash(k->name, s->seed);
+    return bytes_hash((struct bytes){k->id.at, sizeof(k->id.at)}, one->seed) ^
+           bytes_hash(k->name, one->seed);
 }
 
-static struct session_topic *find_topic(const struct fetch_sessions *s,
-                                        const struct fetch_session *one,
+static struct session_topic *find_topic(const struct fetch_session *one,
                                         const struct topic_key *key)
 {
-    struct map_link *link = map_find(&one->topics, topic_hash(s, key), is_topic, key);
+    struct map_link *link = map_find(&one->topics, topic_hash(one, key), is_topic, key);
 
     return link == NULL ? NULL : CONTAINER_OF(link, struct session_topic, link);
 }
 
-static struct session_topic *add_topic(const struct fetch_sessions *s, struct fetch_session *one,
-                                       const struct topic_key *key)
+static struct session_topic *add_topic(struct fetch_session *one, const struct topic_key *key)
 {
     struct session_topic *t = mem_alloc(sizeof(*t) + key->name.len);
 
@@ -116,7 +114,7 @@ static struct session_topic *add_topic(const struct fetch_sessions *s, struct fe
         memcpy(name, key->name.at, key->name.len);
     }
     *t = (struct session_topic){.id = key->id, .name = {name, key->name.len}};
-    map_add(&one->topics, topic_hash(s, key), &t->link);
+    map_add(&one->topics, topic_hash(one, key), &t->link);
     return t;
 }
 
@@ -141,31 +139,28 @@ static bool is_partition(const struct map_link *link, const void *key)
     return p->topic == k->topic && p->question.partition == k->partition;
 }
 
-static uint64_t partition_hash(const struct fetch_sessions *s, const struct session_topic *t,
+static uint64_t partition_hash(const struct fetch_session *one, const struct session_topic *t,
                                int32_t partition)
 {
-    return map_hash_u64((uint64_t)(uintptr_t)t ^ ((uint64_t)(uint32_t)partition << 32), s->seed);
+    return map_hash_u64((uint64_t)(uintptr_t)t ^ ((uint64_t)(uint32_t)partition << 32), one->seed);
 }
 
-static struct session_partition *find_partition(const struct fetch_sessions *s,
-                                                const struct fetch_session *one,
+static struct session_partition *find_partition(const struct fetch_session *one,
                                                 const struct session_topic *t, int32_t partition)
 {
-    struct map_link *link = map_find(&one->partitions, partition_hash(s, t, partition),
+    struct map_link *link = map_find(&one->partitions, partition_hash(one, t, partition),
                                      is_partition, &(struct partition_key){t, partition});
 
     return link == NULL ? NULL : CONTAINER_OF(link, struct session_partition, link);
 }
 
-static void drop_partition(struct fetch_sessions *s, struct fetch_session *one,
-                           struct session_partition *p)
+static void drop_partition(struct fetch_session *one, struct session_partition *p)
 {
     struct session_topic *t = p->topic;
 
     map_remove(&one->partitions, &p->link);
     list_remove(&one->order, &p->order);
     mem_free(p);
-    s->partitions--;
     t->partitions--;
     drop_topic_if_empty(one, t);
 }
@@ -181,16 +176,16 @@ static enum err put(struct fetch_sessions *s, struct fetch_session *one,
                     const struct session_entry *entry)
 {
     struct topic_key key = {entry->topic, entry->topic_id};
-    struct session_topic *t = find_topic(s, one, &key);
+    struct session_topic *t = find_topic(one, &key);
 
     if (t == NULL) {
-        t = add_topic(s, one, &key);
+        t = add_topic(one, &key);
     }
     if (t == NULL) {
         return fail(ERR_NOMEM, "out of memory for a topic of a fetch session");
     }
 
-    struct session_partition *p = find_partition(s, one, t, entry->question->partition);
+    struct session_partition *p = find_partition(one, t, entry->question->partition);
 
     if (p == NULL) {
         p = s->partitions < FETCH_SESSION_PARTITIONS_MAX ? mem_zalloc(1, sizeof(*p)) : NULL;
@@ -199,7 +194,7 @@ static enum err put(struct fetch_sessions *s, struct fetch_session *one,
             return fail(ERR_LIMIT, "out of memory for a partition of a fetch session");
         }
         p->topic = t;
-        map_add(&one->partitions, partition_hash(s, t, entry->question->partition), &p->link);
+        map_add(&one->partitions, partition_hash(one, t, entry->question->partition), &p->link);
         list_add_last(&one->order, &p->order);
         p->high_watermark = entry->high_watermark;
         p->log_start = entry->log_start;
@@ -224,16 +219,34 @@ struct fetch_session *fetch_session_find(struct fetch_sessions *s, int32_t id)
     return link == NULL ? NULL : CONTAINER_OF(link, struct fetch_session, link);
 }
 
-void fetch_session_drop(struct fetch_sessions *s, struct fetch_session *one)
+static void enter(struct fetch_sessions *s, struct fetch_session *one)
+{
+    map_add(&s->by_id, map_hash_u64((uint32_t)one->id, s->seed), &one->link);
+    list_add_last(&s->by_age, &one->age);
+    s->partitions += fetch_session_len(one);
+}
+
+static void leave(struct fetch_sessions *s, struct fetch_session *one)
+{
+    map_remove(&s->by_id, &one->link);
+    list_remove(&s->by_age, &one->age);
+    s->partitions -= fetch_session_len(one);
+}
+
+static void session_free(struct fetch_session *one)
 {
     list_for_each (&one->order, link) {
-        drop_partition(s, one, CONTAINER_OF(link, struct session_partition, order));
+        drop_partition(one, CONTAINER_OF(link, struct session_partition, order));
     }
     map_deinit(&one->partitions);
     map_deinit(&one->topics);
-    map_remove(&s->by_id, &one->link);
-    list_remove(&s->by_age, &one->age);
     mem_free(one);
+}
+
+void fetch_session_drop(struct fetch_sessions *s, struct fetch_session *one)
+{
+    leave(s, one);
+    session_free(one);
 }
 
 /* Whom a new session of `len` partitions may replace; NULL: nobody. */
@@ -309,8 +322,8 @@ struct fetch_session *fetch_session_new(struct fetch_sessions *s, bool topic_ids
     one->topic_ids = topic_ids;
     one->created_us = one->used_us = s->core->now_us;
     list_init(&one->order);
-    map_add(&s->by_id, map_hash_u64((uint32_t)id, s->seed), &one->link);
-    list_add_last(&s->by_age, &one->age);
+    one->seed = s->seed;
+    enter(s, one);
     for (int32_t i = 0; i < count; i++) {
         if (put(s, one, &entries[i]) != OK) {
             fetch_session_drop(s, one);
@@ -325,12 +338,13 @@ static void forget(struct fetch_sessions *s, struct fetch_session *one,
 {
     for (int32_t i = 0; i < in->partitions.len; i++) {
         /* Looked up each time: it goes with its last partition. */
-        struct session_topic *t = find_topic(s, one, &(struct topic_key){in->topic, in->topic_id});
+        struct session_topic *t = find_topic(one, &(struct topic_key){in->topic, in->topic_id});
         struct session_partition *p =
-            t == NULL ? NULL : find_partition(s, one, t, in->partitions.at[i]);
+            t == NULL ? NULL : find_partition(one, t, in->partitions.at[i]);
 
         if (p != NULL) {
-            drop_partition(s, one, p);
+            drop_partition(one, p);
+            s->partitions--;
         }
     }
 }
@@ -378,4 +392,42 @@ bool fetch_session_note(struct fetch_session *one, struct session_partition *p,
         list_add_last(&one->order, &p->order);
     }
     return differs;
+}
+
+/* ---- moving to another core ---- */
+
+static void *move_take(struct core *from, int32_t id)
+{
+    struct fetch_sessions *s = from->fetch_sessions;
+    struct fetch_session *one = fetch_session_find(s, id);
+
+    if (one != NULL) {
+        leave(s, one);
+    }
+    return one;
+}
+
+static void move_put(struct core *to, void *state)
+{
+    struct fetch_sessions *s = to == NULL ? NULL : fetch_sessions_of(to);
+    struct fetch_session *one = state;
+    size_t len = fetch_session_len(one);
+
+    if (s == NULL || fetch_session_find(s, one->id) != NULL ||
+        s->partitions + len > FETCH_SESSION_PARTITIONS_MAX || !make_room(s, len)) {
+        session_free(one);
+        return;
+    }
+    one->used_us = to->now_us;
+    one->created_us = MIN(one->created_us, to->now_us); /* the other core's turn began later */
+    enter(s, one);
+}
+
+void fetch_session_used(struct request *rq, int32_t id)
+{
+    static const struct client_state_kind kind = {move_take, move_put};
+
+    if (id != 0) {
+        rq->client_state = (struct client_state){&kind, id};
+    }
 }

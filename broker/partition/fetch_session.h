@@ -1,7 +1,7 @@
 /* broker/partition/fetch_session.h: incremental fetch sessions (KIP-227): what a client fetches, remembered, so that it
  * names only what changes and is answered only with what is new.
  *
- * A core keeps the sessions of its connections; one that comes back by another core is told
+ * A core keeps the sessions of its connections, and a session follows its connection. A client that reconnects to another core is told
  * FETCH_SESSION_ID_NOT_FOUND and begins anew, which clients do anyway. Refusing a session (id 0) is always
  * right. A session's partitions stay as they are between an update and the next: whoever finds it
  * again by id and epoch may use pointers he got before.
@@ -10,7 +10,7 @@
 
 #include "base/hash_map.h"
 #include "base/list.h"
-#include "broker/core/core.h"
+#include "broker/core/request.h"
 #include "schema/fetch.h"
 
 struct fetch_sessions;
@@ -37,6 +37,7 @@ struct fetch_session {
     int32_t id;
     int32_t epoch; /* of the next request */
     bool topic_ids;
+    uint64_t seed; /* of the two maps */
     struct map topics, partitions;
     struct list order; /* struct session_partition: who got bytes last comes last */
     uint64_t created_us, used_us;
@@ -53,6 +54,9 @@ struct session_entry {
 /* The core's sessions; made at the first call. NULL: no memory. */
 struct fetch_sessions *fetch_sessions_of(struct core *c);
 void fetch_sessions_free(struct core *c);
+
+/* The request has used this session, so the session moves with its connection. 0: none. */
+void fetch_session_used(struct request *rq, int32_t id);
 
 /* NULL when there is none. */
 struct fetch_session *fetch_session_find(struct fetch_sessions *s, int32_t id);

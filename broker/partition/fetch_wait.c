@@ -222,7 +222,10 @@ void fetch_start(struct fetch *f)
         part->visited = visited;
         part->woken = woken;
         part->context = f;
-        f->live += part->settled ? 0 : 1;
+        if (!part->settled) {
+            f->live++;
+            request_uses_partition(f->rq, &part->op.topic_id, part->op.partition);
+        }
     }
     request_hold(f->rq);
     start_round(f);

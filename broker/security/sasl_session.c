@@ -276,12 +276,12 @@ static void exchange_begin(struct request *rq, const struct sasl_offer *offer)
             request_close(rq, "out of memory for a login");
             return;
         }
-        s->core = rq->core;
         s->offer = offer;
         arena_init(&s->arena, ARENA_BYTES_MAX);
         login->session = s;
         login->session_free = connection_ended;
     }
+    s->core = rq->core; /* the connection may have moved since its last login */
     s->is_repeated = login->state == LOGIN_DONE;
     s->changes_mechanism = s->offer != offer;
     login_begin(login, rq->version);

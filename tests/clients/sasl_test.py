@@ -223,6 +223,21 @@ def sessions_expire_unless_they_authenticate_again():
             until(lambda: not client.is_served(), "the session's end")
 
 
+def a_connection_keeps_its_login_and_fetch_session_on_another_core():
+    """A connection moves to the core of the partition that it uses, and these partitions are spread over four cores."""
+    with SaslNode(SHA_256, INITIAL, "connections.max.reauth.ms=3600000", "weir.cores=4") as node, node.client() as client:
+        client.scram("admin", "a,]=secret")
+        client.create("spread", 8)
+        for partition in range(8):
+            topics = [{"topic": "spread", "partitions": [{"partition": partition, "fetch_offset": 0, "partition_max_bytes": 1000}]}]
+            session = 0
+            for epoch in range(20):
+                answer = accept(client.call("fetch", 12, session_id=session, session_epoch=epoch, topics=topics), "fetch")
+                assert answer["session_id"] != 0 and session in (0, answer["session_id"])
+                session = answer["session_id"]
+            client.scram("admin", "a,]=secret")
+
+
 def a_jaas_file_has_a_section_per_listener():
     with tempfile.TemporaryDirectory() as folder:
         path = pathlib.Path(folder, "jaas.conf")
@@ -266,6 +281,7 @@ with SaslNode(PASSWORDS, PLAIN_USERS, INITIAL, TOKENS, "delegation.token.expiry.
     else:
         tests.test(kcat_logs_in, broker)
 tests.test(sessions_expire_unless_they_authenticate_again)
+tests.test(a_connection_keeps_its_login_and_fetch_session_on_another_core)
 tests.test(a_jaas_file_has_a_section_per_listener)
 tests.test(users_wait_for_the_feature_level)
 tests.test(wrong_settings_stop_the_start)

@@ -361,3 +361,32 @@ TEST(a_session_by_name_follows_a_topic_that_was_made_anew)
     served_end(s);
     rig_end(rig);
 }
+
+TEST(a_session_moves_to_another_core_with_its_partitions)
+{
+    struct rig *rig = rig_new(arena, 2);
+
+    rig_topic(rig, "t", 4, NULL);
+    struct served *s = rig_fetch(rig, 0, 12, full(rig, "t", 4));
+    rig_run(rig);
+    struct client_state state = s->rq.client_state;
+    CHECK_EQ(state.id, s->out.fetch.session_id);
+    CHECK_EQ(s->rq.partition_cores, 3);
+    served_end(s);
+
+    state.kind->put(&rig->cores[1], state.kind->take(&rig->cores[0], state.id));
+    CHECK(state.kind->take(&rig->cores[0], state.id) == NULL);
+    struct fetch_request *in = full(rig, "t", 4); /* names the same partitions again */
+    in->session_id = state.id;
+    in->session_epoch = 1;
+    s = rig_fetch(rig, 1, 12, in);
+    rig_run(rig);
+    CHECK_EQ(s->out.fetch.error_code, KAFKA_NONE);
+    CHECK_EQ(s->out.fetch.session_id, state.id);
+    CHECK_EQ(s->out.fetch.responses.len, 0);
+    served_end(s);
+
+    state.kind->put(NULL, state.kind->take(&rig->cores[1], state.id));
+    check_error(rig, 12, next(rig, state.id, 2), KAFKA_FETCH_SESSION_ID_NOT_FOUND);
+    rig_end(rig);
+}
