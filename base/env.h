@@ -48,6 +48,8 @@ enum env_interest { ENV_READABLE = 1, ENV_WRITABLE = 2 };
 
 enum env_event_kind { ENV_EVENT_SOCKET, ENV_EVENT_JOB };
 
+enum { ENV_POLL_ENDED = -1 }; /* see env_lane_run_in_place() */
+
 struct env_event {
     enum env_event_kind kind;
     uint32_t ready; /* SOCKET: enum env_interest bits; both on hang-up, so the next call tells */
@@ -138,6 +140,7 @@ struct env_vtable {
     /* helpers and actors */
     enum err (*lane_new)(struct env *, const char *name, int width, struct env_lane **out);
     void (*lane_lower_priority)(struct env *, struct env_lane *);
+    void (*lane_run_in_place)(struct env *, struct env_lane *);
     void (*lane_free)(struct env *, struct env_lane *);
     void (*job_submit)(struct env *, struct env_lane *, struct env_job *);
     void (*each)(struct env *, uint32_t count, env_each_step *step, void *context);
@@ -343,6 +346,14 @@ static inline enum err env_lane_new(struct env *e, const char *name, int width,
 static inline void env_lane_lower_priority(struct env *e, struct env_lane *l)
 {
     e->v->lane_lower_priority(e, l);
+}
+/* Before the first job of a lane of width 1, for short jobs whose latency matters. Instead of sleeping in its next env_poll(), the
+ * actor that submitted a job may run it there. A second thread runs the actor's steps meanwhile, so the actor never blocks.
+ * For that actor, this means: a step keeps no state across env_poll(); a poll may end early; and if it returns ENV_POLL_ENDED, the
+ * step must return false at once. The lane is freed only after the actor has ended. */
+static inline void env_lane_run_in_place(struct env *e, struct env_lane *l)
+{
+    e->v->lane_run_in_place(e, l);
 }
 /* Waits for its jobs to end. */
 static inline void env_lane_free(struct env *e, struct env_lane *l)

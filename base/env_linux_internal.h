@@ -4,7 +4,8 @@
  *     env_linux_file.c    files
  *     env_linux_net.c     sockets
  *     env_linux_poll.c    pollers and wake-ups
- *     env_linux_jobs.c    lanes, helper threads, actors
+ *     env_linux_jobs.c    lanes and helper threads
+ *     env_linux_actor.c   the threads of an actor
  *     env_linux_network.c which addresses the machine has
  *     env_linux_limits.c  what the machine and its control groups allow
  */
@@ -13,7 +14,10 @@
 #include "base/env_linux.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <stdatomic.h>
+
+enum { ENV_LINUX_NAME_BYTES = 16 }; /* of a thread */
 
 /* What a caller should do about an errno. */
 enum err env_linux_error(int number);
@@ -30,6 +34,28 @@ void env_linux_file_calls(struct env_vtable *v);
 void env_linux_net_calls(struct env_vtable *v);
 void env_linux_poll_calls(struct env_vtable *v);
 void env_linux_job_calls(struct env_vtable *v);
+void env_linux_actor_calls(struct env_vtable *v);
+
+/* Starts a thread that no signal interrupts, except those of its own faults. Returns 0 or an errno. */
+int env_linux_thread_create(const char *name, size_t stack_bytes, void *(*run)(void *),
+                            void *context, pthread_t *out);
+
+/* The calling actor takes this job to run it in place, and calls env_linux_lane_resume() later. False: it cannot, or the
+ * caller is no actor. */
+bool env_linux_actor_defer(struct env_lane *l, struct env_job *job);
+/* Lets the helper continue, beginning with `not_run` unless that is NULL. */
+void env_linux_lane_resume(struct env_lane *l, struct env_job *not_run);
+/* Called before each epoll_wait() of a poller. It may run a deferred job or do the waiting, and changes the timeout to what
+ * is left for epoll_wait(). False: the actor has ended on its other thread, and the poller must not be touched. */
+bool env_linux_actor_wait(int64_t *timeout_us);
+
+int env_linux_poller_epoll(const struct env_poller *p);
+/* Each time that this descriptor becomes readable, a wait ends without an event. False: errno says why not. */
+bool env_linux_poller_add_wake(struct env_poller *p, int descriptor);
+/* Makes the poller's epoll readable, even if nobody sleeps. Any thread, and signal handlers. */
+void env_linux_poller_interrupt(struct env_poller *p);
+/* The poller's actor does not sleep, so a wake needs no system call. */
+void env_linux_poller_awake(struct env_poller *p);
 
 /* Gives a finished job to its home poller. Any thread. */
 void env_linux_job_done(struct env_job *job);

@@ -1,4 +1,4 @@
-/* base/env_linux_jobs.c: helper threads for what blocks, and threads for actors.
+/* base/env_linux_jobs.c: helper threads for what blocks.
  *
  * WHY      A file may take as long as it likes, and an actor must not wait for it: so blocking calls are jobs,
  *          run by the threads of a lane. A lane is one queue, so with one thread it keeps order.
@@ -7,6 +7,8 @@
  * OWNER    A lane's queue and counts are under its lock. A job belongs to env from submit to its event.
  * FAILURE  No thread can be started: the threads there are do the work later; with none at all the job is
  *          run where it was submitted. That stalls the actor, but nothing is lost or out of order.
+ * IN PLACE An idle lane may leave a job to the actor that submits it (env_linux_actor.c). The lane is paused until that job has
+ *          ended or is handed back, so the order stays.
  * EACH     The caller works as well, so that without any thread the steps run one after the other.
  * LIMITS   LANE_WIDTH_MAX threads in a lane; EACH_WIDTH_MAX for steps, one for every EACH_STEPS_MIN of them. The queue
  *          is bounded by the owner of the jobs.
@@ -27,10 +29,8 @@ enum {
     LANE_WIDTH_MAX = 64,
     EACH_WIDTH_MAX = 32,
     EACH_STEPS_MIN = 4,
-    NAME_BYTES = 16,
     LOW_NICENESS = 5,               /* about a quarter of a processor that another thread wants */
     LOW_SLICE_NS = 4 * 1000 * 1000, /* longer than the kernel's default */
-    ACTOR_STACK_BYTES = 1 << 20
 };
 
 #ifdef TEST_HOOKS
@@ -40,26 +40,20 @@ enum { HELPER_STACK_BYTES = 256 << 10 };
 #endif
 
 struct env_lane {
-    char name[NAME_BYTES];
+    char name[ENV_LINUX_NAME_BYTES];
     int width;
     pthread_mutex_t lock;
     pthread_cond_t changed;
     struct env_job *first, *last; /* waiting, oldest first */
     int queued;
     int idle, started; /* threads */
-    bool ending, has_low_priority;
+    bool ending, has_low_priority, runs_in_place;
+    bool is_paused; /* an actor has its next job */
     pthread_t threads[];
 };
 
-struct env_thread {
-    pthread_t thread;
-    bool (*step)(void *);
-    void *context;
-};
-
-/* Starts a thread that no signal interrupts, but for those that a fault of its own raises. */
-static int start(const char *name, size_t stack_bytes, void *(*run)(void *), void *context,
-                 pthread_t *out)
+int env_linux_thread_create(const char *name, size_t stack_bytes, void *(*run)(void *),
+                            void *context, pthread_t *out)
 {
     static const int own_faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP, SIGPROF};
     pthread_attr_t how;
@@ -79,7 +73,7 @@ static int start(const char *name, size_t stack_bytes, void *(*run)(void *), voi
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     (void)pthread_attr_destroy(&how);
     if (number == 0) {
-        char short_name[NAME_BYTES];
+        char short_name[ENV_LINUX_NAME_BYTES];
         (void)snprintf(short_name, sizeof(short_name), "%s", name);
         (void)pthread_setname_np(*out, short_name);
     }
@@ -96,7 +90,7 @@ static void run_job(struct env_job *job)
 /* The next job; NULL when the lane ends. The caller holds the lock. */
 static struct env_job *take_job(struct env_lane *l)
 {
-    while (l->first == NULL && !l->ending) {
+    while ((l->first == NULL || l->is_paused) && !l->ending) {
         l->idle++;
         (void)pthread_cond_wait(&l->changed, &l->lock);
         l->idle--;
@@ -169,6 +163,13 @@ static void lane_lower_priority(struct env *e, struct env_lane *l)
     l->has_low_priority = true;
 }
 
+static void lane_run_in_place(struct env *e, struct env_lane *l)
+{
+    (void)e;
+    ASSERT(l->started == 0 && l->width == 1);
+    l->runs_in_place = true;
+}
+
 static void lane_free(struct env *e, struct env_lane *l)
 {
     (void)e;
@@ -176,6 +177,7 @@ static void lane_free(struct env *e, struct env_lane *l)
         return;
     }
     (void)pthread_mutex_lock(&l->lock);
+    ASSERT(!l->is_paused);
     l->ending = true;
     (void)pthread_cond_broadcast(&l->changed);
     (void)pthread_mutex_unlock(&l->lock);
@@ -195,20 +197,45 @@ static void job_submit(struct env *e, struct env_lane *l, struct env_job *job)
     job->next = NULL;
     (void)pthread_mutex_lock(&l->lock);
     ASSERT(!l->ending);
+    if (l->runs_in_place && l->idle == 1 && l->queued == 0 && !l->is_paused &&
+        env_linux_actor_defer(l, job)) {
+        l->is_paused = true;
+        (void)pthread_mutex_unlock(&l->lock);
+        return;
+    }
     /* An idle thread may already have been called for a job that still waits here. */
     if (l->queued >= l->idle && l->started < l->width &&
-        start(l->name, HELPER_STACK_BYTES, help, l, &l->threads[l->started]) == 0) {
+        env_linux_thread_create(l->name, HELPER_STACK_BYTES, help, l, &l->threads[l->started]) ==
+            0) {
         l->started++;
     }
-    bool nobody = l->started == 0;
+    bool nobody = l->started == 0, is_paused = l->is_paused;
     if (!nobody) {
         l->last = *(l->first == NULL ? &l->first : &l->last->next) = job;
         l->queued++;
     }
     (void)pthread_mutex_unlock(&l->lock);
-    (void)pthread_cond_signal(&l->changed); /* after the lock, or who wakes would wait for that */
     if (nobody) {
         run_job(job);
+    } else if (!is_paused) {
+        (void)pthread_cond_signal(&l->changed); /* after the unlock, or the helper waits for it */
+    }
+}
+
+void env_linux_lane_resume(struct env_lane *l, struct env_job *not_run)
+{
+    (void)pthread_mutex_lock(&l->lock);
+    l->is_paused = false;
+    if (not_run != NULL) {
+        not_run->next = l->first;
+        l->last = l->first == NULL ? not_run : l->last;
+        l->first = not_run;
+        l->queued++;
+    }
+    bool has_jobs = l->first != NULL;
+    (void)pthread_mutex_unlock(&l->lock);
+    if (has_jobs) {
+        (void)pthread_cond_signal(&l->changed);
     }
 }
 
@@ -237,8 +264,8 @@ static void each(struct env *e, uint32_t count, env_each_step *step, void *conte
     pthread_t threads[EACH_WIDTH_MAX];
 
     (void)e;
-    while (started < width &&
-           start("each", HELPER_STACK_BYTES, each_help, &a, &threads[started]) == 0) {
+    while (started < width && env_linux_thread_create("each", HELPER_STACK_BYTES, each_help, &a,
+                                                      &threads[started]) == 0) {
         started++;
     }
     (void)each_help(&a);
@@ -247,52 +274,13 @@ static void each(struct env *e, uint32_t count, env_each_step *step, void *conte
     }
 }
 
-static void *act(void *context)
-{
-    struct env_thread *t = context;
-
-    while (t->step(t->context)) {
-    }
-    return NULL;
-}
-
-static enum err thread_start(struct env *e, const char *name, bool (*step)(void *), void *context,
-                             struct env_thread **out)
-{
-    struct env_thread *t = mem_zalloc(1, sizeof(*t));
-
-    (void)e;
-    if (t == NULL) {
-        return fail(ERR_NOMEM, "no memory for thread %s", name);
-    }
-    t->step = step;
-    t->context = context;
-    int number = start(name, ACTOR_STACK_BYTES, act, t, &t->thread);
-    if (number != 0) {
-        mem_free(t);
-        return fail(ERR_LIMIT, "start thread %s: %s", name, env_linux_error_text(number));
-    }
-    *out = t;
-    return OK;
-}
-
-static void thread_join(struct env *e, struct env_thread *t)
-{
-    (void)e;
-    if (t == NULL) {
-        return;
-    }
-    (void)pthread_join(t->thread, NULL);
-    mem_free(t);
-}
-
 void env_linux_job_calls(struct env_vtable *v)
 {
     v->lane_new = lane_new;
     v->lane_lower_priority = lane_lower_priority;
+    v->lane_run_in_place = lane_run_in_place;
     v->lane_free = lane_free;
     v->job_submit = job_submit;
     v->each = each;
-    v->thread_start = thread_start;
-    v->thread_join = thread_join;
+    env_linux_actor_calls(v);
 }

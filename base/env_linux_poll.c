@@ -65,6 +65,18 @@ static void poller_free(struct env *e, struct env_poller *p)
     mem_free(p);
 }
 
+int env_linux_poller_epoll(const struct env_poller *p)
+{
+    return p->epoll;
+}
+
+bool env_linux_poller_add_wake(struct env_poller *p, int descriptor)
+{
+    struct epoll_event wake = {.events = EPOLLIN | EPOLLET, .data.ptr = p};
+
+    return epoll_ctl(p->epoll, EPOLL_CTL_ADD, descriptor, &wake) == 0;
+}
+
 static enum err poller_new(struct env *e, struct env_poller **out)
 {
     struct env_poller *p = mem_pages(sizeof(*p)); /* alone on its page: others write to it */
@@ -74,9 +86,7 @@ static enum err poller_new(struct env *e, struct env_poller **out)
     }
     *p = (struct env_poller){.epoll = epoll_create1(EPOLL_CLOEXEC),
                              .eventfd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-    struct epoll_event wake = {.events = EPOLLIN | EPOLLET, .data.ptr = p};
-    if (p->epoll < 0 || p->eventfd < 0 ||
-        epoll_ctl(p->epoll, EPOLL_CTL_ADD, p->eventfd, &wake) != 0) {
+    if (p->epoll < 0 || p->eventfd < 0 || !env_linux_poller_add_wake(p, p->eventfd)) {
         enum err result = fail_errno(errno, "make", "a poller");
         poller_free(e, p);
         return result;
@@ -111,16 +121,24 @@ static enum err watch(struct env *e, struct env_poller *p, int socket, uint32_t 
                : fail_errno(errno, "watch", "a socket");
 }
 
+void env_linux_poller_interrupt(struct env_poller *p)
+{
+    (void)eventfd_write(p->eventfd, 1); /* refused only near 2^64, when it is readable anyway */
+}
+
+void env_linux_poller_awake(struct env_poller *p)
+{
+    if (atomic_load_explicit(&p->sleeping, memory_order_relaxed)) {
+        atomic_store(&p->sleeping, false);
+    }
+}
+
 void env_linux_wake(struct env *e, struct env_poller *p)
 {
-    const uint64_t one = 1;
-
     (void)e;
     atomic_store(&p->signal, true);
-    if (atomic_load(&p->sleeping) && atomic_exchange(&p->sleeping, false) &&
-        write(p->eventfd, &one, sizeof(one)) < 0) {
-        /* Only a counter near 2^64 is refused, and then it is readable anyway. */
-        return;
+    if (atomic_load(&p->sleeping) && atomic_exchange(&p->sleeping, false)) {
+        env_linux_poller_interrupt(p);
     }
 }
 
@@ -184,11 +202,12 @@ static int wait_for_sockets(struct env_poller *p, struct epoll_event *events, in
             timeout_us = 0;
         }
     }
+    if (!env_linux_actor_wait(&timeout_us)) {
+        return ENV_POLL_ENDED;
+    }
     int n = wait_events(p, events, max, timeout_us);
     ASSERT(n >= 0 || errno == EINTR); /* the rest is a wrong descriptor or argument */
-    if (atomic_load_explicit(&p->sleeping, memory_order_relaxed)) {
-        atomic_store(&p->sleeping, false);
-    }
+    env_linux_poller_awake(p);
     if (atomic_load_explicit(&p->signal, memory_order_relaxed)) {
         atomic_exchange(&p->signal, false);
     }
@@ -212,6 +231,9 @@ static int poll_events(struct env *e, struct env_poller *p, struct env_event *ev
     (void)e;
     ASSERT(max >= 2);
     int n = wait_for_sockets(p, found, MIN(max / 2, (int)EVENTS_MAX), timeout_us);
+    if (n == ENV_POLL_ENDED) {
+        return n;
+    }
     for (int i = 0; i < n; i++) {
         if (found[i].data.ptr != p) {
             events[count++] = (struct env_event){.kind = ENV_EVENT_SOCKET,

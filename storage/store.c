@@ -286,6 +286,7 @@ enum err store_new(const struct store_config *config, struct store **out)
         e = env_lane_new(s->env, "journal", 1, &s->journal_lane);
     }
     if (e == OK) {
+        env_lane_run_in_place(s->env, s->journal_lane);
         e = env_lane_new(s->env, "flush", 1, &s->flush_lane);
     }
     if (e == OK) {

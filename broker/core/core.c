@@ -342,7 +342,8 @@ static int64_t poll_timeout_us(const struct core *c)
     return next <= c->now_us ? 0 : (int64_t)MIN(next - c->now_us, (uint64_t)INT64_MAX);
 }
 
-/* Waits if there is nothing to do; returns the number of events. */
+/* Waits if there is nothing to do; returns the number of events, or ENV_POLL_ENDED. Other turns may run during the wait,
+ * on the core's other thread (env_lane_run_in_place()). */
 static int poll_events(struct core *c, struct env_event *events)
 {
     bool busy =
@@ -355,6 +356,9 @@ static int poll_events(struct core *c, struct env_event *events)
         timeout_us = 0;
     }
     int n = env_poll(c->env, c->poller, events, CORE_EVENTS_PER_TURN, timeout_us);
+    if (n == ENV_POLL_ENDED) {
+        return n;
+    }
     mailbox_awake(c);
     if (timeout_us != 0) {
         c->stats.sleeps++;
@@ -425,6 +429,9 @@ bool core_turn(void *context)
     c->stats.turns++;
     c->stats.turns_slow += before_us > 0 && c->now_us - before_us > TURN_US_MAX;
     int n = poll_events(c, events);
+    if (n == ENV_POLL_ENDED) {
+        return false;
+    }
     for (int i = 0; i < n; i++) {
         handle_event(c, &events[i]);
     }
