@@ -19,6 +19,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "storage/reserve.h"
 
@@ -32,12 +33,22 @@ enum {
     LIVES_BITS = 12,  /* of a boot number; the rest are starts of the node */
 };
 
-static const struct raft_options options = {.election_ms = ELECTION_MS,
-                                            .beat_ms = BEAT_MS,
-                                            .append_bytes_max = RAFT_GROUP_APPEND_BYTES,
-                                            .window_bytes = WINDOW_BYTES,
-                                            .window_messages = WINDOW_MESSAGES,
-                                            .commit_at_once = true};
+#define OPTIONS(at_once)                                                           \
+    {                                                                              \
+        .election_ms = ELECTION_MS, .beat_ms = BEAT_MS,                            \
+        .append_bytes_max = RAFT_GROUP_APPEND_BYTES, .window_bytes = WINDOW_BYTES, \
+        .window_messages = WINDOW_MESSAGES, .commit_at_once = (at_once)            \
+    }
+
+/* Sending each new commit index at once doubles the messages of a lightly loaded partition. So it waits for the next append or
+ * heartbeat, unless followers act on it: they apply the metadata log, and with a replica selector they serve consumers. */
+static const struct raft_options *options_of(const struct raft_group *g)
+{
+    static const struct raft_options prompt = OPTIONS(true), lazy = OPTIONS(false);
+    bool followers_serve = config_text(g->core->config, CONFIG_REPLICA_SELECTOR_CLASS).len > 0;
+
+    return g->config.remembers || followers_serve ? &prompt : &lazy;
+}
 
 static uint32_t configurations_of(const struct raft_group *g, struct raft_configuration out[2],
                                   uint64_t index[2])
@@ -112,7 +123,7 @@ static void start_raft(struct raft_group *g)
     plog_committed_set(g->log, g->commit);
     g->raft = raft_init(
         memory,
-        &(struct raft_start){.options = &options,
+        &(struct raft_start){.options = options_of(g),
                              .log = &raft_group_log_functions,
                              .context = g,
                              .replica_id = g->config.replica_id,
