@@ -1,4 +1,5 @@
 /* tests/unit/group_begin_test.c: a replica whose disk has lost some of its log begins only where the others can do without it. */
+#include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "broker/replica/raft_group_internal.h"
 #include "broker/replica/replica_id.h"
@@ -14,6 +15,7 @@ enum { LOG = 1, TERM = 2, TRIES = 10 };
 struct stage {
     struct sim *sim;
     struct storage_host *host;
+    struct config *config;
     struct node node;
     struct core core;
     struct raft_group group;
@@ -33,6 +35,7 @@ static void group_set(struct stage *s)
 
     memset(&s->core, 0, sizeof(s->core));
     s->core.node = &s->node;
+    s->core.config = s->config;
     s->core.env = sim_node_env(s->host->node);
     timer_wheel_init(&s->core.timers, 0);
     memset(&s->group, 0, sizeof(s->group));
@@ -55,6 +58,7 @@ static struct stage *stage_new(struct arena *arena, int voters, int32_t last_ter
     uint64_t ticket;
 
     s->sim = sim_new(1, NULL);
+    CHECK_OK(config_new(&s->config));
     s->node.starts = 1;
     s->host = storage_host_new(s->sim, sim_node_add(s->sim, "10.0.0.1"));
     CHECK_OK(storage_start(s->host, 1));
@@ -82,6 +86,7 @@ static void stage_free(struct stage *s)
     mem_free(s->group.raft);
     storage_host_free(s->host);
     sim_free(s->sim);
+    config_free(s->config);
 }
 
 static bool begins(struct stage *s)
