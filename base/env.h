@@ -35,6 +35,22 @@ struct env_slice {
     size_t len;
 };
 
+enum { ENV_WRITES_MAX = 16 };
+
+/* One of the writes of env_write_all(). */
+struct env_write {
+    int file;
+    struct env_slice bytes;
+    uint64_t position;
+    struct err_kept *outcome; /* receives its error */
+};
+
+/* One of the files of env_sync_each(). */
+struct env_sync {
+    int file;
+    struct err_kept *outcome; /* receives its error */
+};
+
 enum env_open_flag {
     ENV_OPEN_READ = 0,
     ENV_OPEN_WRITE = 1,     /* read and write */
@@ -96,7 +112,9 @@ struct env_vtable {
     enum err (*read)(struct env *, int file, void *to, size_t len, uint64_t position, size_t *got);
     enum err (*write)(struct env *, int file, const struct env_slice *slices, int count,
                       uint64_t position);
+    void (*write_all)(struct env *, struct env_write *writes, int count);
     enum err (*sync)(struct env *, int file);
+    void (*sync_each)(struct env *, struct env_sync *files, int count);
     enum err (*sync_dir)(struct env *, const char *path);
     enum err (*sync_all)(struct env *, int file);
     enum err (*truncate)(struct env *, int file, uint64_t bytes);
@@ -191,11 +209,22 @@ static inline enum err env_write(struct env *e, int file, const struct env_slice
 {
     return e->v->write(e, file, slices, count, position);
 }
+/* B. Up to ENV_WRITES_MAX writes to different files, each as env_write(), in any order. Direct writes that do not make their
+ * files longer reach the disk together, which is much cheaper than one by one. */
+static inline void env_write_all(struct env *e, struct env_write *writes, int count)
+{
+    e->v->write_all(e, writes, count);
+}
 /* B. fdatasync. After a failure nothing written since the last success may be believed; never call it
  * again on this file hoping for better (P5). */
 static inline enum err env_sync(struct env *e, int file)
 {
     return e->v->sync(e, file);
+}
+/* B. env_sync() for up to ENV_WRITES_MAX files at the same time, so that they share the flush of the disk's cache. */
+static inline void env_sync_each(struct env *e, struct env_sync *files, int count)
+{
+    e->v->sync_each(e, files, count);
 }
 /* B. Makes creations, renames and removals inside the directory durable. */
 static inline enum err env_sync_dir(struct env *e, const char *path)

@@ -13,11 +13,6 @@
 #include <sys/random.h>
 #include <time.h>
 
-struct env_linux {
-    struct env env; /* first */
-    struct env_vtable calls;
-};
-
 /* For the signal handler. */
 static struct {
     _Atomic(struct env *) env;
@@ -102,6 +97,7 @@ enum err env_linux_new(struct env **out)
     env_linux_net_calls(&e->calls);
     env_linux_poll_calls(&e->calls);
     env_linux_job_calls(&e->calls);
+    env_linux_write_init(e);
     e->env.v = &e->calls;
     *out = &e->env;
     return OK;
@@ -117,6 +113,7 @@ void env_linux_free(struct env *e)
     if (atomic_compare_exchange_strong(&stop.env, &mine, NULL)) {
         atomic_store(&stop.wake, NULL);
     }
+    env_linux_write_deinit(CONTAINER_OF(e, struct env_linux, env));
     mem_free(CONTAINER_OF(e, struct env_linux, env));
 }
 

@@ -32,8 +32,7 @@ static_assert(sizeof(off_t) == 8, "files are large");
 static_assert(sizeof(struct env_slice) == sizeof(struct iovec), "same layout");
 static_assert(offsetof(struct env_slice, len) == offsetof(struct iovec, iov_len), "same layout");
 
-/* fail() for a call on an open file. */
-static enum err file_error(int number, const char *doing, int file)
+enum err env_linux_file_error(int number, const char *doing, int file)
 {
     char link[64], path[ENV_PATH_BYTES];
 
@@ -97,7 +96,7 @@ static enum err file_read(struct env *e, int file, void *to, size_t len, uint64_
             break;
         }
         if (n < 0 && !call_again(errno, file)) {
-            return file_error(errno, "read", file);
+            return env_linux_file_error(errno, "read", file);
         }
         done += n < 0 ? 0 : (size_t)n;
     }
@@ -149,10 +148,10 @@ static enum err file_write(struct env *e, int file, const struct env_slice *slic
     while (c.count > 0) {
         ssize_t n = pwritev(file, v, fill(&c, v), (off_t)position);
         if (n == 0) {
-            return file_error(EIO, "write (no progress)", file);
+            return env_linux_file_error(EIO, "write (no progress)", file);
         }
         if (n < 0 && !call_again(errno, file)) {
-            return file_error(errno, "write", file);
+            return env_linux_file_error(errno, "write", file);
         }
         if (n > 0) {
             advance(&c, (size_t)n);
@@ -165,7 +164,7 @@ static enum err file_write(struct env *e, int file, const struct env_slice *slic
 static enum err file_sync(struct env *e, int file)
 {
     (void)e;
-    return fdatasync(file) == 0 ? OK : file_error(errno, "sync", file);
+    return fdatasync(file) == 0 ? OK : env_linux_file_error(errno, "sync", file);
 }
 
 static enum err folder_sync(struct env *e, const char *path)
@@ -183,7 +182,7 @@ static enum err folder_sync(struct env *e, const char *path)
 static enum err file_sync_all(struct env *e, int file)
 {
     (void)e;
-    return syncfs(file) == 0 ? OK : file_error(errno, "sync the file system of", file);
+    return syncfs(file) == 0 ? OK : env_linux_file_error(errno, "sync the file system of", file);
 }
 
 static enum err file_truncate(struct env *e, int file, uint64_t bytes)
@@ -194,7 +193,7 @@ static enum err file_truncate(struct env *e, int file, uint64_t bytes)
     do {
         failed = ftruncate(file, (off_t)bytes);
     } while (failed != 0 && errno == EINTR);
-    return failed == 0 ? OK : file_error(errno, "truncate", file);
+    return failed == 0 ? OK : env_linux_file_error(errno, "truncate", file);
 }
 
 static enum err file_allocate(struct env *e, int file, uint64_t position, uint64_t len)
@@ -209,7 +208,7 @@ static enum err file_allocate(struct env *e, int file, uint64_t position, uint64
         failed = fallocate(file, FALLOC_FL_KEEP_SIZE, (off_t)position, (off_t)len);
     } while (failed != 0 && errno == EINTR);
     if (failed != 0 && errno != EOPNOTSUPP && errno != ENOSYS) {
-        return file_error(errno, "allocate", file);
+        return env_linux_file_error(errno, "allocate", file);
     }
     return OK;
 }
@@ -220,7 +219,7 @@ static enum err file_size(struct env *e, int file, uint64_t *out)
 
     (void)e;
     if (fstat(file, &s) != 0) {
-        return file_error(errno, "get the size of", file);
+        return env_linux_file_error(errno, "get the size of", file);
     }
     *out = (uint64_t)s.st_size;
     return OK;
@@ -375,7 +374,7 @@ static enum err file_read_cached(struct env *e, int file, void *to, size_t len, 
     if (n < 0) {
         bool cannot_tell = errno == EAGAIN || errno == EOPNOTSUPP || errno == ENOSYS ||
                            errno == EINTR || errno == EPERM;
-        return cannot_tell ? ERR_AGAIN : file_error(errno, "read", file);
+        return cannot_tell ? ERR_AGAIN : env_linux_file_error(errno, "read", file);
     }
     if ((size_t)n < len) { /* the end of the file, or the first page that is not there? */
         TRY(file_size(e, file, &size));

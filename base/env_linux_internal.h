@@ -2,6 +2,7 @@
  *
  *     env_linux.c         the table, clock, randomness, stop signals
  *     env_linux_file.c    files
+ *     env_linux_write.c   several writes or syncs at once
  *     env_linux_net.c     sockets
  *     env_linux_poll.c    pollers and wake-ups
  *     env_linux_jobs.c    lanes and helper threads
@@ -14,10 +15,25 @@
 #include "base/env_linux.h"
 
 #include <errno.h>
+#include <linux/aio_abi.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
 enum { ENV_LINUX_NAME_BYTES = 16 }; /* of a thread */
+enum { WRITE_CONTEXTS_MAX = 64 };
+
+/* Kernel contexts for io_submit(2) that no thread is using. */
+struct write_contexts {
+    pthread_mutex_t lock;
+    int count;
+    aio_context_t idle[WRITE_CONTEXTS_MAX];
+};
+
+struct env_linux {
+    struct env env; /* first */
+    struct env_vtable calls;
+    struct write_contexts write_contexts;
+};
 
 /* What a caller should do about an errno. */
 enum err env_linux_error(int number);
@@ -29,12 +45,17 @@ const char *env_linux_error_text(int number);
 #define fail_errno(number, doing, name) \
     fail(env_linux_error(number), "%s %s: %s", (doing), (name), env_linux_error_text(number))
 
+/* The same for a call on an open file. */
+enum err env_linux_file_error(int number, const char *doing, int file);
+
 /* The calls of a chapter, filled into the table. */
 void env_linux_file_calls(struct env_vtable *v);
 void env_linux_net_calls(struct env_vtable *v);
 void env_linux_poll_calls(struct env_vtable *v);
 void env_linux_job_calls(struct env_vtable *v);
 void env_linux_actor_calls(struct env_vtable *v);
+void env_linux_write_init(struct env_linux *e);
+void env_linux_write_deinit(struct env_linux *e);
 
 /* Starts a thread that no signal interrupts, except those of its own faults. Returns 0 or an errno. */
 int env_linux_thread_create(const char *name, size_t stack_bytes, void *(*run)(void *),

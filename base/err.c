@@ -73,6 +73,14 @@ void err_cause_restore(enum err e, const char *cause)
     crumbs.code = e;
 }
 
+void err_keep(struct err_kept *kept, enum err e)
+{
+    if (e != OK && kept->err == OK) {
+        kept->err = e;
+        (void)snprintf(kept->why, sizeof(kept->why), "%.159s", err_cause(e));
+    }
+}
+
 const char *err_crumb(void)
 {
     return crumbs.code == OK ? "" : err_crumb_at(0);

@@ -56,6 +56,15 @@ const char *err_cause(enum err e);
 /* Makes a cause that was kept with its code, for example by a job on another thread, the newest breadcrumb again. */
 void err_cause_restore(enum err e, const char *cause);
 
+/* The first error of some work with its cause, for another thread or for later. All zero: none so far. */
+struct err_kept {
+    enum err err;
+    char why[160];
+};
+
+/* Keeps `e` and err_cause(e), unless an error is kept already. */
+void err_keep(struct err_kept *kept, enum err e);
+
 /* The newest breadcrumb of the current event, "" if there is none. Only right after a call that always uses fail(). Same
  * validity. */
 const char *err_crumb(void);

@@ -11,8 +11,6 @@
 
 #include "base/mem.h"
 
-enum { BLOCK_BYTES = 4096 };
-
 enum err chunk_pool_new(uint32_t core, size_t bytes_max, struct chunk_pool **out)
 {
     struct chunk_pool *p = mem_zalloc(1, sizeof(*p));
@@ -81,8 +79,8 @@ struct chunk *chunk_new(struct chunk_pool *p, size_t bytes)
             drop_oldest(p);
         }
     }
-    if (c == NULL && bytes <= SIZE_MAX - sizeof(*c) - BLOCK_BYTES) {
-        c = mem_alloc(sizeof(*c) + bytes + (bytes < CHUNK_LAID_BYTES_MIN ? 0 : BLOCK_BYTES));
+    if (c == NULL && bytes <= SIZE_MAX - sizeof(*c)) {
+        c = mem_alloc(sizeof(*c) + bytes);
     }
     if (c == NULL) {
         return NULL;
@@ -91,16 +89,6 @@ struct chunk *chunk_new(struct chunk_pool *p, size_t bytes)
         .references = 1, .core = p->core, .bytes = bytes, .pool = p, .at = (uint8_t *)(c + 1)};
     p->bytes += bytes;
     return c;
-}
-
-void chunk_lay(struct chunk *c, uint64_t position)
-{
-    uint8_t *first = (uint8_t *)(c + 1);
-
-    ASSERT(c->used == 0);
-    if (c->bytes >= CHUNK_LAID_BYTES_MIN) {
-        c->at = first + (position - (uintptr_t)first) % BLOCK_BYTES;
-    }
 }
 
 void chunk_ref(struct chunk *c)

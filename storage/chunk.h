@@ -47,7 +47,6 @@ enum {
     CHUNK_BYTES_FIRST = 512, /* of a log: an idle replica never needs more */
     CHUNK_BYTES_MIN = 4 << 10,
     CHUNK_BYTES_MAX = 1 << 20,
-    CHUNK_LAID_BYTES_MIN = 128 << 10, /* from this size on chunk_lay() has room */
 };
 
 /* ERR_NOMEM. */
@@ -59,9 +58,6 @@ void chunk_pool_free(struct chunk_pool *p);
 
 /* One reference, for the caller. Clean chunks are dropped to stay within the budget. NULL: no memory. */
 struct chunk *chunk_new(struct chunk_pool *p, size_t bytes);
-/* An empty chunk of a log, whose first byte will have this position in its file. The bytes of a large one will lie in
- * memory as they will there, at the same place within a block (direct.h). */
-void chunk_lay(struct chunk *c, uint64_t position);
 /* Enters a chunk into a log's list at its place; the list takes the caller's reference. */
 void chunk_cache(struct chunk *c, struct list *log);
 /* Takes it out again and drops that reference. */

@@ -1,162 +1,155 @@
-/* storage/direct.c: large pieces go to the disk past the page cache.
+/* storage/direct.c: writes that bypass the page cache.
  *
- * WHY      The page cache costs a copy of every byte, and pages that the kernel must find, write and give up again: for a
- *          large stream more processor time than all else together.
- * BLOCKS   open(2) advises against cached and direct writes to the same bytes. So whole blocks go past the cache, once,
- *          and the parts of a block at both ends go through it, as the rest of such a block will:
+ * WHY      The page cache needs pages that the kernel must find, write and free again. For a busy log that takes more CPU time
+ *          than everything else together.
+ * STAGE    The bytes are copied into one buffer first, because chunks are neither aligned nor contiguous. The buffer is a huge
+ *          page if possible: the disk then gets each write as one piece, which was measured at twice the rate of 4 KiB pages.
+ *          Whatever fits into the buffer is submitted together.
+ * BLOCKS   open(2) advises against cached and direct writes to the same bytes. So a partial block goes through the cache, as the
+ *          rest of that block will:
  *              ..[ end of the last write | begin ] [ block ] [ block ] [ end | ..
  *                       page cache                    direct             page cache
- * JOINTS   Two slices share a block as a rule. That one is put together in memory of its own, and so are blocks that lie
- *          otherwise in memory than the kernel may want it.
- * PROOF    A direct write says itself that it failed. What a later sync finds, and what the cache did not write back, hears
- *          the ordinary descriptor, open since before the write.
- * FAILURE  No memory or no descriptor: everything goes through the cache.
+ * PROOF    A direct write reports its own failure. Later failures are reported to the ordinary descriptor, which was open before
+ *          the write.
  */
 #include "storage/direct.h"
 
 #include "base/mem.h"
 
-enum { BLOCK_BYTES = 4096, SLICES_MAX = 160 };
+enum { OWN_STAGE_BYTES_MAX = 1 << 20 };
 
-/* A range of whole blocks, as slices that env may write directly. */
-struct blocks {
-    uint64_t begin, end; /* in the file */
-    struct env_slice slices[SLICES_MAX];
-    int count;
-    uint8_t *joints; /* blocks put together */
-    size_t joined;   /* bytes of them that are full */
-};
-
-static bool lies_right(const struct env_slice *s, uint64_t position)
+static uint64_t block_floor(uint64_t position)
 {
-    return ((uintptr_t)s->at - position) % BLOCK_BYTES == 0;
+    return position / DIRECT_BLOCK_BYTES * DIRECT_BLOCK_BYTES;
 }
 
-static size_t joints_bytes(const struct env_slice *slices, int count, uint64_t position)
+static uint64_t block_ceiling(uint64_t position)
 {
-    size_t bytes = BLOCK_BYTES;
-
-    for (int i = 0; i < count; i++) {
-        bytes += lies_right(&slices[i], position) ? BLOCK_BYTES : slices[i].len;
-        position += slices[i].len;
-    }
-    return bytes;
+    return block_floor(position + DIRECT_BLOCK_BYTES - 1);
 }
 
-static void add(struct blocks *b, uint8_t *at, size_t len)
+/* The part of slice `i`, which starts at `at` in the file, that lies between two positions. */
+static struct env_slice overlap(const struct env_slice *s, uint64_t at, uint64_t from, uint64_t to)
 {
-    struct env_slice *last = b->count == 0 ? NULL : &b->slices[b->count - 1];
+    uint64_t begin = MAX(at, from), end = MIN(at + s->len, to);
 
-    if (last != NULL && (uint8_t *)last->at + last->len == at) {
-        last->len += len;
-    } else {
-        ASSERT(b->count < SLICES_MAX);
-        b->slices[b->count++] = (struct env_slice){at, len};
-    }
+    return begin < end ? (struct env_slice){(uint8_t *)s->at + (begin - at), (size_t)(end - begin)}
+                       : (struct env_slice){0};
 }
 
-static void join(struct blocks *b, const uint8_t *at, size_t len)
+static void write_cached(struct env *env, const struct direct_write *w, uint64_t from, uint64_t to)
 {
-    size_t before = b->joined / BLOCK_BYTES;
+    uint64_t at = w->position;
 
-    memcpy(b->joints + b->joined, at, len);
-    b->joined += len;
-    size_t full = b->joined / BLOCK_BYTES - before;
-    if (full > 0) {
-        add(b, b->joints + before * BLOCK_BYTES, full * BLOCK_BYTES);
-    }
-}
+    for (int i = 0; i < w->count && w->outcome->err == OK; at += w->slices[i++].len) {
+        struct env_slice part = overlap(&w->slices[i], at, from, to);
 
-/* Takes what of the slice at `position` lies in the range. */
-static void take(struct blocks *b, const struct env_slice *s, uint64_t position)
-{
-    uint64_t from = MAX(position, b->begin), to = MIN(position + s->len, b->end);
-
-    if (from >= to) {
-        return;
-    }
-    uint8_t *at = (uint8_t *)s->at + (from - position);
-    size_t len = (size_t)(to - from);
-    size_t head = MIN((size_t)((BLOCK_BYTES - from % BLOCK_BYTES) % BLOCK_BYTES), len);
-    size_t whole = lies_right(s, position) ? (len - head) / BLOCK_BYTES * BLOCK_BYTES : 0;
-    if (head > 0) {
-        join(b, at, head);
-    }
-    if (whole > 0) {
-        add(b, at + head, whole);
-    }
-    if (len > head + whole) {
-        join(b, at + head + whole, len - head - whole);
-    }
-}
-
-/* What is to be written. */
-struct pieces {
-    const struct env_slice *slices;
-    int count;
-    uint64_t position, end; /* in the file */
-};
-
-/* Through the page cache, what lies between two positions of the file. */
-static enum err write_cached(struct env *env, int file, const struct pieces *p, uint64_t from,
-                             uint64_t to)
-{
-    uint64_t at = p->position;
-
-    for (int i = 0; i < p->count; i++) {
-        const struct env_slice *s = &p->slices[i];
-        uint64_t begin = MAX(at, from), end = MIN(at + s->len, to);
-
-        if (begin < end) {
-            struct env_slice part = {(uint8_t *)s->at + (begin - at), (size_t)(end - begin)};
-            TRY(env_write(env, file, &part, 1, begin));
+        if (part.len > 0) {
+            err_keep(w->outcome, env_write(env, w->file, &part, 1, MAX(at, from)));
         }
-        at += s->len;
     }
-    return OK;
 }
 
-static enum err write_blocks(struct env *env, int direct, struct blocks *b, const struct pieces *p)
+/* Fills `to` with the next blocks of the write, and with zeroes past its end. */
+static void copy_next(const struct direct_write *w, struct env_slice to)
 {
-    uint64_t at = p->position;
+    uint64_t at = w->position;
+    size_t done = 0;
 
-    for (int i = 0; i < p->count; i++) {
-        take(b, &p->slices[i], at);
-        at += p->slices[i].len;
+    for (int i = 0; i < w->count; at += w->slices[i++].len) {
+        struct env_slice part = overlap(&w->slices[i], at, w->next, w->next + to.len);
+
+        if (part.len > 0) {
+            memcpy((uint8_t *)to.at + done, part.at, part.len);
+            done += part.len;
+        }
     }
-    return env_write(env, direct, b->slices, b->count, b->begin);
+    memset((uint8_t *)to.at + done, 0, to.len - done);
 }
 
-static enum err write_both_ways(struct env *env, int file, int direct, struct blocks *b,
-                                const struct pieces *p)
+/* Leaves the range from `next` to `blocks_end` for direct writes, and writes what precedes it. */
+static void begin(struct env *env, struct direct_write *w, bool has_stage)
 {
-    TRY(write_cached(env, file, p, p->position, b->begin));
-    TRY(write_blocks(env, direct, b, p));
-    return write_cached(env, file, p, b->end, p->end);
-}
-
-enum err direct_write(struct env *env, const char *path, int file, const struct env_slice *slices,
-                      int count, uint64_t position)
-{
-    struct pieces p = {slices, count, position, position};
-    int direct;
-
-    ASSERT(count > 0 && 2 * count < SLICES_MAX);
-    for (int i = 0; i < count; i++) {
-        p.end += slices[i].len;
+    w->direct = -1;
+    w->end = w->position;
+    for (int i = 0; i < w->count; i++) {
+        w->end += w->slices[i].len;
     }
-    struct blocks b = {.begin = (position + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES,
-                       .end = p.end / BLOCK_BYTES * BLOCK_BYTES};
-    if (b.begin >= b.end || (b.joints = mem_pages(joints_bytes(slices, count, position))) == NULL) {
-        return env_write(env, file, slices, count, position);
-    }
-    enum err e = env_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_DIRECT, &direct);
+    w->next = block_ceiling(w->position);
+    w->blocks_end = w->pads ? block_ceiling(w->end) : block_floor(w->end);
+    enum err e = has_stage && w->next < w->blocks_end
+                     ? env_open(env, w->path, ENV_OPEN_WRITE | ENV_OPEN_DIRECT, &w->direct)
+                     : ERR_LIMIT;
     if (e != OK) {
-        mem_free(b.joints);
-        return e == ERR_IO ? e : env_write(env, file, slices, count, position);
+        err_keep(w->outcome, e == ERR_IO ? e : OK);
+        w->direct = -1;
+        w->next = w->blocks_end = w->end;
     }
-    e = write_both_ways(env, file, direct, &b, &p);
-    enum err closed = env_close(env, direct);
-    mem_free(b.joints);
-    return e != OK ? e : closed;
+    write_cached(env, w, w->position, w->next);
+}
+
+/* Submits as many of the remaining blocks as the stage holds. False: none were left. */
+static bool write_some(struct env *env, struct env_slice stage, struct direct_write *writes,
+                       int count)
+{
+    struct env_write parts[ENV_WRITES_MAX];
+    size_t used = 0;
+    int n = 0;
+
+    for (int i = 0; i < count && used < stage.len; i++) {
+        struct direct_write *w = &writes[i];
+        struct env_slice part = {(uint8_t *)stage.at + used,
+                                 (size_t)MIN(w->blocks_end - w->next, (uint64_t)stage.len - used)};
+
+        if (part.len > 0 && w->outcome->err == OK) {
+            copy_next(w, part);
+            parts[n++] = (struct env_write){w->direct, part, w->next, w->outcome};
+            w->next += part.len;
+            used += part.len;
+        }
+    }
+    if (n > 0) {
+        env_write_all(env, parts, n);
+    }
+    return n > 0;
+}
+
+void direct_write_all(struct env *env, struct env_slice stage, struct direct_write *writes,
+                      int count)
+{
+    ASSERT(count <= ENV_WRITES_MAX && stage.len % DIRECT_BLOCK_BYTES == 0);
+    for (int i = 0; i < count; i++) {
+        begin(env, &writes[i], stage.at != NULL);
+    }
+    while (write_some(env, stage, writes, count)) {
+    }
+    for (int i = 0; i < count; i++) {
+        struct direct_write *w = &writes[i];
+
+        write_cached(env, w, w->blocks_end, w->end);
+        if (w->direct >= 0) {
+            err_keep(w->outcome, env_close(env, w->direct));
+        }
+    }
+}
+
+enum err direct_write(struct env *env, const char *path, int file, struct env_slice bytes,
+                      uint64_t position)
+{
+    struct err_kept outcome = {0};
+    struct direct_write w = {.path = path,
+                             .file = file,
+                             .slices = &bytes,
+                             .count = 1,
+                             .position = position,
+                             .outcome = &outcome};
+    size_t len = (size_t)MIN(block_ceiling(bytes.len + 1), (uint64_t)OWN_STAGE_BYTES_MAX);
+    struct env_slice stage = {mem_pages(len), len};
+
+    direct_write_all(env, stage, &w, 1);
+    mem_free(stage.at);
+    if (outcome.err != OK) {
+        err_cause_restore(outcome.err, outcome.why);
+    }
+    return outcome.err;
 }

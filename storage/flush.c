@@ -2,11 +2,10 @@
  *
  * WHY      The journal has made the bytes durable; here they go, in large pieces and without hurry, to where
  *          readers and restarts look for them.
- * JOB      One at a time per log, in the core's flush lane (one after the other): finish cuts that are durable
- *          in the journal, write bytes up to the stable mark into one segment, write that segment's index when
- *          it is complete, write a checkpoint whose position is reached. Nothing but the checkpoint is synced.
- *          A log that streams is written up to its end, and stream.c has it synced. Large pieces of a busy log pass by
- *          the page cache (direct.c).
+ * JOB      One at a time per log: finish cuts that are durable in the journal, write bytes up to the stable mark into one
+ *          segment, write that segment's index when it is complete, write a checkpoint whose position is reached. A log that
+ *          streams is written up to its end, and synced. For other logs only the checkpoint is synced.
+ * BATCH    The jobs of a turn go to the core's flush lane together, so that they share the waits for the disk (flush_write.c).
  * WHEN     A log has flush_bytes() waiting; too much memory is dirty; a journal file is to be recycled;
  *          the store is closed.
  * COUNTS   unflushed_from is the oldest journal generation with an entry that files do not show yet. A job
@@ -16,254 +15,14 @@
  *          else, and any failed sync: this log takes nothing until the next start; the journal holds the bytes.
  */
 #include "base/mem.h"
-#include "storage/direct.h"
-#include "storage/recovery/witness.h"
-#include "storage/storage_internal.h"
-
-#include <stdio.h>
+#include "storage/flush_job.h"
 
 enum {
-    FLUSH_SLICES = 64,
-    MAKE_TRIES_MAX = 100,
     GATHER_US = 100 * 1000,
     GATHER_BYTES_MAX = 768 << 10,
     GATHER_MEMORY_PART = 4,
+    GROWTH_WRITES = 32, /* preallocation lasts for so many writes of the current size */
 };
-
-struct flush_job {
-    struct store_job job;
-    struct plog *log;
-    struct segment *segment; /* NULL: no bytes */
-    char dir[ENV_PATH_BYTES];
-    bool make_dirs, create, opens;
-    bool sync_names; /* those of the directory, too: the checkpoint may be all that there is */
-    bool witness;    /* is made, with the checkpoint */
-    bool direct;     /* past the page cache */
-    int file;
-    int64_t base;
-    uint64_t position, upto; /* in the segment; in the log */
-    struct env_slice slices[FLUSH_SLICES];
-    struct chunk *chunks[FLUSH_SLICES];
-    int count;
-    struct file_cut cut;
-    struct buf index, checkpoint;
-    uint64_t checkpoint_at;
-    int64_t checkpoint_end;
-    bool covers_control; /* the checkpoint is younger than the cuts in the journal */
-    bool covers_all;     /* when it succeeds, files show all that was stable */
-};
-
-/* -- on a helper -- */
-
-/* Another core may remove the topic's directory between the two calls, because its log of that topic was the last one
- * (trash.c). Each time that happens a deletion is over, so it ends. */
-enum err log_dirs_make(struct env *env, const char *dir)
-{
-    char path[ENV_PATH_BYTES];
-    const char *slash = strrchr(dir, '/');
-    enum err e = ERR_NOT_FOUND;
-
-    ASSERT(slash != NULL);
-    (void)snprintf(path, sizeof(path), "%.*s", (int)(slash - dir), dir);
-    for (int tries = 0; e == ERR_NOT_FOUND && tries < MAKE_TRIES_MAX; tries++) {
-        TRY(env_mkdir(env, path));
-        e = env_mkdir(env, dir);
-    }
-    return e;
-}
-
-/* Shorter than it is, never longer; synced, because the journal entry goes when the checkpoint is written. Also a file
- * that has the length: an earlier process may have cut it, and its sync have failed. */
-enum err segment_file_cut(struct env *env, const char *path, uint64_t bytes)
-{
-    uint64_t size;
-    int file;
-
-    enum err e = env_open(env, path, ENV_OPEN_WRITE, &file);
-    if (e != OK) {
-        return e == ERR_NOT_FOUND ? OK : e;
-    }
-    e = env_size(env, file, &size);
-    if (e == OK && size >= bytes) {
-        e = env_truncate(env, file, bytes);
-    }
-    if (e == OK) {
-        e = sync_once(env_sync(env, file));
-    }
-    enum err closed = env_close(env, file);
-    return e != OK ? e : closed;
-}
-
-/* Whatever their names say. For good, because a start may find the journal's entry done. */
-static enum err remove_all(struct env *env, const char *dir)
-{
-    struct buf names;
-
-    buf_init(&names, CHECKPOINT_BYTES_MAX);
-    enum err e = segment_list(env, dir, &names);
-    for (size_t at = 0; e == OK && at < names.len; at += sizeof(struct segment_name)) {
-        e = segment_remove(env, dir, (const struct segment_name *)(const void *)(names.at + at));
-    }
-    buf_deinit(&names);
-    return e == OK ? sync_once(env_sync_dir(env, dir)) : e;
-}
-
-static enum err cut_files(struct env *env, const struct flush_job *f)
-{
-    char path[ENV_PATH_BYTES];
-
-    if (f->cut.all) {
-        TRY(remove_all(env, f->dir));
-    }
-    for (size_t i = 0; i < f->cut.removed.len; i += sizeof(int64_t)) {
-        int64_t base;
-
-        memcpy(&base, f->cut.removed.at + i, sizeof(base));
-        TRY(segment_remove(env, f->dir, &(struct segment_name){.base = base}));
-    }
-    if (!f->cut.shorten) {
-        return OK;
-    }
-    TRY(segment_remove_index(env, f->dir, f->cut.base));
-    segment_path(f->dir, &(struct segment_name){.base = f->cut.base}, ".log", path);
-    return segment_file_cut(env, path, f->cut.position);
-}
-
-static enum err write_bytes(struct env *env, struct flush_job *f)
-{
-    char path[ENV_PATH_BYTES];
-
-    segment_path(f->dir, &(struct segment_name){.base = f->base}, ".log", path);
-    if (f->file < 0) {
-        TRY(env_open(env, path, ENV_OPEN_WRITE | (f->create ? ENV_OPEN_CREATE : 0U), &f->file));
-    }
-    return f->direct ? direct_write(env, path, f->file, f->slices, f->count, f->position)
-                     : env_write(env, f->file, f->slices, f->count, f->position);
-}
-
-static enum err file_write_open(struct env *env, const char *path, struct bytes content, int *file)
-{
-    TRY(env_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, file));
-    enum err e = env_truncate(env, *file, 0);
-    if (e == OK) {
-        e = env_write(env, *file,
-                      &(struct env_slice){(uint8_t *)(uintptr_t)content.at, content.len}, 1, 0);
-    }
-    if (e != OK) {
-        (void)env_close(env, *file);
-    }
-    return e;
-}
-
-enum err file_write_whole(struct env *env, const char *path, struct bytes content)
-{
-    int file;
-
-    TRY(file_write_open(env, path, content, &file));
-    return env_close(env, file);
-}
-
-enum err file_read_whole(struct env *env, const char *path, struct buf *out)
-{
-    uint64_t size;
-    size_t got = 0;
-    int file;
-
-    TRY(env_open(env, path, ENV_OPEN_READ, &file));
-    enum err e = env_size(env, file, &size);
-    if (e == OK) {
-        e = size > out->max ? fail(ERR_LIMIT, "%s is too large", path)
-                            : buf_reserve(out, (size_t)size);
-    }
-    if (e == OK && size > 0) {
-        e = env_read(env, file, out->at + out->len, (size_t)size, 0, &got);
-    }
-    enum err closed = env_close(env, file);
-    out->len += e == OK ? got : 0;
-    return e != OK ? e : closed;
-}
-
-static void checkpoint_paths(const char *dir, char path[ENV_PATH_BYTES],
-                             char path_new[ENV_PATH_BYTES])
-{
-    (void)snprintf(path, ENV_PATH_BYTES, "%.1000s/checkpoint", dir);
-    (void)snprintf(path_new, ENV_PATH_BYTES, "%.1000s/checkpoint.new", dir);
-}
-
-enum err checkpoint_prepare(struct env *env, const char *dir, struct bytes content, int *file)
-{
-    char path[ENV_PATH_BYTES], path_new[ENV_PATH_BYTES];
-
-    checkpoint_paths(dir, path, path_new);
-    return file_write_open(env, path_new, content, file);
-}
-
-enum err checkpoint_publish(struct env *env, const char *dir)
-{
-    char path[ENV_PATH_BYTES], path_new[ENV_PATH_BYTES];
-
-    checkpoint_paths(dir, path, path_new);
-    return env_rename(env, path_new, path);
-}
-
-enum err checkpoint_replace(struct env *env, const char *dir, struct bytes content)
-{
-    int file;
-
-    TRY(checkpoint_prepare(env, dir, content, &file));
-    enum err e = sync_once(env_sync(env, file));
-    enum err closed = env_close(env, file);
-    TRY(e != OK ? e : closed);
-    TRY(checkpoint_publish(env, dir));
-    return sync_once(env_sync_dir(env, dir));
-}
-
-/* Of the log's directory in the topic's, and of that. */
-static enum err sync_names(struct env *env, const char *dir)
-{
-    char path[ENV_PATH_BYTES];
-
-    (void)snprintf(path, sizeof(path), "%s", dir);
-    for (int i = 0; i < 2; i++) {
-        char *slash = strrchr(path, '/');
-
-        ASSERT(slash != NULL);
-        *slash = '\0';
-        TRY(sync_once(env_sync_dir(env, path)));
-    }
-    return OK;
-}
-
-static enum err flush_steps(struct env *env, struct flush_job *f)
-{
-    char path[ENV_PATH_BYTES];
-
-    if (f->make_dirs) {
-        TRY(log_dirs_make(env, f->dir));
-    }
-    TRY(cut_files(env, f));
-    if (f->count > 0) {
-        TRY(write_bytes(env, f));
-    }
-    if (f->index.len > 0) {
-        segment_path(f->dir, &(struct segment_name){.base = f->base}, ".idx", path);
-        TRY(file_write_whole(env, path, buf_view(&f->index)));
-    }
-    if (f->checkpoint.len == 0) {
-        return OK;
-    }
-    TRY(checkpoint_replace(env, f->dir, buf_view(&f->checkpoint)));
-    TRY(f->sync_names ? sync_names(env, f->dir) : OK);
-    if (f->witness) {
-        witness_make(env, f->dir);
-    }
-    return OK;
-}
-
-static void flush_work(struct store_job *j)
-{
-    j->err = flush_steps(j->env, CONTAINER_OF(j, struct flush_job, job));
-}
 
 /* -- on the core: checkpoints -- */
 
@@ -366,13 +125,53 @@ static void gather(const struct plog *l, struct flush_job *f)
         }
         ASSERT(c->log_at <= at);
         size_t len = (size_t)(MIN(c->log_at + c->used, f->upto) - at);
-        f->slices[f->count] = (struct env_slice){c->at + (at - c->log_at), len};
+        f->slices[1 + f->count] = (struct env_slice){c->at + (at - c->log_at), len};
         f->chunks[f->count++] = c;
         chunk_ref(c);
         at += len;
     }
     ASSERT(at > l->flushed_at);
     f->upto = at;
+}
+
+/* Copies the bytes that the file already has of the first block, if memory still holds them. */
+static void gather_head(const struct plog *l, struct flush_job *f)
+{
+    size_t len = (size_t)(f->position % DIRECT_BLOCK_BYTES);
+    uint64_t from = l->flushed_at - len, at = l->flushed_at;
+
+    for (const struct list_link *link = l->chunks.head.prev; link != &l->chunks.head && at > from;
+         link = link->prev) {
+        const struct chunk *c = CONTAINER_OF(link, const struct chunk, in_log);
+        uint64_t begin = MAX(c->log_at, from);
+
+        if (begin < at && c->log_at + c->used >= at) {
+            memcpy(f->head + (begin - from), c->at + (begin - c->log_at), (size_t)(at - begin));
+            at = begin;
+        }
+    }
+    f->slices[0] = (struct env_slice){f->head, at == from ? len : 0};
+}
+
+/* Padding stays only while its segment gets one padded write after the other. A job that removes padding adds none. */
+static void carry_padding(struct plog *l, struct flush_job *f)
+{
+    struct padding *p = &l->stream.padding;
+    const struct segment *g = f->segment;
+
+    f->pads = f->direct && stream_may_pad(l) && !g->sealed && !l->cut.pending &&
+              (!p->exists || p->base == f->base);
+    if (!f->pads) {
+        f->trim = p->exists && (g != NULL || l->cut.pending || p->is_unwanted) ? *p : f->trim;
+        return;
+    }
+    uint64_t len = f->upto - l->flushed_at, end = f->position + len;
+    uint64_t size = p->exists ? p->size : 0;
+    if (end + DIRECT_BLOCK_BYTES > size) {
+        size = f->grow_to =
+            end + DIRECT_BLOCK_BYTES + MIN(len * GROWTH_WRITES, stream_large_file_bytes(l->store));
+    }
+    *p = (struct padding){.exists = true, .base = f->base, .from = end, .size = size};
 }
 
 static void carry_bytes(struct plog *l, struct flush_job *f)
@@ -395,6 +194,12 @@ static void carry_bytes(struct plog *l, struct flush_job *f)
     gather(l, f);
     f->direct = stream_passes_cache(l, f->upto - l->flushed_at);
     l->files_written_us = l->store->now_us;
+
+    bool is_clean = !f->create && !list_linked(&g->unsynced_link);
+    f->syncs = is_clean && stream_flows(l) && l->stream.has_goal && f->upto >= l->stream.goal.at;
+    if (f->direct && is_clean) {
+        gather_head(l, f);
+    }
     if (g->sealed && g->index_loaded && f->upto == segment_end(g)) {
         /* Without it the samples are made again from the file. */
         (void)index_write(&g->index, g->summary.base_offset, g->summary.bytes, &f->index);
@@ -422,10 +227,8 @@ static void carry_cut(struct plog *l, struct flush_job *f)
     }
 }
 
-static void release(struct flush_job *f)
+static void release(struct store *s, struct flush_job *f)
 {
-    struct store *s = f->job.store;
-
     for (int i = 0; i < f->count; i++) {
         chunk_unref(f->chunks[i]);
     }
@@ -439,9 +242,14 @@ static void release(struct flush_job *f)
     mem_free(f);
 }
 
-static void flush_drop(struct store_job *j)
+static void batch_drop(struct store_job *j)
 {
-    release(CONTAINER_OF(j, struct flush_job, job));
+    struct flush_batch *b = CONTAINER_OF(j, struct flush_batch, job);
+
+    list_for_each (&b->jobs, link) {
+        release(j->store, CONTAINER_OF(link, struct flush_job, link));
+    }
+    mem_free(b);
 }
 
 /* -- on the core: the end of a job -- */
@@ -492,6 +300,9 @@ static void written(struct plog *l, struct flush_job *f)
     g->names_unsynced = g->names_unsynced || f->create;
     g->created = true;
     segment_written(g, s, from);
+    if (f->syncs) {
+        segment_settled(g, s);
+    }
     if (f->index.len > 0 && g->index_loaded && !list_linked(&g->index_lru)) {
         segment_index_loaded(g, s, NULL);
     }
@@ -518,6 +329,9 @@ static void succeeded(struct plog *l, struct flush_job *f)
     struct store *s = l->store;
 
     written(l, f);
+    if (f->trim.exists) {
+        l->stream.padding = (struct padding){0};
+    }
     if (f->checkpoint.len > 0) {
         l->dir_synced = l->dir_synced || f->sync_names;
         l->checkpoint_end = f->checkpoint_end;
@@ -547,33 +361,47 @@ static void take_file(struct store *s, struct flush_job *f, enum err e)
     }
 }
 
-static void flush_done(struct store *s, struct store_job *j)
+static void flush_done(struct store *s, struct flush_job *f)
 {
-    struct flush_job *f = CONTAINER_OF(j, struct flush_job, job);
     struct plog *l = f->log;
+    enum err e = f->outcome.err;
 
-    s->flushes--;
     l->flush_busy = false;
     l->dir_made = l->dir_made || f->make_dirs; /* perhaps: it is removed with the log */
-    take_file(s, f, j->err);
+    take_file(s, f, e);
     if (l->gone || l->failure != OK) {
-        release(f);
         return;
     }
-    if (j->err == OK) {
+    if (e == OK) {
         succeeded(l, f);
-    } else {
-        l->flush_failed_at = MAX(l->flush_failed_at, f->upto);
-        undo(l, f);
-        if (store_refusal_of(j->err) == ERR_NOSPACE) {
-            l->dir_made = l->dir_made && !f->make_dirs;
-            store_flush_failed(s, j->err, "segment file");
-            flush_want(l);
-        } else {
-            plog_fail(l, j->why);
-        }
+        return;
     }
-    release(f);
+    store_note_cause(s, e, f->outcome.why);
+    l->flush_failed_at = MAX(l->flush_failed_at, f->upto);
+    undo(l, f);
+    if (store_refusal_of(e) == ERR_NOSPACE) {
+        l->dir_made = l->dir_made && !f->make_dirs;
+        store_flush_failed(s, e, "segment file");
+        flush_want(l);
+    } else {
+        plog_fail(l, f->outcome.why);
+    }
+}
+
+static void batch_done(struct store *s, struct store_job *j)
+{
+    const struct flush_batch *b = CONTAINER_OF(j, struct flush_batch, job);
+
+    if (b->is_round) {
+        s->rounds.count--;
+        s->rounds.took_us = env_now_us(s->env) - b->submitted_us;
+    } else {
+        s->flushes -= (uint32_t)b->jobs.len;
+    }
+    list_for_each (&b->jobs, link) {
+        flush_done(s, CONTAINER_OF(link, struct flush_job, link));
+    }
+    batch_drop(j);
 }
 
 /* -- on the core: when -- */
@@ -636,7 +464,7 @@ void flush_cut(struct plog *l, uint64_t at)
     l->checkpoint_at = MIN(l->checkpoint_at, at);
 }
 
-static void submit(struct store *s, struct flush_job *f)
+static void add_to_batch(struct store *s, struct flush_job *f)
 {
     f->opens = f->count > 0 && f->file < 0;
     if (f->opens) {
@@ -647,11 +475,34 @@ static void submit(struct store *s, struct flush_job *f)
     f->log->flush_busy = true;
     f->log->stream.reached = MAX(f->log->stream.reached, f->upto);
     f->log->flush_limit = UINT64_MAX;
-    s->flushes++;
-    store_submit(s, s->flush_lane, &f->job);
+    s->batch->bytes += f->upto - f->log->flushed_at;
+    list_add_last(&s->batch->jobs, &f->link);
+    if (f->direct) {
+        s->batch->stage = store_stage(s);
+    }
 }
 
-void flush_start(struct plog *l)
+static struct flush_job *job_new(struct plog *l)
+{
+    struct store *s = l->store;
+
+    if (s->batch == NULL) {
+        s->batch = mem_zalloc(1, sizeof(*s->batch));
+        if (s->batch == NULL) {
+            return NULL;
+        }
+        list_init(&s->batch->jobs);
+    }
+    struct flush_job *f = mem_alloc(sizeof(*f) + DIRECT_BLOCK_BYTES);
+    if (f != NULL) {
+        *f = (struct flush_job){.log = l, .file = -1};
+        buf_init(&f->index, CHECKPOINT_BYTES_MAX);
+        l->users++;
+    }
+    return f;
+}
+
+void flush_add(struct plog *l)
 {
     struct store *s = l->store;
 
@@ -661,18 +512,13 @@ void flush_start(struct plog *l)
     }
     /* A job that works with old files would leave one behind. */
     bool others = l->cut.pending && l->cut.all && !s->inline_jobs && (l->compacting || s->removing);
-    struct flush_job *f = others ? NULL : mem_zalloc(1, sizeof(*f));
+    struct flush_job *f = others ? NULL : job_new(l);
     if (f == NULL) {
         flush_want(l);
         return;
     }
-    f->job =
-        (struct store_job){.work = flush_work, .done = flush_done, .drop = flush_drop, .store = s};
-    f->log = l;
-    f->file = -1;
-    buf_init(&f->index, CHECKPOINT_BYTES_MAX);
-    l->users++;
     carry_bytes(l, f);
+    carry_padding(l, f);
     carry_checkpoint(l, f);
     carry_cut(l, f);
     f->make_dirs = !l->dir_made;
@@ -682,14 +528,37 @@ void flush_start(struct plog *l)
                     (!l->must_checkpoint || (f->checkpoint.len > 0 && f->covers_control));
     bool pending = list_linked(&l->open_link) || list_linked(&l->flying_link);
     l->after_flush = pending ? journal_generation(&s->journal) : 0;
-    if (f->count == 0 && f->checkpoint.len == 0 && !f->cut.pending) {
+    if (f->count == 0 && f->checkpoint.len == 0 && !f->cut.pending && !f->trim.exists) {
         if (f->covers_all) {
             leave_dirty(l, l->after_flush);
         }
-        release(f);
+        release(s, f);
         return;
     }
-    submit(s, f);
+    add_to_batch(s, f);
+}
+
+uint64_t flush_added_bytes(const struct store *s)
+{
+    return s->batch == NULL ? 0 : s->batch->bytes;
+}
+
+void flush_submit(struct store *s, bool is_round)
+{
+    struct flush_batch *b = s->batch;
+
+    s->batch = NULL;
+    if (b == NULL || list_empty(&b->jobs)) {
+        mem_free(b);
+        return;
+    }
+    b->job = (struct store_job){.work = flush_batch_work, .done = batch_done, .drop = batch_drop};
+    b->is_round = is_round;
+    b->submitted_us = env_now_us(s->env);
+    b->width = store_direct_files(s);
+    s->rounds.count += is_round;
+    s->flushes += is_round ? 0 : (uint32_t)b->jobs.len;
+    store_submit(s, s->flush_lane, &b->job);
 }
 
 static void want_all_dirty(struct store *s)
@@ -712,7 +581,8 @@ void flush_run(struct store *s)
         s->memory_wanted = false;
         want_all_dirty(s);
     }
-    for (size_t n = s->flush_queue.len; n > 0 && s->flushes < FLUSHES_MAX; n--) {
+    for (size_t n = s->flush_queue.len;
+         n > 0 && s->flushes + (s->batch == NULL ? 0 : s->batch->jobs.len) < FLUSHES_MAX; n--) {
         if (!segment_room(s)) {
             s->files_wanted = true; /* a sync lets some go */
             break;
@@ -722,9 +592,10 @@ void flush_run(struct store *s)
         if (link == NULL) {
             break;
         }
-        flush_start(CONTAINER_OF(link, struct plog, flush_link));
+        flush_add(CONTAINER_OF(link, struct plog, flush_link));
     }
-    if (s->flushes == 0 && list_empty(&s->flush_queue)) {
+    flush_submit(s, false);
+    if (s->flushes == 0 && s->rounds.count == 0 && list_empty(&s->flush_queue)) {
         forget_lack_of_space(
             s); /* nothing is left to retry: the log that failed may have been deleted */
     }

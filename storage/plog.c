@@ -560,7 +560,6 @@ static struct chunk *room_for(struct plog *l, const struct appending *a)
     if (c == NULL) {
         return NULL;
     }
-    chunk_lay(c, a->rolls ? 0 : l->end.at - plog_last_segment(l)->at);
     l->chunk_bytes = MIN(l->chunk_bytes * 2, (size_t)CHUNK_BYTES_MAX);
     c->log_at = l->end.at;
     c->base_offset = c->next_offset = l->end.offset;

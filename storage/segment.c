@@ -158,7 +158,7 @@ static bool close_one(struct store *s)
 
 static size_t open_count(const struct store *s)
 {
-    return s->files.len + s->unsynced_segments.len + s->opening;
+    return s->files.len + s->unsynced_segments.len + s->opening + (size_t)store_direct_files(s) - 1;
 }
 
 bool segment_room(struct store *s)

@@ -26,7 +26,8 @@ static enum err flush_log_now(struct plog *l)
         }
         before = l->flushed_at;
         cut = l->cut.pending;
-        flush_start(l);
+        flush_add(l);
+        flush_submit(s, false);
         TRY(store_refusal(s));
     } while (l->failure == OK && (l->flushed_at > before || (cut && !l->cut.pending)));
     return l->failure != OK || l->stable.at == l->flushed_at ? OK : ERR_NOMEM;

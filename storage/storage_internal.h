@@ -63,6 +63,14 @@ struct file_cut {
 /* How its bytes become durable (stream.c). */
 enum stream_way { STREAM_NOT, STREAM_BEGINS, STREAM_FLOWS, STREAM_ENDS, STREAM_LOST };
 
+/* Zeroes past the end of the log in its active segment file, which let a stream write whole blocks into preallocated space. They
+ * exist only while the log flows, so the journal says where to cut them off after a crash. */
+struct padding {
+    bool exists, is_unwanted;
+    int64_t base;        /* of the segment */
+    uint64_t from, size; /* where they begin; how long the file may be */
+};
+
 struct stream {
     enum stream_way way;
     struct list_link link;        /* store.streams, unless STREAM_NOT */
@@ -74,8 +82,21 @@ struct stream {
     uint64_t named_from;          /* journal generation of the newest durable SYNCED entry */
     uint64_t named_next;          /* of one that is not durable yet; 0: none */
     uint64_t named_ticket;        /* with which that one is durable */
+    struct padding padding;
+    uint64_t acknowledged_at; /* the stable mark when the next two were set */
+    uint64_t expected_bytes;  /* its producers had so much in flight then */
+    uint64_t due_us;          /* it waits for that much until then */
     bool loose;     /* the journal has entries past the newest SYNCED one that are older than it */
     uint32_t heavy; /* groups in a row with much of it; while it flows, rounds with little */
+};
+
+/* The rounds of all streams of a store (stream_pace.c). */
+struct stream_rounds {
+    uint32_t count;         /* in flight */
+    uint64_t took_us;       /* by the last one */
+    uint64_t due_us;        /* when a stream that waits for more appends is due; 0: none waits */
+    uint64_t waiting_bytes; /* that the next round could take */
+    uint64_t pending_bytes; /* appended to streams and not yet durable */
 };
 
 /* What a log has besides records (raft_state.c). */
@@ -242,7 +263,10 @@ struct store {
     struct list unsynced_segments; /* open, and not in the next list */
     struct list files, indexes;    /* least recently used first */
     struct store_loads loads;
-    uint32_t flushes; /* in flight */
+    uint32_t flushes; /* logs whose flush is in flight, without those in rounds */
+    struct stream_rounds rounds;
+    struct flush_batch *batch; /* being filled; NULL between turns */
+    struct env_slice stage;    /* store_stage() */
     uint64_t ticket_next, ticket_open, ticket_flying, ticket_durable;
     enum err journal_err, flush_err; /* why appends are refused */
     enum err state_told;
@@ -281,7 +305,7 @@ struct store {
 enum {
     INDEXES_LOADED_MAX = 32, /* of sealed segments, per core */
     LOADS_MAX = 8,           /* cold reads in flight per core */
-    FLUSHES_MAX = 8,
+    FLUSHES_MAX = 16,
     CLOSING_MAX = 8,
     FILES_BESIDE_MAX = LOADS_MAX + CLOSING_MAX + 1, /* of files_max; one is being removed */
     FLUSH_BYTES_MIN = 256 << 10,
@@ -295,6 +319,15 @@ enum {
 /* store.c */
 void store_submit(struct store *s, struct env_lane *lane, struct store_job *j);
 enum err store_refusal(const struct store *s);
+/* Keeps why a helper failed, for the log lines that follow. */
+void store_note_cause(struct store *s, enum err e, const char *why);
+/* Scratch memory of the flush lane for direct writes. It is freed when the store is idle. Empty: no memory. */
+struct env_slice store_stage(struct store *s);
+/* How many descriptors the flush lane may open for direct writes. All but one count towards files_max. */
+static inline int store_direct_files(const struct store *s)
+{
+    return (int)MIN(s->files_max / STORE_FILES_MIN, (size_t)ENV_WRITES_MAX);
+}
 /* The journal or a file failed, or works again. */
 void store_state_changed(struct store *s, const char *what);
 void store_flush_failed(struct store *s, enum err e, const char *what);
@@ -444,6 +477,13 @@ void flush_durable(struct plog *l);    /* its stable mark moved */
 void flush_cut(struct plog *l, uint64_t at);
 /* The state at the end as bytes, to be written once all of it is flushed. ERR_LIMIT, ERR_NOMEM. */
 enum err checkpoint_take(struct plog *l);
+/* Adds what there is to do for the log to the open batch. The caller has checked segment_room(). */
+void flush_add(struct plog *l);
+uint64_t flush_added_bytes(const struct store *s);
+/* Starts the open batch, which must happen before any other job is submitted. With inline jobs it is done on return. */
+void flush_submit(struct store *s, bool is_round);
+
+/* log_files.c */
 /* B. A whole small file, from its beginning; it is not synced. */
 enum err file_write_whole(struct env *env, const char *path, struct bytes content);
 /* B. Writes a new checkpoint beside the old one and leaves it open. */
@@ -456,10 +496,8 @@ enum err checkpoint_replace(struct env *env, const char *dir, struct bytes conte
 enum err file_read_whole(struct env *env, const char *path, struct buf *out);
 enum err log_dirs_make(struct env *env, const char *dir);
 enum err segment_file_cut(struct env *env, const char *path, uint64_t bytes);
-/* What there is to do for the log, as a job; with inline jobs it is done on return. */
-void flush_start(struct plog *l);
 
-/* stream.c: large streams go to their files once, and the journal only names how far they are synced. */
+/* stream.c, stream_pace.c: large streams go to their files once, and the journal only names how far they are synced. */
 /* May a log that does not flow put so much into the journal now? */
 bool stream_journal_takes(const struct plog *l, size_t bytes);
 /* So much of the log is in the group that takes off. */
@@ -473,6 +511,12 @@ static inline bool stream_flows(const struct plog *l)
 uint64_t stream_large_file_bytes(const struct store *s);
 /* Is a flush of so many bytes better written past the page cache? */
 bool stream_passes_cache(const struct plog *l, uint64_t bytes);
+/* May the next write leave padding? */
+bool stream_may_pad(const struct plog *l);
+/* The store is idle: streams remove their padding. */
+void stream_idle(struct store *s);
+/* When stream_run() has something to do; UINT64_MAX for never. */
+uint64_t stream_deadline_us(const struct store *s);
 /* Starts what is due. */
 void stream_run(struct store *s);
 /* The log's stable mark moved. */

@@ -33,13 +33,24 @@ static void store_job_run(struct env_job *job)
     }
 }
 
-/* What went wrong on the helper, for the lines that tell of it. */
-static void note_cause(struct store *s, const struct store_job *j)
+void store_note_cause(struct store *s, enum err e, const char *why)
 {
-    if (j->err != OK) {
-        (void)snprintf(s->cause, sizeof(s->cause), "%s", j->why);
-        err_cause_restore(j->err, j->why);
+    if (e != OK) {
+        (void)snprintf(s->cause, sizeof(s->cause), "%s", why);
+        err_cause_restore(e, why);
     }
+}
+
+struct env_slice store_stage(struct store *s)
+{
+    size_t len =
+        journal_padded((size_t)MIN(stream_large_file_bytes(s), (uint64_t)MEM_HUGE_PAGE_BYTES));
+
+    if (s->stage.at == NULL) {
+        s->stage =
+            (struct env_slice){len < MEM_HUGE_PAGE_BYTES ? mem_pages(len) : mem_table(len), len};
+    }
+    return s->stage;
 }
 
 void store_submit(struct store *s, struct env_lane *lane, struct store_job *j)
@@ -50,7 +61,7 @@ void store_submit(struct store *s, struct env_lane *lane, struct store_job *j)
     j->job = (struct env_job){.run = store_job_run, .home = s->config.home};
     if (s->inline_jobs) {
         store_job_run(&j->job);
-        note_cause(s, j);
+        store_note_cause(s, j->err, j->why);
         j->done(s, j);
         return;
     }
@@ -68,7 +79,7 @@ bool store_job_done(struct store *s, struct env_job *job)
         return false;
     }
     list_remove(&s->jobs, &j->link);
-    note_cause(s, j);
+    store_note_cause(s, j->err, j->why);
     j->done(s, j);
     return true;
 }
@@ -187,11 +198,15 @@ void store_commit(struct store *s, uint64_t now_us)
     sync_run(s);
     flush_run(s);
     loads_run(s);
-    if (s->journal.busy || s->journal.open.entry_count > 0) {
+    if (s->journal.busy || s->journal.open.entry_count > 0 || s->flushes + s->rounds.count > 0) {
         s->idle_us = now_us + IDLE_US;
     } else if (s->idle_us != 0 && now_us >= s->idle_us) {
         (void)journal_shrink(&s->journal);
+        mem_free(s->stage.at);
+        s->stage.at = NULL;
         s->idle_us = 0;
+        stream_idle(s);
+        flush_run(s);
     }
 }
 
@@ -201,6 +216,7 @@ uint64_t store_deadline_us(const struct store *s)
 
     at = MIN(at, MIN(removal_deadline_us(s), compaction_deadline_us(s)));
     at = MIN(at, MIN(erasure_deadline_us(s), scrub_deadline_us(s)));
+    at = MIN(at, stream_deadline_us(s));
     if (s->gathering || loads_are_due(s)) {
         return s->now_us;
     }
@@ -346,6 +362,7 @@ void store_free(struct store *s)
     }
     journal_close(&s->journal);
     journal_deinit(&s->journal);
+    mem_free(s->stage.at);
     chunk_pool_free(s->chunks);
     mem_free(s);
 }

@@ -1,9 +1,11 @@
-/* storage/stream.c: a log that gets much goes to its segment files at once; the journal only names how far they are synced.
+/* storage/stream.c: a busy log writes straight to its segment files, and the journal only names how far they are synced.
  *
- * WHY      The journal saves syncs: one for everything of a turn. A log with a large part of a turn's bytes gains nothing
- *          from that and pays for them twice, in disk time and in copies.
- * ROUND    An append goes into memory alone. What has gathered is written to the files and synced there; then an entry
- *          SYNCED of the journal says up to where, and with that entry's group the appends are durable.
+ * WHY      Through the journal every byte is written twice. stream_pace.c decides for which logs that costs more than a sync of
+ *          their own files.
+ * ROUND    An append goes into memory alone. What all streams have gathered is written and synced by one batch of flushes. Then a
+ *          SYNCED entry of the journal says up to where, and with that entry's group the appends are durable.
+ * PADDING  A round writes whole blocks into preallocated space, so the file ends in zeroes (flush.c). They are removed before the
+ *          log continues in another segment, before the stream ends, and when the store is idle.
  * NAMED    The files may hold more than was acknowledged, so a start must know where the log ends: the newest durable
  *          SYNCED entry stays in the journal as long as the log streams, with all entries of the log past its position.
  *          The first one comes before the first byte.
@@ -12,71 +14,20 @@
  *          a journal file is wanted back.
  * ROOM     A full journal gets a file back when no stream needs it any more, and for that they must be named anew. So some
  *          room is kept for SYNCED entries, and there are no more streams than it suffices for.
- * CROWD    When many logs begin to get much at once, the journal turns some away. Then one heavy group begins a stream, and a log
- *          whose stream begins leaves the journal to those that have none yet. Else the same few fill every group.
- * CACHE    Readers at the end of a log find it in memory, so the page cache serves only those that lag behind. It costs more
- *          processor time than all the rest, and what gathers there holds up the journal when it is synced. So large pieces
- *          of a busy log, stream or not, are written past it (direct.c), unless readers come for the files.
  * FAILURE  The sync of a stream's file fails: that log fails (failure.c). What was not named is taken back when the rest is
  *          durable, and the log's owner is told in the same call: Raft counts on every entry until it hears otherwise.
  */
-#include "base/mem.h"
-#include "storage/storage_internal.h"
+#include "storage/stream_pace.h"
 
 enum {
-    HEAVY_GROUPS = 2,       /* in a row, before a log begins to stream */
-    LIGHT_ROUNDS = 16,      /* in a row, before it ends */
-    LIGHT_PART = 8,         /* of what makes a group heavy */
-    LARGE_FILE_GROUPS = 16, /* heavy ones that make a large file */
-    READ_RECENTLY_US = 10 * 1000 * 1000,
-    WRITTEN_RECENTLY_US = 1000 * 1000,
-    CROWDED_US = 100 * 1000,
+    HEAVY_GROUPS = 2,  /* in a row, before a log begins to stream */
+    LIGHT_ROUNDS = 16, /* in a row, before it ends */
     CLOSE_ROUNDS_MAX = 100000,
 };
 
-static uint64_t heavy_bytes(const struct store *s)
+bool stream_may_pad(const struct plog *l)
 {
-    return s->config.stream_bytes == 0 ? (uint64_t)STORE_STREAM_BYTES : s->config.stream_bytes;
-}
-
-uint64_t stream_large_file_bytes(const struct store *s)
-{
-    return MIN(heavy_bytes(s), UINT64_MAX / LARGE_FILE_GROUPS) * LARGE_FILE_GROUPS;
-}
-
-static bool is_within(const struct store *s, uint64_t then_us, uint64_t span_us)
-{
-    return then_us != 0 && s->now_us - then_us < span_us;
-}
-
-bool stream_passes_cache(const struct plog *l, uint64_t bytes)
-{
-    const struct store *s = l->store;
-    bool is_busy = stream_flows(l) || (l->role == PLOG_RECORDS &&
-                                       is_within(s, l->files_written_us, WRITTEN_RECENTLY_US));
-
-    return is_busy && bytes >= heavy_bytes(s) / LIGHT_PART &&
-           !is_within(s, l->files_read_us, READ_RECENTLY_US) && l->flushed_at >= l->flush_failed_at;
-}
-
-static bool is_crowded(const struct store *s)
-{
-    return is_within(s, s->crowded_us, CROWDED_US);
-}
-
-bool stream_journal_takes(const struct plog *l, size_t bytes)
-{
-    struct store *s = l->store;
-    bool heavy = bytes >= heavy_bytes(s);
-
-    if (heavy && l->stream.way == STREAM_BEGINS && is_crowded(s)) {
-        return false;
-    }
-    bool takes = journal_wants(&s->journal, bytes);
-    if (!takes && heavy && l->stream.way == STREAM_NOT) {
-        s->crowded_us = s->now_us;
-    }
-    return takes;
+    return stream_flows(l) && l->stream.heavy < LIGHT_ROUNDS && !l->stream.padding.is_unwanted;
 }
 
 void stream_note_group(struct plog *l, uint64_t bytes)
@@ -90,8 +41,8 @@ void stream_note_group(struct plog *l, uint64_t bytes)
         l->role != PLOG_RECORDS) {
         return;
     }
-    m->heavy = bytes >= heavy_bytes(l->store) ? m->heavy + 1 : 0;
-    if (m->heavy >= (is_crowded(l->store) ? 1 : HEAVY_GROUPS)) {
+    m->heavy = stream_is_heavy(l->store, bytes) ? m->heavy + 1 : 0;
+    if (m->heavy >= (stream_is_crowded(l->store) ? 1 : HEAVY_GROUPS)) {
         *m = (struct stream){.way = STREAM_BEGINS};
         list_add_last(&l->store->streams, &m->link);
     }
@@ -163,19 +114,34 @@ static bool take_goal(struct plog *l)
     if (m->way == STREAM_ENDS || (waits == 0 && (!m->loose || m->named_next != 0))) {
         return false;
     }
-    m->heavy = waits >= heavy_bytes(l->store) / LIGHT_PART ? 0 : m->heavy + 1;
-    if (m->heavy >= LIGHT_ROUNDS && !m->loose && m->reached <= l->journaled.at && fall_back(l)) {
+    m->heavy = stream_is_light(l->store, waits) ? m->heavy + 1 : 0;
+    if (m->heavy >= LIGHT_ROUNDS && !m->loose && !m->padding.exists &&
+        m->reached <= l->journaled.at && fall_back(l)) {
         return false;
     }
     set_goal(l, &l->end);
     return true;
 }
 
-/* Its files hold no more than was acknowledged, and the newest SYNCED entry covers all that older ones do. */
-static bool rests(const struct plog *l)
+/* All that was appended is acknowledged, and the newest SYNCED entry covers all that older ones do. */
+static bool is_idle(const struct plog *l)
 {
     return l->end.at == l->stable.at && l->stream.named_next == 0 && !l->stream.loose &&
            l->stream.reached <= l->stable.at && !l->cut.pending;
+}
+
+/* Its files also end where the log does, so a start needs no SYNCED entry. */
+static bool rests(const struct plog *l)
+{
+    return is_idle(l) && !l->stream.padding.exists;
+}
+
+static void remove_padding(struct plog *l)
+{
+    if (l->stream.padding.exists && is_idle(l)) {
+        l->stream.padding.is_unwanted = true;
+        flush_want(l);
+    }
 }
 
 static bool is_synced(const struct plog *l)
@@ -223,18 +189,15 @@ static void name(struct plog *l)
     }
 }
 
+static bool lacks_bytes(const struct plog *l)
+{
+    return l->flushed_at < l->stream.goal.at || l->cut.pending;
+}
+
 /* True: its files wait for a sync. */
 static bool step(struct plog *l)
 {
-    struct store *s = l->store;
-
-    if (!l->stream.has_goal && !take_goal(l)) {
-        return false;
-    }
-    if (l->flushed_at < l->stream.goal.at || l->cut.pending) {
-        if (!l->flush_busy && s->flushes < FLUSHES_MAX && segment_room(s)) {
-            flush_start(l);
-        }
+    if (!l->stream.has_goal || lacks_bytes(l)) {
         return false;
     }
     if (!l->stream.synced && !is_synced(l)) {
@@ -242,6 +205,21 @@ static bool step(struct plog *l)
     }
     name(l);
     return false;
+}
+
+static void start_round(struct store *s)
+{
+    for (size_t n = s->streams.len; n > 0 && flush_added_bytes(s) < STREAM_ROUND_BYTES; n--) {
+        struct plog *l = CONTAINER_OF(list_take(&s->streams), struct plog, stream.link);
+
+        list_add_last(&s->streams, &l->stream.link); /* the next round begins with the others */
+        if (l->stream.way != STREAM_LOST &&
+            (l->stream.has_goal || (!stream_lingers(l) && take_goal(l))) && lacks_bytes(l) &&
+            !l->flush_busy && segment_room(s)) {
+            flush_add(l);
+        }
+    }
+    flush_submit(s, true);
 }
 
 /* No sync will make it durable, or not soon: it is taken back, and its producers are told. */
@@ -263,10 +241,23 @@ static void part(struct plog *l)
     }
 }
 
+/* Names what is synced. True: the files of some streams still wait for a sync. */
+static bool step_all(struct store *s)
+{
+    bool wait = false;
+
+    list_for_each (&s->streams, link) {
+        struct plog *l = CONTAINER_OF(link, struct plog, stream.link);
+
+        l->stream.waits = l->stream.way != STREAM_LOST && step(l);
+        wait = wait || l->stream.waits;
+    }
+    return wait;
+}
+
 void stream_run(struct store *s)
 {
     enum err e = store_refusal(s);
-    bool wait = false, writes = false;
 
     list_for_each (&s->streams, link) {
         struct plog *l = CONTAINER_OF(link, struct plog, stream.link);
@@ -279,15 +270,26 @@ void stream_run(struct store *s)
             part(l);
         } else if (e != OK) {
             refuse(l, e);
-        } else if (!s->sync_busy) {
-            l->stream.waits = step(l);
-            wait = wait || l->stream.waits;
-            writes = writes || l->flush_busy;
+            remove_padding(l); /* a full disk needs the space */
         }
     }
-    /* One sync for all of them: it would wait in the lane for the flushes that are under way anyhow. */
-    if (wait && !writes) {
+    stream_pace_turn(s);
+    if (e != OK || s->sync_busy || list_empty(&s->streams)) {
+        return;
+    }
+    if (!step_all(s) && stream_round_is_due(s)) {
+        start_round(s);
+    }
+    /* Again, because a new goal may need no flush. A round syncs its own files, except new ones and those written before it. */
+    if (step_all(s)) {
         sync_start_streams(s);
+    }
+}
+
+void stream_idle(struct store *s)
+{
+    list_for_each (&s->streams, link) {
+        remove_padding(CONTAINER_OF(link, struct plog, stream.link));
     }
 }
 
@@ -311,6 +313,8 @@ enum err stream_close(struct store *s)
             return fail(ERR_LIMIT, "the journal has no room for the last appends of a log");
         }
         stream_run(s);
+        stream_idle(s);
+        flush_run(s);
         commit_start(s);
         sync_run(s);
         TRY(store_refusal(s));
@@ -380,6 +384,8 @@ void stream_rest(struct store *s, uint64_t below)
 
         if (l->stream.named_from < below && rests(l)) {
             end(l);
+        } else if (l->stream.named_from < below) {
+            remove_padding(l);
         }
     }
 }

@@ -279,7 +279,7 @@ static enum err write_piece(struct cleaning *c, struct env_slice piece)
     char path[ENV_PATH_BYTES];
 
     unfinished_path(c, path);
-    TRY(direct ? direct_write(c->env, path, c->out_file, &piece, 1, c->group.bytes)
+    TRY(direct ? direct_write(c->env, path, c->out_file, piece, c->group.bytes)
                : env_write(c->env, c->out_file, &piece, 1, c->group.bytes));
     c->group.bytes += piece.len;
     c->step_bytes += piece.len;

@@ -145,8 +145,17 @@ uint64_t sync_oldest_needed(const struct store *s)
 
 static bool want_older(struct store *s, uint64_t below)
 {
+    const struct list_link *last = list_last(&s->flush_queue);
     bool any = false;
 
+    /* The walk takes long with thousands of logs, and its result is known while one of them is queued. */
+    if (last != NULL) {
+        uint64_t from = CONTAINER_OF(last, const struct plog, flush_link)->unflushed_from;
+
+        if (from != 0 && from < below) {
+            return true;
+        }
+    }
     list_for_each (&s->dirty_logs, link) {
         struct plog *l = CONTAINER_OF(link, struct plog, dirty_link);
 

@@ -9,6 +9,7 @@
 
 enum {
     ROUNDS = 12,
+    STAGE_BYTES = 3 * DIRECT_BLOCK_BYTES,
     PIECES_MAX = 6,
     PIECE_BYTES_MAX = 20000,
     FILE_MAX = ROUNDS * PIECES_MAX * PIECE_BYTES_MAX
@@ -19,14 +20,14 @@ struct growing {
     struct world w;
     struct sim_random *random;
     int file;
-    uint8_t *memory, *want; /* what is written lies in one of them, and comes from the other */
+    uint8_t *memory, *want; /* the stage; what is written */
     uint64_t end;
 };
 
 static struct growing growing_new(uint64_t seed)
 {
     struct growing g = {
-        .w = world_new(seed), .memory = mem_pages(FILE_MAX), .want = mem_pages(FILE_MAX)};
+        .w = world_new(seed), .memory = mem_pages(STAGE_BYTES), .want = mem_pages(FILE_MAX)};
 
     CHECK(g.memory != NULL && g.want != NULL);
     g.random = sim_random(g.w.sim);
@@ -44,26 +45,27 @@ static void growing_free(struct growing *g)
     sim_free(g->w.sim);
 }
 
-/* The next pieces; every second one lies in memory as in the file. */
+/* The next pieces, through a stage that is smaller than they are. */
 static enum err grow(struct growing *g)
 {
     struct env_slice s[PIECES_MAX];
-    int count = 1 + (int)sim_random_below(g->random, PIECES_MAX);
+    struct err_kept outcome = {0};
+    struct direct_write w = {.path = "/log",
+                             .file = g->file,
+                             .slices = s,
+                             .count = 1 + (int)sim_random_below(g->random, PIECES_MAX),
+                             .position = g->end,
+                             .outcome = &outcome};
     uint64_t at = g->end;
-    size_t used = 0;
 
-    for (int i = 0; i < count; i++) {
-        size_t len = 2 * KIB4 + 1 + sim_random_below(g->random, 2 * KIB4);
-        size_t place = i % 2 == 0 ? (at - used) % KIB4 : sim_random_below(g->random, KIB4);
-
-        s[i] = (struct env_slice){g->memory + used + place, len};
-        memcpy(s[i].at, g->want + at, len);
-        used += place + len;
-        at += len;
+    for (int i = 0; i < w.count; i++) {
+        s[i] =
+            (struct env_slice){g->want + at, 2 * KIB4 + 1 + sim_random_below(g->random, 2 * KIB4)};
+        at += s[i].len;
     }
-    TRY(direct_write(g->w.env, "/log", g->file, s, count, g->end));
-    g->end = at;
-    return OK;
+    direct_write_all(g->w.env, (struct env_slice){g->memory, STAGE_BYTES}, &w, 1);
+    g->end = outcome.err == OK ? at : g->end;
+    return outcome.err;
 }
 
 static void check_content(struct growing *g)
@@ -103,7 +105,9 @@ TEST(without_memory_or_a_descriptor_the_page_cache_takes_a_direct_write)
 
     CHECK_OK(grow(&g));
     (void)mem_fail_nth(1);
-    CHECK_OK(grow(&g));
+    CHECK_OK(direct_write(g.w.env, "/log", g.file, (struct env_slice){g.want + g.end, STAGE_BYTES},
+                          g.end));
+    g.end += STAGE_BYTES;
     CHECK_EQ(mem_fail_nth(0), 0);
     sim_disk_fault_add(g.w.disk,
                        &(struct sim_disk_fault){.op = SIM_DISK_OPEN, .nth = 1, .err = ERR_LIMIT});

@@ -1,0 +1,144 @@
+/* storage/stream_pace.c: chooses between the journal, a stream and the page cache, and times the rounds of streams.
+ *
+ * COSTS    The journal writes every byte twice, but needs one sync for all logs. A stream writes it once, but pays for file metadata
+ *          in every round, and its producers wait for two syncs. So a log streams if it alone fills a group (stream_bytes), or if it
+ *          has a fair part of a large load, where the disk's bandwidth limits the rate.
+ * LINGER   Producers that are answered send again at once. If rounds simply followed each other, each would find only half of
+ *          what the producers have in flight, at the same fixed cost. So a stream with little to write waits until its last round
+ *          is acknowledged, and then for as much as was in flight, but no longer than a round takes.
+ * CROWD    When many logs become heavy at once, the journal turns some away. Then one heavy group starts a stream, and a log
+ *          whose stream is starting leaves the journal to those that have none yet. Otherwise the same few fill every group.
+ * CACHE    Readers at the end of a log find it in memory, so the page cache serves only those that lag. Streams and large flushes
+ *          of busy logs bypass it (direct.c), unless readers have just come for the files.
+ */
+#include "storage/stream_pace.h"
+
+/* Sizes are parts or multiples of stream_bytes; the comments give the defaults. */
+enum {
+    FAIR_PART = 20,         /* 26 KB of a log in a group or round: two batches of 16 KB */
+    LARGE_LOAD_PART = 2,    /* 256 KiB of all logs, not yet durable */
+    SMALL_LOAD_PART = 4,    /* 128 KiB */
+    LARGE_FLUSH_PART = 8,   /* 64 KiB */
+    LARGE_FILE_GROUPS = 16, /* 8 MiB */
+};
+
+enum {
+    READ_RECENTLY_US = 10 * 1000 * 1000,
+    WRITTEN_RECENTLY_US = 1000 * 1000,
+    CROWDED_US = 100 * 1000,
+    LINGER_US_MAX = 2000,
+    EXPECTED_SLACK_PART = 8,
+    ROUNDS_MAX = 2,
+};
+
+static uint64_t heavy_bytes(const struct store *s)
+{
+    return s->config.stream_bytes == 0 ? (uint64_t)STORE_STREAM_BYTES : s->config.stream_bytes;
+}
+
+uint64_t stream_large_file_bytes(const struct store *s)
+{
+    return MIN(heavy_bytes(s), UINT64_MAX / LARGE_FILE_GROUPS) * LARGE_FILE_GROUPS;
+}
+
+static bool is_within(const struct store *s, uint64_t then_us, uint64_t span_us)
+{
+    return then_us != 0 && s->now_us - then_us < span_us;
+}
+
+bool stream_passes_cache(const struct plog *l, uint64_t bytes)
+{
+    const struct store *s = l->store;
+    bool is_large = l->role == PLOG_RECORDS && bytes >= heavy_bytes(s) / LARGE_FLUSH_PART &&
+                    is_within(s, l->files_written_us, WRITTEN_RECENTLY_US);
+
+    return (stream_flows(l) || is_large) && !is_within(s, l->files_read_us, READ_RECENTLY_US) &&
+           l->flushed_at >= l->flush_failed_at;
+}
+
+bool stream_is_crowded(const struct store *s)
+{
+    return is_within(s, s->crowded_us, CROWDED_US);
+}
+
+bool stream_journal_takes(const struct plog *l, size_t bytes)
+{
+    struct store *s = l->store;
+    bool heavy = bytes >= heavy_bytes(s);
+
+    if (heavy && l->stream.way == STREAM_BEGINS && stream_is_crowded(s)) {
+        return false;
+    }
+    bool takes = journal_wants(&s->journal, bytes);
+    if (!takes && heavy && l->stream.way == STREAM_NOT) {
+        s->crowded_us = s->now_us;
+    }
+    return takes;
+}
+
+bool stream_is_heavy(const struct store *s, uint64_t bytes)
+{
+    uint64_t load = s->journal.flying.len + s->rounds.pending_bytes;
+
+    return bytes >= heavy_bytes(s) ||
+           (bytes > heavy_bytes(s) / FAIR_PART && load >= heavy_bytes(s) / LARGE_LOAD_PART);
+}
+
+bool stream_is_light(const struct store *s, uint64_t bytes)
+{
+    return bytes < heavy_bytes(s) / FAIR_PART ||
+           s->rounds.pending_bytes < heavy_bytes(s) / SMALL_LOAD_PART;
+}
+
+/* -- rounds -- */
+
+void stream_pace_turn(struct store *s)
+{
+    struct stream_rounds *r = &s->rounds;
+
+    r->due_us = r->pending_bytes = r->waiting_bytes = 0;
+    list_for_each (&s->streams, link) {
+        struct plog *l = CONTAINER_OF(link, struct plog, stream.link);
+        struct stream *m = &l->stream;
+
+        if (m->acknowledged_at != l->stable.at) {
+            m->expected_bytes = l->end.at - MIN(m->acknowledged_at, l->stable.at);
+            m->acknowledged_at = l->stable.at;
+            m->due_us = s->now_us + MIN(r->took_us, (uint64_t)LINGER_US_MAX);
+        }
+        r->pending_bytes += l->end.at - l->stable.at;
+        r->waiting_bytes += l->flush_busy || !stream_flows(l) ? 0 : l->end.at - l->flushed_at;
+    }
+}
+
+/* Appends collect while a round is under way, as they do for the journal. Only a full round is queued behind it. */
+bool stream_round_is_due(const struct store *s)
+{
+    return s->rounds.count == 0 ||
+           (s->rounds.count < ROUNDS_MAX && s->rounds.waiting_bytes >= STREAM_ROUND_BYTES);
+}
+
+bool stream_lingers(struct plog *l)
+{
+    struct store *s = l->store;
+    const struct stream *m = &l->stream;
+    uint64_t bytes = l->end.at - l->journaled.at;
+
+    if (!stream_flows(l) || m->loose || s->inline_jobs || bytes == 0 || bytes >= heavy_bytes(s)) {
+        return false;
+    }
+    if (l->stable.at < l->journaled.at) {
+        return true;
+    }
+    if (bytes >= m->expected_bytes - m->expected_bytes / EXPECTED_SLACK_PART ||
+        s->now_us >= m->due_us) {
+        return false;
+    }
+    s->rounds.due_us = s->rounds.due_us == 0 ? m->due_us : MIN(s->rounds.due_us, m->due_us);
+    return true;
+}
+
+uint64_t stream_deadline_us(const struct store *s)
+{
+    return s->rounds.due_us == 0 ? UINT64_MAX : s->rounds.due_us;
+}
