@@ -172,8 +172,7 @@ static void alarm_set(struct env_thread *t, int64_t timeout_us)
     t->alarm_us = due_us;
 }
 
-/* Returns as the holder. False: the actor has ended. */
-static bool run_deferred(struct env_thread *t)
+static enum env_linux_wait run_deferred(struct env_thread *t)
 {
     struct env_job *job = t->deferred;
     struct env_lane *lane = t->lane;
@@ -192,33 +191,36 @@ static bool run_deferred(struct env_thread *t)
     }
     env_linux_job_done(job);
     env_linux_lane_resume(lane, NULL);
-    return holds || stand_by(t);
+    if (holds) {
+        return ENV_LINUX_JOB_RAN;
+    }
+    return stand_by(t) ? ENV_LINUX_POLL : ENV_LINUX_ENDED;
 }
 
-bool env_linux_actor_wait(int64_t *timeout_us)
+enum env_linux_wait env_linux_actor_wait(int64_t *timeout_us)
 {
     struct env_thread *t = current;
 
     if (t == NULL || t->poller == NULL) {
-        return true;
+        return ENV_LINUX_POLL;
     }
     if (*timeout_us == 0) {
         submit_deferred(t);
-        return true;
+        return ENV_LINUX_POLL;
     }
     if (*timeout_us > 0) {
         alarm_set(t, *timeout_us);
     }
     if (t->deferred == NULL && !atomic_load(&t->runs_job)) {
         *timeout_us = -1;
-        return true;
+        return ENV_LINUX_POLL;
     }
     *timeout_us = 0;
     if (t->deferred != NULL) {
         return run_deferred(t);
     }
     release(t); /* so that the other thread can continue when its job ends */
-    return stand_by(t);
+    return stand_by(t) ? ENV_LINUX_POLL : ENV_LINUX_ENDED;
 }
 
 /* ---- start and end ---- */

@@ -66,9 +66,13 @@ int env_linux_thread_create(const char *name, size_t stack_bytes, void *(*run)(v
 bool env_linux_actor_defer(struct env_lane *l, struct env_job *job);
 /* Lets the helper continue, beginning with `not_run` unless that is NULL. */
 void env_linux_lane_resume(struct env_lane *l, struct env_job *not_run);
-/* Called before each epoll_wait() of a poller. It may run a deferred job or do the waiting, and changes the timeout to what
- * is left for epoll_wait(). False: the actor has ended on its other thread, and the poller must not be touched. */
-bool env_linux_actor_wait(int64_t *timeout_us);
+enum env_linux_wait {
+    ENV_LINUX_POLL,    /* call epoll_wait() with the timeout that is left */
+    ENV_LINUX_JOB_RAN, /* a job has ended in place and nothing else has arrived */
+    ENV_LINUX_ENDED,   /* the actor has ended on its other thread: do not touch the poller */
+};
+/* Called before each epoll_wait() of a poller. It may run a deferred job or do the waiting, and then changes the timeout. */
+enum env_linux_wait env_linux_actor_wait(int64_t *timeout_us);
 
 int env_linux_poller_epoll(const struct env_poller *p);
 /* Each time that this descriptor becomes readable, a wait ends without an event. False: errno says why not. */

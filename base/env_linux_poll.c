@@ -202,10 +202,11 @@ static int wait_for_sockets(struct env_poller *p, struct epoll_event *events, in
             timeout_us = 0;
         }
     }
-    if (!env_linux_actor_wait(&timeout_us)) {
+    enum env_linux_wait wait = env_linux_actor_wait(&timeout_us);
+    if (wait == ENV_LINUX_ENDED) {
         return ENV_POLL_ENDED;
     }
-    int n = wait_events(p, events, max, timeout_us);
+    int n = wait == ENV_LINUX_JOB_RAN ? 0 : wait_events(p, events, max, timeout_us);
     ASSERT(n >= 0 || errno == EINTR); /* the rest is a wrong descriptor or argument */
     env_linux_poller_awake(p);
     if (atomic_load_explicit(&p->signal, memory_order_relaxed)) {
