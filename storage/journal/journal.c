@@ -8,7 +8,8 @@
  *          written again.
  * AHEAD    The first write into a block of a file changes the file's size or its extents, so the sync must write
  *          those as well. Small groups would pay that each time: one that comes into new blocks writes
- *          zeroes behind itself, and the next hundreds only write over them. A scan takes zeroes for the end.
+ *          zeroes behind itself, and the next ones only write over them. A scan takes zeroes for the end. That group
+ *          waits for the zeroes, some milliseconds per MiB, so their number is in proportion to its size.
  * FILES    used (oldest first, the last is the current one) -> journal_recycle() -> spare -> used. A file made
  *          larger for one huge group, and one that failed, is removed instead.
  *          Older spare files go before one that is removed, and each header says which generations still
@@ -30,8 +31,9 @@
 enum {
     BUFFER_BYTES_MIN = 16 << 10,
     BUFFER_BYTES_SMALL =
-        256 << 10,         /* a larger one is a huge page, which the disk gets in one piece */
-    AHEAD_BYTES = 1 << 20, /* files grow to multiples of this */
+        256 << 10,     /* a larger one is a huge page, which the disk gets in one piece */
+    AHEAD_GROUPS = 24, /* of the same size fit into the zeroes after a group */
+    AHEAD_BYTES_MAX = 1 << 20,
     AHEAD_GROUP_BYTES_MAX = 128 << 10,
     ZEROES_BYTES = 64 << 10,
     SPARING_FILE_BYTES = 256 << 10,
@@ -272,7 +274,7 @@ static enum err next_file(struct journal *j, uint64_t need)
 /* Zeroes to write behind a group of `len` that ends at `end`. */
 static size_t ahead_of(const struct journal_file *f, uint64_t end, size_t len)
 {
-    uint64_t upto = MIN((end + AHEAD_BYTES - 1) / AHEAD_BYTES * AHEAD_BYTES, f->bytes);
+    uint64_t upto = MIN(end + MIN(AHEAD_GROUPS * len, (size_t)AHEAD_BYTES_MAX), f->bytes);
 
     return end <= f->written || len > AHEAD_GROUP_BYTES_MAX ? 0 : (size_t)(upto - end);
 }
@@ -331,10 +333,12 @@ enum err journal_begin(struct journal *j, bool *begun)
                                       .len = need,
                                       .ahead = ahead_of(j->current, j->position + need, need),
                                       .position = j->position};
-    (void)snprintf(j->write.dir, sizeof(j->write.dir), "%s", j->dir);
-    (void)snprintf(j->write.makes_way, sizeof(j->write.makes_way), "%s",
-                   j->makes_way == NULL ? "" : j->makes_way);
-    journal_path(j, j->current->number, j->write.path);
+    if (j->write.create) {
+        (void)snprintf(j->write.dir, sizeof(j->write.dir), "%s", j->dir);
+        (void)snprintf(j->write.makes_way, sizeof(j->write.makes_way), "%s",
+                       j->makes_way == NULL ? "" : j->makes_way);
+        journal_path(j, j->current->number, j->write.path);
+    }
     j->position += need;
     j->current->written = MAX(j->current->written, j->position + j->write.ahead);
     j->busy = true;
@@ -360,7 +364,7 @@ static enum err create(struct journal_write *w)
 /* The group, and zeroes behind it as far as there is memory for them. */
 static enum err write_group(const struct journal_write *w)
 {
-    struct env_slice slices[1 + AHEAD_BYTES / ZEROES_BYTES] = {
+    struct env_slice slices[1 + AHEAD_BYTES_MAX / ZEROES_BYTES] = {
         {(uint8_t *)(uintptr_t)w->group, w->len}};
     size_t ahead = w->ahead;
     uint8_t *zeroes = ahead == 0 ? NULL : mem_pages(ZEROES_BYTES);

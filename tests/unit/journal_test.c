@@ -292,6 +292,23 @@ TEST(a_small_group_in_new_blocks_writes_zeroes_behind_itself_once)
     end(&b);
 }
 
+TEST(the_zeroes_that_a_group_waits_for_are_in_proportion_to_its_size)
+{
+    static const size_t payloads[] = {100, 10000, 100000, 200000};
+    static const size_t zeroes[] = {96 << 10, 288 << 10, 1 << 20, 0};
+
+    for (size_t i = 0; i < COUNT_OF(payloads); i++) {
+        struct bench b;
+
+        begin(&b);
+        b.journal.file_bytes = b.journal.bytes_max = JOURNAL_FILE_BYTES;
+        CHECK_OK(add(&b, payloads[i]));
+        CHECK(commit(&b));
+        CHECK_EQ(b.journal.write.ahead, zeroes[i]);
+        end(&b);
+    }
+}
+
 TEST(a_group_is_written_even_if_there_is_no_memory_for_zeroes)
 {
     struct bench b;
