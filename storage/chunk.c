@@ -4,12 +4,16 @@
  *          gives journal, segment writer and readers the same stable bytes.
  * STATES   dirty: pinned, in its log's list. clean: in its log's list and in the pool's, may go. uncached:
  *          only readers hold it; it dies with the last of them.
+ * GROWTH   Until a consumer misses the cache, clean chunks take only a part of the budget. Readers at the tail need no more, and
+ *          reused memory is much cheaper than new pages.
  * LIMITS   The pool drops clean chunks until a new one fits. It never refuses: what may be dirty is judged by
  *          plog_has_room(), what may be read at once by the number of loads in flight.
  */
 #include "storage/chunk.h"
 
 #include "base/mem.h"
+
+enum { UNMISSED_PART = 8 };
 
 enum err chunk_pool_new(uint32_t core, size_t bytes_max, struct chunk_pool **out)
 {
@@ -70,10 +74,12 @@ static struct chunk *reuse_oldest(struct chunk_pool *p, size_t bytes)
 
 struct chunk *chunk_new(struct chunk_pool *p, size_t bytes)
 {
+    size_t limit = p->has_missed ? p->bytes_max
+                                 : MIN(p->bytes_max, p->dirty_bytes + p->bytes_max / UNMISSED_PART);
     struct chunk *c = NULL;
 
     ASSERT(bytes > 0);
-    while (c == NULL && p->bytes + bytes > p->bytes_max && !list_empty(&p->clean)) {
+    while (c == NULL && p->bytes + bytes > limit && !list_empty(&p->clean)) {
         c = reuse_oldest(p, bytes);
         if (c == NULL) {
             drop_oldest(p);

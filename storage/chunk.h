@@ -17,6 +17,7 @@ struct chunk_pool {
     size_t bytes_max;          /* what caching may grow to; dirty and borrowed chunks may pass it */
     size_t bytes, dirty_bytes; /* memory of all chunks, of the dirty ones */
     struct list clean;         /* least recently used first */
+    bool has_missed;           /* a consumer has needed bytes that the cache lacked */
     bool closed;               /* goes with its last chunk */
 };
 

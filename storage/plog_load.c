@@ -437,6 +437,7 @@ static struct chunk *memory_for(const struct load *d, struct chunk *before, size
 {
     struct plog *l = d->log;
 
+    l->store->chunks->has_missed |= l->role == PLOG_RECORDS;
     if (!is_only_reader(l, d->segment->at + d->position) || before == NULL || before->dirty ||
         before->references > 1 || before->bytes < bytes ||
         before->bytes > MAX(bytes, (size_t)LOAD_BYTES_MAX)) {

@@ -7,6 +7,7 @@ static struct chunk_pool *pool_or_die(size_t bytes_max)
     struct chunk_pool *p = NULL;
 
     CHECK_OK(chunk_pool_new(3, bytes_max, &p));
+    p->has_missed = true;
     return p;
 }
 
@@ -98,4 +99,26 @@ TEST(what_a_reader_holds_outlives_the_pool)
     CHECK_EQ(log.len, 0);
     CHECK_EQ(c->at[0], 7);
     chunk_unref(c);
+}
+
+TEST(the_cache_stays_small_until_a_consumer_has_missed_it)
+{
+    enum { BYTES = 4096, COUNT = 64 };
+    struct chunk_pool *p;
+    struct list log;
+
+    list_init(&log);
+    CHECK_OK(chunk_pool_new(0, (size_t)COUNT * BYTES, &p));
+    for (int i = 0; i < 2 * COUNT; i++) {
+        struct chunk *c = chunk_new(p, BYTES);
+
+        CHECK(c != NULL);
+        chunk_cache(c, &log);
+        if (i == COUNT - 1) {
+            CHECK_EQ(log.len, COUNT / 8);
+            p->has_missed = true;
+        }
+    }
+    CHECK_EQ(log.len, COUNT);
+    chunk_pool_free(p);
 }
