@@ -96,7 +96,7 @@ struct stream_rounds {
     uint64_t took_us;       /* by the last one */
     uint64_t due_us;        /* when a stream that waits for more appends is due; 0: none waits */
     uint64_t waiting_bytes; /* that the next round could take */
-    uint64_t pending_bytes; /* appended to streams and not yet durable */
+    uint64_t loaded_us;     /* when the store last had a large load */
 };
 
 /* What a log has besides records (raft_state.c). */

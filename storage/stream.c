@@ -114,7 +114,7 @@ static bool take_goal(struct plog *l)
     if (m->way == STREAM_ENDS || (waits == 0 && (!m->loose || m->named_next != 0))) {
         return false;
     }
-    m->heavy = stream_is_light(l->store, waits) ? m->heavy + 1 : 0;
+    m->heavy = stream_is_heavy(l->store, waits) ? 0 : m->heavy + 1;
     if (m->heavy >= LIGHT_ROUNDS && !m->loose && !m->padding.exists &&
         m->reached <= l->journaled.at && fall_back(l)) {
         return false;

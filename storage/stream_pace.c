@@ -15,16 +15,16 @@
 
 /* Sizes are parts or multiples of stream_bytes; the comments give the defaults. */
 enum {
-    FAIR_PART = 20,         /* 26 KB of a log in a group or round: two batches of 16 KB */
-    LARGE_LOAD_PART = 2,    /* 256 KiB of all logs, not yet durable */
-    SMALL_LOAD_PART = 4,    /* 128 KiB */
-    LARGE_FLUSH_PART = 8,   /* 64 KiB */
-    LARGE_FILE_GROUPS = 16, /* 8 MiB */
+    FAIR_PART = 20,          /* 26 KB of a log in a group or round: two batches of 16 KB */
+    LARGE_LOAD_QUARTERS = 3, /* 384 KiB of all logs, appended and not yet durable */
+    LARGE_FLUSH_PART = 8,    /* 64 KiB */
+    LARGE_FILE_GROUPS = 16,  /* 8 MiB */
 };
 
 enum {
     READ_RECENTLY_US = 10 * 1000 * 1000,
     WRITTEN_RECENTLY_US = 1000 * 1000,
+    LOADED_US = 20 * 1000, /* the load swings with each group and round, so its peak counts */
     CROWDED_US = 100 * 1000,
     LINGER_US_MAX = 2000,
     EXPECTED_SLACK_PART = 8,
@@ -78,16 +78,8 @@ bool stream_journal_takes(const struct plog *l, size_t bytes)
 
 bool stream_is_heavy(const struct store *s, uint64_t bytes)
 {
-    uint64_t load = s->journal.flying.len + s->rounds.pending_bytes;
-
     return bytes >= heavy_bytes(s) ||
-           (bytes > heavy_bytes(s) / FAIR_PART && load >= heavy_bytes(s) / LARGE_LOAD_PART);
-}
-
-bool stream_is_light(const struct store *s, uint64_t bytes)
-{
-    return bytes < heavy_bytes(s) / FAIR_PART ||
-           s->rounds.pending_bytes < heavy_bytes(s) / SMALL_LOAD_PART;
+           (bytes > heavy_bytes(s) / FAIR_PART && is_within(s, s->rounds.loaded_us, LOADED_US));
 }
 
 /* -- rounds -- */
@@ -95,8 +87,9 @@ bool stream_is_light(const struct store *s, uint64_t bytes)
 void stream_pace_turn(struct store *s)
 {
     struct stream_rounds *r = &s->rounds;
+    uint64_t load = s->journal.flying.len + s->journal.open.len;
 
-    r->due_us = r->pending_bytes = r->waiting_bytes = 0;
+    r->due_us = r->waiting_bytes = 0;
     list_for_each (&s->streams, link) {
         struct plog *l = CONTAINER_OF(link, struct plog, stream.link);
         struct stream *m = &l->stream;
@@ -106,8 +99,11 @@ void stream_pace_turn(struct store *s)
             m->acknowledged_at = l->stable.at;
             m->due_us = s->now_us + MIN(r->took_us, (uint64_t)LINGER_US_MAX);
         }
-        r->pending_bytes += l->end.at - l->stable.at;
+        load += stream_flows(l) ? l->end.at - l->stable.at : 0;
         r->waiting_bytes += l->flush_busy || !stream_flows(l) ? 0 : l->end.at - l->flushed_at;
+    }
+    if (load >= heavy_bytes(s) / 4 * LARGE_LOAD_QUARTERS) {
+        r->loaded_us = s->now_us;
     }
 }
 

@@ -5,10 +5,8 @@
 
 #include "storage/storage_internal.h"
 
-/* Is a log with so many bytes in the group that takes off better served by a stream? */
+/* Is a log with so many bytes in a group or round better served by a stream than by the journal? */
 bool stream_is_heavy(const struct store *s, uint64_t bytes);
-/* Is a stream with so many bytes in its round better served by the journal? */
-bool stream_is_light(const struct store *s, uint64_t bytes);
 /* Has the journal just turned away a heavy append? */
 bool stream_is_crowded(const struct store *s);
 /* Once per turn, before the next two. */

@@ -4,7 +4,7 @@
 #include "tests/unit/store_work.h"
 
 /* Three logs with one batch each are a large load, and none of them fills a group. Log 0 holds metadata, and never streams. */
-enum { STREAM_BYTES = 24000, FIRST = 1, LAST = 3, WARM_ROUNDS = 6, SEGMENT_BYTES = 64 << 20 };
+enum { STREAM_BYTES = 16000, FIRST = 1, LAST = 3, WARM_ROUNDS = 6, SEGMENT_BYTES = 64 << 20 };
 enum { TURNS_MAX = 1000, TURN_US = 20, OPERATIONS_MAX = 1000, IDLE_US = 1100 * 1000 };
 
 static const struct storage_sent batch = {
@@ -102,7 +102,7 @@ TEST(a_stream_removes_its_padding_before_it_returns_to_the_journal)
     struct storage_host *h = streaming(&sim, 1, SEGMENT_BYTES);
 
     CHECK(padding_of(h, FIRST) > 0);
-    rounds(h, 20, FIRST);
+    rounds(h, 30, FIRST);
     CHECK_EQ(h->logs[FIRST].log->stream.way, STREAM_NOT);
     CHECK(padding_of(h, FIRST) <= 0);
     CHECK_OK(storage_crash_and_restart(h, 1, true));
