@@ -2,7 +2,9 @@
  *
  * WHY      A key belongs to the partition of the internal topic that it hashes to, and that partition to a core. The request's arena
  *          travels along, so it is in one place at a time: several keys are served in turn.
- * DEPTH    A coordinator on the request's own core may answer inside the call. A loop, not recursion, goes to the next key
+ * VISITS   Keys are sorted by partition. One visit serves keys of one partition for as long as they are answered at once, and
+ *          confirms the leadership once for all of them. Equal keys keep their order.
+ * DEPTH    A coordinator may answer inside the call. Loops, not recursion, go to the next key (`running`) and to the next visit
  *          (`going`, `came_back`).
  * REPLACED An answer that waits for its records is safe: a coordinator that was replaced without knowing commits none. For an
  *          answer without records, a majority confirms the leadership first (`confirms`).
@@ -18,22 +20,41 @@
 #include "broker/partition/machine.h"
 #include "broker/security/access.h"
 
+#include <stdlib.h>
+
+enum { VISIT_KEYS_MAX = 512 }; /* bounds how long a visit holds another core */
+
 static void go_on(struct coordinator_request *r);
 
-static void came_home(struct partition_op *op)
+static void select_key(struct coordinator_request *r, int32_t index)
 {
-    struct coordinator_request *r = CONTAINER_OF(op, struct coordinator_request, op);
-
-    r->call.at++;
-    go_on(r);
+    r->call.at = r->keys[index].at;
+    r->call.topic_errors = r->keys[index].topic_errors;
 }
+
+/* ---- on the partition's core ---- */
 
 static void confirmed(struct replica_confirmation *c, bool leads)
 {
     struct coordinator_request *r = CONTAINER_OF(c, struct coordinator_request, confirmation);
 
-    if (!leads) {
-        r->refuse(&r->call, KAFKA_NOT_COORDINATOR);
+    for (int32_t i = r->visit_first; !leads && i < r->next; i++) {
+        if (r->keys[i].needs_confirmation) {
+            select_key(r, i);
+            r->refuse(&r->call, KAFKA_NOT_COORDINATOR);
+        }
+    }
+    partition_op_finish(&r->op);
+}
+
+static void end_visit(struct coordinator_request *r)
+{
+    for (int32_t i = r->visit_first; i < r->next; i++) {
+        if (r->keys[i].needs_confirmation) {
+            r->confirmation.done = confirmed;
+            replica_confirm(&r->op.at->replica, &r->confirmation);
+            return;
+        }
     }
     partition_op_finish(&r->op);
 }
@@ -42,57 +63,51 @@ static void answered(struct coordinator_call *call)
 {
     struct coordinator_request *r = CONTAINER_OF(call, struct coordinator_request, call);
 
-    if (r->confirms && !call->wrote && !call->early && replica_is_replicated(&r->op.at->replica)) {
-        r->confirmation.done = confirmed;
-        replica_confirm(&r->op.at->replica, &r->confirmation);
-    } else {
-        partition_op_finish(&r->op);
+    r->keys[r->next++].needs_confirmation =
+        r->confirms && !call->wrote && !call->early && replica_is_replicated(&r->op.at->replica);
+    if (!r->running) {
+        end_visit(r);
     }
+}
+
+/* False: the key's answer comes later. */
+static bool serve_key(struct coordinator_request *r, struct partition *p)
+{
+    int32_t index = r->next;
+    bool is_here = p != NULL && p->machine != NULL;
+
+    select_key(r, index);
+    if (!is_here || (r->writes && p->replica.role.serving && !in_sync_enough(p))) {
+        r->refuse(&r->call, is_here ? KAFKA_COORDINATOR_NOT_AVAILABLE : KAFKA_NOT_COORDINATOR);
+        r->next++;
+        return true;
+    }
+    r->epoch = machine_epoch(p->machine);
+    r->running = true;
+    r->run(p->machine, r);
+    r->running = false;
+    return r->next > index;
 }
 
 static void at_owner(struct partition_op *op, struct partition *p)
 {
     struct coordinator_request *r = CONTAINER_OF(op, struct coordinator_request, op);
 
-    if (p == NULL || p->machine == NULL) {
-        r->refuse(&r->call, KAFKA_NOT_COORDINATOR);
-        partition_op_finish(op);
-        return;
-    }
-    if (r->writes && p->replica.role.serving && !in_sync_enough(p)) {
-        r->refuse(&r->call, KAFKA_COORDINATOR_NOT_AVAILABLE);
-        partition_op_finish(op);
-        return;
-    }
-    r->epoch = machine_epoch(p->machine);
-    r->run(p->machine, r);
+    r->visit_first = r->next;
+    do {
+        if (!serve_key(r, p)) {
+            return;
+        }
+    } while (r->next < r->key_count && r->keys[r->next].partition == op->partition &&
+             r->next - r->visit_first < VISIT_KEYS_MAX && !r->call.arena->exhausted);
+    end_visit(r);
 }
 
-/* False: there is nowhere to go, it is refused. */
-static bool submit(struct coordinator_request *r)
-{
-    const struct image_topic *topic =
-        r->rq->image == NULL ? NULL : image_topic_by_name(r->rq->image, r->topic);
-    enum kafka_error refusal = r->refusal;
+/* ---- on the request's core ---- */
 
-    r->call.topic_errors = NULL;
-    if (refusal == KAFKA_NONE && r->authorize != NULL && r->rq->caller.checks != CALLER_UNCHECKED) {
-        refusal = r->authorize(r);
-    }
-    if (refusal != KAFKA_NONE) {
-        r->refuse(&r->call, refusal);
-        return false;
-    }
-    if (topic == NULL || r->rq->arena->exhausted) { /* without memory, topic_errors is incomplete */
-        r->refuse(&r->call, KAFKA_NOT_COORDINATOR);
-        return false;
-    }
-    r->op.topic_id = topic->id;
-    r->op.partition = group_partition_of(r->key_of(r), topic->partition_count);
-    r->op.run = at_owner;
-    r->op.done = came_home;
-    partition_op_submit(r->rq->core, &r->op);
-    return true;
+static void came_home(struct partition_op *op)
+{
+    go_on(CONTAINER_OF(op, struct coordinator_request, op));
 }
 
 static void go_on(struct coordinator_request *r)
@@ -104,19 +119,48 @@ static void go_on(struct coordinator_request *r)
     r->going = true;
     do {
         r->came_back = false;
-        if (r->call.at >= r->count || r->rq->arena->exhausted) {
+        if (r->next >= r->key_count || r->rq->arena->exhausted) {
             if (r->done != NULL) {
                 r->done(r);
             }
             request_release(r->rq);
             return;
         }
-        if (!submit(r)) {
-            r->call.at++;
-            r->came_back = true;
-        }
+        r->op.partition = r->keys[r->next].partition;
+        partition_op_submit(r->rq->core, &r->op);
     } while (r->came_back);
     r->going = false;
+}
+
+/* Adds the key at call.at to those that are served, or refuses it. */
+static void admit_key(struct coordinator_request *r, const struct image_topic *topic)
+{
+    enum kafka_error refusal = r->refusal;
+
+    r->call.topic_errors = NULL;
+    if (refusal == KAFKA_NONE && r->authorize != NULL && r->rq->caller.checks != CALLER_UNCHECKED) {
+        refusal = r->authorize(r);
+    }
+    /* Without memory, topic_errors is incomplete. */
+    if (refusal == KAFKA_NONE && (topic == NULL || r->rq->arena->exhausted)) {
+        refusal = KAFKA_NOT_COORDINATOR;
+    }
+    if (refusal != KAFKA_NONE) {
+        r->refuse(&r->call, refusal);
+        return;
+    }
+    r->op.topic_id = topic->id;
+    r->keys[r->key_count++] = (struct coordinator_key){
+        .at = r->call.at,
+        .partition = group_partition_of(r->key_of(r), topic->partition_count),
+        .topic_errors = r->call.topic_errors};
+}
+
+static int by_partition(const void *a, const void *b)
+{
+    const struct coordinator_key *x = a, *y = b;
+
+    return x->partition != y->partition ? x->partition - y->partition : x->at - y->at;
 }
 
 void coordinator_request_init(struct coordinator_request *r, struct request *rq, const void *in,
@@ -137,7 +181,20 @@ void coordinator_request_init(struct coordinator_request *r, struct request *rq,
 
 void coordinator_request_start(struct coordinator_request *r)
 {
+    const struct image_topic *topic =
+        r->rq->image == NULL ? NULL : image_topic_by_name(r->rq->image, r->topic);
+
     r->call.refuse = r->refuse;
+    r->op.run = at_owner;
+    r->op.done = came_home;
+    r->keys =
+        r->count > 1 ? ARENA_ARRAY(r->rq->arena, struct coordinator_key, r->count) : &r->only_key;
+    for (r->call.at = 0; r->call.at < r->count && !r->rq->arena->exhausted; r->call.at++) {
+        admit_key(r, topic);
+    }
+    if (r->key_count > 1) {
+        qsort(r->keys, (size_t)r->key_count, sizeof(*r->keys), by_partition);
+    }
     request_hold(r->rq);
     go_on(r);
 }

@@ -5,7 +5,7 @@
  *     coordinator_request_start(r);                             the reply is sent when it is back
  *
  * A key is a group id or a transactional id. A request with several keys goes to one coordinator after the other (r->count keys,
- * call.at says which), because its arena goes along. Call these functions on the request's core.
+ * call.at says which), because its arena goes along. Only equal keys are served in the request's order. Call these functions on the request's core.
  */
 #pragma once
 
@@ -15,6 +15,12 @@
 #include "protocol/acl.h"
 
 struct machine;
+
+struct coordinator_key {
+    int32_t at, partition;
+    enum kafka_error *topic_errors;
+    bool needs_confirmation;
+};
 
 /* Lives in the request's arena. */
 struct coordinator_request {
@@ -46,7 +52,10 @@ struct coordinator_request {
     /* coordinator_request.c's own. */
     struct partition_op op;
     struct replica_confirmation confirmation;
-    bool going, came_back;
+    struct coordinator_key *keys, only_key; /* those that were not refused at once, by partition */
+    int32_t key_count;
+    int32_t next, visit_first; /* in `keys`: the first without an answer; the first of this visit */
+    bool going, came_back, running;
 };
 
 /* For a kind of coordinator, which then sets topic and run. */
