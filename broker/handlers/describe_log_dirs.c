@@ -48,7 +48,9 @@ static void log_dir_at_owner(struct partition_op *op, struct partition *p)
     struct sizing *s = CONTAINER_OF(op, struct sizing, op);
 
     s->bytes = p == NULL ? 0 : (int64_t)plog_bytes(p->log);
-    s->next_deletion_ms = p == NULL ? INT64_MAX : maintenance_next_deletion_ms(p, &s->next_by_size);
+    s->next_deletion_ms = p != NULL && s->asks_next_deletion
+                              ? maintenance_next_deletion_ms(p, &s->next_by_size)
+                              : INT64_MAX;
     s->fault = p != NULL && s->asks_fault ? fault_of(p->log) : BYTES_NULL;
     partition_op_finish(op);
 }
@@ -59,7 +61,7 @@ static void log_dir_back_home(struct partition_op *op)
 
     s->out->partition_size = s->bytes;
     s->out->weir_fault = s->fault;
-    if (s->asks_next_deletion && s->next_deletion_ms != INT64_MAX) {
+    if (s->next_deletion_ms != INT64_MAX) {
         s->out->weir_next_deletion_by =
             s->next_by_size ? BYTES("retention.bytes") : BYTES("retention.ms");
         s->out->weir_next_deletion_ms = s->next_deletion_ms;

@@ -56,17 +56,28 @@ static void put_records(struct wire_writer *w, struct bytes field, const struct 
     }
 }
 
+/* Writes the response that is in `plain`, with the records in its gaps. */
+static void put_with_records(struct wire_writer *w, struct bytes plain,
+                             const struct message_gaps *gaps, const struct reply_range *range)
+{
+    size_t from = 0;
+
+    for (int32_t i = 0; i < gaps->len; i++) {
+        wire_put_bytes(w, bytes_slice(plain, from, gaps->at[i].position - from));
+        put_records(w, gaps->at[i].records, &range);
+        from = gaps->at[i].position;
+    }
+    wire_put_bytes(w, bytes_slice(plain, from, plain.len));
+}
+
 /* Null: out of memory. */
 static struct bytes encode_answer(struct served_call *s)
 {
     const struct message_info *m = s->row->api->response;
-    const struct reply_range *range = s->rq.ranges_first;
     struct message_gaps gaps = {0};
     size_t plain_bytes = message_size_gaps(m, s->rq.version, s->rq.out, &gaps.max);
-    size_t total = 1 + (s->is_of_client ? sizeof(uint32_t) : 0) +
-                   message_size(m, s->rq.version, s->rq.out),
-           from = 0;
-    uint8_t *plain = arena_alloc(&s->arena, plain_bytes), *at = arena_alloc(&s->arena, total);
+    size_t total = 1 + (s->is_of_client ? sizeof(uint32_t) : 0) + plain_bytes;
+    uint8_t *plain = arena_alloc(&s->arena, plain_bytes);
 
     gaps.at = ARENA_ARRAY(&s->arena, struct message_gap, gaps.max);
     if (s->arena.exhausted) {
@@ -74,17 +85,19 @@ static struct bytes encode_answer(struct served_call *s)
     }
     struct wire_writer w = wire_writer_of(plain, plain_bytes);
     message_write_gaps(&w, m, s->rq.version, s->rq.out, &gaps);
+    for (int32_t i = 0; i < gaps.len; i++) {
+        total += gaps.at[i].records.len;
+    }
+    uint8_t *at = arena_alloc(&s->arena, total);
+    if (at == NULL) {
+        return BYTES_NULL;
+    }
     w = wire_writer_of(at, total);
     wire_put_u8(&w, CALL_ANSWERED);
     if (s->is_of_client) {
         wire_put_u32(&w, s->rq.throttle_ms);
     }
-    for (int32_t i = 0; i < gaps.len; i++) {
-        wire_put_bytes(&w, (struct bytes){plain + from, gaps.at[i].position - from});
-        put_records(&w, gaps.at[i].records, &range);
-        from = gaps.at[i].position;
-    }
-    wire_put_bytes(&w, (struct bytes){plain + from, plain_bytes - from});
+    put_with_records(&w, (struct bytes){plain, plain_bytes}, &gaps, s->rq.ranges_first);
     ASSERT(w.at == w.end);
     return (struct bytes){at, total};
 }

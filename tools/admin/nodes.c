@@ -129,7 +129,7 @@ static void count_partition(struct cluster_nodes *n, const struct metadata_respo
     }
 }
 
-static void ask_disk(struct cli *c, struct cluster_node *n)
+static void ask_disk(struct cli *c, struct cluster_node *n, bool with_sizes)
 {
     struct describe_log_dirs_request rq;
     struct describe_log_dirs_response rs;
@@ -137,11 +137,11 @@ static void ask_disk(struct cli *c, struct cluster_node *n)
         .broker = n->id, .api = API_DESCRIBE_LOG_DIRS, .request = &rq, .response = &rs};
 
     describe_log_dirs_request_init(&rq);
-    rq.topics.len = -1;
+    rq.topics.len = with_sizes ? -1 : 0;
     if (client_do(c->client, &call, c->arena) != OK || rs.error_code != KAFKA_NONE) {
         return;
     }
-    n->bytes = 0;
+    n->bytes = with_sizes ? 0 : -1;
     for (int32_t i = 0; i < rs.results.len; i++) {
         const struct describe_log_dirs_response_result *dir = &rs.results.at[i];
         if (dir->total_bytes > 0) {
@@ -156,7 +156,7 @@ static void ask_disk(struct cli *c, struct cluster_node *n)
     }
 }
 
-static void ask_node(struct cli *c, struct cluster_node *n)
+static void ask_node(struct cli *c, struct cluster_node *n, bool with_sizes)
 {
     if (n->state == NODE_UP && client_version(c->client, n->id, API_METADATA) < 0) {
         struct bytes why = arena_format(c->arena, "%s%c", err_reason(), 0);
@@ -164,7 +164,7 @@ static void ask_node(struct cli *c, struct cluster_node *n)
         n->why = why.at == NULL ? "" : (const char *)why.at;
     }
     if (n->state == NODE_UP) {
-        ask_disk(c, n);
+        ask_disk(c, n, with_sizes);
     }
 }
 
@@ -225,7 +225,7 @@ void leaders_check(struct cli *c, const struct metadata_response *m)
     }
 }
 
-int cluster_nodes_load(struct cli *c, struct cluster_nodes *out)
+static int load(struct cli *c, bool with_sizes, struct cluster_nodes *out)
 {
     int exit = cluster_nodes_connect(c);
 
@@ -256,7 +256,7 @@ int cluster_nodes_load(struct cli *c, struct cluster_nodes *out)
         }
     }
     for (int32_t i = 0; i < out->count; i++) {
-        ask_node(c, &out->at[i]);
+        ask_node(c, &out->at[i], with_sizes);
     }
     bool tells = client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) >= 0;
     enum quorum_answer answer = out->metadata.controller_id >= 0 && tells
@@ -275,6 +275,16 @@ int cluster_nodes_load(struct cli *c, struct cluster_nodes *out)
         take_times(out, &out->quorum.observers);
     }
     return CLI_OK;
+}
+
+int cluster_nodes_load(struct cli *c, struct cluster_nodes *out)
+{
+    return load(c, false, out);
+}
+
+int cluster_nodes_load_with_sizes(struct cli *c, struct cluster_nodes *out)
+{
+    return load(c, true, out);
 }
 
 bool numbers_have(const struct int32_array *numbers, int32_t one)

@@ -43,6 +43,8 @@ struct cluster_nodes {
 
 /* The connection, and the nodes. Prints why they cannot be had and returns the code. */
 int cluster_nodes_load(struct cli *c, struct cluster_nodes *out);
+/* Also each node's `bytes`, which costs a visit to every partition. */
+int cluster_nodes_load_with_sizes(struct cli *c, struct cluster_nodes *out);
 /* The connection alone. */
 int cluster_nodes_connect(struct cli *c);
 /* Without a controller a cluster goes on naming leaders that are gone: those that do not answer are taken out. */
