@@ -8,6 +8,8 @@
  *          offset are -1.
  * LARGEST  As in Kafka, -3 looks at all records below the high watermark. If the one it finds is at or past the last stable
  *          offset, a reader of committed records gets -1.
+ * BOUND    Weir only: with -1, a tagged field asks for a lower bound on the timestamp at an offset. It lets tools find the groups
+ *          that are furthest behind without fetching from every partition (tools/admin/group_page.c).
  * DOUBLES  A partition that is named twice is answered once, with INVALID_REQUEST.
  */
 #include "schema/list_offsets.h"
@@ -18,7 +20,7 @@
 #include "broker/core/node.h"
 #include "broker/partition/partition_doubles.h"
 
-enum { READ_COMMITTED = 1 };
+enum { READ_COMMITTED = 1, PRECISE_MS = 1000 };
 
 enum {
     AT_LATEST = -1,
@@ -47,7 +49,7 @@ struct offset_listing {
     struct list_offsets_response_partition *out;
     bool committed; /* nothing past the last stable offset */
     enum kafka_error error;
-    int64_t timestamp, offset;
+    int64_t timestamp, offset, earliest_timestamp;
     int32_t leader_epoch;
 };
 
@@ -130,6 +132,44 @@ static int32_t first_epoch(const struct partition *p)
     return low;
 }
 
+static void never_done(struct plog_read *r)
+{
+    (void)r;
+    UNREACHABLE();
+}
+
+/* From the index if that is precise, else from the batch's header if no disk read is needed. BATCH_NO_TIMESTAMP: unknown. */
+static int64_t earliest_timestamp_at(const struct partition *p, int64_t offset)
+{
+    struct plog_read r = {.log = p->log,
+                          .offset = MAX(offset, plog_start(p->log)),
+                          .offset_end = partition_high_watermark(p),
+                          .first_whole = true,
+                          .at_once = true,
+                          .done = never_done};
+    struct batch batch;
+
+    if (r.offset >= r.offset_end) {
+        return p->core->wall_ms;
+    }
+    struct plog_time_bounds b = plog_time_bounds(p->log, r.offset);
+    if (b.earliest_ms >= 0 && b.latest_ms >= 0 && b.latest_ms - b.earliest_ms <= PRECISE_MS) {
+        return b.earliest_ms;
+    }
+    if (plog_read_start(&r) && r.err == OK && r.range_count > 0) {
+        struct bytes rest = r.ranges[0].at;
+
+        if (batch_next(&rest, &batch) == OK) {
+            bool is_append_time = (batch.header.attributes & BATCH_LOG_APPEND_TIME) != 0;
+
+            b.earliest_ms =
+                is_append_time ? batch.header.max_timestamp : batch.header.base_timestamp;
+        }
+    }
+    plog_read_release(&r);
+    return MAX(b.earliest_ms, (int64_t)BATCH_NO_TIMESTAMP);
+}
+
 static void listing_at_owner(struct partition_op *op, struct partition *p)
 {
     struct offset_listing *l = CONTAINER_OF(op, struct offset_listing, op);
@@ -144,6 +184,9 @@ static void listing_at_owner(struct partition_op *op, struct partition *p)
     case AT_LATEST:
         l->offset = end_for(l, p);
         l->leader_epoch = p->replica.role.epoch;
+        if (l->in->weir_time_of_offset >= 0) {
+            l->earliest_timestamp = earliest_timestamp_at(p, l->in->weir_time_of_offset);
+        }
         break;
     case AT_EARLIEST:
     case AT_EARLIEST_LOCAL:
@@ -170,6 +213,7 @@ static void listing_back_home(struct partition_op *op)
     if (l->error == KAFKA_NONE) {
         l->out->timestamp = l->timestamp;
         l->out->offset = l->offset;
+        l->out->weir_earliest_timestamp = l->earliest_timestamp;
         /* Versions before 4 have no such field. */
         l->out->leader_epoch = l->rq->version >= 4 ? l->leader_epoch : -1;
     }
@@ -214,6 +258,7 @@ static void list_one(struct request *rq, const struct image_topic *topic,
         .committed = committed,
         .timestamp = -1,
         .offset = -1,
+        .earliest_timestamp = -1,
         .leader_epoch = -1,
     };
     request_hold(rq);

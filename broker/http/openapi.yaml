@@ -53,6 +53,8 @@ paths:
   /disks:
     get:
       summary: The log directories of all brokers
+      parameters:
+        - {name: sizes, in: query, schema: {type: boolean, default: true}, description: "If false, partitions and bytes are null, and the request is faster"}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Disk"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -252,6 +254,9 @@ paths:
   /groups:
     get:
       summary: Consumer and share groups with their lag
+      description: >
+        With a limit, lag is read only for the groups of the page, unless the sort is by state, topics, status, lag or lag_ms; -lag and
+        -lag_ms are fast. -lag_ms assumes that timestamps do not decrease within a partition, and may otherwise rank a group too low.
       parameters:
         - {name: topic, in: query, schema: {type: string}}
       responses:

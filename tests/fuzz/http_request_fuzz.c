@@ -11,15 +11,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void check_parameters(struct arena *a, const struct api_parameters *p)
 {
+    struct cli_page wanted;
     struct api_page page;
 
     for (int i = 0; i < p->count; i++) {
         ASSERT(bytes_find(p->at[i].name, 0) < 0 && bytes_find(p->at[i].value, 0) < 0);
     }
-    if (api_page_make(
+    if (api_page_wanted(p, &wanted) == OK &&
+        api_page_make(
             a,
             BYTES("{\"a\":\"x\\\"\",\"b\":null}\n{\"a\":null,\"b\":-1}\n{\"a\":\"\",\"b\":[2]}\n"),
-            p, &page) == OK) {
+            &wanted, &page) == OK) {
         ASSERT(page.count <= page.total && page.total <= 3);
     }
 }
@@ -27,6 +29,7 @@ static void check_parameters(struct arena *a, const struct api_parameters *p)
 static void play_parameters(struct arena *a, struct bytes input)
 {
     struct api_parameters p = {0};
+    const struct cli_page wanted = {.search = BYTES("a"), .sort = BYTES("-a"), .limit = INT32_MAX};
     struct api_page page;
 
     (void)api_parameters_from_query(a, input, &p);
@@ -35,9 +38,7 @@ static void play_parameters(struct arena *a, struct bytes input)
     (void)api_parameters_from_json(a, input, &p);
     (void)api_parameters_from_json(a, arena_format(a, "{\"sort\":%.*s}", BYTES_ARG(input)), &p);
     check_parameters(a, &p);
-    p.count = 0;
-    ASSERT(api_parameters_from_query(a, BYTES("search=a&sort=-a"), &p) == OK);
-    (void)api_page_make(a, input, &p, &page);
+    (void)api_page_make(a, input, &wanted, &page);
 }
 
 static void check_credentials(enum err e, const struct sasl_credentials *c)

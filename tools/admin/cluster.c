@@ -168,6 +168,7 @@ static void add_run(struct arena *arena, struct list_offsets_request_topic *out,
     for (int32_t i = 0; i < count && out->partitions.len > 0; i++) {
         if (q[i].leader == leader) {
             out->partitions.at[len].partition_index = q[i].partition;
+            out->partitions.at[len].weir_time_of_offset = q[i].asks_time ? q[i].time_of : -1;
             out->partitions.at[len++].timestamp = q[i].at;
         }
     }
@@ -210,7 +211,7 @@ static int32_t take_answer(struct cluster_offset *q, int32_t count, int32_t from
         if (tries < count) {
             q[from].error = p->error_code;
             q[from].offset = p->offset;
-            q[from].timestamp = p->timestamp;
+            q[from].timestamp = q[from].asks_time ? p->weir_earliest_timestamp : p->timestamp;
             from = (from + 1) % count;
         }
     }
@@ -291,7 +292,7 @@ static int by_topic_name(const void *a, const void *b)
     return bytes_compare(x->name, y->name);
 }
 
-static int32_t leader_in(const struct metadata_response_topic *t, int32_t partition)
+int32_t cluster_leader(const struct metadata_response_topic *t, int32_t partition)
 {
     for (int32_t i = 0; partition >= 0 && i < t->partitions.len; i++) {
         /* They are in order, as a rule. */
@@ -325,7 +326,7 @@ static void find_leaders(struct client *c, struct arena *arena, struct cluster_o
 
         end = run_of(q, count, i);
         for (int32_t k = i; t != NULL && k < end; k++) {
-            q[k].leader = leader_in(t, q[k].partition);
+            q[k].leader = cluster_leader(t, q[k].partition);
         }
     }
 }

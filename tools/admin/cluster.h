@@ -22,6 +22,8 @@ bool cluster_topic_is_named(struct cli *c, struct bytes topic);
 int topic_setting(struct cli *c, struct bytes text, struct bytes *name, struct bytes *value);
 /* Smallest and largest count of replicas are hardly ever different: that of the first partition. */
 int32_t cluster_replicas(const struct metadata_response_topic *t);
+/* CLIENT_ANY_BROKER: it has no leader, or does not exist. */
+int32_t cluster_leader(const struct metadata_response_topic *t, int32_t partition);
 
 /* Special timestamps of ListOffsets. */
 enum { CLUSTER_OFFSET_END = -1, CLUSTER_OFFSET_START = -2 };
@@ -34,6 +36,9 @@ struct cluster_offset {
     enum kafka_error error; /* out */
     int64_t offset;         /* out; -1: there is none */
     int64_t timestamp;      /* out; -1 for special ones */
+    /* With CLUSTER_OFFSET_END: asks Weir for a lower bound on the timestamp at the offset `time_of`, as `timestamp`. */
+    bool asks_time;
+    int64_t time_of;
 };
 
 /* One question for each partition of a topic. */

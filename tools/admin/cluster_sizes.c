@@ -58,24 +58,36 @@ static bool add(struct cli *c, struct cluster_sizes *s, const struct describe_lo
     return true;
 }
 
-static bool ask_for_led(struct cli *c, int32_t broker, const struct metadata_response_topic *topic,
-                        struct describe_log_dirs_request_topic *out)
+static bool is_asked(const struct metadata_response_partition *p, int32_t leader)
 {
-    int32_t count = 0;
-
-    out->topic = topic->name;
-    out->partitions = int32_array_new(c->arena, topic->partitions.len);
-    for (int32_t i = 0; i < out->partitions.len; i++) {
-        if (topic->partitions.at[i].leader_id == broker) {
-            out->partitions.at[count++] = topic->partitions.at[i].partition_index;
-        }
-    }
-    out->partitions.len = count;
-    return count > 0;
+    return leader == CLIENT_ANY_BROKER || p->leader_id == leader;
 }
 
-/* `topic` NULL: about all. */
-static bool ask(struct cli *c, int32_t broker, const struct metadata_response_topic *topic,
+/* The partitions of these topics that `leader` leads; all of them if it is CLIENT_ANY_BROKER. */
+static struct describe_log_dirs_request_topics
+request_for(struct cli *c, const struct metadata_response_topic *topics, int32_t count,
+            int32_t leader)
+{
+    struct describe_log_dirs_request_topics out =
+        describe_log_dirs_request_topics_new(c->arena, count);
+
+    for (int32_t i = 0; i < out.len; i++) {
+        struct int32_array numbers = int32_array_new(c->arena, topics[i].partitions.len);
+        int32_t asked = 0;
+
+        for (int32_t k = 0; k < numbers.len; k++) {
+            if (is_asked(&topics[i].partitions.at[k], leader)) {
+                numbers.at[asked++] = topics[i].partitions.at[k].partition_index;
+            }
+        }
+        numbers.len = asked;
+        out.at[i].topic = topics[i].name;
+        out.at[i].partitions = numbers;
+    }
+    return out;
+}
+
+static bool ask(struct cli *c, int32_t broker, struct describe_log_dirs_request_topics topics,
                 struct cluster_sizes *s)
 {
     struct describe_log_dirs_request rq;
@@ -85,23 +97,19 @@ static bool ask(struct cli *c, int32_t broker, const struct metadata_response_to
 
     describe_log_dirs_request_init(&rq);
     rq.weir_next_deletion = true;
-    rq.topics.len = -1;
-    if (topic != NULL) {
-        rq.topics = describe_log_dirs_request_topics_new(c->arena, 1);
-        if (rq.topics.len == 0 || !ask_for_led(c, broker, topic, &rq.topics.at[0])) {
-            return false;
-        }
-    }
-    return client_do(c->client, &call, c->arena) == OK && rs.error_code == KAFKA_NONE &&
-           add(c, s, &rs);
+    rq.topics = topics;
+    return !c->arena->exhausted && client_do(c->client, &call, c->arena) == OK &&
+           rs.error_code == KAFKA_NONE && add(c, s, &rs);
 }
 
 struct cluster_sizes cluster_sizes(struct cli *c, const struct metadata_response *m)
 {
     struct cluster_sizes s = {.known = m->brokers.len > 0};
+    struct describe_log_dirs_request_topics topics =
+        request_for(c, m->topics.at, m->topics.len, CLIENT_ANY_BROKER);
 
     for (int32_t i = 0; s.known && i < m->brokers.len; i++) {
-        s.known = ask(c, m->brokers.at[i].node_id, NULL, &s);
+        s.known = ask(c, m->brokers.at[i].node_id, topics, &s);
     }
     if (s.count > 0) {
         qsort(s.at, (size_t)s.count, sizeof(*s.at), by_topic);
@@ -120,7 +128,7 @@ struct cluster_sizes cluster_sizes_of_topic(struct cli *c, const struct metadata
         for (int32_t j = 0; j < i && !asked; j++) {
             asked = t->partitions.at[j].leader_id == leader;
         }
-        s.known = (asked || ask(c, leader, t, &s)) && s.known;
+        s.known = (asked || ask(c, leader, request_for(c, t, 1, leader), &s)) && s.known;
     }
     return s;
 }

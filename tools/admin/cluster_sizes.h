@@ -19,7 +19,7 @@ struct cluster_sizes {
     bool known; /* false: a broker did not say */
 };
 
-/* Asks every broker about everything. */
+/* Asks every broker about the topics in `m`. */
 struct cluster_sizes cluster_sizes(struct cli *c, const struct metadata_response *m);
 /* Asks the leaders of one topic about that. */
 struct cluster_sizes cluster_sizes_of_topic(struct cli *c, const struct metadata_response_topic *t);

@@ -7,7 +7,8 @@
  *          reach, so a thousand groups at nearly the same place cost one answer.
  * COUNTING A first pass subtracts from the lag what a consumer will never get: deleted records, transaction markers and
  *          aborted records. A lag of more than EXACT_LAG_MAX is corrected only up to its first record, and the pass
- *          ends once it has read COUNTING_BYTES_MAX. The second pass finds the timestamps.
+ *          ends once it has read COUNTING_BYTES_MAX. It takes the timestamps that it meets, and a second pass
+ *          finds the rest: those of share groups, of open transactions, and beyond that limit.
  * OWNER    The command's arena; answers live in one of their own, for a round.
  * FAILURE  A partition that cannot be read, or a batch that cannot be unpacked, leaves its times unknown. An offset
  *          before the start of the log counts as the start.
@@ -39,13 +40,16 @@ enum {
 
 struct want {
     struct group_offset *of;
-    int64_t at; /* the first offset that may be it */
+    int64_t at;            /* the first offset that may be it */
+    int32_t leader, place; /* copied, so that sorting stays within the array */
+    bool timed;            /* the first pass has looked for its timestamp */
     bool done;
     bool out; /* the log does not have that offset: where it begins must be asked */
 };
 
 struct times {
     struct cli *cli;
+    int64_t now_ms;
     struct want *wants; /* by leader, topic, partition, offset */
     int32_t count;
     int32_t open;  /* not done */
@@ -60,27 +64,28 @@ struct times {
 
 static bool same_partition(const struct want *a, const struct want *b)
 {
-    return a->of->partition == b->of->partition && bytes_equal(a->of->topic, b->of->topic);
+    return a->place == b->place;
 }
 
 static int by_leader(const void *a, const void *b)
 {
     const struct want *x = a, *y = b;
 
-    if (x->of->leader != y->of->leader) {
-        return x->of->leader < y->of->leader ? -1 : 1;
+    if (x->leader != y->leader) {
+        return x->leader < y->leader ? -1 : 1;
     }
-    int order = bytes_compare(x->of->topic, y->of->topic);
-    if (order == 0) {
-        order = (x->of->partition > y->of->partition) - (x->of->partition < y->of->partition);
+    if (x->place != y->place) {
+        return x->place < y->place ? -1 : 1;
     }
-    return order != 0 ? order : (x->at > y->at) - (x->at < y->at);
+    return (x->at > y->at) - (x->at < y->at);
 }
 
 static void settle(struct times *t, struct want *w, int64_t age_ms)
 {
     w->done = true;
-    w->of->lag_time_ms = age_ms; /* the second pass starts over */
+    if (!t->counting) {
+        w->of->lag_time_ms = age_ms;
+    }
     t->open--;
     t->moved = true;
 }
@@ -91,7 +96,8 @@ static void settle(struct times *t, struct want *w, int64_t age_ms)
 static bool is_wanted(const struct times *t, const struct group_view_group *g,
                       const struct group_offset *o)
 {
-    return o->lag > 0 && o->leader >= 0 && !(t->counting && g->type == GROUP_SHARE);
+    return o->lag > 0 && o->leader >= 0 &&
+           (t->counting ? g->type != GROUP_SHARE : o->lag_time_ms < 0);
 }
 
 static enum err collect(struct times *t, struct group_view *v)
@@ -101,7 +107,7 @@ static enum err collect(struct times *t, struct group_view *v)
     for (int32_t i = 0; i < v->count; i++) {
         for (int32_t j = 0; j < v->groups[i].offset_count; j++) {
             struct group_offset *o = &v->groups[i].offsets[j];
-            o->lag_time_ms = o->lag == 0 ? 0 : -1;
+            o->lag_time_ms = o->lag == 0 ? 0 : t->counting ? -1 : o->lag_time_ms;
             count += is_wanted(t, &v->groups[i], o);
         }
     }
@@ -114,7 +120,8 @@ static enum err collect(struct times *t, struct group_view *v)
         for (int32_t j = 0; j < v->groups[i].offset_count; j++) {
             struct group_offset *o = &v->groups[i].offsets[j];
             if (is_wanted(t, &v->groups[i], o)) {
-                t->wants[t->count++] = (struct want){o, o->unread, false, false};
+                t->wants[t->count++] =
+                    (struct want){.of = o, .at = o->unread, .leader = o->leader, .place = o->place};
             }
         }
     }
@@ -127,14 +134,24 @@ static enum err collect(struct times *t, struct group_view *v)
 
 /* ---- the answer of one partition ---- */
 
+static int64_t age_of(const struct times *t, int64_t timestamp_ms)
+{
+    return timestamp_ms < 0 ? -1 : MAX(0, t->now_ms - timestamp_ms);
+}
+
+static int64_t timestamp_of(const struct batch_header *h, const struct record *r)
+{
+    return (h->attributes & BATCH_LOG_APPEND_TIME) != 0
+               ? h->max_timestamp
+               : (int64_t)((uint64_t)h->base_timestamp + (uint64_t)r->timestamp_delta);
+}
+
 /* Wants [from, to) of one partition up to this offset get the time of the record there. */
 static void reach(struct times *t, struct want *from, struct want *to, int64_t offset, int64_t ms)
 {
-    int64_t age = ms < 0 ? -1 : MAX(0, env_wall_ms(t->cli->env) - ms);
-
     for (struct want *w = from; w < to && w->at <= offset; w++) {
         if (!w->done) {
-            settle(t, w, age);
+            settle(t, w, age_of(t, ms));
         }
     }
 }
@@ -147,15 +164,15 @@ static struct want *first_open(struct want *from, const struct want *to)
     return from;
 }
 
-static enum err walk_batch(struct times *t, const struct batch *b, struct want *from,
-                           struct want *to)
+/* The reader is valid until the next batch is opened. */
+static enum err open_batch(struct times *t, const struct batch *b, struct record_reader *reader)
 {
     const struct batch_header *h = &b->header;
     struct bytes records = batch_records(b->bytes);
-    struct record_reader reader;
-    struct record r;
-    enum err e = OK;
 
+    if (!batch_crc_ok(b->bytes)) {
+        return fail(ERR_CORRUPT, "a batch has a wrong checksum");
+    }
     if (batch_codec(h) != CODEC_NONE) {
         buf_reset(&t->unpacked);
         if (!codec_known(batch_codec(h))) {
@@ -164,12 +181,22 @@ static enum err walk_batch(struct times *t, const struct batch *b, struct want *
         TRY(compression_unpack(t->compression, (enum codec)batch_codec(h), records, &t->unpacked));
         records = buf_view(&t->unpacked);
     }
-    record_reader_init(&reader, records, h->record_count);
+    record_reader_init(reader, records, h->record_count);
+    return OK;
+}
+
+static enum err walk_batch(struct times *t, const struct batch *b, struct want *from,
+                           struct want *to)
+{
+    const struct batch_header *h = &b->header;
+    struct record_reader reader;
+    struct record r;
+    enum err e = OK;
+
+    TRY(open_batch(t, b, &reader));
     while ((from = first_open(from, to)) < to && from->at < batch_next_offset(h) &&
            (e = record_next(&reader, &r)) == OK) {
-        bool appended = (h->attributes & BATCH_LOG_APPEND_TIME) != 0;
-        reach(t, from, to, h->base_offset + r.offset_delta,
-              appended ? h->max_timestamp : h->base_timestamp + r.timestamp_delta);
+        reach(t, from, to, h->base_offset + r.offset_delta, timestamp_of(h, &r));
     }
     return e == ERR_NOT_FOUND ? OK : e;
 }
@@ -191,12 +218,43 @@ static void pass(struct times *t, struct want *from, const struct want *to, int6
     }
 }
 
+/* In the first pass: sets the age of the wants whose first record is in this visible batch. Returns the first want after these. */
+static struct want *time_batch(struct times *t, const struct batch *b, struct want *from,
+                               const struct want *to)
+{
+    struct record_reader reader;
+    struct record r = {.offset_delta = -1};
+    bool is_open = false;
+    enum err e = OK;
+
+    for (; from < to; from++) {
+        if (from->done || from->timed) {
+            continue;
+        }
+        if (from->of->unread >= batch_next_offset(&b->header)) {
+            break;
+        }
+        if (!is_open) {
+            is_open = true;
+            e = open_batch(t, b, &reader);
+            e = e == OK ? record_next(&reader, &r) : e;
+        }
+        while (e == OK && b->header.base_offset + r.offset_delta < from->of->unread) {
+            e = record_next(&reader, &r);
+        }
+        from->timed = true; /* without a record, the second pass tries again */
+        from->of->lag_time_ms = e == OK ? age_of(t, timestamp_of(&b->header, &r)) : -1;
+    }
+    return from;
+}
+
 static void count_batches(struct times *t, const struct fetch_response_partition *p,
                           struct want *from, struct want *to)
 {
     struct aborted_filter aborted;
     struct bytes batches = p->records;
     struct batch b;
+    struct want *untimed = from;
     int64_t visible_end =
         -1; /* visible batches are passed together, because that visits every want */
 
@@ -209,6 +267,7 @@ static void count_batches(struct times *t, const struct fetch_response_partition
             pass(t, from, to, batch_next_offset(&b.header), true);
         } else {
             visible_end = batch_next_offset(&b.header);
+            untimed = time_batch(t, &b, untimed, to);
         }
     }
     pass(t, from, to, visible_end, false);
@@ -230,8 +289,7 @@ static void walk(struct times *t, struct bytes batches, struct want *from, struc
         if (batch_next_offset(&b.header) <= from->at) {
             continue;
         }
-        if (!batch_is_control(&b.header) &&
-            (!batch_crc_ok(b.bytes) || walk_batch(t, &b, from, to) != OK)) {
+        if (!batch_is_control(&b.header) && walk_batch(t, &b, from, to) != OK) {
             return;
         }
         pass(t, from, to, batch_next_offset(&b.header), false);
@@ -268,8 +326,7 @@ static int32_t partition_end(const struct times *t, int32_t from)
 {
     int32_t end = from + 1;
 
-    while (end < t->count && t->wants[end].of->leader == t->wants[from].of->leader &&
-           same_partition(&t->wants[end], &t->wants[from])) {
+    while (end < t->count && same_partition(&t->wants[end], &t->wants[from])) {
         end++;
     }
     return end;
@@ -416,7 +473,7 @@ static enum err run_pass(struct times *t, struct group_view *v, bool counting)
         t->moved = false;
         for (int32_t from = 0, to; from < t->count; from = to) {
             to = from + 1;
-            while (to < t->count && t->wants[to].of->leader == t->wants[from].of->leader) {
+            while (to < t->count && t->wants[to].leader == t->wants[from].leader) {
                 to++;
             }
             enum err e = ask_leader(t, from, to);
@@ -450,7 +507,7 @@ static void drop_untouched(struct group_view_group *g)
 
 enum err group_view_times(struct cli *c, struct group_view *v)
 {
-    struct times t = {.cli = c};
+    struct times t = {.cli = c, .now_ms = v->at_ms};
 
     TRY(compression_new(&t.compression));
     buf_init(&t.unpacked,

@@ -64,7 +64,7 @@ int32_t group_topic_count(const struct group_view_group *g)
     int32_t count = 0;
 
     for (int32_t i = 0; i < g->offset_count; i++) {
-        count += i == 0 || !bytes_equal(g->offsets[i].topic, g->offsets[i - 1].topic);
+        count += group_offset_begins_topic(g->offsets, i);
     }
     return count;
 }
@@ -235,14 +235,19 @@ static int by_name(const void *a, const void *b)
     return bytes_compare(x->name, y->name);
 }
 
+void group_view_sort(struct group_view_group *groups, int32_t count)
+{
+    if (count > 0) {
+        qsort(groups, (size_t)count, sizeof(*groups), by_name);
+    }
+}
+
 /* A group that moves may be told of by two brokers. */
 static void sort_groups(struct group_view *v)
 {
     int32_t kept = 0;
 
-    if (v->count > 0) {
-        qsort(v->groups, (size_t)v->count, sizeof(*v->groups), by_name);
-    }
+    group_view_sort(v->groups, v->count);
     for (int32_t i = 0; i < v->count; i++) {
         if (i == 0 || !bytes_equal(v->groups[i].name, v->groups[i - 1].name)) {
             v->groups[kept++] = v->groups[i];
@@ -365,42 +370,57 @@ struct group_view_group *group_answered(const struct group_batch *b, struct byte
 
 /* ---- all together ---- */
 
-static enum err look(struct cli *c, struct chosen *by, uint32_t parts, struct group_view *v)
+struct loading {
+    struct cli *cli;
+    struct bytes one; /* the only group; null: by the command's arguments */
+    uint32_t parts;
+    group_view_loader *load; /* NULL: load_parts() */
+    void *context;
+};
+
+static enum err load_parts(struct cli *c, struct group_view *v, uint32_t parts)
 {
-    *v = (struct group_view){0};
-    TRY(list(c, by, v));
+    bool has_times = (parts & GROUP_VIEW_TIMES) != 0;
+
     if ((parts & (GROUP_VIEW_MEMBERS | GROUP_VIEW_EMPTY)) != 0) {
         TRY(group_view_members(c, v, parts));
     }
     if ((parts & GROUP_VIEW_OFFSETS) != 0) {
         TRY(group_view_offsets(c, v));
         v->at_us = env_now_us(c->env);
-        TRY(group_view_ends(c, v, (parts & GROUP_VIEW_TIMES) != 0));
-        v->at_ms = env_wall_ms(c->env);
+        TRY(group_view_ends(c, v, has_times ? GROUP_ENDS_WHOLE_TOPICS : GROUP_ENDS_OWN));
     }
-    if ((parts & GROUP_VIEW_TIMES) != 0) {
-        TRY(group_view_times(c, v));
-    }
+    return has_times ? group_view_times(c, v) : OK;
+}
+
+static enum err look(const struct loading *l, struct chosen *by, struct group_view *v)
+{
+    struct cli *c = l->cli;
+
+    *v = (struct group_view){0};
+    TRY(list(c, by, v));
+    TRY(l->load != NULL ? l->load(v, l->context) : load_parts(c, v, l->parts));
     return c->arena->exhausted ? fail(ERR_NOMEM, "out of memory for %d groups", v->count) : OK;
 }
 
-static int load(struct cli *c, struct bytes one, uint32_t parts, struct group_view *out)
+static int load_view(const struct loading *l, struct group_view *out)
 {
+    struct cli *c = l->cli;
     struct client_retry retry = {0};
     struct chosen by;
     enum err e = OK;
-    int exit = chosen_init(c, one, &by);
+    int exit = chosen_init(c, l->one, &by);
 
     if (exit == CLI_OK) {
         do {
-            e = look(c, &by, parts, out);
+            e = look(l, &by, out);
         } while (
             ((e == ERR_CLOSED || (e == OK && out->unsettled)) && client_retry(c->client, &retry)) ||
             (e == OK && out->homeless && client_settle(c->client)));
         exit = e == OK ? CLI_OK : cli_fail_err(c, e, "groups");
     }
     if (exit == CLI_OK) {
-        out->missing = count_missing(c, &by, out, parts);
+        out->missing = count_missing(c, &by, out, l->parts);
     }
     chosen_deinit(&by);
     return exit;
@@ -408,12 +428,18 @@ static int load(struct cli *c, struct bytes one, uint32_t parts, struct group_vi
 
 int group_view_load(struct cli *c, uint32_t parts, struct group_view *out)
 {
-    return load(c, BYTES_NULL, parts, out);
+    return load_view(&(struct loading){.cli = c, .parts = parts}, out);
+}
+
+int group_view_load_with(struct cli *c, group_view_loader *load, void *context,
+                         struct group_view *out)
+{
+    return load_view(&(struct loading){.cli = c, .load = load, .context = context}, out);
 }
 
 int group_view_one(struct cli *c, struct bytes name, uint32_t parts, struct group_view *out)
 {
-    int exit = load(c, name, parts, out);
+    int exit = load_view(&(struct loading){.cli = c, .one = name, .parts = parts}, out);
 
     return exit == CLI_OK && out->count == 0 ? CLI_NOT_FOUND : exit;
 }

@@ -47,6 +47,7 @@ struct group_offset {
     int64_t lag;           /* offsets still to read; -1: unknown */
     int64_t lag_time_ms;   /* age of the first record that is not consumed; -1: unknown */
     int32_t leader;        /* CLIENT_ANY_BROKER: unknown */
+    int32_t place;         /* numbers the partitions of a view in order, if the end is known */
     const struct group_member *member; /* NULL: nobody has it */
     enum kafka_error error;            /* of the end */
 };
@@ -63,6 +64,7 @@ struct group_view_group {
     int32_t offset_count;
     enum kafka_error error; /* of any question about it; the parts that failed are empty */
     struct bytes error_message;
+    int64_t rank; /* group_page.c's sort key */
 };
 
 enum group_view_part {
@@ -82,7 +84,7 @@ struct group_view {
     bool unsettled; /* something will pass: try again */
     bool homeless;  /* some groups have no coordinator, and are not shown */
     uint64_t at_us; /* when the offsets were asked */
-    int64_t at_ms;
+    int64_t at_ms;  /* the wall-clock time that ages refer to */
 };
 
 /* The groups that the command's arguments (names, or globs that are no group's name) and --regex name; all when there

@@ -152,7 +152,7 @@ static enum err prepare_command(struct api_request *r, struct bytes name)
         c->argument_count > c->command->argument_max) {
         return fail(ERR_MALFORMED, "a parameter that takes one value has several");
     }
-    return OK;
+    return api_page_wanted(&r->parameters, &r->page);
 }
 
 /* The protocol's strings have a 16-bit length. TLS settings are tried before they are applied only on a Kafka connection. */
@@ -166,7 +166,7 @@ static enum err check_values(const struct api_request *r)
 
         if (is_setting &&
             (bytes_equal(p->name, BYTES("set")) || bytes_equal(p->name, BYTES("name"))) &&
-            api_text_contains(key, BYTES("ssl."))) {
+            cli_text_contains(key, BYTES("ssl."))) {
             return fail(ERR_MALFORMED,
                         "change TLS settings with 'weir config', which tries them first");
         }
@@ -292,9 +292,8 @@ static enum http_status respond(struct api_request *r, FILE *to)
 {
     struct api_page page = {0};
     enum http_status status = run(r);
-    enum err e = status == HTTP_OK
-                     ? api_page_make(r->cli.arena, buf_view(&r->out), &r->parameters, &page)
-                     : OK;
+    enum err e =
+        status == HTTP_OK ? api_page_make(r->cli.arena, buf_view(&r->out), &r->page, &page) : OK;
 
     if (e != OK) {
         status = refuse(r, e == ERR_NOMEM ? HTTP_UNAVAILABLE : HTTP_BAD_REQUEST, err_reason());
@@ -332,8 +331,8 @@ void api_serve(struct api_exchange *x)
     r->exchange = x;
     r->more = BYTES("");
     r->relay.call = relay_call;
-    r->embedding = (struct cli_embedding){stream_into(&r->out), stream_into(&r->err), &r->relay,
-                                          &tables, BYTES_NULL};
+    r->embedding = (struct cli_embedding){
+        stream_into(&r->out), stream_into(&r->err), &r->relay, &tables, BYTES_NULL, &r->page};
     r->cli.env = x->env;
     r->cli.program = "weir";
     r->cli.arena = &arena;

@@ -36,7 +36,7 @@ static int describe_disks(struct cli *c, int32_t node, bool with_topics,
                : cli_fail_kafka(c, BYTES("describe the node"), rs->error_code, BYTES_NULL);
 }
 
-static void add_disk(struct cli_table *t, int32_t node,
+static void add_disk(struct cli_table *t, int32_t node, bool with_sizes,
                      const struct describe_log_dirs_response_result *dir)
 {
     int64_t partitions = 0, bytes = 0;
@@ -50,8 +50,8 @@ static void add_disk(struct cli_table *t, int32_t node,
     cli_cell(t, dir->log_dir);
     cli_cell(t, dir->error_code == KAFKA_NONE ? BYTES_NULL
                                               : bytes_of(kafka_error_info(dir->error_code)->name));
-    cli_cell_number(t, partitions);
-    cli_cell_number(t, bytes);
+    group_cell(t, with_sizes ? partitions : -1);
+    group_cell(t, with_sizes ? bytes : -1);
     group_cell(t, dir->total_bytes);
     group_cell(t, dir->usable_bytes);
 }
@@ -64,18 +64,23 @@ int api_disks(struct api_request *r)
         {"", "free_bytes", CLI_SIZE}};
     struct cli *c = &r->cli;
     struct metadata_response m = {0};
-    int exit = load_brokers(c, &m), failed = 0;
+    struct bytes sizes = api_parameter(&r->parameters, "sizes");
+    bool with_sizes = !bytes_equal(sizes, BYTES("false"));
 
+    if (with_sizes && sizes.at != NULL && !bytes_equal(sizes, BYTES("true"))) {
+        return cli_fail(c, CLI_USAGE, "sizes must be true or false");
+    }
+    int exit = load_brokers(c, &m), failed = 0;
     if (exit != CLI_OK) {
         return exit;
     }
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < m.brokers.len; i++) {
         struct describe_log_dirs_response rs = {0};
-        int result = describe_disks(c, m.brokers.at[i].node_id, true, &rs);
+        int result = describe_disks(c, m.brokers.at[i].node_id, with_sizes, &rs);
 
         for (int32_t k = 0; result == CLI_OK && k < rs.results.len; k++) {
-            add_disk(t, m.brokers.at[i].node_id, &rs.results.at[k]);
+            add_disk(t, m.brokers.at[i].node_id, with_sizes, &rs.results.at[k]);
         }
         failed += result != CLI_OK;
         exit = result != CLI_OK ? result : exit;

@@ -4,6 +4,7 @@
 #include "broker/http/api_exchange.h"
 #include "tools/api/api_parameters.h"
 #include "tools/cli/cli_internal.h"
+#include "tools/cli/cli_page.h"
 
 enum { API_ROUTE_PARAMETERS_MAX = 12 };
 
@@ -40,6 +41,7 @@ struct api_request {
     struct api_parameters parameters;
     struct cli cli;
     struct cli_embedding embedding;
+    struct cli_page page;
     struct client_relay relay;
     struct buf out, err; /* behind the embedding's streams */
     struct bytes more;   /* further members of the response, each with a comma in front */

@@ -20,17 +20,6 @@ bool api_page_has_parameter(struct bytes name)
            bytes_equal(name, BYTES("offset")) || bytes_equal(name, BYTES("limit"));
 }
 
-bool api_text_contains(struct bytes text, struct bytes part)
-{
-    for (size_t i = 0; part.len > 0 && i + part.len <= text.len; i++) {
-        if ((text.at[i] | 0x20) == (part.at[0] | 0x20) &&
-            bytes_equal_ignoring_case(bytes_slice(text, i, part.len), part)) {
-            return true;
-        }
-    }
-    return part.len == 0;
-}
-
 /* The value at the front. A string loses its quotes and the backslashes before quotes and backslashes. */
 static struct bytes value_at(struct arena *a, struct bytes text)
 {
@@ -101,15 +90,26 @@ static enum err sort_rows(struct arena *a, struct bytes field, struct api_page *
     return OK;
 }
 
-enum err api_page_make(struct arena *a, struct bytes lines, const struct api_parameters *p,
-                       struct api_page *out)
+enum err api_page_wanted(const struct api_parameters *p, struct cli_page *out)
 {
-    struct bytes search = api_parameter(p, "search"), sort = api_parameter(p, "sort");
     int64_t offset = 0, limit = INT32_MAX;
-    size_t count = 0;
 
     TRY(api_parameter_number(p, "offset", INT32_MAX, &offset));
     TRY(api_parameter_number(p, "limit", INT32_MAX, &limit));
+    *out = (struct cli_page){.search = api_parameter(p, "search"),
+                             .sort = api_parameter(p, "sort"),
+                             .offset = (int32_t)offset,
+                             .limit = (int32_t)limit};
+    return OK;
+}
+
+enum err api_page_make(struct arena *a, struct bytes lines, const struct cli_page *wanted,
+                       struct api_page *out)
+{
+    struct bytes search = wanted->is_cut ? BYTES_NULL : wanted->search;
+    struct bytes sort = wanted->is_cut ? BYTES_NULL : wanted->sort;
+    size_t count = 0;
+
     for (struct bytes rest = lines; rest.len > 0; count++) {
         (void)api_take_field(&rest, '\n');
     }
@@ -117,7 +117,7 @@ enum err api_page_make(struct arena *a, struct bytes lines, const struct api_par
     while (out->rows != NULL && lines.len > 0) {
         struct bytes row = api_take_field(&lines, '\n');
 
-        if (search.len == 0 || api_text_contains(value_at(a, behind(row, BYTES("\":"))), search)) {
+        if (search.len == 0 || cli_text_contains(value_at(a, behind(row, BYTES("\":"))), search)) {
             out->rows[out->total++] = row;
         }
     }
@@ -125,8 +125,13 @@ enum err api_page_make(struct arena *a, struct bytes lines, const struct api_par
     if (a->exhausted) {
         return fail(ERR_NOMEM, "out of memory for %zu items", count);
     }
-    size_t skipped = MIN((size_t)offset, out->total);
+    if (wanted->is_cut) {
+        out->count = out->total;
+        out->total = (size_t)wanted->total;
+        return OK;
+    }
+    size_t skipped = MIN((size_t)wanted->offset, out->total);
     out->rows += skipped;
-    out->count = MIN((size_t)limit, out->total - skipped);
+    out->count = MIN((size_t)wanted->limit, out->total - skipped);
     return OK;
 }

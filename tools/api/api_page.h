@@ -2,6 +2,7 @@
 #pragma once
 
 #include "tools/api/api_parameters.h"
+#include "tools/cli/cli_page.h"
 
 struct api_page {
     struct bytes *rows;
@@ -10,9 +11,8 @@ struct api_page {
 };
 
 bool api_page_has_parameter(struct bytes name);
-/* Applies "search", "sort", "offset" and "limit". The rows point into `lines`. ERR_MALFORMED: a parameter is wrong; ERR_NOMEM. */
-enum err api_page_make(struct arena *a, struct bytes lines, const struct api_parameters *p,
+/* Reads "search", "sort", "offset" and "limit". ERR_MALFORMED: one is wrong. */
+enum err api_page_wanted(const struct api_parameters *p, struct cli_page *out);
+/* Applies them, unless the command has done so. The rows point into `lines`. ERR_MALFORMED: no such field to sort by; ERR_NOMEM. */
+enum err api_page_make(struct arena *a, struct bytes lines, const struct cli_page *wanted,
                        struct api_page *out);
-
-/* The letters a to z count in any case. */
-bool api_text_contains(struct bytes text, struct bytes part);

@@ -49,7 +49,7 @@ static bool has_header(const struct consumed *record, struct bytes wanted)
     struct record_header h;
 
     while (record_header_next(&rest, &h)) {
-        if (bytes_equal(h.key, name) && api_text_contains(h.value, wanted)) {
+        if (bytes_equal(h.key, name) && cli_text_contains(h.value, wanted)) {
             return true;
         }
     }
@@ -66,13 +66,13 @@ static bool matches(const struct reading *g, const struct consumed *record)
             return false;
         }
     }
-    if (!api_text_contains(record->key, g->key)) {
+    if (!cli_text_contains(record->key, g->key)) {
         return false;
     }
     bool has_text =
-        api_text_contains(record->key, g->text) || api_text_contains(record->value, g->text);
+        cli_text_contains(record->key, g->text) || cli_text_contains(record->value, g->text);
     while (!has_text && record_header_next(&rest, &h)) {
-        has_text = api_text_contains(h.key, g->text) || api_text_contains(h.value, g->text);
+        has_text = cli_text_contains(h.key, g->text) || cli_text_contains(h.value, g->text);
     }
     return has_text;
 }

@@ -30,7 +30,7 @@ const struct api_route api_routes[] = {
     COMMAND(GET, "/health", VIEW, cluster_health, NONE),
     COMMAND(GET, "/nodes", VIEW, cluster_status, NONE),
     COMMAND(GET, "/quorum", VIEW, raft_status, NONE),
-    FUNCTION(GET, "/disks", VIEW, disks, NONE),
+    FUNCTION(GET, "/disks", VIEW, disks, OWN("sizes")),
     FUNCTION(GET, "/stats", VIEW, stats, NONE),
     COMMAND(GET, "/partitions", VIEW, partition_list, MAY("topic"), P("unhealthy", UNHEALTHY), P("internal", INTERNAL)),
     COMMAND(POST, "/partitions/elect", CHANGE, partition_elect, MAY("topic"), PARTITIONS, DRY_RUN),

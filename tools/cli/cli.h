@@ -60,6 +60,7 @@ struct cli_embedding {
     struct arena *
         tables; /* apart from the command's, so that running out of that one cannot end the broker */
     struct bytes password; /* what password_read() returns */
+    struct cli_page *page; /* tools/cli/cli_page.h */
 };
 
 struct cli {

@@ -186,10 +186,10 @@ void cli_cell(struct cli_table *t, struct bytes text)
     }
     if (t->cli->format == CLI_TABLE || t->cli->format == CLI_PATTERN) {
         text = cli_plain(&t->arena, text);
+        size_t width = shown_width(t->columns[t->at].kind, text);
+        t->widths[t->at] = MAX(t->widths[t->at], width);
     }
     t->last->cells[t->at].text = arena_copy(&t->arena, text);
-    size_t width = shown_width(t->columns[t->at].kind, text);
-    t->widths[t->at] = MAX(t->widths[t->at], width);
     t->at++;
 }
 

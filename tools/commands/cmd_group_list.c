@@ -13,6 +13,7 @@
  */
 #include "tools/cli/cli_internal.h"
 
+#include "tools/admin/group_page.h"
 #include "tools/admin/group_text.h"
 
 enum { BEHIND_MS = 60000 };
@@ -70,16 +71,6 @@ static const char *status_of(const struct group_view_group *g, int64_t lag, int6
     return lag_time_ms >= BEHIND_MS ? "behind" : "ok";
 }
 
-static bool reads_topic(const struct group_view_group *g, struct bytes topic)
-{
-    for (int32_t i = 0; i < g->offset_count; i++) {
-        if (bytes_equal(g->offsets[i].topic, topic)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 int command_group_list(struct cli *c)
 {
     static const struct cli_column columns[] = {
@@ -87,21 +78,17 @@ int command_group_list(struct cli *c)
         {"STATE", "state", CLI_TEXT},         {"MEMBERS", "members", CLI_NUMBER},
         {"TOPICS", "topics", CLI_NUMBER},     {"LAG", "lag", CLI_NUMBER},
         {"LAG-TIME", "lag_ms", CLI_DURATION}, {"STATUS", "status", CLI_TEXT}};
-    struct group_view v;
+    struct bytes topic = cli_has(c, CLI_OPT_TOPIC) ? cli_value(c, CLI_OPT_TOPIC) : BYTES_NULL;
+    struct group_page page;
     int exit = cli_connect(c), failed;
 
-    exit = exit == CLI_OK
-               ? group_view_load(c, GROUP_VIEW_MEMBERS | GROUP_VIEW_OFFSETS | GROUP_VIEW_TIMES, &v)
-               : exit;
+    exit = exit == CLI_OK ? group_page_load(c, topic, &page) : exit;
     if (exit != CLI_OK) {
         return exit;
     }
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
-    for (int32_t i = 0; i < v.count; i++) {
-        const struct group_view_group *g = &v.groups[i];
-        if (cli_has(c, CLI_OPT_TOPIC) && !reads_topic(g, cli_value(c, CLI_OPT_TOPIC))) {
-            continue;
-        }
+    for (int32_t i = 0; i < page.count; i++) {
+        const struct group_view_group *g = &page.groups[i];
         int64_t lag = group_lag(g), lag_time_ms = group_lag_time_ms(g);
         cli_cell(t, g->name);
         cli_cell(t, bytes_of(group_type_name(g->type)));
@@ -112,6 +99,6 @@ int command_group_list(struct cli *c)
         group_cell(t, lag_time_ms);
         cli_cell(t, bytes_of(status_of(g, lag, lag_time_ms)));
     }
-    failed = group_view_tell(c, &v, &exit);
-    return cli_table_end_partly(t, v.count, failed, exit);
+    failed = group_view_tell(c, &page.view, &exit);
+    return cli_table_end_partly(t, page.view.count, failed, exit);
 }

@@ -11,6 +11,7 @@
 #include "schema/delete_topics.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/cluster_sizes.h"
+#include "tools/cli/cli_page.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,6 +33,28 @@ static int by_name(const void *a, const void *b)
     const struct metadata_response_topic *x = a, *y = b;
 
     return bytes_compare(x->name, y->name);
+}
+
+/* Leaves the topics to print, by name. */
+static void keep_listed(struct cli *c, struct metadata_response *m)
+{
+    struct cli_page *page = cli_page_of(c);
+    int32_t kept = 0;
+
+    page = page != NULL && page->sort.len == 0 ? page : NULL; /* the API sorts all rows */
+    for (int32_t i = 0; i < m->topics.len; i++) {
+        const struct metadata_response_topic *t = &m->topics.at[i];
+
+        if (is_wanted(c, t) && (page == NULL || cli_text_contains(t->name, page->search))) {
+            m->topics.at[kept++] = *t;
+        }
+    }
+    struct cli_page_range range = cli_page_cut(page, kept);
+    if (kept > 0) {
+        qsort(m->topics.at, (size_t)kept, sizeof(*m->topics.at), by_name);
+        m->topics.at += range.first;
+    }
+    m->topics.len = range.count;
 }
 
 /* Records in all partitions, -1 when one does not say. */
@@ -73,16 +96,11 @@ int command_topic_list(struct cli *c)
     if (exit != CLI_OK) {
         return exit;
     }
-    if (m.topics.len > 0) {
-        qsort(m.topics.at, (size_t)m.topics.len, sizeof(*m.topics.at), by_name);
-    }
+    keep_listed(c, &m);
     struct cluster_sizes sizes = cluster_sizes(c, &m);
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < m.topics.len; i++) {
         const struct metadata_response_topic *topic = &m.topics.at[i];
-        if (!is_wanted(c, topic)) {
-            continue;
-        }
         cli_cell(t, topic->name);
         cli_cell_number(t, topic->partitions.len);
         cli_cell_number(t, cluster_replicas(topic));

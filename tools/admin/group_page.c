@@ -1,0 +1,214 @@
+/* tools/admin/group_page.c: loads for all groups only what the filter and the order need, and the rest for the page.
+ *
+ * Exact lag needs a read of every lagging partition. To find the largest lags without that, groups are sorted by an upper bound, and
+ * their logs are read in that order until no remaining bound can reach the page. The bound on the age of unread records assumes
+ * that timestamps do not decrease within a partition; where they do, a group may be ranked too low. The values shown are always exact.
+ */
+#include "tools/admin/group_page.h"
+
+#include "tools/admin/group_view_internal.h"
+#include "tools/cli/cli_page.h"
+
+#include <stdlib.h>
+
+/* What has been loaded. Each stage includes the earlier ones. */
+enum stage { STAGE_LISTED, STAGE_MEMBERS, STAGE_OFFSETS, STAGE_BOUNDS, STAGE_EXACT };
+
+struct order {
+    const char *sort;
+    int64_t (*value)(const struct group_view_group *g); /* negative: unknown; NULL: by name */
+    enum stage needs;
+};
+
+struct paging {
+    struct cli *cli;
+    struct bytes topic;
+    struct cli_page *page; /* NULL: all groups */
+    const struct order *order;
+    struct group_page *out;
+};
+
+static int64_t type_of(const struct group_view_group *g)
+{
+    return g->type; /* the enum is in alphabetical order */
+}
+
+static int64_t members_of(const struct group_view_group *g)
+{
+    return g->member_count;
+}
+
+/* Any other order needs the exact lag of every group, and is left to the API. */
+static const struct order orders[] = {
+    {"", NULL, STAGE_LISTED},
+    {"group", NULL, STAGE_LISTED},
+    {"-group", NULL, STAGE_LISTED},
+    {"type", type_of, STAGE_LISTED},
+    {"-type", type_of, STAGE_LISTED},
+    {"members", members_of, STAGE_MEMBERS},
+    {"-members", members_of, STAGE_MEMBERS},
+    {"-lag", group_lag, STAGE_BOUNDS},
+    {"-lag_ms", group_lag_time_ms, STAGE_BOUNDS},
+};
+
+/* ---- order ---- */
+
+/* Expects the groups by name if that is the order. */
+static void set_ranks(const struct order *order, struct group_view_group *groups, int32_t count)
+{
+    for (int32_t i = 0; i < count; i++) {
+        int64_t value = order->value == NULL ? i : order->value(&groups[i]);
+
+        groups[i].rank = value < 0 ? INT64_MAX : order->sort[0] == '-' ? -value : value;
+    }
+}
+
+static int by_rank(const void *a, const void *b)
+{
+    const struct group_view_group *x = a, *y = b;
+
+    return x->rank != y->rank ? (x->rank > y->rank) - (x->rank < y->rank)
+                              : bytes_compare(x->name, y->name);
+}
+
+static void sort_by(const struct order *order, struct group_view_group *groups, int32_t count)
+{
+    set_ranks(order, groups, count);
+    if (count > 0) {
+        qsort(groups, (size_t)count, sizeof(*groups), by_rank);
+    }
+}
+
+/* ---- filters ---- */
+
+static bool matches_search(const struct paging *p, const struct group_view_group *g)
+{
+    return p->page == NULL || cli_text_contains(g->name, p->page->search);
+}
+
+static bool reads_topic(const struct paging *p, const struct group_view_group *g)
+{
+    for (int32_t i = 0; i < g->offset_count; i++) {
+        if (group_offset_begins_topic(g->offsets, i) &&
+            bytes_equal(g->offsets[i].topic, p->topic)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Keeps the order of the groups that stay. The others remain in the view, so that their errors are reported. */
+static void filter(const struct paging *p,
+                   bool (*keeps)(const struct paging *p, const struct group_view_group *g))
+{
+    struct group_view_group *groups = p->out->groups;
+    int32_t kept = 0;
+
+    for (int32_t i = 0; i < p->out->count; i++) {
+        if (keeps(p, &groups[i])) {
+            const struct group_view_group g = groups[i];
+
+            groups[i] = groups[kept];
+            groups[kept++] = g;
+        }
+    }
+    p->out->count = kept;
+}
+
+/* ---- loading ---- */
+
+/* Takes `count` groups from one stage to a later one. They must be sorted by name up to STAGE_OFFSETS. */
+static enum err advance(const struct paging *p, struct cli_page_range range, enum stage from,
+                        enum stage to)
+{
+    struct group_view *all = &p->out->view;
+    struct group_view some = {
+        .groups = p->out->groups + range.first, .count = range.count, .at_ms = all->at_ms};
+    bool bounds_times = to == STAGE_BOUNDS && p->order->value == group_lag_time_ms;
+
+    if (from < STAGE_MEMBERS && to >= STAGE_MEMBERS) {
+        TRY(group_view_members(p->cli, &some, GROUP_VIEW_MEMBERS));
+    }
+    if (from < STAGE_OFFSETS && to >= STAGE_OFFSETS) {
+        TRY(group_view_offsets(p->cli, &some));
+    }
+    if (from < STAGE_BOUNDS && to >= STAGE_BOUNDS) {
+        TRY(group_view_ends(p->cli, &some,
+                            bounds_times ? GROUP_ENDS_TIME_BOUNDS : GROUP_ENDS_WHOLE_TOPICS));
+    }
+    if (from < STAGE_EXACT && to == STAGE_EXACT) {
+        TRY(group_view_times(p->cli, &some));
+    }
+    all->at_ms = some.at_ms;
+    all->unsettled = all->unsettled || some.unsettled;
+    return OK;
+}
+
+static struct cli_page_range all_of(const struct paging *p)
+{
+    return (struct cli_page_range){0, p->out->count};
+}
+
+/* The groups are sorted by their bounds. Afterwards the first `wanted` are exact and in their final order. */
+static enum err make_first_exact(const struct paging *p, int32_t wanted)
+{
+    struct group_view_group *groups = p->out->groups;
+    int32_t count = p->out->count;
+
+    for (int32_t exact = 0; wanted > 0 && exact < count;) {
+        struct cli_page_range next = {exact, MIN(MAX(wanted, exact), count - exact)};
+
+        TRY(advance(p, next, STAGE_BOUNDS, STAGE_EXACT));
+        exact += next.count;
+        sort_by(p->order, groups, exact);
+        if (exact < count && by_rank(&groups[wanted - 1], &groups[exact]) < 0) {
+            break;
+        }
+    }
+    return OK;
+}
+
+static enum err load_page(struct group_view *v, void *context)
+{
+    const struct paging *p = context;
+    struct group_page *out = p->out;
+    enum stage stage = STAGE_LISTED;
+
+    out->groups = v->groups;
+    out->count = v->count;
+    filter(p, matches_search);
+    if (p->topic.at != NULL) {
+        TRY(advance(p, all_of(p), stage, STAGE_OFFSETS));
+        stage = STAGE_OFFSETS;
+        filter(p, reads_topic);
+    }
+    TRY(advance(p, all_of(p), stage, p->order->needs));
+    stage = MAX(stage, p->order->needs);
+    sort_by(p->order, out->groups, out->count);
+
+    struct cli_page_range range = cli_page_cut(p->page, out->count);
+    if (stage == STAGE_BOUNDS) {
+        TRY(make_first_exact(p, range.count == 0 ? 0 : range.first + range.count));
+    } else {
+        group_view_sort(out->groups + range.first, range.count);
+        TRY(advance(p, range, stage, STAGE_EXACT));
+        sort_by(p->order, out->groups + range.first, range.count);
+    }
+    out->groups += range.first;
+    out->count = range.count;
+    return OK;
+}
+
+int group_page_load(struct cli *c, struct bytes topic, struct group_page *out)
+{
+    struct cli_page *page = cli_page_of(c);
+    struct paging p = {.cli = c, .topic = topic, .order = &orders[0], .out = out};
+
+    for (size_t i = 0; page != NULL && i < COUNT_OF(orders); i++) {
+        if (bytes_equal(page->sort, bytes_of(orders[i].sort))) {
+            p.page = page;
+            p.order = &orders[i];
+        }
+    }
+    return group_view_load_with(c, load_page, &p, &out->view);
+}

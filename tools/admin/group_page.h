@@ -1,0 +1,15 @@
+/* tools/admin/group_page.h: one page of the list of groups, with members and lag, without loading these for all groups. */
+#pragma once
+
+#include "tools/admin/group_view.h"
+
+struct group_page {
+    struct group_view view; /* all groups, for group_view_tell(); unordered, and partly loaded */
+    struct group_view_group
+        *groups; /* the page, in order and completely loaded; points into the view */
+    int32_t count;
+};
+
+/* Like group_view_load() with members, offsets and times, for the groups that read `topic` (null: all groups). It applies
+ * cli_page_of(c) if it can; otherwise the page holds all these groups, by name. */
+int group_page_load(struct cli *c, struct bytes topic, struct group_page *out);
