@@ -282,6 +282,10 @@ bool plog_read_start(struct plog_read *r)
         read_now(r);
         return true;
     }
+    if (r->at_once) {
+        r->err = ERR_AGAIN;
+        return true;
+    }
     CHECK(l->read_count < FAKE_READS_MAX);
     l->reads[l->read_count++] = r;
     return false;
@@ -297,6 +301,13 @@ void plog_read_release(struct plog_read *r)
     }
     CHECK(r->log->lent > 0);
     r->log->lent--;
+}
+
+/* This log has no index. */
+struct plog_time_bounds plog_time_bounds(const struct plog *l, int64_t offset)
+{
+    (void)l, (void)offset;
+    return (struct plog_time_bounds){BATCH_NO_TIMESTAMP, BATCH_NO_TIMESTAMP};
 }
 
 static void find_now(struct plog_find *f)

@@ -60,6 +60,34 @@ static void fill(struct rig *rig)
     }
 }
 
+static int64_t earliest_timestamp(struct rig *rig, int64_t offset)
+{
+    struct list_offsets_request *in = list_of(rig, "t", (struct asked){-1, -1, 0, 1});
+
+    in->topics.at[0].partitions.at[0].weir_time_of_offset = offset;
+    struct served *s = rig_list_offsets(rig, 0, 7, in);
+    rig_run(rig);
+    CHECK(s->finished);
+    struct list_offsets_response_partition p = s->out.list_offsets.topics.at[0].partitions.at[0];
+    served_end(s);
+    CHECK_EQ(p.offset, 3);
+    return p.weir_earliest_timestamp;
+}
+
+TEST(the_time_of_an_offset_is_given_on_request_and_never_waits_for_the_disk)
+{
+    struct rig *rig = rig_new(arena, 2);
+
+    fill(rig);
+    CHECK_EQ(earliest_timestamp(rig, -1), -1);
+    CHECK_EQ(earliest_timestamp(rig, 0), 1000);
+    CHECK_EQ(earliest_timestamp(rig, 1), 3000);
+    CHECK_EQ(earliest_timestamp(rig, 3), earliest_timestamp(rig, INT64_MAX)); /* not committed */
+    rig_log(rig, "t", 1)->cold = true;
+    CHECK_EQ(earliest_timestamp(rig, 1), -1);
+    rig_end(rig);
+}
+
 TEST(special_timestamps_and_times_give_what_kafka_gives)
 {
     struct rig *rig = rig_new(arena, 2);
