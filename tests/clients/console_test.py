@@ -80,6 +80,11 @@ class Console(Browser):
     def log_in(self, user, password=PASSWORD):
         self.fill(user=user, password=password + ENTER)
 
+    def intercept(self, path, answer):
+        """Until the next reload, the page gets this JavaScript expression's value for requests whose URL contains `path`."""
+        self.run("const [path, real] = [arguments[0], fetch]; window.fetch = (url, options) => url.includes(path) ? "
+                 f"Promise.resolve({answer}).then(([status, body]) => Response.json(body, {{status}})) : real(url, options);", path)
+
     def confirm(self, button, confirmation):
         self.click(button)
         self.sees(confirmation, within="#toast")
@@ -413,6 +418,70 @@ def users_and_acls_are_managed(page, cluster):
     page.is_quiet()
 
 
+def a_preview_is_not_confirmed_by_accident(page, _):
+    page.go("groups/billing")
+    page.click("Reset offsets")
+    page.click("Preview")
+    page.sees("records again")
+    assert page.run("""const button = document.querySelector("dialog [type=submit]"), how = {bubbles: true, cancelable: true};
+        return [new MouseEvent("click", {...how, detail: 2}), new KeyboardEvent("keydown", {...how, key: "Enter", repeat: true})]
+            .map((event) => button.dispatchEvent(event))""") == [False, False], "a double click or a held key submits"
+    page.run("document.querySelector('dialog [name=partitions]').value = '1'")  # a change without an input event
+    page.click("Reset offsets")
+    page.wait(lambda: page.count("dialog tbody tr") == 1, "a new preview")
+
+    page.intercept("/seek", "new Promise((resolve) => (window.answer = resolve))")
+    page.click("Reset offsets")
+    page.press(ESCAPE)
+    page.run("answer([409, {error: 'the group has members'}])")
+    page.sees("Reset offsets failed. The group has members.", within="#toast")
+    page.intercept("/seek", "Promise.reject(new TypeError())")
+    page.click("Reset offsets")
+    page.click("Preview")
+    page.sees("It may have carried out the request")
+    page.reload()
+    page.is_quiet()
+
+
+def incomplete_and_old_data_is_marked(page, _):
+    partial = "[200, {items: [], total: 0, partial: true, messages: ['node 3 is down'], cursor: '', scanned: 0, at_end: true}]"
+    for request, screen, wrong in ("/groups?", "overview", "No group"), ("/transactions", "cluster/transactions", "No open"), (
+            "/search", "topics/orders", "No records"), ("/queues?", "queues/mailers", "No partitions"):
+        page.intercept(request, partial)
+        page.go(screen)
+        page.sees("This is incomplete: node 3 is down")
+        assert wrong not in page.text("main"), screen
+    page.go("overview")
+    page.sees("The lag of some groups is unknown")
+    page.intercept("/groups?", "[503, {error: 'the request took too long'}]")
+    page.sees("The request took too long. Showing data from", within="main")
+    page.inspect("stale")
+    page.reload()
+    page.is_quiet()
+
+
+def odd_names_and_large_values_are_explained(page, cluster):
+    page.go("groups/./rebalances")  # would be the group named "events"
+    page.sees('A browser cannot put the name "." into a URL.')
+    cluster.weir("produce", "spare-02", stdin="x" * 300_000 + "\n")
+    page.go("topics/spare-02")
+    page.click("Details of record 0:0")
+    page.wait(lambda: page.count("[aria-label='Download the start of the value']"), "the download button")
+    page.is_quiet()
+
+
+def the_page_works_without_local_storage(page, _):
+    script = page.devtools("Page.addScriptToEvaluateOnNewDocument",
+                           source="Object.defineProperty(window, 'localStorage', {get() { throw new DOMException('', 'SecurityError'); }})")
+    try:
+        page.reload()
+        page.click("Switch between light and dark")
+    finally:
+        page.devtools("Page.removeScriptToEvaluateOnNewDocument", **script)
+        page.reload()
+    page.is_quiet()
+
+
 def dark_theme_and_phone_layout(page, _):
     page.click("Switch between light and dark")
     page.resize(390, 800)
@@ -437,6 +506,7 @@ def modules_keep_64_bit_integers_and_calculate_quantiles(page, _):
         "9223372036854775807", 12, '9223372036854775807 "']
     assert evaluate("format", "[m.count('9223372036854775807'), m.time('9223372036854775807'), m.duration(90000), m.bytes(1536)]") == [
         "9,223,372,036,854,775,807", "9223372036854775807", "1 min 30 s", "1.5 KiB"]
+    assert evaluate("reader", "m.offsetsRetained({start: '9223372036854775800', end: '9223372036854775807'})") == 7
     buckets = "[{le_us: 1000, count: 10}, {le_us: 3000, count: 90}, {le_us: null, count: 100}]"
     assert evaluate("traffic", f"[m.quantileMs({buckets}, 0.5), m.quantileMs({buckets}, 0.99), m.quantileMs([], 0.5)]") == [2, 3, None]
 
@@ -461,6 +531,7 @@ def failed_nodes_are_reported_and_the_page_recovers(page, cluster):
     try:
         page.sees("The cluster has", "2 of 3 nodes up", within=".health")
         page.sees("ode 3", within=".health li")
+        page.sees("Node 3\nNo answer", within=".disks")
         page.inspect("node-down")
     finally:
         other.start()
@@ -514,7 +585,9 @@ def main():
             for test in (login_leads_to_the_linked_screen, overview_shows_health_traffic_and_lag, topics_are_paged_and_searched_by_keyboard,
                          messages_are_browsed_and_filtered, records_are_shown_exactly_and_as_text,
                          a_topic_is_created_tailed_changed_and_deleted, a_group_is_inspected_and_reset, a_dead_letter_is_inspected_and_redriven,
-                         cluster_screens_show_nodes_moves_and_transactions, users_and_acls_are_managed, dark_theme_and_phone_layout,
+                         cluster_screens_show_nodes_moves_and_transactions, users_and_acls_are_managed, a_preview_is_not_confirmed_by_accident,
+                         incomplete_and_old_data_is_marked, odd_names_and_large_values_are_explained,
+                         the_page_works_without_local_storage, dark_theme_and_phone_layout,
                          modules_keep_64_bit_integers_and_calculate_quantiles, a_restricted_listener_is_explained,
                          failed_nodes_are_reported_and_the_page_recovers, a_user_with_few_rights_sees_little):
                 tests.test(test, page, cluster)

@@ -7,6 +7,7 @@ import { PAGE_ROWS, pageStart } from "./table.js";
 
 const TIMEOUT_MS = 45_000;
 const UNREACHABLE = 0;
+const BAD_REQUEST = 400;
 const LOGIN_NEEDED = 401;
 
 /** Who is logged in and what the listener allows: the latest answer of /session. */
@@ -27,6 +28,9 @@ function readable(message) {
 }
 
 async function request(path, query, options) {
+  // A browser resolves these segments even if they are escaped, so the request would reach another resource.
+  const dots = path.find((segment) => segment === "." || segment === "..");
+  if (dots) throw new ApiError(BAD_REQUEST, `A browser cannot put the name "${dots}" into a URL. Use the command line for it.`);
   const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), options.signal].filter(Boolean));
   let response, answer;
   try {
@@ -43,7 +47,10 @@ async function request(path, query, options) {
 
 /** A change that succeeded only in part is reported as an error. */
 async function change(path, query, options) {
-  const answer = await request(path, query, options);
+  const answer = await request(path, query, options).catch((error) => {
+    if (error.status === UNREACHABLE && path[0] !== "session") error.message += " It may have carried out the request; check before you repeat it.";
+    throw error;
+  });
   if (answer.partial) throw new ApiError(409, `Only part of this succeeded: ${answer.messages.join("; ")}`);
   return answer;
 }

@@ -7,6 +7,7 @@ import { redraw } from "./screen.js";
 const SIZE = 100; // of the drawing in both directions; CSS stretches it
 const SPAN_MIN_MS = 30_000;
 let pointer = null; // from 0 at the left edge to 1 at the right
+addEventListener("hashchange", () => (pointer = null)); // a chart that is removed gets no pointerleave
 
 /**
  * `samples` are objects with a `time`, oldest first. `series` maps the fields to draw to their names. A null value leaves a gap.

@@ -10,7 +10,7 @@ import { partitionsTab, reassignmentsTab } from "./partitions.js";
 import { settingsTab } from "./settings.js";
 import { tabbedScreen } from "./tabbed.js";
 import { listing, pageOf, table, toggle } from "./table.js";
-import { badge, card, code, emptyState, muted, orError } from "./widgets.js";
+import { badge, card, code, emptyState, muted, orError, partialNotice } from "./widgets.js";
 
 const NODE_COLUMNS = [
   { title: "Node", cell: (row) => h("strong", `Node ${row.node}`) },
@@ -78,14 +78,14 @@ function transactionsTab() {
   return {
     label: "Transactions",
     load: (query, signal) => get(["transactions"], {}, signal),
-    view: ({ items }, query) => listing({
+    view: (page, query) => [partialNotice(page), listing({
       label: "Transactions",
       columns,
       key: (row) => row.transactional_id ?? row.producer_id,
       tools: toggle("finished", "Show finished"),
-      ...pageOf(query.finished ? items : items.filter(isOpen), (row) => row.transactional_id ?? ""),
-      empty: emptyState("No open transactions", null, "check"),
-    }),
+      ...pageOf(page.items.filter((row) => query.finished || isOpen(row)), (row) => row.transactional_id ?? ""),
+      empty: !page.partial && emptyState("No open transactions", null, "check"),
+    })],
   };
 }
 

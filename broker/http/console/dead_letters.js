@@ -12,6 +12,7 @@ import { table } from "./table.js";
 import { emptyState, field, input, link, notice, topicLink } from "./widgets.js";
 
 const LETTERS_SHOWN = 100;
+const HISTORY_CHARACTERS_MAX = 4096; // any producer can write this header, and matching it is not linear
 
 const COLUMNS = [
   { title: "Failed at", minor: true, class: "narrow", cell: (row) => time(row.dead_letter.timestamp) },
@@ -57,7 +58,7 @@ const withOwnHeaders = (record) => ({ ...record, headers: record.headers.filter(
 
 /** The history is "MILLISECONDS CLIENT OUTCOME, ...". */
 function attempts({ topic, partition, offset, history }) {
-  const entries = [...(history ?? "").matchAll(/(\d+) (.*?) (\S+?)(?:, (?=\d+ )|$)/g)];
+  const entries = [...(history ?? "").slice(0, HISTORY_CHARACTERS_MAX).matchAll(/\b(\d+) (.*?) (\S+?)(?:, (?=\d+ )|$)/g)];
   return [
     entries.length > 0 && h("div", h("h2", "Attempts"), pairs(entries.map(([, ms, client, outcome]) => [time(Number(ms)), `${outcome} · ${client}`]))),
     link(["topics", topic, "messages"], `Original record: ${topic}, partition ${partition}, offset ${offset}`, { partition, from: offset }),
@@ -83,6 +84,9 @@ function openRedrive(group, discard) {
       view: (plan) => notice("info", `${plural(handled(plan), "record")} will be ${outcome}.`, gone(plan) > 0 && ` ${count(gone(plan))} no longer exist.`),
     },
     // The count keeps dead letters that arrived after the preview out of it.
-    submit: async (values, plan) => `${plural(handled(await send({ count: handled(plan) + gone(plan) })), "record")} ${outcome}.`,
+    async submit(values, plan) {
+      const previewed = handled(plan) + gone(plan);
+      return `${plural(previewed > 0 ? handled(await send({ count: previewed })) : 0, "record")} ${outcome}.`;
+    },
   });
 }

@@ -20,7 +20,7 @@ export function toast(text, symbol = "check") {
  * returns the text that confirms it. If it throws, the dialog stays open and shows the error.
  *
  * With `preview`, the first submission only calls preview.load(values) and shows preview.view(result). Any input discards the
- * preview, so the user always confirms what is on the screen.
+ * preview, so the user always confirms what is on the screen. A double click or a held Enter key does not confirm it.
  */
 export function openForm({ title, action, danger, fields, preview, submit }) {
   const dialog = document.body.appendChild(document.createElement("dialog"));
@@ -28,12 +28,13 @@ export function openForm({ title, action, danger, fields, preview, submit }) {
   const needsPreview = () => preview && !state.previewed;
   const update = (changes) => render(dialog, view(Object.assign(state, changes)));
   const read = (form) => Object.fromEntries(new FormData(form));
+  const hasChanged = (values) => JSON.stringify(values) !== JSON.stringify(state.values);
 
   async function onsubmit(event) {
     event.preventDefault();
     if (state.busy) return;
     const values = read(event.target);
-    update({ values, busy: true, error: null });
+    update({ values, busy: true, error: null, previewed: hasChanged(values) ? null : state.previewed });
     try {
       if (needsPreview()) {
         const previewed = await preview.load(values);
@@ -45,17 +46,23 @@ export function openForm({ title, action, danger, fields, preview, submit }) {
         setTimeout(refresh, SETTLE_MS);
       }
     } catch (error) {
-      update({ busy: false, error });
+      if (dialog.open) update({ busy: false, error });
+      else if (!needsPreview()) toast(`${action} failed. ${error.message}`, "alert");
     }
   }
 
   function onedit(event) {
     const values = read(event.currentTarget);
-    if (JSON.stringify(values) !== JSON.stringify(state.values)) update({ values, previewed: null, error: null });
+    if (hasChanged(values)) update({ values, previewed: null, error: null });
+  }
+
+  function ignoreRepeats(event) {
+    const isHeldEnter = event.repeat && event.key === "Enter" && event.target.localName !== "textarea";
+    if (isHeldEnter || (event.detail > 1 && event.target.type === "submit")) event.preventDefault();
   }
 
   const view = ({ values, previewed, error, busy }) =>
-    h("form", { onsubmit, oninput: onedit, onchange: onedit },
+    h("form", { onsubmit, oninput: onedit, onchange: onedit, onclick: ignoreRepeats, onkeydown: ignoreRepeats },
       h("h2", { id: "dialog-title" }, title),
       fields(values),
       h("div.outcome", { "aria-live": "polite" },

@@ -76,7 +76,16 @@ function switchTheme() {
   const root = document.documentElement;
   const isDark = root.dataset.theme ? root.dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
   root.dataset.theme = isDark ? "light" : "dark";
-  localStorage.setItem(THEME_KEY, root.dataset.theme);
+  storage()?.setItem(THEME_KEY, root.dataset.theme);
+}
+
+/** Null if the browser blocks site data. */
+function storage() {
+  try {
+    return localStorage;
+  } catch {
+    return null;
+  }
 }
 
 /** Reloads the page, so that nothing that this user has seen stays in memory. */
@@ -103,12 +112,12 @@ function connectingScreen() {
 
 function focusSearch(event) {
   const box = document.querySelector("main input[type=search]");
-  if (event.key !== "/" || !box || event.target.closest("input, textarea, select, dialog")) return;
+  if (event.key !== "/" || event.ctrlKey || event.metaKey || !box || event.target.closest("input, textarea, select, dialog")) return;
   event.preventDefault();
   box.focus();
 }
 
-document.documentElement.dataset.theme = localStorage.getItem(THEME_KEY) ?? "";
+document.documentElement.dataset.theme = storage()?.getItem(THEME_KEY) ?? "";
 addEventListener("hashchange", route);
 addEventListener("keydown", focusSearch);
 addEventListener("sessionended", () => session.user && enter({ user: null }));

@@ -8,7 +8,7 @@ import { Expander, download, preview, recordDetail } from "./record.js";
 import { href, setQuery } from "./router.js";
 import { redraw, refresh } from "./screen.js";
 import { table } from "./table.js";
-import { badge, button, emptyState, field, iconButton, input, link, select, timeInput } from "./widgets.js";
+import { badge, button, emptyState, field, iconButton, input, link, partialNotice, select, timeInput } from "./widgets.js";
 
 const TAIL_PAUSE_MS = 500;
 const STARTS = [["", "Newest"], ["start", "Oldest"], ["offset", "Offset"], ["time", "Time"]];
@@ -41,6 +41,7 @@ export function messagesTab(topic) {
     view: (data, query) => h("section.records.card",
       filterForm(data, query, restart),
       statusBar(data.reader, Boolean(query.live) && !query.from, expander),
+      data.reader.incomplete && partialNotice(data.reader.incomplete),
       recordTable(data.reader, expander)),
   };
 }
@@ -130,7 +131,7 @@ function recordTable(reader, expander) {
   return table({
     label: "Records",
     rows: reader.records,
-    empty: reader.done && empty,
+    empty: reader.done && !reader.incomplete && empty,
     ...expander.rows(recordId, (record, formats) => recordDetail(record, formats, permalink(record)), [
       { title: "Time", minor: true, class: "narrow", cell: (row) => time(row.timestamp) },
       { title: "Partition", number: true, minor: true, class: "narrow", cell: (row) => row.partition },

@@ -8,7 +8,7 @@ import { groupColumns, noGroups, recordLag } from "./lag.js";
 import { SlowPart } from "./screen.js";
 import { table } from "./table.js";
 import { recordTraffic, trafficSamples } from "./traffic.js";
-import { card, emptyState, errorState, icon, link, loading, meter, muted, orError, pageHeader, withCommands } from "./widgets.js";
+import { card, emptyState, errorState, icon, link, loading, meter, muted, orError, pageHeader, partialNotice, withCommands } from "./widgets.js";
 
 const GROUPS_SHOWN = 5;
 const FIRST_SAMPLES = 4; // come sooner, so that the charts do not stay empty for long
@@ -17,7 +17,7 @@ const DISK_WARN = 0.8;
 const DISK_BAD = 0.95;
 
 export function overviewScreen() {
-  const behind = new SlowPart(loadGroupsBehind); // needs the lag of every group
+  const behind = new SlowPart(loadGroupsBehind); // needs the offsets of every group
   return {
     title: "Overview",
     header: () => pageHeader({ title: "Overview" }),
@@ -25,7 +25,7 @@ export function overviewScreen() {
       behind.refresh();
       const part = (name, parameters) => attempt(get([name], parameters, signal));
       const [health, nodes, topics, stats, disks] = await Promise.all([
-        part("health"), part("nodes"), part("topics", { limit: 1 }), part("stats"), part("disks")]);
+        part("health"), part("nodes"), part("topics", { limit: 1 }), part("stats"), part("disks", { sizes: false })]);
       recordTraffic(stats.items ?? []);
       return { health, nodes, topics, stats, disks };
     },
@@ -34,9 +34,9 @@ export function overviewScreen() {
       health instanceof Error ? card("Health", errorState(health)) : healthCard(health.items, { nodes, topics, stats, groups: behind.result }),
       stats instanceof Error ? card("Traffic", errorState(stats)) : trafficCharts(),
       h("div.columns.uneven", { key: "details" },
-        card("Groups furthest behind", behind.result ? orError(behind.result, groupsBehind) : loading(),
+        card("Groups furthest behind", behind.result ? [behind.notice, orError(behind.result, groupsBehind)] : loading(),
           link(["groups"], "All groups", { sort: "-lag_ms" })),
-        card("Disks", orError(disks, diskList), link(["cluster"], "All nodes"))),
+        card("Disks", orError(disks, ({ items }) => diskList(items, nodes.items ?? [])), link(["cluster"], "All nodes"))),
     ],
   };
 }
@@ -80,21 +80,25 @@ function trafficCharts() {
     chart({ title: "Produce latency", samples, series: { p50: "Median", p99: "99th percentile" }, format: duration }));
 }
 
-function groupsBehind({ items, total }) {
-  return table({
+function groupsBehind(page) {
+  const { items, total, partial } = page;
+  const isKnown = !partial && items.every((group) => group.lag !== null || group.topics === 0);
+  const noneBehind = isKnown ? emptyState("No group is behind", null, "check") : emptyState("The lag of some groups is unknown", null, "alert");
+  return [partialNotice(page), table({
     label: "Groups furthest behind",
     columns: Object.values(groupColumns),
     rows: items.filter((group) => group.lag > 0),
     key: (row) => row.group,
-    empty: total > 0 ? emptyState("No group is behind", null, "check") : noGroups(),
-  });
+    empty: total > 0 || partial ? noneBehind : noGroups(),
+  })];
 }
 
-function diskList({ items }) {
-  return h("div.disks", items.map(({ node, path, error, total_bytes, free_bytes }) => {
+function diskList(disks, nodes) {
+  const silent = nodes.filter(({ node }) => !disks.some((disk) => disk.node === node)).map(({ node }) => ({ node, error: "No answer" }));
+  return h("div.disks", [...disks, ...silent].sort((a, b) => a.node - b.node).map(({ node, path, error, total_bytes, free_bytes }) => {
     const used = total_bytes > 0 ? 1 - free_bytes / total_bytes : 0;
     return h("div",
       h("div.disk-label", h("span", { title: path }, `Node ${node}`), muted(error ?? `${bytes(free_bytes)} free of ${bytes(total_bytes)}`)),
-      meter(used, `Disk of node ${node} used`, used >= DISK_BAD ? "bad" : used >= DISK_WARN ? "warn" : "info"));
+      total_bytes > 0 && meter(used, `Disk of node ${node} used`, used >= DISK_BAD ? "bad" : used >= DISK_WARN ? "warn" : "info"));
   }));
 }

@@ -85,20 +85,22 @@ function depthTab(group) {
   return {
     label: "Depth",
     async load(query, signal) {
-      const partitions = (await get(["queues"], { group }, signal)).items.filter((row) => row.topic !== null);
-      addSample(history, depthOf(partitions));
-      return partitions;
+      const page = await get(["queues"], { group }, signal);
+      const partitions = page.items.filter((row) => row.topic !== null);
+      if (!page.partial) addSample(history, depthOf(partitions));
+      return { page, partitions };
     },
-    view(partitions) {
+    view({ page, partitions }) {
       const depth = depthOf(partitions);
       return [
+        partialNotice(page),
         figures(Object.fromEntries(DEPTH_COLUMNS.map(({ title, cell }) => [title, cell(depth)]))),
         chart({ title: "Depth", samples: samplesOf(history), series: { ready: "Ready", locked: "In flight" }, format: (value) => count(value && Math.round(value)) }),
         listing({
           label: "Partitions",
           columns: [...PLACE_COLUMNS, ...DEPTH_COLUMNS],
           ...pageOf(partitions, (row) => row.topic),
-          empty: emptyState("No partitions yet", "They appear when the first worker connects."),
+          empty: !page.partial && emptyState("No partitions yet", "They appear when the first worker connects."),
         }),
       ];
     },

@@ -17,6 +17,7 @@ export class Reader {
   scanned = 0;
   done = false; // the page is complete, or the user has stopped the search
   skipped = false; // the tail could not keep up, and left records out
+  incomplete = null; // { partial, messages } of the latest response that lacked a partition
   #limit = PAGE_RECORDS;
   #cursor = null;
   #atEnd = false;
@@ -31,7 +32,7 @@ export class Reader {
 
   get hasMore() {
     if (this.position) return !this.#atEnd;
-    return this.#dropped || this.partitions.some(({ start, end }) => end - start > this.depth);
+    return this.#dropped || this.partitions.some((partition) => offsetsRetained(partition) > this.depth);
   }
 
   async step(signal) {
@@ -61,6 +62,7 @@ export class Reader {
   async #read({ from, ...parameters }, signal) {
     const start = this.#cursor ? { cursor: this.#cursor } : { from };
     const page = await search(["topics", this.topic, "search"], { ...start, ...parameters, ...this.filters }, signal);
+    if (page.partial) this.incomplete = { partial: true, messages: page.messages };
     this.#cursor = page.cursor;
     this.#atEnd = page.at_end;
     this.scanned += page.scanned;
@@ -73,5 +75,8 @@ export class Reader {
     this.records = [...unique.values()].sort(newestFirst).slice(0, this.#limit);
   }
 }
+
+/** 0 if the partition has no leader. Offsets may be strings, which subtraction would round. */
+export const offsetsRetained = ({ start, end }) => (start === null || end === null ? 0 : Number(BigInt(end) - BigInt(start)));
 
 export const recordId = ({ partition, offset }) => `${partition}:${offset}`;

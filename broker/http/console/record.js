@@ -93,17 +93,20 @@ function payload(record, name, formats) {
   const choices = isBinary ? ["Hex", "Text"] : text.length <= HIGHLIGHT_CHARACTERS_MAX && isJson(text) ? ["JSON", "Text", "Hex"] : ["Text", "Hex"];
   const format = formats[name] ?? choices[0];
   const content = { JSON: () => highlightJson(visible(text)), Text: () => visible(text), Hex: () => hexDump(data) }[format]();
+  const isCut = name === "value" && Boolean(record.value_bytes);
+  const what = isCut ? "the start of the value" : `the ${name}`;
+  const fileName = `${record.topic}-${record.partition}-${record.offset}.${name}${isCut ? ".truncated" : ""}`;
   const choose = (choice) => {
     formats[name] = choice;
     redraw();
   };
   const copy = () => navigator.clipboard.writeText(format === "Hex" ? toHex(data) : text)
-    .then(() => toast(`Copied the ${name}.`), () => toast("The browser did not allow copying.", "alert"));
+    .then(() => toast(`Copied ${what}.`), () => toast("The browser did not allow copying.", "alert"));
 
   return h("div",
     h("div.record-heading", h("h2", `${title} · ${bytes(data.length)}`), segmented(`Format of the ${name}`, choices, format, choose),
-      navigator.clipboard && iconButton("copy", `Copy the ${name}`, copy),
-      iconButton("download", `Download the ${name}`, () => download(`${record.topic}-${record.partition}-${record.offset}.${name}`, data))),
+      navigator.clipboard && iconButton("copy", `Copy ${what}`, copy),
+      iconButton("download", `Download ${what}`, () => download(fileName, data))),
     h("pre", { class: format === "Hex" && "hex", tabindex: 0 }, content));
 }
 

@@ -12,6 +12,7 @@ import { errorState, loading, notice } from "./widgets.js";
 const REFRESH_MS = 3000;
 const REFRESH_MAX_MS = 10_000;
 const RETRY_MS = 2000;
+const FORBIDDEN = 403;
 const IDLE_PER_LOAD = 4; // wait this many times as long as a load took, so that a busy node is asked less often
 
 const main = document.querySelector("main");
@@ -47,7 +48,8 @@ export async function refresh() {
 
   Object.assign(state, outcome);
   const usual = Math.min(REFRESH_MAX_MS, Math.max(REFRESH_MS, IDLE_PER_LOAD * (performance.now() - began)));
-  const wait = state.error ? RETRY_MS : (state.screen.interval?.(state.data) ?? usual);
+  const retry = state.error?.status === FORBIDDEN ? REFRESH_MAX_MS : RETRY_MS; // the node logs each denial
+  const wait = state.error ? retry : (state.screen.interval?.(state.data) ?? usual);
   if (Number.isFinite(wait)) state.timer = setTimeout(() => document.hidden || refresh(), wait);
   redraw();
   if (state.error && state.error.status === undefined) reportError(state.error); // a bug in the console, not a failed request
@@ -58,13 +60,16 @@ export function redraw() {
   const { screen, data, error, loadedAt } = current;
   const content = data !== undefined ? screen.view(data, currentRoute().query) : error ? h("div.card", errorState(error)) : loading();
   render(main, screen.header(), content);
-  render(document.getElementById("banner"), error?.temporary && data !== undefined &&
-    notice("warn", `${error.message} Showing data from ${clock(loadedAt)}, and trying again.`));
+  render(document.getElementById("banner"), error?.temporary && data !== undefined && staleNotice(error, loadedAt));
 }
+
+const staleNotice = (error, loadedAt) => notice("warn", `${error.message} Showing data from ${clock(loadedAt)}, and trying again.`);
 
 /** A part of a screen that may take long to load. The rest of the screen does not wait for it. */
 export class SlowPart {
   result = null; // the latest data, or the error if the node refused
+  notice = null; // says that the result is old, if the latest load has failed
+  #loadedAt = null;
   #notBefore = 0;
 
   constructor(load) {
@@ -75,7 +80,13 @@ export class SlowPart {
     const began = performance.now();
     if (began < this.#notBefore) return;
     this.#notBefore = Infinity;
-    this.result = await this.load().catch((error) => (error.temporary && this.result ? this.result : error));
+    try {
+      this.result = await this.load();
+      [this.notice, this.#loadedAt] = [null, Date.now()];
+    } catch (error) {
+      if (error.temporary && this.#loadedAt) this.notice = staleNotice(error, this.#loadedAt);
+      else [this.result, this.notice, this.#loadedAt] = [error, null, null];
+    }
     this.#notBefore = performance.now() + IDLE_PER_LOAD * (performance.now() - began);
     redraw();
   }

@@ -5,7 +5,7 @@
 
 import { h } from "./dom.js";
 import { count } from "./format.js";
-import { currentRoute, setQuery } from "./router.js";
+import { currentRoute, href, setQuery } from "./router.js";
 import { emptyState, icon, iconButton, input } from "./widgets.js";
 
 export const PAGE_ROWS = 50;
@@ -67,12 +67,12 @@ export function listing({ total, tools, empty, ...content }) {
 }
 
 let searchTimer;
-addEventListener("hashchange", () => clearTimeout(searchTimer));
 
 function searchBox(label, value) {
   const oninput = ({ target }) => {
+    const screen = href(currentRoute().path);
     clearTimeout(searchTimer);
-    searchTimer = setTimeout(() => setQuery({ q: target.value, page: null }), SEARCH_DELAY_MS);
+    searchTimer = setTimeout(() => screen === href(currentRoute().path) && setQuery({ q: target.value, page: null }), SEARCH_DELAY_MS);
   };
   const placeholder = `Search ${label.replace(/^[A-Z](?=[a-z])/, (letter) => letter.toLowerCase())}`;
   return h("div.search", icon("search"), input("q", { type: "search", value, placeholder, "aria-label": placeholder, oninput }), h("kbd", "/"));

@@ -4,11 +4,12 @@ import { action, confirmDeletion } from "./actions.js";
 import { getOne, getPage, post, remove } from "./api.js";
 import { openForm } from "./dialog.js";
 import { h } from "./dom.js";
-import { bytes, count, duration, plain, sum } from "./format.js";
+import { bytes, count, duration, plain } from "./format.js";
 import { groupListTab } from "./groups.js";
 import { messagesTab } from "./messages.js";
 import { replicaBadges } from "./partitions.js";
 import { openProduce } from "./produce.js";
+import { offsetsRetained } from "./reader.js";
 import { navigate } from "./router.js";
 import { settingsTab } from "./settings.js";
 import { tabbedScreen } from "./tabbed.js";
@@ -70,7 +71,7 @@ function partitionsTab(topic) {
         Partitions: count(partitions.length),
         Replicas: count(partitions[0]?.replicas.length),
         "Under-replicated": count(partitions.filter((row) => row.isr.length < row.replicas.length).length),
-        "Offsets retained": count(sum(partitions, "end") - sum(partitions, "start")),
+        "Offsets retained": count(partitions.reduce((total, row) => total + offsetsRetained(row), 0)),
       }),
       listing({
         label: "Partitions",
