@@ -41,6 +41,8 @@ paths:
   /nodes:
     get:
       summary: Each node with its state and load
+      parameters:
+        - {name: sizes, in: query, schema: {type: boolean, default: true}, description: "If false, bytes is null, and the request is faster"}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Node"}}}}}}}
         default: {$ref: "#/components/responses/Error"}

@@ -59,7 +59,7 @@ def topics_and_settings(node, api):
     assert (page["total"], [t["topic"] for t in page["items"]]) == (4, ["a", "shop"]), page
     page = api.page("GET", "/topics", search="SH", offset=1, limit=5)
     assert (page["total"], page["items"]) == (2, weir(node, "topic", "list", "shop")), page
-    assert [d["bytes"] for d in api.get("/disks", sizes=False)] == [None] and api.status("GET", "/disks", sizes="no") == 400
+    assert [d["bytes"] for d in api.get("/disks", sizes=False) + api.get("/nodes", sizes=False)] == [None] * 2 and api.status("GET", "/disks", sizes="no") == 400
     assert [t["topic"] for t in api.get("/topics", search="SH", sort="topic")] == ["Shed", "shop"]
     api.delete("/topics/b")
     assert api.status("GET", "/topics/b") == 404

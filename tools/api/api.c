@@ -82,6 +82,13 @@ static bool is_known(const struct api_request *r, struct bytes name)
     return api_page_has_parameter(name) && r->route->access == API_VIEW;
 }
 
+static enum err check_boolean(const struct api_route_parameter *p, struct bytes value)
+{
+    return bytes_equal(value, BYTES("true")) || bytes_equal(value, BYTES("false"))
+               ? OK
+               : fail(ERR_MALFORMED, "%s must be true or false", p->name);
+}
+
 static enum err give(struct api_request *r, const struct api_route_parameter *p, struct bytes value)
 {
     struct cli *c = &r->cli;
@@ -93,13 +100,14 @@ static enum err give(struct api_request *r, const struct api_route_parameter *p,
         c->arguments[c->argument_count++] = value;
     } else if (p->use == API_PASSWORD) {
         r->embedding.password = value;
+    } else if (p->use == API_SIZES) {
+        r->embedding.skips_sizes = bytes_equal(value, BYTES("false"));
+        return check_boolean(p, value);
     } else if (p->use != API_OWN) {
         bool is_flag = cli_options[p->use].kind == CLI_TAKES_FLAG;
 
         if (is_flag && !bytes_equal(value, BYTES("true"))) {
-            return bytes_equal(value, BYTES("false"))
-                       ? OK
-                       : fail(ERR_MALFORMED, "%s must be true or false", p->name);
+            return check_boolean(p, value);
         }
         c->values[c->value_count++] = (struct cli_value){(enum cli_option)p->use, bytes_of(p->name),
                                                          is_flag ? BYTES_NULL : value};
@@ -331,8 +339,11 @@ void api_serve(struct api_exchange *x)
     r->exchange = x;
     r->more = BYTES("");
     r->relay.call = relay_call;
-    r->embedding = (struct cli_embedding){
-        stream_into(&r->out), stream_into(&r->err), &r->relay, &tables, BYTES_NULL, &r->page};
+    r->embedding = (struct cli_embedding){.out = stream_into(&r->out),
+                                          .err = stream_into(&r->err),
+                                          .relay = &r->relay,
+                                          .tables = &tables,
+                                          .page = &r->page};
     r->cli.env = x->env;
     r->cli.program = "weir";
     r->cli.arena = &arena;

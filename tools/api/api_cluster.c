@@ -64,13 +64,9 @@ int api_disks(struct api_request *r)
         {"", "free_bytes", CLI_SIZE}};
     struct cli *c = &r->cli;
     struct metadata_response m = {0};
-    struct bytes sizes = api_parameter(&r->parameters, "sizes");
-    bool with_sizes = !bytes_equal(sizes, BYTES("false"));
-
-    if (with_sizes && sizes.at != NULL && !bytes_equal(sizes, BYTES("true"))) {
-        return cli_fail(c, CLI_USAGE, "sizes must be true or false");
-    }
+    bool with_sizes = !r->embedding.skips_sizes;
     int exit = load_brokers(c, &m), failed = 0;
+
     if (exit != CLI_OK) {
         return exit;
     }

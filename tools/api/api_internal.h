@@ -13,7 +13,8 @@ enum {
     API_ARGUMENT = CLI_OPT_COUNT_OF, /* a required positional argument */
     API_OPTIONAL_ARGUMENT,
     API_PASSWORD,
-    API_OWN, /* the route's own function reads it */
+    API_SIZES, /* "false" sets the embedding's skips_sizes */
+    API_OWN,   /* the route's own function reads it */
 };
 
 struct api_route_parameter {

@@ -12,6 +12,7 @@
 #define OWN(name) {name, API_OWN, NULL}
 #define NONE {NULL, 0, NULL}
 #define PASSWORD {"password", API_PASSWORD, NULL}
+#define SIZES {"sizes", API_SIZES, NULL}
 #define DRY_RUN P("dry_run", DRY_RUN)
 #define PARTITIONS P("partitions", PARTITIONS)
 #define TARGET P("topic", TOPIC), P("group", GROUP), P("broker", BROKER)
@@ -28,9 +29,9 @@
 const struct api_route api_routes[] = {
     COMMAND(GET, "/cluster", VIEW, cluster_id, NONE),
     COMMAND(GET, "/health", VIEW, cluster_health, NONE),
-    COMMAND(GET, "/nodes", VIEW, cluster_status, NONE),
+    COMMAND(GET, "/nodes", VIEW, cluster_status, SIZES),
     COMMAND(GET, "/quorum", VIEW, raft_status, NONE),
-    FUNCTION(GET, "/disks", VIEW, disks, OWN("sizes")),
+    FUNCTION(GET, "/disks", VIEW, disks, SIZES),
     FUNCTION(GET, "/stats", VIEW, stats, NONE),
     COMMAND(GET, "/partitions", VIEW, partition_list, MAY("topic"), P("unhealthy", UNHEALTHY), P("internal", INTERNAL)),
     COMMAND(POST, "/partitions/elect", CHANGE, partition_elect, MAY("topic"), PARTITIONS, DRY_RUN),

@@ -33,7 +33,7 @@ CONNECTIONS = 16
 COMMIT_VERSION = 9
 PAGE = "offset=0&limit=50"
 SCREENS = {
-    "overview": ["health", "nodes", "topics?limit=1", "stats", "disks?sizes=false", "groups?sort=-lag_ms&limit=5"],
+    "overview": ["health", "nodes?sizes=false", "topics?limit=1", "stats", "disks?sizes=false", "groups?sort=-lag_ms&limit=5"],
     "topics": [f"topics?{PAGE}"],
     "topic: messages": ["topics/t1", "topics/t1/records?from=-100&count=1000"],
     "topic: groups": [f"groups?topic=t1&{PAGE}"],

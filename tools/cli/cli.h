@@ -61,6 +61,7 @@ struct cli_embedding {
         tables; /* apart from the command's, so that running out of that one cannot end the broker */
     struct bytes password; /* what password_read() returns */
     struct cli_page *page; /* tools/cli/cli_page.h */
+    bool skips_sizes;      /* the caller does not need the sizes of partitions */
 };
 
 struct cli {

@@ -1,4 +1,7 @@
-/* tools/cli/cli_page.c: see cli_page.h. */
+/* tools/cli/cli_page.c: lets a command cut the HTTP API's page itself.
+ *
+ * The command and the API share the search, so a row matches in both or in neither.
+ */
 #include "tools/cli/cli_page.h"
 
 struct cli_page *cli_page_of(const struct cli *c)

@@ -105,7 +105,9 @@ int command_cluster_status(struct cli *c)
         {"REPLICAS", "replicas", CLI_NUMBER}, {"BEHIND", "behind", CLI_NUMBER},
         {"SIZE", "bytes", CLI_SIZE},          {"DISK-FREE", "disk_free", CLI_SIZE}};
     struct cluster_nodes n;
-    int exit = cluster_nodes_load_with_sizes(c, &n);
+    int exit = c->embedding != NULL && c->embedding->skips_sizes
+                   ? cluster_nodes_load(c, &n)
+                   : cluster_nodes_load_with_sizes(c, &n);
 
     if (exit != CLI_OK) {
         return exit;

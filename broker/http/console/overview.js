@@ -25,7 +25,7 @@ export function overviewScreen() {
       behind.refresh();
       const part = (name, parameters) => attempt(get([name], parameters, signal));
       const [health, nodes, topics, stats, disks] = await Promise.all([
-        part("health"), part("nodes"), part("topics", { limit: 1 }), part("stats"), part("disks", { sizes: false })]);
+        part("health"), part("nodes", { sizes: false }), part("topics", { limit: 1 }), part("stats"), part("disks", { sizes: false })]);
       recordTraffic(stats.items ?? []);
       return { health, nodes, topics, stats, disks };
     },
