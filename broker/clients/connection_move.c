@@ -2,7 +2,7 @@
  *
  * WHY      A small request for a partition of another core wakes that core and then its own again, which costs more than the
  *          request. Many clients use one partition per broker, or a few that happen to share a core.
- * WHEN     After MOVE_REQUESTS small requests in a row for partitions of one other core, unless that core is busy and busier than
+ * WHEN     After MOVE_REQUESTS small requests in a row for partitions of one other core, unless that core is busy and clearly busier than
  *          this one. So the clients of one hot partition stay spread. For the same reason a connection returns to the core that the
  *          listener chose when its present core is overloaded, and then stays there for RETURNED_US.
  * HOW      Reading stops at the end of a frame. When every response is sent, the connection holds nothing of its core but a timer
@@ -19,9 +19,10 @@ enum {
     MOVE_REQUESTS = 16,
     SMALL_EXCHANGE_BYTES = 64 << 10, /* request and response; more cost far more than a wake-up */
     MOVES_PER_WINDOW = 16,
-    BUSY_PERCENT = 60,
-    OVERLOADED_PERCENT = 85,
-    RETURN_GAIN_PERCENT = 20,
+    BUSY_PERCENT = 40,
+    OVERLOADED_PERCENT = 65, /* a core that limits its clients still waits for the disk at times */
+    SIMILAR_PERCENT = 10,
+    RETURN_GAIN_PERCENT = 2 * SIMILAR_PERCENT,
     RETURNED_US = 30 * 1000 * 1000,
 };
 
@@ -70,7 +71,7 @@ static bool should_follow(const struct connection *c)
         return false;
     }
     int there = load_of(c, m->used_core);
-    return there < BUSY_PERCENT || there <= load_of(c, c->core->index);
+    return there < BUSY_PERCENT || there <= load_of(c, c->core->index) + SIMILAR_PERCENT;
 }
 
 static bool may_move(const struct connection *c)
