@@ -278,7 +278,9 @@ struct store {
     uint32_t opening, closing; /* descriptors of segments on their way */
     uint32_t quarantine_count; /* files with entries of failed logs */
     uint64_t quarantine_bytes;
-    char cause[160];             /* of the newest failure */
+    char cause[160];   /* of the newest failure */
+    uint32_t gathered; /* entries of the open group when it last waited */
+    uint64_t gather_until_us;
     bool group_ended, gathering; /* since the last commit; the open group waits for the next one */
     bool memory_wanted;          /* an append was turned away because too much is dirty */
     size_t state_bytes, state_bytes_max; /* of all logs: samples, producers, segments */

@@ -2,7 +2,7 @@
  *
  * TURN     store_job_done() for every event, then store_commit(): the open group goes to the journal's lane if it
  *          is free, due flushes and syncs to the flush lane. Nothing here blocks. In the turn in which a
- *          group has ended the next one waits for one more turn: fewer and larger groups.
+ *          group has ended the next one waits for one more turn, and longer under load: fewer and larger groups.
  * LANES    journal (width 1): groups, so nothing delays a commit. flush (width 1): everything else that
  *          writes, in order. The read lane is shared by all cores and brought by the caller.
  * FAILURE  journal_err and flush_err say why the core refuses appends. ERR_NOSPACE is left again (commit.c); ERR_IO
@@ -18,6 +18,7 @@
 
 #include <stdio.h>
 
+enum { GATHER_US = 200, GATHER_BYTES_MAX = 64 << 10 };
 enum { IDLE_US = 1000000, DRAIN_EVENTS = 64, DRAIN_TRIES = 1000, DRAIN_WAIT_US = 10000 };
 
 /* -- jobs -- */
@@ -178,6 +179,22 @@ void store_flush_failed(struct store *s, enum err e, const char *what)
 
 /* -- the loop's side -- */
 
+/* Does the open group wait one more turn? The core does not sleep for that. Clients that are answered in this turn often send again
+ * at once. And after a group of several entries, a turn that added some is probably followed by another. */
+static bool should_gather(struct store *s)
+{
+    const struct journal *j = &s->journal;
+
+    if (j->busy || j->open.entry_count <= s->gathered) {
+        return false;
+    }
+    if (!s->gathering) {
+        s->gather_until_us = s->now_us + GATHER_US;
+    }
+    return s->group_ended || (j->flying.entry_count > 1 && j->open.len < GATHER_BYTES_MAX &&
+                              s->now_us < s->gather_until_us);
+}
+
 void store_commit(struct store *s, uint64_t now_us)
 {
     s->now_us = now_us;
@@ -187,8 +204,8 @@ void store_commit(struct store *s, uint64_t now_us)
     removal_run(s);
     compaction_run(s);
     scrub_run(s);
-    /* Those who are answered in this turn often send again at once: their appends join the next group. */
-    s->gathering = s->group_ended && s->journal.open.entry_count > 0;
+    s->gathering = should_gather(s);
+    s->gathered = s->gathering ? s->journal.open.entry_count : 0;
     s->group_ended = false;
     stream_run(s);
     if (!s->gathering) {

@@ -15,7 +15,7 @@
 
 #include "base/mem.h"
 
-enum { SMALL_REPLY_BYTES = 2048, SMALL_BYTES_MIN = 4096 };
+enum { SMALL_REPLY_BYTES = 2048, SMALL_BYTES_MIN = 1024 };
 
 /* A connection that has sent this much lets the core serve others. A socket may take many megabytes at once. */
 enum { TURN_BYTES = 1 << 20 };
