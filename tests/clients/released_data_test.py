@@ -264,7 +264,7 @@ def main():
     format_3_opens_whole(tests)
     # With default settings: however old the archive is, its data keeps the time that it had left.
     tests.test(a_cluster_opens_whole_and_goes_on, format_3_cluster.ARCHIVE)
-    tests.test(a_cluster_opens_whole_and_goes_on, format_4.ARCHIVE, format_4.AGELESS, format_4.check)
+    tests.test(a_cluster_opens_whole_and_goes_on, format_4.ARCHIVE, format_4.SETTINGS, format_4.check)
     tests.end()
 
 

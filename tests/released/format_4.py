@@ -2,8 +2,10 @@
 """format_4.py BROKER ARCHIVE: writes the data directories of a three-node cluster in format 4, and packs them.
 
 Beyond the content of three_nodes.py they have feature level 1, wall-clock stamps, a two-replica partition that one replica
-has taken over, and a partition whose recovery was forced. clients/released_data_test.py opens the archive with check().
+has taken over, a partition whose recovery was forced, a user with ACLs and a quota, and a work queue with a dead letter.
+clients/released_data_test.py opens the archive with SETTINGS and check().
 """
+import json
 import os
 import pathlib
 import signal
@@ -19,12 +21,16 @@ import three_nodes
 from ask import TOPIC
 from cluster_change_test import partitions_of
 from cluster_test import weir
+from node import WEIR, run
 from transaction_test import wait_until
 
 ARCHIVE = HERE / "format-4.tar.xz"
 # In this format time switched off counts, and the archive gets older every day.
 AGELESS = ("log.retention.ms=-1", "offsets.retention.minutes=2147483647", "producer.id.expiration.ms=2147483647",
            "transactional.id.expiration.ms=2147483647")
+SETTINGS = (*AGELESS, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "super.users=User:ANONYMOUS", "share.coordinator.state.topic.num.partitions=3")
+USER, QUEUE, WORKERS, QUOTA_BYTES = "alice", "jobs", "workers", 1 << 20
 TAKEN_OVER, FORCED, STAMPED = "taken-over", "forced", "stamped"
 HOMES = {TAKEN_OVER: [2, 3], FORCED: [1, 2]}
 VALUES = {TAKEN_OVER: [b"both", b"alone"], FORCED: [b"both", b"after the recovery"]}
@@ -41,6 +47,40 @@ def feature_level(client):
 def wait_for_both_replicas(cluster):
     for topic, home in HOMES.items():
         pairs.wait_for_isr(cluster.members[2], topic, home)
+
+
+def listed(cluster, *command):
+    return json.loads(weir(cluster, *command, "-o", "json"))
+
+
+def write_security(cluster):
+    run(WEIR, "user", "create", USER, "-b", cluster.at, stdin=b"a password for this archive\n")
+    weir(cluster, "acl", "add", USER, "--role", "producer", "--topic", QUEUE)
+    weir(cluster, "quota", "set", f"producer_byte_rate={QUOTA_BYTES}", "--user", USER)
+
+
+def check_security(cluster):
+    assert [(u["user"], u["iterations"]) for u in listed(cluster, "user", "list")] == [(USER, [4096, 4096])]
+    assert {(a["principal"], a["operation"], a["resource_name"]) for a in listed(cluster, "acl", "list")} == {
+        (f"User:{USER}", operation, QUEUE) for operation in ("Write", "Create", "Describe")}
+    assert [(q["user"], q["value"]) for q in listed(cluster, "quota", "list")] == [(USER, QUOTA_BYTES)]
+
+
+def write_queue(cluster):
+    """One record is accepted, one is rejected, and two wait."""
+    weir(cluster, "share", "create", WORKERS, QUEUE, "--attempts", "10")
+    weir(cluster, "produce", QUEUE, "good", "bad")
+    run(WEIR, "share", "work", WORKERS, QUEUE, "-n", "2", "--reject-on", "1", "-b", cluster.at, "--", "grep", "-q", "good")
+    weir(cluster, "produce", QUEUE, "ordinary")
+    weir(cluster, "produce", QUEUE, "urgent", "--priority", "9")
+
+
+def check_queue(cluster):
+    """Each call uses up one attempt of the urgent record, and releases it."""
+    wait_until(lambda: weir(cluster, "consume", f"dlq.{WORKERS}", "--from", "start", "--to", "end").split() == ["bad"])
+    wait_until(lambda: [s["lag"] for s in listed(cluster, "share", "status", WORKERS)] == [2])
+    first = run(WEIR, "share", "work", WORKERS, QUEUE, "-n", "1", "-b", cluster.at, "--", "sh", "-c", "cat; exit 1")
+    assert first == b"urgent", first
 
 
 def write_more(cluster, client):
@@ -62,6 +102,9 @@ def write_more(cluster, client):
     weir(cluster, "partition", "recover", FORCED, "--yes")
     pairs.produce(cluster, FORCED, VALUES[FORCED][-1])
     one.start()
+    wait_for_both_replicas(cluster)
+    write_security(cluster)
+    write_queue(cluster)
     check(cluster)
 
 
@@ -76,7 +119,9 @@ def check(cluster):
     found = client.settings(TOPIC, STAMPED)
     assert {key: found[key][0] for key in STAMPED_SETTINGS} == STAMPED_SETTINGS
     assert weir(cluster, "consume", STAMPED, "--from", "start", "--to", "end").split() == ["stamped"]
+    check_security(cluster)
+    check_queue(cluster)
 
 
 if __name__ == "__main__":
-    three_nodes.write(sys.argv[2], write_more)
+    three_nodes.write(sys.argv[2], write_more, SETTINGS)
