@@ -90,7 +90,7 @@ struct stream {
     uint32_t heavy; /* groups in a row with much of it; while it flows, rounds with little */
 };
 
-/* The rounds of all streams of a store (stream_pace.c). */
+/* The rounds of all streams of a store (stream_policy.c). */
 struct stream_rounds {
     uint32_t count;         /* in flight */
     uint64_t took_us;       /* by the last one */
@@ -499,7 +499,7 @@ enum err file_read_whole(struct env *env, const char *path, struct buf *out);
 enum err log_dirs_make(struct env *env, const char *dir);
 enum err segment_file_cut(struct env *env, const char *path, uint64_t bytes);
 
-/* stream.c, stream_pace.c: large streams go to their files once, and the journal only names how far they are synced. */
+/* stream.c, stream_policy.c: large streams go to their files once, and the journal only names how far they are synced. */
 /* May a log that does not flow put so much into the journal now? */
 bool stream_journal_takes(const struct plog *l, size_t bytes);
 /* So much of the log is in the group that takes off. */

@@ -1,6 +1,6 @@
 /* storage/stream.c: a busy log writes straight to its segment files, and the journal only names how far they are synced.
  *
- * WHY      Through the journal every byte is written twice. stream_pace.c decides for which logs that costs more than a sync of
+ * WHY      Through the journal every byte is written twice. stream_policy.c decides for which logs that costs more than a sync of
  *          their own files.
  * ROUND    An append goes into memory alone. What all streams have gathered is written and synced by one batch of flushes. Then a
  *          SYNCED entry of the journal says up to where, and with that entry's group the appends are durable.
@@ -17,7 +17,7 @@
  * FAILURE  The sync of a stream's file fails: that log fails (failure.c). What was not named is taken back when the rest is
  *          durable, and the log's owner is told in the same call: Raft counts on every entry until it hears otherwise.
  */
-#include "storage/stream_pace.h"
+#include "storage/stream_policy.h"
 
 enum {
     HEAVY_GROUPS = 2,  /* in a row, before a log begins to stream */
@@ -273,7 +273,7 @@ void stream_run(struct store *s)
             remove_padding(l); /* a full disk needs the space */
         }
     }
-    stream_pace_turn(s);
+    stream_policy_update(s);
     if (e != OK || s->sync_busy || list_empty(&s->streams)) {
         return;
     }

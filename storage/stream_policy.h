@@ -1,4 +1,4 @@
-/* storage/stream_pace.h: when a log streams, and when its next round starts. Storage's own; on the core.
+/* storage/stream_policy.h: when a log streams, and when its next round starts. Storage's own; on the core.
  * These decisions affect only speed. stream.c is safe whatever they are.
  */
 #pragma once
@@ -10,7 +10,7 @@ bool stream_is_heavy(const struct store *s, uint64_t bytes);
 /* Has the journal just turned away a heavy append? */
 bool stream_is_crowded(const struct store *s);
 /* Once per turn, before the next two. */
-void stream_pace_turn(struct store *s);
+void stream_policy_update(struct store *s);
 /* May a round start now? */
 bool stream_round_is_due(const struct store *s);
 /* Should this stream stay out of the round that starts? If so, an event or stream_deadline_us() brings another turn. */

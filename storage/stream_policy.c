@@ -1,4 +1,4 @@
-/* storage/stream_pace.c: chooses between the journal, a stream and the page cache, and times the rounds of streams.
+/* storage/stream_policy.c: chooses between the journal, a stream and the page cache, and times the rounds of streams.
  *
  * COSTS    The journal writes every byte twice, but needs one sync for all logs. A stream writes it once, but pays for file metadata
  *          in every round, and its producers wait for two syncs. So a log streams if it alone fills a group (stream_bytes), or if it
@@ -11,7 +11,7 @@
  * CACHE    Readers at the end of a log find it in memory, so the page cache serves only those that lag. Streams and large flushes
  *          of busy logs bypass it (direct.c), unless readers have just come for the files.
  */
-#include "storage/stream_pace.h"
+#include "storage/stream_policy.h"
 
 /* Sizes are parts or multiples of stream_bytes; the comments give the defaults. */
 enum {
@@ -84,7 +84,7 @@ bool stream_is_heavy(const struct store *s, uint64_t bytes)
 
 /* -- rounds -- */
 
-void stream_pace_turn(struct store *s)
+void stream_policy_update(struct store *s)
 {
     struct stream_rounds *r = &s->rounds;
     uint64_t load = s->journal.flying.len + s->journal.open.len;
@@ -107,7 +107,7 @@ void stream_pace_turn(struct store *s)
     }
 }
 
-/* Appends collect while a round is under way, as they do for the journal. Only a full round is queued behind it. */
+/* Appends collect while a round is under way, as they do for the journal. Only a full round is queued after it. */
 bool stream_round_is_due(const struct store *s)
 {
     return s->rounds.count == 0 ||
