@@ -28,6 +28,7 @@ FOREGROUND_PER_CORE_MAX = 3
 BUSY_SHARE_MAX = 0.7  # of all cores, used at normal priority; above it no further foreground step starts
 ADMISSION_SECONDS, POLL_SECONDS, PROGRESS_SECONDS = 1.0, 0.05, 30
 PATIENT = ("env", "CK_TIMEOUT_MULTIPLIER=4")  # a unit test shares its core with several scripts
+SCRIPT_TARGETS = ("weir", "weir_unit_failing", "weir_rdkafka", "weir_record_load", "weir_rdkafka_load")
 FAILURE_LINES_SHOWN = 100
 # Sanitizers make the simulator three times slower, so most of its seeds run without them. Scenarios of whole clusters get a tenth.
 SANITIZED_SIM_SEEDS, SIM_SEEDS, RAFT_SIM_SEEDS = 20, 80, 200
@@ -85,7 +86,7 @@ def foreground_steps(build: Path, text: str) -> list[Step]:
     for path in sorted([*Path("tests/door").iterdir(), *Path("tests/clients").iterdir()]):
         if path.is_file() and os.access(path, os.X_OK) and text in str(path):
             command = [sys.executable, "-u", str(path)] if path.suffix == ".py" else [str(path)]
-            steps.append(Step(path.stem, command, ["weir", "weir_unit_failing", "weir_rdkafka"], foreground=True))
+            steps.append(Step(path.stem, command, list(SCRIPT_TARGETS), foreground=True))
     return sorted(steps, key=lambda step: LONGEST.index(step.name) if step.name in LONGEST else len(LONGEST))
 
 

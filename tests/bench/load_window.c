@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { LATENCY_BYTES_MAX = 1 << 30, WARM_BYTES_DIVISOR = 4 };
+enum { LATENCY_BYTES_MAX = 1 << 30, WARM_BYTES_DIVISOR = 3 };
 
 void load_window_init(struct load_window *w, uint64_t begin_us, uint64_t length_us,
                       uint64_t produced_bytes_max)

@@ -26,7 +26,7 @@ struct load_window {
     } flows[LOAD_FLOWS];
 };
 
-/* The warm-up ends early after a quarter of `produced_bytes_max`, and the window after all of it. */
+/* The warm-up ends early after a third of `produced_bytes_max`, and the window after all of it. */
 void load_window_init(struct load_window *w, uint64_t begin_us, uint64_t length_us,
                       uint64_t produced_bytes_max);
 void load_window_deinit(struct load_window *w);

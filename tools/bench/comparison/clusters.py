@@ -1,0 +1,246 @@
+"""One or three brokers of Weir or Apache Kafka on loopback, and the counters of their processes."""
+import abc
+import base64
+import contextlib
+import json
+import math
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable
+
+from servers import KAFKA, TICKS, WEIR, cpu_seconds, free_port, memory_mib
+
+PATIENCE_S, ELECTION_S, PAUSE_S = 120, 30, 0.1
+# The options of Kafka's own start script.
+KAFKA_JVM = ("-Xms1g", "-Xmx1g", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+             "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true")
+KEEP_COMPILER_THREADS = "-XX:-UseDynamicNumberOfCompilerThreads"  # a thread's CPU time can be read only while it exists
+IDLE_CORES, IDLE_SAMPLE_S, IDLE_SAMPLES_MAX = 0.2, 0.25, 20
+
+
+class Failed(Exception):
+    """A measurement has no result."""
+
+
+class TimedOut(Failed):
+    """A wait has reached its limit."""
+
+
+class NotRun(Exception):
+    """A measurement is left out for the reason given."""
+
+
+def wait_until(condition: Callable[[], bool], what: str, seconds: float = PATIENCE_S, pause_s: float = PAUSE_S) -> None:
+    deadline = time.monotonic() + seconds
+    while not condition():
+        if time.monotonic() > deadline:
+            raise TimedOut(f"waited {seconds:.0f} s until {what}")
+        time.sleep(pause_s)
+
+
+def last_line(text: str) -> str:
+    return text.strip().rpartition("\n")[2][:300]
+
+
+def kafka_home() -> str:
+    """The folder with Kafka's jars, which are downloaded on first use."""
+    done = subprocess.run([KAFKA, "get"], capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise NotRun(last_line(done.stderr).removeprefix("skipped: "))
+    return done.stdout.strip()
+
+
+def java(home: str, log_settings: str, *words: str) -> list[str]:
+    return ["java", f"-Dlog4j2.configurationFile={home}/{log_settings}.properties", "-cp", f"{home}/broker/*", *words]
+
+
+class Cluster(abc.ABC):
+    """Nodes are numbered from 1. close() kills them and deletes their data."""
+
+    def __init__(self, nodes: int) -> None:
+        self.nodes = nodes
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="weir-bench-"))
+        self.addresses = {node: f"127.0.0.1:{free_port()}" for node in range(1, nodes + 1)}
+        self.controllers = {node: f"127.0.0.1:{free_port()}" for node in self.addresses}
+        self.processes: dict[int, subprocess.Popen[bytes]] = {}
+        self.topics: list[str] = []
+
+    @abc.abstractmethod
+    def command(self, node: int) -> list[str]:
+        """The command line that runs a node in the foreground."""
+
+    def settings(self, node: int) -> dict[str, object]:
+        return {"process.roles": "broker,controller", "node.id": node, "log.dirs": self.folder / f"{node}/data",
+                "controller.quorum.voters": ",".join(f"{i}@{address}" for i, address in self.controllers.items()),
+                "listeners": f"PLAINTEXT://{self.addresses[node]},CONTROLLER://{self.controllers[node]}",
+                "controller.listener.names": "CONTROLLER", "offsets.topic.replication.factor": self.nodes,
+                "group.initial.rebalance.delay.ms": 0}
+
+    def properties(self, node: int) -> pathlib.Path:
+        return self.folder / f"{node}/server.properties"
+
+    def prepare(self) -> None:
+        for node in self.addresses:
+            self.properties(node).parent.mkdir()
+            self.properties(node).write_text("".join(f"{key}={value}\n" for key, value in self.settings(node).items()))
+
+    def start_node(self, node: int) -> None:
+        with open(self.folder / f"{node}/output", "ab") as output:
+            self.processes[node] = subprocess.Popen(self.command(node), stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+
+    def start(self) -> None:
+        self.prepare()
+        for node in self.addresses:
+            self.start_node(node)
+        wait_until(lambda: [node["state"] for node in self.status()] == ["up"] * self.nodes, "all brokers are up")
+
+    def kill(self, node: int) -> None:
+        process = self.processes.pop(node)
+        process.kill()
+        process.wait()
+
+    def close(self) -> None:
+        for node in list(self.processes):
+            self.kill(node)
+        shutil.rmtree(self.folder, ignore_errors=True)
+
+    @property
+    def at(self) -> str:
+        """The addresses of the running nodes."""
+        return ",".join(self.addresses[node] for node in self.processes)
+
+    def admin(self, *words: str) -> subprocess.CompletedProcess[str]:
+        """Runs a command of Weir's command line, which works with both brokers."""
+        for node, process in self.processes.items():
+            if process.poll() is not None:
+                output = (self.folder / f"{node}/output").read_text(errors="replace")
+                raise Failed(f"node {node} exited with status {process.returncode}: {last_line(output)}")
+        return subprocess.run([WEIR, *words, "-b", self.at, "--timeout", str(PATIENCE_S)], capture_output=True, text=True,
+                              check=False, timeout=2 * PATIENCE_S)
+
+    def must(self, *words: str) -> None:
+        """Tries again for a few seconds, because a controller may have to be elected first."""
+        deadline = time.monotonic() + ELECTION_S
+        while (done := self.admin(*words)).returncode != 0:
+            if time.monotonic() > deadline:
+                raise Failed(f"weir {words[0]} {words[1]}: {last_line(done.stderr or done.stdout)}")
+            time.sleep(PAUSE_S)
+
+    def status(self) -> list[dict[str, object]]:
+        done = self.admin("cluster", "status", "-o", "jsonl")
+        return [json.loads(line) for line in done.stdout.splitlines()] if done.returncode == 0 else []
+
+    def is_healthy(self) -> bool:
+        return self.admin("cluster", "health").returncode == 0
+
+    def active_controller(self) -> int:
+        found: list[int] = []
+
+        def look() -> bool:
+            found.extend(int(str(node["node"])) for node in self.status() if node["role"] == "controller")
+            return bool(found)
+
+        wait_until(look, "the cluster has an active controller")
+        return found[0]
+
+    def create_topic(self, partitions: int, *options: str) -> str:
+        """A new topic with a replica on every node."""
+        name = f"bench-{time.monotonic_ns()}"
+        self.topics.append(name)
+        self.must("topic", "create", name, "--if-not-exists", "-p", str(partitions), "-r", str(self.nodes), *options)
+        return name
+
+    def evict(self, topic: str) -> None:
+        """Drops the topic's files from the page cache."""
+        for path in self.folder.rglob("*"):
+            if topic in str(path) and path.is_file():
+                with open(path, "rb") as file:
+                    os.fdatasync(file.fileno())
+                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def cpu_s(self) -> float:
+        return sum(cpu_seconds(process.pid) for process in self.processes.values())
+
+    def compiler_cpu_s(self) -> float:
+        """The part of cpu_s() that went to a JIT compiler."""
+        return 0.0
+
+    def counters(self) -> dict[str, float]:
+        """Sums over all nodes. The disk's are NaN on a kernel without I/O accounting."""
+        total = {"cpu_s": self.cpu_s() - self.compiler_cpu_s(), "read_bytes": 0.0, "write_bytes": 0.0}
+        for process in self.processes.values():
+            path = pathlib.Path(f"/proc/{process.pid}/io")
+            io = dict(line.split(": ") for line in path.read_text().splitlines()) if path.exists() else {}
+            for key in "read_bytes", "write_bytes":
+                total[key] += float(io.get(key, math.nan))
+        return total
+
+    def memory_mib(self) -> float:
+        return sum(memory_mib(process.pid) for process in self.processes.values())
+
+    def wait_until_idle(self) -> None:
+        """Gives background work, such as a JVM's compiler, a few seconds to finish."""
+        for _ in range(IDLE_SAMPLES_MAX):
+            before = self.cpu_s()
+            time.sleep(IDLE_SAMPLE_S)
+            if self.cpu_s() - before <= IDLE_CORES * IDLE_SAMPLE_S:
+                return
+
+
+class WeirCluster(Cluster):
+    def __init__(self, nodes: int, binary: str) -> None:
+        super().__init__(nodes)
+        self.binary = binary
+
+    def settings(self, node: int) -> dict[str, object]:
+        if self.nodes > 1:
+            return super().settings(node)
+        return {"log.dirs": self.folder / f"{node}/data", "listeners": f"PLAINTEXT://{self.addresses[node]}",
+                "group.initial.rebalance.delay.ms": 0}
+
+    def command(self, node: int) -> list[str]:
+        return [self.binary, "broker", "-c", str(self.properties(node))]
+
+
+class KafkaCluster(Cluster):
+    def __init__(self, nodes: int) -> None:
+        self.home = kafka_home()
+        super().__init__(nodes)
+
+    def settings(self, node: int) -> dict[str, object]:
+        # By default the files of a deleted topic stay for a minute.
+        return super().settings(node) | {"log.segment.delete.delay.ms": 200, "log.initial.task.delay.ms": 200}
+
+    def prepare(self) -> None:
+        super().prepare()
+        cluster_id = base64.urlsafe_b64encode(b"\0" + os.urandom(15)).decode().rstrip("=")
+        tools = [subprocess.Popen(java(self.home, "tools", "-XX:TieredStopAtLevel=1", "kafka.tools.StorageTool", "format", "-t",
+                                       cluster_id, "-c", str(self.properties(node))),
+                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) for node in self.addresses]
+        for tool, output in [(tool, tool.communicate(timeout=PATIENCE_S)[0]) for tool in tools]:
+            if tool.returncode != 0:
+                raise Failed(f"cannot format Kafka's storage: {last_line(output)}")
+
+    def command(self, node: int) -> list[str]:
+        return java(self.home, "broker", *KAFKA_JVM, KEEP_COMPILER_THREADS, f"-Dkafka.logs.dir={self.folder}/{node}",
+                    "kafka.Kafka", str(self.properties(node)))
+
+    def compiler_cpu_s(self) -> float:
+        ticks = 0
+        for process in self.processes.values():
+            for path in pathlib.Path(f"/proc/{process.pid}/task").glob("*/stat"):
+                with contextlib.suppress(OSError):  # the thread has ended
+                    name, _, fields = path.read_text().rpartition(")")
+                    ticks += sum(map(int, fields.split()[11:13])) if " CompilerThre" in name else 0
+        return ticks / TICKS
+
+    def delete_topics(self) -> None:
+        """Returns when their files are gone."""
+        if self.topics:
+            self.must("topic", "delete", "--yes", "--if-exists", *self.topics)
+        self.topics.clear()
+        wait_until(lambda: not any(self.folder.glob("*/data/bench-*")), "Kafka has deleted the topics' files")

@@ -1,0 +1,83 @@
+"""Runs a load program and reads the brokers' counters at the edges of its measured windows.
+
+A program prints "begin", "end" and one line of JSON for each window (tests/bench/load_window.h).
+"""
+import json
+import math
+import pathlib
+import subprocess
+import tempfile
+import threading
+from typing import Self
+
+from servers import WEIR
+
+from comparison.clusters import Cluster, Failed, NotRun, last_line
+
+Figures = dict[str, float]
+OVERTIME_S = 180  # beyond a load's own length, before it is killed
+
+
+def program(name: str) -> str:
+    path = pathlib.Path(WEIR).with_name(name)
+    if not path.exists():
+        raise NotRun(f"{name} is not built")
+    return str(path)
+
+
+def per(amount: float, unit: float) -> float:
+    """NaN, which is left out of the results, if nothing was counted."""
+    return amount / unit if unit else math.nan
+
+
+class Load:
+    def __init__(self, cluster: Cluster, command: list[str], seconds: float) -> None:
+        self.cluster = cluster
+        self.before: Figures = {}
+        self.errors = tempfile.TemporaryFile("w+", errors="replace")  # noqa: SIM115 (closed by __exit__)
+        self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.errors, text=True)
+        self.watchdog = threading.Timer(seconds + OVERTIME_S, self.process.kill)
+        self.watchdog.daemon = True
+        self.watchdog.start()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.watchdog.cancel()
+        self.process.kill()
+        self.process.communicate()
+        self.errors.close()
+
+    def read_line(self, start: str) -> str:
+        assert self.process.stdout is not None
+        for line in self.process.stdout:
+            if line.startswith(start):
+                return str(line)
+        status = self.process.wait()
+        self.errors.seek(0)
+        raise Failed(last_line(self.errors.read()) or f"the load generator exited with status {status}")
+
+    def begin(self) -> None:
+        self.read_line("begin")
+        self.before = self.cluster.counters()
+
+    def end(self) -> Figures:
+        """The program's figures, and by how much the brokers' counters grew."""
+        self.read_line("end")
+        grown = {key: value - self.before[key] for key, value in self.cluster.counters().items()}
+        return grown | dict(json.loads(self.read_line("{")))
+
+    def window(self) -> Figures:
+        self.begin()
+        return self.end()
+
+
+def start_generator(cluster: Cluster, mode: str, topic: str, **options: float) -> Load:
+    command = [program("weir_record_load"), cluster.at, mode, topic, *(f"{name}={value}" for name, value in options.items())]
+    return Load(cluster, command, options.get("warm", 0) + options.get("seconds", 0))
+
+
+def generate(cluster: Cluster, mode: str, topic: str, **options: float) -> Figures:
+    with start_generator(cluster, mode, topic, **options) as load:
+        return load.window()
