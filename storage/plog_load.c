@@ -1,14 +1,12 @@
-/* storage/plog_load.c: copies batches from a segment file into a chunk, and verifies them.
+/* storage/plog_load.c: decides where a load begins, which memory it gets and who runs it, and caches the result.
  *
- * VERIFIED  A loaded batch begins with the expected offset, its checksum matches, and it has the leader epoch of its offset (the
- *           checksum covers neither base offset, length nor epoch). A batch that fails is neither cached nor served: a read that
- *           begins there gets ERR_CORRUPT, and a read that begins before it ends early. Readers are sent the verified copy, never
- *           the file, whose pages the kernel may drop and read again.
- * PIECES    A load reads PIECE_BYTES at a time. A piece is verified while it is in the processor's cache. The kernel's read-ahead
- *           grows with the size of a read, and a journal write waits for all reads that the disk has already been given.
+ * VERIFIED  load_fill.c checks offsets and checksums. The checksum does not cover the leader epoch, so that is compared with the
+ *           epochs in memory here. A batch that fails is neither cached nor served: a read that begins there gets ERR_CORRUPT, and
+ *           a read that begins before it ends early.
  * WHERE     The core itself copies from the page cache, up to TURN_BYTES per turn: that is cheaper than waking a helper. Other
- *           loads are jobs, at most LOADS_MAX per core. While the node writes, consumers that read a backlog share one helper of
- *           low priority, so that producers wait for about one piece.
+ *           loads are jobs, at most LOADS_MAX per core. Unless the disk is idle, consumers of a backlog share one helper of low
+ *           priority. While it is busy, a log's only reader also bypasses the page cache, so that producers wait for one piece
+ *           at most. Several readers of a log use the page cache, which saves reads.
  * MEMORY    A log's only sequential reader loads into its previous chunk. That memory is likely in the processor's cache, and the
  *           backlog does not evict the chunks that readers at the tail need.
  * CUTS      The log may be truncated, and segments may be removed, while a job reads. The chunk is then discarded and the read
@@ -18,219 +16,17 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "storage/storage_internal.h"
+#include "storage/load_fill.h"
 
 enum {
-    PIECE_BYTES = 256 << 10,
     LOAD_BYTES_MAX = 1 << 20, /* unless one batch is larger */
     TURN_BYTES = 1 << 20,
-    PIECES_MAX = 4096, /* read from a sample to the batch */
-    FOLLOWER_PART =
-        4, /* a reader at most this part of the cache behind another one shares its chunks */
+    /* A reader at most this part of the cache behind another one shares its chunks, for so many loads. */
+    FOLLOWER_PART = 4,
     KEPT_LOADS = 64,
+    HUGE_STAGE_PART =
+        16, /* a huge page for direct reads may be as large as this part of the cache */
 };
-
-struct load {
-    struct store_job job;
-    struct plog_read_work *work;
-    struct plog *log;
-    struct segment *segment;
-    struct chunk *chunk;
-    int file;
-    int64_t target, expect; /* offset wanted; offset of the batch at `position` */
-    bool entries;           /* wanted is the first entry after the boundary `after` */
-    uint64_t after;
-    uint64_t position, limit; /* in the file: of the chunk's first byte; the end */
-    size_t have, used;        /* bytes in the chunk: read; verified */
-    size_t need;              /* size of the first batch, if it is not complete */
-    int64_t next_offset;      /* after the verified batches */
-    int32_t epoch;            /* of all of them, unless has_other_epochs */
-    bool has_other_epochs;
-    bool may_block, has_missed; /* it runs on a helper; the page cache lacked a piece */
-    struct damage_place from;   /* where it began to look */
-    uint32_t cut_count;
-    char path[ENV_PATH_BYTES];
-};
-
-/* -- reading and verifying: on a helper, or on the core -- */
-
-/* How many bytes the chunk can get. */
-static size_t room_of(const struct load *d)
-{
-    return (size_t)MIN((uint64_t)d->chunk->bytes, d->limit - d->position);
-}
-
-static enum err read_piece(struct env *env, struct load *d, size_t len, size_t *got)
-{
-    uint8_t *to = d->chunk->at + d->have;
-    uint64_t position = d->position + d->have;
-
-    if (!d->has_missed) {
-        enum err e = env_read_cached(env, d->file, to, len, position, got);
-
-        d->has_missed = e != OK;
-        if (e == OK || !d->may_block) {
-            return e;
-        }
-    }
-    return env_read(env, d->file, to, len, position, got);
-}
-
-/* Reads until the chunk has `len` bytes, or all that it can get. */
-static enum err read_up_to(struct env *env, struct load *d, size_t len)
-{
-    for (len = MIN(len, room_of(d)); d->have < len;) {
-        size_t piece = MIN(len - d->have, (size_t)PIECE_BYTES), got;
-
-        TRY(read_piece(env, d, piece, &got));
-        d->have += got;
-        if (got < piece) {
-            return fail(ERR_CORRUPT, "%s is truncated at position %" PRIu64, d->path,
-                        d->position + d->have);
-        }
-    }
-    return OK;
-}
-
-/* Does it end past what is wanted? */
-static bool is_wanted(const struct load *d, const struct batch_header *h)
-{
-    if (d->entries && batch_is_internal(h)) {
-        return batch_internal_ordinal(h) > 0 &&
-               (uint64_t)(h->base_offset + batch_internal_ordinal(h)) > d->after;
-    }
-    return batch_next_offset(h) > d->target;
-}
-
-/* Position in the chunk of the first batch that is wanted; if there is none, of the end of whole batches. */
-static enum err find_target(struct load *d, size_t *found)
-{
-    struct bytes rest = {d->chunk->at, d->have};
-    int64_t expect = d->expect;
-    struct batch b;
-
-    *found = 0;
-    for (;;) {
-        enum err e = batch_next(&rest, &b);
-
-        if (e != OK) {
-            d->expect = expect;
-            return e == ERR_MALFORMED ? ERR_CORRUPT : e;
-        }
-        if (b.header.base_offset != expect) {
-            return fail(ERR_CORRUPT, "%s: offset %" PRId64 " where %" PRId64 " must be", d->path,
-                        b.header.base_offset, expect);
-        }
-        if (is_wanted(d, &b.header)) {
-            /* Internal batches alone stay with it: a chunk joins the one before without a gap. */
-            *found = expect == d->expect ? 0 : *found;
-            d->expect = expect;
-            return OK;
-        }
-        expect = batch_next_offset(&b.header);
-        *found += b.bytes.len;
-    }
-}
-
-/* An internal entry that is wanted comes first, or behind others of its kind. */
-static bool has_wanted(const struct load *d)
-{
-    struct bytes all = {d->chunk->at, d->used};
-    struct batch b;
-
-    if (d->next_offset > d->target || !d->entries) {
-        return d->next_offset > d->target;
-    }
-    while (batch_next(&all, &b) == OK) {
-        if (is_wanted(d, &b.header)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* The chunk begins with an incomplete batch. ERR_LIMIT: the chunk is too small for it. */
-static enum err measure_first(struct load *d)
-{
-    struct batch_header h;
-
-    if (d->have < BATCH_HEADER_BYTES ||
-        batch_header_read((struct bytes){d->chunk->at, d->have}, &h) != OK ||
-        batch_size(&h) > d->limit - d->position || batch_size(&h) <= d->have) {
-        return fail(ERR_CORRUPT, "%s: incomplete batch at position %" PRIu64, d->path, d->position);
-    }
-    d->need = batch_size(&h);
-    return d->need > d->chunk->bytes ? ERR_LIMIT : OK;
-}
-
-/* Reads until the chunk begins with the wanted batch. */
-static enum err seek(struct env *env, struct load *d)
-{
-    for (int i = 0; i < PIECES_MAX; i++) {
-        size_t found;
-
-        TRY(read_up_to(env, d, MAX(d->need, (size_t)PIECE_BYTES)));
-        enum err e = find_target(d, &found);
-        if (e != OK && e != ERR_AGAIN && e != ERR_NOT_FOUND) {
-            return e;
-        }
-        if (found > 0) {
-            d->position += found;
-            d->have -= found;
-            d->need = 0;
-            memmove(d->chunk->at, d->chunk->at + found, d->have);
-        }
-        if (e == OK) {
-            return OK;
-        }
-        if (found == 0) {
-            TRY(measure_first(d));
-        }
-    }
-    return fail(ERR_CORRUPT, "%s: offset %" PRId64 " was not found", d->path, d->target);
-}
-
-/* Verifies the complete batches that were read. Returns how many bytes the chunk needs for the next one; SIZE_MAX: it is
- * corrupt. */
-static size_t verify(struct load *d)
-{
-    struct bytes rest = {d->chunk->at + d->used, d->have - d->used};
-    struct batch b;
-    enum err e;
-
-    while ((e = batch_next(&rest, &b)) == OK) {
-        if (b.header.base_offset != d->next_offset || !batch_crc_ok(b.bytes)) {
-            return SIZE_MAX;
-        }
-        d->epoch = d->used == 0 ? b.header.leader_epoch : d->epoch;
-        d->has_other_epochs = d->has_other_epochs || b.header.leader_epoch != d->epoch;
-        d->used += b.bytes.len;
-        d->next_offset = batch_next_offset(&b.header);
-    }
-    if (rest.len < BATCH_HEADER_BYTES) {
-        return d->used + BATCH_HEADER_BYTES;
-    }
-    return e == ERR_AGAIN && batch_header_read(rest, &b.header) == OK
-               ? d->used + batch_size(&b.header)
-               : SIZE_MAX;
-}
-
-/* A read error after the wanted batch ends the chunk early. The load that begins there reports it. */
-static enum err fill(struct env *env, struct load *d)
-{
-    TRY(seek(env, d));
-    d->next_offset = d->expect;
-    for (size_t need = verify(d); need <= room_of(d); need = verify(d)) {
-        if (read_up_to(env, d, MAX(need, d->have + PIECE_BYTES)) != OK) {
-            break;
-        }
-    }
-    if (!has_wanted(d)) {
-        return fail(ERR_CORRUPT, "%s: the batch at position %" PRIu64 " is corrupt", d->path,
-                    d->position);
-    }
-    return OK;
-}
 
 static void load_work(struct store_job *j)
 {
@@ -238,7 +34,7 @@ static void load_work(struct store_job *j)
 
     j->err = d->file >= 0 ? OK : env_open(j->env, d->path, ENV_OPEN_WRITE, &d->file);
     if (j->err == OK) {
-        j->err = fill(j->env, d);
+        j->err = load_fill(j->env, d);
     }
     if (j->err == ERR_NOT_FOUND) {
         j->err = fail(ERR_CORRUPT, "%s is missing", d->path);
@@ -278,11 +74,17 @@ static bool verify_epochs(const struct plog *l, struct load *d)
             break;
         }
     }
-    return has_wanted(d);
+    return load_has_wanted(d);
+}
+
+static bool is_near_tail(const struct load *d)
+{
+    return d->log->flushed_at - (d->segment->at + d->position) <= d->log->store->chunks->bytes_max;
 }
 
 static void cache(struct load *d)
 {
+    struct plog *l = d->log;
     struct chunk *c = d->chunk;
 
     d->chunk = NULL;
@@ -291,9 +93,14 @@ static void cache(struct load *d)
     c->log_at = d->segment->at + d->position;
     c->base_offset = d->expect;
     c->next_offset = d->next_offset;
-    chunk_cache(c, &d->log->chunks);
-    d->log->loads.end_at = c->log_at + c->used;
-    d->log->loads.is_cold = d->has_missed;
+    chunk_cache(c, &l->chunks);
+    l->loads.end_at = c->log_at + c->used;
+    l->loads.end_offset = c->next_offset;
+    l->loads.is_cold = d->has_missed;
+    /* Writing through the page cache costs producers. It does not help a reader that is far behind and reads from the disk. */
+    if (!d->has_missed || is_near_tail(d)) {
+        l->files_read_us = l->store->now_us;
+    }
 }
 
 static void load_release(struct load *d)
@@ -412,17 +219,20 @@ static void aim(const struct plog_read *r, const struct chunk *before, struct lo
     }
 }
 
-/* Notes a load that begins at `at`. True: it continues the last one, and no other reader seems to follow. */
-static bool is_only_reader(struct plog *l, uint64_t at)
+/* Notes a load. True: it is the first or continues the last one, and no other reader seems to follow. */
+static bool note_reader(const struct load *d)
 {
-    struct log_loads *loads = &l->loads;
+    struct log_loads *loads = &d->log->loads;
+    uint64_t at = d->segment->at + d->position;
+    bool continues = loads->end_at == 0 || d->target == loads->end_offset;
 
-    if (at < loads->end_at && loads->end_at - at <= l->store->chunks->bytes_max / FOLLOWER_PART) {
+    if (!continues && at < loads->end_at &&
+        loads->end_at - at <= d->log->store->chunks->bytes_max / FOLLOWER_PART) {
         loads->keep_count = KEPT_LOADS;
     } else if (loads->keep_count > 0) {
         loads->keep_count--;
     }
-    return at == loads->end_at && loads->keep_count == 0;
+    return continues && loads->keep_count == 0;
 }
 
 /* Few different sizes, so that chunks can be reused. */
@@ -430,18 +240,23 @@ static size_t load_bytes(const struct plog_read_work *w)
 {
     size_t wanted = MAX(MIN(w->read->bytes_max, (size_t)LOAD_BYTES_MAX), MAX(w->need, (size_t)1));
 
-    return (wanted + PIECE_BYTES - 1) / PIECE_BYTES * PIECE_BYTES;
+    return (wanted + LOAD_PIECE_BYTES - 1) / LOAD_PIECE_BYTES * LOAD_PIECE_BYTES;
+}
+
+/* Not for a single reader far behind the tail, as long as its previous chunk survives until its next load. */
+static bool wants_larger_cache(const struct load *d, const struct chunk *before)
+{
+    return d->log->role == PLOG_RECORDS &&
+           (!d->is_only_reader || is_near_tail(d) ||
+            (before == NULL && d->position > 0 && d->log->loads.end_at > 0));
 }
 
 static struct chunk *memory_for(const struct load *d, struct chunk *before, size_t bytes)
 {
-    struct plog *l = d->log;
-
-    l->store->chunks->has_missed |= l->role == PLOG_RECORDS;
-    if (!is_only_reader(l, d->segment->at + d->position) || before == NULL || before->dirty ||
-        before->references > 1 || before->bytes < bytes ||
-        before->bytes > MAX(bytes, (size_t)LOAD_BYTES_MAX)) {
-        return chunk_new(l->store->chunks, bytes);
+    d->log->store->chunks->has_missed |= wants_larger_cache(d, before);
+    if (!d->is_only_reader || before == NULL || before->dirty || before->references > 1 ||
+        before->bytes < bytes || before->bytes > MAX(bytes, (size_t)LOAD_BYTES_MAX)) {
+        return chunk_new(d->log->store->chunks, bytes);
     }
     chunk_ref(before);
     chunk_uncache(before);
@@ -466,6 +281,7 @@ static struct load *load_new(struct plog_read_work *w, struct segment *g)
     d->log = l;
     d->segment = g;
     d->file = g->file;
+    d->piece_bytes = LOAD_PIECE_BYTES;
     d->target = r->next_offset;
     d->entries = r->entries;
     d->after = r->next_index;
@@ -473,6 +289,7 @@ static struct load *load_new(struct plog_read_work *w, struct segment *g)
     d->limit = MIN(segment_end(g), l->flushed_at) - g->at;
     aim(r, before, d);
     d->from = (struct damage_place){d->position, d->expect, false};
+    d->is_only_reader = note_reader(d);
     if (d->position < d->limit) {
         d->chunk =
             memory_for(d, before, (size_t)MIN((uint64_t)load_bytes(w), d->limit - d->position));
@@ -507,10 +324,10 @@ static bool load_on_core(struct store *s, struct load *d)
     struct load before = *d;
     struct plog_read_work *w = d->work;
 
-    if (w->read->at_once && d->chunk->bytes > PIECE_BYTES) {
+    if (w->read->at_once && d->chunk->bytes > LOAD_PIECE_BYTES) {
         return false;
     }
-    enum err e = fill(s->env, d);
+    enum err e = load_fill(s->env, d);
     s->loads.turn_bytes += (size_t)(d->position - before.position) + d->have;
     if (e == ERR_LIMIT && d->need > d->chunk->bytes) {
         w->need = d->need;
@@ -528,14 +345,28 @@ static bool load_on_core(struct store *s, struct load *d)
 }
 
 /* Replicas, state machines and small reads do not wait behind a backlog. */
-static struct env_lane *lane_for(const struct store *s, const struct load *d)
+static bool takes_backlog_lane(const struct store *s, const struct load *d)
 {
-    bool is_backlog =
-        !d->entries && d->log->role == PLOG_RECORDS && d->limit - d->position > PIECE_BYTES;
+    return !d->entries && d->log->role == PLOG_RECORDS &&
+           d->limit - d->position > LOAD_PIECE_BYTES && !s->loads.is_disk_idle &&
+           s->config.backlog_lane != NULL;
+}
 
-    return is_backlog && !s->loads.is_disk_idle && s->config.backlog_lane != NULL
-               ? s->config.backlog_lane
-               : s->config.read_lane;
+static void submit(struct store *s, struct load *d)
+{
+    bool is_backlog = takes_backlog_lane(s, d);
+
+    /* With the file open already, so that a job never opens two descriptors. */
+    if (is_backlog && s->loads.is_disk_busy && d->is_only_reader && d->file >= 0) {
+        d->stage = &s->loads.stage;
+        d->wants_huge_stage = s->chunks->bytes_max / HUGE_STAGE_PART >= MEM_HUGE_PAGE_BYTES;
+    }
+    if (s->loads.is_disk_idle && d->log->loads.is_cold) {
+        d->piece_bytes = LOAD_BYTES_MAX; /* the kernel reads further ahead */
+    }
+    d->may_block = true;
+    s->loads.job_count++;
+    store_submit(s, is_backlog ? s->config.backlog_lane : s->config.read_lane, &d->job);
 }
 
 /* NULL: the read need not wait. */
@@ -571,7 +402,6 @@ enum err load_start(struct plog_read_work *w, struct segment *g, bool *is_done)
                                      : fail(ERR_NOMEM, "out of memory for reading a log");
     }
     segment_file_touch(g, s);
-    w->log->files_read_us = s->now_us;
     *is_done = is_on_core && load_on_core(s, d);
     if (*is_done || w->read->at_once) {
         load_release(d);
@@ -582,9 +412,7 @@ enum err load_start(struct plog_read_work *w, struct segment *g, bool *is_done)
         list_add_last(&s->loads.job_queue, &w->wait.link);
         return OK;
     }
-    d->may_block = true;
-    s->loads.job_count++;
-    store_submit(s, lane_for(s, d), &d->job);
+    submit(s, d);
     return OK;
 }
 
@@ -612,9 +440,12 @@ void loads_drop(struct store *s)
     while (!list_empty(&s->loads.turn_queue)) {
         resume_first(&s->loads.turn_queue, ERR_CLOSED);
     }
+    mem_free(s->loads.stage);
+    s->loads.stage = NULL;
 }
 
-void store_disk_idle_set(struct store *s, bool is_idle)
+void store_disk_use_set(struct store *s, enum store_disk_use use)
 {
-    s->loads.is_disk_idle = is_idle;
+    s->loads.is_disk_idle = use == STORE_DISK_IDLE;
+    s->loads.is_disk_busy = use == STORE_DISK_BUSY;
 }

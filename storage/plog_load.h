@@ -26,6 +26,7 @@ struct plog_read_work {
 /* What a log remembers of its loads. It affects only speed. */
 struct log_loads {
     uint64_t end_at;     /* where the last one ended; 0: there was none */
+    int64_t end_offset;  /* the same as an offset */
     uint32_t keep_count; /* so many more stay cached, because a second reader follows closely */
     bool is_cold;        /* the last one had to wait for the disk */
 };
@@ -36,7 +37,8 @@ struct store_loads {
     size_t turn_bytes;      /* that the core itself has copied since store_commit() */
     struct list turn_queue; /* struct read_wait: wait for the next turn */
     bool has_resumed;       /* in this turn; their callbacks may have left work for the next one */
-    bool is_disk_idle;      /* store_disk_idle_set() */
+    bool is_disk_idle, is_disk_busy; /* store_disk_use_set() */
+    uint8_t *stage; /* for direct reads; only jobs of the backlog lane touch it; NULL: none yet */
 };
 
 /* Loads the next batches of w->read from `g`, whose index is loaded. With OK, either *is_done: collect again; or w->wait is
@@ -46,5 +48,5 @@ enum err load_start(struct plog_read_work *w, struct segment *g, bool *is_done);
 void loads_run(struct store *s);
 /* Is another turn needed at once? */
 bool loads_are_due(const struct store *s);
-/* Resumes all queued reads with ERR_CLOSED. */
+/* No job runs any more. Resumes all queued reads with ERR_CLOSED, and frees the staging buffer. */
 void loads_drop(struct store *s);

@@ -1,4 +1,4 @@
-/* broker/core/idle_disk.c: counts the groups of all journals.
+/* broker/core/idle_disk.c: counts the appends of all stores.
  *
  * WHY      All cores share the disk, and a store knows only its own producers. The core that needs the answer asks, so that appends
  *          pay nothing for it.
@@ -8,29 +8,35 @@
 #include "broker/core/node.h"
 #include "storage/store.h"
 
-enum { IDLE_US = 1000 * 1000, LOOK_US = 50 * 1000 };
+enum { IDLE_US = 1000 * 1000, BUSY_US = 200 * 1000, LOOK_US = 50 * 1000 };
 
-static bool count_groups(struct core *on, struct core_collect *t)
+static bool count_appends(struct core *on, struct core_collect *t)
 {
     struct store_stats stats;
 
     store_stats(on->store, &stats);
-    CONTAINER_OF(t, struct idle_disk, tour)->groups += stats.groups;
+    CONTAINER_OF(t, struct idle_disk, tour)->appends += stats.appends;
     return false;
 }
 
-static void groups_counted(struct core_collect *t)
+static void appends_counted(struct core_collect *t)
 {
     struct idle_disk *d = CONTAINER_OF(t, struct idle_disk, tour);
+    uint64_t now_us = t->home->now_us;
 
     d->under_way = false;
-    if (d->groups != d->groups_before) {
-        d->groups_before = d->groups;
-        d->written_us = t->home->now_us;
+    if (d->appends != d->appends_before) {
+        d->appends_before = d->appends;
+        d->written_us = now_us;
+        d->written_after_us = d->counted_us;
     }
-    bool is_idle = t->home->now_us - d->written_us >= IDLE_US;
-    store_compaction_hurry(t->home->store, is_idle);
-    store_disk_idle_set(t->home->store, is_idle);
+    d->counted_us = now_us;
+    /* The last write was at some time between two counts. Each verdict uses the end of that span that makes it certain. */
+    enum store_disk_use use = now_us - d->written_us >= IDLE_US         ? STORE_DISK_IDLE
+                              : now_us - d->written_after_us <= BUSY_US ? STORE_DISK_BUSY
+                                                                        : STORE_DISK_UNKNOWN;
+    store_compaction_hurry(t->home->store, use == STORE_DISK_IDLE);
+    store_disk_use_set(t->home->store, use);
 }
 
 void idle_disk_look(struct core *c)
@@ -40,8 +46,8 @@ void idle_disk_look(struct core *c)
     if (!d->under_way && c->now_us - d->looked_us >= LOOK_US) {
         d->looked_us = c->now_us;
         d->under_way = true;
-        d->groups = 0;
-        d->tour = (struct core_collect){.visit = count_groups, .done = groups_counted};
+        d->appends = 0;
+        d->tour = (struct core_collect){.visit = count_appends, .done = appends_counted};
         core_collect_start(c, &d->tour);
     }
 }

@@ -9,6 +9,7 @@ enum { FIRST = 1, SECOND = 2 }; /* logs */
 struct backlog {
     struct sim *sim;
     struct storage_host *host;
+    struct env_lane *lane;
     char path[ENV_PATH_BYTES]; /* of the first log's only segment */
 };
 
@@ -61,6 +62,8 @@ static void backlog_close(struct backlog *b)
     storage_settle(b->host);
     CHECK_OK(storage_stop(b->host));
     CHECK_OK(storage_start(b->host, 1));
+    CHECK_OK(env_lane_new(b->host->env, "backlog", 1, &b->lane));
+    b->host->stores[0]->config.backlog_lane = b->lane;
     forget_chunks(b);
     plog_dir(b->host->logs[FIRST].log, dir);
     segment_path(dir, &(struct segment_name){0}, ".log", b->path);
@@ -81,6 +84,7 @@ static struct backlog backlog_of(int mib)
 
 static void backlog_end(struct backlog *b)
 {
+    env_lane_free(b->host->env, b->lane);
     storage_host_free(b->host);
     sim_free(b->sim);
 }
@@ -223,13 +227,13 @@ TEST(a_log_that_missed_the_page_cache_is_read_by_jobs_until_one_hits_it)
 }
 
 /* Milliseconds until one load of each log has come from a disk that takes 10 ms per piece. */
-static int time_two_loads(struct backlog *b, bool is_disk_idle, bool entries)
+static int time_two_loads(struct backlog *b, enum store_disk_use use, bool entries)
 {
     int done = 0, turns = 0;
     struct plog_read reads[2] = {read_of(b, FIRST, 0, &done), read_of(b, SECOND, 0, &done)};
 
     forget_chunks(b);
-    store_disk_idle_set(b->host->stores[0], is_disk_idle);
+    store_disk_use_set(b->host->stores[0], use);
     reads[1].entries = entries;
     CHECK(!plog_read_start(&reads[0]) && !plog_read_start(&reads[1]));
     for (; done < 2 && turns < TURNS_MAX; turns++) {
@@ -245,19 +249,68 @@ static int time_two_loads(struct backlog *b, bool is_disk_idle, bool entries)
 TEST(consumers_take_turns_on_a_busy_disk_and_replicas_do_not_wait_for_them)
 {
     struct backlog b = backlog_of(2);
-    struct env_lane *lane;
 
-    CHECK_OK(env_lane_new(b.host->env, "backlog", 1, &lane));
-    b.host->stores[0]->config.backlog_lane = lane;
     cache_miss_set(&b, 1000000);
-    (void)time_two_loads(&b, true, false); /* loads the indexes */
+    (void)time_two_loads(&b, STORE_DISK_IDLE, false); /* loads the indexes */
     sim_disk_fault_add(sim_node_disk(b.host->node),
                        &(struct sim_disk_fault){
                            .op = SIM_DISK_READ, .nth = 1, .for_ever = true, .slow_us = 10000});
-    CHECK(time_two_loads(&b, false, false) >= 80);
-    CHECK(time_two_loads(&b, true, false) < 60);
-    CHECK(time_two_loads(&b, false, true) < 60);
-    env_lane_free(b.host->env, lane);
+    CHECK(time_two_loads(&b, STORE_DISK_BUSY, false) >= 80);
+    CHECK(time_two_loads(&b, STORE_DISK_IDLE, false) < 60);
+    CHECK(time_two_loads(&b, STORE_DISK_BUSY, true) < 60);
+    backlog_end(&b);
+}
+
+/* Reads the first log from a cold disk, `readers` times side by side. True: a direct read was prepared. */
+static bool reads_directly(enum store_disk_use use, int readers, enum err open_error)
+{
+    struct backlog b = backlog_of(3);
+    int64_t end = b.host->logs[FIRST].model.end, offsets[2] = {0};
+    enum err e;
+
+    store_disk_use_set(b.host->stores[0], use);
+    cache_miss_set(&b, 1000000);
+    offsets[0] = read_to(&b, 0, 1, MIB, &e);
+    if (open_error != OK) {
+        sim_disk_fault_add(sim_node_disk(b.host->node),
+                           &(struct sim_disk_fault){
+                               .op = SIM_DISK_OPEN, .nth = 1, .for_ever = true, .err = open_error});
+    }
+    for (int i = readers - 1; offsets[i] < end; i = (i + 1) % readers) {
+        forget_chunks(&b);
+        offsets[i] = read_to(&b, offsets[i], offsets[i] + 1, MIB, &e);
+        CHECK_OK(e);
+    }
+    bool has_stage = b.host->stores[0]->loads.stage != NULL;
+    backlog_end(&b);
+    return has_stage;
+}
+
+TEST(only_a_single_reader_on_a_busy_disk_bypasses_the_page_cache)
+{
+    CHECK(reads_directly(STORE_DISK_BUSY, 1, OK));
+    CHECK(!reads_directly(STORE_DISK_BUSY, 2, OK));
+    CHECK(!reads_directly(STORE_DISK_UNKNOWN, 1, OK));
+    CHECK(!reads_directly(STORE_DISK_IDLE, 1, OK));
+}
+
+TEST(a_read_without_a_second_descriptor_uses_the_page_cache)
+{
+    CHECK(reads_directly(STORE_DISK_BUSY, 1, ERR_LIMIT));
+}
+
+TEST(only_a_reader_near_the_tail_makes_both_caches_keep_what_is_written)
+{
+    struct backlog b = backlog_of(4);
+    const struct storage_log *g = &b.host->logs[FIRST];
+    enum err e;
+
+    store_memory_set(b.host->stores[0], 2 * (size_t)MIB, SIZE_MAX);
+    cache_miss_set(&b, 1000000);
+    int64_t offset = read_to(&b, 0, 1, MIB, &e);
+    CHECK(g->log->files_read_us == 0 && !b.host->stores[0]->chunks->has_missed);
+    CHECK_EQ(read_to(&b, offset, g->model.end, MIB, &e), g->model.end);
+    CHECK(g->log->files_read_us > 0 && b.host->stores[0]->chunks->has_missed);
     backlog_end(&b);
 }
 
@@ -306,6 +359,9 @@ static void check_one_flip(struct backlog *b)
     cache_miss_set(b, (uint32_t)test_random_below(3) * 300000);
     CHECK(sim_disk_flip(sim_node_disk(b->host->node), b->path, position, mask));
     forget_chunks(b);
+    b->host->logs[FIRST].log->loads = (struct log_loads){0}; /* this is its only reader */
+    store_disk_use_set(b->host->stores[0],
+                       test_random_below(2) == 0 ? STORE_DISK_BUSY : STORE_DISK_IDLE);
     CHECK_EQ(read_to(b, from, m->end, bytes_max, &e), bad->base_offset);
     CHECK_EQ(e, ERR_CORRUPT);
     CHECK(sim_disk_flip(sim_node_disk(b->host->node), b->path, position, mask));
