@@ -131,7 +131,8 @@ struct core {
     bool partitions_lack;         /* ... but for some that could not be made */
     struct timer partitions_timer;
     struct maintenance maintenance;
-    struct map groups; /* replica/group.h: replicas among others, by topic id and number */
+    struct map groups;          /* replica/group.h: replicas among others, by topic id and number */
+    uint32_t raft_groups_awake; /* those that are not quiesced */
     struct timer raft_groups_timer;        /* while some lead and cannot append */
     struct list raft_groups_gone;          /* while the node is taken apart */
     struct list raft_groups_throttled;     /* what they are to read for new replicas, and not yet */

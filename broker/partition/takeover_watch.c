@@ -208,8 +208,15 @@ static void look(struct timer *t)
 /* Without memory the next beat or election timeout of the replica tries again. */
 static void stalled(void *context)
 {
-    struct core *c = ((const struct partition *)context)->core;
+    struct partition *p = context;
+    struct core *c = p->core;
+    const struct image_partition *now = image_of(p);
+    struct takeover_request request;
 
+    /* An ordinary election must not start the timer, which visits every partition of the core. */
+    if (now != NULL && now->replica_count > 2 && need_of(p, &request) == NEED_NOTHING) {
+        return;
+    }
     if (c->takeover_watch == NULL) {
         c->takeover_watch = mem_zalloc(1, sizeof(*c->takeover_watch));
         if (c->takeover_watch == NULL) {

@@ -120,27 +120,28 @@ static void timer_fired(struct timer *t);
 /* A timer that fires too early is set anew then; that costs less than moving it with every message. */
 void raft_group_follow_deadline(struct raft_group *g)
 {
-    uint64_t due_ms = raft_deadline(g->raft), now = raft_group_now_ms(g);
+    uint64_t due_ms = raft_deadline(g->raft);
 
     due_ms = g->ask_at_ms > 0 ? MIN(due_ms, g->ask_at_ms) : due_ms;
     if (due_ms == UINT64_MAX) {
         return;
     }
-    uint64_t due_us = (MAX(due_ms, now) + g->rested_ms) * US_PER_MS;
+    uint64_t wait_us = raft_group_clock_wait_us(g, due_ms);
     if (timer_pending(&g->timer)) {
-        if (g->timer.due_us <= due_us) {
+        if (g->timer.due_us <= g->core->now_us + wait_us) {
             return;
         }
         timer_wheel_cancel(&g->core->timers, &g->timer);
     }
     g->timer.fire = timer_fired;
-    core_timer(g->core, &g->timer, due_us > g->core->now_us ? due_us - g->core->now_us : 0);
+    core_timer(g->core, &g->timer, wait_us);
 }
 
 static void timer_fired(struct timer *t)
 {
     struct raft_group *g = CONTAINER_OF(t, struct raft_group, timer);
 
+    raft_group_clock_advance(g);
     if (g->raft == NULL) {
         raft_group_begin(g);
     } else if (g->ask_at_ms > 0 && g->ask_at_ms <= raft_group_now_ms(g)) {
@@ -174,6 +175,7 @@ static void step_once(struct raft_group *g, struct raft_in *in)
 {
     struct raft_out out;
 
+    raft_group_clock_advance(g);
     in->now_ms = raft_group_now_ms(g);
     if (!make_room(g, in)) {
         return; /* a message is lost; the next one comes */
@@ -321,6 +323,12 @@ static bool is_about_appends(const struct raft_in *in)
            (in->recv.message->kind == RAFT_APPEND || in->recv.message->kind == RAFT_APPEND_REPLY);
 }
 
+/* A leader that loses a follower has nothing to tell the others, and stays quiesced if they are a majority. */
+static bool may_quiesce_again(const struct raft_group *g, const struct raft_in *in)
+{
+    return is_about_appends(in) || (in->kind == RAFT_IN_PEER && !in->peer.alive && g->serving);
+}
+
 void raft_group_step(struct raft_group *g, struct raft_in *in)
 {
     bool rested = g->resting;
@@ -353,7 +361,7 @@ void raft_group_step(struct raft_group *g, struct raft_in *in)
     if (g->wish != NULL || g->hand_to != 0) {
         raft_group_change_go_on(g);
     }
-    if (g->raft == NULL || (rested && is_about_appends(in) && raft_group_quiesce_goes_on(g))) {
+    if (g->raft == NULL || (rested && may_quiesce_again(g, in) && raft_group_quiesce_goes_on(g))) {
         return;
     }
     if (in->kind == RAFT_IN_TIME || in->kind == RAFT_IN_PEER) {
@@ -421,6 +429,8 @@ enum err raft_group_new(const struct raft_group_config *config, struct raft_grou
     if (config->was_alone) {
         g->commit = g->noted_commit = plog_bound_last(g->log).index;
     }
+    g->clock.us = g->core->now_us;
+    raft_group_clock_start(g);
     map_add(&g->core->groups, raft_group_hash(&g->config.key), &g->link);
     g->timer.fire = timer_fired;
     core_timer(g->core, &g->timer, 0);
@@ -453,6 +463,7 @@ void raft_group_free(struct raft_group *g)
     map_remove(&g->core->groups, &g->link);
     raft_group_repair_stop(g);
     fall_silent(g);
+    raft_group_clock_stop(g);
     if (!g->news_waits) {
         group_destroy(g);
     } else if (g->core->node->closing) { /* the core's queue still leads over it */

@@ -117,6 +117,7 @@ static void start_raft(struct raft_group *g)
     g->first = NULL;
     g->first_given = false;
     g->lives++;
+    raft_group_clock_advance(g);
     g->start_index = first.index;
     /* What a majority has may be more than what is left here. */
     g->commit = MIN(MAX(MAX(g->commit, g->noted_commit), first.index), last.index);

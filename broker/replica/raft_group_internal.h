@@ -46,6 +46,14 @@ struct raft_group_read {
     struct list_link throttled_link; /* core->raft_groups_throttled, until it may be read */
 };
 
+/* raft_group_clock.c */
+struct raft_group_clock {
+    uint64_t us, real_us; /* what it showed, and the core's time then */
+    uint8_t slowdown;     /* 1: real time */
+    uint8_t announced;    /* the leader's slowdown; 0: none */
+    bool runs;
+};
+
 struct raft_group {
     struct raft_group_config config;
     struct core *core;
@@ -56,6 +64,7 @@ struct raft_group {
     struct timer
         timer;      /* of the core's deadline; while there is no raft: of the next try to begin */
     uint32_t lives; /* how often it has begun in this process */
+    struct raft_group_clock clock;
 
     struct raft_configuration
         *first;           /* of a new group; NULL: the disk knows, or a leader will tell */
@@ -113,7 +122,6 @@ struct raft_group {
     struct list outbox; /* struct raft_group_letter, in order */
     /* While nothing happens (group_quiesce.c). */
     bool resting;
-    uint64_t rest_from_ms, rested_ms;  /* since when; so much in all, before that */
     uint64_t rest_index, idle_from_ms; /* a leader's: the end of its log, and since when */
     uint32_t rest_said;                /* peers that rest, as raft_peer_get() counts them */
     /* Bytes that this disk has lost (group_repair.c). */
@@ -147,11 +155,19 @@ void raft_group_tell_role(struct raft_group *g);
 void raft_group_commit_moved(struct raft_group *g);
 uint64_t raft_group_committed_index(const struct raft_group *g);
 void raft_group_follow_deadline(struct raft_group *g);
-/* As this replica counts: without the time that it rested. */
-static inline uint64_t raft_group_now_ms(const struct raft_group *g)
-{
-    return (g->resting ? g->rest_from_ms : g->core->now_us / 1000) - g->rested_ms;
-}
+
+/* raft_group_clock.c */
+/* The replica's own time. It never runs faster than the core's. */
+uint64_t raft_group_now_ms(const struct raft_group *g);
+/* Adapts the clock to the core's load. Call it before the Raft core is given the time. */
+void raft_group_clock_advance(struct raft_group *g);
+/* A replica whose clock runs counts as awake. */
+void raft_group_clock_start(struct raft_group *g);
+void raft_group_clock_stop(struct raft_group *g);
+/* In a leader's step: returns the slowdown for an append, and uses it from now on. */
+uint8_t raft_group_clock_announce(struct raft_group *g);
+/* The delay of a timer for this time of the replica. The timer may fire early. */
+uint64_t raft_group_clock_wait_us(const struct raft_group *g, uint64_t due_ms);
 
 /* group_change.c */
 /* After each step: what is wished for and can go on now. */

@@ -7,7 +7,8 @@
  * CLOCK     For a resting replica time stands still. So when it goes on, it heard of the others a moment ago, and nobody
  *           campaigns for the silence.
  * ENDS      With anything that happens to the replica: an append, a vote, a node that comes or goes (a follower looks at its
- *           leader's alone). Should a message be lost or a leader fall silent on a live node, the leader asks again after
+ *           leader's alone, and a leader ignores the loss of a minority).
+ *           Should a message be lost or a leader fall silent on a live node, the leader asks again after
  *           AGAIN_US, and a follower that hears nothing campaigns after PATIENCE_US. Safety never depends on any of it.
  * NOT       The metadata log: it is one, and operators look at its beats.
  * PRE-VOTE  A replica that cannot reach the leader wakes the other followers with its pre-votes. They wake the leader in turn,
@@ -108,10 +109,10 @@ static void time_came(struct timer *t)
 static void rest(struct raft_group *g, uint64_t wait_us)
 {
     g->resting = true;
-    g->rest_from_ms = g->core->now_us / US_PER_MS;
+    raft_group_clock_stop(g);
     timer_wheel_cancel(&g->core->timers, &g->timer);
     g->timer.fire = time_came;
-    wait_us += env_random(g->core->env) % (wait_us / 2);
+    wait_us += g->link.hash % (wait_us / 2);
     core_timer(g->core, &g->timer, wait_us - (g->core->now_us + wait_us) % TOGETHER_US);
 }
 
@@ -119,7 +120,7 @@ void raft_group_quiesce_end(struct raft_group *g)
 {
     if (g->resting) {
         g->resting = false;
-        g->rested_ms += g->core->now_us / US_PER_MS - g->rest_from_ms;
+        raft_group_clock_start(g);
         timer_wheel_cancel(&g->core->timers, &g->timer);
         if (g->serving) {
             raft_group_tell_moved(g, OK); /* followers may fall behind again */
@@ -158,7 +159,7 @@ void raft_group_quiesce_look(struct raft_group *g)
 {
     struct raft_peer_view p;
     struct raft_view v;
-    uint64_t now = raft_group_now_ms(g);
+    uint64_t now = g->core->now_us / US_PER_MS;
     uint32_t all;
 
     raft_view(g->raft, &v);
@@ -247,6 +248,7 @@ void raft_groups_quiesce_take(struct core *on, const struct peer_message *m)
         follower_left(g, m->node);
     } else if (word == GO_ON) {
         g->rest_said = 0;
+        g->clock.announced = 0;
         raft_group_quiesce_end(g);
         raft_group_follow_deadline(g);
     } else if (word == REST && index == v.last.index && follower_may(g, &v, m->node)) {

@@ -98,6 +98,7 @@ static enum err receive(struct raft_group *g, const struct peer_message *m)
         g->body_prev = message.append.prev.index;
         g->body_delta = note.delta;
         g->body_append_ms = note.append_ms;
+        g->clock.announced = message.term >= g->term ? note.slowdown : g->clock.announced;
         give_up_hidden(g, &message);
         in.recv.busy = raft_group_refuses_append(g, &message, &in);
     }
@@ -116,11 +117,21 @@ struct raft_group *raft_group_of_key(struct core *on, const struct plog_key *key
     return link == NULL ? NULL : CONTAINER_OF(link, struct raft_group, link);
 }
 
+/* Thousands of replicas take many turns to begin after startup, and a leader repeats a lost message only with its next heartbeat. */
+static void begin_if_overdue(struct raft_group *g)
+{
+    if (g->raft == NULL && timer_pending(&g->timer) && g->timer.due_us < g->core->now_us) {
+        timer_wheel_cancel(&g->core->timers, &g->timer);
+        raft_group_begin(g);
+    }
+}
+
 void raft_groups_take(struct core *on, const struct peer_message *m)
 {
     struct raft_group *g = raft_group_of_key(on, &(struct plog_key){m->group, m->partition});
 
     if (g != NULL) {
+        begin_if_overdue(g);
         raft_group_report_full_disk(g, m->node);
     }
     if (g != NULL && (g->raft != NULL || g->forgot) && receive(g, m) != OK) {

@@ -97,6 +97,9 @@ size_t raft_wire_write(const struct raft_message *m, const struct raft_wire_note
         if (note->append_ms != 0) {
             wire_put_u64(&w, (uint64_t)note->append_ms);
         }
+        if (note->slowdown > 1) {
+            wire_put_u8(&w, note->slowdown);
+        }
         break;
     case RAFT_APPEND_REPLY:
         put_reply(&w, &m->reply);
@@ -180,6 +183,20 @@ static void take_append(struct wire_reader *r, struct raft_message_append *a, in
     *delta = wire_i64(r);
 }
 
+/* The number of bytes after an append says which of the two fields follow. */
+static void take_optional(struct wire_reader *r, struct raft_wire_note *note)
+{
+    if (wire_left(r) > 1 && (note->append_ms = wire_i64(r)) <= 0) {
+        wire_fail(r, ERR_MALFORMED);
+    }
+    if (wire_left(r) > 0) {
+        note->slowdown = wire_u8(r);
+        if (note->slowdown <= 1 || note->slowdown > RAFT_WIRE_SLOWDOWN_MAX) {
+            wire_fail(r, ERR_MALFORMED);
+        }
+    }
+}
+
 static void take_reply(struct wire_reader *r, struct raft_message_append_reply *a)
 {
     uint8_t status = wire_u8(r);
@@ -235,9 +252,7 @@ enum err raft_wire_read(struct bytes from, struct raft_message *out, struct raft
         break;
     case RAFT_APPEND:
         take_append(&r, &out->append, &note->delta);
-        if (wire_left(&r) > 0 && (note->append_ms = wire_i64(&r)) <= 0) {
-            wire_fail(&r, ERR_MALFORMED);
-        }
+        take_optional(&r, note);
         break;
     case RAFT_APPEND_REPLY:
         take_reply(&r, &out->reply);

@@ -8,13 +8,15 @@
 #include "base/bytes.h"
 #include "raft/raft.h"
 
-enum { RAFT_WIRE_BYTES_MAX = 1024 };
+enum { RAFT_WIRE_BYTES_MAX = 1024, RAFT_WIRE_SLOWDOWN_MAX = 10 };
 
 /* What the host adds to a message. */
 struct raft_wire_note {
     int64_t delta; /* of an append: internal entries before its first one */
     int64_t
         append_ms; /* of an append: plog_stamp_at() of its entries; 0: not sent (needs feature level 1) */
+    /* Of an append: raft_group_clock.c. 0 and 1 are not sent; more needs feature level 1. */
+    uint8_t slowdown;
 };
 
 /* Encodes into `at`, RAFT_WIRE_BYTES_MAX bytes; returns how many it took. */

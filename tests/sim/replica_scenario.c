@@ -24,6 +24,11 @@ enum {
     AT_ONCE_US = 150 * 1000,  /* no election time-out has passed */
     TAKEOVER_US = 950 * 1000, /* leaves a client some of its second */
     BEFORE_TROUBLE_US_MAX = 500 * 1000,
+    CROWD = 10000,
+    CROWDED_BEATS_MAX = 6, /* an idle core sends 20 before it quiesces */
+    LOOK_US = 20 * 1000,
+    QUEUED_US = 500 * 1000, /* one way, so a round trip takes more than two election timeouts */
+    QUEUE_STEPS = 5,
 };
 
 static int number_of(const struct replica_world *w, const struct sim_node *machine)
@@ -218,6 +223,106 @@ SCENARIO(a_silent_leader_is_replaced_within_a_second, SIM_FEW_SEEDS)
     replica_world_strike(&w);
 }
 
+/* As if so many other replicas were awake on the node's core, until the node restarts. */
+static void crowd(struct replica_node_of *n, uint32_t others)
+{
+    n->core->raft_groups_awake += others;
+    n->core->at_level_1 = true;
+}
+
+static uint64_t newest_term(const struct replica_world *w)
+{
+    uint64_t term = 0;
+
+    for (int i = 0; i < w->count; i++) {
+        term = MAX(term, w->nodes[i].replica.group->term);
+    }
+    return term;
+}
+
+/* The followers are on idle cores, and only the leader can tell them that its heartbeats have become rare. */
+SCENARIO(a_crowded_leader_sends_few_heartbeats_and_keeps_its_followers, SIM_FEW_SEEDS)
+{
+    struct replica_world w = {.run = run, .count = 3};
+    const struct sim_profile calm = sim_profile_calm();
+    struct raft_peer_view follower;
+    uint64_t heard_ms = 0;
+    int replies = 0;
+
+    sim_profile_set(run->sim, &calm);
+    replica_world_set(&w);
+    replica_world_check(&w);
+    struct replica_node_of *leader = newest_leader(&w);
+    uint64_t term = newest_term(&w);
+
+    crowd(leader, CROWD);
+    for (uint64_t us = 0; us < 2 * ELECTED_US; us += LOOK_US) {
+        sim_run_for(run->sim, LOOK_US);
+        SCENARIO_CHECK(raft_peer_get(leader->replica.group->raft, 0, &follower), "no follower");
+        replies += follower.heard_at_ms != heard_ms;
+        heard_ms = follower.heard_at_ms;
+    }
+    SCENARIO_CHECK(replies <= CROWDED_BEATS_MAX, "%d heartbeats", replies);
+    SCENARIO_CHECK(sim_run_until(run->sim, all_rest, &w, 2 * ELECTED_US), "they do not quiesce");
+    SCENARIO_CHECK(newest_term(&w) == term, "there was an election");
+    replica_world_strike(&w);
+}
+
+/* The delay stands for the queues of saturated cores. It grows slowly, so that the nodes keep hearing each other. */
+SCENARIO(crowded_replicas_hold_no_election_because_of_delays, SIM_FEW_SEEDS)
+{
+    struct replica_world w = {.run = run, .count = 3};
+    const struct sim_profile calm = sim_profile_calm();
+
+    sim_profile_set(run->sim, &calm);
+    replica_world_set(&w);
+    SCENARIO_CHECK(sim_run_until(run->sim, many_are_committed, &w, TROUBLE_US), "too few values");
+    uint64_t term = newest_term(&w);
+
+    for (int i = 0; i < w.count; i++) {
+        crowd(&w.nodes[i], CROWD);
+    }
+    for (uint32_t us = 0; us <= QUEUED_US; us += QUEUED_US / QUEUE_STEPS) {
+        for (int i = 0; i < w.count * w.count; i++) {
+            sim_net_latency_set(w.nodes[i / w.count].machine, w.nodes[i % w.count].machine, us + 1,
+                                us + 1);
+        }
+        sim_run_for(run->sim, QUEUED_US);
+    }
+    SCENARIO_CHECK(newest_term(&w) == term, "there was an election");
+
+    struct replica_node_of *old = newest_leader(&w);
+    silence(&w, old, CUT_OFF);
+    sim_run_for(run->sim, TROUBLE_US);
+    SCENARIO_CHECK(newest_leader(&w) != old, "no other replica leads");
+    replica_world_strike(&w);
+}
+
+SCENARIO(a_quiesced_leader_wakes_only_when_it_loses_its_majority, SIM_FEW_SEEDS)
+{
+    struct replica_world w = {.run = run, .count = 3};
+    const struct sim_profile calm = sim_profile_calm();
+
+    sim_profile_set(run->sim, &calm);
+    replica_world_set(&w);
+    replica_world_check(&w);
+    SCENARIO_CHECK(sim_run_until(run->sim, all_rest, &w, RESTING_US), "they do not quiesce");
+    struct replica_node_of *leader = newest_leader(&w);
+    uint64_t quiesced_ms = raft_group_now_ms(leader->replica.group);
+
+    for (int lost = 1; lost < w.count; lost++) {
+        sim_net_cut_both(leader->machine, w.nodes[(leader->number + lost) % w.count].machine);
+        if (lost == 1) { /* else its pre-votes would wake the other follower */
+            sim_node_pause(w.nodes[(leader->number + 1) % w.count].machine, TROUBLE_US);
+        }
+        sim_run_for(run->sim, 2 * ELECTED_US);
+        SCENARIO_CHECK(lost == 1 ? raft_group_now_ms(leader->replica.group) == quiesced_ms
+                                 : !leader->replica.role.serving,
+                       "the leader is in the wrong state without %d followers", lost);
+    }
+    replica_world_strike(&w);
+}
+
 static struct nemesis *make_trouble(struct replica_world *w)
 {
     for (int i = 0; i < w->count; i++) {
@@ -243,6 +348,9 @@ SCENARIO(replicas_lose_nothing_in_trouble, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
                               .compacts = run->seed % 3 == 0};
 
     replica_world_set(&w);
+    for (int i = 0; run->seed % 7 == 0 && i < w.count; i++) {
+        crowd(&w.nodes[i], (uint32_t)sim_random_below(w.random, CROWD));
+    }
     struct nemesis *m = make_trouble(&w);
     sim_run_for(run->sim, TROUBLE_US);
     nemesis_calm(m);

@@ -84,6 +84,27 @@ TEST(every_message_arrives_as_it_was_sent)
     }
 }
 
+TEST(an_append_carries_a_slowdown_with_or_without_a_time)
+{
+    struct raft_message m = message_of(RAFT_APPEND), back;
+    struct raft_snapshot install;
+    uint8_t at[RAFT_WIRE_BYTES_MAX];
+
+    for (int64_t ms = 0; ms < 2; ms++) {
+        struct raft_wire_note note = {.append_ms = ms, .slowdown = 1}, read;
+        size_t plain = raft_wire_write(&m, &note, at);
+
+        note.slowdown = RAFT_WIRE_SLOWDOWN_MAX;
+        CHECK_EQ(raft_wire_write(&m, &note, at), plain + 1);
+        CHECK_OK(raft_wire_read((struct bytes){at, plain + 1}, &back, &read, &install));
+        CHECK_EQ(read.slowdown, RAFT_WIRE_SLOWDOWN_MAX);
+        CHECK_EQ(read.append_ms, ms);
+        at[plain]++;
+        CHECK_ERR(raft_wire_read((struct bytes){at, plain + 1}, &back, &read, &install),
+                  ERR_MALFORMED);
+    }
+}
+
 TEST(fields_of_an_append_keep_their_places)
 {
     struct raft_message m = message_of(RAFT_APPEND), back;
