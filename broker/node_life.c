@@ -437,6 +437,7 @@ static enum err data_open(struct node *n)
                     n->data_dir);
     }
     TRY(e);
+    store_recover_lend_files(n->recovery, n->descriptors.connections); /* no client is connected */
     e = logs_open(n);
     (void)core_act_as(NULL);
     TRY(e);

@@ -675,9 +675,9 @@ struct store_recovery {
     uint32_t damaged_count; /* journal files */
     bool last_unsaved; /* the last groups of the journals are perhaps in the page cache alone */
     char unsaved_why[160];
-    bool metadata_seen; /* a log of the node itself was opened and was not empty */
-    struct sync_set
-        redone; /* segment files written from the journals; owners: struct recovered_log */
+    bool metadata_seen;                /* a log of the node itself was opened and was not empty */
+    struct portion *filling, *syncing; /* files that were written from the journals */
+    size_t spare_files;                /* store_recover_lend_files() */
 };
 
 /* B. All journals of the data directory. */

@@ -60,6 +60,8 @@ struct store_config {
 enum err store_recover(struct env *env, const char *data_dir, struct store_recovery **out);
 /* The last end left journals: logs may have lost what was written and not durable. */
 bool store_recover_unclean(const struct store_recovery *r);
+/* Until store_recover_end(), so many descriptors may be open beyond the stores' own. Many logs then open faster. */
+void store_recover_lend_files(struct store_recovery *r, size_t count);
 /* Before store_recover_end(), in a start that does not open all logs: the others keep their directories and their entries in
  * the journals for the next start. */
 void store_recover_keep_others(struct store_recovery *r);

@@ -436,12 +436,13 @@ static bool lacks_metadata(const struct plog *l)
 }
 
 /* Cuts and log starts of the journals stand in a new checkpoint before the journals go. It is synced with all that was
- * written at this start, so that thousands of logs do not wait for that one by one; only where the old one may hold
- * a log start or a note that stands nowhere else, the new one must be durable before it takes its place. */
+ * written at this start, so that thousands of logs do not wait for that one by one. Where the old one may hold the only copy
+ * of a log start or a note, the new one must be durable before it is renamed. The metadata log does not wait for others,
+ * because its failure must end the startup. */
 static enum err replace_checkpoint(struct opening *o)
 {
     struct plog *l = o->log;
-    int file;
+    int file = -1;
 
     if ((l->damage != OK && !has_note_to_keep(l)) || lacks_metadata(l) ||
         (list_empty(&l->segments) && l->raft == NULL) ||
@@ -451,10 +452,16 @@ static enum err replace_checkpoint(struct opening *o)
     TRY(l->dir_made ? OK : log_dirs_make(o->env, o->dir));
     l->dir_made = true;
     TRY(checkpoint_take(l));
-    enum err e = checkpoint_prepare(o->env, o->dir, buf_view(&l->checkpoint), &file);
+    bool is_precious = (o->there && l->start > 0) || l->raft != NULL;
+    bool is_deferred = is_precious && o->entries != NULL && l->role != PLOG_METADATA;
+    enum err e = is_deferred ? recovery_checkpoint(o, buf_view(&l->checkpoint))
+                             : checkpoint_prepare(o->env, o->dir, buf_view(&l->checkpoint), &file);
+
     buf_reset(&l->checkpoint);
-    TRY(e);
-    if ((o->there && l->start > 0) || l->raft != NULL) {
+    if (e != OK || is_deferred) {
+        return e;
+    }
+    if (is_precious) {
         e = sync_once(env_sync(o->env, file));
     }
     if (e == OK) {
@@ -536,6 +543,9 @@ static enum err open_log(struct store *s, struct plog *l)
     struct store_recovery *r = s->recovery;
     struct opening o = {.log = l, .recovery = r, .env = s->env};
 
+    if (recovery_is_known(r, &l->key)) {
+        recovery_sync(r); /* the checkpoint of its last opening may not be renamed yet */
+    }
     TRY(recovery_known(r, &l->key));
     o.entries = recovery_log(r, &l->key);
     o.control = o.entries != NULL && o.entries->anew;

@@ -17,7 +17,7 @@
 
 #include <stdio.h>
 
-enum { NAMES_BYTES_MAX = 64 << 20 };
+enum { NAMES_BYTES_MAX = 64 << 20, GATHERED_BYTES_MAX = 256 << 10 };
 
 struct redo {
     struct plog *log;
@@ -25,8 +25,8 @@ struct redo {
     struct recovered_log *entries;
     struct env *env;
     const char *dir;
-    struct buf payload;
-    int file; /* of `base`; -1: none */
+    struct buf payload; /* of adjacent entries, not written yet; it ends at the floor */
+    int file;           /* of `base`; -1: none */
     int64_t base;
     struct redo_floor *floor;
     bool exact; /* the journals know where the log ends */
@@ -166,16 +166,28 @@ static enum err cut_first(struct redo *o, const struct recovered_entry *e)
                : OK;
 }
 
+static bool is_adjacent(const struct redo *o, const struct recovered_entry *e)
+{
+    return o->file >= 0 && o->base == e->segment_base && o->floor->position == e->position;
+}
+
+static enum err write_gathered(struct redo *o)
+{
+    struct env_slice all = {o->payload.at, o->payload.len};
+
+    o->payload.len = 0;
+    return all.len == 0 ? OK : env_write(o->env, o->file, &all, 1, o->floor->position - all.len);
+}
+
+/* Its payload is the last of those that are gathered. */
 static enum err redo_append(struct redo *o, const struct recovered_entry *e)
 {
-    bool follows = o->file >= 0 && o->base == e->segment_base && o->floor->position == e->position;
+    bool follows = is_adjacent(o, e);
 
     TRY(take_file(o, e->segment_base));
     if (!follows) {
         TRY(cut_first(o, e));
     }
-    TRY(env_write(o->env, o->file, &(struct env_slice){o->payload.at, o->payload.len}, 1,
-                  e->position));
     *o->floor = (struct redo_floor){
         .known = true, .base = e->segment_base, .position = e->position + e->len};
     return OK;
@@ -298,7 +310,9 @@ static enum err redo_all(struct redo *o)
             continue;
         }
         if (entry->kind == JOURNAL_APPEND) {
-            buf_reset(&o->payload);
+            if (!is_adjacent(o, entry) || o->payload.len >= GATHERED_BYTES_MAX) {
+                TRY(write_gathered(o));
+            }
             enum err there = recovery_payload(o->recovery, o->entries, i, &o->payload);
             if (there == ERR_CORRUPT) {
                 continue; /* reported; the scan finds the gap */
@@ -308,11 +322,14 @@ static enum err redo_all(struct redo *o)
         if (entry->kind == JOURNAL_APPEND) {
             TRY(redo_append(o, entry));
         } else if (entry->kind == JOURNAL_TRUNCATE) {
+            TRY(write_gathered(o));
             TRY(redo_cut(o, entry));
         } else if (entry->kind == JOURNAL_RESET) {
+            TRY(write_gathered(o));
             TRY(redo_reset(o));
         }
     }
+    TRY(write_gathered(o));
     if (o->exact) {
         TRY(redo_cut(o, &(struct recovered_entry){.segment_base = o->floor->base,
                                                   .position = o->floor->position}));

@@ -1,7 +1,7 @@
 /* storage/recovery/recovery.c: a node's start: the journals of all earlier starts, and what goes when all logs are open.
  *
  * STEPS    1 lock the directory  2 read all journals (journal_scan.c)  3 plog_open() redoes each log; the files it
- *          writes stay open and are synced in portions, each by that descriptor  4 sync the last portion, remove the
+ *          writes stay open and are synced in portions (portion.h), each by that descriptor  4 sync the last portion, remove the
  *          old journals oldest first  5 in the background: remove stray directories. A crash before the end of 4
  *          finds the old journals again.
  * AGAIN    The first sync of a file may tell what the kernel lost for an earlier process, which died before it heard.
@@ -18,12 +18,18 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/journal/quarantine.h"
+#include "storage/recovery/opening.h"
+#include "storage/recovery/portion.h"
 #include "storage/recovery/witness.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
 
-enum { NAMES_BYTES_MAX = 256 << 20 };
+enum {
+    NAMES_BYTES_MAX = 256 << 20,
+    SPARE_FILES_MAX = 4096,      /* larger portions gain little */
+    PORTION_BYTES_MAX = 2 << 20, /* of the checkpoints that wait in memory */
+};
 
 /* -- begin -- */
 
@@ -90,10 +96,14 @@ enum err store_recover(struct env *env, const char *data_dir, struct store_recov
     r->env = env;
     r->lock = r->open_file = -1;
     r->incarnation = 1;
-    sync_set_init(&r->redone);
+    r->filling = portion_new(env);
+    r->syncing = portion_new(env);
     enum err e = strlen(data_dir) < ENV_PATH_BYTES / 2
                      ? OK
                      : fail(ERR_USAGE, "the path of the data directory is too long");
+    if (r->filling == NULL || r->syncing == NULL) {
+        e = fail(ERR_NOMEM, "out of memory for the recovery state");
+    }
     if (e == OK) {
         (void)snprintf(r->data_dir, sizeof(r->data_dir), "%s", data_dir);
         (void)snprintf(r->journal_dir, sizeof(r->journal_dir), "%.900s/journal", data_dir);
@@ -113,6 +123,11 @@ enum err store_recover(struct env *env, const char *data_dir, struct store_recov
 bool store_recover_unclean(const struct store_recovery *r)
 {
     return r->file_count > 0;
+}
+
+void store_recover_lend_files(struct store_recovery *r, size_t count)
+{
+    r->spare_files = MIN(count, (size_t)SPARE_FILES_MAX);
 }
 
 enum err recovery_join(struct store_recovery *r, struct store *s)
@@ -137,18 +152,13 @@ void recovery_leave(struct store_recovery *r, struct store *s)
     }
 }
 
-static void close_redone(const struct store_recovery *r, const struct sync_file *f)
-{
-    if (f->file >= 0) {
-        (void)env_close(r->env, f->file);
-    }
-}
-
 void store_recover_free(struct store_recovery *r)
 {
     if (r == NULL) {
         return;
     }
+    portion_free(r->syncing);
+    portion_free(r->filling);
     for (int i = 0; i < r->store_count; i++) {
         ASSERT(r->stores[i] != NULL);
         r->stores[i]->recovery = NULL;
@@ -159,10 +169,6 @@ void store_recover_free(struct store_recovery *r)
     if (r->lock >= 0) {
         (void)env_close(r->env, r->lock);
     }
-    for (uint32_t i = 0; i < r->redone.count; i++) {
-        close_redone(r, &r->redone.files[i]);
-    }
-    sync_set_deinit(&r->redone);
     recovery_maps_free(r);
     mem_free(r);
 }
@@ -191,22 +197,45 @@ static void redo_failed(struct recovered_log *l, const struct sync_file *f)
     }
 }
 
-static void sync_redone(struct store_recovery *r)
+/* Waits for the portion that is being synced, and empties it. */
+static void take_results(struct store_recovery *r)
 {
-    struct sync_set *y = &r->redone;
+    struct portion *p = r->syncing;
 
-    sync_set_run(y, r->env);
-    for (uint32_t i = 0; i < y->count; i++) {
-        struct recovered_log *l = y->files[i].owner;
+    portion_wait(p);
+    for (uint32_t i = 0; i < p->files.count; i++) {
+        struct recovered_log *l = p->files.files[i].owner;
 
-        close_redone(r, &y->files[i]);
-        if (y->files[i].err != OK) {
-            redo_failed(l, &y->files[i]);
+        if (p->files.files[i].err != OK) {
+            redo_failed(l, &p->files.files[i]);
         } else if (l->log != NULL) {
             l->log->dir_synced = true;
         }
     }
-    sync_set_reset(y);
+    list_for_each (&p->checkpoints, link) {
+        const struct portion_checkpoint *c = CONTAINER_OF(link, struct portion_checkpoint, link);
+
+        if (c->err != OK) {
+            give_up(c->owner, c->why);
+        }
+    }
+    portion_reset(p);
+}
+
+static void next_portion(struct store_recovery *r)
+{
+    struct portion *full = r->filling;
+
+    take_results(r);
+    r->filling = r->syncing;
+    r->syncing = full;
+}
+
+void recovery_sync(struct store_recovery *r)
+{
+    next_portion(r);
+    portion_sync(r->syncing);
+    take_results(r);
 }
 
 void recovery_opened(const struct store_recovery *r, struct plog *l)
@@ -223,7 +252,7 @@ void recovery_opened(const struct store_recovery *r, struct plog *l)
 
 enum err recovery_proved(struct store_recovery *r, const struct recovered_log *log)
 {
-    sync_redone(r);
+    recovery_sync(r);
     return log->failed || log->unproved ? ERR_IO : OK;
 }
 
@@ -232,24 +261,35 @@ bool recovery_again(struct store_recovery *r, struct recovered_log *log)
     if (log == NULL || !log->unproved) {
         return false;
     }
-    sync_redone(r); /* descriptors of the first time must not speak for the second */
+    recovery_sync(r); /* descriptors of the first time must not speak for the second */
     log->unproved = false;
     log->anew = true;
     return !log->failed;
 }
 
+/* Two portions have open files at a time. */
+static void sync_if_full(struct store_recovery *r, size_t files_max)
+{
+    size_t open = 2 * (r->filling->descriptors + 1) + PORTION_DESCRIPTORS_BESIDE + FILES_BESIDE_MAX;
+
+    if (open > files_max + r->spare_files || r->filling->checkpoint_bytes > PORTION_BYTES_MAX) {
+        next_portion(r);
+        portion_sync_begin(r->syncing);
+    }
+}
+
 enum err recovery_redone(struct store_recovery *r, struct recovered_log *log, int file,
                          const char *dir, size_t files_max)
 {
-    enum err e = sync_set_add(&r->redone, file, log, dir, true);
+    TRY(portion_add_file(r->filling, file, log, dir));
+    sync_if_full(r, files_max);
+    return OK;
+}
 
-    if (e != OK) {
-        close_redone(r, &(struct sync_file){.file = file});
-        return e;
-    }
-    if (r->redone.count + FILES_BESIDE_MAX >= files_max) {
-        sync_redone(r);
-    }
+enum err recovery_checkpoint(const struct opening *o, struct bytes content)
+{
+    TRY(portion_add_checkpoint(o->recovery->filling, content, o->entries, o->dir));
+    sync_if_full(o->recovery, o->log->store->files_max);
     return OK;
 }
 
@@ -357,7 +397,7 @@ static void write_anew(struct store_recovery *r)
             }
         }
     }
-    sync_redone(r);
+    recovery_sync(r);
 }
 
 /* The journals are gone, so each note stands in a durable checkpoint. */
@@ -380,7 +420,7 @@ static enum err settle(struct store_recovery *r, struct store *home)
 {
     struct quarantine_order order;
 
-    sync_redone(r);
+    recovery_sync(r);
     write_anew(r);
     if (r->file_count == 0) {
         return OK;

@@ -39,7 +39,8 @@ void witness_make(struct env *env, const char *dir)
     struct witness w;
 
     witness_of(dir, &w);
-    if (env_mkdir(env, w.folder) == OK) {
+    if (touch(env, w.path, ENV_OPEN_WRITE | ENV_OPEN_CREATE) == ERR_NOT_FOUND &&
+        env_mkdir(env, w.folder) == OK) {
         (void)touch(env, w.path, ENV_OPEN_WRITE | ENV_OPEN_CREATE);
     }
 }

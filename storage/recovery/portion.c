@@ -1,0 +1,173 @@
+/* storage/recovery/portion.c: syncs what startup has written.
+ *
+ * WHY      With thousands of logs, writing their files takes CPU time and syncing them takes about as long in the disk. So the
+ *          two overlap, and no log waits for a sync of its own.
+ * ORDER    1 write and sync the new checkpoints  2 rename them  3 sync the other files and all directories. An old checkpoint may hold the
+ *          only copy of a vote or a log start, so only a durable one replaces it.
+ */
+#include "storage/recovery/portion.h"
+
+#include "base/mem.h"
+#include "storage/storage_internal.h"
+
+#include <stdio.h>
+
+static void close_all(struct env *env, struct sync_set *y)
+{
+    for (uint32_t i = 0; i < y->count; i++) {
+        if (y->files[i].file >= 0) {
+            (void)env_close(env, y->files[i].file);
+            y->files[i].file = -1;
+        }
+    }
+}
+
+struct portion *portion_new(struct env *env)
+{
+    struct portion *p = mem_zalloc(1, sizeof(*p));
+
+    if (p != NULL) {
+        p->env = env;
+        sync_set_init(&p->files);
+        list_init(&p->checkpoints);
+    }
+    return p;
+}
+
+void portion_reset(struct portion *p)
+{
+    struct list_link *link;
+
+    close_all(p->env, &p->files);
+    sync_set_reset(&p->files);
+    while ((link = list_take_first(&p->checkpoints)) != NULL) {
+        mem_free(CONTAINER_OF(link, struct portion_checkpoint, link));
+    }
+    p->descriptors = p->checkpoint_bytes = 0;
+}
+
+void portion_free(struct portion *p)
+{
+    if (p == NULL) {
+        return;
+    }
+    portion_wait(p);
+    portion_reset(p);
+    sync_set_deinit(&p->files);
+    mem_free(p);
+}
+
+/* -- adding -- */
+
+enum err portion_add_file(struct portion *p, int file, void *owner, const char *dir)
+{
+    enum err e = sync_set_add(&p->files, file, owner, dir, true);
+
+    if (file >= 0 && e == OK) {
+        p->descriptors++;
+    } else if (file >= 0) {
+        (void)env_close(p->env, file);
+    }
+    return e;
+}
+
+enum err portion_add_checkpoint(struct portion *p, struct bytes content, void *owner,
+                                const char *dir)
+{
+    struct portion_checkpoint *c = mem_alloc(sizeof(*c) + content.len);
+
+    if (c == NULL) {
+        return fail(ERR_NOMEM, "out of memory for a checkpoint");
+    }
+    *c = (struct portion_checkpoint){.owner = owner, .len = content.len};
+    (void)snprintf(c->dir, sizeof(c->dir), "%s", dir);
+    memcpy(c->content, content.at, content.len);
+    list_add_last(&p->checkpoints, &c->link);
+    p->descriptors++;
+    p->checkpoint_bytes += content.len;
+    return portion_add_file(p, -1, owner, dir);
+}
+
+/* -- syncing -- */
+
+static void note_result(struct portion_checkpoint *c, enum err e, const char *why)
+{
+    c->err = e;
+    if (e != OK) {
+        (void)snprintf(c->why, sizeof(c->why), "%s", why != NULL ? why : err_crumb());
+    }
+}
+
+static void write_checkpoint(struct env *env, struct portion_checkpoint *c, struct sync_set *y)
+{
+    int file;
+    enum err e = checkpoint_prepare(env, c->dir, (struct bytes){c->content, c->len}, &file);
+
+    if (e == OK && sync_set_add(y, file, c, NULL, false) != OK) { /* no memory: it goes alone */
+        e = env_sync(env, file);
+        e = e == OK ? checkpoint_publish(env, c->dir) : e;
+        (void)env_close(env, file);
+    }
+    note_result(c, e, NULL);
+}
+
+static void replace_checkpoints(struct portion *p)
+{
+    struct sync_set written;
+
+    sync_set_init(&written);
+    list_for_each (&p->checkpoints, link) {
+        write_checkpoint(p->env, CONTAINER_OF(link, struct portion_checkpoint, link), &written);
+    }
+    sync_set_run(&written, p->env);
+    close_all(p->env, &written);
+    for (uint32_t i = 0; i < written.count; i++) {
+        const struct sync_file *f = &written.files[i];
+        struct portion_checkpoint *c = f->owner;
+
+        note_result(c, f->err != OK ? f->err : checkpoint_publish(p->env, c->dir), f->why);
+    }
+    sync_set_deinit(&written);
+}
+
+void portion_sync(struct portion *p)
+{
+    replace_checkpoints(p);
+    sync_set_run(&p->files, p->env);
+    close_all(p->env, &p->files);
+}
+
+static void sync_job(struct env_job *job)
+{
+    portion_sync(CONTAINER_OF(job, struct portion, job));
+}
+
+void portion_sync_begin(struct portion *p)
+{
+    struct env_poller *home;
+
+    ASSERT(p->lane == NULL);
+    if (env_poller_new(p->env, &home) != OK) {
+        portion_sync(p);
+    } else if (env_lane_new(p->env, "recovery", 1, &p->lane) != OK) {
+        p->lane = NULL;
+        env_poller_free(p->env, home);
+        portion_sync(p);
+    } else {
+        p->job = (struct env_job){.run = sync_job, .home = home};
+        env_job_submit(p->env, p->lane, &p->job);
+    }
+}
+
+void portion_wait(struct portion *p)
+{
+    struct env_event events[2]; /* the least that a poll takes */
+
+    if (p->lane == NULL) {
+        return;
+    }
+    env_lane_free(p->env, p->lane);
+    p->lane = NULL;
+    (void)env_poll(p->env, p->job.home, events, COUNT_OF(events), 0);
+    env_poller_free(p->env, p->job.home);
+}

@@ -1,0 +1,193 @@
+/* tests/unit/portion_test.c: a startup with more replicated logs than one portion of synced files holds. */
+#include "storage/recovery/portion.h"
+
+#include "base/env_linux.h"
+#include "storage/storage_internal.h"
+#include "tests/harness/test.h"
+#include "tests/unit/store_work.h"
+
+enum { LOGS = 10, MEMORY_BYTES = 8 << 20, FAILING = 4 };
+
+#define DATA_DIR "/data"
+
+struct many {
+    struct sim *sim;
+    struct sim_node *node;
+    struct env *env;
+    struct env_poller *poller;
+    struct env_lane *read_lane;
+    struct store *store;
+    struct plog *logs[LOGS];
+};
+
+static enum err open_all(struct many *m, struct store_recovery *r)
+{
+    TRY(env_poller_new(m->env, &m->poller));
+    TRY(env_lane_new(m->env, "read", 1, &m->read_lane));
+    struct store_config config = {.env = m->env,
+                                  .home = m->poller,
+                                  .data_dir = DATA_DIR,
+                                  .memory_bytes_max = MEMORY_BYTES,
+                                  .files_max = STORE_FILES_MIN,
+                                  .recovery = r,
+                                  .read_lane = m->read_lane};
+
+    expiry_clock_resume(&config.clock, env_now_us(m->env), env_wall_ms(m->env));
+    TRY(store_new(&config, &m->store));
+    for (int i = 0; i < LOGS; i++) {
+        const struct plog_config log = {
+            .key = {uuid_random(1, 1), i},
+            .topic = BYTES("many"),
+            .settings = {.segment_bytes = 1 << 20, .segment_ms = INT32_MAX},
+            .role = PLOG_RECORDS};
+
+        TRY(plog_open(m->store, &log, &m->logs[i]));
+        CHECK(sim_node_handle_count(m->node) <= STORE_FILES_MIN);
+    }
+    return OK;
+}
+
+/* Ends the process. The next one has opened nothing yet. */
+static void end_process(struct many *m, bool power_off)
+{
+    if (sim_node_up(m->node)) {
+        (power_off ? sim_node_power_off : sim_node_kill)(m->node);
+    }
+    store_free(m->store);
+    for (int i = 0; i < LOGS; i++) {
+        plog_free(m->logs[i]);
+    }
+    env_lane_free(m->env, m->read_lane);
+    env_poller_free(m->env, m->poller);
+    *m = (struct many){.sim = m->sim, .node = m->node, .env = sim_node_restart(m->node)};
+}
+
+static enum err start(struct many *m)
+{
+    struct store_recovery *r;
+
+    TRY(store_recover(m->env, DATA_DIR, &r));
+    enum err e = open_all(m, r);
+    if (e != OK) {
+        store_recover_free(r);
+        return e;
+    }
+    return store_recover_end(r);
+}
+
+/* Each log gets a vote and an entry, in the journal only. */
+static void elect(struct many *m, uint8_t term)
+{
+    const struct plog_internal entry = {INTERNAL_TERM_START, BYTES(""), term, 5};
+    struct plog_appended at;
+    uint64_t ticket;
+
+    for (int i = 0; i < LOGS; i++) {
+        CHECK_OK(plog_note_set(m->logs[i], (struct bytes){&term, 1}, &ticket));
+        CHECK_OK(plog_append_internal(m->logs[i], &entry, &at));
+    }
+    m->store->inline_jobs = true;
+    commit_start(m->store);
+    CHECK(plog_is_durable(m->logs[LOGS - 1], ticket));
+}
+
+static void check_term(const struct many *m, uint8_t term)
+{
+    for (int i = 0; i < LOGS; i++) {
+        CHECK_OK(plog_state(m->logs[i]));
+        CHECK(!plog_note_lost(m->logs[i]));
+        CHECK(bytes_equal(plog_note(m->logs[i]), (struct bytes){&term, 1}));
+        CHECK_EQ(plog_bound_last(m->logs[i]).index, term);
+    }
+}
+
+/* The journals hold the last of so many elections, and checkpoints hold the earlier ones. */
+static struct many after_elections(uint64_t seed, uint8_t terms)
+{
+    const struct sim_profile rough = work_rough();
+    struct many m = {.sim = sim_new(seed, &rough)};
+
+    m.node = sim_node_add(m.sim, "10.0.0.1");
+    m.env = sim_node_env(m.node);
+    for (uint8_t term = 1; term <= terms; term++) {
+        CHECK_OK(start(&m));
+        elect(&m, term);
+        end_process(&m, true);
+    }
+    return m;
+}
+
+/* The second start has no journals. */
+static void check_and_free(struct many *m, uint8_t term)
+{
+    for (int i = 0; i < 2; i++) {
+        CHECK_OK(start(m));
+        check_term(m, term);
+        end_process(m, true);
+    }
+    sim_free(m->sim);
+}
+
+TEST(a_crash_at_any_moment_of_a_startup_with_many_logs_loses_no_vote)
+{
+    for (uint8_t terms = 1; terms <= 2; terms++) {
+        bool crashed = true;
+        uint64_t n = 0;
+
+        while (crashed) {
+            struct many m = after_elections(++n, terms);
+            bool power_off = n % 3 != 0;
+
+            (power_off ? sim_disk_crash_in : sim_disk_kill_in)(sim_node_disk(m.node), n);
+            (void)start(&m);
+            crashed = sim_node_crashed(m.node);
+            if (!crashed) {
+                sim_disk_crash_in(sim_node_disk(m.node), 0);
+            }
+            end_process(&m, power_off);
+            check_and_free(&m, terms);
+        }
+        CHECK_SAYS(n > (uint64_t)5 * LOGS, "%d operations", (int)n);
+    }
+}
+
+TEST(a_checkpoint_that_fails_at_startup_fails_only_its_log_and_loses_no_vote)
+{
+    static const enum sim_disk_op ops[] = {SIM_DISK_WRITE, SIM_DISK_SYNC, SIM_DISK_RENAME};
+
+    for (size_t k = 0; k < COUNT_OF(ops); k++) {
+        struct many m = after_elections(k + 1, 2);
+        const struct sim_disk_fault fault = {
+            .op = ops[k], .path_part = "-4/checkpoint", .nth = 1, .for_ever = true, .err = ERR_IO};
+
+        sim_disk_fault_add(sim_node_disk(m.node), &fault);
+        CHECK_OK(start(&m));
+        for (int i = 0; i < LOGS; i++) {
+            CHECK_EQ(plog_state(m.logs[i]), i == FAILING ? ERR_IO : OK);
+        }
+        sim_disk_faults_clear(sim_node_disk(m.node));
+        end_process(&m, true);
+        check_and_free(&m, 2);
+    }
+}
+
+TEST(a_portion_is_synced_by_a_real_helper_thread)
+{
+    struct env *env;
+
+    CHECK_OK(env_linux_new(&env));
+    struct portion *p = portion_new(env);
+
+    CHECK(p != NULL);
+    CHECK_OK(portion_add_checkpoint(p, BYTES("x"), NULL, "/nonexistent/topics/many/0"));
+    portion_sync_begin(p);
+    CHECK(p->lane != NULL);
+    portion_wait(p);
+    CHECK_EQ(p->checkpoints.len, 1);
+    list_for_each (&p->checkpoints, link) {
+        CHECK_EQ(CONTAINER_OF(link, struct portion_checkpoint, link)->err, ERR_NOT_FOUND);
+    }
+    CHECK_EQ(p->files.files[0].err, ERR_NOT_FOUND);
+    portion_free(p);
+    env_linux_free(env);
+}
