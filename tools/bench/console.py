@@ -31,6 +31,8 @@ RECORDS = 20
 TOPICS_AT_ONCE = 100
 CONNECTIONS = 16
 COMMIT_VERSION = 9
+IDLE_WAIT_S = 20
+IDLE_CPU_MS_PER_S = 50
 PAGE = "offset=0&limit=50"
 SCREENS = {
     "overview": ["health", "nodes?sizes=false", "topics?limit=1", "stats", "disks?sizes=false", "groups?sort=-lag_ms&limit=5"],
@@ -132,6 +134,15 @@ def cpu_ms(nodes: Nodes) -> float:
     return sum(int(file.read_text(encoding="ascii").split()[0]) for file in files) / 1e6
 
 
+def wait_until_idle(nodes: Nodes) -> None:
+    """The nodes write what they were filled with to segment files, which is no cost of a screen."""
+    for _ in range(IDLE_WAIT_S):
+        before = cpu_ms(nodes)
+        time.sleep(1)
+        if cpu_ms(nodes) - before < IDLE_CPU_MS_PER_S:
+            return
+
+
 def get(nodes: Nodes, path: str) -> bytes:
     with OPENER.open(f"http://{nodes.http}{path if path.startswith('/') else '/api/v1/' + path}", timeout=60) as response:
         body = response.read()
@@ -165,6 +176,7 @@ def main() -> None:
     args = arguments()
     with start(args.nodes) as nodes:
         fill(nodes, args)
+        wait_until_idle(nodes)
         print(f"{'screen':24}{'first ms':>10}{'median ms':>11}{'CPU ms':>8}")
         for name in SCREENS:
             measure(nodes, name, args.runs)
