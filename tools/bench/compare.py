@@ -135,6 +135,8 @@ def measure(options: argparse.Namespace, results: list[Result]) -> bool:
 
 def main() -> int:
     options = parse_options()
+    if options.list or options.report:
+        signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     if options.list:
         print_list(options.partitions)
         return 0
