@@ -24,6 +24,7 @@ enum {
     /* A reader at most this part of the cache behind another one shares its chunks, for so many loads. */
     FOLLOWER_PART = 4,
     KEPT_LOADS = 64,
+    COLD_LOADS = 16,
     HUGE_STAGE_PART =
         16, /* a huge page for direct reads may be as large as this part of the cache */
 };
@@ -96,7 +97,7 @@ static void cache(struct load *d)
     chunk_cache(c, &l->chunks);
     l->loads.end_at = c->log_at + c->used;
     l->loads.end_offset = c->next_offset;
-    l->loads.is_cold = d->has_missed;
+    l->loads.cold_count = d->has_missed ? COLD_LOADS : MAX(l->loads.cold_count, 1u) - 1;
     /* Writing through the page cache costs producers. It does not help a reader that is far behind and reads from the disk. */
     if (!d->has_missed || is_near_tail(d)) {
         l->files_read_us = l->store->now_us;
@@ -308,14 +309,14 @@ static struct load *load_new(struct plog_read_work *w, struct segment *g)
 
 /* -- on the core or as a job -- */
 
-/* A read that misses the page cache starts the kernel's read-ahead, which the backlog lane does not limit. So a log whose last
- * load missed is left to the jobs, until one of them finds everything cached. */
+/* A read that misses the page cache starts the kernel's read-ahead, which the backlog lane does not limit. So after a miss a log is
+ * left to the jobs. One hit does not end that: it may be the work of read-ahead. */
 static bool may_load_on_core(const struct plog_read_work *w, const struct segment *g)
 {
     if (w->read->at_once) {
         return g->file >= 0;
     }
-    return g->file >= 0 && !w->log->loads.is_cold && w->need <= LOAD_BYTES_MAX;
+    return g->file >= 0 && w->log->loads.cold_count == 0 && w->need <= LOAD_BYTES_MAX;
 }
 
 /* True: the read can continue. False: `d` is unchanged, and a job finds out what is missing or wrong. */
@@ -339,7 +340,9 @@ static bool load_on_core(struct store *s, struct load *d)
         return true;
     }
     before.has_missed = d->has_missed;
-    d->log->loads.is_cold = d->has_missed;
+    if (d->has_missed) {
+        d->log->loads.cold_count = COLD_LOADS;
+    }
     *d = before;
     return false;
 }
@@ -361,7 +364,7 @@ static void submit(struct store *s, struct load *d)
         d->stage = &s->loads.stage;
         d->wants_huge_stage = s->chunks->bytes_max / HUGE_STAGE_PART >= MEM_HUGE_PAGE_BYTES;
     }
-    if (s->loads.is_disk_idle && d->log->loads.is_cold) {
+    if (s->loads.is_disk_idle && d->log->loads.cold_count > 0) {
         d->piece_bytes = LOAD_BYTES_MAX; /* the kernel reads further ahead */
     }
     d->may_block = true;

@@ -28,7 +28,7 @@ struct log_loads {
     uint64_t end_at;     /* where the last one ended; 0: there was none */
     int64_t end_offset;  /* the same as an offset */
     uint32_t keep_count; /* so many more stay cached, because a second reader follows closely */
-    bool is_cold;        /* the last one had to wait for the disk */
+    uint32_t cold_count; /* so many more are jobs, because one had to wait for the disk */
 };
 
 struct store_loads {

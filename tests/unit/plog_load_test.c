@@ -176,7 +176,8 @@ TEST(a_chunk_that_is_still_being_sent_is_not_loaded_into)
     CHECK(plog_read_start(&held));
     CHECK_EQ(read_to(&b, held.next_offset, end, MIB, &e), end);
     CHECK_EQ(held.range_count, 1);
-    CHECK_EQ(memcmp(held.ranges[0].at.at, b.host->logs[FIRST].model.bytes.at, held.bytes), 0);
+    CHECK(bytes_equal(held.ranges[0].at,
+                      bytes_slice(buf_view(&b.host->logs[FIRST].model.bytes), 0, held.bytes)));
     plog_read_release(&held);
     backlog_end(&b);
 }
@@ -208,21 +209,20 @@ TEST(a_turn_copies_a_bounded_amount_and_the_next_turn_is_due_at_once)
     backlog_end(&b); /* with a read in the queue */
 }
 
-TEST(a_log_that_missed_the_page_cache_is_read_by_jobs_until_one_hits_it)
+TEST(a_log_that_missed_the_page_cache_is_read_by_jobs_until_several_hit_it)
 {
-    struct backlog b = backlog_of(5);
+    struct backlog b = backlog_of(8);
+    int64_t end = b.host->logs[FIRST].model.end;
     enum err e;
-    int64_t offset = read_to(&b, 0, 1, MIB, &e);
+    int64_t offset = read_to(&b, 0, 1, PIECE_BYTES, &e);
     uint64_t jobs = stats_of(&b).cold_reads;
 
     cache_miss_set(&b, 1000000);
-    offset = read_to(&b, offset, offset + 1, MIB, &e);
+    offset = read_to(&b, offset, offset + 1, PIECE_BYTES, &e);
     CHECK_EQ(stats_of(&b).cold_reads, jobs + 1);
     cache_miss_set(&b, 0);
-    offset = read_to(&b, offset, offset + 1, MIB, &e);
-    CHECK_EQ(stats_of(&b).cold_reads, jobs + 2);
-    (void)read_to(&b, offset, offset + 1, MIB, &e);
-    CHECK_EQ(stats_of(&b).cold_reads, jobs + 2);
+    CHECK_EQ(read_to(&b, offset, end, PIECE_BYTES, &e), end);
+    CHECK_EQ(stats_of(&b).cold_reads, jobs + 1 + 16); /* of 30 more loads */
     backlog_end(&b);
 }
 
