@@ -47,7 +47,22 @@ struct env_poller {
 
     _Alignas(64) _Atomic(struct env_job *) finished; /* newest first */
     atomic_bool signal, sleeping;
+    atomic_int references; /* the owner, and each thread that is handing back a job */
 };
+
+static void poller_unref(struct env_poller *p)
+{
+    if (atomic_fetch_sub(&p->references, 1) > 1) {
+        return;
+    }
+    if (p->epoll >= 0) {
+        (void)close(p->epoll);
+    }
+    if (p->eventfd >= 0) {
+        (void)close(p->eventfd);
+    }
+    mem_free(p);
+}
 
 static void poller_free(struct env *e, struct env_poller *p)
 {
@@ -56,13 +71,7 @@ static void poller_free(struct env *e, struct env_poller *p)
         return;
     }
     ASSERT(p->ready == NULL && atomic_load(&p->finished) == NULL);
-    if (p->epoll >= 0) {
-        (void)close(p->epoll);
-    }
-    if (p->eventfd >= 0) {
-        (void)close(p->eventfd);
-    }
-    mem_free(p);
+    poller_unref(p);
 }
 
 int env_linux_poller_epoll(const struct env_poller *p)
@@ -85,7 +94,8 @@ static enum err poller_new(struct env *e, struct env_poller **out)
         return fail(ERR_NOMEM, "no memory for a poller");
     }
     *p = (struct env_poller){.epoll = epoll_create1(EPOLL_CLOEXEC),
-                             .eventfd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+                             .eventfd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
+                             .references = 1};
     if (p->epoll < 0 || p->eventfd < 0 || !env_linux_poller_add_wake(p, p->eventfd)) {
         enum err result = fail_errno(errno, "make", "a poller");
         poller_free(e, p);
@@ -142,16 +152,19 @@ void env_linux_wake(struct env *e, struct env_poller *p)
     }
 }
 
+/* The owner may take the job and free the poller before the wake-up, so that needs a reference. */
 void env_linux_job_done(struct env_job *job)
 {
     struct env_poller *home = job->home;
     struct env_job *first = atomic_load_explicit(&home->finished, memory_order_relaxed);
 
+    atomic_fetch_add(&home->references, 1);
     do {
         job->next = first;
     } while (!atomic_compare_exchange_weak_explicit(&home->finished, &first, job,
                                                     memory_order_release, memory_order_relaxed));
     env_linux_wake(NULL, home);
+    poller_unref(home);
 }
 
 /* The next finished job, NULL when there is none. */

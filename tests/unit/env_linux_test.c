@@ -384,6 +384,30 @@ TEST(two_jobs_of_a_wide_lane_run_at_the_same_time)
     env_linux_free(e);
 }
 
+static void do_nothing(struct env_job *job)
+{
+    (void)job;
+}
+
+/* The helper still has to wake the poller when the event arrives. A sanitizer reports it if the poller is gone then. */
+TEST(a_poller_may_be_freed_as_soon_as_its_last_job_has_come_back)
+{
+    enum { ROUNDS = 2000 };
+    struct env *e = new_env();
+    struct env_lane *lane;
+
+    CHECK_OK(env_lane_new(e, "test", 1, &lane));
+    for (int i = 0; i < ROUNDS; i++) {
+        struct env_job job = {.run = do_nothing, .home = new_poller(e)};
+
+        env_job_submit(e, lane, &job);
+        wait_for_jobs(e, job.home, 1);
+        env_poller_free(e, job.home);
+    }
+    env_lane_free(e, lane);
+    env_linux_free(e);
+}
+
 TEST(freeing_a_lane_waits_for_its_jobs)
 {
     struct env *e = new_env();
