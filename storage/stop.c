@@ -11,6 +11,29 @@
 
 #include <stdio.h>
 
+enum { BATCH_LOGS = 256 };
+
+/* One flush is enough for most logs. In batches they share the syncs of their checkpoints. */
+static enum err flush_in_batches(struct store *s)
+{
+    size_t count = 0;
+
+    list_for_each (&s->logs, link) {
+        if (++count % BATCH_LOGS == 0 || !segment_room(s)) {
+            flush_submit(s, false);
+            TRY(store_refusal(s));
+        }
+        if (!segment_room(s)) {
+            sync_start(s);
+        }
+        if (segment_room(s)) {
+            flush_add(CONTAINER_OF(link, struct plog, link));
+        }
+    }
+    flush_submit(s, false);
+    return store_refusal(s);
+}
+
 static enum err flush_log_now(struct plog *l)
 {
     struct store *s = l->store;
@@ -144,6 +167,7 @@ static void checkpoint_all(struct store *s)
 enum err flush_all_now(struct store *s)
 {
     ASSERT(s->inline_jobs);
+    TRY(flush_in_batches(s));
     list_for_each (&s->logs, link) {
         TRY(flush_log_now(CONTAINER_OF(link, struct plog, link)));
     }
