@@ -3,12 +3,14 @@
  * WHY      Thousands of groups say something in one turn: all of it goes out as a few frames with one send.
  * MEMORY   A frame is one piece of memory that never grows: a message that does not fit into the open one begins the
  *          next, of its own size if it is large. So nothing is copied twice. With nothing to send there is none.
- * LIMITS   bytes_max, past which there is at most one message, signs of life, and what is forced.
+ * LIMITS   bytes_max, past which there is at most one message, signs of life, what is forced, and on the bulk lane an
+ *          eighth more of messages without a body.
  */
 #include "broker/peers/peer_output.h"
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "broker/peers/peers.h"
 
 size_t peer_draft_bytes(const struct peer_draft *d)
 {
@@ -57,13 +59,31 @@ static void add(struct peer_sheet *s, struct bytes b)
     }
 }
 
+/* A group that sends large appends also sends its heartbeats on the bulk lane. If an overloaded leader lost them there, its
+ * followers would start elections. So messages without a body have some room beyond the limit. */
+static bool admit(struct peer_output *o, const struct peer_draft *d, size_t bytes)
+{
+    enum { EXCESS_PART = 8 };
+
+    if (o->bytes < o->bytes_max) {
+        o->excess = 0;
+        return true;
+    }
+    if (o->lane != PEER_BULK || d->body_count > 0 ||
+        o->excess + bytes > o->bytes_max / EXCESS_PART) {
+        return d->forced;
+    }
+    o->excess += bytes;
+    return true;
+}
+
 enum err peer_output_put(struct peer_output *o, const struct peer_draft *d)
 {
     size_t bytes = peer_draft_bytes(d);
     uint8_t head[PEER_ITEM_HEAD_BYTES];
     struct peer_item item = d->item;
 
-    if (o->bytes >= o->bytes_max && !d->forced) {
+    if (!admit(o, d, bytes)) {
         return ERR_LIMIT;
     }
     struct peer_sheet *s = open_sheet(o, bytes);

@@ -21,11 +21,12 @@ struct peer_sheet {
 /* Zeroed, with the first three set, it is empty. */
 struct peer_output {
     uint8_t lane;
-    size_t bytes_max;   /* when it holds more, nothing is taken */
+    size_t bytes_max;   /* when it holds more, it is full */
     size_t sheet_bytes; /* memory of an ordinary frame */
     struct list sheets;
-    size_t bytes; /* memory of all */
-    size_t sent;  /* bytes of the first that are gone */
+    size_t bytes;  /* memory of all */
+    size_t excess; /* of messages without a body that it took while it was full */
+    size_t sent;   /* bytes of the first that are gone */
     uint32_t sequence;
 };
 

@@ -140,7 +140,7 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
 static void check_bounds(const struct core *c)
 {
     const struct peers *p = c->peers;
-    size_t most = p->bulk_bytes_max + 2 * (size_t)BODY_BYTES_MAX;
+    size_t most = p->bulk_bytes_max + p->bulk_bytes_max / 8 + 2 * (size_t)BODY_BYTES_MAX;
 
     list_for_each (&p->nodes, link) {
         const struct peer_node *n = CONTAINER_OF(link, struct peer_node, link);
