@@ -36,6 +36,7 @@ enum {
     APPEND_TIME_BACK_MS_MAX = 60 * 1000, /* more: the machine's clock was set back */
     TAKEOVER_US = 10 * 1000 * 1000, /* requests of before a change of leader may still arrive */
     LEAD_WAIT_US = 3 * 1000 * 1000, /* some elections */
+    YIELD_US = 2 * 1000 * 1000, /* so that the copies of other leaders cannot starve producers */
     LEAD_LOOK_US = 50 * 1000,
 };
 
@@ -278,6 +279,10 @@ static bool take(struct append *a, struct partition *p)
     if (a->acks == -1 && !in_sync_enough(p)) {
         append_finish(a, KAFKA_NOT_ENOUGH_REPLICAS);
         return true;
+    }
+    if (replica_is_replicated(&p->replica) && p->core->now_us - a->arrived_us < YIELD_US &&
+        plog_state(p->log) == OK && plog_crowds_out_copies(p->log, a->batch.len)) {
+        return false;
     }
     return try_append(a, p);
 }
