@@ -48,7 +48,7 @@ static void check_written(struct files *f, int i)
     CHECK_OK(f->outcomes[i].err);
     CHECK_OK(env_read(f->env, w->file, to, w->bytes.len, w->position, &got));
     CHECK_EQ(got, w->bytes.len);
-    CHECK_EQ(memcmp(to, w->bytes.at, got), 0);
+    CHECK(memcmp(to, w->bytes.at, got) == 0);
 }
 
 static void files_close(struct files *f)
