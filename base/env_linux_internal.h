@@ -77,7 +77,7 @@ enum env_linux_wait env_linux_actor_wait(int64_t *timeout_us);
 int env_linux_poller_epoll(const struct env_poller *p);
 /* Each time that this descriptor becomes readable, a wait ends without an event. False: errno says why not. */
 bool env_linux_poller_add_wake(struct env_poller *p, int descriptor);
-/* Makes the poller's epoll readable, even if nobody sleeps. Any thread, and signal handlers. */
+/* Makes the poller's epoll readable, even if its actor is awake. Any thread, and signal handlers. */
 void env_linux_poller_interrupt(struct env_poller *p);
 /* The poller's actor does not sleep, so a wake needs no system call. */
 void env_linux_poller_awake(struct env_poller *p);

@@ -10,7 +10,7 @@ struct segment;
 /* A read that waits for an index, a load, or its turn. */
 struct read_wait {
     struct list_link link;
-    /* e: OK, continue. ERR_CLOSED: the store is being freed; free yourself and call nobody. */
+    /* e: OK, continue. ERR_CLOSED: the store is being freed; free the wait and make no callback. */
     void (*resume)(struct read_wait *w, enum err e);
 };
 
