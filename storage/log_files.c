@@ -111,15 +111,3 @@ enum err checkpoint_publish(struct env *env, const char *dir)
     checkpoint_paths(dir, path, path_new);
     return env_rename(env, path_new, path);
 }
-
-enum err checkpoint_replace(struct env *env, const char *dir, struct bytes content)
-{
-    int file;
-
-    TRY(checkpoint_prepare(env, dir, content, &file));
-    enum err e = sync_once(env_sync(env, file));
-    enum err closed = env_close(env, file);
-    TRY(e != OK ? e : closed);
-    TRY(checkpoint_publish(env, dir));
-    return sync_once(env_sync_dir(env, dir));
-}

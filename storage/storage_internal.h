@@ -492,8 +492,6 @@ enum err file_write_whole(struct env *env, const char *path, struct bytes conten
 enum err checkpoint_prepare(struct env *env, const char *dir, struct bytes content, int *file);
 /* B. It takes the old one's place. Durable with the next sync of the directory. */
 enum err checkpoint_publish(struct env *env, const char *dir);
-/* B. Both, durably. */
-enum err checkpoint_replace(struct env *env, const char *dir, struct bytes content);
 /* B. ERR_NOT_FOUND, ERR_LIMIT. */
 enum err file_read_whole(struct env *env, const char *path, struct buf *out);
 enum err log_dirs_make(struct env *env, const char *dir);
