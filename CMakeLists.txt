@@ -39,7 +39,8 @@ if(WEIR_WERROR)
 endif()
 add_compile_definitions(_GNU_SOURCE)
 if(WEIR_SANITIZE)
-  add_compile_options(-fsanitize=${WEIR_SANITIZE} -fno-sanitize-recover=all)
+  # -O1 -g1 halves the compile time, and reports still have files and lines.
+  add_compile_options(-O1 -g1 -fsanitize=${WEIR_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${WEIR_SANITIZE})
 else()
   # Some compilers predefine _FORTIFY_SOURCE, and redefining it is a warning.
