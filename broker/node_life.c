@@ -81,7 +81,8 @@ enum {
 
 static enum err level_open(struct core *c)
 {
-    c->at_level_1 = image_allows(c->image, FEATURE_LEVEL_1);
+    c->feature_level =
+        c->image == NULL ? FEATURE_LEVEL_0 : (enum feature_level)image_feature_level(c->image);
     return OK;
 }
 

@@ -15,6 +15,7 @@
 #include "base/hash_map.h"
 #include "base/list.h"
 #include "base/timer_wheel.h"
+#include "broker/core/feature_level.h"
 #include "broker/core/mailbox.h"
 #include "broker/core/memory_held.h"
 #include "broker/core/metrics.h"
@@ -115,11 +116,11 @@ struct core {
     struct env_poller *poller;
     struct mailbox mailbox;
     struct timer_wheel timers;
-    struct store *store;       /* NULL: this node keeps nothing (tests of the engine) */
-    const struct image *image; /* newest metadata this core has seen; broker/image/image.h */
-    bool at_level_1;   /* image_allows() FEATURE_LEVEL_1; for modules that cannot see images */
-    uint64_t image_us; /* when it came; 0: with the start */
-    uint64_t now_us;   /* read once per turn, and again after a wait */
+    struct store *store;              /* NULL: this node keeps nothing (tests of the engine) */
+    const struct image *image;        /* newest metadata this core has seen; broker/image/image.h */
+    enum feature_level feature_level; /* of `image`, for modules that cannot see images */
+    uint64_t image_us;                /* when it came; 0: with the start */
+    uint64_t now_us;                  /* read once per turn, and again after a wait */
     int64_t wall_ms;
     struct core_stats stats; /* broker/core/metrics.h */
 

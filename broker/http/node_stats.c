@@ -140,7 +140,7 @@ void stats_call_start(struct core *zero, int32_t node, uint64_t timeout_us, stru
     call->local = is_local ? summary_start(zero, call->summaries) : NULL;
     if (call->local != NULL) {
         call->local->local = call;
-    } else if (is_local || zero->peers == NULL || !zero->at_level_1) {
+    } else if (is_local || zero->peers == NULL || zero->feature_level < FEATURE_LEVEL_1) {
         call->failure.fire = not_started;
         core_timer(zero, &call->failure, 0);
     } else {

@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/uuid.h"
+#include "broker/core/feature_level.h"
 
 enum image_cleanup { CLEANUP_DELETE = 1, CLEANUP_COMPACT = 2 };
 
@@ -120,19 +121,6 @@ struct image_broker {
     bool starts_cordoned;  /* by its static settings; see broker/image/cordon.h */
     int16_t feature_level; /* the highest that it supports, as it has registered */
 };
-
-/* What nodes of several versions may write and send to each other. A new metadata record, log entry kind or peer message belongs
- * to a new level, and is produced only if image_allows() it. A receiver accepts it whatever its own image says, because that
- * image may lag. broker/metadata/metadata_level.h says when the level rises. */
-enum feature_level {
-    FEATURE_LEVEL_0, /* the first release with clusters */
-    FEATURE_LEVEL_1,
-    FEATURE_LEVEL_LATEST = FEATURE_LEVEL_1,
-};
-
-/* For the message that refuses a feature which image_allows() does not allow yet. */
-#define FEATURE_LEVEL_ADVICE \
-    "the cluster's feature level is too low: upgrade all nodes and unset weir.feature.level.max"
 
 struct image;
 

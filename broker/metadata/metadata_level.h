@@ -1,5 +1,5 @@
 /* broker/metadata/metadata_level.h: the controller raises the cluster's feature level (enum feature_level in
- * broker/image/image.h).
+ * broker/core/feature_level.h).
  *
  * RULE     The level is the lowest that any node supports. A node that is down counts with its last registration. A member of
  *          the metadata log that has not registered counts as level 0. The level never falls.

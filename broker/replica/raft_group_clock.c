@@ -73,7 +73,7 @@ void raft_group_clock_stop(struct raft_group *g)
 uint8_t raft_group_clock_announce(struct raft_group *g)
 {
     ASSERT(g->clock.real_us == g->core->now_us);
-    g->clock.slowdown = g->core->at_level_1 ? slowdown_of_core(g) : 1;
+    g->clock.slowdown = g->core->feature_level >= FEATURE_LEVEL_1 ? slowdown_of_core(g) : 1;
     return g->clock.slowdown;
 }
 

@@ -75,7 +75,7 @@ void raft_group_report_full_disk(struct raft_group *g, int32_t node)
     static const uint8_t report[] = {TYPE_REPORT};
 
     if (plog_state(g->log) != ERR_NOSPACE || g->leader == g->config.replica_id ||
-        !g->core->at_level_1) {
+        g->core->feature_level < FEATURE_LEVEL_1) {
         return;
     }
     struct raft_group_full_disks *f = state_of(g);

@@ -317,7 +317,7 @@ static void deliver(struct raft_group *g, const struct raft_out *out)
         m.body_count = entries_of(g, &message->append, body, &note.delta);
         bytes = message->append.span.bytes;
         note.slowdown = raft_group_clock_announce(g);
-        if (bytes > 0 && g->core->at_level_1) {
+        if (bytes > 0 && g->core->feature_level >= FEATURE_LEVEL_1) {
             note.append_ms =
                 plog_stamp_at(g->log, (int64_t)message->append.prev.index - note.delta).append_ms;
         }

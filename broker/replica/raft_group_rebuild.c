@@ -109,7 +109,8 @@ bool raft_group_rebuild_consider(struct raft_group *g)
         r->transferred_us = now_us;
         raft_group_transfer_leadership(g, any_other_voter(g));
     } else if (g->leader != 0 && g->leader != g->config.replica_id && !r->asking &&
-               r->unfit_last_us >= r->unfit_first_us + UNFIT_US && g->core->at_level_1) {
+               r->unfit_last_us >= r->unfit_first_us + UNFIT_US &&
+               g->core->feature_level >= FEATURE_LEVEL_1) {
         ask_leader(g);
     }
     return true;

@@ -411,7 +411,8 @@ static void tick(struct lanes_stage *s)
     for (int i = 0; i < s->cluster.count; i++) {
         struct partition *p = lanes_stage_partition(s, i);
 
-        if (p != NULL && p->replica.role.serving && p->core->at_level_1 && !p->core->stopping) {
+        if (p != NULL && p->replica.role.serving && p->core->feature_level >= FEATURE_LEVEL_1 &&
+            !p->core->stopping) {
             struct core *c = p->core;
 
             (void)core_act_as(c);

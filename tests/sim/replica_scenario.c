@@ -227,7 +227,7 @@ SCENARIO(a_silent_leader_is_replaced_within_a_second, SIM_FEW_SEEDS)
 static void crowd(struct replica_node_of *n, uint32_t others)
 {
     n->core->raft_groups_awake += others;
-    n->core->at_level_1 = true;
+    n->core->feature_level = FEATURE_LEVEL_LATEST;
 }
 
 static uint64_t newest_term(const struct replica_world *w)

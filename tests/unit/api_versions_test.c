@@ -19,7 +19,7 @@ static struct api_versions_response answer(struct arena *arena, int16_t version)
     node->broker_id = 7;
     core->node = node;
     CHECK_OK(image_edit_new(NULL, &e));
-    image_edit_feature_level(e, FEATURE_LEVEL_1);
+    image_edit_feature_level(e, FEATURE_LEVEL_LATEST);
     CHECK_OK(image_edit_finish(e, 42, &rq.image));
     api_versions_request_init(&in);
     api_versions_response_init(&out);
@@ -45,7 +45,7 @@ TEST(features_are_told_at_their_highest_level)
                   {BYTES("metadata.version"), 7, 33},
                   {BYTES("share.version"), 0, 2},
                   {BYTES("transaction.version"), 0, 2},
-                  {BYTES("weir.feature.level"), 0, 1}};
+                  {BYTES("weir.feature.level"), 0, 2}};
 
     for (int16_t version = 3; version <= 5; version++) {
         struct api_versions_response out = answer(arena, version);

@@ -1,0 +1,19 @@
+/* broker/core/feature_level.h: what nodes of different versions may write and send to each other.
+ *
+ * A new metadata record, stored field, log entry kind or peer message belongs to a new level. It is produced only once the
+ * cluster has that level: ask image_allows(), or compare core.feature_level in modules that cannot see images. A receiver accepts
+ * it whatever its own image says, because that image may lag. broker/metadata/metadata_level.h says when the level rises, and
+ * docs/upgrades.md lists what each level adds.
+ */
+#pragma once
+
+enum feature_level {
+    FEATURE_LEVEL_0, /* clusters */
+    FEATURE_LEVEL_1, /* security, share groups, failover with two replicas */
+    FEATURE_LEVEL_2, /* owners of background work, more state of share groups */
+    FEATURE_LEVEL_LATEST = FEATURE_LEVEL_2,
+};
+
+/* For the message that refuses a feature which the cluster's level does not allow yet. */
+#define FEATURE_LEVEL_ADVICE \
+    "the cluster's feature level is too low: upgrade all nodes and unset weir.feature.level.max"
