@@ -45,7 +45,7 @@ struct lane_index {
     struct timer retry, idle;
     struct list listeners;
     bool has_news; /* for them */
-    bool is_loaded, is_stuck, is_used;
+    bool is_loaded, has_load_failed, is_stuck, is_used;
     uint64_t generation, warned_us;
     struct lane_table table;
 
@@ -267,6 +267,9 @@ static void block_read(struct lane_index *x, struct task *t, enum err e)
 
 static void file_task_done(struct lane_index *x, struct task *t, enum err e)
 {
+    if (t->kind == TASK_LOAD) {
+        x->has_load_failed = e != OK && e != ERR_NOT_FOUND;
+    }
     if (e == ERR_NOT_FOUND) { /* the log has not made its directory yet */
         lane_index_wake_later(x);
     } else if (e != OK) {
@@ -654,6 +657,11 @@ const struct lane_table *lane_index_table(const struct lane_index *x, uint64_t *
 int64_t lane_index_goal(const struct lane_index *x)
 {
     return x->is_stuck ? x->table.end : indexable_end(x->partition);
+}
+
+bool lane_index_has_failed(const struct lane_index *x)
+{
+    return x->is_loaded ? x->is_stuck : x->has_load_failed;
 }
 
 const struct lane_detail *lane_index_detail(struct lane_index *x, const struct lane_block *b)

@@ -27,6 +27,8 @@ void lane_index_leave(struct lane_index *x, struct lane_listener *l);
 const struct lane_table *lane_index_table(const struct lane_index *x, uint64_t *generation);
 /* The index will soon reach this offset without further appends. */
 int64_t lane_index_goal(const struct lane_index *x);
+/* The last attempt to load the index or to extend it has failed. */
+bool lane_index_has_failed(const struct lane_index *x);
 /* The detail of a block of the table, valid until the listener's callback returns. NULL: wake() follows. */
 const struct lane_detail *lane_index_detail(struct lane_index *x, const struct lane_block *b);
 /* wake() follows after a pause: for a listener that has no memory. */

@@ -74,7 +74,8 @@ struct lanes_run {
 };
 
 /* The next records below `end` (the high watermark or the last stable offset), without taking them. Records below the log start
- * are passed over. ERR_NOT_FOUND: none is ready. ERR_AGAIN: the index is being read or built, and wake() follows. */
+ * are passed over. ERR_AGAIN: the index is being read or built, and wake() follows. ERR_NOT_FOUND: none is ready among the records
+ * that the index has reached. Only the position says how far that is; wake() follows when the index gets further. */
 enum err lanes_peek(struct lanes_reader *r, int64_t end, struct lanes_run *out);
 /* Takes the first `count` offsets of a run. The run may have been peeked in an earlier turn, if this reader was not used since. */
 void lanes_take(struct lanes_reader *r, const struct lanes_run *run, int64_t count);
@@ -82,11 +83,20 @@ void lanes_take(struct lanes_reader *r, const struct lanes_run *run, int64_t cou
 /* The clock by which records become due: the guarded wall clock, in ms. */
 int64_t lanes_now_ms(const struct partition *p);
 
-/* What is still to be yielded. */
+enum lanes_index_state {
+    LANES_INDEX_READY,  /* or the reader needs none */
+    LANES_INDEX_BEHIND, /* it is being loaded, or has not reached the reader's position yet */
+    LANES_INDEX_FAILED, /* it cannot follow the log, and tries again */
+};
+enum lanes_index_state lanes_index_state(struct lanes_reader *r);
+
+/* What is still to be yielded. Records that the index has not reached count as ready. */
 struct lanes_backlog {
     int64_t ready,
         scheduled; /* their sum is exact once the reader has caught up; the split may be an estimate */
     int64_t lowest_offset; /* none of them is below it; `end` if there is none */
+    bool
+        is_unknown; /* the index is behind the reader, so `ready` includes records that were yielded */
 };
 /* Reads nothing from disk. Costs a step per 4,096 records of an indexed backlog, so do not call it for every request. */
 struct lanes_backlog lanes_backlog(struct lanes_reader *r, int64_t end);

@@ -106,7 +106,7 @@ struct lanes_backlog lanes_backlog(struct lanes_reader *r, int64_t end)
     const int lanes = r->position.order == LANES_PRIORITY ? LANES_MAX : 1;
     struct counting c = {
         .reader = r, .floor = lanes_floor(r), .end = end, .sum.lowest_offset = end};
-    int64_t offset = INT64_MAX;
+    int64_t offset = INT64_MAX, highest = 0;
 
     c.now_ms = t == NULL ? 0 : lanes_now_ms(r->partition);
     if (t != NULL) {
@@ -114,14 +114,28 @@ struct lanes_backlog lanes_backlog(struct lanes_reader *r, int64_t end)
     }
     for (c.lane = 0; c.lane < lanes; c.lane++) {
         offset = MIN(offset, r->position.lanes[c.lane].offset);
+        highest = MAX(highest, r->position.lanes[c.lane].offset);
         if (t != NULL) {
             count_skipped(&c, t);
             count_fresh(&c, t);
         }
     }
-    count_unindexed(&c, t == NULL ? offset : MAX(offset, t->end));
-    if (t == NULL && lanes > 1) { /* any record may have been skipped */
-        c.sum.lowest_offset = MIN(c.floor, end);
-    }
+    /* Without the index, any record that a lane has passed may have been skipped. */
+    c.sum.is_unknown = t == NULL && lanes > 1 && highest > c.floor;
+    count_unindexed(&c, t != NULL ? MAX(offset, t->end) : lanes > 1 ? c.floor : offset);
     return c.sum;
+}
+
+enum lanes_index_state lanes_index_state(struct lanes_reader *r)
+{
+    if (r->index == NULL || !list_linked(&r->listener.link)) {
+        return LANES_INDEX_READY;
+    }
+    if (lane_index_has_failed(r->index)) {
+        return LANES_INDEX_FAILED;
+    }
+    const struct lane_table *t = lanes_table(r);
+
+    return t == NULL || t->end < r->position.lanes[0].offset ? LANES_INDEX_BEHIND
+                                                             : LANES_INDEX_READY;
 }

@@ -54,14 +54,22 @@ static bool may_work(const struct share_partition *sp)
            share_stored_pending(&sp->state) < SHARE_PENDING_MAX;
 }
 
-static bool may_take_new(const struct share_partition *sp)
+static enum share_limit limit_on_new(const struct share_partition *sp)
 {
     const struct share_state *s = &sp->state;
     int64_t waiting =
         s->records[SHARE_RECORD_WAITING] + s->records[SHARE_RECORD_DEAD] + s->keys.blocked;
 
-    return waiting < sp->settings.waiting_max &&
-           (waiting < WAITING_MIN || !share_core_is_full(sp->reader.shared));
+    if (waiting >= sp->settings.waiting_max) {
+        return SHARE_LIMIT_WAITING;
+    }
+    return waiting >= WAITING_MIN && share_core_is_full(sp->reader.shared) ? SHARE_LIMIT_MEMORY
+                                                                           : SHARE_LIMIT_NONE;
+}
+
+static bool may_take_new(const struct share_partition *sp)
+{
+    return limit_on_new(sp) == SHARE_LIMIT_NONE;
 }
 
 static int64_t free_locks(const struct share_partition *sp)
@@ -90,6 +98,31 @@ bool share_can_acquire(struct share_partition *sp)
            (sp->state.records[SHARE_RECORD_AVAILABLE] > 0 ||
             (sp->state.keys.starved.root != NULL && !sp->scan_is_interrupted) ||
             peek(sp, &run) == OK);
+}
+
+enum share_limit share_limit_reached(struct share_partition *sp)
+{
+    if (sp->lanes == NULL) {
+        return SHARE_LIMIT_NONE;
+    }
+    const struct share_state *s = &sp->state;
+    struct lanes_backlog backlog = lanes_backlog(sp->lanes, share_partition_end(sp));
+    bool has_new = backlog.ready > 0, is_starved = s->keys.starved.root != NULL;
+    enum lanes_index_state index = lanes_index_state(sp->lanes);
+
+    if (!has_new && !is_starved && s->records[SHARE_RECORD_AVAILABLE] == 0) {
+        return SHARE_LIMIT_NONE;
+    }
+    if (index != LANES_INDEX_READY && (has_new || is_starved)) {
+        return index == LANES_INDEX_FAILED ? SHARE_LIMIT_INDEX_FAILED : SHARE_LIMIT_INDEX_BEHIND;
+    }
+    if (has_new && !may_take_new(sp)) {
+        return limit_on_new(sp);
+    }
+    if (share_stored_pending(s) >= SHARE_PENDING_MAX) {
+        return SHARE_LIMIT_UNSAVED;
+    }
+    return free_locks(sp) > 0 ? SHARE_LIMIT_NONE : SHARE_LIMIT_LOCKS;
 }
 
 /* ---- the reply ---- */

@@ -53,8 +53,8 @@ static enum err scan_batch(struct scan *scan, int64_t end)
 static enum err scan_lanes(struct scan *scan)
 {
     struct share_partition *sp = scan->sp;
-    int64_t end =
-        MIN(lanes_position(sp->lanes)->lanes[0].offset, partition_high_watermark(sp->partition));
+    int64_t reached = lanes_position(sp->lanes)->lanes[0].offset;
+    int64_t end = MIN(reached, partition_high_watermark(sp->partition));
     struct lanes_run run;
 
     /* Lanes that have waited for the index are kept, so that they do not have to wait again. */
@@ -65,8 +65,9 @@ static enum err scan_lanes(struct scan *scan)
         enum err e = lanes_peek(sp->scan_lanes, end, &run);
 
         if (e == ERR_NOT_FOUND) {
-            scan->at = INT64_MAX;
-            return OK;
+            /* The index may be behind the group. What it has not reached was not searched. */
+            scan->at = lanes_position(sp->scan_lanes)->lanes[0].offset;
+            return scan->at < reached ? ERR_AGAIN : OK;
         }
         TRY(e);
         scan->at = run.offset;

@@ -315,7 +315,7 @@ void share_partition_describe(struct share_partition *sp, struct share_summary *
     int64_t lowest = MAX(backlog.lowest_offset, lanes_position(sp->lanes)->floor);
 
     out->start_offset = MAX(MIN(lowest, share_state_lowest(s)), plog_start(sp->partition->log));
-    out->lag = backlog.ready + unfinished(s);
+    out->lag = backlog.is_unknown ? -1 : backlog.ready + unfinished(s);
     out->depth = (struct share_depth){.ready = backlog.ready + s->records[SHARE_RECORD_AVAILABLE],
                                       .locked = s->records[SHARE_RECORD_LOCKED],
                                       .waiting = s->records[SHARE_RECORD_WAITING] - s->delayed +
