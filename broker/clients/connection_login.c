@@ -75,8 +75,10 @@ static void handshake_done(void *owner, const struct handshake_result *r)
         audit_certificate(c, r);
     }
     if (r->err != OK) {
-        /* A health check connects and closes. */
-        c->core->stats.tls_handshakes_failed += r->err != ERR_CLOSED;
+        if (r->err != ERR_CLOSED) { /* a health check connects and closes */
+            c->core->stats.tls_handshakes_failed++;
+            peer_login_note_refusal(c->core);
+        }
         connection_end(c, r->err == ERR_CLOSED ? NULL : r->reason);
         return;
     }

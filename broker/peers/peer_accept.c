@@ -15,8 +15,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/part.h"
+#include "broker/peers/peer_catch_up.h"
 #include "broker/peers/peer_guard.h"
-#include "broker/peers/peers_internal.h"
 #include "protocol/wire.h"
 
 static struct peer_inbound *guest_of(struct peer_link *l)
@@ -239,6 +239,9 @@ void peer_inbound_tick(struct peer_inbound *g)
         peer_link_end(&g->link, "timed out");
     } else if (!is_still_admitted(g)) {
         peer_link_end(&g->link, "its principal has lost ClusterAction");
+    } else if (g->catches_up && g->link.state == PEER_LINK_OPEN &&
+               !peer_catch_up_continues(g->link.core->peers, g)) {
+        peer_link_end(&g->link, "this node has the metadata to verify it now");
     } else if (silent == 0 && g->link.lane == PEER_BULK) {
         peer_link_sign(&g->link, PEER_FRAME_ECHO);
     }
@@ -265,7 +268,7 @@ static void offer_arrives(struct core *on, struct message *m)
     struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
     struct peer_node *n = on->peers == NULL ? NULL : peers_find(on->peers, g->node);
 
-    if (n == NULL) {
+    if (n == NULL || (g->catches_up && !peer_catch_up_takes(&n->lines[g->lane], g))) {
         turn_away(on, g, g->home, home_again);
         return;
     }
@@ -274,25 +277,54 @@ static void offer_arrives(struct core *on, struct message *m)
     go(g, on, g->home, home_again);
 }
 
+/* `theirs` is an offer of the other node. */
+static enum err check_offer(const struct peer_hello *mine, const struct peer_hello *theirs)
+{
+    bool is_used = (theirs->flags & PEER_CATCHES_UP) != 0
+                       ? (mine->flags & PEER_HAS_VERSION) != 0 && theirs->core == 0
+                       : (mine->flags & PEER_WANTS_OFFERS) != 0;
+
+    return is_used && theirs->cluster_id.len > 0
+               ? OK
+               : fail(ERR_USAGE, "it offers a connection that this node does not use");
+}
+
+/* `theirs` is the answer to an offer that this node made to catch up. */
+static enum err check_catch_up(const struct peers *p, const struct peer_inbound *g,
+                               const struct peer_hello *theirs)
+{
+    bool fits = theirs->node == peer_offer_node(g->offer) && theirs->core == 0 &&
+                (theirs->flags & PEER_IS_OFFER) == 0;
+
+    return fits && peer_catch_up_continues(p, g)
+               ? OK
+               : fail(ERR_USAGE, "node %d no longer needs the connection that it offered",
+                      p->hello.node);
+}
+
+static enum err check_greeting(const struct peers *p, const struct peer_inbound *g,
+                               const struct peer_hello *mine, const struct peer_hello *theirs)
+{
+    TRY(peer_hello_check(mine, theirs, false));
+    TRY(theirs->cluster_id.len > 0 ? check_twin(p, theirs) : OK);
+    if (theirs->lane >= PEER_LANES) {
+        return fail(ERR_USAGE, "it requests a connection type that this version does not support");
+    }
+    TRY(g->catches_up ? check_catch_up(p, g, theirs) : OK);
+    return (theirs->flags & PEER_IS_OFFER) != 0 ? check_offer(mine, theirs) : OK;
+}
+
 static void greeted(struct peer_link *l, const struct peer_hello *theirs)
 {
     struct peer_inbound *g = guest_of(l);
     struct core *zero = l->core;
     struct peers *p = zero->peers;
-    struct peer_hello h = p->hello;
+    struct peer_hello h = peers_hello(p);
     bool is_offer = (theirs->flags & PEER_IS_OFFER) != 0;
     char why[PEER_TALE_BYTES];
 
-    enum err e = peer_hello_check(&h, theirs, false);
-    e = e == OK && theirs->cluster_id.len > 0 ? check_twin(p, theirs) : e;
-    if (e == OK && theirs->lane >= PEER_LANES) {
-        e = fail(ERR_USAGE, "it requests a connection type that this version does not support");
-    }
-    if (e == OK && is_offer &&
-        (theirs->cluster_id.len == 0 || (h.flags & PEER_WANTS_OFFERS) == 0)) {
-        e = fail(ERR_USAGE, "it offers a connection that this node does not use");
-    }
-    if (e != OK) {
+    g->metadata_version = theirs->metadata_version;
+    if (check_greeting(p, g, &h, theirs) != OK) {
         (void)bytes_to_cstr(bytes_slice(bytes_of(err_reason()), 0, sizeof(why) - 1), why,
                             sizeof(why));
         h.refusal = bytes_of(why);
@@ -305,6 +337,12 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     if (!is_offer && peer_link_say(l, &h) != OK) {
         return;
     }
+    if (g->catches_up && theirs->lane == PEER_CONTROL) {
+        log_info("receiving metadata on a connection to a node that cannot be verified yet",
+                 "node=%d offset=%" PRId64 " own_offset=%" PRId64, theirs->node,
+                 theirs->metadata_version, h.metadata_version);
+    }
+    g->catches_up = g->catches_up || (is_offer && (theirs->flags & PEER_CATCHES_UP) != 0);
     g->id = ++p->guest_id;
     g->node = theirs->node;
     g->core = theirs->core;
@@ -314,7 +352,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     g->flags = theirs->flags;
     g->joining = theirs->cluster_id.len == 0;
     g->by_address = theirs->wanted == PEER_ANY_NODE;
-    l->lane = (enum peer_lane)theirs->lane;
+    g->lane = l->lane = (enum peer_lane)theirs->lane;
     l->frame_bytes_max = theirs->frame_bytes_max;
     l->feature_level = theirs->feature_level;
     peer_link_leave(l);

@@ -27,7 +27,7 @@ static struct peer_line *line_of(struct peer_link *l)
 
 static struct peer_hello hello_for(const struct peer_node *n)
 {
-    struct peer_hello h = n->peers->hello;
+    struct peer_hello h = peers_hello(n->peers);
 
     h.wanted = n->id < 0 ? PEER_ANY_NODE : n->id;
     h.cluster_id.len = n->id == PEER_WITHOUT_CLUSTER ? 0 : h.cluster_id.len;
@@ -75,7 +75,10 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     peer_link_sign(l, PEER_FRAME_BEAT);
     bool makes_offers =
         (h.flags & PEER_MAKES_OFFERS) != 0 && (theirs->flags & PEER_WANTS_OFFERS) != 0;
-    n->offer_cores = makes_offers && n->id >= 0 && h.cluster_id.len > 0 ? theirs->core_count : 0;
+    bool is_member = n->id >= 0 && h.cluster_id.len > 0;
+    n->offer_cores = makes_offers && is_member ? theirs->core_count : 0;
+    n->takes_catch_up = is_member && !n->is_data && l->core->index == 0 &&
+                        (h.flags & theirs->flags & PEER_HAS_VERSION) != 0;
     peer_offers_make(n);
 }
 

@@ -13,4 +13,14 @@ struct peer_guard {
     void (*cancel)(struct handshake *h);
     /* Does this caller have the right to be a node? */
     bool (*admits)(struct core *c, const struct caller *caller);
+
+    /* For peer_catch_up.h. */
+    /* Grows with every login and every node that any core refuses. */
+    uint32_t (*refusals)(const struct core *c);
+    /* The offset of the core's metadata; 0 without any. */
+    int64_t (*metadata_version)(const struct core *c);
+    /* The last controller that the core has heard of; negative if there is none. */
+    int32_t (*controller)(const struct core *c);
+    /* False if that node is known to be only a broker. */
+    bool (*may_control)(const struct core *c, int32_t node);
 };

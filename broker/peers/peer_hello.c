@@ -62,6 +62,9 @@ size_t peer_hello_write(uint8_t at[PEER_HELLO_BYTES_MAX], const struct peer_hell
     if (h->flags != 0) {
         wire_put_u8(&w, h->flags);
     }
+    if ((h->flags & PEER_HAS_VERSION) != 0) {
+        wire_put_u64(&w, (uint64_t)h->metadata_version);
+    }
     size_t len = (size_t)(w.at - at);
     wire_store_u16(length, (uint16_t)(len - FIXED_BYTES + CRC_BYTES));
     wire_put_u32(&w, crc32c(0, (struct bytes){at, len}));
@@ -84,6 +87,7 @@ static enum err read_fields(struct wire_reader *r, struct peer_hello *out)
     out->refusal = read_text(r, PEER_REFUSAL_BYTES_MAX);
     out->quorum_term = r->end - r->at >= (ptrdiff_t)sizeof(uint32_t) ? wire_u32(r) : 0;
     out->flags = r->at < r->end ? wire_u8(r) : 0;
+    out->metadata_version = (out->flags & PEER_HAS_VERSION) != 0 ? wire_i64(r) : 0;
     if (r->err != OK || out->node < 0 || out->quorum_term > INT32_MAX ||
         out->core >= out->core_count || out->core_count > CORES_MAX) {
         return ERR_MALFORMED;

@@ -28,6 +28,8 @@ enum peer_hello_flag {
     PEER_WANTS_OFFERS = 1, /* a dedicated controller */
     PEER_MAKES_OFFERS = 2, /* a dedicated broker with a secured inter-broker listener */
     PEER_IS_OFFER = 4,     /* this connection is one; lane and core are those that it is for */
+    PEER_HAS_VERSION = 8,  /* metadata_version is sent, and offers with the next flag are taken */
+    PEER_CATCHES_UP = 16,  /* this offer is one of peer_catch_up.h */
 };
 
 struct peer_hello {
@@ -43,6 +45,7 @@ struct peer_hello {
     struct bytes cluster_id;  /* empty: not in one yet */
     uint32_t quorum_term;     /* quorum_term.h */
     uint8_t flags;            /* enum peer_hello_flag */
+    int64_t metadata_version; /* offset of its metadata; 0 without PEER_HAS_VERSION */
     struct bytes refusal;     /* why the other must go; empty: it may stay */
 };
 

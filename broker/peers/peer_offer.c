@@ -1,4 +1,4 @@
-/* broker/peers/peer_offer.c: a broker opens the connections that a dedicated controller needs to it.
+/* broker/peers/peer_offer.c: a node opens the connections that another node needs to it.
  *
  * WHY    Every node sends on connections of its own. Kafka's controllers never connect to brokers, so their settings have no
  *        certificate or password for a secured inter-broker listener.
@@ -6,10 +6,12 @@
  *        controller takes the connection as if it had dialed, and the broker treats it as an incoming one.
  * COUNT  One for each lane and core of the controller. Core k of the broker serves the controller's cores k, k + its core count, ...
  *        An offer is made again when its connection has ended.
+ * ALSO   A node that lacks the metadata to verify the others makes offers too, for core 0 and for a short time: peer_catch_up.h.
  * OWNER  The core that dials. Offers are freed only with the core, so an incoming connection may point to one.
  */
 #include "base/mem.h"
-#include "broker/peers/peers_internal.h"
+#include "broker/peers/peer_catch_up.h"
+#include "broker/peers/peer_guard.h"
 
 struct peer_offer {
     struct list_link link; /* peers->offers */
@@ -18,7 +20,9 @@ struct peer_offer {
     int32_t node;
     uint16_t core, core_count; /* of the controller */
     bool is_taken;             /* it has become an incoming connection, which has not ended */
-    int wait, failures;        /* in ticks; since one last lived long */
+    bool catches_up;
+    uint32_t refusals;  /* peer_guard.h, when it was last made to catch up */
+    int wait, failures; /* in ticks; since one last lived long */
 };
 
 /* ---- the broker's side ---- */
@@ -48,10 +52,10 @@ static void connected(struct peer_link *l)
 static void secured(struct peer_link *l)
 {
     struct peer_offer *o = offer_of(l);
-    struct peer_hello h = o->peers->hello;
+    struct peer_hello h = peers_hello(o->peers);
     struct caller controller = CALLER_NODE;
 
-    h.flags |= PEER_IS_OFFER;
+    h.flags |= PEER_IS_OFFER | (o->catches_up ? PEER_CATCHES_UP : 0);
     h.wanted = o->node;
     h.lane = (uint8_t)l->lane;
     h.core = o->core;
@@ -67,6 +71,7 @@ static void secured(struct peer_link *l)
         return;
     }
     g->offer = o;
+    g->catches_up = o->catches_up;
     o->is_taken = true;
     l->state = PEER_LINK_CLOSED;
 }
@@ -79,6 +84,11 @@ static void ended(struct peer_link *l, const char *why)
 
 static const struct peer_link_user offering = {
     .connected = connected, .secured = secured, .ended = ended};
+
+int32_t peer_offer_node(const struct peer_offer *o)
+{
+    return o->node;
+}
 
 void peer_offer_returned(struct peer_offer *o)
 {
@@ -108,19 +118,37 @@ static struct peer_offer *find_or_add(struct peers *p, int32_t node, int core, e
     return o;
 }
 
+static bool is_due(const struct peer_offer *o)
+{
+    return o != NULL && !o->is_taken && o->wait == 0 && o->dial.state == PEER_LINK_CLOSED;
+}
+
 static void make_offer(struct peer_offer *o, const struct peer_node *n)
 {
     struct env_endpoint at = n->at;
 
-    if (o->is_taken || o->wait > 0 || o->dial.state != PEER_LINK_CLOSED) {
-        return;
-    }
     if (peer_is_name(at.host)) {
         memcpy(at.host, n->dialled.host, sizeof(n->dialled.host));
     }
-    o->core_count = n->offer_cores;
+    o->catches_up = n->offer_cores == 0;
+    o->core_count = o->catches_up ? 1 : n->offer_cores;
     if (peer_link_dial(o->peers->core, &o->dial, &at) != OK) {
         back_off(o);
+    }
+}
+
+static void offer_to_catch_up(const struct peer_node *n)
+{
+    const struct core *c = n->peers->core;
+    uint32_t refusals = c->node->peer_guard->refusals(c);
+
+    for (enum peer_lane lane = 0; refusals > 0 && lane < PEER_LANES; lane++) {
+        struct peer_offer *o = find_or_add(n->peers, n->id, 0, lane);
+
+        if (is_due(o) && o->refusals != refusals && peer_catch_up_wants(n, lane)) {
+            o->refusals = refusals;
+            make_offer(o, n);
+        }
     }
 }
 
@@ -131,11 +159,14 @@ void peer_offers_make(const struct peer_node *n)
     if (n->lines[PEER_CONTROL].link.state != PEER_LINK_OPEN) {
         return;
     }
+    if (n->offer_cores == 0 && n->takes_catch_up) {
+        offer_to_catch_up(n);
+    }
     for (int core = c->index; core < n->offer_cores; core += node_core_count(c->node)) {
         for (enum peer_lane lane = 0; lane < PEER_LANES; lane++) {
             struct peer_offer *o = find_or_add(n->peers, n->id, core, lane);
 
-            if (o != NULL) {
+            if (is_due(o)) {
                 make_offer(o, n);
             }
         }

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "broker/config/listener_protocol.h"
 #include "broker/core/memory_held.h"
+#include "broker/peers/peer_guard.h"
 #include "broker/peers/peers_internal.h"
 
 #include <stdio.h>
@@ -124,6 +125,18 @@ static uint8_t hello_flags(const struct node *n)
     bool is_secured =
         listener_protocol(n->config, inter_broker_listener(n->config)) != SECURITY_PLAINTEXT;
     return is_secured && !n->is_controller ? PEER_MAKES_OFFERS : 0;
+}
+
+struct peer_hello peers_hello(const struct peers *p)
+{
+    const struct peer_guard *guard = p->core->node->peer_guard;
+    struct peer_hello h = p->hello;
+
+    if (guard != NULL) {
+        h.flags |= PEER_HAS_VERSION;
+        h.metadata_version = guard->metadata_version(p->core);
+    }
+    return h;
 }
 
 enum err peers_join(struct core *c, const struct peer_cluster *cluster)

@@ -4,7 +4,7 @@
  *     peer_dial.c    connections that this core makes: one per node and lane
  *     peer_name.c    where a host name leads
  *     peer_accept.c    connections that other nodes make: their way from the listener to a core
- *     peer_offer.c   connections that a broker makes on behalf of a dedicated controller
+ *     peer_offer.c   connections that this node makes on behalf of another; peer_catch_up.c: for want of metadata
  *     peer_arrive.c  messages to the cores they are for
  *     peer_call.c    questions and answers
  *     peer_link.c    one connection; peer_output.c, peer_frame.c, peer_hello.c: its bytes
@@ -70,6 +70,7 @@ struct peer_node {
         *data; /* the same node at its address for records: peers_know_data(); or NULL */
     bool is_data;
     uint16_t offer_cores;   /* of a node that this one makes offers to; else 0 */
+    bool takes_catch_up;    /* by its last greeting; only on core 0 */
     int refusals;           /* failed attempts of the connection for control */
     bool alive, alive_told; /* to the takers */
     struct peer_naming naming;
@@ -91,6 +92,9 @@ struct peer_inbound {
     uint64_t id;
     int32_t node;
     uint16_t core, core_count; /* of the other node: the core that dialled */
+    enum peer_lane lane;
+    int64_t metadata_version; /* of its greeting */
+    bool catches_up;          /* it is an offer of peer_catch_up.h, made or received */
     uint64_t incarnation;
     struct uuid directory_id;
     bool joining;        /* is in no cluster: may only ask */
@@ -137,6 +141,8 @@ struct peers {
 struct peer_node *peers_find(const struct peers *p, int32_t node);
 /* The node, or its twin for records, that this message goes to. NULL: it is not known. */
 struct peer_node *peers_route(const struct peers *p, const struct peer_message *m);
+/* This node's greeting as of now. */
+struct peer_hello peers_hello(const struct peers *p);
 /* The timer of beats runs while there is somebody to hear them. */
 void peers_wake(struct peers *p);
 /* Tells peers->refused; `dialled` as in struct peer_refusal. */
@@ -171,6 +177,8 @@ void peer_names_free(struct peers *p);
 /* peer_offer.c */
 void peer_offers_make(const struct peer_node *n);
 void peer_offers_tick(struct peers *p);
+/* The node that it was made to. */
+int32_t peer_offer_node(const struct peer_offer *o);
 /* The incoming connection that it had become has ended. */
 void peer_offer_returned(struct peer_offer *o);
 void peer_offers_let_go(struct peers *p);

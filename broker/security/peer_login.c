@@ -16,6 +16,8 @@
 #include "broker/security/sasl_settings.h"
 #include "protocol/sasl/credentials.h"
 
+#include <stdatomic.h>
+
 enum { CREDENTIALS_BYTES_MAX = 8 << 20 };
 
 /* A listener of other nodes. */
@@ -26,12 +28,18 @@ struct route {
     struct bytes problem; /* why there are no credentials; else null */
 };
 
-/* Immutable after startup. */
+/* Immutable after startup, except for the counter. */
 struct peer_login {
     struct peer_guard guard;
     struct route to_broker, to_controller;
     struct arena arena;
+    _Atomic uint32_t refusals;
 };
+
+static struct peer_login *login_of(const struct core *c)
+{
+    return CONTAINER_OF(c->node->peer_guard, struct peer_login, guard);
+}
 
 /* ---- dialing ---- */
 
@@ -76,7 +84,7 @@ static struct bytes registered_listener(const struct image *image, const struct 
 static const struct route *route_to(const struct core *c, const struct env_endpoint *at,
                                     int failures)
 {
-    const struct peer_login *p = CONTAINER_OF(c->node->peer_guard, struct peer_login, guard);
+    const struct peer_login *p = login_of(c);
     struct bytes listener = registered_listener(c->image, at);
 
     if (p->to_controller.listener.len == 0) {
@@ -116,6 +124,13 @@ static enum err secure(struct peer_link *l, const struct env_endpoint *at, int f
 
 /* ---- being dialed ---- */
 
+void peer_login_note_refusal(struct core *c)
+{
+    if (c->node->peer_guard != NULL) {
+        atomic_fetch_add_explicit(&login_of(c)->refusals, 1, memory_order_relaxed);
+    }
+}
+
 bool peer_login_admit(struct core *c, const struct caller *caller)
 {
     struct caller classified = *caller;
@@ -124,6 +139,7 @@ bool peer_login_admit(struct core *c, const struct caller *caller)
     if (caller_allowed(&classified, c->image, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
         return true;
     }
+    peer_login_note_refusal(c);
     audit_record(c, &(struct audit_event){.kind = AUDIT_DENIED,
                                           .principal = caller_principal(caller),
                                           .listener = caller->listener,
@@ -133,6 +149,36 @@ bool peer_login_admit(struct core *c, const struct caller *caller)
                                           .resource_type = BYTES("Cluster"),
                                           .resource = ACL_CLUSTER_NAME});
     return false;
+}
+
+/* ---- catching up ---- */
+
+static uint32_t refusals(const struct core *c)
+{
+    return atomic_load_explicit(&login_of(c)->refusals, memory_order_relaxed);
+}
+
+static int64_t metadata_version(const struct core *c)
+{
+    return c->image == NULL ? 0 : image_version(c->image);
+}
+
+static int32_t controller(const struct core *c)
+{
+    return c->image == NULL ? -1 : image_controller_id(c->image);
+}
+
+static bool may_control(const struct core *c, int32_t node)
+{
+    const struct node_options *o = &c->node->options;
+    const struct image_broker *b = c->image == NULL ? NULL : image_broker_find(c->image, node);
+
+    for (int i = 0; i < o->voter_count; i++) {
+        if (o->voters[i].node == node) {
+            return true;
+        }
+    }
+    return b == NULL || !b->never_controls;
 }
 
 /* ---- life ---- */
@@ -169,7 +215,13 @@ enum err peer_login_open(struct core *c)
     if (p == NULL) {
         return fail(ERR_NOMEM, "out of memory for this node's credentials");
     }
-    p->guard = (struct peer_guard){secure, handshake_cancel, peer_login_admit};
+    p->guard = (struct peer_guard){.secure = secure,
+                                   .cancel = handshake_cancel,
+                                   .admits = peer_login_admit,
+                                   .refusals = refusals,
+                                   .metadata_version = metadata_version,
+                                   .controller = controller,
+                                   .may_control = may_control};
     arena_init(&p->arena, CREDENTIALS_BYTES_MAX);
     n->peer_guard = &p->guard;
     TRY(route_open(n, p, &p->to_broker, inter_broker_listener(n->config)));
@@ -179,7 +231,7 @@ enum err peer_login_open(struct core *c)
 void peer_login_free(struct core *c)
 {
     if (c->node->peer_guard != NULL) {
-        struct peer_login *p = CONTAINER_OF(c->node->peer_guard, struct peer_login, guard);
+        struct peer_login *p = login_of(c);
 
         arena_deinit(&p->arena);
         mem_free(p);

@@ -9,6 +9,7 @@
  *
  * The node that is dialed accepts the greeting only on a listener for nodes, after authentication, and from a principal with
  * ClusterAction. A new cluster has neither ACLs nor SCRAM users, so its nodes must be in super.users.
+ * A node whose metadata is too old for that check gets the metadata another way: broker/peers/peer_catch_up.h.
  */
 #pragma once
 
@@ -17,6 +18,8 @@
 
 /* May the caller act as a node? A denial is audited. */
 bool peer_login_admit(struct core *c, const struct caller *caller);
+/* A login has failed on this core. It may have been that of a node whose credentials this one does not know yet. */
+void peer_login_note_refusal(struct core *c);
 
 /* Parts of a core's life, after node_tls_open() and after handshakes_free(). ERR_USAGE: a node of a cluster lacks credentials. */
 enum err peer_login_open(struct core *c);

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "broker/security/audit.h"
 #include "broker/security/login.h"
+#include "broker/security/peer_login.h"
 #include "broker/security/sasl_internal.h"
 
 #include <stdio.h>
@@ -94,6 +95,7 @@ static void report_failure(struct request *rq, struct bytes mechanism, struct by
     };
 
     rq->core->stats.sasl_logins_failed++;
+    peer_login_note_refusal(rq->core);
     log_info("authentication failed",
              "client=%s listener=%.*s mechanism=%.*s reason=\"%s\" user=\"%.*s\"",
              rq->caller.peer.host, BYTES_ARG(rq->caller.listener), BYTES_ARG(event.mechanism),

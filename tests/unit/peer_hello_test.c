@@ -51,12 +51,28 @@ TEST(a_greeting_is_read_as_it_was_written)
     CHECK_ERR(peer_hello_read((struct bytes){at, len + 1}, &got), ERR_MALFORMED);
 }
 
+TEST(the_metadata_version_travels_only_with_its_flag)
+{
+    uint8_t at[PEER_HELLO_BYTES_MAX];
+    struct peer_hello h = hello_of(7, 8), got;
+
+    h.metadata_version = INT64_C(1) << 40;
+    h.flags = PEER_WANTS_OFFERS;
+    CHECK_OK(peer_hello_read((struct bytes){at, peer_hello_write(at, &h)}, &got));
+    CHECK_EQ(got.metadata_version, 0);
+    h.flags |= PEER_HAS_VERSION;
+    CHECK_OK(peer_hello_read((struct bytes){at, peer_hello_write(at, &h)}, &got));
+    CHECK_EQ(got.metadata_version, h.metadata_version);
+    CHECK_EQ(got.flags, h.flags);
+}
+
 TEST(the_longest_greeting_fits)
 {
     uint8_t at[PEER_HELLO_BYTES_MAX], text[2 * PEER_HELLO_BYTES_MAX];
     struct peer_hello h = hello_of(7, 8), got;
 
     memset(text, 'x', sizeof(text));
+    h.flags = PEER_HAS_VERSION;
     h.cluster_id = h.refusal = (struct bytes){text, sizeof(text)};
     size_t len = peer_hello_write(at, &h);
     CHECK_OK(peer_hello_read((struct bytes){at, len}, &got));

@@ -1,0 +1,66 @@
+/* broker/peers/peer_catch_up.c: decides when a connection is offered, taken and closed. The header has the rules. */
+#include "broker/peers/peer_catch_up.h"
+
+#include "broker/peers/peer_guard.h"
+
+static int64_t own_version(const struct peers *p)
+{
+    return p->core->node->peer_guard->metadata_version(p->core);
+}
+
+static bool is_control_of(const struct peer_inbound *g, int32_t node)
+{
+    return g->node == node && g->core == 0 && g->lane == PEER_CONTROL && !g->joining &&
+           !g->by_address;
+}
+
+/* Connections that catch up are no evidence, because this node has not checked who is at their other end. */
+static bool is_behind(const struct peers *p)
+{
+    const struct node *self = p->core->node;
+    int32_t controller = self->peer_guard->controller(p->core);
+    bool hears_controller = controller == self->broker_id;
+
+    list_for_each (&p->guests_in, link) {
+        const struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, in_link);
+
+        if (g->catches_up) {
+            continue;
+        }
+        if (g->metadata_version > own_version(p)) {
+            return true;
+        }
+        hears_controller = hears_controller || is_control_of(g, controller);
+    }
+    return !hears_controller;
+}
+
+static bool has_control_from(const struct peers *p, int32_t node)
+{
+    list_for_each (&p->guests_in, link) {
+        if (is_control_of(CONTAINER_OF(link, struct peer_inbound, in_link), node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool peer_catch_up_wants(const struct peer_node *n, enum peer_lane lane)
+{
+    const struct peers *p = n->peers;
+
+    /* The bulk lane comes second, because it ends whenever the control lane is replaced. */
+    return has_control_from(p, n->id) == (lane == PEER_BULK) &&
+           p->core->node->peer_guard->may_control(p->core, n->id) && is_behind(p);
+}
+
+bool peer_catch_up_takes(const struct peer_line *line, const struct peer_inbound *g)
+{
+    return line->link.state != PEER_LINK_OPEN &&
+           own_version(line->node->peers) > g->metadata_version;
+}
+
+bool peer_catch_up_continues(const struct peers *p, const struct peer_inbound *g)
+{
+    return g->metadata_version > own_version(p) && is_behind(p);
+}

@@ -1,0 +1,150 @@
+#!/usr/bin/env python3
+"""A node whose metadata is too old to verify the other nodes rejoins a secured cluster, and lets nobody else in meanwhile.
+
+    secured_rejoin_test.py [part of a test's name]
+"""
+import shutil
+import signal
+import sys
+
+import certificates
+from certificates import broker_settings
+from node import Tests
+from sasl import SHA_256, entry
+from tls_cluster_test import cluster_of, is_turned_away, protocols, voters
+from tls_node import AUTHORIZER, until
+
+CATCHES_UP = "receiving metadata on a connection to a node that cannot be verified yet"
+SMALL = {"offsets.topic.num.partitions": 1, "weir.audit.enable": "false"}
+
+
+def jaas(user, password):
+    return {"sasl.jaas.config": entry(SHA_256, f'username="{user}" password="{password}"')}
+
+
+def with_scram(cluster, *users):
+    """The users exist from the start, with their name as password."""
+    cluster.set({**SMALL, **protocols(CLIENT="SASL_PLAINTEXT", INTERNAL="SASL_PLAINTEXT", CONTROLLER="SASL_PLAINTEXT"),
+                 "sasl.enabled.mechanisms": SHA_256, "sasl.mechanism.controller.protocol": SHA_256,
+                 "sasl.mechanism.inter.broker.protocol": SHA_256, "controller.listener.names": "CONTROLLER",
+                 "weir.sasl.scram.initial.users": ",".join(f"{SHA_256}=[name={user},password={user}]" for user in ("admin", *users))})
+    cluster.client = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": SHA_256, **jaas("admin", "admin")}
+    for member in cluster.members:
+        member.listen("CLIENT", "INTERNAL", "CONTROLLER")
+
+
+def replace_disk(member):
+    member.stop(signal.SIGKILL)
+    shutil.rmtree(member.base)
+
+
+def rejoins(member):
+    member.start()
+    before = member.serving()
+    until(lambda: CATCHES_UP in member.logged() and member.serving() > before, f"node {member.number} rejoins")
+
+
+def cluster_action_by_acl_with_mutual_tls():
+    with cluster_of(4) as cluster:
+        founders, new = cluster.members[:3], cluster.members[3]
+        first, _, third = founders
+        for member in cluster.members:
+            member.listen("CLIENT", "INTERNAL", "CONTROLLER")
+        cluster.set({**SMALL, **protocols(CLIENT="SSL", INTERNAL="SSL", CONTROLLER="SSL"), **broker_settings(cluster.node),
+                     "controller.listener.names": "CONTROLLER", "ssl.client.auth": "required",
+                     "authorizer.class.name": AUTHORIZER, "super.users": "User:CN=admin;User:CN=node"})
+        cluster.set(voters(founders), founders)
+        cluster.client.update(broker_settings(cluster.ca.issue("admin")))
+        cluster.start(founders)
+        cluster.weir(first, "acl", "add", "User:CN=node", "--operation", "ClusterAction", "--cluster")
+        cluster.set({"super.users": "User:CN=admin"})
+
+        replace_disk(third)
+        for member in founders[:2]:
+            member.process.send_signal(signal.SIGSTOP)  # so that the empty node stays empty
+        third.start()
+        until(lambda: third.logged().count("ready in") == 2, "the empty node listens")
+        assert is_turned_away(third, "CONTROLLER", cluster.ca.context(cluster.ca.issue("alice")), "without ClusterAction")
+        for member in founders[:2]:
+            member.process.send_signal(signal.SIGCONT)
+        until(lambda: third.serving() == 2, "the empty node rejoins")
+
+        new.settings["weir.seeds"] = first.at("INTERNAL")
+        rejoins(new)
+        cluster.check_replication(cluster.members)
+        assert CATCHES_UP in third.logged() and CATCHES_UP not in first.logged()
+
+
+def the_password_changed_while_a_node_was_down():
+    """Only one other voter is up, so there is no controller until the returning node votes."""
+    with cluster_of(3) as cluster:
+        first, second, third = cluster.members
+        with_scram(cluster)
+        cluster.set({**voters(cluster.members), **jaas("node", "old")})
+        cluster.start()
+        until(lambda: "node" in cluster.weir(third, "user", "list"), "the nodes' user is stored")
+        third.stop()
+        cluster.weir(first, "user", "password", "node", stdin="new\n")
+        cluster.set(jaas("node", "new"))
+        first.stop()
+        second.stop()
+        first.start()
+        rejoins(third)
+        cluster.restart(first)
+        second.start()
+        cluster.check_replication(cluster.members)
+
+
+def dedicated_controllers_with_one_user_each():
+    with cluster_of(4) as cluster:
+        controllers, broker = cluster.members[:3], cluster.members[3]
+        with_scram(cluster, *(f"n{member.number}" for member in cluster.members))
+        for member in cluster.members:
+            member.settings.update(jaas(f"n{member.number}", f"n{member.number}"))
+        for member in controllers:
+            member.listen("CONTROLLER")
+        broker.listen("CLIENT", "INTERNAL")
+        cluster.set({**voters(controllers), "process.roles": "controller"})
+        broker.settings["process.roles"] = "broker"
+        cluster.start()
+        until(lambda: "n4" in cluster.weir(broker, "user", "list"), "the users are stored")
+        cluster.set({"weir.sasl.scram.initial.users": ""})
+        replace_disk(controllers[2])
+        rejoins(controllers[2])
+        replace_disk(broker)
+        broker.start()
+        until(lambda: broker.serving() == 2, "the broker rejoins")
+        until(lambda: cluster.weir(broker, "raft", "status", "-o", "csv").count(",voter,") == 2, "all controllers vote")
+
+
+def a_node_that_lost_its_right_stays_out():
+    """It can still be dialed, and the others refuse it all the time, so they would offer if that were enough."""
+    with cluster_of(3) as cluster:
+        first, second, third = cluster.members
+        with_scram(cluster, "n1", "n2", "n3")
+        for member in cluster.members:
+            member.settings.update(jaas(f"n{member.number}", f"n{member.number}"))
+        cluster.set({**voters(cluster.members), "authorizer.class.name": AUTHORIZER, "super.users": "User:admin;User:n1;User:n2;User:n3"})
+        cluster.start()
+        cluster.weir(first, "acl", "add", "User:n1", "--operation", "ClusterAction", "--cluster")
+        cluster.set({"super.users": "User:admin;User:n1;User:n2"}, [first, second])
+        third.stop()
+        cluster.restart(first)
+        cluster.restart(second)
+        cluster.weir(first, "topic", "create", "later", "-r", "1")
+        third.start()
+        until(lambda: "without ClusterAction" in first.logged() and "without ClusterAction" in second.logged(), "the refusals")
+        cluster.restart(second, signal.SIGKILL)  # no controller for a while
+        assert third.serving() == 1 and not any(CATCHES_UP in member.logged() for member in cluster.members)
+        cluster.weir(first, "acl", "add", "User:n3", "--operation", "ClusterAction", "--cluster")
+        until(lambda: third.serving() == 2, "the node is let in again")
+
+
+tests = Tests()
+for case in (cluster_action_by_acl_with_mutual_tls, the_password_changed_while_a_node_was_down,
+             dedicated_controllers_with_one_user_each, a_node_that_lost_its_right_stays_out):
+    if not certificates.available():
+        tests.skip(case.__name__, "openssl is not installed")
+    elif len(sys.argv) == 1 or sys.argv[1] in case.__name__:
+        tests.test(case)
+tests.end()
