@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """The ACL APIs, and the rules that take more than one request to show. acl_matrix_test.py has the access of each API.
 
-    [WEIR_OLD=path/to/a/build/of/level/0] acl_test.py [long]
+    [WEIR_LEVEL_0=path/to/a/build/of/level/0] acl_test.py [long]
 
-Without WEIR_OLD the mixed cluster is skipped. With `long`, a node is filled with 200,000 ACLs.
+Without WEIR_LEVEL_0 the mixed cluster is skipped. With `long`, a node is filled with 200,000 ACLs.
 """
 import contextlib
 import signal
@@ -34,8 +34,8 @@ from ask import GROUP, Client, accept, patiently
 from batch import batch
 from cli import until
 from cluster_test import Member
-from feature_level_test import OLD
 from node import WEIR, Node, Tests, free_port
+from releases import LEVEL_0
 from share_protocol_test import ACCEPT, ack, acquired, heartbeat, offsets, reset
 
 DENIED = "TOPIC_AUTHORIZATION_FAILED"
@@ -241,7 +241,7 @@ def plain_pair(binaries, settings):
         nodes = [Member(i + 1, folder, voters, binary) for i, binary in enumerate(binaries)]
         try:
             for node, own in zip(nodes, settings, strict=True):
-                hold = ["weir.feature.level.max=0"] if OLD in binaries and node.binary == WEIR else []
+                hold = ["weir.feature.level.max=0"] if LEVEL_0 in binaries and node.binary == WEIR else []
                 with open(f"{folder}/{node.number}.properties", "a", encoding="utf-8") as file:
                     file.write("\n".join((*own, *hold)).replace("{at}", node.at))
                 node.start()
@@ -290,13 +290,13 @@ def main():
     tests.test(a_controller_without_an_authorizer_gives_no_rights, (WEIR, WEIR))
     if "long" in sys.argv:
         tests.test(a_cluster_has_a_bounded_number)
-    if OLD:
-        tests.test(a_controller_without_an_authorizer_gives_no_rights, (OLD, WEIR))
+    if LEVEL_0:
+        tests.test(a_controller_without_an_authorizer_gives_no_rights, (LEVEL_0, WEIR))
         for settings in ((), (AUTHORIZER, "allow.everyone.if.no.acl.found=true")):
-            tests.test(old_and_new_nodes_forward_to_each_other, (OLD, WEIR), settings)
-            tests.test(old_and_new_nodes_forward_to_each_other, (WEIR, OLD), settings)
+            tests.test(old_and_new_nodes_forward_to_each_other, (LEVEL_0, WEIR), settings)
+            tests.test(old_and_new_nodes_forward_to_each_other, (WEIR, LEVEL_0), settings)
     else:
-        tests.skip("old and new nodes", "WEIR_OLD is not set")
+        tests.skip("old and new nodes", "WEIR_LEVEL_0 is not set")
     tests.end()
 
 

@@ -1,12 +1,10 @@
 #!/usr/bin/env python3
 """The cluster's feature level rises when every node supports it, can be held back, and keeps older nodes out afterwards.
 
-    [WEIR_OLD=path/to/a/build/of/level/0] feature_level_test.py
-
-Without WEIR_OLD the rolling upgrade is skipped.
+Without the binaries of releases.py, the tests with earlier releases are skipped.
 """
-import os
 import pathlib
+import re
 import signal
 import subprocess
 import tempfile
@@ -14,8 +12,8 @@ import tempfile
 from ask import Client
 from join_test import Joining, nodes_of, refusal, voters, wait_until
 from node import WAIT_S, WEIR, Tests, run
+from releases import LAST, LAST_LEVEL, LATEST_LEVEL, LEVEL_0
 
-OLD = os.path.abspath(os.environ["WEIR_OLD"]) if os.environ.get("WEIR_OLD") else None
 HOLD = ["--set", "weir.feature.level.max=0"]
 
 
@@ -58,12 +56,12 @@ def a_single_node_is_at_its_level_at_once(folder):
     try:
         assert level_after_a_change(node, "held") == 0
         restart(node, WEIR)
-        assert level(node) == 1
-        assert level_after_a_change(node, "raised") == 1
+        assert level(node) == LATEST_LEVEL
+        assert level_after_a_change(node, "raised") == LATEST_LEVEL
     finally:
         assert node.end() == 0
     node.command += HOLD
-    assert "at feature level 1 already" in refusal(node)
+    assert f"at feature level {LATEST_LEVEL} already" in refusal(node)
 
 
 def a_node_that_is_down_holds_the_level(folder):
@@ -79,30 +77,34 @@ def a_node_that_is_down_holds_the_level(folder):
         wait_until(lambda: any("level=0 node=3" in log_of(node) for node in nodes), "no log says which node holds the level")
         third.command = third.command[:6]
         third.begin().wait()
-        wait_until(lambda: [level(node) for node in nodes] == [1, 1, 1], "the level does not rise")
+        wait_until(lambda: [level(node) for node in nodes] == [LATEST_LEVEL] * 3, "the level does not rise")
         nodes.append(Joining(f"{folder}/late", "--seed", second.at, *HOLD).begin())
-        wait_until(lambda: "supports feature level 0, but the cluster is at level 1" in log_of(nodes[3]), "it is not told why")
+        wait_until(lambda: f"supports feature level 0, but the cluster is at level {LATEST_LEVEL}" in log_of(nodes[3]),
+                   "it is not told why")
     finally:
         for node in nodes:
             node.end()
 
 
-def an_upgrade_can_be_rolled_back_until_the_level_rises(folder):
-    nodes = three_nodes(f"{folder}/old", OLD)
+def an_upgrade_can_be_rolled_back_until_the_level_rises(folder, old, old_level):
+    nodes = three_nodes(f"{folder}/old-{old_level}", old)
+    hold = ["--set", f"weir.feature.level.max={old_level}"]
     try:
         wait_until(lambda: voters(nodes[0].at) == nodes_of(nodes[0].at) == [1, 2, 3], "not all nodes vote")
         run(WEIR, "topic", "create", "kept", "-r", "3", "-b", nodes[0].at)
         run(WEIR, "produce", "kept", "one", "-b", nodes[0].at)
-        for step, (node, binary, options) in enumerate(((2, WEIR, HOLD), (1, WEIR, []), (0, WEIR, []), (1, OLD, []), (2, WEIR, []))):
+        for step, (node, binary, options) in enumerate(((2, WEIR, hold), (1, WEIR, []), (0, WEIR, []), (1, old, []), (2, WEIR, []))):
             restart(nodes[node], binary, *options)
-            assert level_after_a_change(nodes[2], f"step-{step}") == 0, step
+            assert level_after_a_change(nodes[2], f"step-{step}") == old_level, step
         restart(nodes[1], WEIR)
-        wait_until(lambda: [level(node) for node in nodes] == [1, 1, 1], "the level does not rise")
+        wait_until(lambda: [level(node) for node in nodes] == [LATEST_LEVEL] * 3, "the level does not rise")
         assert nodes[1].end() == 0
-        nodes[1].command[0] = OLD
+        nodes[1].command[0] = old
         nodes[1].begin()
-        wait_until(lambda: "the cluster uses level 1: run a later version" in log_of(nodes[1]), "the old build is not told why")
-        restart(nodes[1], WEIR)
+        wait_until(lambda: re.search("run (a later|that) version", log_of(nodes[1])), "the old build is not told why")
+        nodes[1].end()  # from level 1 on, it has exited by itself
+        nodes[1].command[0] = WEIR
+        nodes[1].begin().wait()
         assert run(WEIR, "consume", "kept", "-e", "-b", nodes[1].at) == b"one\n"
     finally:
         for node in nodes:
@@ -114,10 +116,11 @@ def main():
     with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
         tests.test(a_single_node_is_at_its_level_at_once, folder)
         tests.test(a_node_that_is_down_holds_the_level, folder)
-        if OLD:
-            tests.test(an_upgrade_can_be_rolled_back_until_the_level_rises, folder)
-        else:
-            tests.skip("a rolling upgrade", "WEIR_OLD names no older build")
+        for old, old_level in (LEVEL_0, 0), (LAST, LAST_LEVEL):
+            if old:
+                tests.test(an_upgrade_can_be_rolled_back_until_the_level_rises, folder, old, old_level)
+            else:
+                tests.skip(f"an upgrade from level {old_level}", "the earlier release was not built")
     tests.end()
 
 

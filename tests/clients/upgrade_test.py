@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """Three nodes of an older build are replaced one by one by this one, under a librdkafka producer and a group that commits. In
 between, nodes of both builds elect leaders, make topics and move partitions together. Nothing is lost, no client has an error.
-The old nodes start on released/format-3-cluster.tar.xz. Its content is checked after every step, and each step commits a
-transaction that was begun before it.
+The old nodes start on an archive that their release wrote: the last release on a secured cluster with queues. Its content is
+checked after every step, and each step commits a transaction that was begun before it.
 
-    WEIR_OLD=path/to/older/weir upgrade_test.py [records]
+    WEIR_OLD=path/to/the/last/release WEIR_LEVEL_0=path/to/29774cf upgrade_test.py [records]
 
-Without WEIR_OLD it is skipped. `tools/dev suite upgrade` builds the last release and runs this test with it.
+A release without a binary is skipped. `tools/dev suite upgrade` builds both and runs this test with them.
 """
 import os
 import pathlib
@@ -18,13 +18,15 @@ from cluster_change_test import move, write_meanwhile
 from cluster_test import NODES, create, wait_for_replicas, weir
 from kill_test import RDKAFKA
 from node import WEIR, Tests
-from transaction_test import Producer, repeat
+from releases import LAST, LATEST_LEVEL, LEVEL_0
+from transaction_test import Producer, repeat, wait_until
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "released"))
 import format_3_cluster
+import format_4
+import format_4_secured
 import three_nodes
 
-OLD = os.environ.get("WEIR_OLD", "")
 HOMES = ([2, 3, 1], [3, 1, 2], [1, 2, 3])
 
 
@@ -52,7 +54,7 @@ def old_and_new_work_together(cluster, step):
     patiently(commit, cluster, step + 1)
 
 
-def nodes_are_replaced_one_by_one(cluster, count):
+def replace_one_by_one(cluster, count, check_more=lambda cluster: None):
     def replace(writer):
         values = []
         for step, member in enumerate(cluster.members):
@@ -65,6 +67,7 @@ def nodes_are_replaced_one_by_one(cluster, count):
             wait_for_replicas(cluster, "upgraded", NODES)
             repeat(producer.end, True)
             three_nodes.check(cluster, values)
+            check_more(cluster)
             old_and_new_work_together(cluster, step)
             before = writer.wait_for(0)
             assert writer.wait_for(before + 50) >= min(before + 50, count), f"not with the new node {member.number}"
@@ -73,16 +76,29 @@ def nodes_are_replaced_one_by_one(cluster, count):
     create(cluster, "upgraded")
     wait_for_replicas(cluster, "upgraded", NODES)
     write_meanwhile(cluster, "upgraded", count, replace)
+    wait_until(lambda: format_4.feature_level(three_nodes.AnyNode(cluster)) == LATEST_LEVEL)
+
+
+def a_cluster_at_level_0_is_upgraded(count):
+    with three_nodes.unpacked(format_3_cluster.ARCHIVE, binary=LEVEL_0) as cluster:
+        replace_one_by_one(cluster, count)
+
+
+def a_secured_cluster_with_queues_is_upgraded(count):
+    with format_4_secured.unpacked(LAST) as cluster:
+        replace_one_by_one(cluster, count, format_4_secured.check)
+        format_4_secured.check(cluster)
+        format_4_secured.finish_jobs(cluster)
 
 
 def main():
     count = int(sys.argv[1]) if len(sys.argv) > 1 else 50000
     tests = Tests()
-    if not os.access(OLD, os.X_OK) or not os.path.exists(RDKAFKA):
-        tests.skip("a rolling upgrade", "WEIR_OLD names no older build, or librdkafka is not installed")
-        tests.end()
-    with three_nodes.unpacked(format_3_cluster.ARCHIVE, binary=os.path.abspath(OLD)) as cluster:
-        tests.test(nodes_are_replaced_one_by_one, cluster, count)
+    for test, binary in (a_secured_cluster_with_queues_is_upgraded, LAST), (a_cluster_at_level_0_is_upgraded, LEVEL_0):
+        if binary and os.path.exists(RDKAFKA):
+            tests.test(test, count)
+        else:
+            tests.skip(test.__name__, "the earlier release was not built, or librdkafka is not installed")
     tests.end()
 
 

@@ -111,7 +111,7 @@ def write_more(cluster, client):
 def check(cluster):
     """What the archive has beyond three_nodes.check()."""
     client = three_nodes.AnyNode(cluster)
-    assert feature_level(client) == 1
+    assert feature_level(client) >= 1
     wait_for_both_replicas(cluster)
     for topic, values in VALUES.items():
         assert weir(cluster, "consume", topic, "--from", "start", "--to", "end").encode().splitlines() == values, topic

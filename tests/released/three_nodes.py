@@ -131,9 +131,9 @@ def after_the_stop(client):
     repeat(producer.end, True)
 
 
-def write(archive, more=None, settings=()):
-    """Runs $WEIR. more(cluster, client) adds content; it leaves all nodes running."""
-    with configure(Recorded(), *SETTINGS, *settings, "log.cleaner.backoff.ms=100",
+def write(archive, more=None, settings=(), prepare=lambda cluster: cluster):
+    """Runs $WEIR. prepare(cluster) runs before the nodes start. more(cluster, client) adds content; it leaves all nodes running."""
+    with configure(prepare(Recorded()), *SETTINGS, *settings, "log.cleaner.backoff.ms=100",
                    "log.segment.delete.delay.ms=0") as cluster:
         client = AnyNode(cluster)
         before_the_stop(cluster, client)
