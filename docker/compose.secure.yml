@@ -15,6 +15,7 @@ x-node: &node
   image: ${IMAGE:-weir}
   build: {context: .., dockerfile: docker/Dockerfile}
   restart: unless-stopped
+  stop_grace_period: 2m  # a node with thousands of partitions needs more than Docker's 10 s to shut down
   # The password is in a file, so that "docker inspect" does not show it.
   command: [/etc/kafka/docker/run, -c, /etc/kafka/secrets/first-user.properties]
   healthcheck:

@@ -12,6 +12,7 @@ x-node: &node
   image: ${IMAGE:-weir}
   build: {context: .., dockerfile: docker/Dockerfile}
   restart: unless-stopped
+  stop_grace_period: 2m  # a node with thousands of partitions needs more than Docker's 10 s to shut down
   healthcheck: {test: [CMD, /etc/kafka/docker/health], interval: 5s, timeout: 5s, start_period: 30s}
 
 # PLAINTEXT is for the nodes and other containers. HOST is behind the published ports.

@@ -75,7 +75,7 @@ spec:
       automountServiceAccountToken: false
       # Otherwise a Service named "kafka" would add KAFKA_* variables.
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 120
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
