@@ -3,7 +3,8 @@
  * WHY      A port that accepts connections is no proof: the broker has to answer a request. The first address is all
  *          it needs, so the check works where the addresses that clients are told cannot be reached. A listener of
  *          controllers answers as well: containers of controllers are checked in the same way.
- * PROBES   --live and --ready send only ApiVersions, which a node answers even before it has joined its cluster.
+ * PROBES   --live and --ready send only ApiVersions, which a node answers even before it has joined its cluster. Kafka and
+ *          Weir at feature level 0 do not report readiness, so it is inferred from their metadata.
  */
 #include "protocol/readiness_state.h"
 #include "schema/api_versions.h"
@@ -58,6 +59,39 @@ static enum err ask_readiness(struct cli *c, int *state)
     return OK;
 }
 
+/* Metadata does not say which broker has answered, so every replica in the cluster must be in sync. */
+static int infer_readiness(struct cli *c)
+{
+    struct metadata_response m;
+    int64_t behind = 0;
+
+    if (client_version(c->client, CLIENT_ANY_BROKER, API_METADATA) < 0) {
+        return cli_fail(c, CLI_REFUSED,
+                        "this controller does not report its readiness: use 'weir cluster health'");
+    }
+    enum err e = client_metadata(c->client, c->arena, NULL, 0, &m);
+    if (e != OK) {
+        return cli_fail_err(c, e, "the broker does not answer");
+    }
+    if (m.controller_id < 0 || m.brokers.len == 0) {
+        return cli_fail(c, CLI_CHECK, "%s", readiness_text(READINESS_NOT_JOINED));
+    }
+    for (int32_t t = 0; t < m.topics.len; t++) {
+        for (int32_t i = 0; i < m.topics.at[t].partitions.len; i++) {
+            const struct metadata_response_partition *p = &m.topics.at[t].partitions.at[i];
+
+            behind += p->leader_id < 0 || p->isr_nodes.len < p->replica_nodes.len;
+        }
+    }
+    if (behind > 0) {
+        return cli_fail(c, CLI_CHECK,
+                        "not ready: this broker does not report its own state, and %" PRId64
+                        " partitions of its cluster have replicas that are out of sync",
+                        behind);
+    }
+    return CLI_OK;
+}
+
 static int probe(struct cli *c)
 {
     static const struct cli_column columns[] = {{"STATE", "state", CLI_TEXT}};
@@ -69,10 +103,12 @@ static int probe(struct cli *c)
         return cli_fail_err(c, e, "the broker does not answer");
     }
     if (readiness && state == 0) {
-        return cli_fail(c, CLI_REFUSED,
-                        "this broker does not report its readiness: use 'weir cluster health'");
-    }
-    if (readiness && state != READINESS_READY) {
+        int exit = infer_readiness(c);
+
+        if (exit != CLI_OK) {
+            return exit;
+        }
+    } else if (readiness && state != READINESS_READY) {
         return cli_fail(c, CLI_CHECK, "%s", readiness_text(state));
     }
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
