@@ -6,8 +6,10 @@
  *          with the old leader, which holds their requests and then names its successor.
  * BATCHES  What changed in a turn is one message to each node, so that a node which takes over a thousand partitions does
  *          not send a thousand.
- * EARLY    The leader of a new topic may be faster than the metadata: up to EARLY_ROWS_MAX rows wait for it, the oldest go
- *          first.
+ * EARLY    The leader of a new topic may be faster than the metadata. Up to EARLY_ROWS_MAX rows wait for them, and the older
+ *          half is dropped when there are more.
+ * REFRESH  Rows can be lost that way or for lack of memory, and an idle partition never changes again. So every core repeats its
+ *          rows every REFRESH_US.
  */
 #include "broker/partition/leader_updates.h"
 
@@ -25,11 +27,12 @@ enum {
     AGAIN_US = 50 * 1000,
     MISSING_US = 1000 * 1000,
     MISSING_LOOK_US = MISSING_US / 4,
+    REFRESH_US = 30 * 1000 * 1000,
 };
 
 struct leader_updates {
     struct core *core;
-    struct timer again, missing;
+    struct timer again, missing, refresh;
     struct buf changed; /* rows to be told to all */
     struct buf early;   /* core 0: rows of topics that are not known yet */
 };
@@ -86,6 +89,40 @@ static enum err add_partition(struct buf *to, const struct partition *p)
                                      p->key.partition,
                                      {p->replica.role.leader, p->replica.role.epoch},
                                      p->behind});
+}
+
+/* Adds the rows of all partitions that this core announces, as far as there is memory. */
+static void add_all(struct buf *to, struct core *c)
+{
+    map_for_each(&c->partitions, link)
+    {
+        const struct partition *p = CONTAINER_OF(link, struct partition, link);
+        bool tells = p->replica.role.serving || p->leader_state == LEADER_MISSING_TOLD;
+
+        if (tells && add_partition(to, p) != OK) {
+            break;
+        }
+    }
+}
+
+static void refresh(struct timer *t)
+{
+    struct leader_updates *n = CONTAINER_OF(t, struct leader_updates, refresh);
+
+    if (n->changed.len == 0) { /* else a full lane has not taken the last rows yet */
+        add_all(&n->changed, n->core);
+    }
+    core_timer(n->core, t, REFRESH_US);
+}
+
+static void start_refresh(struct core *c)
+{
+    struct leader_updates *n = news_of(c);
+
+    if (n != NULL && !timer_pending(&n->refresh)) {
+        n->refresh.fire = refresh;
+        core_timer(c, &n->refresh, REFRESH_US);
+    }
 }
 
 void leader_updates_tell(const struct partition *p)
@@ -188,15 +225,8 @@ static void tell_all_to(struct core *on, int32_t node)
         return;
     }
     buf_init(&rows, (size_t)TOLD_ROWS_MAX * ROW_BYTES);
-    map_for_each(&on->partitions, link)
-    {
-        const struct partition *p = CONTAINER_OF(link, struct partition, link);
-        bool tells = p->replica.role.serving || p->leader_state == LEADER_MISSING_TOLD;
-
-        if (tells && add_partition(&rows, p) != OK) {
-            break;
-        }
-    }
+    add_all(&rows, on);
+    start_refresh(on);
     if (!send_rows(on, node, buf_view(&rows)) && news_of(on) != NULL) {
         (void)buf_add(&on->leader_updates->changed, buf_view(&rows));
     }
@@ -256,8 +286,10 @@ void leader_updates_take(struct core *on, const struct peer_message *m)
             continue;
         }
         if (add_row(&n->early, &row) == ERR_LIMIT) {
-            n->early.len -= ROW_BYTES;
-            memmove(n->early.at, n->early.at + ROW_BYTES, n->early.len);
+            size_t dropped = (size_t)EARLY_ROWS_MAX / 2 * ROW_BYTES;
+
+            n->early.len -= dropped;
+            memmove(n->early.at, n->early.at + dropped, n->early.len);
             (void)add_row(&n->early, &row);
         }
     }
@@ -305,6 +337,7 @@ void leader_updates_free(struct core *c)
     if (c->leader_updates != NULL) {
         timer_wheel_cancel(&c->timers, &c->leader_updates->again);
         timer_wheel_cancel(&c->timers, &c->leader_updates->missing);
+        timer_wheel_cancel(&c->timers, &c->leader_updates->refresh);
         buf_deinit(&c->leader_updates->changed);
         buf_deinit(&c->leader_updates->early);
         mem_free(c->leader_updates);

@@ -1,7 +1,7 @@
 /* broker/partition/leader_updates.h: nodes tell each other which partitions they lead.
  *
  * Replicas of a partition know its leader; the other nodes hear it here, because a client may ask any of them
- * (broker/image/leaders.h). Told when a replica begins to serve, and once more to each node that comes back. News of a
+ * (broker/image/leaders.h). Told when a replica begins to serve, to each node that comes back, and twice a minute. News of a
  * topic that this node has not heard of yet wait for the metadata that bring it. Nothing rests on it but where clients go
  * first: a node that is not the leader says so.
  *

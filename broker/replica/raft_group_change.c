@@ -69,6 +69,7 @@ enum err raft_group_change(struct raft_group *g, const struct raft_configuration
         return fail(ERR_NOMEM, "out of memory for the replica set of a reassignment");
     }
     *g->wish = *wanted;
+    raft_group_quiesce_wake(g); /* the change may have to wait, and each step retries it */
     if (other) {
         raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CANCEL});
     } else {

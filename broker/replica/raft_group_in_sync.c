@@ -23,8 +23,12 @@ static bool keeps_up(const struct raft_group *g, const struct raft_peer_view *p,
                        plog_offset_at(g->log, p->durable) >= lag->durable_end);
 
     ASSERT(p->caught_up_at_ms <= raft_group_now_ms(g));
-    return p->caught_up_at_ms != 0 && raft_group_now_ms(g) - p->caught_up_at_ms <= lag->ms &&
-           is_on_disk && !p->unconfirmed && peers_is_alive(g->core, replica_node(p->replica_id));
+    /* Every live follower of a quiesced leader has the whole log, however old its last response is. */
+    bool is_recent = g->resting || (p->caught_up_at_ms != 0 &&
+                                    raft_group_now_ms(g) - p->caught_up_at_ms <= lag->ms);
+
+    return is_recent && is_on_disk && !p->unconfirmed &&
+           peers_is_alive(g->core, replica_node(p->replica_id));
 }
 
 void raft_group_in_sync(const struct raft_group *g, const struct replica_lag *lag,

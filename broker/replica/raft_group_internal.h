@@ -124,6 +124,7 @@ struct raft_group {
     bool resting;
     uint64_t rest_index, idle_from_ms; /* a leader's: the end of its log, and since when */
     uint32_t rest_said;                /* peers that rest, as raft_peer_get() counts them */
+    uint64_t left_leader;              /* the leader when this replica last stopped; 0: none */
     /* Bytes that this disk has lost (group_repair.c). */
     struct raft_group_rebuild rebuild;
     struct peer_call repair_call;
@@ -206,6 +207,8 @@ struct raft_group *raft_group_of_key(struct core *on, const struct plog_key *key
 /* group_quiesce.c */
 /* Something happens: the clock goes on. */
 void raft_group_quiesce_end(struct raft_group *g);
+/* The same outside a step: also sets the timer. */
+void raft_group_quiesce_wake(struct raft_group *g);
 /* After a message that changed nothing: it rests again. */
 bool raft_group_quiesce_goes_on(struct raft_group *g);
 /* A quiesced follower was woken by something that its leader may not have seen. */
@@ -214,6 +217,10 @@ void raft_group_quiesce_wake_leader(struct raft_group *g);
 void raft_group_quiesce_look(struct raft_group *g);
 /* Before it falls silent. */
 void raft_group_quiesce_leave(struct raft_group *g);
+/* The replica is stopped, and this node has connected. It may have missed raft_group_quiesce_leave(). */
+void raft_group_quiesce_repeat_leave(struct raft_group *g, int32_t node);
+/* The invariants of quiescing, which hold at the end of every turn. Returns the one that is violated, or NULL. */
+const char *raft_group_quiesce_check(const struct raft_group *g);
 
 /* group_repair.c */
 void raft_group_repair_stop(struct raft_group *g);

@@ -1,16 +1,18 @@
-/* broker/replica/raft_group_quiesce.c: replicas in which nothing happens cost nothing.
+/* broker/replica/raft_group_quiesce.c: stops the heartbeats of idle groups.
  *
- * WHY       A leader must be heard all the time, or the others elect a new one; with thousands of idle partitions that is most
- *           of what a node does. But nodes hear each other anyway (broker/peers/peers.h).
- * HOW       When all that are there have everything, durable and committed, the leader asks them to rest; when all have said
- *           that they do, it rests as well. Then none sends, and none misses the leader: as long as its node is alive.
- * CLOCK     For a resting replica time stands still. So when it goes on, it heard of the others a moment ago, and nobody
- *           campaigns for the silence.
- * ENDS      With anything that happens to the replica: an append, a vote, a node that comes or goes (a follower looks at its
- *           leader's alone, and a leader ignores the loss of a minority).
- *           Should a message be lost or a leader fall silent on a live node, the leader asks again after
- *           AGAIN_US, and a follower that hears nothing campaigns after PATIENCE_US. Safety never depends on any of it.
- * NOT       The metadata log: it is one, and operators look at its beats.
+ * WHY       With thousands of idle partitions, heartbeats are most of a node's work. The nodes already watch each other
+ *           (broker/peers/peers.h), so an idle group can rely on that.
+ * HOW       When every live member has the whole log, the leader asks them to quiesce. When all have agreed, it quiesces too.
+ * RULE      No traffic repairs the state of a quiesced group. So a group quiesces only when nothing is left to learn:
+ *           raft_group_quiesce_check() has the conditions. In particular every member on a live node must have responded
+ *           since that node last connected.
+ * CLOCK     The clock of a quiesced replica stands still, so no timeout has expired when it wakes.
+ * WAKING    Any event wakes a replica: an append, a vote, or a node that connects or fails. A follower watches only its leader's
+ *           node, and a leader ignores the loss of a minority.
+ * STOPPING  A replica that stops on a running node says so, and again whenever it reconnects to a node that must know.
+ * BACKSTOP  The leader asks again after AGAIN_US, and a follower that receives nothing campaigns after PATIENCE_US. Safety never
+ *           depends on any of this.
+ * NOT       The metadata log never quiesces.
  * PRE-VOTE  A replica that cannot reach the leader wakes the other followers with its pre-votes. They wake the leader in turn,
  *           or they would take its silence for a failure and elect the replica that is cut off.
  * BYTES     u8 enum rest_word, u32 term, u64 index. GO_ON from a follower with index LEFT: it has stopped replicating.
@@ -66,6 +68,19 @@ static bool follower_may(const struct raft_group *g, const struct raft_view *v, 
            is_settled(g, v) && peers_is_alive(g->core, leader);
 }
 
+static bool has_whole_log(const struct raft_peer_view *p, const struct raft_view *v)
+{
+    return !p->unconfirmed && p->caught_up_at_ms != 0 && p->state == RAFT_REPLICATE &&
+           p->match == v->last.index && p->durable == v->last.index;
+}
+
+static bool has_work(const struct raft_group *g, const struct raft_view *v)
+{
+    return !v->serving || v->changing || v->joint || v->transferring ||
+           !v->configuration_committed || g->wish != NULL || g->hand_to != 0 ||
+           !list_empty(&g->confirming);
+}
+
 /* `all`: the members that must rest with it, one bit for each. */
 static bool leader_may(const struct raft_group *g, const struct raft_view *v, uint32_t *all)
 {
@@ -73,15 +88,13 @@ static bool leader_may(const struct raft_group *g, const struct raft_view *v, ui
     int voters = 1, there = 1;
 
     *all = 0;
-    if (v->role != RAFT_LEADER || !v->serving || v->changing || v->joint || v->transferring ||
-        !v->configuration_committed || g->wish != NULL || g->hand_to != 0 || !is_settled(g, v)) {
+    if (v->role != RAFT_LEADER || has_work(g, v) || !is_settled(g, v)) {
         return false;
     }
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
         bool alive = peers_is_alive(g->core, replica_node(p.replica_id));
 
-        if (p.roles == 0 || (alive && (p.state != RAFT_REPLICATE || p.match != v->last.index ||
-                                       p.durable != v->last.index))) {
+        if (p.roles == 0 || (alive && !has_whole_log(&p, v))) {
             return false;
         }
         voters += (p.roles & RAFT_VOTER) != 0;
@@ -89,6 +102,56 @@ static bool leader_may(const struct raft_group *g, const struct raft_view *v, ui
         *all |= alive ? 1U << i : 0;
     }
     return there * 2 > voters;
+}
+
+/* ---- invariants ---- */
+
+static const char *check_leader(const struct raft_group *g, const struct raft_view *v)
+{
+    struct raft_peer_view p;
+    int voters = 1, agreed = 1;
+
+    if (has_work(g, v)) {
+        return "a quiesced leader has unfinished work";
+    }
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        bool has_agreed = (g->rest_said >> i & 1) != 0;
+
+        if (peers_is_alive(g->core, replica_node(p.replica_id)) &&
+            !(has_agreed && has_whole_log(&p, v))) {
+            return "a quiesced leader has a live member that is unconfirmed, behind or awake";
+        }
+        voters += (p.roles & RAFT_VOTER) != 0;
+        agreed += (p.roles & RAFT_VOTER) != 0 && has_agreed;
+    }
+    return agreed * 2 > voters ? NULL : "a leader has quiesced without a majority";
+}
+
+const char *raft_group_quiesce_check(const struct raft_group *g)
+{
+    struct raft_view v;
+
+    if (g->clock.runs == g->resting) {
+        return "the clock must run exactly while the replica is awake";
+    }
+    if (g->raft == NULL) {
+        return g->resting ? "a stopped replica is quiesced" : NULL;
+    }
+    if (!timer_pending(&g->timer) && (g->resting || raft_deadline(g->raft) != UINT64_MAX)) {
+        return "no timer will wake the replica";
+    }
+    if (!g->resting) {
+        return NULL;
+    }
+    raft_view(g->raft, &v);
+    if (g->config.remembers || v.fenced || v.commit != v.last.index || v.durable != v.last.index ||
+        !list_empty(&g->outbox) || !list_empty(&g->reading)) {
+        return "a quiesced replica has entries or messages in flight";
+    }
+    if (v.role == RAFT_LEADER) {
+        return check_leader(g, &v);
+    }
+    return v.role == RAFT_FOLLOWER && v.leader != 0 ? NULL : "a quiesced follower has no leader";
 }
 
 /* ---- resting ---- */
@@ -108,12 +171,14 @@ static void time_came(struct timer *t)
 
 static void rest(struct raft_group *g, uint64_t wait_us)
 {
+    ASSERT(!g->resting && !g->stepping);
     g->resting = true;
     raft_group_clock_stop(g);
     timer_wheel_cancel(&g->core->timers, &g->timer);
     g->timer.fire = time_came;
     wait_us += g->link.hash % (wait_us / 2);
     core_timer(g->core, &g->timer, wait_us - (g->core->now_us + wait_us) % TOGETHER_US);
+    ASSERT(raft_group_quiesce_check(g) == NULL);
 }
 
 void raft_group_quiesce_end(struct raft_group *g)
@@ -126,6 +191,12 @@ void raft_group_quiesce_end(struct raft_group *g)
             raft_group_tell_moved(g, OK); /* followers may fall behind again */
         }
     }
+}
+
+void raft_group_quiesce_wake(struct raft_group *g)
+{
+    raft_group_quiesce_end(g);
+    raft_group_follow_deadline(g);
 }
 
 bool raft_group_quiesce_goes_on(struct raft_group *g)
@@ -192,11 +263,21 @@ void raft_group_quiesce_leave(struct raft_group *g)
         return;
     }
     raft_view(g->raft, &v);
+    g->left_leader = v.leader;
     v.last.index = LEFT;
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
         if (v.role == RAFT_LEADER || p.replica_id == v.leader) {
             say(g, replica_node(p.replica_id), GO_ON, &v);
         }
+    }
+}
+
+void raft_group_quiesce_repeat_leave(struct raft_group *g, int32_t node)
+{
+    ASSERT(g->raft == NULL);
+    if (g->left_leader == g->config.replica_id ||
+        (g->left_leader != 0 && replica_node(g->left_leader) == node)) {
+        say(g, node, GO_ON, &(struct raft_view){.term = g->term, .last.index = LEFT});
     }
 }
 
@@ -249,8 +330,7 @@ void raft_groups_quiesce_take(struct core *on, const struct peer_message *m)
     } else if (word == GO_ON) {
         g->rest_said = 0;
         g->clock.announced = 0;
-        raft_group_quiesce_end(g);
-        raft_group_follow_deadline(g);
+        raft_group_quiesce_wake(g);
     } else if (word == REST && index == v.last.index && follower_may(g, &v, m->node)) {
         raft_group_quiesce_end(g);
         rest(g, PATIENCE_US);

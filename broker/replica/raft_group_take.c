@@ -156,6 +156,9 @@ void raft_groups_peer_changed(struct core *on, int32_t node, bool alive)
         struct raft_group *g = CONTAINER_OF(link, struct raft_group, link);
         struct raft_configuration c = {0};
 
+        if (g->raft == NULL && alive) {
+            raft_group_quiesce_repeat_leave(g, node);
+        }
         /* A follower at rest looks at its leader's node alone. */
         if (g->raft != NULL && (!g->resting || g->serving || replica_node(g->leader) == node)) {
             raft_configuration_get(g->raft, &c);

@@ -76,6 +76,9 @@ void invariants_of_replica(const struct raft_group *g, struct shown *shown)
     SCENARIO_CHECK(l->stable.at <= l->end.at && l->flushed_at <= l->end.at &&
                        l->start <= l->end.offset && l->clean_to <= l->end.offset,
                    "a mark of partition %d lies behind its end", key->partition);
+    const char *violated = raft_group_quiesce_check(g);
+
+    SCENARIO_CHECK(violated == NULL, "partition %d: %s", key->partition, violated);
     if (g->serving) {
         check_leader(g);
     }
