@@ -19,9 +19,17 @@ import tempfile
 
 import runbook
 from node import WAIT_S, WEIR, Tests, free_port
+from sasl import SHA_512
+from tls_node import AUTHORIZER
 
 NODES = ("node1", "node2", "node3", "node4")
 RECORDS = [f"record-{i}" for i in range(6)]
+SECURED = f"""listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT
+sasl.enabled.mechanisms={SHA_512}
+sasl.mechanism.inter.broker.protocol={SHA_512}
+weir.sasl.scram.initial.users={SHA_512}=[name=admin,password=secret]
+authorizer.class.name={AUTHORIZER}
+"""
 PRELUDE = """
 weir() { "$WEIR" "$@"; }
 runuser() { shift 3; "$@"; }
@@ -46,6 +54,7 @@ systemctl() {
 class Machines:
     def __init__(self):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="weir-test-"))
+        self.environment = {**os.environ, "WEIR": WEIR}
         self.ports = {node: free_port() for node in NODES}
         for node in NODES:
             (self.folder / node / "data").mkdir(parents=True)
@@ -74,7 +83,7 @@ class Machines:
         script = re.sub(r"(node\d):9092", lambda found: f"127.0.0.1:{self.ports[found[1]]}", f"{bootstrap}\n{script}")
         script = script.replace("/var/lib/weir", f"{home}/data").replace("/etc/weir", str(home))
         done = subprocess.run(["timeout", "--foreground", str(WAIT_S), "bash", "-ec", PRELUDE + script], cwd=home, text=True,
-                              stdin=subprocess.DEVNULL, capture_output=True, check=False, env={**os.environ, "WEIR": WEIR})
+                              stdin=subprocess.DEVNULL, capture_output=True, check=False, env=self.environment)
         assert done.returncode == 0, f"{node}: status {done.returncode} of\n{script}\n{done.stdout[-1500:]}{done.stderr[-1500:]}"
         return done.stdout
 
@@ -84,10 +93,10 @@ class Machines:
             for node in nodes:
                 self.on(node, script)
 
-    def start_cluster(self):
+    def start_cluster(self, more=""):
         [settings] = re.findall(r"```properties\n(.*?)```", runbook.PAGE.read_text(encoding="utf-8"), re.DOTALL)
         for node in NODES[:3]:
-            own = settings.replace("node.id=1", f"node.id={node[-1]}").replace("://node1", f"://{node}")
+            own = settings.replace("node.id=1", f"node.id={node[-1]}").replace("://node1", f"://{node}") + more
             self.on(node, f"cat >/etc/weir/weir.properties <<END\n{own}END\nsystemctl start weir")
         self.on("node1", "for at in ${WEIR_BOOTSTRAP//,/ }; do until weir health --ready -b $at; do sleep 1; done; done")
         self.on("node1", f"weir topic create orders -p {len(RECORDS)}")
@@ -138,6 +147,21 @@ def recover_from_a_lost_majority(machines):
     machines.on("node1", "weir produce orders again")
 
 
+def change_the_nodes_password():
+    from_page = re.findall(r"^    ((?:sasl.jaas.config|super.users)=.*\n)", runbook.PAGE.read_text(encoding="utf-8"), re.MULTILINE)
+    with Machines() as machines:
+        client = machines.folder / "admin.properties"
+        client.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={SHA_512}\nsasl.username=admin\nsasl.password=secret\n")
+        machines.environment["WEIR_COMMAND_CONFIG"] = str(client)
+        machines.start_cluster("".join(from_page) + SECURED)
+        machines.follow("Change the nodes' password")
+        machines.on("node2", "systemctl restart weir; until weir cluster health; do sleep 1; done")
+        machines.check([1, 2, 3], [1, 2, 3])
+        users = machines.on("node1", "weir user list")
+        assert "node-b" in users and "node-a" not in users
+        assert not any("authentication failed" in (machines.folder / node / "log").read_text() for node in NODES[:3])
+
+
 def every_runbook_has_a_test():
     here = pathlib.Path(__file__).resolve()
     code = here.read_text(encoding="utf-8") + (here.parent.parent / "suites" / "container").read_text(encoding="utf-8")
@@ -158,4 +182,6 @@ tests.test(every_runbook_has_a_test)
 for procedure in (replace_a_disk, add_and_remove_a_broker, replace_a_voter, replace_a_dead_voter, recover_from_a_lost_majority):
     if len(sys.argv) < 2 or sys.argv[1] in procedure.__name__:
         tests.test(on_a_new_cluster(procedure))
+if len(sys.argv) < 2 or sys.argv[1] in change_the_nodes_password.__name__:
+    tests.test(change_the_nodes_password)
 tests.end()

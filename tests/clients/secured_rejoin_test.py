@@ -3,6 +3,7 @@
 
     secured_rejoin_test.py [part of a test's name]
 """
+import os
 import shutil
 import signal
 import sys
@@ -39,8 +40,8 @@ def replace_disk(member):
 
 
 def rejoins(member):
+    before = member.logged().count('"serving"') if os.path.exists(member.base + ".log") else 0
     member.start()
-    before = member.serving()
     until(lambda: CATCHES_UP in member.logged() and member.serving() > before, f"node {member.number} rejoins")
 
 
