@@ -246,7 +246,8 @@ static void admit(struct acceptor *a, int socket, const struct env_address *peer
     struct host *h =
         host_enter(ls, peer->host, address_limit(&v, buf_view(&ls->overrides), peer->host));
     bool over_quota = !quota_admits_connection(ls->core, peer);
-    bool may_be_node = ls->core->peers != NULL && ls->over_limit < LISTENER_NODES_MAX;
+    bool may_be_node = ls->core->peers != NULL && ls->over_limit < LISTENER_NODES_MAX &&
+                       listener_accepts_nodes(ls->core->config, by->name);
     struct guest *g = h == NULL || (over_quota && !may_be_node) ? NULL : mem_zalloc(1, sizeof(*g));
 
     if (g == NULL) {
@@ -265,6 +266,7 @@ static void admit(struct acceptor *a, int socket, const struct env_address *peer
     g->connection.local = *local;
     g->connection.listener = by->name;
     g->connection.login.protocol = by->protocol;
+    g->connection.login.never_waits = g->over_limit; /* it would hold a place that nodes need */
     g->connection.to_controller = by->for_controllers;
     g->connection.only_node = g->over_limit;
     g->connection.home = ls->core->index;

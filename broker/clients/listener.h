@@ -5,7 +5,8 @@
  * wait in the kernel's queue. A connection over max.connections.per.ip is closed at once (broker/clients/listener_limits.h).
  *
  * In a cluster clients must not keep other nodes out, and which of the two waits in the queue is only known from what it
- * sends. So a node that is full goes on accepting, and closes those that turn out to be clients.
+ * sends. So a node that is full goes on accepting, and closes those that turn out to be clients. The same holds for an address over
+ * its connection quota, on listeners that accept nodes; broker/security/login_throttle.h keeps its failed logins within the quota.
  */
 #pragma once
 

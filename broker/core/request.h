@@ -64,6 +64,8 @@ struct request {
     /* The functions below keep these; finish() is called when the last hold is gone. */
     int holds;
     bool no_reply, close, abandoned;
+    bool
+        is_audited; /* its audit record is stored with its change: broker/security/audit_change.h */
     const char *close_why;
     void (*finish)(struct request *rq);
 };

@@ -2,6 +2,8 @@
  *
  * IDENTITY An Authorization header comes first, then the session cookie, then the client certificate.
  * FAILURE  A failed login is answered at a fixed time after the request arrived, with one text, whatever the cause.
+ * THROTTLE A throttled login gets 429 at once, because a connection that waits would keep others out. Looking a header up among the
+ *          verified ones also tests a password. So the throttle comes first, and a miss that no job checks counts as a failure.
  */
 #include "broker/http/api_server.h"
 
@@ -10,6 +12,7 @@
 #include "broker/http/http_login.h"
 #include "broker/http/http_origin.h"
 #include "broker/security/audit_json.h"
+#include "broker/security/login_throttle.h"
 #include "broker/security/node_tls.h"
 
 enum { LOGIN_WORK_MS = 200 }; /* more than the slowest mechanism takes */
@@ -28,6 +31,7 @@ struct api_visit {
     struct api_job *job;
     uint64_t began_us, stamp;
     bool by_password;
+    struct login_attempt attempt;
     struct timer delay;
 };
 
@@ -232,6 +236,30 @@ static void refuse_login(struct timer *t)
                       "the login failed: invalid credentials");
 }
 
+/* True: the request has its response. */
+static bool is_throttled(struct api_visit *v)
+{
+    struct http_request *rq = v->rq;
+    uint64_t wait_us = login_throttle_wait_us(rq->core, &v->attempt);
+
+    if (wait_us > 0) {
+        struct bytes retry =
+            arena_format(&rq->arena, "Retry-After: %" PRIu64 "\r\n%c", wait_us / US_PER_S + 1, 0);
+
+        respond(rq, HTTP_TOO_MANY_REQUESTS, (const char *)retry.at,
+                BYTES("{\"error\":\"too many logins from this address have failed; try again "
+                      "later\"}\n"));
+    }
+    return wait_us > 0;
+}
+
+static void count_unchecked(const struct api_visit *v)
+{
+    if (v->by_password && !is_session(v, "POST")) {
+        login_throttle_failed(v->rq->core, &v->attempt);
+    }
+}
+
 /* The secret of the new session. */
 static struct bytes new_cookie(struct api_visit *v)
 {
@@ -259,6 +287,12 @@ static void login_done(struct api_job *job)
                    MAX(v->began_us + (uint64_t)ms * US_PER_MS, zero->now_us) - zero->now_us);
         return;
     }
+    if (login->state != LOGIN_DONE) {
+        count_unchecked(v);
+        if (is_throttled(v)) {
+            return;
+        }
+    }
     bool has_cookie = is_session(v, "POST");
     uint64_t expires_us =
         zero->now_us + (uint64_t)(has_cookie ? HTTP_SESSION_S : HTTP_HEADER_SESSION_S) * US_PER_S;
@@ -277,7 +311,45 @@ static void login_done(struct api_job *job)
     serve_identified(v);
 }
 
-static void start_login(struct api_visit *v)
+static void start_login(struct api_visit *v, const struct sasl_credentials *given)
+{
+    if (job_new(v, API_JOB_LOGIN, login_done) == NULL) {
+        count_unchecked(v);
+        return;
+    }
+    v->stamp = v->by_password ? http_login_stamp(v->rq->core, given->username) : 0;
+    http_login_prepare(v->rq->core, v->job, given, v->is_local);
+    api_job_start(v->job);
+}
+
+/* The header has been verified a short time ago. */
+static bool has_header_session(struct api_visit *v)
+{
+    struct bytes header = placed(v, http_header(v->rq->message, "Authorization"));
+
+    if (!is_session(v, "POST")) {
+        v->principal = arena_copy(&v->rq->arena, http_session_find(&v->server->headers, header));
+    }
+    return v->principal.at != NULL;
+}
+
+static void check_credentials(struct api_visit *v, const struct sasl_credentials *given)
+{
+    struct core *zero = v->rq->core;
+
+    v->by_password = given->token.len == 0;
+    v->attempt = (struct login_attempt){&v->rq->peer, http_login_listener(zero, given, v->is_local),
+                                        v->by_password ? given->username : BYTES_NULL};
+    if (is_throttled(v)) {
+        zero->stats.sasl_logins_throttled++;
+    } else if (has_header_session(v)) {
+        serve_identified(v);
+    } else {
+        start_login(v, given);
+    }
+}
+
+static void read_credentials(struct api_visit *v)
 {
     struct http_request *rq = v->rq;
     struct sasl_credentials given;
@@ -292,11 +364,8 @@ static void start_login(struct api_visit *v)
         api_respond_error(rq, HTTP_UNAUTHORIZED,
                           given.token.len > 0 ? "this broker takes no OAuth tokens"
                                               : "this broker takes no passwords");
-    } else if (job_new(v, API_JOB_LOGIN, login_done) != NULL) {
-        v->by_password = given.token.len == 0;
-        v->stamp = v->by_password ? http_login_stamp(rq->core, given.username) : 0;
-        http_login_prepare(rq->core, v->job, &given, v->is_local);
-        api_job_start(v->job);
+    } else {
+        check_credentials(v, &given);
     }
 }
 
@@ -332,13 +401,11 @@ static void identify(struct api_visit *v)
         http_session_end(&s->cookies, placed(v, cookie));
         set_cookie(v, BYTES(""));
     }
-    v->principal = arena_copy(&rq->arena, header.at != NULL
-                                              ? http_session_find(&s->headers, placed(v, header))
-                                              : http_session_find(&s->cookies, placed(v, cookie)));
-    if (is_session(v, "POST") || (header.at != NULL && v->principal.at == NULL)) {
-        start_login(v);
+    if (is_session(v, "POST") || header.at != NULL) {
+        read_credentials(v);
         return;
     }
+    v->principal = arena_copy(&rq->arena, http_session_find(&s->cookies, placed(v, cookie)));
     v->principal = v->principal.at == NULL && rq->certified.len > 0 ? rq->certified : v->principal;
     serve_identified(v);
 }

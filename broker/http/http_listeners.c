@@ -141,6 +141,7 @@ static enum err open_console_listener(struct core *zero, struct bytes at)
     struct http_server_options o = {.tls_listener = tls.len > 0 ? tls : BYTES_NULL,
                                     .connections_max = HTTP_CLIENTS_MAX,
                                     .body_bytes_max = API_BODY_BYTES_MAX,
+                                    .has_quota = true,
                                     .keep_alive = true,
                                     .serve = serve_console_listener,
                                     .context = l};

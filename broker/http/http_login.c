@@ -187,6 +187,15 @@ static const struct sasl_offer *choose_offer(const struct core *zero,
     return any;
 }
 
+struct bytes http_login_listener(const struct core *zero, const struct sasl_credentials *given,
+                                 bool is_local)
+{
+    const struct sasl_offer *offer = choose_offer(zero, given, is_local);
+
+    ASSERT(offer != NULL);
+    return offer->scope.listener;
+}
+
 uint64_t http_login_stamp(const struct core *zero, struct bytes user)
 {
     static const enum sasl_mechanism mechanisms[] = {SASL_SCRAM_SHA_256, SASL_SCRAM_SHA_512};
@@ -259,5 +268,6 @@ void http_login_prepare(struct core *zero, struct api_job *job,
     job->input = c;
     job->run = hold_dialog;
     job->caller.listener = offer->scope.listener;
-    job->login = (struct login){.protocol = SECURITY_SASL_PLAINTEXT, .state = LOGIN_AWAITED};
+    job->login = (struct login){
+        .protocol = SECURITY_SASL_PLAINTEXT, .state = LOGIN_AWAITED, .never_waits = true};
 }

@@ -26,6 +26,9 @@ enum err http_credentials_from_header(struct arena *a, struct bytes authorizatio
 enum err http_credentials_from_json(struct arena *a, struct bytes body,
                                     struct sasl_credentials *out);
 
+/* The listener that would check these credentials; http_login_methods() must offer their kind. */
+struct bytes http_login_listener(const struct core *zero, const struct sasl_credentials *given,
+                                 bool is_local);
 /* Makes `job` a login with these credentials; http_login_methods() must offer their kind. When it is done, job->login has the result. */
 void http_login_prepare(struct core *zero, struct api_job *job,
                         const struct sasl_credentials *given, bool is_local);

@@ -15,6 +15,7 @@
 #include "broker/security/handshake.h"
 #include "broker/security/login.h"
 #include "broker/security/node_tls.h"
+#include "broker/security/quota.h"
 
 enum { INPUT_BYTES = 16 << 10, DRAIN_US = 250 * 1000 };
 
@@ -351,7 +352,8 @@ static void take(struct acceptor *a, int socket, const struct env_address *peer,
                  const struct env_address *local)
 {
     struct http_server *s = CONTAINER_OF(a, struct http_server, acceptor);
-    struct http_connection *c = mem_zalloc(1, sizeof(*c));
+    bool is_admitted = !s->options.has_quota || quota_admits_connection(s->core, peer);
+    struct http_connection *c = is_admitted ? mem_zalloc(1, sizeof(*c)) : NULL;
 
     if (c == NULL || (c->parser = http_parser_new(s->options.body_bytes_max)) == NULL) {
         mem_free(c);

@@ -55,6 +55,7 @@ struct http_server_options {
     /* Further clients wait in the kernel's queue, unless a connection is idle between two requests: that one is closed. */
     size_t connections_max;
     size_t body_bytes_max;
+    bool has_quota;  /* connection_creation_rate quotas apply */
     bool keep_alive; /* else a connection ends with its first response */
     void (*serve)(struct http_request *rq);
     void *context;

@@ -28,6 +28,7 @@ struct login {
     struct buf principal; /* "User:alice"; empty: not authenticated, or anonymous */
     bool by_token;        /* authenticated with a delegation token */
     bool bare_tokens;     /* the handshake had version 0 */
+    bool never_waits;     /* a throttled login (login_throttle.h) ends the connection at once */
     uint64_t expires_us;  /* on the core's clock; 0: never */
     /* The SASL handlers' own. session_free() is called when the connection ends, if session is not NULL. */
     void *session;

@@ -12,6 +12,7 @@
 #include "broker/security/access.h"
 #include "broker/security/audit.h"
 #include "broker/security/handshake.h"
+#include "broker/security/login.h"
 #include "broker/security/node_tls.h"
 #include "broker/security/sasl_settings.h"
 #include "protocol/sasl/credentials.h"
@@ -123,6 +124,42 @@ static enum err secure(struct peer_link *l, const struct env_endpoint *at, int f
 }
 
 /* ---- being dialed ---- */
+
+bool peer_login_reserves(const struct core *c, struct bytes listener)
+{
+    return c->peers != NULL &&
+           (config_list_has(config_text(c->config, CONFIG_CONTROLLER_LISTENER_NAMES), listener) ||
+            (c->node->endpoints.count > 1 &&
+             bytes_equal(listener, config_text(c->config, CONFIG_INTER_BROKER_LISTENER_NAME))));
+}
+
+static bool logs_in_as(const struct route *r, struct bytes user)
+{
+    return user.len > 0 && bytes_equal(r->credentials.username, user);
+}
+
+bool peer_login_expects(const struct core *c, struct bytes listener, const struct env_address *peer,
+                        struct bytes user)
+{
+    const struct bytes type = BYTES("User:");
+    uint8_t name[LOGIN_PRINCIPAL_BYTES_MAX];
+
+    if (c->peers == NULL || c->node->peer_guard == NULL ||
+        !listener_accepts_nodes(c->config, listener) || user.len > sizeof(name) - type.len) {
+        return false;
+    }
+    if (logs_in_as(&login_of(c)->to_broker, user) ||
+        logs_in_as(&login_of(c)->to_controller, user)) {
+        return true;
+    }
+    memcpy(name, type.at, type.len);
+    memcpy(name + type.len, user.at, user.len);
+    struct caller caller = {.principal = {name, type.len + user.len}, .peer = *peer};
+    access_classify(c->config, &caller);
+    caller.checks = caller.checks == CALLER_UNCHECKED ? CALLER_UNCHECKED : CALLER_DENIED_BY_DEFAULT;
+    return access_is_enabled(c->config) &&
+           caller_allowed(&caller, c->image, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
+}
 
 void peer_login_note_refusal(struct core *c)
 {

@@ -18,6 +18,12 @@
 
 /* May the caller act as a node? A denial is audited. */
 bool peer_login_admit(struct core *c, const struct caller *caller);
+/* Is the listener meant for nodes alone? */
+bool peer_login_reserves(const struct core *c, struct bytes listener);
+/* Might another node log in to this listener with this user name? It does if this node uses the name itself, or if super.users or
+ * an ACL give it ClusterAction. */
+bool peer_login_expects(const struct core *c, struct bytes listener, const struct env_address *peer,
+                        struct bytes user);
 /* A login has failed on this core. It may have been that of a node whose credentials this one does not know yet. */
 void peer_login_note_refusal(struct core *c);
 

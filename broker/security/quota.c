@@ -282,6 +282,11 @@ void quota_request_forwarded(struct request *rq, struct bytes answer)
 
 /* ---- connections ---- */
 
+uint64_t quota_connection_burst_ns(const struct config *config)
+{
+    return burst_ns_of(config, QUOTA_CONNECTION);
+}
+
 bool quota_admits_connection(struct core *c, const struct env_address *peer)
 {
     if (!quotas_exist(c->image)) {

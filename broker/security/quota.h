@@ -34,5 +34,7 @@ bool quota_admits_mutation(struct core *controller, struct request *rq, int32_t 
 /* The same quota for a topic that a Metadata request would create, kept by the broker that was asked. False: do not create it now. */
 bool quota_admits_auto_creation(struct request *rq);
 
+/* How much of a connection_creation_rate quota an idle address may use at once, as a time. */
+uint64_t quota_connection_burst_ns(const struct config *config);
 /* Counts a new connection. False: its address is over its connection_creation_rate. */
 bool quota_admits_connection(struct core *c, const struct env_address *peer);

@@ -23,23 +23,25 @@ struct quota_buckets {
     struct bucket sets[SET_COUNT][SET_SIZE];
 };
 
-struct quota_buckets *quota_buckets_of(struct core *c)
+struct quota_buckets *quota_buckets_table(struct core *c, enum bucket_table which)
 {
     struct quota_buckets *b = atomic_load_explicit(&c->node->quota_buckets, memory_order_acquire);
 
     if (b != NULL) {
-        return b;
+        return &b[which];
     }
-    struct quota_buckets *made = mem_zalloc(1, sizeof(*made));
+    struct quota_buckets *made = mem_zalloc(BUCKET_TABLE_COUNT, sizeof(*made));
     if (made == NULL) {
         return NULL;
     }
-    made->seed = env_random(c->env);
+    for (int i = 0; i < BUCKET_TABLE_COUNT; i++) {
+        made[i].seed = env_random(c->env);
+    }
     if (atomic_compare_exchange_strong(&c->node->quota_buckets, &b, made)) {
-        return made;
+        return &made[which];
     }
     mem_free(made);
-    return b;
+    return &b[which];
 }
 
 uint64_t quota_buckets_seed(const struct quota_buckets *b)

@@ -3,7 +3,7 @@
  * A bucket is a token bucket kept as one number: the time at which everything used so far is paid for at the quota's rate. The
  * distance from now to that time is the bucket's debt. A client is over its quota while the debt exceeds the allowed burst.
  *
- * MEMORY   A fixed table, allocated when the first quota applies. A bucket without debt is the same as no bucket, so its place is
+ * MEMORY   Fixed tables, allocated when one is first needed. A bucket without debt is the same as no bucket, so its place is
  *          free again. If more buckets have debt than fit, those with the least debt are forgotten.
  * OWNER    Any core, without locks.
  */
@@ -16,8 +16,22 @@ enum { QUOTA_BUCKET_COUNT = 16384 };
 struct core;
 struct quota_buckets;
 
-/* The node's table. NULL: out of memory; the next call tries again. */
-struct quota_buckets *quota_buckets_of(struct core *c);
+/* Separate tables, so that the entries of one purpose cannot push out those of another. */
+enum bucket_table {
+    BUCKETS_OF_QUOTAS,
+    BUCKETS_OF_FAILED_LOGINS, /* login_throttle.h */
+    BUCKETS_OF_KNOWN_LOGINS,
+    BUCKET_TABLE_COUNT,
+};
+
+/* One of the node's tables. NULL: out of memory; the next call tries again. */
+struct quota_buckets *quota_buckets_table(struct core *c, enum bucket_table which);
+
+static inline struct quota_buckets *quota_buckets_of(struct core *c)
+{
+    return quota_buckets_table(c, BUCKETS_OF_QUOTAS);
+}
+
 /* A random number that is the same on all cores, for hashing names that clients choose. */
 uint64_t quota_buckets_seed(const struct quota_buckets *b);
 

@@ -42,6 +42,7 @@ struct sasl_server {
     struct env_lane *login_lane;                   /* Kerberos and key derivation */
     struct env_lane *keys_lane;                    /* oauth_keys.c; its width is 1 */
     struct list waiting[CORE_COUNT_MAX];           /* each core's sessions that are in a step */
+    size_t throttled[CORE_COUNT_MAX];              /* those of them that login_throttle.h delays */
     struct credential_maintenance *maintenance;    /* core 0 */
 };
 
@@ -67,6 +68,12 @@ struct sasl_session {
     struct bytes token, reply;
     struct list_link waiting_link;
     bool closed; /* the connection has ended */
+
+    /* login_throttle.h */
+    bool is_counted;           /* it has passed the throttle, which is told the outcome */
+    struct bytes claimed_user; /* in the token or the arena */
+    struct timer throttle_timer;
+    uint64_t throttled_until_us; /* when it gives up; 0: it is not throttled */
 
     struct core_job job;
     enum err (*work)(struct sasl_session *s);

@@ -2,6 +2,8 @@
  *
  * LIFETIME The connection owns its session. If it ends during a step, the end of that step frees the session.
  * AGAIN    A session that can expire may authenticate again (KIP-368), with the same mechanism and as the same user.
+ * THROTTLE A step that would check credentials first asks login_throttle.h, and waits for at most THROTTLE_US. Then the connection
+ *          is closed without an answer, which makes clients retry.
  */
 #include "broker/security/sasl_session.h"
 
@@ -9,6 +11,7 @@
 #include "base/mem.h"
 #include "broker/security/audit.h"
 #include "broker/security/login.h"
+#include "broker/security/login_throttle.h"
 #include "broker/security/peer_login.h"
 #include "broker/security/sasl_internal.h"
 
@@ -19,6 +22,10 @@ enum {
     TOKEN_BYTES_MAX = 96 << 10,
     LOGGED_NAME_BYTES_MAX = 128,
     WAITING_MAX = 256,
+    THROTTLED_MAX = 1024, /* per core */
+    THROTTLE_US = 5 * 1000 * 1000,
+    THROTTLE_POLL_US = 250 * 1000, /* so that a shutdown need not wait */
+    THROTTLE_JITTER_US = 2000,     /* so that the same login is not always first */
 };
 #define SESSION_MS_MAX (INT64_C(1) << 40) /* 34 years; clients convert it to nanoseconds */
 
@@ -46,6 +53,9 @@ static void connection_ended(void *session)
     struct sasl_session *s = session;
 
     s->closed = true;
+    if (s->core->node->closing) {
+        timer_wheel_cancel(&s->core->timers, &s->throttle_timer);
+    }
     if (s->rq == NULL) {
         sasl_session_free(s);
     }
@@ -54,6 +64,16 @@ static void connection_ended(void *session)
 static struct list *waiting_list(const struct sasl_session *s)
 {
     return &s->core->node->sasl->waiting[s->core->index];
+}
+
+static size_t *throttled_count(const struct sasl_session *s)
+{
+    return &s->core->node->sasl->throttled[s->core->index];
+}
+
+static struct login_attempt attempt_of(const struct sasl_session *s)
+{
+    return (struct login_attempt){&s->rq->caller.peer, s->rq->caller.listener, s->claimed_user};
 }
 
 /* NULL once the connection has ended. */
@@ -112,6 +132,11 @@ void sasl_session_report_failure(struct sasl_session *s, const char *cause)
 {
     if (!s->failure_reported) {
         s->failure_reported = true;
+        if (s->is_counted) {
+            struct login_attempt attempt = attempt_of(s);
+
+            login_throttle_failed(s->core, &attempt);
+        }
         report_failure(s->rq, bytes_of(mechanism_name(s)), s->user, cause);
     }
 }
@@ -202,6 +227,8 @@ void sasl_session_succeed(struct sasl_session *s, struct bytes reply)
     }
     s->out->auth_bytes = reply.at == NULL ? BYTES("") : arena_copy(rq->arena, reply);
     s->out->session_lifetime_ms = lifetime_ms;
+    struct login_attempt attempt = attempt_of(s);
+    login_throttle_succeeded(s->core, &attempt);
     s->core->stats.sasl_logins++;
     s->core->stats.sasl_reauthentications += s->is_repeated;
     audit_record(s->core, &(struct audit_event){.kind = AUDIT_LOGIN,
@@ -233,7 +260,7 @@ static void job_done(struct core *c, struct core_job *job)
 
 bool sasl_session_may_wait(struct sasl_session *s)
 {
-    if (waiting_list(s)->len > WAITING_MAX) {
+    if (waiting_list(s)->len - *throttled_count(s) > WAITING_MAX) {
         sasl_session_abort(s, "too many logins are waiting; the client should try again");
         return false;
     }
@@ -250,6 +277,81 @@ void sasl_session_offload(struct sasl_session *s, enum err (*work)(struct sasl_s
     s->resume = resume;
     s->job = (struct core_job){.job = {.run = job_run, .home = s->core->poller}, .done = job_done};
     env_job_submit(s->core->env, s->core->node->sasl->login_lane, &s->job.job);
+}
+
+/* ---- steps ---- */
+
+static void take_step(struct sasl_session *s)
+{
+    static void (*const steps[SASL_MECHANISM_COUNT])(struct sasl_session * s) = {
+        [SASL_PLAIN] = sasl_plain_step,         [SASL_SCRAM_SHA_256] = sasl_scram_step,
+        [SASL_SCRAM_SHA_512] = sasl_scram_step, [SASL_OAUTHBEARER] = sasl_oauth_step,
+        [SASL_GSSAPI] = sasl_kerberos_step,
+    };
+
+    steps[s->offer->scope.mechanism](s);
+}
+
+static void throttle_or_step(struct sasl_session *s);
+
+static void throttle_ended(struct timer *t)
+{
+    struct sasl_session *s = CONTAINER_OF(t, struct sasl_session, throttle_timer);
+
+    --*throttled_count(s);
+    if (login_of(s) == NULL || s->core->stopping) {
+        sasl_session_abort(s, "the login cannot be completed");
+    } else {
+        throttle_or_step(s);
+    }
+}
+
+static void throttle_or_step(struct sasl_session *s)
+{
+    struct core *c = s->core;
+    struct login_attempt attempt = attempt_of(s);
+    uint64_t wait_us = login_throttle_wait_us(c, &attempt);
+
+    if (wait_us == 0) {
+        s->is_counted = true;
+        take_step(s);
+        return;
+    }
+    if (s->throttled_until_us == 0) {
+        s->throttled_until_us = c->now_us + THROTTLE_US;
+        c->stats.sasl_logins_throttled++;
+    }
+    if (s->rq->login->never_waits || c->now_us >= s->throttled_until_us ||
+        *throttled_count(s) >= THROTTLED_MAX) {
+        sasl_session_abort(s,
+                           "too many logins from this address have failed; see "
+                           "weir.sasl.failures.per.minute and its connection quota");
+        return;
+    }
+    ++*throttled_count(s);
+    s->throttle_timer.fire = throttle_ended;
+    core_timer(c, &s->throttle_timer,
+               MIN(wait_us, (uint64_t)THROTTLE_POLL_US) + env_random(c->env) % THROTTLE_JITTER_US);
+}
+
+/* SCRAM sends its proof in the second token. The other mechanisms send their credentials in the first. */
+static void step_begin(struct sasl_session *s)
+{
+    enum sasl_mechanism mechanism = s->offer->scope.mechanism;
+
+    if (s->round != (sasl_is_scram(mechanism) ? 1 : 0)) {
+        take_step(s);
+        return;
+    }
+    if (mechanism == SASL_PLAIN) {
+        struct bytes rest = s->token;
+
+        (void)sasl_take_field(&rest, 0);
+        s->claimed_user = sasl_take_field(&rest, 0);
+    } else if (sasl_is_scram(mechanism)) {
+        s->claimed_user = s->scram.username;
+    }
+    throttle_or_step(s);
 }
 
 /* ---- requests ---- */
@@ -322,12 +424,6 @@ void sasl_session_handshake(struct request *rq, const struct sasl_handshake_requ
 void sasl_session_authenticate(struct request *rq, const struct sasl_authenticate_request *in,
                                struct sasl_authenticate_response *out)
 {
-    static void (*const steps[SASL_MECHANISM_COUNT])(struct sasl_session * s) = {
-        [SASL_PLAIN] = sasl_plain_step,         [SASL_SCRAM_SHA_256] = sasl_scram_step,
-        [SASL_SCRAM_SHA_512] = sasl_scram_step, [SASL_OAUTHBEARER] = sasl_oauth_step,
-        [SASL_GSSAPI] = sasl_kerberos_step,
-    };
-
     if (listener_of(rq) == NULL || rq->login->state != LOGIN_UNDER_WAY) {
         out->error_code = KAFKA_ILLEGAL_SASL_STATE;
         out->error_message = BYTES("SaslAuthenticate must follow a successful SaslHandshake");
@@ -349,6 +445,6 @@ void sasl_session_authenticate(struct request *rq, const struct sasl_authenticat
     } else if (s->token.len > TOKEN_BYTES_MAX) {
         sasl_session_reject(s, BYTES_NULL, "the SASL token is too large");
     } else {
-        steps[s->offer->scope.mechanism](s);
+        step_begin(s);
     }
 }
