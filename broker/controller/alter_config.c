@@ -17,6 +17,7 @@
 #include "broker/controller/queue_topics.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/security/audit_topic.h"
+#include "broker/security/owner.h"
 
 /* More settings than there are keys of any kind: whoever names more means harm. */
 enum { ALTERS_MAX = 4096 };
@@ -244,7 +245,7 @@ static bool apply(struct plan *p, const struct config_alter *c)
 /* The settings that there would be. */
 static bool apply_all(struct plan *p)
 {
-    p->at = ARENA_ARRAY(p->arena, struct image_config, p->own.len + p->a->count);
+    p->at = ARENA_ARRAY(p->arena, struct image_config, p->own.len + p->a->count + 1 /* owner */);
     if (p->at == NULL) {
         return false;
     }
@@ -390,6 +391,30 @@ static bool plan_loggers(struct plan *p)
     return p->a->error == KAFKA_NONE;
 }
 
+/* Every accepted change makes its caller the owner, also one that repeats a value. A group without settings has no owner. */
+static bool set_owner(struct plan *p, const struct image *image)
+{
+    int32_t at = place_of(p, OWNER_SETTING);
+
+    if (p->a->count == 0 && !p->a->replace) {
+        return true;
+    }
+    if (at < p->count) {
+        p->at[at] = p->at[--p->count];
+    }
+    if (p->count == 0 || !image_allows(image, FEATURE_LEVEL_2)) {
+        return true;
+    }
+    struct bytes owner = owner_text(p->arena, p->a->caller);
+
+    if (owner.len > INT16_MAX) {
+        return refuse_alteration(p, KAFKA_INVALID_REQUEST,
+                                 BYTES("The principal is too long to be the owner of a group."));
+    }
+    p->at[p->count++] = (struct image_config){OWNER_SETTING, owner};
+    return owner.at != NULL;
+}
+
 static bool plan_group(struct plan *p, const struct image *image)
 {
     struct bytes why;
@@ -405,7 +430,7 @@ static bool plan_group(struct plan *p, const struct image *image)
         OK) {
         return refuse_alteration(p, KAFKA_INVALID_CONFIG, why);
     }
-    return true;
+    return set_owner(p, image);
 }
 
 static bool plan_thing(struct plan *p, const struct image *image)

@@ -25,7 +25,8 @@ struct config_alteration {
     struct bytes name;
     const struct config_alter *alters;
     int32_t count;
-    bool replace; /* what is set and not named is taken away */
+    bool replace;                /* what is set and not named is taken away */
+    const struct caller *caller; /* becomes the owner of a group (broker/security/owner.h) */
     enum kafka_error error;
     struct bytes message; /* null without error */
     /* What is to be written; a null value takes away. */

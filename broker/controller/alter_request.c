@@ -105,6 +105,7 @@ void alter_configs_start(struct config_alterations *all)
     }
     for (int32_t i = 0; i < all->count; i++) {
         struct config_alteration *a = &all->items[i];
+        a->caller = &all->rq->caller;
         if (a->error == KAFKA_NONE) {
             check_access(all->rq, a);
         }

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/partition/maintenance.h"
+#include "broker/queues/share_stop.h"
 #include "storage/scrub.h"
 #include "storage/store.h"
 
@@ -19,6 +20,7 @@ struct sizing {
     int64_t bytes, next_deletion_ms; /* INT64_MAX: none */
     bool next_by_size, asks_next_deletion, asks_fault;
     struct bytes fault; /* null: none */
+    uint32_t queue_stops;
     struct describe_log_dirs_response_partition *out;
 };
 
@@ -52,7 +54,18 @@ static void log_dir_at_owner(struct partition_op *op, struct partition *p)
                               ? maintenance_next_deletion_ms(p, &s->next_by_size)
                               : INT64_MAX;
     s->fault = p != NULL && s->asks_fault ? fault_of(p->log) : BYTES_NULL;
+    s->queue_stops = s->asks_fault ? share_stops_of(p) : 0;
     partition_op_finish(op);
+}
+
+static struct string_array names_of_stops(struct arena *arena, uint32_t stops)
+{
+    struct string_array names = string_array_new(arena, __builtin_popcount(stops));
+
+    for (int32_t i = 0; i < names.len; i++, stops &= stops - 1) {
+        names.at[i] = bytes_of(queue_stop_info((enum queue_stop)__builtin_ctz(stops))->name);
+    }
+    return names;
 }
 
 static void log_dir_back_home(struct partition_op *op)
@@ -61,6 +74,9 @@ static void log_dir_back_home(struct partition_op *op)
 
     s->out->partition_size = s->bytes;
     s->out->weir_fault = s->fault;
+    if (s->queue_stops != 0) {
+        s->out->weir_queue_stops = names_of_stops(s->rq->arena, s->queue_stops);
+    }
     if (s->next_deletion_ms != INT64_MAX) {
         s->out->weir_next_deletion_by =
             s->next_by_size ? BYTES("retention.bytes") : BYTES("retention.ms");

@@ -21,6 +21,9 @@ static void write_figures(struct arena *a,
     out->weir_scheduled = in->weir_scheduled;
     out->weir_dead_letters_pending = in->weir_dead_letters_pending;
     out->weir_oldest_ready_ms = in->weir_oldest_ready_ms;
+    out->weir_stopped = in->weir_stopped;
+    out->weir_advice = in->weir_advice;
+    out->weir_owner = in->weir_owner;
     out->weir_has_more = in->weir_has_more;
     out->weir_records =
         describe_share_group_offsets_response_record_ranges_new(a, in->weir_records.len);
@@ -65,7 +68,7 @@ static void write_partition(const struct share_job *job, const struct share_work
         out->error_message = item->error == KAFKA_COORDINATOR_NOT_AVAILABLE
                                  ? BYTES(
                                        "The leader of the partition cannot be reached, or cannot "
-                                       "read the group's state.")
+                                       "read the group's state. See 'weir cluster health'.")
                                  : bytes_of(kafka_error_info(item->error)->text);
     }
 }

@@ -37,7 +37,8 @@ void handle_initialize_share_group_state(struct request *rq,
                                                  .group = in->group_id,
                                                  .action = SHARE_ADMIN_INITIALIZE,
                                                  .state_epoch = p->state_epoch,
-                                                 .start_offset = p->start_offset};
+                                                 .start_offset = p->start_offset,
+                                                 .consumer = p->weir_consumer};
             bool is_valid = p->state_epoch >= 0 && p->start_offset >= -1;
 
             share_state_api_run(

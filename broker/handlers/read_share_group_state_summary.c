@@ -9,6 +9,22 @@
 /* Of one response. Each partition gets an equal part. */
 enum { RECORD_RANGES_MAX = 10000 };
 
+static struct bytes text_or_null(struct arena *a, const char *text)
+{
+    return text[0] == 0 ? BYTES_NULL : arena_copy(a, bytes_of(text));
+}
+
+static void write_status(struct arena *a, const struct share_status *status,
+                         struct read_share_group_state_summary_response_partition *out)
+{
+    if (status->stop != QUEUE_RUNNING) {
+        out->weir_stopped = bytes_of(queue_stop_info(status->stop)->name);
+    }
+    out->weir_advice = text_or_null(a, status->advice);
+    out->weir_owner = text_or_null(a, status->owner);
+    out->weir_consumer = text_or_null(a, status->consumer);
+}
+
 static void write_figures(struct arena *a, const struct share_admin *result,
                           struct read_share_group_state_summary_response_partition *out)
 {
@@ -54,6 +70,7 @@ static void write_result(struct request *rq, const struct share_admin *result, v
     out->start_offset = result->summary.start_offset;
     if (in->weir_records_max >= 0) {
         write_figures(rq->arena, result, out);
+        write_status(rq->arena, &result->status, out);
     }
 }
 

@@ -842,7 +842,7 @@ components:
         group: {type: string}
         result: {type: string}
     Queue:
-      required: [group, topic, partition, lag, ready, locked, waiting, scheduled, dead_letters_pending, oldest_ready_ms]
+      required: [group, topic, partition, lag, ready, locked, waiting, scheduled, dead_letters_pending, oldest_ready_ms, stopped, advice, owner]
       properties:
         group: {type: string}
         topic: {type: [string, "null"]}
@@ -854,6 +854,9 @@ components:
         scheduled: {type: [integer, "null"]}
         dead_letters_pending: {type: [integer, "null"]}
         oldest_ready_ms: {type: [integer, "null"]}
+        stopped: {type: [string, "null"], description: "Why the queue is stopped on this partition, such as not_authorized; null if it runs."}
+        advice: {type: [string, "null"], description: "The cause and the remedy, or a warning about a queue that runs."}
+        owner: {type: [string, "null"], description: "The principal as which dead letters and expiry are authorized."}
     InFlight:
       required: [group, topic, partition, offset, state, delivery_count, remaining_ms, member, client, host]
       properties:

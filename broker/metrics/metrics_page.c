@@ -264,7 +264,8 @@ static void write_position_sum(struct metrics_page *p)
 /* ---- share groups ---- */
 
 /* `label` NULL: no label besides group, topic and partition. */
-static void share_series(struct metrics_page *p, const char *label, const char *of, int64_t value)
+static void write_share_series(struct metrics_page *p, const char *label, const char *of,
+                               int64_t value)
 {
     const struct share_metrics *m = &p->share->numbers;
 
@@ -275,6 +276,13 @@ static void share_series(struct metrics_page *p, const char *label, const char *
         metrics_text_label(&p->text, label, bytes_of(of));
     }
     metrics_text_series(&p->text, m->partition, value);
+}
+
+static void share_series(struct metrics_page *p, const char *label, const char *of, int64_t value)
+{
+    if (p->share->numbers.has_figures) {
+        write_share_series(p, label, of, value);
+    }
 }
 
 static void write_share_depth(struct metrics_page *p)
@@ -296,6 +304,14 @@ static void write_share_age(struct metrics_page *p)
 static void write_share_failures(struct metrics_page *p)
 {
     share_series(p, NULL, NULL, (int64_t)p->share->numbers.dead_letter_failures);
+}
+
+static void write_share_stopped(struct metrics_page *p)
+{
+    enum queue_stop stop = p->share->numbers.stop;
+
+    write_share_series(p, "reason", stop == QUEUE_RUNNING ? "none" : queue_stop_info(stop)->name,
+                       stop != QUEUE_RUNNING);
 }
 
 static void write_share_outcomes(struct metrics_page *p)
@@ -339,6 +355,8 @@ static const struct family families[] = {
     {"weir_share_oldest_age_seconds",
      "age of the oldest record that is ready for a share group, in seconds", SHARE,
      write_share_age},
+    {"weir_share_stopped", "1 if a share group is stopped on a partition, with the reason", SHARE,
+     write_share_stopped},
     {"weir_share_dead_letter_failures_total",
      "failed attempts to write the dead letters of a share group", SHARE, write_share_failures},
     {"kafka_topic_partition_leader", "node id of the leader of a partition, or -1 if it has none",

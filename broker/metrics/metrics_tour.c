@@ -25,7 +25,7 @@ enum {
     SERIES_OF_POSITION = 2,
     SERIES_OF_PARTITION = 2,
     SERIES_OF_TOPIC = 5,
-    SERIES_OF_SHARE = 7 + SHARE_OUTCOME_COUNT,
+    SERIES_OF_SHARE = 8 + SHARE_OUTCOME_COUNT,
     /* What the figures of one share group cost, in visits. On a queue topic the backlog of every lane is counted. */
     SHARE_VISITS = 16,
     SHARE_VISITS_OF_QUEUE = 1024,

@@ -1,7 +1,7 @@
 /* broker/queues/dead_letters.c: builds one batch of dead letters at a time and produces it.
  *
- * The broker writes with its own rights, and whoever may change a group's settings chooses the target. So before every write the
- * target must have the dead-letter prefix and errors.deadletterqueue.group.enable, which only the topic's owner can set.
+ * The batch is produced as the group's owner, so the leader of the target checks the owner's Write once more. As in Kafka, the
+ * target must also have the dead-letter prefix and errors.deadletterqueue.group.enable.
  */
 #include "broker/queues/dead_letters.h"
 
@@ -10,6 +10,7 @@
 #include "broker/queues/share_partition.h"
 #include "broker/queues/share_stored.h"
 #include "broker/security/broker_produce.h"
+#include "broker/security/owner.h"
 #include "protocol/batch_builder.h"
 
 #include <stdio.h>
@@ -25,6 +26,7 @@ enum {
     WRITE_US = 10 * US_PER_S,
     TOPIC_BYTES_MAX = 249,
     NUMBER_BYTES = 24,
+    EXPLANATION_BYTES = 512,
 };
 
 #define HEADER_PREFIX "__dlq.errors."
@@ -36,6 +38,9 @@ struct dead_letter_write {
     struct share_reader reader;
     struct batch_builder letters;
     struct buf headers, batch;
+    struct buf owner_text; /* empty: the group has no owner */
+    struct caller owner;
+    bool has_expired; /* one of its records has expired */
     size_t bytes_max;
     int64_t offsets[LETTERS_MAX]; /* of the records that have a letter in the batch */
     uint8_t topic[TOPIC_BYTES_MAX];
@@ -62,12 +67,13 @@ void dead_letters_close(struct share_partition *sp)
         batch_builder_deinit(&w->letters);
         buf_deinit(&w->headers);
         buf_deinit(&w->batch);
+        buf_deinit(&w->owner_text);
         mem_free(w);
         sp->dead_letters.write = NULL;
     }
 }
 
-static void retry_later(struct share_partition *sp, const char *why)
+static void back_off(struct share_partition *sp, const char *why)
 {
     struct dead_letters *d = &sp->dead_letters;
 
@@ -85,6 +91,33 @@ static void retry_later(struct share_partition *sp, const char *why)
                (uint64_t)RETRY_US_FIRST << MIN(d->failures, RETRY_DOUBLINGS_MAX));
     d->failures = d->failures % 1000000 + 1;
     d->failed_total++;
+}
+
+/* `why` is a literal. */
+static void retry_later(struct share_partition *sp, const char *why)
+{
+    sp->dead_letters.problem = why;
+    sp->dead_letters.denial = SHARE_ALLOWED;
+    back_off(sp, why);
+}
+
+/* True: the letter may be written. Otherwise the write is given up, and tried again later. */
+static bool authorize(struct share_partition *sp, enum share_cause cause)
+{
+    struct dead_letters *d = &sp->dead_letters;
+    enum share_denial denial = share_rights_of_letter(sp, cause);
+    char why[EXPLANATION_BYTES];
+
+    if (denial != d->denial) {
+        share_rights_audit(sp, denial);
+        d->denial = denial;
+    }
+    if (denial != SHARE_ALLOWED) {
+        share_rights_explain(sp, denial, why, sizeof(why));
+        d->problem = NULL;
+        back_off(sp, why);
+    }
+    return denial == SHARE_ALLOWED;
 }
 
 /* NULL: it may be written to. */
@@ -237,8 +270,15 @@ static enum err add_letters(struct dead_letter_write *w)
     const struct share_state *s = &w->sp->state;
 
     w->reader.work = 0;
+    w->has_expired = false;
     for (struct share_span *span = if_committed(s, share_state_next(s, SHARE_RECORD_DEAD));
          span != NULL; span = if_committed(s, share_state_after(s, span))) {
+        if (span->cause == SHARE_CAUSE_EXPIRED && !w->has_expired) {
+            if (share_rights_of_letter(w->sp, SHARE_CAUSE_EXPIRED) != SHARE_ALLOWED) {
+                return OK;
+            }
+            w->has_expired = true;
+        }
         for (int64_t offset = span_first(span); offset <= span->last; offset++) {
             if (w->letters.count == LETTERS_MAX || w->reader.work > WORK_MAX) {
                 return OK;
@@ -275,6 +315,7 @@ static void written(struct broker_produce *p, enum kafka_error error)
     if (error == KAFKA_NONE) {
         finish_records(&sp->state, w->offsets, w->letters.count);
         sp->dead_letters.failures = 0;
+        sp->dead_letters.problem = NULL;
         dead_letters_close(sp);
         share_partition_plan_sweep(sp);
     } else {
@@ -294,11 +335,15 @@ static enum err produce(struct dead_letter_write *w, bool creates)
 
     TRY(batch_builder_finish(&w->letters, &options, &w->batch));
     memcpy(w->topic, topic.at, topic.len);
-    w->produce = (struct broker_produce){.topic = {w->topic, topic.len},
+    if (w->sp->settings.owner.len > 0) {
+        TRY(buf_add(&w->owner_text, w->sp->settings.owner));
+        owner_of(w->sp->partition->core->config, buf_view(&w->owner_text), &w->owner);
+    }
+    w->produce = (struct broker_produce){.caller = w->owner_text.len > 0 ? &w->owner : NULL,
+                                         .topic = {w->topic, topic.len},
                                          .partition = (uint32_t)w->sp->partition->key.partition,
                                          .batch = buf_view(&w->batch),
                                          .create = creates ? &new_topic : NULL,
-
                                          .timeout_us = WRITE_US,
                                          .done = written};
     broker_produce_start(w->sp->partition->core, &w->produce);
@@ -323,6 +368,7 @@ static struct dead_letter_write *write_new(struct share_partition *sp)
         batch_builder_init(&w->letters, INT32_MAX);
         buf_init(&w->headers, INT32_MAX);
         buf_init(&w->batch, INT32_MAX);
+        buf_init(&w->owner_text, INT32_MAX);
     }
     return w;
 }
@@ -333,6 +379,7 @@ static void discard(struct share_partition *sp)
     struct share_span *span;
 
     dead_letters_close(sp);
+    sp->dead_letters.problem = NULL;
     while (share_stored_pending(&sp->state) < SHARE_PENDING_MAX &&
            (span = share_state_next(&sp->state, SHARE_RECORD_DEAD)) != NULL) {
         share_state_finish(&sp->state, span);
@@ -356,7 +403,30 @@ void dead_letters_check(struct share_partition *sp)
 
     if (problem != NULL) {
         retry_later(sp, problem);
+    } else {
+        (void)authorize(sp, w->has_expired ? SHARE_CAUSE_EXPIRED : SHARE_CAUSE_REJECTED);
     }
+}
+
+enum share_denial dead_letters_denial(struct share_partition *sp)
+{
+    const struct share_span *next = share_state_next(&sp->state, SHARE_RECORD_DEAD);
+
+    return next == NULL || sp->settings.dead_letter_topic.len == 0
+               ? SHARE_ALLOWED
+               : share_rights_of_letter(sp, (enum share_cause)next->cause);
+}
+
+const char *dead_letters_problem(const struct share_partition *sp)
+{
+    if (sp->state.records[SHARE_RECORD_DEAD] == 0 || sp->settings.dead_letter_topic.len == 0) {
+        return NULL;
+    }
+    const char *problem =
+        check_target(&sp->settings, image_topic_by_name(sp->partition->core->image,
+                                                        sp->settings.dead_letter_topic));
+
+    return problem != NULL ? problem : sp->dead_letters.problem;
 }
 
 void dead_letters_write(struct share_partition *sp)
@@ -371,6 +441,9 @@ void dead_letters_write(struct share_partition *sp)
     }
     if (sp->settings.dead_letter_topic.len == 0) {
         discard(sp);
+        return;
+    }
+    if (!authorize(sp, (enum share_cause)share_state_next(s, SHARE_RECORD_DEAD)->cause)) {
         return;
     }
     const struct image_topic *target =

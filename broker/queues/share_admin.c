@@ -8,6 +8,10 @@
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_start.h"
+#include "broker/queues/share_stop.h"
+#include "broker/security/owner.h"
+
+#include <stdio.h>
 
 static void finish(struct share_waiter *w, enum kafka_error error)
 {
@@ -45,6 +49,28 @@ static void list(const struct share_partition *sp, struct share_admin *a)
     a->has_more = span != NULL;
 }
 
+static void describe(struct share_partition *sp, struct share_admin *a)
+{
+    struct share_status *out = &a->status;
+    struct share_depth *depth = &a->summary.depth;
+    struct caller owner;
+
+    share_partition_describe(sp, &a->summary);
+    out->stop = share_stop_of(sp);
+    share_stop_explain(sp, out->stop, out->advice, sizeof(out->advice));
+    if (depth->ready > 0 && share_rights_of_sweep(sp) != SHARE_ALLOWED) {
+        depth->oldest_ready_age_ms = -1;
+    }
+    if (sp->settings.owner.len > 0) {
+        owner_of(sp->partition->core->config, sp->settings.owner, &owner);
+        snprintf(out->owner, sizeof(out->owner), "%.*s", BYTES_ARG(owner.principal));
+    }
+    /* A part of a principal could be another one. */
+    if (bytes_to_cstr(buf_view(&sp->rights.consumer), out->consumer, sizeof(out->consumer)) != OK) {
+        snprintf(out->consumer, sizeof(out->consumer), "unknown");
+    }
+}
+
 static enum kafka_error act(struct share_leader *l, struct share_admin *a)
 {
     struct share_partition *sp = share_leader_find(l, a->group);
@@ -57,11 +83,13 @@ static enum kafka_error act(struct share_leader *l, struct share_admin *a)
         a->state_epoch < sp->state_epoch) {
         return KAFKA_FENCED_STATE_EPOCH;
     }
-    if (initializes && (sp == NULL || a->state_epoch > sp->state_epoch)) {
+    if (initializes && (sp == NULL || sp->is_corrupt || a->state_epoch > sp->state_epoch)) {
         sp = share_leader_create(l, a->group, a->state_epoch);
         if (sp == NULL) {
             return KAFKA_STORAGE_ERROR;
         }
+        share_rights_set_consumer(sp, a->consumer);
+        sp->rights.is_consumer_unsaved = a->consumer.len > 0;
         if (a->start_offset >= 0) {
             share_start_at(sp, a->start_offset);
         }
@@ -69,7 +97,7 @@ static enum kafka_error act(struct share_leader *l, struct share_admin *a)
     if (sp != NULL && deletes) {
         share_leader_delete(l, sp);
     } else if (sp != NULL) {
-        share_partition_describe(sp, &a->summary);
+        describe(sp, a);
         if (a->action == SHARE_ADMIN_LIST) {
             list(sp, a);
         }
@@ -112,6 +140,7 @@ void share_admin_start(struct core *from, struct share_admin *a)
 {
     a->inflight_count = 0;
     a->has_more = false;
+    a->status = (struct share_status){0};
     a->op = (struct partition_op){
         .topic_id = a->topic_id, .partition = a->partition, .run = run, .done = returned};
     partition_op_submit(from, &a->op);

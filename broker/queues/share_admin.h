@@ -10,6 +10,7 @@
 #pragma once
 
 #include "broker/queues/share_call.h"
+#include "protocol/queue_stop.h"
 
 enum share_admin_action {
     /* Creates the state, or replaces it if `state_epoch` is higher than the stored one. An equal epoch changes nothing. */
@@ -34,7 +35,8 @@ struct share_inflight {
 /* Numbers of records. Offsets without a deliverable record, such as transaction markers, count until they are reached. */
 struct share_depth {
     int64_t ready, locked, waiting, scheduled, dead_letters_pending;
-    int64_t oldest_ready_age_ms; /* 0: no record is ready, or its time is not known yet */
+    int64_t
+        oldest_ready_age_ms; /* 0: no record is ready, or its time is not known yet; -1: not measured */
 };
 
 struct share_summary {
@@ -43,6 +45,16 @@ struct share_summary {
     int64_t start_offset; /* lowest unfinished offset; -1: the first fetch will choose it */
     int64_t lag;          /* unfinished records that are due; -1 without a start offset */
     struct share_depth depth;
+};
+
+enum { SHARE_ADVICE_BYTES = 640, SHARE_OWNER_BYTES = 256 };
+
+/* The texts are cut off if they are too long, and are empty if there is nothing to say. */
+struct share_status {
+    enum queue_stop stop;
+    char advice[SHARE_ADVICE_BYTES];
+    char owner[SHARE_OWNER_BYTES];    /* its principal */
+    char consumer[SHARE_OWNER_BYTES]; /* as stored (broker/queues/share_rights.h) */
 };
 
 /* The caller zeroes it, fills the upper part, and keeps it and `group` alive until done(). */
@@ -55,6 +67,7 @@ struct share_admin {
     /* INITIALIZE: where delivery starts; -1: share.auto.offset.reset decides at the first fetch. LIST: the lowest
      * offset to list. */
     int64_t start_offset;
+    struct bytes consumer;           /* INITIALIZE: broker/queues/share_rights.h; may be null */
     struct share_inflight *inflight; /* LIST: the caller's array, filled in offset order */
     int32_t inflight_max;
     void (*done)(
@@ -62,6 +75,7 @@ struct share_admin {
 
     enum kafka_error error;
     struct share_summary summary; /* after the action */
+    struct share_status status;
     int32_t inflight_count;
     bool has_more; /* LIST: the array was too short */
 

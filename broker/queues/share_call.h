@@ -13,6 +13,7 @@
  */
 #pragma once
 
+#include "broker/core/caller.h"
 #include "broker/partition/partition.h"
 #include "broker/queues/share_state.h"
 
@@ -74,7 +75,8 @@ struct share_part {
 struct share_call {
     struct core *core;
     struct bytes group, member;
-    struct bytes client_id;   /* for the history of dead letters; may be null */
+    struct bytes client_id;      /* for the history of dead letters; may be null */
+    const struct caller *caller; /* has Read on the topics of all parts; NULL: a node */
     struct share_part *parts; /* records are acquired in this order, so rotate it between calls */
     int32_t count;
     /* Limits over all parts. The first batch may exceed bytes_max. */

@@ -239,9 +239,14 @@ enum kafka_error share_leader_get(struct partition *p, struct share_leader **out
     return KAFKA_NONE;
 }
 
+struct share_leader *share_leader_of(const struct partition *p)
+{
+    return p == NULL ? NULL : leader_of_observer(partition_observer(p, &hooks));
+}
+
 struct share_leader *share_leader_active(const struct partition *p)
 {
-    struct share_leader *l = p == NULL ? NULL : leader_of_observer(partition_observer(p, &hooks));
+    struct share_leader *l = share_leader_of(p);
 
     return l != NULL && l->phase == SHARE_LEADER_ACTIVE ? l : NULL;
 }

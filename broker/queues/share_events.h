@@ -10,6 +10,8 @@ struct share_leader; /* broker/queues/share_leader.h */
 
 /* Finds or creates it, and starts loading. `p` may be NULL. The errors are those of broker/queues/share_admin.h. */
 enum kafka_error share_leader_get(struct partition *p, struct share_leader **out);
+/* NULL if the partition has none. `p` may be NULL. */
+struct share_leader *share_leader_of(const struct partition *p);
 /* NULL unless its state is loaded. `p` may be NULL. */
 struct share_leader *share_leader_active(const struct partition *p);
 

@@ -171,7 +171,7 @@ void share_leader_unload(struct share_leader *l)
     timer_wheel_cancel(&c->timers, &l->gather_timer);
     l->phase = SHARE_LEADER_IDLE;
     l->is_saving = l->has_dropped = false;
-    l->drain_since_us = l->transfer_to = 0;
+    l->drain_since_us = l->transfer_to = l->waiting_since_us = 0;
     answer_all(l, UINT64_MAX, KAFKA_NOT_LEADER_OR_FOLLOWER);
     share_parts_wake(c, &l->parked);
 }
@@ -180,10 +180,12 @@ void share_leader_unload(struct share_leader *l)
 void share_leader_reload(struct share_leader *l, const char *why)
 {
     const struct partition *p = l->partition;
+    uint64_t waiting_since_us = l->waiting_since_us;
 
     log_warn("reloading the state of share groups; their locks are released",
              "topic=%.*s partition=%d reason=%s", BYTES_ARG(p->topic), p->key.partition, why);
     share_leader_unload(l);
+    l->waiting_since_us = waiting_since_us;
     l->load_after_us = p->core->now_us + RELOAD_US;
     tick_soon(l);
 }
@@ -221,12 +223,18 @@ static void save_group(struct share_leader *l, struct share_partition *sp)
     uint8_t position[LANES_POSITION_BYTES_MAX];
     struct share_head head = {.state_epoch = sp->state_epoch, .position = {position, 0}};
 
+    ASSERT(!sp->is_corrupt);
     if (sp->lanes != NULL) {
         head.position.len = lanes_position_encode(lanes_position(sp->lanes), position);
     }
     if (sp->replaces_stored) {
         queue_state_drop(l->stored, share_partition_group(sp));
         sp->replaces_stored = false;
+    }
+    if (sp->rights.is_consumer_unsaved &&
+        image_allows(l->partition->core->image, FEATURE_LEVEL_2)) {
+        put_entry(sp, SHARE_ENTRY_CONSUMER, buf_view(&sp->rights.consumer));
+        sp->rights.is_consumer_unsaved = false;
     }
     sp->has_skipped = false;
     sp->saving_generation =
@@ -254,6 +262,7 @@ static void save(struct share_leader *l)
     }
     l->has_dropped = false;
     l->is_saving = true;
+    l->waiting_since_us = MAX(l->partition->core->now_us, 1);
     l->mark = queue_state_mark(l->stored);
     if (queue_state_is_committed(l->stored, l->mark)) {
         committed(l, l->mark);
@@ -320,6 +329,7 @@ static void committed(void *context, uint64_t mark)
         return;
     }
     l->is_saving = false;
+    l->waiting_since_us = 0;
     l->committed_us = l->partition->core->now_us;
     l->expected_waiters = l->await_commit.len + l->await_save.len;
     answer_until(l, &l->await_commit, UINT64_MAX, KAFKA_NONE);
@@ -357,6 +367,20 @@ static enum err load_head(struct share_partition *sp, const struct share_head *h
     return OK;
 }
 
+/* The group stays as it is stored until it is reset or deleted. The other groups of the partition are not affected. */
+static enum err set_aside(struct share_leader *l, struct share_partition *invalid)
+{
+    struct share_partition *sp = share_partition_new(l, share_partition_group(invalid));
+
+    if (sp == NULL) {
+        return fail(ERR_NOMEM, "out of memory for a share group");
+    }
+    group_remove(l, invalid);
+    map_add(&l->groups, bytes_hash(share_partition_group(sp), l->seed), &sp->link);
+    sp->is_corrupt = true;
+    return OK;
+}
+
 static enum err load_entry(void *context, struct bytes group, uint64_t key, struct bytes value)
 {
     struct share_leader *l = context;
@@ -370,6 +394,13 @@ static enum err load_entry(void *context, struct bytes group, uint64_t key, stru
         }
         map_add(&l->groups, bytes_hash(group, l->seed), &sp->link);
     }
+    if (sp->is_corrupt) {
+        return OK;
+    }
+    if (key == SHARE_ENTRY_CONSUMER) {
+        share_rights_set_consumer(sp, value);
+        return OK;
+    }
     enum err e = share_stored_load(&sp->state, key, value, &head);
 
     e = e == OK && key == SHARE_ENTRY_HEAD ? load_head(sp, &head) : e;
@@ -378,7 +409,7 @@ static enum err load_entry(void *context, struct bytes group, uint64_t key, stru
                   "group=%.*s topic=%.*s partition=%d: %s", BYTES_ARG(group),
                   BYTES_ARG(l->partition->topic), l->partition->key.partition, err_cause(e));
     }
-    return e;
+    return e == ERR_CORRUPT ? set_aside(l, sp) : e;
 }
 
 static void truncate_group(struct share_partition *sp, int64_t end)
@@ -398,6 +429,7 @@ static void loaded(void *context, int64_t valid_end)
     struct share_leader *l = context;
 
     l->phase = SHARE_LEADER_ACTIVE;
+    l->waiting_since_us = 0;
     l->seen_end = partition_high_watermark(l->partition);
     share_for_each_group(l, sp)
     {
@@ -428,6 +460,9 @@ void share_leader_load(struct share_leader *l)
     if (l->phase != SHARE_LEADER_IDLE || partition_check_epoch(p, -1) != KAFKA_NONE ||
         p->core->stopping) {
         return;
+    }
+    if (l->waiting_since_us == 0) {
+        l->waiting_since_us = MAX(p->core->now_us, 1);
     }
     if (p->core->now_us < l->load_after_us || queue_state_open(p, &user, l, &l->stored) != OK) {
         l->stored = NULL;

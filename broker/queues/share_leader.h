@@ -41,7 +41,8 @@ struct share_leader {
     size_t expected_waiters;
     struct timer gather_timer;
     struct timer timer;
-    uint64_t load_after_us; /* after a failure */
+    uint64_t load_after_us;    /* after a failure */
+    uint64_t waiting_since_us; /* for the load or the commit; 0: it waits for neither */
 
     /* Before a planned change of leader. */
     uint64_t drain_since_us; /* 0: not draining */

@@ -6,6 +6,7 @@
 
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
+#include "broker/queues/share_stop.h"
 
 const char *share_outcome_name(enum share_outcome outcome)
 {
@@ -29,6 +30,12 @@ void share_metrics_of(const struct partition *p,
     struct share_leader *l = share_leader_active(p);
 
     if (l == NULL) {
+        if (share_state_is_unavailable(p)) {
+            fn(context, &(struct share_metrics){.group = BYTES(""),
+                                                .topic = p->topic,
+                                                .partition = p->key.partition,
+                                                .stop = QUEUE_STOP_STATE_UNAVAILABLE});
+        }
         return;
     }
     map_for_each(&l->groups, link)
@@ -37,6 +44,8 @@ void share_metrics_of(const struct partition *p,
         struct share_metrics m = {.group = share_partition_group(sp),
                                   .topic = p->topic,
                                   .partition = p->key.partition,
+                                  .stop = share_stop_of(sp),
+                                  .has_figures = !sp->is_corrupt,
                                   .dead_letter_failures = sp->dead_letters.failed_total};
         struct share_summary summary;
 

@@ -6,6 +6,8 @@
 struct share_metrics {
     struct bytes group, topic; /* valid during the call */
     int32_t partition;
+    enum queue_stop stop;
+    bool has_figures; /* false: only `stop` is known, and `group` may be empty */
     struct share_depth depth;
     /* Since this node loaded the state. */
     uint64_t outcomes[SHARE_OUTCOME_COUNT];
@@ -15,6 +17,7 @@ struct share_metrics {
 /* "accepted" for SHARE_ACCEPTED: the value of a metric's label. */
 const char *share_outcome_name(enum share_outcome outcome);
 
-/* Calls fn for each share group of the partition, if this node leads it and has loaded its state. On the partition's core. */
+/* Calls fn for each share group of the partition, if this node leads it and has loaded its state; or once, if it cannot
+ * load that. On the partition's core. */
 void share_metrics_of(const struct partition *p,
                       void (*fn)(void *context, const struct share_metrics *m), void *context);

@@ -161,7 +161,9 @@ static void timer_fired(struct timer *t)
     if ((sp->sweep_us != 0 && sp->sweep_us <= now_us) || sp->head_expires_ms <= now.wall_ms) {
         sp->sweep_us = 0;
         sp->head_expires_ms = INT64_MAX;
-        share_sweep(sp);
+        if (share_rights_of_sweep(sp) == SHARE_ALLOWED) {
+            share_sweep(sp);
+        }
     }
     share_partition_changed(sp);
 }
@@ -276,6 +278,7 @@ void share_partition_free(struct share_partition *sp)
     timer_wheel_cancel(&c->timers, &sp->timer);
     share_start_cancel(sp);
     dead_letters_close(sp);
+    share_rights_deinit(&sp->rights);
     share_reader_close(&sp->reader);
     lanes_close(sp->scan_lanes);
     lanes_close(sp->lanes);

@@ -11,6 +11,7 @@
 #include "broker/queues/lanes.h"
 #include "broker/queues/share_admin.h"
 #include "broker/queues/share_reader.h"
+#include "broker/queues/share_rights.h"
 #include "protocol/record_filter.h"
 
 struct share_leader;
@@ -40,6 +41,8 @@ struct share_partition {
     bool scan_is_interrupted; /* that search waits for the index or the disk */
     struct share_reader reader;
     struct dead_letters dead_letters;
+    struct share_rights rights;
+    bool is_corrupt;   /* its stored state is invalid: it delivers and saves nothing */
     int64_t log_start; /* as last seen */
 
     struct list parked;  /* struct share_part: fetches that wait, oldest first */

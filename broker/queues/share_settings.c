@@ -4,6 +4,8 @@
  */
 #include "broker/queues/share_settings.h"
 
+#include "broker/security/owner.h"
+
 static void resolve_reset(struct bytes policy, struct share_settings *out)
 {
     if (bytes_equal(policy, BYTES("earliest"))) {
@@ -51,6 +53,7 @@ void share_settings_resolve(const struct config *config, const struct image *ima
             bytes_equal(group_config_text(&v, own, GROUP_CONFIG_WEIR_SHARE_ORDER), BYTES("key")),
         .ttl_ms = group_config_number(&v, own, GROUP_CONFIG_WEIR_SHARE_TTL_MS),
         .filter = group_config_text(&v, own, GROUP_CONFIG_WEIR_SHARE_FILTER),
+        .owner = own_config(own, OWNER_SETTING),
     };
     resolve_reset(group_config_text(&v, own, GROUP_CONFIG_SHARE_AUTO_OFFSET_RESET), out);
 }

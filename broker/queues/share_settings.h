@@ -25,6 +25,9 @@ struct share_settings {
     bool key_order;         /* weir.share.order is `key` */
     int64_t ttl_ms;         /* weir.share.ttl.ms; 0 or less: none */
     struct bytes filter;    /* weir.share.filter (protocol/record_filter.h); empty: none */
+
+    struct bytes
+        owner; /* who changed the settings last (broker/security/owner.h); empty: unknown */
 };
 
 /* The values in force. Texts point into the image or the configuration. Any core. */

@@ -116,7 +116,13 @@ static void acquire(struct share_leader *l, struct share_part *part, bool was_wo
                                          : BYTES("The group has no state in this partition");
         return;
     }
+    if (sp->is_corrupt) {
+        part->error = KAFKA_STORAGE_ERROR;
+        part->message = BYTES("The group's stored state is invalid; see 'weir share status'");
+        return;
+    }
     sp->has_woken = sp->has_woken && !was_woken;
+    share_rights_fetched(sp, call->caller);
     if (share_start(sp) != OK) {
         part->error = KAFKA_STORAGE_ERROR;
     } else if (share_partition_is_started(sp)) {

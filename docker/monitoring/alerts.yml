@@ -138,6 +138,14 @@ groups:
           summary: "The dead letters of {{ $labels.consumergroup }} cannot be written."
           runbook_url: docs/monitoring.md#weirdeadlettersblocked
 
+      - alert: WeirQueueStopped
+        expr: max by (job, consumergroup, topic, reason) (weir_share_stopped) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Queue {{ $labels.consumergroup }} is stopped on {{ $labels.topic }}: {{ $labels.reason }}."
+          runbook_url: docs/monitoring.md#weirqueuestopped
+
       - alert: WeirHangingTransaction
         expr: sum by (job) (kafka_server_replicamanager_partitionswithlatetransactionscount) > 0 and on (job) weir_build_info
         for: 1m

@@ -276,6 +276,22 @@ tests:
               summary: "The dead letters of g cannot be written."
               runbook_url: docs/monitoring.md#weirdeadlettersblocked
 
+  # A queue that runs, or stops for a moment, is quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_share_stopped{job="a", instance="n1", consumergroup="g", topic="t", reason="memory"}', values: _x10 1x20}
+      - {series: 'weir_share_stopped{job="b", instance="n2", consumergroup="g", topic="t", reason="none"}', values: 0x30}
+      - {series: 'weir_share_stopped{job="b", instance="n2", consumergroup="h", topic="t", reason="memory"}', values: _x12 1 stale}
+    alert_rule_test:
+      - {alertname: WeirQueueStopped, eval_time: 11m, exp_alerts: []}
+      - alertname: WeirQueueStopped
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, consumergroup: g, topic: t, reason: memory}
+            exp_annotations:
+              summary: "Queue g is stopped on t: memory."
+              runbook_url: docs/monitoring.md#weirqueuestopped
+
   # A short episode and a Kafka cluster are quiet.
   - interval: 1m
     input_series:

@@ -7,6 +7,7 @@
  *     disk        a disk is almost full
  *     voter       a voter of the metadata quorum does not replicate
  *     storage     replicas on a node are corrupt, or cannot be written
+ *     queue       share groups are stopped; the finding begins with the reason (protocol/queue_stop.h)
  *     leader      partitions have no leader
  *     min_isr     partitions refuse acks=all
  *     replica     replicas are out of sync
@@ -20,7 +21,7 @@
 #include "tools/admin/nodes.h"
 #include "tools/cli/findings.h"
 
-/* controller, node, disk, storage, voter. */
+/* controller, node, disk, storage, queue, voter. */
 void health_check_nodes(struct findings *f, const struct cluster_nodes *n);
 /* leader, min_isr, replica. */
 void health_check_partitions(struct findings *f, const struct cluster_nodes *n);

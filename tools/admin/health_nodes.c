@@ -5,6 +5,7 @@
  */
 #include "tools/admin/health.h"
 
+#include "protocol/queue_stop.h"
 #include "schema/describe_log_dirs.h"
 
 enum { FREE_PERCENT_MIN = 5, PERCENT = 100, MIB = 1 << 20, SILENT_MS = 10 * 1000 };
@@ -104,6 +105,35 @@ static void report_fault(struct findings *f, int32_t node,
                          .advice = bytes_of(fault->advice)});
 }
 
+static void report_queue_stop(struct findings *f, int32_t node,
+                              const struct describe_log_dirs_response_result *dir,
+                              const struct queue_stop_info *stop)
+{
+    struct arena *arena = f->cli->arena;
+    struct health_problem found = {0};
+
+    for (int32_t i = 0; i < dir->topics.len; i++) {
+        const struct describe_log_dirs_response_topic *t = &dir->topics.at[i];
+
+        for (int32_t k = 0; k < t->partitions.len; k++) {
+            struct string_array names = t->partitions.at[k].weir_queue_stops;
+
+            for (int32_t n = 0; n < names.len; n++) {
+                if (bytes_equal(names.at[n], bytes_of(stop->name))) {
+                    health_problem_add(arena, &found, t->name, t->partitions.at[k].partition_index);
+                }
+            }
+        }
+    }
+    health_problem_report(
+        f, &found,
+        (struct finding){.check = "queue",
+                         .what =
+                             arena_format(arena, "%s: queues on node %d are stopped, because %s",
+                                          stop->name, node, stop->what),
+                         .advice = bytes_of(stop->advice)});
+}
+
 /* A node that has not joined its cluster answers ApiVersions, and holds or closes everything else. */
 static void check_storage(struct findings *f, const struct cluster_node *n)
 {
@@ -133,6 +163,9 @@ static void check_storage(struct findings *f, const struct cluster_node *n)
     for (int32_t i = 0; i < rs.results.len; i++) {
         for (size_t k = 0; k < COUNT_OF(faults); k++) {
             report_fault(f, n->id, &rs.results.at[i], &faults[k]);
+        }
+        for (int stop = QUEUE_RUNNING + 1; stop < QUEUE_STOP_COUNT; stop++) {
+            report_queue_stop(f, n->id, &rs.results.at[i], queue_stop_info((enum queue_stop)stop));
         }
     }
 }

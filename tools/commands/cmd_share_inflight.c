@@ -15,6 +15,8 @@ struct report {
     int32_t records_max;
     void (*add)(struct report *r, const struct group_view_group *g, struct bytes topic,
                 const struct describe_share_group_offsets_response_partition *p);
+    bool for_people;
+    struct bytes advice; /* the last one */
     int done, failed, exit;
 };
 
@@ -24,6 +26,15 @@ static void add_place(struct report *r, const struct group_view_group *g, struct
     cli_cell(r->table, g->name);
     cli_cell(r->table, topic);
     cli_cell_number(r->table, partition);
+}
+
+/* Once for neighboring partitions that have the same. */
+static void advise(struct report *r, const struct group_view_group *g, struct bytes advice)
+{
+    if (advice.len > 0 && !bytes_equal(advice, r->advice)) {
+        (void)cli_fail(r->cli, CLI_OK, "%.*s: %.*s", BYTES_ARG(g->name), BYTES_ARG(advice));
+        r->advice = advice;
+    }
 }
 
 static void add_depths(struct report *r, const struct group_view_group *g, struct bytes topic,
@@ -37,6 +48,13 @@ static void add_depths(struct report *r, const struct group_view_group *g, struc
     group_cell(r->table, p->weir_scheduled);
     group_cell(r->table, p->weir_dead_letters_pending);
     group_cell(r->table, p->weir_oldest_ready_ms);
+    group_cell_text(r->table, p->weir_stopped);
+    if (r->for_people) {
+        advise(r, g, p->weir_advice);
+    } else {
+        group_cell_text(r->table, p->weir_advice);
+        group_cell_text(r->table, p->weir_owner);
+    }
     r->done++;
 }
 
@@ -98,6 +116,7 @@ static void add_group(struct report *r, const struct group_view_group *g)
     struct describe_share_group_offsets_response_topics topics = {0};
     enum err e = share_group_describe(c, g->name, r->records_max, &topics);
 
+    r->advice = BYTES_NULL;
     if (e != OK) {
         r->failed++;
         r->exit = cli_fail_err(c, e, cli_cstr(c->arena, g->name));
@@ -168,9 +187,14 @@ int command_share_status(struct cli *c)
                                                 {"WAITING", "waiting", CLI_NUMBER},
                                                 {"SCHEDULED", "scheduled", CLI_NUMBER},
                                                 {"TO-DLQ", "dead_letters_pending", CLI_NUMBER},
-                                                {"OLDEST-READY", "oldest_ready_ms", CLI_DURATION}};
+                                                {"OLDEST-READY", "oldest_ready_ms", CLI_DURATION},
+                                                {"STOPPED", "stopped", CLI_TEXT},
+                                                {"ADVICE", "advice", CLI_TEXT},
+                                                {"OWNER", "owner", CLI_TEXT}};
+    enum { COLUMNS_FOR_PROGRAMS = 2 }; /* the last ones */
+    struct report r = {.cli = c, .add = add_depths, .for_people = c->format == CLI_TABLE};
 
-    return report(&(struct report){.cli = c, .add = add_depths}, columns, COUNT_OF(columns));
+    return report(&r, columns, (int)COUNT_OF(columns) - (r.for_people ? COLUMNS_FOR_PROGRAMS : 0));
 }
 
 int command_share_inflight(struct cli *c)

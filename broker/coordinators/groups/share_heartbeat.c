@@ -272,7 +272,7 @@ static void stay(struct beat *b)
     if (has_new_subscription || hash != sg->metadata_hash) {
         share_put_next_epoch(g, b->group, hash);
     }
-    share_topics_prepare(g, b->group, b->call->share_work);
+    share_topics_prepare(g, b->member, b->call);
     int64_t soon_ms = update_target(b);
     int64_t interval_ms = setting(g, b->group, GROUP_CONFIG_SHARE_HEARTBEAT_INTERVAL_MS);
     bool has_missed_response = b->in->member_epoch != b->member->epoch;

@@ -107,8 +107,10 @@ void share_session_start(struct groups *g, struct share_group_member *m);
 struct share_topics share_topics_assignable(struct groups *g, const struct group *group);
 /* Records the subscribed topics that are new to the group. Returns the hash of the assignable topics. */
 int64_t share_topics_refresh(struct groups *g, struct group *group);
-/* Plans the work that a subscribed topic needs before all its partitions can be assigned, if it is time for that. */
-void share_topics_prepare(struct groups *g, struct group *group, struct share_work *work);
+/* Plans the work that a subscribed topic needs before all its partitions can be assigned, if it is time for that. `call` is the
+ * member's heartbeat. */
+void share_topics_prepare(struct groups *g, const struct share_group_member *member,
+                          const struct coordinator_call *call);
 /* Forgets deleted topics. */
 void share_image_changed(struct groups *g, struct group *group, const struct image *old);
 bool share_is_working(const struct groups *g, const struct group *group);

@@ -6,6 +6,7 @@
  */
 #include "broker/coordinators/groups/share_internal.h"
 #include "broker/coordinators/groups/subscription_hash.h"
+#include "broker/security/authorizer.h"
 
 /* Heartbeats wait this long before they repeat work that has failed. */
 enum { WORK_RETRY_US = 1000 * 1000 };
@@ -147,6 +148,7 @@ static void work_begin(struct groups *g, struct group *group, struct share_work 
     g->base.host.random(g->base.host.context, &work->token, sizeof(work->token));
     work->token |= 1;
     work->kind = kind;
+    work->state_epoch = kind == SHARE_WORK_GROW ? 0 : group->share->epoch;
     group->share->work_token = work->token;
     group->share->work_until_us = groups_now_us(g) + SHARE_WORK_US;
     group->share->work_holds_assignment = kind == SHARE_WORK_RESET;
@@ -195,14 +197,37 @@ static bool list_partitions(const struct groups *g, const struct group *group,
     return work->items != NULL;
 }
 
-void share_topics_prepare(struct groups *g, struct group *group, struct share_work *work)
+/* State on a partition lets records expire into dead letters, and can hold producers and retention back. So a heartbeat, which
+ * needs only Describe, creates state only where the member could also fetch. Returns the number of items that are left. */
+static int32_t keep_readable(const struct groups *g, const struct share_group_member *member,
+                             const struct caller *caller, struct share_work *work)
 {
+    int32_t kept = 0;
+
+    for (int32_t i = 0; i < work->count; i++) {
+        struct bytes topic = work->items[i].topic_name;
+
+        if (share_member_subscribes(member, topic) &&
+            caller_allowed(caller, groups_image(g), ACL_READ, ACL_TOPIC, topic)) {
+            work->items[kept++] = work->items[i];
+        }
+    }
+    return work->count = kept;
+}
+
+void share_topics_prepare(struct groups *g, const struct share_group_member *member,
+                          const struct coordinator_call *call)
+{
+    struct group *group = member->group;
+    struct share_work *work = call->share_work;
+
     if (!group->share->needs_work || groups_now_us(g) < group->share->work_until_us) {
         return;
     }
     if (list_partitions(g, group, DELETING_TOPICS, work) && work->count > 0) {
         work_begin(g, group, work, SHARE_WORK_DELETE); /* an operator's request was interrupted */
-    } else if (list_partitions(g, group, ADDED_PARTITIONS, work) && work->count > 0) {
+    } else if (list_partitions(g, group, ADDED_PARTITIONS, work) &&
+               keep_readable(g, member, call->caller, work) > 0) {
         work_begin(g, group, work, SHARE_WORK_GROW);
     }
 }
@@ -265,7 +290,6 @@ void group_share_reset(struct groups *g, struct coordinator_call *c)
         share_put_next_epoch(g, group, group->share->metadata_hash);
         share_put_target_epoch(g, group, 0);
         record_reset_topics(g, group, work);
-        work->state_epoch = group->share->epoch;
         work_begin(g, group, work, SHARE_WORK_RESET);
     }
     group_call_end(g, group, c);

@@ -31,7 +31,8 @@ struct share_work_item {
     struct uuid topic_id;
     struct bytes topic_name; /* for the response; may be null */
     int32_t partition;
-    int64_t start_offset; /* for GROW and RESET */
+    int64_t start_offset;  /* for GROW and RESET */
+    struct bytes consumer; /* likewise (broker/queues/share_rights.h); null: the request's caller */
     /* An item that has an error before step 2 is skipped. */
     enum kafka_error error;
     const struct read_share_group_state_summary_response_partition *summary; /* from DESCRIBE */
@@ -44,9 +45,9 @@ struct share_work {
     enum share_work_kind kind;
     struct share_work_item *items;
     int32_t count;
-    int32_t state_epoch; /* a partition ignores a start offset unless this is higher than its own */
-    bool deletes_group;  /* after DELETE */
-    uint64_t token;      /* identifies the change in step 3; 0: there is no step 3 */
+    int32_t state_epoch;    /* a partition with a higher one ignores a start offset or a deletion */
+    bool deletes_group;     /* after DELETE */
+    uint64_t token;         /* identifies the change in step 3; 0: there is no step 3 */
     enum kafka_error error; /* for the whole group */
     struct bytes message;   /* may be null */
 };

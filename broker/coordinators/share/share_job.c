@@ -8,6 +8,7 @@
 #include "broker/coordinators/group_machine.h"
 #include "broker/image/leaders.h"
 #include "broker/security/broker_call.h"
+#include "broker/security/owner.h"
 #include "schema/apis.h"
 #include "schema/delete_groups.h"
 #include "schema/delete_share_group_state.h"
@@ -122,6 +123,7 @@ static const void *initialize_request(const struct leader_call *c)
         initialize_share_group_state_request_topics_new(a, c->count);
     struct initialize_share_group_state_request_partitions partitions =
         initialize_share_group_state_request_partitions_new(a, c->count);
+    struct bytes caller = owner_text(a, &c->job->rq->caller);
 
     if (a->exhausted) {
         return NULL;
@@ -130,6 +132,8 @@ static const void *initialize_request(const struct leader_call *c)
         partitions.at[i].partition = item_of(c, i)->partition;
         partitions.at[i].state_epoch = c->job->work.state_epoch;
         partitions.at[i].start_offset = item_of(c, i)->start_offset;
+        partitions.at[i].weir_consumer =
+            item_of(c, i)->consumer.at == NULL ? caller : item_of(c, i)->consumer;
         topics.at[i] = (struct initialize_share_group_state_request_topic){
             .topic_id = item_of(c, i)->topic_id, .partitions = {&partitions.at[i], 1}};
     }
@@ -156,8 +160,9 @@ static const void *delete_request(const struct leader_call *c)
         topics.at[i] = (struct delete_share_group_state_request_topic){
             .topic_id = item_of(c, i)->topic_id, .partitions = {&partitions.at[i], 1}};
     }
-    *in =
-        (struct delete_share_group_state_request){.group_id = c->job->work.group, .topics = topics};
+    *in = (struct delete_share_group_state_request){.group_id = c->job->work.group,
+                                                    .topics = topics,
+                                                    .weir_state_epoch = c->job->work.state_epoch};
     return in;
 }
 

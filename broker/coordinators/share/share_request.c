@@ -447,6 +447,7 @@ struct share_request *share_request_new(struct request *rq, int32_t count)
     r->count = count;
     r->call.core = rq->core;
     r->call.client_id = rq->client_id;
+    r->call.caller = &rq->caller;
     return r;
 }
 

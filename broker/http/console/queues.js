@@ -9,7 +9,7 @@ import { addSample, samplesOf } from "./history.js";
 import { settingsTab } from "./settings.js";
 import { tabbedScreen } from "./tabbed.js";
 import { listing, pageOf } from "./table.js";
-import { badge, code, emptyState, figures, link, pageHeader, partialNotice, topicLink } from "./widgets.js";
+import { badge, code, emptyState, figures, link, notice, pageHeader, partialNotice, topicLink, withCommands } from "./widgets.js";
 
 const IN_FLIGHT_SHOWN = 200;
 const COUNTS = { ready: "Ready", locked: "In flight", waiting: "Waiting", scheduled: "Scheduled" };
@@ -20,12 +20,21 @@ const DEPTH_COLUMNS = [
   { title: "Oldest ready", sort: "oldest_ready_ms", number: true, minor: true, cell: (row) => duration(row.oldest_ready_ms) },
 ];
 
+const stoppedBadge = (row) => (row.stopped ? [" ", badge("bad", "Stopped")] : []);
+
+/** One notice for each cause that stops a partition, and for each warning. */
+function adviceOf(partitions) {
+  const tones = new Map(partitions.filter((row) => row.advice).map((row) => [row.advice, row.stopped ? "bad" : "warn"]));
+  return [...tones].map(([advice, tone]) => notice(tone, withCommands(sentence(advice))));
+}
+
 /** Adds up the partitions of a queue. */
 function depthOf(partitions) {
   const ages = partitions.map((row) => row.oldest_ready_ms).filter((age) => age !== null);
   return {
     ...Object.fromEntries(Object.keys(COUNTS).map((name) => [name, sum(partitions, name)])),
     oldest_ready_ms: ages.length > 0 ? Math.max(...ages) : null,
+    stopped: partitions.some((row) => row.stopped),
     topics: [...new Set(partitions.map((row) => row.topic).filter(Boolean))],
   };
 }
@@ -33,7 +42,7 @@ function depthOf(partitions) {
 export function queuesScreen() {
   const deadLetters = ({ group, dead }) => (dead > 0 ? link(["queues", group, "dead-letters"], badge("bad", count(dead))) : count(dead));
   const columns = [
-    { title: "Queue", sort: "group", class: "wrap", cell: (row) => link(["queues", row.group], row.group) },
+    { title: "Queue", sort: "group", class: "wrap", cell: (row) => [link(["queues", row.group], row.group), ...stoppedBadge(row)] },
     { title: "Topic", class: "wrap", minor: true, cell: (row) => row.topics.map((topic, index) => [index > 0 && ", ", topicLink(topic)]) },
     ...DEPTH_COLUMNS,
     { title: "Dead letters", sort: "dead", number: true, cell: deadLetters },
@@ -76,7 +85,7 @@ export function queueScreen(group, tab) {
 }
 
 const PLACE_COLUMNS = [
-  { title: "Topic", class: "wrap", cell: (row) => topicLink(row.topic) },
+  { title: "Topic", class: "wrap", cell: (row) => [topicLink(row.topic), ...stoppedBadge(row)] },
   { title: "Partition", number: true, cell: (row) => row.partition },
 ];
 
@@ -94,6 +103,7 @@ function depthTab(group) {
       const depth = depthOf(partitions);
       return [
         partialNotice(page),
+        ...adviceOf(partitions),
         figures(Object.fromEntries(DEPTH_COLUMNS.map(({ title, cell }) => [title, cell(depth)]))),
         chart({ title: "Depth", samples: samplesOf(history), series: { ready: "Ready", locked: "In flight" }, format: (value) => count(value && Math.round(value)) }),
         listing({

@@ -1,0 +1,87 @@
+/* broker/queues/share_stop.c: asks each part of a share group whether it is blocked.
+ *
+ * A group is stopped only if work is waiting. A missing right or dead-letter topic alone is not reported.
+ */
+#include "broker/queues/share_stop.h"
+
+#include "broker/queues/share_acquire.h"
+#include "broker/queues/share_events.h"
+#include "broker/queues/share_leader.h"
+
+#include <stdio.h>
+
+enum { STATE_WAIT_US = 5 * US_PER_S }; /* longer than a failover of the state's partition */
+
+static enum share_denial denial_of(struct share_partition *sp)
+{
+    enum share_denial denial = dead_letters_denial(sp);
+    struct share_summary summary;
+
+    if (denial != SHARE_ALLOWED || (denial = share_rights_of_sweep(sp)) == SHARE_ALLOWED) {
+        return denial;
+    }
+    share_partition_describe(sp, &summary);
+    return summary.depth.ready > 0 ? denial : SHARE_ALLOWED;
+}
+
+static enum queue_stop limit_of(struct share_partition *sp)
+{
+    const struct share_state *s = &sp->state;
+    int64_t waiting =
+        s->records[SHARE_RECORD_WAITING] + s->records[SHARE_RECORD_DEAD] + s->keys.blocked;
+
+    return waiting >= sp->settings.waiting_max ? QUEUE_STOP_WAITING_LIMIT : QUEUE_RUNNING;
+}
+
+enum queue_stop share_stop_of(struct share_partition *sp)
+{
+    share_partition_refresh(sp);
+    if (share_state_is_unavailable(sp->partition)) {
+        return QUEUE_STOP_STATE_UNAVAILABLE;
+    }
+    if (sp->is_corrupt) {
+        return QUEUE_STOP_STATE_CORRUPT;
+    }
+    if (denial_of(sp) != SHARE_ALLOWED) {
+        return QUEUE_STOP_NOT_AUTHORIZED;
+    }
+    return dead_letters_problem(sp) != NULL ? QUEUE_STOP_DEAD_LETTER_TOPIC : limit_of(sp);
+}
+
+void share_stop_explain(struct share_partition *sp, enum queue_stop stop, char *out, size_t size)
+{
+    if (stop == QUEUE_STOP_NOT_AUTHORIZED) {
+        share_rights_explain(sp, denial_of(sp), out, size);
+    } else if (stop == QUEUE_STOP_DEAD_LETTER_TOPIC) {
+        snprintf(out, size, "dead letters wait, because they cannot be written to %.*s: %s",
+                 BYTES_ARG(sp->settings.dead_letter_topic), dead_letters_problem(sp));
+    } else if (stop != QUEUE_RUNNING) {
+        snprintf(out, size, "%s: %s", queue_stop_info(stop)->what, queue_stop_info(stop)->advice);
+    } else if (share_rights_lack_owner(sp)) {
+        share_rights_explain(sp, SHARE_ALLOWED, out, size);
+    } else {
+        out[0] = 0;
+    }
+}
+
+bool share_state_is_unavailable(const struct partition *p)
+{
+    const struct share_leader *l = share_leader_of(p);
+
+    return l != NULL && l->waiting_since_us != 0 &&
+           p->core->now_us - l->waiting_since_us >= STATE_WAIT_US;
+}
+
+uint32_t share_stops_of(const struct partition *p)
+{
+    const struct share_leader *l = share_leader_active(p);
+    uint32_t stops = share_state_is_unavailable(p) ? 1U << QUEUE_STOP_STATE_UNAVAILABLE : 0;
+
+    if (l != NULL) {
+        share_for_each_group(l, sp)
+        {
+            stops |= 1U << share_stop_of(sp);
+        }
+    }
+    return stops & ~(1U << QUEUE_RUNNING);
+}

@@ -1,0 +1,34 @@
+/* protocol/queue_stop.c: the texts for a stopped work queue. */
+#include "protocol/queue_stop.h"
+
+const struct queue_stop_info *queue_stop_info(enum queue_stop stop)
+{
+    static const struct queue_stop_info infos[QUEUE_STOP_COUNT] = {
+        [QUEUE_STOP_STATE_UNAVAILABLE] =
+            {"state_unavailable", "their state cannot be read or written",
+             "repair the partitions of __share_group_state that are offline, corrupt or on a full "
+             "disk"},
+        [QUEUE_STOP_STATE_CORRUPT] =
+            {"state_corrupt", "the stored state of a group is invalid",
+             "stop the group's workers and run 'weir group seek GROUP --topic TOPIC --to start'; "
+             "finished jobs are then delivered again"},
+        [QUEUE_STOP_NOT_AUTHORIZED] =
+            {"not_authorized", "dead letters or expiry lack an access right",
+             "'weir share status' names the user and the right; grant it with 'weir acl add'"},
+        [QUEUE_STOP_DEAD_LETTER_TOPIC] =
+            {"dead_letter_topic", "a dead-letter topic is missing or refuses records",
+             "'weir share status' names the topic and the cause; 'weir share create GROUP TOPIC' "
+             "creates a missing one"},
+        [QUEUE_STOP_WAITING_LIMIT] =
+            {"waiting_limit",
+             "weir.share.waiting.max records wait for a retry, their key or their dead letter",
+             "find out why jobs fail, or raise the limit with 'weir config set --group GROUP "
+             "weir.share.waiting.max=NUMBER'"},
+        [QUEUE_STOP_MEMORY] = {"memory", "the broker has no memory for more waiting records",
+                               "find out why jobs fail, or give the broker more memory "
+                               "(weir.memory.limit.bytes)"},
+    };
+
+    ASSERT(stop != QUEUE_RUNNING && (size_t)stop < COUNT_OF(infos));
+    return &infos[stop];
+}

@@ -1,0 +1,29 @@
+/* protocol/queue_stop.h: why a work queue is stopped on a partition.
+ *
+ * The names travel in Weir's tagged fields of DescribeShareGroupOffsets and DescribeLogDirs, and are the `reason` label of the
+ * metric weir_share_stopped. Programs rely on them.
+ */
+#pragma once
+
+#include "base/bytes.h"
+
+/* If several apply, a queue reports the first, which is the likely cause of the others. */
+enum queue_stop {
+    QUEUE_RUNNING,
+    QUEUE_STOP_STATE_UNAVAILABLE, /* all groups of the partition */
+    QUEUE_STOP_STATE_CORRUPT,
+    QUEUE_STOP_NOT_AUTHORIZED,    /* dead letters or expiry; workers still get records */
+    QUEUE_STOP_DEAD_LETTER_TOPIC, /* dead letters; workers still get records */
+    QUEUE_STOP_WAITING_LIMIT,
+    QUEUE_STOP_MEMORY,
+};
+enum { QUEUE_STOP_COUNT = QUEUE_STOP_MEMORY + 1 };
+
+struct queue_stop_info {
+    const char *name;   /* "not_authorized" */
+    const char *what;   /* a clause that says what is wrong */
+    const char *advice; /* what to do about it */
+};
+
+/* Not for QUEUE_RUNNING. */
+const struct queue_stop_info *queue_stop_info(enum queue_stop stop);
