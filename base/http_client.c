@@ -2,9 +2,12 @@
  *
  * Each client looks up its own table of functions, so there is no shared state. The library is never unloaded, and
  * curl_global_init() is thread-safe from version 7.84 on. CURLOPT_PROTOCOLS_STR makes older versions fail in words.
+ *
+ * Redirects are followed here and not by libcurl, because the proxy and the allowed schemes depend on each step's URL.
  */
 #include "base/http_client.h"
 
+#include "base/java_options.h"
 #include "base/mem.h"
 
 static bool is_token_character(uint8_t c)
@@ -45,7 +48,14 @@ enum err http_send(const struct http_call *call, struct http_response *response)
 #include <curl/curl.h>
 #include <dlfcn.h>
 
-enum { HEADER_LINE_BYTES_MAX = 1 << 20 };
+enum { HEADER_LINE_BYTES_MAX = 1 << 20, URL_BYTES_MAX = 64 << 10, HOST_BYTES = 256 };
+enum {
+    MOVED = 301,
+    FOUND = 302,
+    SEE_OTHER = 303,
+    TEMPORARY_REDIRECT = 307,
+    PERMANENT_REDIRECT = 308
+};
 
 #define CURL_FUNCTIONS(X) \
     X(curl_global_init)   \
@@ -58,6 +68,8 @@ enum { HEADER_LINE_BYTES_MAX = 1 << 20 };
     X(curl_easy_strerror) \
     X(curl_url)           \
     X(curl_url_set)       \
+    X(curl_url_get)       \
+    X(curl_free)          \
     X(curl_url_cleanup)   \
     X(curl_slist_append)  \
     X(curl_slist_free_all)
@@ -71,6 +83,22 @@ struct http_client {
     struct buf *body;
     enum err body_error;
     char error[CURL_ERROR_SIZE];
+};
+
+/* Whom a URL addresses. */
+struct origin {
+    bool is_https;
+    char host[HOST_BYTES], port[sizeof("65535")];
+};
+
+/* One request of a call. There are several if the call is redirected. */
+struct step {
+    struct http_call call;
+    struct origin origin;
+    bool omits_credentials;
+    struct buf
+        location; /* the next step's URL, with a final NUL; empty: this response is the last */
+    uint32_t elapsed_ms;
 };
 
 static enum err load_library(struct http_client *client)
@@ -152,28 +180,41 @@ static enum err add_header(struct http_client *client, struct http_header header
     return add_header_line(client, (const char *)line->at);
 }
 
-static enum err add_headers(struct http_client *client, const struct http_call *call)
+static enum err add_headers(struct http_client *client, const struct step *step)
 {
+    const struct http_call *call = &step->call;
     struct buf line;
     buf_init(&line, HEADER_LINE_BYTES_MAX);
     bool has_type = false;
     enum err e = add_header_line(client, "Expect:"); /* do not wait for "100 Continue" */
     for (uint32_t i = 0; i < call->header_count && e == OK; i++) {
-        has_type |= bytes_equal_ignoring_case(call->headers[i].name, BYTES("Content-Type"));
-        e = add_header(client, call->headers[i], &line);
+        struct bytes name = call->headers[i].name;
+        has_type |= bytes_equal_ignoring_case(name, BYTES("Content-Type"));
+        if (!step->omits_credentials || !bytes_equal_ignoring_case(name, BYTES("Authorization"))) {
+            e = add_header(client, call->headers[i], &line);
+        }
     }
     buf_deinit(&line);
     return e == OK && !has_type ? add_header_line(client, "Content-Type:") : e;
 }
 
-static enum err set_options(struct http_client *client, const struct http_call *call)
+static enum err set_options(struct http_client *client, const struct step *step)
 {
+    const struct http_call *call = &step->call;
+    char proxy[JAVA_PROXY_BYTES] = "";
+    enum err chosen = !call->uses_proxy ? OK
+                                        : java_proxy(call->java_options, step->origin.is_https,
+                                                     bytes_of(step->origin.host), proxy);
     bool ok = true;
+    TRY(chosen == ERR_NOT_FOUND ? OK : chosen);
 #define SET(option, value) \
     (ok &= client->curl_easy_setopt(client->handle, option, value) == CURLE_OK)
     SET(CURLOPT_PROTOCOLS_STR, "http,https");
     SET(CURLOPT_URL, call->url);
-    SET(CURLOPT_PROXY, "");
+    if (chosen == OK) { /* these override the environment */
+        SET(CURLOPT_PROXY, proxy);
+        SET(CURLOPT_NOPROXY, "");
+    }
     SET(CURLOPT_NOSIGNAL, 1L);
     SET(CURLOPT_USERAGENT, "weir");
     SET(CURLOPT_ERRORBUFFER, client->error);
@@ -205,6 +246,10 @@ static enum err explain(const struct http_client *client, CURLcode code)
     if (client->body_error != OK || code == CURLE_OUT_OF_MEMORY) {
         return fail(ERR_NOMEM, "no memory for an HTTP request");
     }
+    if (code == CURLE_COULDNT_RESOLVE_PROXY || strstr(text, "Unsupported proxy") != NULL) {
+        /* libcurl's text may quote the proxy's URL with its password. */
+        return fail(ERR_IO, "the proxy's URL is invalid, or its host name does not resolve");
+    }
     if (code == CURLE_SSL_CACERT_BADFILE) {
         return fail(ERR_USAGE, "the trusted certificates cannot be read: %s", text);
     }
@@ -231,39 +276,129 @@ static bool has_scheme(const char *url, struct bytes scheme)
     return bytes_equal_ignoring_case(bytes_slice(bytes_of(url), 0, scheme.len), scheme);
 }
 
-enum err http_client_check_url(struct http_client *client, const char *url)
+static bool read_url_part(struct http_client *client, CURLU *url, CURLUPart part, char *to,
+                          size_t size)
 {
-    if (!has_scheme(url, BYTES("http://")) && !has_scheme(url, BYTES("https://"))) {
+    char *text = NULL;
+    bool ok = client->curl_url_get(url, part, &text, CURLU_DEFAULT_PORT) == CURLUE_OK &&
+              bytes_to_cstr(bytes_of(text), to, size) == OK;
+    client->curl_free(text);
+    return ok;
+}
+
+static enum err read_origin(struct http_client *client, const char *url, struct origin *out)
+{
+    out->is_https = has_scheme(url, BYTES("https://"));
+    if (!out->is_https && !has_scheme(url, BYTES("http://"))) {
         return fail(ERR_USAGE, "the URL must begin with http:// or https://");
     }
     CURLU *parsed = client->curl_url();
     if (parsed == NULL) {
         return fail(ERR_NOMEM, "no memory for a URL");
     }
-    CURLUcode code = client->curl_url_set(parsed, CURLUPART_URL, url, 0);
+    bool ok = client->curl_url_set(parsed, CURLUPART_URL, url, 0) == CURLUE_OK &&
+              read_url_part(client, parsed, CURLUPART_HOST, out->host, sizeof(out->host)) &&
+              read_url_part(client, parsed, CURLUPART_PORT, out->port, sizeof(out->port));
     client->curl_url_cleanup(parsed);
-    return code == CURLUE_OK ? OK : fail(ERR_USAGE, "the URL is malformed");
+    return ok ? OK : fail(ERR_USAGE, "the URL is malformed");
+}
+
+enum err http_client_check_url(struct http_client *client, const char *url)
+{
+    struct origin origin;
+    return read_origin(client, url, &origin);
+}
+
+/* ---- redirects ---- */
+
+static bool keeps_method(int status)
+{
+    return status == TEMPORARY_REDIRECT || status == PERMANENT_REDIRECT;
+}
+
+/* libcurl has its own copy of the step's URL by now, so that may be overwritten. */
+static enum err note_redirect(struct http_client *client, struct step *step, int status)
+{
+    const char *location = NULL;
+    curl_off_t elapsed_us = 0;
+    (void)client->curl_easy_getinfo(client->handle, CURLINFO_REDIRECT_URL, &location);
+    (void)client->curl_easy_getinfo(client->handle, CURLINFO_TOTAL_TIME_T, &elapsed_us);
+    step->elapsed_ms = (uint32_t)MIN(elapsed_us / 1000, INT32_MAX);
+    buf_reset(&step->location);
+    if (location == NULL || !step->call.follows_redirects ||
+        !(status == MOVED || status == FOUND || status == SEE_OTHER || keeps_method(status))) {
+        return OK;
+    }
+    return buf_add(&step->location,
+                   (struct bytes){(const uint8_t *)location, strlen(location) + 1});
+}
+
+/* Turns the step into the next one. */
+static enum err follow(struct http_client *client, struct step *step, int status)
+{
+    const struct origin from = step->origin, *to = &step->origin;
+    step->call.url = (const char *)step->location.at;
+    if (read_origin(client, step->call.url, &step->origin) != OK) {
+        return fail(ERR_IO, "the server redirects to a URL that is not a valid http or https URL");
+    }
+    if (from.is_https && !to->is_https) {
+        return fail(ERR_IO, "the server redirects from https to http, which is not safe");
+    }
+    if (step->elapsed_ms >= step->call.timeout_ms) {
+        return fail(ERR_AGAIN, "the time limit passed while following redirects");
+    }
+    step->call.timeout_ms -= step->elapsed_ms;
+    step->call.body = keeps_method(status) ? step->call.body : BYTES_NULL;
+    step->omits_credentials |= from.is_https != to->is_https || strcmp(from.port, to->port) != 0 ||
+                               !bytes_equal_ignoring_case(bytes_of(from.host), bytes_of(to->host));
+    return OK;
+}
+
+/* ---- requests ---- */
+
+static enum err take_step(struct http_client *client, struct step *step,
+                          struct http_response *response)
+{
+    client->body = response->body;
+    client->body_error = OK;
+    client->error[0] = 0;
+    enum err e = add_headers(client, step);
+    e = e == OK ? set_options(client, step) : e;
+    e = e == OK ? perform(client, response) : e;
+    e = e == OK ? note_redirect(client, step, response->status) : e;
+    client->curl_easy_reset(client->handle); /* keeps the open connection */
+    client->curl_slist_free_all(client->headers);
+    client->headers = NULL;
+    return e;
+}
+
+static enum err take_steps(struct http_client *client, struct step *step,
+                           struct http_response *response)
+{
+    size_t body_start = response->body == NULL ? 0 : response->body->len;
+    for (int redirects = 0; redirects <= HTTP_REDIRECTS_MAX; redirects++) {
+        TRY(take_step(client, step, response));
+        if (step->location.len == 0) {
+            return OK;
+        }
+        if (response->body != NULL) {
+            response->body->len = body_start;
+        }
+        TRY(follow(client, step, response->status));
+    }
+    return fail(ERR_IO, "the server redirects more than %d times", HTTP_REDIRECTS_MAX);
 }
 
 enum err http_client_send(struct http_client *client, const struct http_call *call,
                           struct http_response *response)
 {
+    struct step step = {.call = *call};
     ASSERT(call->timeout_ms > 0);
     *response = (struct http_response){.body = response->body};
-    TRY(http_client_check_url(client, call->url));
-    client->body = response->body;
-    client->body_error = OK;
-    client->error[0] = 0;
-    enum err e = add_headers(client, call);
-    if (e == OK) {
-        e = set_options(client, call);
-    }
-    if (e == OK) {
-        e = perform(client, response);
-    }
-    client->curl_easy_reset(client->handle); /* keeps the open connection */
-    client->curl_slist_free_all(client->headers);
-    client->headers = NULL;
+    TRY(read_origin(client, call->url, &step.origin));
+    buf_init(&step.location, URL_BYTES_MAX);
+    enum err e = take_steps(client, &step, response);
+    buf_deinit(&step.location);
     return e;
 }
 

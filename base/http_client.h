@@ -1,8 +1,8 @@
 /* base/http_client.h: HTTP and HTTPS requests, made by libcurl.
  *
  * libcurl is loaded by the first http_client_open(), so a process that sends no request does not pay for it. Only http and
- * https URLs are accepted. Redirects are not followed, and proxy settings in the environment are ignored. The server's
- * certificate and host name are always verified.
+ * https URLs are accepted. Redirects and proxies are used only if the call asks for them. The server's certificate and host name
+ * are always verified.
  *
  * Every call blocks: make it from a job on a helper lane, or from the command line. A client serves one thread at a time and
  * keeps its connection open between requests. To send several requests at once, use one client for each job.
@@ -11,6 +11,8 @@
 #pragma once
 
 #include "base/bytes.h"
+
+enum { HTTP_REDIRECTS_MAX = 20 }; /* as in Java */
 
 struct http_client;
 
@@ -25,8 +27,16 @@ struct http_call {
     const struct http_header *headers;
     uint32_t header_count;
     uint32_t connect_timeout_ms; /* 0: only timeout_ms applies */
-    uint32_t timeout_ms;         /* for the whole request; above 0 */
+    uint32_t timeout_ms;         /* for the whole request with its redirects; above 0 */
     const char *ca_file;         /* trusted certificates as PEM; NULL: those of the system */
+
+    /* Follows up to HTTP_REDIRECTS_MAX redirects, but none from https to http. Once the scheme, host or port has changed, the
+     * Authorization header is left out. A POST becomes a GET, except after the statuses 307 and 308. */
+    bool follows_redirects;
+    /* Uses the proxy that `java_options` name (base/java_options.h). If they name none, libcurl reads http_proxy, https_proxy,
+     * all_proxy and no_proxy from the environment. */
+    bool uses_proxy;
+    struct bytes java_options;
 };
 
 struct http_response {
@@ -48,10 +58,11 @@ enum err http_client_check_url(struct http_client *client, const char *url);
 
 /* Sends one request. Returns OK for every complete response, whatever its status. err_reason() explains a failure and never
  * quotes the URL, which may hold a secret.
- *   ERR_USAGE   the URL, a header or the CA file is invalid; repeating the call will not help
+ *   ERR_USAGE   the URL, a header, the proxy or the CA file is invalid; repeating the call will not help
  *   ERR_AGAIN   the time limit passed
  *   ERR_LIMIT   the body exceeds the limit of response->body
- *   ERR_IO      the name did not resolve, the connection or the TLS handshake failed, or the response was malformed */
+ *   ERR_IO      the name did not resolve, the connection or the TLS handshake failed, the response was malformed, or a
+ *               redirect was refused */
 enum err http_client_send(struct http_client *client, const struct http_call *call,
                           struct http_response *response);
 

@@ -1,12 +1,14 @@
 /* broker/security/oauth_keys.c: a shared source on the keys lane, and a cache on each core.
  *
- * The lane has width 1, so its jobs can share `struct source` without a lock. A job hands a newly parsed key set to its core.
+ * The lane has width 1, so its jobs can share `struct source` without a lock. A job that reads a new key set parses a copy for
+ * every core, and leaves it in that core's `offered`. A core looks there before each use of its keys.
  */
 #include "broker/security/oauth_keys.h"
 
-#include "base/http_client.h"
 #include "base/log.h"
 #include "protocol/sasl/resource.h"
+
+#include <stdatomic.h>
 
 enum {
     HTTP_OK = 200,
@@ -16,7 +18,6 @@ enum {
 
 struct source {
     struct buf text; /* the last valid key set */
-    uint64_t version;
     uint64_t read_us, pause_us;
     bool failing;
 };
@@ -24,14 +25,13 @@ struct source {
 struct cache {
     struct oauth_keys *keys;
     struct jwks *set;
-    uint64_t version, due_us;
+    _Atomic(struct jwks *) offered; /* newer than `set`; whoever takes it out owns it */
+    uint64_t due_us;
     bool failing, reading;
     struct list waiters;
 
     struct core_job job;
     struct { /* the job's result */
-        struct jwks *set;
-        uint64_t version;
         bool failing, read_failed;
     } read;
 };
@@ -54,28 +54,45 @@ static enum err fetch(const struct oauth_keys *k, struct buf *text)
     if (sasl_url_is_file(k->url)) {
         return sasl_url_read_file(k->node->env, k->url, text);
     }
-    TRY(http_send(&k->call, &response));
+    TRY(sasl_http_send(k->call, &response));
     return response.status == HTTP_OK
                ? OK
                : fail(ERR_IO, "the endpoint answered with HTTP status %d", response.status);
 }
 
+/* Gives the key set to all cores, or to none. */
+static enum err publish(struct oauth_keys *k, struct bytes text)
+{
+    struct jwks *copies[CORE_COUNT_MAX] = {0};
+    enum err e = OK;
+
+    for (int i = 0; e == OK && i < k->node->core_count; i++) {
+        e = jwks_parse(text, &copies[i]);
+    }
+    if (e == OK && jwks_check_usable(copies[0]) != OK) {
+        log_warn("every OAuth token is rejected until the key set has a key", "reason=\"%s\"",
+                 err_reason());
+    }
+    for (int i = 0; i < k->node->core_count; i++) {
+        jwks_free(e == OK ? atomic_exchange(&k->caches[i].offered, copies[i]) : copies[i]);
+    }
+    return e;
+}
+
 static enum err source_read(struct oauth_keys *k)
 {
     struct source *s = &k->source;
-    struct jwks *parsed = NULL;
     struct buf text;
 
     buf_init(&text, JWKS_BYTES_MAX);
     enum err e = fetch(k, &text);
-    e = e != OK ? e : jwks_parse(buf_view(&text), &parsed);
-    jwks_free(parsed);
+    bool is_new = text.len == 0 || !bytes_equal(buf_view(&text), buf_view(&s->text));
+    e = e == OK && is_new ? publish(k, buf_view(&text)) : e;
     s->failing = e != OK;
     s->read_us = env_now_us(k->node->env);
-    if (e == OK && !bytes_equal(buf_view(&text), buf_view(&s->text))) {
+    if (e == OK && is_new) {
         buf_deinit(&s->text);
         s->text = text;
-        s->version++;
         s->pause_us = k->pause_min_us;
     } else {
         buf_deinit(&text);
@@ -93,13 +110,9 @@ static void job_run(struct env_job *job)
     if (env_now_us(k->node->env) >= s->read_us + s->pause_us && source_read(k) != OK) {
         cache->read.read_failed = true;
         log_warn("cannot read the OAuth keys from sasl.oauthbearer.jwks.endpoint.url",
-                 "old_keys_in_use=%s reason=\"%s\"", s->version > 0 ? "yes" : "no", err_reason());
+                 "old_keys_in_use=%s reason=\"%s\"", s->text.len > 0 ? "yes" : "no", err_reason());
     }
     cache->read.failing = s->failing;
-    if (cache->read.version != s->version) {
-        cache->read.failing |= jwks_parse(buf_view(&s->text), &cache->read.set) != OK;
-        cache->read.version = s->version;
-    }
 }
 
 /* ---- on a core ---- */
@@ -109,12 +122,6 @@ static void job_done(struct core *c, struct core_job *job)
     struct cache *cache = CONTAINER_OF(job, struct cache, job);
     const struct oauth_keys *k = cache->keys;
 
-    if (cache->read.set != NULL) {
-        jwks_free(cache->set);
-        cache->set = cache->read.set;
-        cache->version = cache->read.version;
-        cache->read.set = NULL;
-    }
     c->stats.oauth_key_reads_failed += cache->read.read_failed;
     cache->failing = cache->read.failing;
     cache->due_us = c->now_us + (cache->failing ? k->pause_max_us : k->refresh_us);
@@ -132,7 +139,6 @@ static void begin_read(struct oauth_keys *k, struct core *c)
 
     if (!cache->reading) {
         cache->reading = true;
-        cache->read.version = cache->version;
         cache->read.read_failed = false;
         cache->job =
             (struct core_job){.job = {.run = job_run, .home = c->poller}, .done = job_done};
@@ -140,20 +146,28 @@ static void begin_read(struct oauth_keys *k, struct core *c)
     }
 }
 
-const struct jwks *oauth_keys_current(const struct oauth_keys *keys, const struct core *c)
+const struct jwks *oauth_keys_current(struct oauth_keys *keys, const struct core *c)
 {
-    return keys->caches[c->index].set;
+    struct cache *cache = &keys->caches[c->index];
+    struct jwks *newer = atomic_exchange(&cache->offered, NULL);
+
+    if (newer != NULL) {
+        jwks_free(cache->set);
+        cache->set = newer;
+    }
+    return cache->set;
 }
 
 bool oauth_keys_due(struct oauth_keys *keys, struct core *c)
 {
     const struct cache *cache = &keys->caches[c->index];
+    bool has_keys = oauth_keys_current(keys, c) != NULL;
 
-    if (cache->set != NULL && cache->failing && c->now_us >= cache->due_us) {
+    if (has_keys && cache->failing && c->now_us >= cache->due_us) {
         begin_read(keys, c);
         return false;
     }
-    return cache->set == NULL || c->now_us >= cache->due_us;
+    return !has_keys || c->now_us >= cache->due_us;
 }
 
 void oauth_keys_refresh(struct oauth_keys *keys, struct core *c, struct oauth_wait *w)
@@ -199,6 +213,14 @@ static enum err configure_http(const struct sasl_offer *offer, struct oauth_keys
     return OK;
 }
 
+/* An empty set may be meant, but one with only unusable keys is a mistake. */
+static enum err read_first_file(struct oauth_keys *k)
+{
+    TRY(source_read(k));
+    enum err e = jwks_check_usable(atomic_load(&k->caches[0].offered));
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 enum err oauth_keys_new(const struct sasl_offer *offer, struct bytes url, struct oauth_keys **out)
 {
     const struct node *n = offer->scope.node;
@@ -226,7 +248,7 @@ enum err oauth_keys_new(const struct sasl_offer *offer, struct bytes url, struct
             ERR_USAGE,
             "sasl.oauthbearer.jwks.endpoint.url must start with https://, http:// or file:");
     }
-    enum err e = sasl_url_is_file(url) ? source_read(k) : configure_http(offer, k);
+    enum err e = sasl_url_is_file(url) ? read_first_file(k) : configure_http(offer, k);
     return e == OK ? OK : fail(ERR_USAGE, "sasl.oauthbearer.jwks.endpoint.url: %s", err_reason());
 }
 
@@ -235,7 +257,7 @@ void oauth_keys_free(struct oauth_keys *keys)
     if (keys != NULL) {
         for (int i = 0; i < keys->node->core_count; i++) {
             jwks_free(keys->caches[i].set);
-            jwks_free(keys->caches[i].read.set);
+            jwks_free(atomic_load(&keys->caches[i].offered));
         }
         buf_deinit(&keys->source.text);
     }

@@ -2,8 +2,8 @@
  *
  * Each core has its own parsed copy, so a login takes no lock. Keys are read when a login needs them: the first time, when they
  * are older than the refresh interval, and when a token names an unknown key. The reads of all cores go through one lane, which
- * shares the result and keeps a pause between reads, so that clients cannot flood the endpoint. If a read fails, the old keys
- * stay in use.
+ * keeps a pause between reads, so that clients cannot flood the endpoint. A new key set, also an empty one, applies to the next
+ * login on every core. If a read fails, the old keys stay in use.
  */
 #pragma once
 
@@ -14,8 +14,8 @@ enum err oauth_keys_new(const struct sasl_offer *offer, struct bytes url, struct
 /* After the lane has ended. NULL is allowed. */
 void oauth_keys_free(struct oauth_keys *keys);
 
-/* NULL if this core has none yet. */
-const struct jwks *oauth_keys_current(const struct oauth_keys *keys, const struct core *c);
+/* The newest set that has been read; NULL if there is none yet. Valid until this core calls a function here again. */
+const struct jwks *oauth_keys_current(struct oauth_keys *keys, const struct core *c);
 /* Should a login wait for oauth_keys_refresh() before it uses the keys? While the source is failing, this refreshes in the
  * background instead, so that logins do not wait for its time-outs. */
 bool oauth_keys_due(struct oauth_keys *keys, struct core *c);

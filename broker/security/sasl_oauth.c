@@ -1,108 +1,21 @@
 /* broker/security/sasl_oauth.c: the server's side of OAUTHBEARER.
  *
- * VALIDATOR Kafka verifies signatures only if its validator class is configured, and otherwise accepts unsigned tokens. Weir also
- *           verifies them if only the JWKS URL is set, unless the JAAS entry has options for unsecured tokens.
- * FAILURE   RFC 7628 reports a bad token as a challenge, which the client acknowledges before the login fails.
+ * RFC 7628 reports a bad token as a challenge, which the client acknowledges before the login fails.
  */
 #include "broker/security/sasl_internal.h"
 
-#include "base/log.h"
 #include "broker/security/oauth_keys.h"
+#include "broker/security/oauth_settings.h"
 #include "protocol/sasl/oauth.h"
-
-#define UNSECURED_HANDLER \
-    "oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler"
-
-/* ---- settings ---- */
-
-static bool is_unsecured(const struct sasl_offer *offer, struct bytes url)
-{
-    struct bytes handler = sasl_setting(&offer->scope, CONFIG_SASL_SERVER_CALLBACK_HANDLER_CLASS);
-
-    if (handler.len > 0) {
-        return memmem(handler.at, handler.len, UNSECURED_HANDLER, strlen(UNSECURED_HANDLER)) !=
-               NULL;
-    }
-    for (const struct jaas_option *o = offer->module == NULL ? NULL : offer->module->options;
-         o != NULL; o = o->next) {
-        if (bytes_starts_with(o->name, BYTES("unsecured"))) {
-            return true;
-        }
-    }
-    return url.len == 0 && offer->module != NULL;
-}
-
-static struct bytes option_or(const struct sasl_offer *offer, const char *name, struct bytes normal)
-{
-    struct bytes value = bytes_trim(jaas_option(offer->module, name));
-
-    return value.len > 0 ? value : normal;
-}
-
-static enum err configure_unsecured(struct sasl_offer *offer)
-{
-    struct jwt_rules *r = &offer->rules;
-
-    r->unsecured = true;
-    r->subject_claim = option_or(offer, "unsecuredValidatorPrincipalClaimName", BYTES("sub"));
-    r->scope_claim = option_or(offer, "unsecuredValidatorScopeClaimName", BYTES("scope"));
-    r->required_scope = option_or(offer, "unsecuredValidatorRequiredScope", BYTES_NULL);
-    if (bytes_to_i64(option_or(offer, "unsecuredValidatorAllowableClockSkewMs", BYTES("0")),
-                     &r->clock_skew_ms) != OK ||
-        r->clock_skew_ms < 0 || r->clock_skew_ms > INT32_MAX) {
-        return fail(ERR_USAGE, "unsecuredValidatorAllowableClockSkewMs must not be negative");
-    }
-    log_warn(
-        "OAUTHBEARER accepts unsigned tokens, so any client can log in as any user; use this "
-        "only for development",
-        "listener=%.*s", BYTES_ARG(offer->scope.listener));
-    return OK;
-}
 
 enum err sasl_oauth_configure(struct sasl_server *server, struct sasl_offer *offer)
 {
-    static const char *const handlers[] = {
-        "oauthbearer.OAuthBearerValidatorCallbackHandler",
-        "oauthbearer.secured.OAuthBearerValidatorCallbackHandler", UNSECURED_HANDLER, NULL};
-    static const char *const validators[] = {"oauthbearer.DefaultJwtValidator",
-                                             "oauthbearer.BrokerJwtValidator", NULL};
-    const struct sasl_scope *scope = &offer->scope;
-    struct bytes url = sasl_setting(scope, CONFIG_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL);
-    struct jwt_rules *r = &offer->rules;
-    int64_t skew_s = 0;
-
     (void)server;
-    TRY(sasl_check_class(offer, CONFIG_SASL_SERVER_CALLBACK_HANDLER_CLASS, handlers));
-    TRY(sasl_check_class(offer, CONFIG_SASL_OAUTHBEARER_JWT_VALIDATOR_CLASS, validators));
-    if (is_unsecured(offer, url)) {
-        return configure_unsecured(offer);
-    }
-    TRY(sasl_setting_number(scope, CONFIG_SASL_OAUTHBEARER_CLOCK_SKEW_SECONDS, &skew_s));
-    r->clock_skew_ms = skew_s * 1000;
-    r->subject_claim = sasl_setting(scope, CONFIG_SASL_OAUTHBEARER_SUB_CLAIM_NAME);
-    r->issuer = sasl_setting(scope, CONFIG_SASL_OAUTHBEARER_EXPECTED_ISSUER);
-    r->audiences = sasl_setting(scope, CONFIG_SASL_OAUTHBEARER_EXPECTED_AUDIENCE);
-    if (url.len == 0) {
-        return fail(ERR_USAGE,
-                    "set sasl.oauthbearer.jwks.endpoint.url, so that the signatures of "
-                    "tokens can be verified");
-    }
-    if (r->audiences.len == 0 &&
-        !sasl_setting_flag(scope, CONFIG_SASL_OAUTHBEARER_ALLOW_UNVERIFIED_AUDIENCE)) {
-        return fail(ERR_USAGE,
-                    "set sasl.oauthbearer.expected.audience, or accept tokens for any "
-                    "service with sasl.oauthbearer.allow.unverified.audience=true");
-    }
-    if (r->issuer.len == 0 &&
-        !sasl_setting_flag(scope, CONFIG_SASL_OAUTHBEARER_ALLOW_UNVERIFIED_ISSUER)) {
-        return fail(ERR_USAGE,
-                    "set sasl.oauthbearer.expected.issuer, or accept any issuer with "
-                    "sasl.oauthbearer.allow.unverified.issuer=true");
-    }
-    return oauth_keys_new(offer, url, &offer->keys);
+    TRY(oauth_settings_read(offer));
+    return offer->rules.unsecured
+               ? OK
+               : oauth_keys_new(offer, oauth_jwks_url(&offer->scope, offer->module), &offer->keys);
 }
-
-/* ---- logins ---- */
 
 static void keys_ready(struct oauth_wait *w)
 {

@@ -12,6 +12,7 @@
 #include "broker/security/delegation_tokens.h"
 #include "broker/security/kerberos_names.h"
 #include "broker/security/oauth_keys.h"
+#include "broker/security/oauth_settings.h"
 #include "broker/security/sasl_internal.h"
 #include "broker/security/scram_users.h"
 
@@ -40,13 +41,31 @@ enum err sasl_check_class(const struct sasl_offer *offer, enum config_key key,
 static bool lacks_module(const struct sasl_offer *offer, const struct jaas_module *jaas)
 {
     const struct sasl_scope *scope = &offer->scope;
-    bool needs_module =
-        scope->mechanism == SASL_OAUTHBEARER
-            ? sasl_setting(scope, CONFIG_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL).len == 0
-            : !sasl_is_scram(scope->mechanism);
+    bool needs_module = scope->mechanism == SASL_OAUTHBEARER ? oauth_jwks_url(scope, NULL).len == 0
+                                                             : !sasl_is_scram(scope->mechanism);
 
     return needs_module && jaas != NULL && offer->module == NULL &&
            sasl_setting(scope, CONFIG_SASL_SERVER_CALLBACK_HANDLER_CLASS).len == 0;
+}
+
+/* A node without a token endpoint makes unsigned tokens. Other nodes have the same listener, and would reject them. */
+static enum err check_own_tokens(const struct sasl_offer *offer)
+{
+    const struct sasl_scope *scope = &offer->scope;
+    const struct node *n = scope->node;
+    bool to_controller = bytes_equal_ignoring_case(scope->listener, controller_listener(n->config));
+    bool is_dialed = to_controller ||
+                     (n->is_broker &&
+                      bytes_equal_ignoring_case(scope->listener, inter_broker_listener(n->config)));
+
+    if (offer->keys != NULL && is_dialed && node_has_others(n) &&
+        sasl_node_mechanism(n->config, to_controller) == SASL_OAUTHBEARER &&
+        sasl_setting(scope, CONFIG_SASL_OAUTHBEARER_TOKEN_ENDPOINT_URL).len == 0) {
+        return fail(ERR_USAGE,
+                    "it verifies signatures, so nodes cannot log in with unsigned tokens; set "
+                    "sasl.oauthbearer.token.endpoint.url");
+    }
+    return OK;
 }
 
 /* Sets *is_usable if the listener should offer the mechanism. */
@@ -96,7 +115,7 @@ static enum err listener_configure(struct node *n, struct sasl_listener *l)
         struct sasl_offer *offer = &l->offers[l->count];
         bool is_usable = false;
         offer->scope = (struct sasl_scope){n, l->name, mechanism};
-        if (offer_configure(n->sasl, offer, &is_usable) != OK) {
+        if (offer_configure(n->sasl, offer, &is_usable) != OK || check_own_tokens(offer) != OK) {
             return fail(ERR_USAGE, "listener %.*s, mechanism %s: %s", BYTES_ARG(l->name),
                         sasl_mechanism_name(mechanism), err_reason());
         }

@@ -22,6 +22,7 @@ struct jwk {
 
 struct jwks {
     struct arena arena;
+    bool is_empty; /* it lists no key, not even an unusable one */
     int count;
     struct jwk keys[JWKS_KEYS_MAX];
 };
@@ -84,8 +85,8 @@ static enum err parse_key(const json_t *jwk, struct arena *a, struct crypto_key 
 
 static enum err parse_keys(const json_t *list, struct jwks *set)
 {
-    if (json_array_size(list) == 0) {
-        return fail(ERR_MALFORMED, "the text is not a JSON Web Key Set with at least one key");
+    if (!json_is_array(list)) {
+        return fail(ERR_MALFORMED, "the text is not a JSON Web Key Set");
     }
     if (json_array_size(list) > JWKS_KEYS_MAX) {
         return fail(ERR_LIMIT, "the key set has more than %d keys", JWKS_KEYS_MAX);
@@ -102,8 +103,8 @@ static enum err parse_keys(const json_t *list, struct jwks *set)
             return fail(ERR_NOMEM, "out of memory for a key set");
         }
     }
-    return set->count > 0 ? OK
-                          : fail(ERR_MALFORMED, "the key set has no usable key: %s", err_reason());
+    set->is_empty = json_array_size(list) == 0;
+    return OK;
 }
 
 enum err jwks_parse(struct bytes json, struct jwks **out)
@@ -123,6 +124,16 @@ enum err jwks_parse(struct bytes json, struct jwks **out)
     }
     *out = set;
     return OK;
+}
+
+enum err jwks_check_usable(const struct jwks *keys)
+{
+    return keys->count > 0 ? OK
+           : keys->is_empty
+               ? fail(ERR_NOT_FOUND, "the key set is empty")
+               : fail(ERR_MALFORMED,
+                      "the key set has no usable key: it needs a public signing key of the type "
+                      "EC, OKP, or RSA with 2048 to 8192 bits");
 }
 
 void jwks_free(struct jwks *keys)

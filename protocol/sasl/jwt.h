@@ -11,8 +11,10 @@ enum { JWKS_BYTES_MAX = 512 << 10, JWKS_KEYS_MAX = 128 };
 /* Immutable. */
 struct jwks;
 
-/* Skips keys that cannot verify signatures. ERR_MALFORMED: it is not a key set, or no key is left. ERR_LIMIT, ERR_NOMEM. */
+/* Skips keys that cannot verify signatures, which may leave none. ERR_MALFORMED: it is not a key set. ERR_LIMIT, ERR_NOMEM. */
 enum err jwks_parse(struct bytes json, struct jwks **out);
+/* Can the set verify any token? ERR_NOT_FOUND: it is empty. ERR_MALFORMED: all its keys were skipped. */
+enum err jwks_check_usable(const struct jwks *keys);
 /* NULL is allowed. */
 void jwks_free(struct jwks *keys);
 

@@ -6,7 +6,6 @@
 
 #include "base/base64.h"
 #include "base/crypto.h"
-#include "base/http_client.h"
 #include "protocol/sasl/resource.h"
 
 #include <jansson.h>
@@ -103,7 +102,7 @@ static enum err ask_endpoint(const struct sasl_credentials *c, struct arena *a, 
     };
     struct http_response response = {.body = body};
     TRY(enough_memory(a));
-    enum err e = http_send(&call, &response);
+    enum err e = sasl_http_send(call, &response);
     if (e != OK) {
         return fail(e == ERR_AGAIN || e == ERR_LIMIT ? ERR_IO : e,
                     "cannot get a token from the token endpoint: %s", err_reason());

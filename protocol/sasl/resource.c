@@ -1,10 +1,12 @@
-/* protocol/sasl/resource.c: whole files through env.
+/* protocol/sasl/resource.c: whole files through env, and requests to OAuth endpoints.
  *
  * A file is read to its end without asking for its size, so that it may be replaced or grow meanwhile.
  */
 #include "protocol/sasl/resource.h"
 
 #include "base/crypto.h"
+
+#include <stdlib.h>
 
 enum { CHUNK_BYTES = 4096 };
 
@@ -40,6 +42,13 @@ bool sasl_url_is_file(struct bytes url)
 bool sasl_url_is_http(struct bytes url)
 {
     return has_scheme(url, BYTES("http://")) || has_scheme(url, BYTES("https://"));
+}
+
+enum err sasl_http_send(struct http_call call, struct http_response *response)
+{
+    call.follows_redirects = call.uses_proxy = true;
+    call.java_options = bytes_of(getenv("KAFKA_OPTS"));
+    return http_send(&call, response);
 }
 
 static int hex_value(uint8_t c)

@@ -1,15 +1,17 @@
-"""An OAuth provider and a Kerberos KDC on loopback, with keys that exist only for one test run."""
+"""An OAuth provider, an HTTP proxy and a Kerberos KDC on loopback, with keys that exist only for one test run."""
 import base64
 import http.server
 import json
 import os
 import pathlib
+import select
 import socket
 import ssl
 import subprocess
 import tempfile
 import threading
 import time
+import urllib.parse
 
 from node import WAIT_S, free_port, missing, run
 from sasl import until
@@ -29,6 +31,8 @@ except ImportError:
 
 ISSUER, AUDIENCE, REALM = "test-issuer", "weir", "WEIR.TEST"
 CLIENT_ID, CLIENT_SECRET = "app", "app-secret"
+for variable in [name for name in os.environ if name.lower().endswith("_proxy") or name == "KAFKA_OPTS"]:
+    del os.environ[variable]  # Weir would send its requests for the provider there
 os.environ["PATH"] += ":/usr/sbin"
 NO_KDC = "krb5-kdc, krb5-admin-server or krb5-user is not installed" if missing("krb5kdc", "kadmin.local", "kinit") else None
 
@@ -86,12 +90,29 @@ def key_set(*keys):
     return json.dumps({"keys": [{"kty": "oct", "k": "c2VjcmV0"}, *(k.jwk() for k in keys)]})
 
 
-class Provider(http.server.ThreadingHTTPServer):
-    """Serves /keys, and /token for the client_credentials grant. Tests change `keys` and `is_down`, and clear `may_answer`."""
+class Server(http.server.ThreadingHTTPServer):
+    def __enter__(self):
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+        return self
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+
+class Provider(Server):
+    """Serves /keys, and /token for the client_credentials grant.
+
+    Tests change `keys` or the whole `text` of the key set, `is_down` and `redirects`, and clear `may_answer`.
+    """
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def answer(self, status, text):
+            self.server.requests.append((self.command, self.path, self.headers["Authorization"]))
+            status, location = self.server.redirects.get(self.path, (status, None))
             self.send_response(status)
+            if location:
+                self.send_header("Location", location)
             self.send_header("Content-Length", str(len(text)))
             self.end_headers()
             self.wfile.write(text.encode())
@@ -99,7 +120,7 @@ class Provider(http.server.ThreadingHTTPServer):
         def do_GET(self):
             self.server.key_reads += 1
             self.server.may_answer.wait(WAIT_S)
-            self.answer(503 if self.server.is_down else 200, key_set(*self.server.keys))
+            self.answer(503 if self.server.is_down else 200, self.server.text or key_set(*self.server.keys))
 
         def do_POST(self):
             self.server.grants.append(self.rfile.read(int(self.headers["Content-Length"])).decode())
@@ -119,19 +140,42 @@ class Provider(http.server.ThreadingHTTPServer):
             context.load_cert_chain(identity.pem)
             self.socket = context.wrap_socket(self.socket, server_side=True)
         self.keys, self.is_down, self.key_reads, self.grants, self.may_answer = keys, False, 0, [], threading.Event()
+        self.text, self.redirects, self.requests = None, {}, []
         self.may_answer.set()
         self.url = f"{'https' if identity else 'http'}://127.0.0.1:{self.server_port}"
         self.settings = (f"sasl.oauthbearer.jwks.endpoint.url={self.url}/keys", f"sasl.oauthbearer.expected.issuer={ISSUER}",
                          f"sasl.oauthbearer.expected.audience=other,{AUDIENCE}")
 
-    def __enter__(self):
-        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
-        return self
-
     def __exit__(self, *_):
         self.may_answer.set()
-        self.shutdown()
-        self.server_close()
+        super().__exit__()
+
+
+class Proxy(Server):
+    """Passes GET and CONNECT on to these providers, and to nothing else. `methods` has those that it has seen."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def relay(self, address, first):
+            self.server.methods.add(self.command)
+            with socket.create_connection(self.server.targets[address], WAIT_S) as far:
+                far.sendall(first)
+                while ready := select.select([self.connection, far], [], [], WAIT_S)[0]:
+                    if not (data := ready[0].recv(65536)):
+                        return
+                    (far if ready[0] is self.connection else self.connection).sendall(data)
+
+        def do_GET(self):
+            url = urllib.parse.urlsplit(self.path)
+            self.relay(url.netloc, f"GET {url.path} HTTP/1.0\r\n\r\n".encode())
+
+        def do_CONNECT(self):
+            self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n")
+            self.relay(self.path, b"")
+
+    def __init__(self, *providers):
+        super().__init__(("127.0.0.1", 0), self.Handler)
+        self.targets = {f"127.0.0.1:{p.server_port}": p.server_address for p in providers}
+        self.methods, self.url = set(), f"http://127.0.0.1:{self.server_port}"
 
 
 class Kdc:
