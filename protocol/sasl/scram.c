@@ -259,7 +259,9 @@ enum err scram_server_read_first(struct scram_exchange *x, struct bytes client_f
     struct bytes rest = BYTES_NULL, acting_as = BYTES_NULL, name = BYTES_NULL;
 
     TRY(keep(x, client_first, &rest));
+    x->gs2_header = rest;
     TRY(sasl_read_gs2_header(x->arena, &rest, &acting_as));
+    x->gs2_header.len -= rest.len;
     x->client_first_bare = rest;
     TRY(take_attribute(&rest, 'n', &name));
     TRY(unescape_name(x->arena, name, &x->username));
@@ -297,6 +299,20 @@ static bool nonce_matches(const struct scram_exchange *x, struct bytes nonce)
     return bytes_equal(nonce, x->nonce);
 }
 
+/* The attribute c repeats the header of the first message (RFC 5802, section 5.1). franz-go sends "n,," even if its header had an
+ * authorization id. That means the same, because the id must be the user's own name. */
+static enum err check_channel_binding(struct scram_exchange *x, struct bytes value)
+{
+    enum err e = base64_decode(x->arena, value, &value);
+
+    if (e == ERR_NOMEM ||
+        (e == OK && (bytes_equal(value, x->gs2_header) || bytes_equal(value, BYTES("n,,"))))) {
+        return e;
+    }
+    return fail(ERR_MALFORMED,
+                "the channel binding of the final SCRAM message differs from the first message");
+}
+
 enum err scram_server_final(struct scram_exchange *x, struct bytes client_final, struct bytes *out)
 {
     struct bytes rest = BYTES_NULL, value = BYTES_NULL;
@@ -305,6 +321,7 @@ enum err scram_server_final(struct scram_exchange *x, struct bytes client_final,
     ASSERT(x->server_first.len > 0);
     TRY(keep(x, client_final, &rest));
     TRY(take_attribute(&rest, 'c', &value));
+    TRY(check_channel_binding(x, value));
     TRY(take_attribute(&rest, 'r', &value));
     if (!nonce_matches(x, value)) {
         return fail(ERR_MALFORMED, "the client's final SCRAM message has the wrong nonce");

@@ -50,7 +50,7 @@ struct scram_exchange {
     struct bytes username; /* scram_server_read_first() sets these two */
     bool delegation_token;
 
-    struct bytes client_first_bare, server_first, client_nonce, nonce;
+    struct bytes gs2_header, client_first_bare, server_first, client_nonce, nonce;
     struct scram_credential credential;
     struct crypto_digest server_signature;
 };

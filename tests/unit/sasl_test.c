@@ -98,11 +98,34 @@ TEST(scram_follows_the_example_of_rfc_7677)
     CHECK_ERR(scram_server_final(&server, BYTES("c=biws,r=" CLIENT_NONCE PROOF), &m),
               ERR_MALFORMED);
     CHECK_ERR(scram_server_final(&server, BYTES("c=x,r=" CLIENT_NONCE SERVER_NONCE PROOF), &m),
-              ERR_USAGE);
+              ERR_MALFORMED);
     /* A recorded proof is useless once the server's nonce differs. */
     CHECK_OK(scram_server_first(&server, &credential, BYTES("other"), &m));
     CHECK_ERR(scram_server_final(&server, BYTES("c=biws,r=" CLIENT_NONCE "other" PROOF), &m),
               ERR_USAGE);
+}
+
+TEST(the_final_scram_message_must_repeat_the_header)
+{
+    static const struct {
+        const char *header, *repeated;
+        enum err expected; /* ERR_USAGE: it passes, and only the proof is wrong */
+    } cases[] = {{"n,,", "y,,", ERR_MALFORMED},         {"n,,", "n,a=user,", ERR_MALFORMED},
+                 {"n,,", "n,,more", ERR_MALFORMED},     {"n,a=user,", "n,a=admin,", ERR_MALFORMED},
+                 {"n,a=user,", "n,a=user,", ERR_USAGE}, {"n,a=user,", "n,,", ERR_USAGE}};
+    struct scram_credential credential = {.iterations = 4096, .salt = BYTES("salt")};
+
+    CHECK_OK(scram_keys_from_password(SASL_SCRAM_SHA_256, BYTES("pencil"), &credential));
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct scram_exchange x = {.mechanism = SASL_SCRAM_SHA_256, .arena = arena};
+        struct bytes m = BYTES_NULL, c = base64_encode(arena, bytes_of(cases[i].repeated));
+
+        CHECK_OK(scram_server_read_first(&x, arena_format(arena, "%sn=user,r=a", cases[i].header)));
+        CHECK_OK(scram_server_first(&x, &credential, BYTES("b"), &m));
+        CHECK_ERR(
+            scram_server_final(&x, arena_format(arena, "c=%.*s,r=ab" PROOF, BYTES_ARG(c)), &m),
+            cases[i].expected);
+    }
 }
 
 TEST(a_scram_client_refuses_a_weak_challenge)
