@@ -8,6 +8,7 @@
  */
 #include "base/tls.h"
 
+#include "base/mem.h"
 #include "base/tls_internal.h"
 
 #include <openssl/err.h>
@@ -20,11 +21,7 @@
 enum {
     SUITE_NAME_BYTES = 128,
     SUITES_BYTES_MAX = 16 << 10,
-    CHAIN_LENGTH_MAX = 10,
     AUTHORITY_NAMES_MAX = 64, /* that a server lists in its request for a certificate */
-    HANDSHAKE_ROUNDS_MAX = 32,
-    MS_PER_S = 1000,
-    SECONDS_PER_DAY = 24 * 60 * 60,
 };
 
 const char *tls_library_reason(void)
@@ -166,44 +163,6 @@ static enum err load_keystore(struct env *e, const struct tls_settings *s, struc
     return s->certificate_chain.len > 0 ? tls_store_add_pem(out, &from, s->certificate_chain) : OK;
 }
 
-/* The store's certificate that has signed `x`; NULL if there is none, or `x` has signed itself. */
-static X509 *issuer_of(const struct tls_store *store, X509 *x)
-{
-    for (int i = 0; i < sk_X509_num(store->certificates); i++) {
-        X509 *candidate = sk_X509_value(store->certificates, i);
-
-        if (X509_check_issued(candidate, x) == X509_V_OK) {
-            return X509_cmp(candidate, x) == 0 ? NULL : candidate;
-        }
-    }
-    return NULL;
-}
-
-/* A store may list its certificates in any order, and may hold others as well. */
-static enum err use_keystore(SSL_CTX *ctx, const struct tls_store *store)
-{
-    X509 *x = NULL;
-
-    if (store->key == NULL) {
-        return fail(ERR_USAGE, "the key store has no private key");
-    }
-    for (int i = sk_X509_num(store->certificates) - 1; i >= 0; i--) {
-        X509 *candidate = sk_X509_value(store->certificates, i);
-
-        x = X509_check_private_key(candidate, store->key) == 1 ? candidate : x;
-    }
-    ERR_clear_error();
-    if (x == NULL) {
-        return fail(ERR_USAGE, "the key store has no certificate that matches its private key");
-    }
-    bool used =
-        SSL_CTX_use_certificate(ctx, x) == 1 && SSL_CTX_use_PrivateKey(ctx, store->key) == 1;
-    for (int i = 0; used && i < CHAIN_LENGTH_MAX && (x = issuer_of(store, x)) != NULL; i++) {
-        used = SSL_CTX_add1_chain_cert(ctx, x) == 1;
-    }
-    return used ? OK : fail(ERR_USAGE, "cannot use the key store: %s", tls_library_reason());
-}
-
 static enum err set_identity(struct env *e, SSL_CTX *ctx, const struct tls_settings *s,
                              bool is_server)
 {
@@ -217,7 +176,7 @@ static enum err set_identity(struct env *e, SSL_CTX *ctx, const struct tls_setti
                                  "ssl.keystore.key and ssl.keystore.certificate.chain");
     }
     enum err result = load_keystore(e, s, &store);
-    result = result == OK ? use_keystore(ctx, &store) : result;
+    result = result == OK ? tls_chain_use(ctx, &store, env_wall_ms(e)) : result;
     tls_store_deinit(&store);
     return result;
 }
@@ -243,29 +202,35 @@ static enum err use_truststore(SSL_CTX *ctx, const struct tls_store *store, bool
     return OK;
 }
 
-static enum err set_trust(struct env *e, SSL_CTX *ctx, const struct tls_settings *s, bool is_server)
+static enum err set_trust(struct env *e, struct tls_context *c, const struct tls_settings *s,
+                          bool is_server)
 {
     struct tls_source from = {.setting = "ssl.truststore.location",
                               .password = s->truststore_password};
     struct tls_store store = {0};
-    enum err result;
+    enum err result = OK;
 
     if (s->truststore_location.len > 0 && s->truststore_certificates.len > 0) {
         return fail(ERR_USAGE,
                     "set either ssl.truststore.location or ssl.truststore.certificates, not both");
+    }
+    if (s->crl_location.len > 0 && s->any_certificate) {
+        return fail(ERR_USAGE, "a revocation list needs enable.ssl.certificate.verification=true");
     }
     if (s->truststore_location.len > 0) {
         result = tls_store_add_file(e, &store, &from, s->truststore_location);
     } else if (s->truststore_certificates.len > 0) {
         from.setting = "ssl.truststore.certificates";
         result = tls_store_add_pem(&store, &from, s->truststore_certificates);
-    } else {
-        if (SSL_CTX_get_verify_mode(ctx) != SSL_VERIFY_NONE) {
-            (void)SSL_CTX_set_default_verify_paths(ctx);
-        }
-        return OK;
+    } else if (SSL_CTX_get_verify_mode(c->native) != SSL_VERIFY_NONE) {
+        (void)SSL_CTX_set_default_verify_paths(c->native);
     }
-    result = result == OK ? use_truststore(ctx, &store, is_server) : result;
+    if (result == OK && s->truststore_location.len + s->truststore_certificates.len > 0) {
+        result = use_truststore(c->native, &store, is_server);
+    }
+    if (result == OK && s->crl_location.len > 0) {
+        result = tls_crl_load(e, c, s->crl_location, store.certificates);
+    }
     tls_store_deinit(&store);
     return result;
 }
@@ -282,33 +247,38 @@ static int verify_mode(const struct tls_settings *s, bool is_server)
 
 /* ---- contexts ---- */
 
+static enum err context_init(struct env *e, struct tls_context *c, const struct tls_settings *s,
+                             bool is_server)
+{
+    atomic_init(&c->references, 1);
+    c->any_host_name = s->any_host_name;
+    c->native = SSL_CTX_new(is_server ? TLS_server_method() : TLS_client_method());
+    if (c->native == NULL) {
+        return fail(ERR_NOMEM, "cannot initialise TLS: %s", tls_library_reason());
+    }
+    SSL_CTX_set_verify(c->native, verify_mode(s, is_server), NULL);
+    TRY(tls_revocations_init(c));
+    TRY(set_algorithms(c->native, s));
+    TRY(set_identity(e, c->native, s, is_server));
+    return set_trust(e, c, s, is_server);
+}
+
 static enum err context_new(struct env *e, const struct tls_settings *s, bool is_server,
                             struct tls_context **out)
 {
-    SSL_CTX *ctx = SSL_CTX_new(is_server ? TLS_server_method() : TLS_client_method());
+    struct tls_context *c = mem_zalloc(1, sizeof(*c));
 
-    if (ctx == NULL) {
-        return fail(ERR_NOMEM, "cannot initialise TLS: %s", tls_library_reason());
+    if (c == NULL) {
+        return fail(ERR_NOMEM, "out of memory for TLS");
     }
-    SSL_CTX_set_verify(ctx, verify_mode(s, is_server), NULL);
-    enum err result = set_algorithms(ctx, s);
-    if (result == OK && s->any_host_name && SSL_CTX_set_app_data(ctx, ctx) != 1) {
-        result = fail(ERR_NOMEM, "out of memory for TLS");
-    }
-    result = result == OK ? set_identity(e, ctx, s, is_server) : result;
-    result = result == OK ? set_trust(e, ctx, s, is_server) : result;
+    enum err result = context_init(e, c, s, is_server);
     ERR_clear_error();
     if (result != OK) {
-        SSL_CTX_free(ctx);
+        tls_context_unref(c);
         return result;
     }
-    *out = (struct tls_context *)ctx;
+    *out = c;
     return OK;
-}
-
-bool tls_accepts_any_host(const struct tls_context *c)
-{
-    return SSL_CTX_get_app_data(tls_native(c)) != NULL;
 }
 
 enum err tls_server_new(struct env *e, const struct tls_settings *s, struct tls_context **out)
@@ -323,15 +293,17 @@ enum err tls_client_new(struct env *e, const struct tls_settings *s, struct tls_
 
 struct tls_context *tls_context_ref(struct tls_context *c)
 {
-    int counted = SSL_CTX_up_ref(tls_native(c));
-
-    ASSERT(counted == 1);
+    atomic_fetch_add(&c->references, 1);
     return c;
 }
 
 void tls_context_unref(struct tls_context *c)
 {
-    SSL_CTX_free(tls_native(c));
+    if (c != NULL && atomic_fetch_sub(&c->references, 1) == 1) {
+        SSL_CTX_free(c->native);
+        tls_revocations_deinit(c);
+        mem_free(c);
+    }
 }
 
 static uint64_t hash_text(struct bytes text, uint64_t hash)
@@ -341,7 +313,8 @@ static uint64_t hash_text(struct bytes text, uint64_t hash)
 
 uint64_t tls_settings_hash(struct env *e, const struct tls_settings *s)
 {
-    const struct bytes files[] = {s->keystore_location, s->key_location, s->truststore_location};
+    const struct bytes files[] = {s->keystore_location, s->key_location, s->truststore_location,
+                                  s->crl_location};
     const struct bytes texts[] = {
         s->keystore_password,   s->key,       s->certificate_chain,       s->key_password,
         s->truststore_password, s->protocols, s->truststore_certificates, s->cipher_suites};
@@ -362,108 +335,4 @@ uint64_t tls_settings_hash(struct env *e, const struct tls_settings *s)
         tls_secret_free(&content);
     }
     return hash;
-}
-
-/* ---- looking at certificates ---- */
-
-static int64_t time_ms(const ASN1_TIME *time)
-{
-    struct tm epoch = {.tm_year = 70, .tm_mday = 1}, parts;
-    int days = 0, seconds = 0;
-
-    if (ASN1_TIME_to_tm(time, &parts) != 1 ||
-        OPENSSL_gmtime_diff(&days, &seconds, &epoch, &parts) != 1) {
-        return 0;
-    }
-    return ((int64_t)days * SECONDS_PER_DAY + seconds) * MS_PER_S;
-}
-
-void tls_context_certificate(const struct tls_context *c, struct tls_certificate *out)
-{
-    const X509 *x = SSL_CTX_get0_certificate(tls_native(c));
-    struct buf subject;
-
-    *out = (struct tls_certificate){0};
-    if (x == NULL) {
-        return;
-    }
-    buf_init(&subject, sizeof(out->subject) - 1);
-    (void)tls_subject(x, &subject); /* a longer one is truncated */
-    if (subject.len > 0) {
-        memcpy(out->subject, subject.at, subject.len);
-    }
-    buf_deinit(&subject);
-    out->not_before_ms = time_ms(X509_get0_notBefore(x));
-    out->not_after_ms = time_ms(X509_get0_notAfter(x));
-}
-
-static GENERAL_NAMES *names_of(const struct tls_context *c)
-{
-    const X509 *x = SSL_CTX_get0_certificate(tls_native(c));
-
-    return x == NULL ? NULL : X509_get_ext_d2i(x, NID_subject_alt_name, NULL, NULL);
-}
-
-bool tls_context_keeps_names(const struct tls_context *old, const struct tls_context *next)
-{
-    GENERAL_NAMES *before = names_of(old), *after = names_of(next);
-    bool found = true;
-
-    for (int i = 0; found && i < sk_GENERAL_NAME_num(before); i++) {
-        found = false;
-        for (int j = 0; !found && j < sk_GENERAL_NAME_num(after); j++) {
-            found = GENERAL_NAME_cmp(sk_GENERAL_NAME_value(before, i),
-                                     sk_GENERAL_NAME_value(after, j)) == 0;
-        }
-    }
-    GENERAL_NAMES_free(before);
-    GENERAL_NAMES_free(after);
-    return found;
-}
-
-/* ---- a handshake in memory ---- */
-
-static enum err run_handshake(SSL *const sides[2])
-{
-    for (int round = 0; round < HANDSHAKE_ROUNDS_MAX; round++) {
-        SSL *ssl = sides[round % 2];
-        int result = SSL_do_handshake(ssl);
-
-        if (result != 1 && SSL_get_error(ssl, result) != SSL_ERROR_WANT_READ &&
-            SSL_get_error(ssl, result) != SSL_ERROR_WANT_WRITE) {
-            long verified = SSL_get_verify_result(ssl);
-
-            return fail(ERR_USAGE, "%s",
-                        verified != X509_V_OK ? X509_verify_cert_error_string(verified)
-                                              : tls_library_reason());
-        }
-        if (SSL_is_init_finished(sides[0]) && SSL_is_init_finished(sides[1])) {
-            return OK;
-        }
-    }
-    return fail(ERR_USAGE, "the handshake does not finish");
-}
-
-enum err tls_contexts_agree(struct env *e, struct tls_context *client, struct tls_context *server)
-{
-    SSL *const sides[2] = {SSL_new(tls_native(client)), SSL_new(tls_native(server))};
-    BIO *ends[2];
-    enum err result;
-
-    if (sides[0] == NULL || sides[1] == NULL || BIO_new_bio_pair(&ends[0], 0, &ends[1], 0) != 1) {
-        result = fail(ERR_NOMEM, "out of memory for a TLS handshake");
-    } else {
-        for (int i = 0; i < 2; i++) {
-            SSL_set_bio(sides[i], ends[i], ends[i]);
-            X509_VERIFY_PARAM_set_time(SSL_get0_param(sides[i]),
-                                       (time_t)(env_wall_ms(e) / MS_PER_S));
-        }
-        SSL_set_connect_state(sides[0]);
-        SSL_set_accept_state(sides[1]);
-        result = run_handshake(sides);
-    }
-    SSL_free(sides[0]);
-    SSL_free(sides[1]);
-    ERR_clear_error();
-    return result;
 }

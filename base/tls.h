@@ -4,7 +4,9 @@
  *
  * FORMATS  A store is recognised by its content, whatever ssl.keystore.type or the file name say: PEM (a key, encrypted or not,
  *          and certificates) or PKCS12. JKS and JCEKS are rejected with the keytool command that converts them.
- * OWNER    A context is immutable, and any thread may use it. It is reference counted: a connection keeps its own reference.
+ * REVOCATION  With `crl_location`, a peer is rejected if a list names a certificate of its chain, or if the issuer of its own
+ *          certificate has no list there. An expired list still applies.
+ * OWNER    A context is immutable once it is in use, and any thread may use it. It is reference counted: a connection keeps its own reference.
  * ERRORS   ERR_USAGE with a reason that names the setting and never contains a secret; ERR_NOMEM; errors of reading a file.
  */
 #pragma once
@@ -23,6 +25,7 @@ struct tls_settings {
     struct bytes truststore_location; /* PKCS12 or PEM. Without any trust store: the system's */
     struct bytes truststore_password;
     struct bytes truststore_certificates; /* PEM text, instead of a location */
+    struct bytes crl_location;            /* revocation lists as PEM or DER; see REVOCATION */
     struct bytes protocols;               /* "TLSv1.2,TLSv1.3", which is the default */
     struct bytes cipher_suites;           /* Java's (IANA's) names, comma-separated, best first */
     enum tls_client_auth client_auth;     /* servers only */
@@ -42,6 +45,12 @@ struct tls_context *tls_context_ref(struct tls_context *c);
 /* NULL is allowed. */
 void tls_context_unref(struct tls_context *c);
 
+/* Call it before `next` is used. Open connections of `old`, and of the contexts that `old` replaced, then fail at their next read
+ * or write if the lists of `next` revoke their peer. ERR_NOMEM. */
+enum err tls_context_replaces(struct tls_context *next, const struct tls_context *old);
+/* When the first of the revocation lists is due for renewal, by the wall clock; 0: never. */
+int64_t tls_context_crl_expiry_ms(const struct tls_context *c);
+
 /* B. A hash of the settings and of the files that they name. It changes when a context made from them would. */
 uint64_t tls_settings_hash(struct env *e, const struct tls_settings *s);
 
@@ -54,6 +63,10 @@ struct tls_certificate {
 void tls_context_certificate(const struct tls_context *c, struct tls_certificate *out);
 /* Does the certificate of `next` have every subject alternative name that the certificate of `old` has? */
 bool tls_context_keeps_names(const struct tls_context *old, const struct tls_context *next);
+/* Is the certificate valid for this host name or IP address? */
+bool tls_context_has_host(const struct tls_context *c, const char *host);
+/* Would a server with the same trust store and revocation lists accept this client's certificate? ERR_USAGE says why not. */
+enum err tls_context_trusts_itself(struct env *e, const struct tls_context *client);
 
 /* Performs a handshake between the two in memory, without checking the host name. ERR_USAGE: it fails, and the reason says why. */
 enum err tls_contexts_agree(struct env *e, struct tls_context *client, struct tls_context *server);

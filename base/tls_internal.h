@@ -1,27 +1,36 @@
 /* base/tls_internal.h: what the files that call OpenSSL's TLS functions share.
  *
- *     tls.c          contexts
- *     tls_store.c    key stores and trust stores
- *     tls_subject.c  a certificate's subject as text
- *     tls_session.c  one connection, behind base/transport.h
+ *     tls.c             contexts
+ *     tls_inspect.c     what a context's certificate says, and who would accept it
+ *     tls_store.c       key stores and trust stores
+ *     tls_chain.c       the certificates that a context presents
+ *     tls_revocation.c  revocation lists
+ *     tls_subject.c     a certificate's subject as text
+ *     tls_session.c     one connection, behind base/transport.h
  */
 #pragma once
 
 #include "base/transport.h"
 
 #include <openssl/ssl.h>
+#include <stdatomic.h>
 
-/* A struct tls_context is OpenSSL's context under another name. */
-static inline SSL_CTX *tls_native(const struct tls_context *c)
-{
-    return (SSL_CTX *)(uintptr_t)c;
-}
+struct tls_revocations;
+
+struct tls_context {
+    _Atomic uint32_t references;
+    SSL_CTX *native;
+    bool any_host_name;
+    STACK_OF(X509_CRL) * lists;          /* for its handshakes; NULL: revocation is not checked */
+    struct tls_revocations *revocations; /* for its open connections */
+    uint32_t generation;                 /* of `revocations`, when those were `lists` */
+};
 
 /* OpenSSL's reason for the first error of this thread, as a static text. Clears its error queue. */
 const char *tls_library_reason(void);
 
-/* tls_settings.any_host_name */
-bool tls_accepts_any_host(const struct tls_context *c);
+/* Milliseconds since 1970; 0 if the time is invalid. */
+int64_t tls_time_ms(const ASN1_TIME *time);
 
 /* ---- tls_store.c ---- */
 
@@ -48,6 +57,29 @@ enum err tls_store_add_file(struct env *e, struct tls_store *s, const struct tls
 enum err tls_store_add(struct tls_store *s, const struct tls_source *from, struct bytes path,
                        struct bytes content);
 void tls_store_deinit(struct tls_store *s);
+
+/* ---- tls_chain.c ---- */
+
+/* Gives the context the store's key, its certificate and their issuers. It prefers certificates that are valid at `now_ms`. */
+enum err tls_chain_use(SSL_CTX *ctx, const struct tls_store *store, int64_t now_ms);
+
+/* ---- tls_revocation.c ---- */
+
+enum err tls_revocations_init(struct tls_context *c);
+/* Also after a failure of the two functions that set a context up. */
+void tls_revocations_deinit(struct tls_context *c);
+/* B. Makes the context's handshakes check the lists in that file. `trusted` may be NULL. */
+enum err tls_crl_load(struct env *e, struct tls_context *c, struct bytes path,
+                      const STACK_OF(X509) * trusted);
+/* Adds the lists of a PEM or DER file to the empty `lists`. ERR_USAGE: it has none, or one is damaged. */
+enum err tls_crl_parse(struct bytes content, STACK_OF(X509_CRL) * lists);
+/* X509_verify_cert() with the context's lists. */
+int tls_verify(const struct tls_context *c, X509_STORE_CTX *verification);
+/* A static text for a result of certificate verification. */
+const char *tls_verify_reason(long result);
+/* Has a context that replaced `c` revoked the peer of this established connection? *checked_generation starts as c->generation,
+ * and makes the call cheap while nothing changes. True is returned only once. */
+bool tls_peer_is_revoked(const struct tls_context *c, const SSL *ssl, uint32_t *checked_generation);
 
 /* ---- tls_subject.c ---- */
 

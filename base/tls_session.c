@@ -31,6 +31,8 @@ struct stage {
 
 struct tls_session {
     SSL *ssl;
+    struct tls_context *context;
+    uint32_t checked_generation; /* tls_peer_is_revoked() */
     BIO_METHOD *method;
     struct env *env;
     int socket;
@@ -200,7 +202,7 @@ static void call_stopped(struct tls_session *s, int result)
     if (error == SSL_ERROR_ZERO_RETURN) {
         s->input_ended = true;
     } else if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED) {
-        set_failed(s, ERR_USAGE, X509_verify_cert_error_string(SSL_get_verify_result(s->ssl)));
+        set_failed(s, ERR_USAGE, tls_verify_reason(SSL_get_verify_result(s->ssl)));
     } else if (reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_HTTP_REQUEST) {
         set_failed(s, ERR_MALFORMED, "the peer does not use TLS; check its security.protocol");
     } else {
@@ -208,12 +210,19 @@ static void call_stopped(struct tls_session *s, int result)
     }
 }
 
+static void check_revocation(struct tls_session *s)
+{
+    if (SSL_is_init_finished(s->ssl) &&
+        tls_peer_is_revoked(s->context, s->ssl, &s->checked_generation)) {
+        set_failed(s, ERR_USAGE, "the peer's certificate has been revoked");
+    }
+}
+
 /* ---- life ---- */
 
-static bool expect_host(SSL *ssl, const char *host)
+static bool expect_host(SSL *ssl, const char *host, bool any_name)
 {
     X509_VERIFY_PARAM *verify = SSL_get0_param(ssl);
-    bool any_name = tls_accepts_any_host((struct tls_context *)SSL_get_SSL_CTX(ssl));
     ASN1_OCTET_STRING *address = a2i_IPADDRESS(host);
     bool is_address = address != NULL;
 
@@ -229,7 +238,9 @@ static bool expect_host(SSL *ssl, const char *host)
 
 static bool attach(struct tls_session *s, struct tls_context *context)
 {
-    s->ssl = SSL_new(tls_native(context));
+    s->context = tls_context_ref(context);
+    s->checked_generation = context->generation;
+    s->ssl = SSL_new(context->native);
     s->method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "env");
     if (s->ssl == NULL || s->method == NULL) {
         return false;
@@ -251,6 +262,7 @@ static bool attach(struct tls_session *s, struct tls_context *context)
 static void session_free(struct tls_session *s)
 {
     SSL_free(s->ssl);
+    tls_context_unref(s->context);
     BIO_meth_free(s->method);
     buf_deinit(&s->input.bytes);
     buf_deinit(&s->output.bytes);
@@ -274,7 +286,7 @@ enum err tls_session_new(const struct transport *t, struct tls_context *context,
         session_free(s);
         return fail(ERR_NOMEM, "out of memory for a TLS connection");
     }
-    if (host != NULL && !expect_host(s->ssl, host)) {
+    if (host != NULL && !expect_host(s->ssl, host, context->any_host_name)) {
         session_free(s);
         return fail(ERR_USAGE, "'%s' is not a valid host name for TLS", host);
     }
@@ -345,6 +357,7 @@ enum err tls_session_receive(struct tls_session *s, uint8_t *to, size_t len, siz
     size_t have = 0, part;
 
     ASSERT(len > 0);
+    check_revocation(s);
     ERR_clear_error();
     s->reads_left = READS_PER_CALL;
     while (have < len && !is_over(s)) {
@@ -422,6 +435,7 @@ enum err tls_session_send(struct tls_session *s, const struct env_slice *slices,
     bool has_room = true;
     size_t written;
 
+    check_revocation(s);
     TRY(tls_session_flush(s));
     TRY(reserve_output(s, slices, count));
     ERR_clear_error();

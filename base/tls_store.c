@@ -3,7 +3,7 @@
  * PEM     A properties file or a variable often has the whole text on one line, with spaces or "\n" for the line breaks. Each
  *         block is therefore wrapped again before OpenSSL reads it.
  * PKCS12  The bags are read one by one, because Java allows the key to have another password than the store. Stores from Java 8
- *         protect their certificates with RC2. OpenSSL offers that in a provider that a static binary cannot load, so this file
+ *         protect their certificates with RC2. OpenSSL offers that in its legacy provider, which may not be installed, so this file
  *         calls the deprecated RC2 functions.
  */
 #define OPENSSL_SUPPRESS_DEPRECATED
@@ -54,6 +54,45 @@ static enum err add_certificate(struct tls_store *s, const struct tls_source *fr
 static struct bytes key_password_of(const struct tls_source *from)
 {
     return from->key_password.len > 0 ? from->key_password : from->password;
+}
+
+/* ---- why a key cannot be decrypted ---- */
+
+/* The cipher of a PKCS8 key; NID_undef if it is unknown. */
+static int cipher_of(const X509_SIG *key)
+{
+    const X509_ALGOR *scheme = NULL;
+    int cipher = NID_undef;
+
+    if (key == NULL) {
+        return NID_undef;
+    }
+    X509_SIG_get0(key, &scheme, NULL);
+    if (OBJ_obj2nid(scheme->algorithm) != NID_pbes2) {
+        (void)EVP_PBE_find(EVP_PBE_TYPE_OUTER, OBJ_obj2nid(scheme->algorithm), &cipher, NULL, NULL);
+        return MAX(cipher, NID_undef);
+    }
+    PBE2PARAM *how = ASN1_TYPE_unpack_sequence(ASN1_ITEM_rptr(PBE2PARAM), scheme->parameter);
+    cipher = how == NULL ? NID_undef : OBJ_obj2nid(how->encryption->algorithm);
+    PBE2PARAM_free(how);
+    return cipher;
+}
+
+/* `remedy` converts the file. */
+static enum err cannot_decrypt(const struct tls_source *from, int cipher, const char *remedy)
+{
+    EVP_CIPHER *available =
+        cipher == NID_undef ? NULL : EVP_CIPHER_fetch(NULL, OBJ_nid2sn(cipher), NULL);
+    bool is_obsolete = cipher != NID_undef && available == NULL;
+
+    EVP_CIPHER_free(available);
+    if (is_obsolete) {
+        return fail(ERR_USAGE,
+                    "%s: the private key is encrypted with %s, which is obsolete. Convert it: %s",
+                    from->setting, OBJ_nid2sn(cipher), remedy);
+    }
+    return fail(ERR_USAGE, "%s: cannot decrypt the private key; check ssl.key.password",
+                from->setting);
 }
 
 /* ---- PEM ---- */
@@ -111,6 +150,30 @@ static int give_password(char *to, int size, int is_writing, void *context)
     return (int)password->len;
 }
 
+static enum err explain_key(const struct tls_source *from, struct bytes block)
+{
+    struct bytes rest = block, name = block;
+    char old_name[PEM_LINE_BYTES];
+    int cipher = NID_undef;
+
+    if (take_until(&rest, BYTES("ENCRYPTED")).at == NULL) {
+        return fail(ERR_USAGE, "%s: the private key is invalid", from->setting);
+    }
+    if (take_until(&name, BYTES("DEK-Info: ")).at == NULL) {
+        BIO *bio = BIO_new_mem_buf(block.at, (int)block.len);
+        X509_SIG *key =
+            bio == NULL ? NULL : PEM_read_bio_PKCS8(bio, NULL, give_password, &BYTES_NULL);
+
+        cipher = cipher_of(key);
+        X509_SIG_free(key);
+        BIO_free(bio);
+    } else if (bytes_to_cstr(take_until(&name, BYTES(",")), old_name, sizeof(old_name)) == OK) {
+        cipher = OBJ_sn2nid(old_name);
+    }
+    return cannot_decrypt(from, cipher,
+                          "openssl pkey -provider legacy -provider default -aes256 -in FILE");
+}
+
 static enum err read_block(struct tls_store *s, const struct tls_source *from, bool is_key,
                            struct bytes block)
 {
@@ -124,11 +187,7 @@ static enum err read_block(struct tls_store *s, const struct tls_source *from, b
     if (!is_key) {
         e = add_certificate(s, from, PEM_read_bio_X509_AUX(bio, NULL, give_password, &password));
     } else if ((s->key = PEM_read_bio_PrivateKey(bio, NULL, give_password, &password)) == NULL) {
-        bool is_encrypted = take_until(&block, BYTES("ENCRYPTED")).at != NULL;
-
-        e = fail(ERR_USAGE, "%s: %s", from->setting,
-                 is_encrypted ? "cannot decrypt the private key; check ssl.key.password"
-                              : "the private key is invalid");
+        e = explain_key(from, block);
     }
     BIO_free(bio);
     return e;
@@ -195,10 +254,9 @@ static enum err add_bag(struct tls_store *s, const struct tls_source *from,
     } else {
         return OK;
     }
-    return s->key != NULL
-               ? OK
-               : fail(ERR_USAGE, "%s: cannot decrypt the private key; check ssl.key.password",
-                      from->setting);
+    return s->key != NULL ? OK
+                          : cannot_decrypt(from, cipher_of(PKCS12_SAFEBAG_get0_pkcs8(bag)),
+                                           "openssl pkcs12 -legacy -in FILE");
 }
 
 /* The key or the initial vector, as in RFC 7292, appendix B. */

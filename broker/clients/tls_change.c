@@ -9,7 +9,7 @@
 #include "broker/controller/alter_config.h"
 #include "broker/core/node.h"
 #include "broker/security/access.h"
-#include "broker/security/node_tls.h"
+#include "broker/security/listener_tls.h"
 #include "broker/security/tls_validation.h"
 #include "schema/alter_configs.h"
 #include "schema/apis.h"
@@ -111,7 +111,7 @@ static struct bytes first_static_setting(const struct config_alteration *a)
         enum config_key key = config_listener_key(a->alters[i].key);
 
         if (a->alters[i].operation != ALTER_DELETE &&
-            config_is_listener_security(a->alters[i].key) && !node_tls_reloads(key) &&
+            config_is_listener_security(a->alters[i].key) && !listener_tls_reloads(key) &&
             key != CONFIG_SSL_KEYSTORE_TYPE && key != CONFIG_SSL_TRUSTSTORE_TYPE) {
             return a->alters[i].key;
         }
@@ -124,10 +124,10 @@ static bool changes_tls(const struct config_alteration *a)
     bool found = false;
 
     for (int32_t i = 0; i < a->count; i++) {
-        found = found || node_tls_reloads(config_listener_key(a->alters[i].key));
+        found = found || listener_tls_reloads(config_listener_key(a->alters[i].key));
     }
     for (int32_t i = 0; i < a->put_count; i++) {
-        found = found || node_tls_reloads(config_listener_key(a->puts[i].key));
+        found = found || listener_tls_reloads(config_listener_key(a->puts[i].key));
     }
     return found;
 }

@@ -173,7 +173,7 @@ bool config_is_listener_security(struct bytes name)
     struct bytes base = key == CONFIG_KEY_COUNT ? BYTES("") : bytes_of(broker_keys[key].name);
 
     return (bytes_starts_with(base, BYTES("ssl.")) || bytes_starts_with(base, BYTES("sasl.")) ||
-            key == CONFIG_CONNECTIONS_MAX_REAUTH_MS) &&
+            key == CONFIG_CONNECTIONS_MAX_REAUTH_MS || key == CONFIG_WEIR_SSL_CRL_LOCATION) &&
            broker_keys[key].use == CONFIG_HONOURED;
 }
 

@@ -9,6 +9,7 @@
 #include "broker/core/node.h"
 #include "broker/partition/maintenance.h"
 #include "broker/queues/share_stop.h"
+#include "broker/security/node_tls.h"
 #include "storage/scrub.h"
 #include "storage/store.h"
 
@@ -164,6 +165,24 @@ static void ask_room(struct request *rq, struct describe_log_dirs_response_resul
     }
 }
 
+static void add_tls_problems(struct request *rq, struct describe_log_dirs_response *out)
+{
+    int listeners = 0;
+
+    while (node_tls_problem(rq->core, listeners).at != NULL) {
+        listeners++;
+    }
+    struct bytes *problems = ARENA_ARRAY(rq->arena, struct bytes, listeners);
+    out->weir_tls_problems.at = problems;
+    for (int i = 0; problems != NULL && i < listeners; i++) {
+        struct bytes problem = node_tls_problem(rq->core, i);
+
+        if (problem.len > 0) {
+            problems[out->weir_tls_problems.len++] = arena_copy(rq->arena, problem);
+        }
+    }
+}
+
 void handle_describe_log_dirs(struct request *rq, const struct describe_log_dirs_request *in,
                               struct describe_log_dirs_response *out)
 {
@@ -171,6 +190,9 @@ void handle_describe_log_dirs(struct request *rq, const struct describe_log_dirs
     int32_t most = rq->image == NULL ? 0 : (all ? image_topic_count(rq->image) : in->topics.len);
     int32_t count = 0;
 
+    if (in->weir_tls) {
+        add_tls_problems(rq, out);
+    }
     out->results = describe_log_dirs_response_results_new(rq->arena, 1);
     if (out->results.len == 0) {
         return;

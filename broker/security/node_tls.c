@@ -4,7 +4,7 @@
  *          contexts -> timer. Only one of the three is under way at a time, so `loaded` needs no lock.
  * FILES    Content is compared, not modification times, because Kubernetes and most certificate managers swap symbolic links.
  * FAILURE  Rejected content is logged once, and the old contexts stay. It is tried again every RETRY_CHECKS checks, because a
- *          certificate may become valid later.
+ *          certificate may become valid later, or its principal may get an ACL. Until then it is the listener's problem.
  * STARTUP  An expired certificate is only a warning at startup. If dynamic settings cannot be used, the static ones are, because
  *          the dynamic ones can only be corrected while the node runs. The start fails instead if that would admit more clients.
  */
@@ -15,12 +15,17 @@
 #include "broker/config/listener_protocol.h"
 #include "broker/core/node.h"
 #include "broker/image/listener_settings.h"
+#include "broker/security/listener_tls.h"
+#include "broker/security/node_certificate.h"
 #include "broker/security/tls_validation.h"
+
+#include <stdio.h>
 
 enum {
     ENTRIES_MAX = LISTENER_COUNT_MAX + 2, /* and the two that are only dialed */
     WAITING_LANE_WIDTH = 4,
-    RETRY_CHECKS = 30,
+    RETRY_CHECKS = 5,
+    PROBLEM_BYTES = 512,
     MS_PER_DAY = 24 * 60 * 60 * 1000,
 };
 
@@ -35,6 +40,14 @@ struct loaded {
     struct tls_pair pair;
     uint64_t hash, rejected_hash;
     int checks_since_rejection;
+    bool is_crl_expired;
+    char problem[PROBLEM_BYTES];
+};
+
+/* A core's copy of what was loaded. */
+struct in_use {
+    struct tls_pair pair;
+    char problem[PROBLEM_BYTES];
 };
 
 struct node_tls {
@@ -42,7 +55,6 @@ struct node_tls {
     struct entry entries[ENTRIES_MAX];
     int count;
     struct env_lane *handshake_lane, *waiting_lane;
-    struct tls_pair in_use[CORE_COUNT_MAX][ENTRIES_MAX];
     struct list validations[CORE_COUNT_MAX];
 
     struct timer timer; /* not pending while a job or a round is under way */
@@ -54,6 +66,9 @@ struct node_tls {
     bool is_clustered;
     struct loaded loaded[ENTRIES_MAX];
     uint32_t reloads, rejections;
+    bool has_changed;
+
+    struct in_use in_use[][ENTRIES_MAX]; /* by core */
 };
 
 /* ---- lookups ---- */
@@ -72,7 +87,14 @@ struct tls_pair node_tls_pair(const struct core *c, struct bytes listener)
 {
     int i = entry_index(c->node->tls, listener);
 
-    return i < 0 ? (struct tls_pair){0} : c->node->tls->in_use[c->index][i];
+    return i < 0 ? (struct tls_pair){0} : c->node->tls->in_use[c->index][i].pair;
+}
+
+struct bytes node_tls_problem(const struct core *c, int at)
+{
+    const struct node_tls *t = c->node->tls;
+
+    return t == NULL || at >= t->count ? BYTES_NULL : bytes_of(t->in_use[c->index][at].problem);
 }
 
 const struct principal_rules *node_tls_rules(const struct node *n, struct bytes listener)
@@ -95,61 +117,6 @@ struct env_lane *node_tls_waiting_lane(const struct node *n)
 struct list *node_tls_validations(const struct core *c)
 {
     return &c->node->tls->validations[c->index];
-}
-
-/* ---- settings ---- */
-
-/* Settings that are passed on as text, and where in struct tls_settings. */
-static const struct {
-    enum config_key key;
-    size_t offset;
-} texts[] = {
-    {CONFIG_SSL_KEYSTORE_LOCATION, offsetof(struct tls_settings, keystore_location)},
-    {CONFIG_SSL_KEYSTORE_PASSWORD, offsetof(struct tls_settings, keystore_password)},
-    {CONFIG_SSL_KEYSTORE_KEY, offsetof(struct tls_settings, key)},
-    {CONFIG_SSL_KEYSTORE_CERTIFICATE_CHAIN, offsetof(struct tls_settings, certificate_chain)},
-    {CONFIG_SSL_KEY_PASSWORD, offsetof(struct tls_settings, key_password)},
-    {CONFIG_SSL_TRUSTSTORE_LOCATION, offsetof(struct tls_settings, truststore_location)},
-    {CONFIG_SSL_TRUSTSTORE_PASSWORD, offsetof(struct tls_settings, truststore_password)},
-    {CONFIG_SSL_TRUSTSTORE_CERTIFICATES, offsetof(struct tls_settings, truststore_certificates)},
-    {CONFIG_SSL_ENABLED_PROTOCOLS, offsetof(struct tls_settings, protocols)},
-    {CONFIG_SSL_CIPHER_SUITES, offsetof(struct tls_settings, cipher_suites)},
-};
-
-bool node_tls_reloads(enum config_key key)
-{
-    for (size_t i = 0; i < COUNT_OF(texts); i++) {
-        if (texts[i].key == key) {
-            return true;
-        }
-    }
-    return key == CONFIG_SSL_CLIENT_AUTH || key == CONFIG_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM;
-}
-
-static enum err settings_of(const struct config_view *v, struct bytes listener,
-                            struct tls_settings *out)
-{
-    /* KIP-684: a SASL_SSL listener ignores ssl.client.auth without its prefix. */
-    struct bytes auth = listener_protocol(v->config, listener) == SECURITY_SASL_SSL
-                            ? listener_own_setting(v, listener, BYTES_NULL, CONFIG_SSL_CLIENT_AUTH)
-                            : listener_setting(v, listener, BYTES_NULL, CONFIG_SSL_CLIENT_AUTH);
-    struct bytes identification =
-        listener_setting(v, listener, BYTES_NULL, CONFIG_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM);
-
-    *out = (struct tls_settings){.any_host_name = bytes_trim(identification).len == 0};
-    for (size_t i = 0; i < COUNT_OF(texts); i++) {
-        *(struct bytes *)((uintptr_t)out + texts[i].offset) =
-            bytes_trim(listener_setting(v, listener, BYTES_NULL, texts[i].key));
-    }
-    auth = bytes_trim(auth);
-    if (bytes_equal_ignoring_case(auth, BYTES("required"))) {
-        out->client_auth = TLS_CLIENT_AUTH_REQUIRED;
-    } else if (bytes_equal_ignoring_case(auth, BYTES("requested"))) {
-        out->client_auth = TLS_CLIENT_AUTH_REQUESTED;
-    } else if (auth.at != NULL && !bytes_equal_ignoring_case(auth, BYTES("none"))) {
-        return fail(ERR_USAGE, "ssl.client.auth must be required, requested or none");
-    }
-    return OK;
 }
 
 /* ---- loading ---- */
@@ -206,13 +173,19 @@ static enum err check_own_trust(struct env *env, struct tls_pair p)
     return OK;
 }
 
-static enum err load_replacement(struct env *env, const struct entry *entry,
-                                 const struct tls_settings *s, bool is_clustered,
-                                 struct tls_pair *out)
+/* Loads change->next, which the caller releases, also after an error. */
+static enum err load_replacement(const struct entry *entry, bool is_clustered,
+                                 struct node_certificate_change *change)
 {
-    TRY(load(env, entry, s, out));
-    TRY(check_dates(env, *out));
-    return is_clustered ? check_own_trust(env, *out) : OK;
+    struct env *env = change->node->env;
+
+    TRY(load(env, entry, change->settings, &change->next));
+    TRY(check_dates(env, change->next));
+    if (!is_clustered || !entry->is_dialed) {
+        return OK;
+    }
+    TRY(check_own_trust(env, change->next));
+    return node_certificate_check(change);
 }
 
 static enum err check_same_identity(const struct config *config, struct tls_pair old,
@@ -236,18 +209,19 @@ static enum err check_same_identity(const struct config *config, struct tls_pair
     return OK;
 }
 
-enum err node_tls_validate(const struct node *n, const struct config_view *next,
-                           struct bytes listener, struct tls_pair current)
+enum err node_tls_validate(const struct node *n, const struct image *image,
+                           const struct config_view *next, struct bytes listener,
+                           struct tls_pair current)
 {
     int i = entry_index(n->tls, listener);
-    struct tls_pair pair = {0};
     struct tls_settings s;
+    struct node_certificate_change change = {n, image, listener, &s, .current = current};
 
     ASSERT(i >= 0);
-    TRY(settings_of(next, listener, &s));
-    enum err e = load_replacement(n->env, &n->tls->entries[i], &s, n->options.clustered, &pair);
-    e = e == OK ? check_same_identity(n->config, current, pair) : e;
-    pair_replace(&pair, (struct tls_pair){0});
+    TRY(listener_tls_settings(next, listener, &s));
+    enum err e = load_replacement(&n->tls->entries[i], n->options.clustered, &change);
+    e = e == OK ? check_same_identity(n->config, current, change.next) : e;
+    pair_replace(&change.next, (struct tls_pair){0});
     return e;
 }
 
@@ -265,36 +239,79 @@ static void log_loaded(struct env *env, const char *event, struct bytes listener
 
 /* ---- reloading ---- */
 
+static enum err apply_to_open_connections(struct tls_pair next, struct tls_pair old)
+{
+    TRY(next.server != NULL ? tls_context_replaces(next.server, old.server) : OK);
+    return next.client != NULL ? tls_context_replaces(next.client, old.client) : OK;
+}
+
+/* `what` is NULL if there is none. */
+static void set_problem(struct node_tls *t, int i, const char *what, const char *why)
+{
+    char text[PROBLEM_BYTES] = "";
+
+    if (what != NULL) {
+        (void)snprintf(text, sizeof(text), "listener %.*s %s: %s", BYTES_ARG(t->entries[i].name),
+                       what, why);
+    }
+    t->has_changed = t->has_changed || strcmp(text, t->loaded[i].problem) != 0;
+    memcpy(t->loaded[i].problem, text, sizeof(text));
+}
+
 static void check_entry(struct node_tls *t, const struct config_view *v, int i)
 {
     struct env *env = t->zero->env;
     const struct entry *entry = &t->entries[i];
     struct loaded *l = &t->loaded[i];
-    struct tls_pair next = {0};
     struct tls_settings s;
+    struct node_certificate_change change = {t->zero->node, t->image, entry->name, &s,
+                                             .current = l->pair};
 
-    bool is_readable = settings_of(v, entry->name, &s) == OK;
+    bool is_readable = listener_tls_settings(v, entry->name, &s) == OK;
     uint64_t hash = is_readable ? tls_settings_hash(env, &s) : 1;
     bool is_known = hash == l->rejected_hash;
-    if (hash == l->hash || (is_known && ++l->checks_since_rejection % RETRY_CHECKS != 0)) {
+    if (hash == l->hash) {
+        l->rejected_hash = 0;
         return;
     }
-    enum err e = is_readable ? load_replacement(env, entry, &s, t->is_clustered, &next) : ERR_USAGE;
-    if (e == OK) {
-        pair_replace(&l->pair, next);
+    if (is_known && ++l->checks_since_rejection % RETRY_CHECKS != 0) {
+        return;
+    }
+    if (is_readable && load_replacement(entry, t->is_clustered, &change) == OK &&
+        apply_to_open_connections(change.next, l->pair) == OK) {
+        pair_replace(&l->pair, change.next);
         l->hash = hash;
         l->rejected_hash = 0;
         t->reloads++;
-        log_loaded(env, "TLS certificate reloaded", entry->name, next);
+        t->has_changed = true;
+        log_loaded(env, "TLS certificate reloaded", entry->name, change.next);
         return;
     }
+    set_problem(t, i, "keeps its previous certificate and TLS settings", err_reason());
     if (!is_known) {
         l->rejected_hash = hash;
         t->rejections++;
         log_error("new TLS settings rejected, the previous ones stay in use",
                   "listener=%.*s reason=\"%s\"", BYTES_ARG(entry->name), err_reason());
     }
-    pair_replace(&next, (struct tls_pair){0});
+    pair_replace(&change.next, (struct tls_pair){0});
+}
+
+static void check_crl_date(struct node_tls *t, int i)
+{
+    struct loaded *l = &t->loaded[i];
+    int64_t expiry_ms = tls_context_crl_expiry_ms(own_context(l->pair));
+    bool is_expired = expiry_ms != 0 && expiry_ms < env_wall_ms(t->zero->env);
+
+    if (is_expired && !l->is_crl_expired) {
+        log_warn("a revocation list has expired; it still applies, but may lack newer revocations",
+                 "listener=%.*s", BYTES_ARG(t->entries[i].name));
+    }
+    l->is_crl_expired = is_expired;
+    if (l->rejected_hash == 0) {
+        set_problem(t, i, is_expired ? "has an expired revocation list" : NULL,
+                    "it still applies, but may lack newer revocations");
+    }
 }
 
 static void check_entries(struct env_job *job)
@@ -304,13 +321,15 @@ static void check_entries(struct env_job *job)
 
     for (int i = 0; i < t->count; i++) {
         check_entry(t, &v, i);
+        check_crl_date(t, i);
     }
 }
 
 static void take_loaded(struct node_tls *t, int core)
 {
     for (int i = 0; i < t->count; i++) {
-        pair_replace(&t->in_use[core][i], pair_ref(t->loaded[i].pair));
+        pair_replace(&t->in_use[core][i].pair, pair_ref(t->loaded[i].pair));
+        memcpy(t->in_use[core][i].problem, t->loaded[i].problem, PROBLEM_BYTES);
     }
 }
 
@@ -338,7 +357,7 @@ static void entries_checked(struct core *zero, struct core_job *job)
     t->image = NULL;
     zero->stats.tls_reloads += t->reloads;
     zero->stats.tls_reloads_failed += t->rejections;
-    if (t->reloads == 0) {
+    if (!t->has_changed) {
         schedule(t);
         return;
     }
@@ -352,7 +371,7 @@ static void start_check(struct timer *timer)
     struct node_tls *t = CONTAINER_OF(timer, struct node_tls, timer);
     struct core *zero = t->zero;
 
-    t->check_again = false;
+    t->check_again = t->has_changed = false;
     t->reloads = t->rejections = 0;
     t->image = zero->image == NULL ? NULL : image_ref(zero->image);
     t->is_clustered = zero->node->options.clustered;
@@ -400,7 +419,7 @@ static enum err load_first(struct node_tls *t, const struct config_view *v, int 
     struct tls_settings s;
 
     pair_replace(&l->pair, (struct tls_pair){0});
-    TRY(settings_of(v, t->entries[i].name, &s));
+    TRY(listener_tls_settings(v, t->entries[i].name, &s));
     l->hash = tls_settings_hash(env, &s);
     TRY(load(env, &t->entries[i], &s, &l->pair));
     if (check_dates(env, l->pair) != OK) {
@@ -411,22 +430,6 @@ static enum err load_first(struct node_tls *t, const struct config_view *v, int 
     return t->zero->node->options.clustered ? check_own_trust(env, l->pair) : OK;
 }
 
-static bool has_truststore(const struct tls_settings *s)
-{
-    return s->truststore_location.len + s->truststore_certificates.len > 0;
-}
-
-/* Would the static settings admit clients without a certificate, or with one of any public authority, while the dynamic ones do not? */
-static bool admits_more(const struct config_view *fixed, const struct config_view *dynamic,
-                        struct bytes listener)
-{
-    struct tls_settings f, d;
-
-    return settings_of(fixed, listener, &f) == OK && settings_of(dynamic, listener, &d) == OK &&
-           ((d.client_auth == TLS_CLIENT_AUTH_REQUIRED && f.client_auth != d.client_auth) ||
-            (f.client_auth != TLS_CLIENT_AUTH_NONE && has_truststore(&d) && !has_truststore(&f)));
-}
-
 static enum err open_entry(struct node_tls *t, int i)
 {
     const struct config *config = t->zero->config;
@@ -435,11 +438,12 @@ static enum err open_entry(struct node_tls *t, int i)
     struct entry *entry = &t->entries[i];
 
     if (load_first(t, &v, i) != OK) { /* the first check logs what is wrong with dynamic settings */
-        if (admits_more(&fixed, &v, entry->name)) {
-            return fail(ERR_USAGE,
-                        "%s. Correct that, or put ssl.client.auth=required and a trust store into "
-                        "the configuration",
-                        err_reason());
+        if (listener_tls_admits_more(&fixed, &v, entry->name)) {
+            return fail(
+                ERR_USAGE,
+                "%s. Correct that, or put ssl.client.auth=required, the trust store and any "
+                "revocation list into the configuration",
+                err_reason());
         }
         TRY(load_first(t, &fixed, i));
     }
@@ -459,7 +463,8 @@ enum err node_tls_open(struct core *c)
     if (c->index != 0 || !config_has_secured_listener(c->config)) {
         return OK;
     }
-    struct node_tls *t = n->tls = mem_zalloc(1, sizeof(*t));
+    struct node_tls *t = n->tls =
+        mem_zalloc(1, sizeof(*t) + (size_t)n->core_count * sizeof(t->in_use[0]));
     if (t == NULL) {
         return fail(ERR_NOMEM, "out of memory for TLS");
     }
@@ -518,7 +523,7 @@ void node_tls_free(struct core *c)
     timer_wheel_cancel(&t->zero->timers, &t->timer);
     for (int i = 0; i < t->count; i++) {
         for (int core = 0; core < c->node->core_count; core++) {
-            pair_replace(&t->in_use[core][i], (struct tls_pair){0});
+            pair_replace(&t->in_use[core][i].pair, (struct tls_pair){0});
         }
         pair_replace(&t->loaded[i].pair, (struct tls_pair){0});
         principal_rules_free(t->entries[i].rules);

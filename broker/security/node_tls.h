@@ -2,7 +2,8 @@
  *
  * A TLS listener that the node opens has a server context. One that it dials on other nodes has a client context, made from the same
  * settings. Once a second, and after a configuration change, a helper thread looks for changed files and settings. It loads and
- * validates them, and only then do the cores switch to the new contexts. Open connections keep the old ones.
+ * validates them, and only then do the cores switch to the new contexts. Open connections keep the old ones, but get the
+ * new revocation lists.
  *
  * A node with only PLAINTEXT listeners has no state here: node->tls is NULL.
  *
@@ -24,6 +25,9 @@ struct tls_pair {
 
 /* What this core uses for a listener now. Borrowed until the end of the turn. */
 struct tls_pair node_tls_pair(const struct core *c, struct bytes listener);
+/* What an operator must repair on the TLS listener with this index: rejected files or settings, or an expired revocation list.
+ * Empty: nothing. Null: there are no more listeners. Borrowed until the end of the turn. */
+struct bytes node_tls_problem(const struct core *c, int at);
 /* NULL unless it is an SSL listener of this node. */
 const struct principal_rules *node_tls_rules(const struct node *n, struct bytes listener);
 
@@ -35,12 +39,11 @@ void node_tls_end_lanes(struct node *n);
 
 /* B. Any thread. Would a reload accept these settings for the listener, and do they keep the subject and the names of the `current`
  * certificate, as ssl.allow.dn.changes and ssl.allow.san.changes demand? ERR_USAGE: no, and the reason says why. */
-enum err node_tls_validate(const struct node *n, const struct config_view *next,
-                           struct bytes listener, struct tls_pair current);
+enum err node_tls_validate(const struct node *n, const struct image *image,
+                           const struct config_view *next, struct bytes listener,
+                           struct tls_pair current);
 /* The validations that are under way on this core: tls_validation.h. */
 struct list *node_tls_validations(const struct core *c);
-/* Is a change of this setting, with a listener prefix, applied by the reload? */
-bool node_tls_reloads(enum config_key key);
 
 /* Parts of a core's life. node_tls_open() fails with ERR_USAGE if a listener's settings cannot be used. */
 enum err node_tls_open(struct core *c);

@@ -7,11 +7,12 @@
 #include "base/mem.h"
 #include "broker/config/listener_protocol.h"
 #include "broker/core/node.h"
+#include "broker/security/listener_tls.h"
 #include "broker/security/node_tls.h"
 
 #include <stdio.h>
 
-enum { SETTINGS_BYTES_MAX = 16 << 20, REASON_BYTES = 384 };
+enum { SETTINGS_BYTES_MAX = 16 << 20, REASON_BYTES = 512 };
 
 struct validation {
     struct list_link link; /* node_tls_validations() */
@@ -32,7 +33,7 @@ static bool names_listener(struct own_configs puts, struct bytes listener)
     for (int32_t i = 0; i < puts.len; i++) {
         enum config_key key = config_listener_key(puts.at[i].key);
 
-        if (node_tls_reloads(key) &&
+        if (listener_tls_reloads(key) &&
             listener_setting_is(puts.at[i].key, listener, BYTES_NULL, key)) {
             return true;
         }
@@ -78,7 +79,8 @@ static void run(struct env_job *job)
         struct bytes listener = v->node->endpoints.listeners[i].name;
 
         if (v->current[i].server != NULL &&
-            (v->err = node_tls_validate(v->node, &v->next, listener, v->current[i])) != OK) {
+            (v->err = node_tls_validate(v->node, v->image, &v->next, listener, v->current[i])) !=
+                OK) {
             (void)snprintf(v->reason, sizeof(v->reason), "listener %.*s: %s", BYTES_ARG(listener),
                            err_reason());
         }
@@ -90,6 +92,7 @@ static void validation_free(struct core *c, struct validation *v)
     list_remove(node_tls_validations(c), &v->link);
     for (int i = 0; i < LISTENER_COUNT_MAX; i++) {
         tls_context_unref(v->current[i].server);
+        tls_context_unref(v->current[i].client);
     }
     image_unref(v->image);
     arena_deinit(&v->arena);
@@ -129,10 +132,11 @@ enum err tls_validation_start(struct core *c, struct own_configs puts, tls_valid
         return fail(ERR_NOMEM, "out of memory for a change of TLS settings");
     }
     for (int i = 0; i < at->count + at->count_controllers; i++) {
-        struct tls_context *server = node_tls_pair(c, at->listeners[i].name).server;
+        struct tls_pair pair = node_tls_pair(c, at->listeners[i].name);
 
-        if (server != NULL && names_listener(puts, at->listeners[i].name)) {
-            v->current[i].server = tls_context_ref(server);
+        if (pair.server != NULL && names_listener(puts, at->listeners[i].name)) {
+            v->current[i].server = tls_context_ref(pair.server);
+            v->current[i].client = pair.client == NULL ? NULL : tls_context_ref(pair.client);
         }
     }
     v->job = (struct core_job){.job = {.run = run, .home = c->poller}, .done = finished};

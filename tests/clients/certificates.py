@@ -71,7 +71,7 @@ class Authority:
         self.key, self.certificate = self.base + ".key", self.base + ".crt"
         signer = ["-CA", parent.certificate, "-CAkey", parent.key] if parent else []
         openssl("req", "-x509", *key_options(False), *signer, "-subj", f"/CN=Test {name}", "-days", "30",
-                "-addext", "keyUsage=critical,keyCertSign", "-keyout", self.key, "-out", self.certificate)
+                "-addext", "keyUsage=critical,keyCertSign,cRLSign", "-keyout", self.key, "-out", self.certificate)
         self.chain = read(self.certificate) + parent.chain if parent else ""
 
     def issue(self, name, subject=None, names=LOOPBACK, rsa=False, days=30):

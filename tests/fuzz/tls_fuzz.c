@@ -1,4 +1,4 @@
-/* tests/fuzz/tls_fuzz.c: key stores, principal mapping rules, and what a client sends to a TLS listener.
+/* tests/fuzz/tls_fuzz.c: key stores, revocation lists, principal mapping rules, and what a client sends to a TLS listener.
  *
  * FORMAT   Byte 0 chooses the reader; the rest is its input. For rules, a line break separates them from the subject.
  */
@@ -22,6 +22,15 @@ static void read_store(struct bytes content)
     }
     buf_deinit(&subject);
     tls_store_deinit(&store);
+    ERR_clear_error();
+}
+
+static void read_lists(struct bytes content)
+{
+    STACK_OF(X509_CRL) *lists = sk_X509_CRL_new_null();
+
+    ASSERT(tls_crl_parse(content, lists) != OK || sk_X509_CRL_num(lists) > 0);
+    sk_X509_CRL_pop_free(lists, X509_CRL_free);
     ERR_clear_error();
 }
 
@@ -79,7 +88,8 @@ static void shake_hands(struct bytes input)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static void (*const readers[])(struct bytes) = {read_store, apply_rules, shake_hands};
+    static void (*const readers[])(struct bytes) = {read_store, apply_rules, shake_hands,
+                                                    read_lists};
 
     if (size > 0) {
         readers[data[0] % COUNT_OF(readers)]((struct bytes){data + 1, size - 1});

@@ -5,6 +5,7 @@
  */
 #include "tools/cli/client_settings.h"
 
+#include "base/java_options.h"
 #include "broker/config/properties.h"
 #include "tools/cli/data_folder.h"
 
@@ -25,6 +26,7 @@ static const struct {
     {"ssl.truststore.location", offsetof(struct tls_settings, truststore_location)},
     {"ssl.truststore.password", offsetof(struct tls_settings, truststore_password)},
     {"ssl.truststore.certificates", offsetof(struct tls_settings, truststore_certificates)},
+    {"ssl.crl.location", offsetof(struct tls_settings, crl_location)},
     {"ssl.enabled.protocols", offsetof(struct tls_settings, protocols)},
     {"ssl.cipher.suites", offsetof(struct tls_settings, cipher_suites)},
 };
@@ -221,16 +223,7 @@ static struct bytes find_setting(const void *cli, const char *name)
 
 static struct bytes jaas_file_path(void)
 {
-    static const char option[] = "-Djava.security.auth.login.config=";
-    const char *options = getenv("KAFKA_OPTS"),
-               *at = options == NULL ? NULL : strstr(options, option);
-
-    if (at == NULL) {
-        return BYTES_NULL;
-    }
-    at += sizeof(option) - 1;
-    at += *at == '='; /* Java's "==" */
-    return (struct bytes){(const uint8_t *)at, strcspn(at, " \t\n")};
+    return java_property(bytes_of(getenv("KAFKA_OPTS")), "java.security.auth.login.config");
 }
 
 /* The entry that a Java user would write for librdkafka's settings. */

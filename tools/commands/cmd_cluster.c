@@ -9,6 +9,7 @@
 #include "tools/admin/move_progress.h"
 #include "tools/admin/moves.h"
 #include "tools/admin/nodes.h"
+#include "tools/admin/tls_health.h"
 #include "tools/cli/cli_position.h"
 #include "tools/cli/findings.h"
 
@@ -151,6 +152,7 @@ int command_cluster_health(struct cli *c)
     health_check_nodes(&f, &n);
     health_check_partitions(&f, &n);
     health_check_placement(&f, &n);
+    tls_health_check(&f, &n);
     if (f.wrong == 0 && f.table == NULL) {
         (void)printf("healthy: %d node%s, %d topic%s\n", n.count, n.count == 1 ? "" : "s",
                      n.metadata.topics.len, n.metadata.topics.len == 1 ? "" : "s");
