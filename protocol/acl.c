@@ -144,3 +144,39 @@ bool acl_network_contains(const struct acl_network *range, const struct acl_netw
            memcmp(range->address, address->address, whole) == 0 &&
            (rest == 0 || (range->address[whole] ^ address->address[whole]) >> (8 - rest) == 0);
 }
+
+/* ---- principals ---- */
+
+static bool contains(struct bytes text, const char *part)
+{
+    return text.len > 0 && memmem(text.at, text.len, part, strlen(part)) != NULL;
+}
+
+/* Weir and Java print a subject as "CN=a,O=b". The openssl command prints "/O=b/CN=a" or "O = b, CN = a". */
+static bool is_foreign_subject(struct bytes name)
+{
+    return bytes_find(name, '=') >= 0 &&
+           (name.at[0] == '/' || contains(name, " = ") || bytes_starts_with(name, BYTES("cn=")) ||
+            (contains(name, ", ") && !contains(name, "\\, ")));
+}
+
+const char *acl_principal_flaw(struct bytes principal)
+{
+    struct bytes type = BYTES("User:"), name = bytes_slice(principal, type.len, principal.len);
+
+    if (!bytes_starts_with(principal, type)) {
+        return "every client's principal begins with 'User:', in exactly this case";
+    }
+    if (name.len == 0 || bytes_trim(name).len != name.len) {
+        return "the name is empty, or begins or ends with a space";
+    }
+    if (contains(name, "User:")) {
+        return "'User:' appears twice, so it is read as one name";
+    }
+    if (name.len > 1 && bytes_find(name, '*') >= 0 && !contains(name, "=*.")) {
+        return "a principal is not a pattern; only User:* matches several users";
+    }
+    return is_foreign_subject(name)
+               ? "a certificate's subject is written as CN=name,O=company, without extra spaces"
+               : NULL;
+}

@@ -63,6 +63,9 @@ uint32_t acl_operations_of(enum acl_resource resource);
  * one denies only that one. */
 uint32_t acl_operations_covered(enum acl_operation operation, enum acl_permission permission);
 
+/* Why this principal of an ACL or of super.users probably matches no client, as a literal. NULL if it looks right. */
+const char *acl_principal_flaw(struct bytes principal);
+
 /* An IP address, or a range in CIDR notation. */
 struct acl_network {
     uint8_t address[16];

@@ -185,17 +185,59 @@ static enum err check_trust_manager(const struct config *c, const char *name, st
     return fail(ERR_USAGE, "%s: only PKIX is supported, with the ssl.truststore.* settings", name);
 }
 
-/* From an option of the Java runtime in KAFKA_OPTS. */
-static enum err check_revocation(const struct config *c, const struct config_extra *extra)
+static struct bytes tls_setting(const struct config *c, struct bytes listener, enum config_key key)
 {
-    if (strcmp(extra->name, JAVA_CHECK_REVOCATION) != 0 || !config_has_secured_listener(c) ||
-        !bytes_equal_ignoring_case(bytes_of(extra->value), BYTES("true"))) {
-        return OK;
+    struct bytes own = config_of_listener(c, listener, BYTES_NULL, key);
+    bool is_inherited =
+        key != CONFIG_SSL_CLIENT_AUTH || listener_protocol(c, listener) == SECURITY_SSL;
+
+    return own.at == NULL && is_inherited ? bytes_trim(config_text(c, key)) : own;
+}
+
+/* Does a listener verify client certificates with the system's authorities? */
+static bool lacks_trust_store(const struct config *c)
+{
+    struct listener_config own[LISTENER_COUNT_MAX];
+    int count = 0;
+
+    count = config_listeners(config_text(c, CONFIG_LISTENERS), own, &count) == OK ? count : 0;
+    for (int i = 0; i < count; i++) {
+        struct bytes name = own[i].name, auth = tls_setting(c, name, CONFIG_SSL_CLIENT_AUTH);
+
+        if (security_protocol_has_tls(listener_protocol(c, name)) && auth.len > 0 &&
+            !bytes_equal_ignoring_case(auth, BYTES("none")) &&
+            tls_setting(c, name, CONFIG_SSL_TRUSTSTORE_LOCATION).len == 0 &&
+            tls_setting(c, name, CONFIG_SSL_TRUSTSTORE_CERTIFICATES).len == 0) {
+            return true;
+        }
     }
-    return fail(ERR_USAGE,
-                "%s is not supported: Weir would accept revoked certificates. Remove the option, "
-                "and deny their principals with ACLs",
-                extra->name);
+    return false;
+}
+
+/* Options of the Java runtime in KAFKA_OPTS, and librdkafka's name for a revocation list. */
+static enum err check_foreign_trust(const struct config *c, const struct config_extra *extra)
+{
+    struct bytes name = bytes_of(extra->name), value = bytes_of(extra->value);
+    struct bytes crl = BYTES("ssl.crl.location");
+    bool names_crl = name.len >= crl.len && value.len > 0 &&
+                     bytes_equal(bytes_slice(name, name.len - crl.len, crl.len), crl) &&
+                     config_listener_key(name) != CONFIG_WEIR_SSL_CRL_LOCATION;
+
+    if ((names_crl || (bytes_equal(name, BYTES(JAVA_CHECK_REVOCATION)) &&
+                       bytes_equal_ignoring_case(value, BYTES("true")))) &&
+        config_has_secured_listener(c)) {
+        return fail(ERR_USAGE,
+                    "%s is not supported: Weir would accept revoked certificates. Remove it, and "
+                    "set weir.ssl.crl.location to a file of revocation lists",
+                    extra->name);
+    }
+    if (bytes_equal(name, BYTES(JAVA_TRUST_STORE)) && lacks_trust_store(c)) {
+        return fail(ERR_USAGE,
+                    "%s is not supported: Weir would accept client certificates of every public "
+                    "authority. Set ssl.truststore.location",
+                    extra->name);
+    }
+    return OK;
 }
 
 enum err config_guards_check(const struct config *c)
@@ -216,7 +258,7 @@ enum err config_guards_check(const struct config *c)
     for (int i = 0; (extra = config_extra(c, i)) != NULL; i++) {
         TRY(check_setting(extra->name, config_listener_key(bytes_of(extra->name)),
                           bytes_of(extra->value)));
-        TRY(check_revocation(c, extra));
+        TRY(check_foreign_trust(c, extra));
         if (config_listener_key(bytes_of(extra->name)) == CONFIG_SSL_TRUSTMANAGER_ALGORITHM) {
             TRY(check_trust_manager(c, extra->name, bytes_of(extra->value)));
         }

@@ -9,6 +9,7 @@
  */
 #include "broker/config/config.h"
 
+#include "broker/config/config_unused.h"
 #include "broker/config/image_variables.h"
 
 enum { NEAR_NAME_BYTES = 80, SENTENCE_BYTES_MAX = 1 << 20 };
@@ -146,6 +147,7 @@ struct bytes config_ignored(const struct config *c, struct arena *arena)
     buf_init(&text, SENTENCE_BYTES_MAX);
     enum err e = add_known(c, &text);
     e = e == OK ? add_unknown(c, &text) : e;
+    e = e == OK ? config_unused_protections(c, &text) : e;
     if (e == OK && text.len > 0) {
         out = arena_copy(arena, buf_view(&text));
     }

@@ -4,6 +4,7 @@
  */
 #include "broker/config/image_variables.h"
 
+#include "base/java_options.h"
 #include "broker/config/listener_protocol.h"
 
 #include <stdio.h>
@@ -85,37 +86,17 @@ enum err image_variables_resolve(struct env *env, struct config *c)
     return OK;
 }
 
-/* The value of the last option with this beginning, without quotes. Null if there is none. */
-static struct bytes option_value(struct bytes options, struct bytes start)
-{
-    struct bytes value = BYTES_NULL;
-
-    for (size_t i = 0; i < options.len; i++) {
-        if (!bytes_starts_with(bytes_slice(options, i, options.len), start)) {
-            continue;
-        }
-        size_t from = i + start.len;
-        while (from < options.len && strchr("=\"'", options.at[from]) != NULL) {
-            from++; /* Java also takes "==" before a JAAS file */
-        }
-        size_t end = from;
-        while (end < options.len && strchr(" \t\r\n\"'", options.at[end]) == NULL) {
-            end++;
-        }
-        value = bytes_slice(options, from, end - from);
-    }
-    return value;
-}
-
 enum err image_variables_take_options(struct config *c, struct bytes options)
 {
-    struct bytes jaas = option_value(options, BYTES("-Djava.security.auth.login.config="));
-    struct bytes kerberos = option_value(options, BYTES("-Djava.security.krb5.conf="));
-    struct bytes revocation = option_value(options, BYTES("-D" JAVA_CHECK_REVOCATION "="));
+    struct bytes jaas = java_property(options, "java.security.auth.login.config");
+    struct bytes kerberos = java_property(options, "java.security.krb5.conf");
+    struct bytes revocation = java_property(options, JAVA_CHECK_REVOCATION);
+    struct bytes trust = java_property(options, JAVA_TRUST_STORE);
 
     if (jaas.len > 0 && config_source(c, CONFIG_WEIR_SASL_JAAS_FILE) < CONFIG_FROM_ENVIRONMENT) {
         TRY(set(c, CONFIG_WEIR_SASL_JAAS_FILE, jaas));
     }
     TRY(revocation.len > 0 ? config_note(c, BYTES(JAVA_CHECK_REVOCATION), revocation) : OK);
+    TRY(trust.len > 0 ? config_note(c, BYTES(JAVA_TRUST_STORE), trust) : OK);
     return kerberos.len > 0 ? config_note(c, BYTES("java.security.krb5.conf"), kerberos) : OK;
 }

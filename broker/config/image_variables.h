@@ -16,8 +16,10 @@ bool image_variable_names_secret(struct bytes name);
 /* B. Turns them into ssl.* settings, if a listener is secured. ERR_USAGE: a password file cannot be read. */
 enum err image_variables_resolve(struct env *env, struct config *c);
 
-/* An option that Weir cannot honour. It is kept as an unknown setting, which broker/config/config_guard.c rejects. */
+/* Options that Weir does not read. They are kept as unknown settings, which broker/config/config_guard.c rejects where Kafka
+ * would be safer with them. */
 #define JAVA_CHECK_REVOCATION "com.sun.net.ssl.checkRevocation"
+#define JAVA_TRUST_STORE      "javax.net.ssl.trustStore"
 
-/* Takes the value of KAFKA_OPTS. Other options than these three are for the JVM, and are ignored. */
+/* Takes the value of KAFKA_OPTS. Options that are not named here are ignored, except for those of base/java_options.h. */
 enum err image_variables_take_options(struct config *c, struct bytes options);

@@ -66,6 +66,10 @@ def mistakes_are_explained(at):
             ("who", "name a resource"), ("can a --operation Read", "needs a resource"), ("can a --host ::1 --host ::2", "once")):
         assert said in weir(at, "acl", *arguments.split(), expect=USAGE)[1], arguments
     assert "name is empty" in weir(at, "acl", "add", "a", "-t", "", "--operation", "Read", expect=REFUSED)[1]
+    for warns, principals in ((True, ("user:u3", "Group:a", "User:", "User: a", "User:User:a", "app-*", "CN=a, O=b", "/O=b/CN=a")),
+                              (False, ("a", "User:*", "CN=*.example.com,O=b", "CN=a,O=Shop\\, Inc."))):
+        said = weir(at, "acl", "add", *principals, "-t", "x", "--operation", "Read", "--dry-run")[1]
+        assert said.count("matches no one") == warns * len(principals), said
 
 
 def defaults_and_refusals(node):

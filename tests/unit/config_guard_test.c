@@ -43,6 +43,10 @@ TEST(a_protection_that_cannot_be_enforced_stops_the_start)
         {"client.quota.callback.class=a.B", "weir quota set"},
         {"principal.builder.class=a.B", "other principals"},
         {"listener.name.plaintext.principal.builder.class=a.B", "other principals"},
+        {"listeners=SSL://:1\nssl.crl.location=/a", "set weir.ssl.crl.location"},
+        {"listeners=SSL://:1\nlistener.name.ssl.ssl.crl.location=/a", "set weir.ssl.crl.location"},
+        {"listeners=SSL://:1\nssl.client.auth=required\njavax.net.ssl.trustStore=/a",
+         "every public authority"},
         {"log.cleaner.threads=0", "log.cleaner.enable=false"},
         {"config.providers=env\nlog.dirs=${env:DATA}", "log.dirs: config.providers"},
         {"listener.name.plaintext.max.connections=many", "expected a number"},
@@ -62,6 +66,7 @@ TEST(settings_that_protect_nothing_in_kafka_either_are_accepted)
     check_start("ssl.client.auth=required\nsasl.enabled.mechanisms=PLAIN\nsuper.users=User:a",
                 NULL);
     check_start(AUTHORIZER, NULL);
+    check_start("listeners=SSL://:1\njavax.net.ssl.trustStore=/a", NULL);
     check_start("authorizer.class.name=\ncreate.topic.policy.class.name=", NULL);
     check_start("security.inter.broker.protocol=PLAINTEXT\nlog.cleaner.threads=2", NULL);
     check_start("config.providers=file\nssl.key.password=${file:/a:b}", NULL);
@@ -75,6 +80,40 @@ static struct config *from_file(const char *file)
     CHECK_OK(config_parse_properties(c, bytes_of(file)));
     CHECK_OK(config_complete(c));
     return c;
+}
+
+TEST(a_protection_without_effect_is_reported)
+{
+    static const char *const cases[][2] = {
+        {"listeners=SASL_SSL://:1\nssl.client.auth=required", "a SASL_SSL listener uses only"},
+        {"ssl.client.auth=required", "no SSL listener"},
+        {"listeners=SSL://:1\nlistener.name.tls.ssl.client.auth=required", "no TLS listener"},
+        {"listener.name.plaintext.ssl.client.auth=required", "no TLS listener"},
+        {"listeners=SASL_SSL://:1\nlistener.name.sasl_ssl.plain.ssl.client.auth=required",
+         "no TLS listener"},
+        {"listeners=SASL_SSL://:1\nlistener.name.sasl_ssl.scram.connections.max.reauth.ms=1",
+         "no SASL listener or mechanism"},
+        {"listeners=SSL://:1\nweir.ssl.crl.location=/a", "no listener asks"},
+        {"super.users=User:a", "without authorizer.class.name"},
+        {"allow.everyone.if.no.acl.found=false", "without authorizer.class.name"},
+        {AUTHORIZER "super.users=User:a;User:b,User:c", "User:b,User:c in super.users"},
+        {AUTHORIZER "super.users=User:a; User:CN=b,O=c;", NULL},
+        {"listeners=SSL://:1,SASL_SSL://:2\nssl.client.auth=required\nweir.ssl.crl.location=/a\n"
+         "listener.name.sasl.ssl.ssl.client.auth=none\nlistener.name.ssl.weir.ssl.crl.location=/b\n"
+         "listener.name.sasl_ssl.scram-sha-256.connections.max.reauth.ms=1",
+         NULL},
+    };
+
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct config *c = from_file(cases[i][0]);
+        struct bytes said = config_ignored(c, arena);
+
+        CHECK_SAYS(cases[i][1] == NULL ? said.len == 0
+                                       : said.len > 0 && memmem(said.at, said.len, cases[i][1],
+                                                                strlen(cases[i][1])) != NULL,
+                   "%s: %.*s", cases[i][0], BYTES_ARG(said));
+        config_free(c);
+    }
 }
 
 TEST(a_listener_never_gets_less_protection_than_its_settings_name)

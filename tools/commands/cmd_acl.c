@@ -259,6 +259,14 @@ int command_acl_add(struct cli *c)
     if (exit != CLI_OK) {
         return exit;
     }
+    for (int32_t i = 0; i < s.principal_count; i++) {
+        const char *flaw = acl_principal_flaw(s.principals[i]);
+
+        if (flaw != NULL) { /* not an error: a Kafka broker may have its own principal builder */
+            (void)cli_fail(c, CLI_OK, "warning: '%.*s' probably matches no one: %s",
+                           BYTES_ARG(s.principals[i]), flaw);
+        }
+    }
     struct acl_entries acls = combine(c, &s);
     if (acls.at == NULL) {
         return cli_fail_err(c, ERR_NOMEM, "add ACLs");
