@@ -57,6 +57,7 @@
 #include "broker/queues/share_events.h"
 #include "broker/queues/state_store.h"
 #include "broker/replica/raft_group.h"
+#include "broker/replica/raft_group_corruption.h"
 #include "broker/replica/raft_group_full_disk.h"
 #include "broker/replica/raft_group_rebuild.h"
 #include "broker/security/audit.h"
@@ -196,7 +197,7 @@ static const struct peer_handler takers[] = {
     {.kind = PEER_REST, .take = raft_groups_quiesce_take},
     {.kind = PEER_REPAIR, .asked = raft_groups_asked},
     {.kind = PEER_REPLICA_STATE, .asked = takeover_watch_asked},
-    {.kind = PEER_REBUILD, .asked = raft_groups_rebuild_asked},
+    {.kind = PEER_REBUILD, .take = raft_groups_corruption_take, .asked = raft_groups_rebuild_asked},
     {.kind = PEER_DISK_FULL, .take = raft_groups_full_disk_take},
     {.kind = PEER_QUEUE_STATE, .asked = state_store_asked, .changed = queue_states_peer_changed},
     {.kind = PEER_MARKER, .asked = marker_asked},

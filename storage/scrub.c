@@ -378,14 +378,49 @@ uint64_t scrub_deadline_us(const struct store *s)
 
 /* -- what was found -- */
 
-bool plog_has_corruption(const struct plog *l)
+static const struct segment *first_corrupt(const struct plog *l)
 {
     list_for_each (&l->segments, link) {
-        if (CONTAINER_OF(link, struct segment, link)->reported) {
-            return true;
+        const struct segment *g = CONTAINER_OF(link, struct segment, link);
+
+        if (g->reported) {
+            return g;
         }
     }
-    return l->damage != OK;
+    return NULL;
+}
+
+bool plog_has_corruption(const struct plog *l)
+{
+    return first_corrupt(l) != NULL || l->damage != OK;
+}
+
+int64_t plog_corrupt_offset(const struct plog *l)
+{
+    const struct segment *g = first_corrupt(l);
+
+    return g == NULL ? -1 : g->summary.base_offset;
+}
+
+bool plog_presume_corrupt(struct plog *l, int64_t offset)
+{
+    struct segment *g = plog_segment_of(l, offset);
+
+    if (g != NULL) {
+        g->reported = true;
+    }
+    return g != NULL;
+}
+
+void plog_locate_corruption(struct plog *l)
+{
+    const struct segment *g = first_corrupt(l);
+    uint64_t index;
+
+    if (g != NULL && !l->met.busy && !plog_damage(l, &index) &&
+        l->store->scrub.suspect_due_us == UINT64_MAX) {
+        scrub_suspect(g);
+    }
 }
 
 void store_scrub_stats(const struct store *s, struct scrub_stats *out)

@@ -14,6 +14,14 @@
 /* Does the log have corrupt bytes that were found and are not repaired yet? Takes time in proportion to its segments. */
 bool plog_has_corruption(const struct plog *l);
 
+/* The base offset of the first segment with such bytes; -1: none. Takes as long. */
+int64_t plog_corrupt_offset(const struct plog *l);
+/* The segment with this offset counts as corrupt until it has been verified. False: there is no such segment. */
+bool plog_presume_corrupt(struct plog *l, int64_t offset);
+/* If no repair is under way, verifies the first corrupt segment soon: it is then repaired, or no longer counts as corrupt. Does
+ * nothing while the store verifies another segment that way, so call it repeatedly. */
+void plog_locate_corruption(struct plog *l);
+
 struct scrub_stats {
     uint64_t bytes;        /* verified since startup */
     uint64_t passes;       /* completed since startup */

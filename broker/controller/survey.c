@@ -17,6 +17,12 @@ static bool is_more_complete(const struct replica_state *a, const struct replica
                                         : a->last.index > b->last.index;
 }
 
+/* Completeness comes first: a shorter log loses acknowledged records for certain. */
+static bool is_better_survivor(const struct replica_state *a, const struct replica_state *b)
+{
+    return is_more_complete(a, b) || (!is_more_complete(b, a) && b->is_corrupt && !a->is_corrupt);
+}
+
 /* Would a majority of one of the candidate's voter sets vote for it? */
 static bool has_majority(const struct replica_state *candidate, size_t set,
                          const struct replica_state *const states[], int32_t count)
@@ -70,7 +76,7 @@ void survey_judge(struct survey_row *row, const struct replica_state *const stat
         row->term_seen = MAX(row->term_seen, MAX(s->term, s->last.term));
         has_leader = has_leader || s->condition == REPLICA_LEADING;
         elects = elects || can_lead(p, s, states);
-        if (usable && (row->survivor < 0 || is_more_complete(s, states[row->survivor]))) {
+        if (usable && (row->survivor < 0 || is_better_survivor(s, states[row->survivor]))) {
             row->survivor = i;
         }
     }

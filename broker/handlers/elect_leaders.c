@@ -96,7 +96,7 @@ static int32_t count_waiting(const struct election *e, bool refuse)
             if (refuse) {
                 refuse_election(p, KAFKA_PREFERRED_LEADER_NOT_AVAILABLE,
                                 BYTES("The preferred replica did not become leader in time. It may "
-                                      "be out of sync."));
+                                      "be out of sync or corrupt."));
             }
         }
     }

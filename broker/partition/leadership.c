@@ -1,6 +1,6 @@
 /* broker/partition/leadership.c: leads go to other replicas on purpose.
  *
- * IN SYNC  The preferred replica gets the lead only when it has kept up: else clients would wait for it.
+ * IN SYNC  The preferred replica gets leadership only if it has kept up and is not corrupt. Otherwise clients would wait for it.
  * NAMED    The metadata may name a leader while it still catches up, or while no replica serves. So every replica keeps the
  *          name for LEADS_NAMED_MS, and the one that serves tries again until the named one leads.
  * FENCED   A broker that has lost only its link to the controller never learns that it is fenced. Its followers do, and ask it
@@ -53,10 +53,10 @@ static bool keeps_up(const struct partition *p, uint64_t id)
     return replica_sync_has(&sync, id);
 }
 
-static void give_to(struct partition *p, uint64_t id)
+static void give_to(struct partition *p, uint64_t id, bool leader_must_go)
 {
     if (replica_node(id) != p->core->node->broker_id && keeps_up(p, id) &&
-        !observers_hold_transfer(p, id)) {
+        replica_is_eligible(&p->replica, id, leader_must_go) && !observers_hold_transfer(p, id)) {
         replica_transfer_leadership(&p->replica, id);
     }
 }
@@ -68,7 +68,7 @@ static void prefer(struct partition *p)
     if (replica_is_replicated(&p->replica) && p->replica.role.serving && !p->reassigning &&
         topic != NULL && p->key.partition < topic->partition_count &&
         !is_fenced(p->core->followed, topic->partitions[p->key.partition].replicas[0])) {
-        give_to(p, image_replica_id(&topic->partitions[p->key.partition], 0));
+        give_to(p, image_replica_id(&topic->partitions[p->key.partition], 0), false);
     }
 }
 
@@ -96,7 +96,7 @@ static void try_named(struct partition *p, const struct image_partition *now)
     p->lead_tries = p->replica.role.leader == now->leader ? 0 : p->lead_tries - 1;
     for (int32_t i = 0; p->replica.role.serving && i < now->replica_count; i++) {
         if (now->replicas[i] == now->leader) {
-            give_to(p, image_replica_id(now, i));
+            give_to(p, image_replica_id(now, i), false);
         }
     }
 }
@@ -225,7 +225,7 @@ void leadership_requested(struct core *on, const struct peer_message *m)
 
     if (p != NULL && p->replica.role.serving && r.err == OK && id != 0 &&
         replica_node(id) == m->node && version >= image_version(on->image)) {
-        give_to(p, id);
+        give_to(p, id, true);
     }
 }
 

@@ -267,9 +267,22 @@ static bool change(struct partition *p, const struct replica_member *wanted, int
     return e == OK && are_members(&p->replica, wanted, count);
 }
 
-/* It leads and is not among those that stay: when they have everything the first of them takes over, and goes on with the
- * change. Clients wait less than for the end of a leader. False: it was tried, or cannot be. */
-static bool leadership_away(struct partition *p, struct replica_member *wanted, int count)
+/* 0: all of them are corrupt, and an intact replica is among those that leave. */
+static uint64_t first_eligible(const struct partition *p, const struct replica_member *wanted,
+                               int count)
+{
+    for (int i = 0; i < count; i++) {
+        if (replica_is_eligible(&p->replica, wanted[i].id, false)) {
+            return wanted[i].id;
+        }
+    }
+    return 0;
+}
+
+/* If the leader is not among the replicas that stay, `successor` takes over when they have caught up, and continues the change.
+ * That is faster than an election. False: the leader stays, or the transfer was tried. */
+static bool leadership_away(struct partition *p, struct replica_member *wanted, int count,
+                            uint64_t successor)
 {
     for (int i = 0; i < count; i++) {
         if (wanted[i].id == p->replica.id) {
@@ -280,9 +293,9 @@ static bool leadership_away(struct partition *p, struct replica_member *wanted, 
         return replica_is_handing_over(&p->replica);
     }
     wanted[count] = (struct replica_member){.id = p->replica.id, .voter = true, .priority = 1};
-    if (change(p, wanted, count + 1) && !observers_hold_transfer(p, wanted[0].id)) {
+    if (change(p, wanted, count + 1) && !observers_hold_transfer(p, successor)) {
         p->lead_offered = true;
-        replica_transfer_leadership(&p->replica, wanted[0].id);
+        replica_transfer_leadership(&p->replica, successor);
     }
     return true;
 }
@@ -360,7 +373,11 @@ static void go_on(struct partition *p, const struct image_partition *now)
 {
     struct replica_member wanted[REPLICA_COUNT_MAX] = {0};
     int count = wanted_of(now, wanted);
+    uint64_t successor = first_eligible(p, wanted, count);
 
+    if (successor == 0) {
+        return; /* they need the intact replica for their repair */
+    }
     if (!are_members(&p->replica, wanted, count) && !is_up_to_date(p)) {
         return;
     }
@@ -368,7 +385,7 @@ static void go_on(struct partition *p, const struct image_partition *now)
         (void)change(p, wanted, count);
         return;
     }
-    if (leadership_away(p, wanted, count) || !change(p, wanted, count)) {
+    if (leadership_away(p, wanted, count, successor) || !change(p, wanted, count)) {
         return;
     }
     if (count < now->replica_count || has_new(now)) {

@@ -27,6 +27,7 @@ enum {
     ABSENT_US = 300 * 1000,       /* stalled, and the other voter is absent */
     SILENT_US = 3 * 1000 * 1000,  /* stalled, and the other voter's node is alive */
     FOLLOWER_US = 700 * 1000,     /* added for the replica that did not lead */
+    CORRUPT_US = 1500 * 1000,     /* added for a corrupt replica, so that an intact one is first */
     UNCLEAN_US = 5 * 1000 * 1000, /* without a leader, before an unclean election */
     UNCLEAN_PAUSE_US = 1000 * 1000,
     ANSWER_US = 3 * 1000 * 1000,
@@ -74,8 +75,8 @@ static enum need need_of(struct partition *p, struct takeover_request *request)
     *request = (struct takeover_request){p->replica.id, (int32_t)s.term, (int32_t)s.log_term};
     if (s.may_take_over && takeover_is_allowed(now, request) &&
         !takeover_awaits_node(p->core->followed, now)) {
-        uint64_t wait_us =
-            (uint64_t)(s.voter_is_absent ? ABSENT_US : SILENT_US) + (s.led_last ? 0 : FOLLOWER_US);
+        uint64_t wait_us = (uint64_t)(s.voter_is_absent ? ABSENT_US : SILENT_US) +
+                           (s.led_last ? 0 : FOLLOWER_US) + (s.yields ? CORRUPT_US : 0);
 
         return s.lasted_us >= wait_us ? NEED_TAKEOVER : NEED_TIME;
     }

@@ -10,7 +10,10 @@
 #include "broker/core/node.h"
 #include "broker/replica/replica_id.h"
 
-enum { AGAIN_US = 200 * 1000 }; /* a log that is not ready to begin with */
+enum {
+    AGAIN_US = 200 * 1000, /* a log that is not ready to begin with */
+    YIELD_MS = 1800,       /* time for two elections among the intact replicas */
+};
 
 /* ---- news ---- */
 
@@ -117,10 +120,19 @@ void raft_group_commit_moved(struct raft_group *g)
 
 static void timer_fired(struct timer *t);
 
+/* A replica campaigns only when it is given RAFT_IN_TIME, so a corrupt one gets that late. */
+static uint64_t deadline_ms(const struct raft_group *g)
+{
+    uint64_t due_ms = raft_deadline(g->raft);
+    bool is_election = due_ms != UINT64_MAX && g->leader != g->config.replica_id;
+
+    return is_election && raft_group_yields(g, true) ? due_ms + YIELD_MS : due_ms;
+}
+
 /* A timer that fires too early is set anew then; that costs less than moving it with every message. */
 void raft_group_follow_deadline(struct raft_group *g)
 {
-    uint64_t due_ms = raft_deadline(g->raft);
+    uint64_t due_ms = deadline_ms(g);
 
     due_ms = g->ask_at_ms > 0 ? MIN(due_ms, g->ask_at_ms) : due_ms;
     if (due_ms == UINT64_MAX) {
@@ -146,7 +158,7 @@ static void timer_fired(struct timer *t)
         raft_group_begin(g);
     } else if (g->ask_at_ms > 0 && g->ask_at_ms <= raft_group_now_ms(g)) {
         raft_group_ask_to_lead(g);
-    } else if (raft_deadline(g->raft) <= raft_group_now_ms(g)) {
+    } else if (deadline_ms(g) <= raft_group_now_ms(g)) {
         raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_TIME});
     } else {
         raft_group_follow_deadline(g);
@@ -434,6 +446,7 @@ enum err raft_group_new(const struct raft_group_config *config, struct raft_grou
     map_add(&g->core->groups, raft_group_hash(&g->config.key), &g->link);
     g->timer.fire = timer_fired;
     core_timer(g->core, &g->timer, 0);
+    raft_group_corruption_open(g);
     *out = g;
     return OK;
 }
@@ -462,6 +475,7 @@ void raft_group_free(struct raft_group *g)
     g->freed = true;
     map_remove(&g->core->groups, &g->link);
     raft_group_repair_stop(g);
+    raft_group_corruption_close(g);
     fall_silent(g);
     raft_group_clock_stop(g);
     if (!g->news_waits) {

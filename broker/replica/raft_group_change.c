@@ -172,6 +172,9 @@ static bool is_better(const struct raft_group *g, const struct raft_peer_view *a
     if (a->replica_id == g->hand_missed) {
         return false;
     }
+    if (a->unconfirmed != b->unconfirmed) { /* it may have stopped, to be rebuilt */
+        return b->unconfirmed;
+    }
     return a->match != b->match ? a->match > b->match : a->heard_at_ms > b->heard_at_ms;
 }
 
@@ -180,6 +183,9 @@ static uint64_t best_other(const struct raft_group *g)
     struct raft_peer_view p, best = {0};
 
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        if (raft_group_is_corrupt(g, p.replica_id) && raft_group_has_intact_follower(g)) {
+            continue;
+        }
         if ((p.roles & RAFT_VOTER) != 0 && is_better(g, &p, &best) &&
             peers_is_alive(g->core, replica_node(p.replica_id))) {
             best = p;
@@ -246,6 +252,7 @@ static void hand_over(struct raft_group *g)
     }
     if (v.commit == v.last.index) {
         g->hand_to = g->hand_to_any ? best_other(g) : g->hand_to;
+        raft_group_corruption_insist(g, g->hand_to);
         raft_group_step(g,
                         &(struct raft_in){
                             .kind = RAFT_IN_TRANSFER,

@@ -229,7 +229,9 @@ void raft_group_leave_disk(struct raft_group *g)
     if (c.full == 0 || plog_state(g->log) != ERR_NOSPACE) {
         raft_group_transfer_leadership(g, 0);
     } else if (c.with_space >= c.majority) {
-        raft_group_transfer_leadership(g, c.best);
+        bool has_better = raft_group_is_corrupt(g, c.best) && raft_group_has_intact_follower(g);
+
+        raft_group_transfer_leadership(g, has_better ? 0 : c.best);
     }
 }
 

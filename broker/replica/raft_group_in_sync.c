@@ -10,6 +10,8 @@
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_id.h"
 
+enum { KEEPS_UP_MS = 2000 };
+
 static bool is_voter(const struct raft_peer_view *p)
 {
     return (p->roles & (RAFT_VOTER | RAFT_OUTGOING)) != 0;
@@ -29,6 +31,11 @@ static bool keeps_up(const struct raft_group *g, const struct raft_peer_view *p,
 
     return is_recent && is_on_disk && !p->unconfirmed &&
            peers_is_alive(g->core, replica_node(p->replica_id));
+}
+
+bool raft_group_peer_keeps_up(const struct raft_group *g, const struct raft_peer_view *p)
+{
+    return keeps_up(g, p, &(struct replica_lag){.ms = KEEPS_UP_MS});
 }
 
 void raft_group_in_sync(const struct raft_group *g, const struct replica_lag *lag,

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/replica/raft_group.h"
+#include "broker/replica/raft_group_corruption.h"
 #include "broker/replica/raft_group_full_disk.h"
 #include "broker/replica/raft_group_rebuild.h"
 #include "broker/replica/raft_wire.h"
@@ -141,6 +142,7 @@ struct raft_group {
     uint64_t barrier; /* newest number given to one */
 
     struct raft_group_full_disks *full_disks; /* NULL: no disk of the group was full */
+    struct raft_group_corruption *corruption; /* NULL: no member was corrupt */
 
     struct message notification; /* what the user is to hear */
     bool news_waits, tell_moved, tell_role, freed;
@@ -169,6 +171,10 @@ void raft_group_clock_stop(struct raft_group *g);
 uint8_t raft_group_clock_announce(struct raft_group *g);
 /* The delay of a timer for this time of the replica. The timer may fire early. */
 uint64_t raft_group_clock_wait_us(const struct raft_group *g, uint64_t due_ms);
+
+/* raft_group_in_sync.c */
+/* Has this follower had the leader's whole log within the last two seconds? */
+bool raft_group_peer_keeps_up(const struct raft_group *g, const struct raft_peer_view *p);
 
 /* group_change.c */
 /* After each step: what is wished for and can go on now. */
@@ -260,3 +266,5 @@ void raft_group_outbox_drop(struct raft_group *g);
 /* Remembers term, vote and the commit index; gives the store's ticket. */
 enum err raft_group_save_hard_state(struct raft_group *g, uint64_t *ticket);
 enum err raft_group_load_hard_state(struct raft_group *g);
+/* The plog_corrupt_offset() that was saved with them; negative: none. */
+int64_t raft_group_saved_corrupt_offset(const struct raft_group *g);

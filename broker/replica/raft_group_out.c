@@ -12,11 +12,13 @@
 #include "broker/core/node.h"
 #include "broker/replica/replica_id.h"
 #include "protocol/wire.h"
+#include "storage/scrub.h"
 
 enum {
     NOTE_VERSION = 1,
     NOTE_VERSION_DAMAGED = 2, /* the same fields; a build that does not know it stays silent */
     NOTE_BYTES = 29,
+    NOTE_BYTES_MAX = 37, /* with the offset of a corrupt segment, which older versions ignore */
     HEAVY_BYTES =
         32
         << 10, /* a message with so much makes its group's appends go by the lane of large ones ... */
@@ -62,7 +64,7 @@ static void cut_tickets(struct raft_group *g, uint64_t from)
 
 enum err raft_group_save_hard_state(struct raft_group *g, uint64_t *ticket)
 {
-    uint8_t memory[NOTE_BYTES];
+    uint8_t memory[NOTE_BYTES_MAX];
     struct wire_writer w = wire_writer_of(memory, sizeof(memory));
 
     wire_put_u8(&w, g->damaged ? NOTE_VERSION_DAMAGED : NOTE_VERSION);
@@ -70,7 +72,17 @@ enum err raft_group_save_hard_state(struct raft_group *g, uint64_t *ticket)
     wire_put_u32(&w, g->term);
     wire_put_u64(&w, g->vote);
     wire_put_u64(&w, MAX(g->noted_commit, g->noting_commit));
-    return plog_note_set(g->log, (struct bytes){memory, sizeof(memory)}, ticket);
+    if (raft_group_is_corrupt(g, g->config.replica_id)) {
+        wire_put_u64(&w, (uint64_t)plog_corrupt_offset(g->log));
+    }
+    return plog_note_set(g->log, (struct bytes){memory, (size_t)(w.at - memory)}, ticket);
+}
+
+int64_t raft_group_saved_corrupt_offset(const struct raft_group *g)
+{
+    struct bytes note = plog_note(g->log);
+
+    return note.len < NOTE_BYTES_MAX ? -1 : (int64_t)wire_load_u64(note.at + NOTE_BYTES);
 }
 
 enum err raft_group_load_hard_state(struct raft_group *g)

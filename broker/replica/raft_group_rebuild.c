@@ -22,7 +22,6 @@ enum {
     TRANSFER_EVERY_US = 5 * 1000 * 1000, /* all replicas may be corrupt */
     ANSWER_US = 2 * 1000 * 1000,
     GRANT_US = 60 * 1000 * 1000, /* until the members are seen to change */
-    IN_SYNC_MS = 2000,
 };
 
 /* ---- the corrupt replica ---- */
@@ -82,7 +81,7 @@ static void ask_leader(struct raft_group *g)
                ANSWER_US);
 }
 
-/* At random: the best follower may be corrupt too, and would hand leadership back. 0: none is alive. */
+/* At random, so that consumers get past damage that each replica has in another place. 0: none is alive. */
 static uint64_t any_other_voter(const struct raft_group *g)
 {
     struct raft_peer_view p;
@@ -107,7 +106,8 @@ bool raft_group_rebuild_consider(struct raft_group *g)
     }
     if (g->serving && (r->transferred_us == 0 || now_us >= r->transferred_us + TRANSFER_EVERY_US)) {
         r->transferred_us = now_us;
-        raft_group_transfer_leadership(g, any_other_voter(g));
+        raft_group_transfer_leadership(g,
+                                       raft_group_has_intact_follower(g) ? 0 : any_other_voter(g));
     } else if (g->leader != 0 && g->leader != g->config.replica_id && !r->asking &&
                r->unfit_last_us >= r->unfit_first_us + UNFIT_US &&
                g->core->feature_level >= FEATURE_LEVEL_1) {
@@ -139,8 +139,7 @@ static bool others_are_in_sync(const struct raft_group *g, uint64_t without)
         if (p.replica_id == without) {
             continue;
         }
-        if (p.caught_up_at_ms == 0 || raft_group_now_ms(g) - p.caught_up_at_ms > IN_SYNC_MS ||
-            !peers_is_alive(g->core, replica_node(p.replica_id))) {
+        if (!raft_group_peer_keeps_up(g, &p)) {
             return false;
         }
         remaining++;
@@ -173,6 +172,9 @@ void raft_groups_rebuild_asked(struct core *on, const struct peer_message *m,
     uint8_t consent = g != NULL && r.err == OK && term == g->term &&
                       replica_node(replica_id) == m->node && may_rebuild(g, replica_id);
 
+    if (g != NULL && r.err == OK) {
+        raft_group_corruption_infer(g, m->node);
+    }
     if (consent) {
         g->rebuild.granted_us = on->now_us;
         g->rebuild.granted_to = replica_id;

@@ -23,7 +23,8 @@ struct raft_group_rebuild {
 void raft_group_rebuild_note_unfit(struct raft_group *g);
 /* The corruption is gone. */
 void raft_group_rebuild_note_repaired(struct raft_group *g);
-/* All peers were asked for the data, in vain. True: a rebuild is due or may be soon, so the next round should not wait long. */
+/* Call it repeatedly while the replica is corrupt. If peers' data did not fit, a leader gives up leadership and a follower asks for
+ * a rebuild. True: a rebuild is due or may be soon, so the next round of repair requests should not wait long. */
 bool raft_group_rebuild_consider(struct raft_group *g);
 /* Before the group is freed. */
 void raft_group_rebuild_stop(struct raft_group *g);

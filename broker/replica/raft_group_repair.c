@@ -116,6 +116,7 @@ static void ask_next(struct raft_group *g)
 
 void raft_group_log_damaged(struct raft_group *g, enum err e)
 {
+    raft_group_corruption_changed(g);
     if (e == ERR_CORRUPT && !g->repairing) { /* else a silent node would be asked for ever */
         timer_wheel_cancel(&g->core->timers, &g->repair_timer);
         g->repair_asked = 0;
@@ -212,6 +213,9 @@ void raft_groups_asked(struct core *on, const struct peer_message *m, struct pee
     struct giving *v =
         g == NULL || r.err != OK || after >= g->commit ? NULL : mem_zalloc(1, sizeof(*v));
 
+    if (g != NULL && r.err == OK) {
+        raft_group_corruption_infer(g, m->node);
+    }
     if (v == NULL) {
         peers_answer(on, q, BYTES_NULL);
         return;

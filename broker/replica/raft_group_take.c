@@ -91,6 +91,9 @@ static enum err receive(struct raft_group *g, const struct peer_message *m)
         raft_group_tell_role(g);
         return OK;
     }
+    if (message.kind == RAFT_TIMEOUT_NOW && raft_group_declines_leadership(g, m->node)) {
+        return OK;
+    }
     g->body = m->body_count > 0 ? m->body[0] : (struct bytes){m->head.at, 0};
     if (message.kind == RAFT_APPEND) {
         TRY(look_through(&message.append, g->body, note.delta, configurations,
@@ -156,6 +159,9 @@ void raft_groups_peer_changed(struct core *on, int32_t node, bool alive)
         struct raft_group *g = CONTAINER_OF(link, struct raft_group, link);
         struct raft_configuration c = {0};
 
+        if (alive) {
+            raft_group_corruption_greet(g, node);
+        }
         if (g->raft == NULL && alive) {
             raft_group_quiesce_repeat_leave(g, node);
         }

@@ -121,6 +121,14 @@ size_t raft_wire_write_configuration(const struct raft_configuration *c, uint8_t
     return (size_t)(w.at - at);
 }
 
+void raft_wire_write_notice(const struct raft_wire_notice *n, uint8_t at[RAFT_WIRE_NOTICE_BYTES])
+{
+    struct wire_writer w = wire_writer_of(at, RAFT_WIRE_NOTICE_BYTES);
+
+    wire_put_u8(&w, (uint8_t)n->kind);
+    wire_put_u64(&w, n->replica_id);
+}
+
 /* ---- reading ---- */
 
 static struct raft_bound take_bound(struct wire_reader *r)
@@ -268,6 +276,19 @@ enum err raft_wire_read(struct bytes from, struct raft_message *out, struct raft
     if (r.err != OK || version != VERSION || wire_left(&r) != 0) {
         return fail(ERR_MALFORMED, "a replication message is malformed");
     }
+    return OK;
+}
+
+enum err raft_wire_read_notice(struct bytes from, struct raft_wire_notice *out)
+{
+    struct wire_reader r = wire_reader_of(from);
+    uint8_t kind = wire_u8(&r);
+    uint64_t replica_id = wire_u64(&r);
+
+    if (r.err != OK || kind < RAFT_NOTICE_CORRUPT || kind > RAFT_NOTICE_INSIST) {
+        return fail(ERR_MALFORMED, "a corruption notice is malformed");
+    }
+    *out = (struct raft_wire_notice){(enum raft_notice_kind)kind, replica_id};
     return OK;
 }
 

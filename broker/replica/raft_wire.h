@@ -27,6 +27,22 @@ size_t raft_wire_write(const struct raft_message *m, const struct raft_wire_note
 enum err raft_wire_read(struct bytes from, struct raft_message *out, struct raft_wire_note *note,
                         struct raft_snapshot *snapshot);
 
+/* What replicas tell each other about corruption (raft_group_corruption.c). A number keeps its meaning. */
+enum raft_notice_kind {
+    RAFT_NOTICE_CORRUPT = 1,
+    RAFT_NOTICE_INTACT = 2,
+    RAFT_NOTICE_INSIST = 3, /* from the leader: no intact replica can take over */
+};
+struct raft_wire_notice {
+    enum raft_notice_kind kind;
+    uint64_t replica_id; /* of the sender */
+};
+enum { RAFT_WIRE_NOTICE_BYTES = 9 };
+
+void raft_wire_write_notice(const struct raft_wire_notice *n, uint8_t at[RAFT_WIRE_NOTICE_BYTES]);
+/* Ignores bytes after the known fields. ERR_MALFORMED also for an unknown kind. */
+enum err raft_wire_read_notice(struct bytes from, struct raft_wire_notice *out);
+
 /* A configuration as the log keeps it: payload of an INTERNAL_CONFIGURATION. */
 size_t raft_wire_write_configuration(const struct raft_configuration *c, uint8_t *at);
 /* ERR_MALFORMED also for one that is not valid (raft_configuration_valid()). */

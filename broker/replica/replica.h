@@ -189,6 +189,9 @@ enum err replica_change(struct replica *r, const struct replica_member *wanted, 
 /* As its log has them, up to REPLICA_COUNT_MAX, those that are about to leave included; how many. 0: it waits to be told.
  * *settled: no change is under way that this replica knows of. */
 int replica_members(const struct replica *r, struct replica_member *out, bool *settled);
+/* For a leader: may this member be given leadership? Not if it is known to be corrupt while an intact replica can lead. The
+ * leader counts as such a replica, unless `leader_must_go`. */
+bool replica_is_eligible(const struct replica *r, uint64_t id, bool leader_must_go);
 /* Hands the lead to this member, or (0) to one that has most and is alive. Appends are refused from now on (ERR_NOT_LEADER),
  * those under way are committed first. It goes on as before when that takes longer than an election. */
 void replica_transfer_leadership(struct replica *r, uint64_t to);

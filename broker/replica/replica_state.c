@@ -1,7 +1,8 @@
 /* broker/replica/replica_state.c: how a replica describes itself to the controller.
  *
  * BYTES    u8 condition, u64 replica id, u32 term, u64 last index, u32 last term, i64 end offset, u8 essential; then for each
- *          of the two voter sets a u8 count and that many u64 replica ids. Later builds may append fields.
+ *          of the two voter sets a u8 count and that many u64 replica ids; then, only from a corrupt replica, u8 1. Later
+ *          builds may append fields.
  */
 #include "broker/replica/raft_group_internal.h"
 
@@ -53,6 +54,7 @@ void replica_state_get(const struct replica *r, struct replica_state *out)
                                   .term = g == NULL ? (uint32_t)r->role.epoch : g->term,
                                   .last = {last.index, (uint32_t)last.term},
                                   .end_offset = plog_end(r->log)};
+    out->is_corrupt = g != NULL && raft_group_is_corrupt(g, r->id);
     if (g != NULL && g->raft != NULL) {
         add_voters(g->raft, out);
     }
@@ -74,6 +76,9 @@ size_t replica_state_write(const struct replica_state *s, uint8_t out[REPLICA_ST
         for (int i = 0; i < s->voter_count[set]; i++) {
             wire_put_u64(&w, s->voters[set][i]);
         }
+    }
+    if (s->is_corrupt) {
+        wire_put_u8(&w, 1);
     }
     return (size_t)(w.at - out);
 }
@@ -97,6 +102,7 @@ enum err replica_state_read(struct bytes in, struct replica_state *out)
             s.voters[set][i] = wire_u64(&r);
         }
     }
+    s.is_corrupt = wire_left(&r) > 0 && wire_u8(&r) != 0;
     if (!fits || r.err != OK || MAX(s.term, s.last.term) > RAFT_TERM_MAX || s.end_offset < 0) {
         *out = (struct replica_state){.condition = REPLICA_UNREACHABLE};
         return fail(ERR_MALFORMED, "the state of a replica cannot be decoded");

@@ -80,6 +80,7 @@ static void look_at_voters(const struct raft_group *g, const struct raft_view *v
             out->disk_lags = out->disk_lags || (v->role == RAFT_LEADER && p.durable > v->durable);
         }
     }
+    out->yields = raft_group_yields(g, false);
     out->may_take_over = has_other && !out->disk_lags && plog_state(g->log) == OK;
 }
 

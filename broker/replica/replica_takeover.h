@@ -40,6 +40,7 @@ struct replica_stall {
         may_take_over; /* it has every committed entry, its disk works, and there is another voter */
     bool
         voter_is_absent; /* another voter's node is not alive, or that replica is no longer assigned */
+    bool yields;         /* it is corrupt, and the other voter is not known to be */
     bool disk_lags;      /* it leads, and the other voter has more on disk */
     uint32_t term;
     uint32_t log_term; /* of its last durable entry */
@@ -67,6 +68,7 @@ struct replica_state {
     struct raft_bound last;
     int64_t end_offset;
     bool is_essential; /* raft_view.essential */
+    bool is_corrupt;   /* it has unreadable records, in a log that may be complete */
     /* The voter sets of its newest configuration, and the outgoing one of a joint configuration. */
     uint8_t voter_count[2];
     uint64_t voters[2][PARTITION_REPLICA_COUNT_MAX];
@@ -74,7 +76,7 @@ struct replica_state {
 
 void replica_state_get(const struct replica *r, struct replica_state *out);
 
-enum { REPLICA_STATE_BYTES_MAX = 36 + 2 * PARTITION_REPLICA_COUNT_MAX * sizeof(uint64_t) };
+enum { REPLICA_STATE_BYTES_MAX = 37 + 2 * PARTITION_REPLICA_COUNT_MAX * sizeof(uint64_t) };
 
 /* Returns the number of bytes written. */
 size_t replica_state_write(const struct replica_state *s, uint8_t out[REPLICA_STATE_BYTES_MAX]);

@@ -6,6 +6,7 @@
 #include "broker/image/leaders.h"
 #include "broker/peers/peers_internal.h"
 #include "broker/replica/raft_group_internal.h"
+#include "tests/sim/scenario_core.h"
 #include "tests/sim/script_client.h"
 
 enum {
@@ -113,26 +114,14 @@ static void begin(struct idle_cluster *c)
     await_convergence(c, CONVERGE_US);
 }
 
-static void enter(struct core *c)
-{
-    (void)core_act_as(c);
-    c->now_us = env_now_us(c->env);
-}
-
-static void leave(struct core *c)
-{
-    (void)core_act_as(NULL);
-    env_wake(c->env, c->poller);
-}
-
 /* Only this core's outgoing connections break. The other node's own connections stay open, so it sees no failure. */
 static void reset_connection(struct core *c, int32_t node)
 {
-    enter(c);
+    scenario_core_enter(c);
     struct peer_node *n = peers_find(c->peers, node);
 
     peer_link_end(&n->lines[PEER_CONTROL].link, "reset by the scenario");
-    leave(c);
+    scenario_core_leave(c);
 }
 
 enum absence { STALL, SUSPEND, ONE_WAY_CUT, CORE_RESET, RESTART, FULL_DISK, NEW_DISK, ABSENCES };
@@ -182,7 +171,9 @@ static void be_absent(struct idle_cluster *c, enum absence how, int broker, uint
 
 SCENARIO(idle_partitions_converge_after_any_absence, SIM_FEW_SEEDS)
 {
-    struct idle_cluster c = {.stage = {.run = run, .count = REPLICAS + (int)(run->seed % 2)}};
+    static const char *const settings[] = {"weir.fill.rate", "0", NULL};
+    struct idle_cluster c = {
+        .stage = {.run = run, .count = REPLICAS + (int)(run->seed % 2), .settings = settings}};
 
     begin(&c);
     for (int i = 0; i < ROUNDS; i++) {
@@ -259,10 +250,10 @@ SCENARIO(an_idle_replica_that_stops_unheard_is_noticed, SIM_FEW_SEEDS)
     SCENARIO_CHECK(g != NULL, "no replica");
     reset_connection(g->core, (stopped + 1) % REPLICAS);
     reset_connection(g->core, (stopped + 2) % REPLICAS);
-    enter(g->core);
+    scenario_core_enter(g->core);
     g->fatal = true;
     raft_group_log_moved(g, ERR_IO);
-    leave(g->core);
+    scenario_core_leave(g->core);
     sim_run_for(run->sim, NOTICE_US);
     struct metadata_response_partition p =
         script_describe(c.client, (stopped + 1) % REPLICAS, "first", 0);

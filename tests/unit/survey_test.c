@@ -72,6 +72,18 @@ TEST(the_survivor_has_the_latest_term_and_then_the_longest_log)
     CHECK_EQ(verdict(&s), SURVEY_NO_SURVIVOR);
 }
 
+TEST(of_equally_complete_survivors_an_intact_one_is_chosen)
+{
+    struct surveyed s = three_replicas();
+
+    s.states[1].condition = REPLICA_DAMAGED;
+    s.states[2] = (struct replica_state){0};
+    s.states[0].is_corrupt = true;
+    CHECK(verdict(&s) == SURVEY_NEEDS_FORCE && s.row.survivor == 1);
+    s.states[0].last.index++;
+    CHECK(verdict(&s) == SURVEY_NEEDS_FORCE && s.row.survivor == 0);
+}
+
 TEST(a_joint_configuration_needs_both_majorities)
 {
     struct surveyed s = three_replicas();
@@ -114,11 +126,15 @@ TEST(the_state_of_a_replica_is_decoded_whole_or_not_at_all)
     uint8_t memory[REPLICA_STATE_BYTES_MAX];
 
     state.end_offset = 77;
+    state.is_corrupt = true;
     state.voter_count[0] = state.voter_count[1] = PARTITION_REPLICA_COUNT_MAX;
     size_t len = replica_state_write(&state, memory);
     CHECK_EQ(len, REPLICA_STATE_BYTES_MAX);
     CHECK_EQ(replica_state_read((struct bytes){memory, len}, &read), OK);
     CHECK(read.id == state.id && read.end_offset == 77 && read.voters[0][1] == state.id);
+    CHECK(read.is_corrupt);
+    CHECK_EQ(replica_state_read((struct bytes){memory, --len}, &read), OK); /* an older version */
+    CHECK(!read.is_corrupt);
     for (size_t shorter = 0; shorter < len; shorter++) {
         CHECK_EQ(replica_state_read((struct bytes){memory, shorter}, &read), ERR_MALFORMED);
         CHECK_EQ(read.condition, REPLICA_UNREACHABLE);
