@@ -177,11 +177,16 @@ def on_a_new_cluster(test):
     return run
 
 
-tests = Tests()
-tests.test(every_runbook_has_a_test)
-for procedure in (replace_a_disk, add_and_remove_a_broker, replace_a_voter, replace_a_dead_voter, recover_from_a_lost_majority):
-    if len(sys.argv) < 2 or sys.argv[1] in procedure.__name__:
-        tests.test(on_a_new_cluster(procedure))
-if len(sys.argv) < 2 or sys.argv[1] in change_the_nodes_password.__name__:
-    tests.test(change_the_nodes_password)
-tests.end()
+def main():
+    tests = Tests()
+    tests.test(every_runbook_has_a_test)
+    for procedure in (replace_a_disk, add_and_remove_a_broker, replace_a_voter, replace_a_dead_voter, recover_from_a_lost_majority):
+        if len(sys.argv) < 2 or sys.argv[1] in procedure.__name__:
+            tests.test(on_a_new_cluster(procedure))
+    if len(sys.argv) < 2 or sys.argv[1] in change_the_nodes_password.__name__:
+        tests.test(change_the_nodes_password)
+    tests.end()
+
+
+if __name__ == "__main__":
+    main()
