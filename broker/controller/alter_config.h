@@ -52,7 +52,7 @@ struct config_alterations {
     int32_t count;
     bool validate_only;
     void *out; /* the handler's answer */
-    /* On the request's core, once, before the request is released. */
+    /* Fills in `out`: on core 0 after the decision, and again before the request is released. */
     void (*done)(struct config_alterations *all);
     struct metadata_change change; /* the rest is its own */
 };

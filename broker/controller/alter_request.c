@@ -10,6 +10,7 @@
 #include "broker/controller/loggers.h"
 #include "broker/controller/names.h"
 #include "broker/security/access.h"
+#include "broker/security/audit_change.h"
 
 static bool is_for_metadata(const struct config_alteration *a)
 {
@@ -33,6 +34,7 @@ static void decide_alterations(struct metadata *m, struct metadata_change *chang
             metadata_put_config(m, (enum image_resource_type)a->type, a->name, &a->puts[k]);
         }
     }
+    all->done(all); /* the response for the audit record; it is made again afterwards */
 }
 
 static void alterations_decided(struct metadata_change *change)
@@ -121,5 +123,5 @@ void alter_configs_start(struct config_alterations *all)
     all->change =
         (struct metadata_change){.decide = decide_alterations, .done = alterations_decided};
     request_hold(all->rq);
-    metadata_submit(all->rq->core, &all->change);
+    audit_change_submit(all->rq, &all->change);
 }

@@ -7,6 +7,7 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/controller/names.h"
+#include "broker/security/audit_change.h"
 #include "broker/security/quota_rules.h"
 
 #include <math.h>
@@ -255,6 +256,6 @@ void handle_alter_client_quotas(struct request *rq, const struct alter_client_qu
     check_entries(a, names);
     if (!rq->arena->exhausted) { /* else a message may be missing, and with it a refusal */
         request_hold(rq);
-        metadata_submit(rq->core, &a->change);
+        audit_change_submit(rq, &a->change);
     }
 }

@@ -9,6 +9,7 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/security/access.h"
+#include "broker/security/audit_change.h"
 #include "broker/security/scram_users.h"
 
 #include <stdlib.h>
@@ -168,6 +169,6 @@ void handle_alter_user_scram_credentials(struct request *rq,
     }
     if (allowed) {
         request_hold(rq);
-        metadata_submit(rq->core, &a->metadata);
+        audit_change_submit(rq, &a->metadata);
     }
 }

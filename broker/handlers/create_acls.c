@@ -7,6 +7,7 @@
 
 #include "broker/security/acl_change.h"
 #include "broker/security/acl_index.h"
+#include "broker/security/audit_change.h"
 
 #include <stdlib.h>
 
@@ -170,5 +171,5 @@ void handle_create_acls(struct request *rq, const struct create_acls_request *in
         .acls = acls};
     take_valid(c, in);
     request_hold(rq);
-    metadata_submit(rq->core, &c->change);
+    audit_change_submit(rq, &c->change);
 }

@@ -6,6 +6,7 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/security/access.h"
+#include "broker/security/audit_change.h"
 #include "broker/security/delegation_tokens.h"
 
 enum { NAME_BYTES_MAX = 1024 };
@@ -25,9 +26,14 @@ static void decide(struct metadata *m, struct metadata_change *change)
 
     if (image_record_count(metadata_draft(m), RECORDS_TOKEN) >= DELEGATION_TOKENS_MAX) {
         c->out->error_code = KAFKA_POLICY_VIOLATION;
-    } else {
-        metadata_put_record(m, &delegation_token_record_message, &c->token);
+        return;
     }
+    metadata_put_record(m, &delegation_token_record_message, &c->token);
+    c->out->issue_timestamp_ms = c->token.issue_timestamp;
+    c->out->expiry_timestamp_ms = c->token.expiration_timestamp;
+    c->out->max_timestamp_ms = c->token.max_timestamp;
+    c->out->token_id = c->token.token_id;
+    c->out->hmac = c->hmac;
 }
 
 static void decided(struct metadata_change *change)
@@ -36,13 +42,8 @@ static void decided(struct metadata_change *change)
 
     if (change->err != OK) {
         c->out->error_code = metadata_error_of(change->err);
-    }
-    if (c->out->error_code == KAFKA_NONE) {
-        c->out->issue_timestamp_ms = c->token.issue_timestamp;
-        c->out->expiry_timestamp_ms = c->token.expiration_timestamp;
-        c->out->max_timestamp_ms = c->token.max_timestamp;
-        c->out->token_id = c->token.token_id;
-        c->out->hmac = c->hmac;
+        c->out->issue_timestamp_ms = c->out->expiry_timestamp_ms = c->out->max_timestamp_ms = -1;
+        c->out->token_id = c->out->hmac = BYTES("");
     }
     request_release(c->rq);
 }
@@ -125,5 +126,5 @@ void handle_create_delegation_token(struct request *rq,
         return;
     }
     request_hold(rq);
-    metadata_submit(rq->core, &c->change);
+    audit_change_submit(rq, &c->change);
 }

@@ -9,6 +9,7 @@
 #include "broker/controller/names.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/image/await_leaders.h"
+#include "broker/security/audit_change.h"
 #include "broker/security/quota.h"
 
 struct growth {
@@ -177,5 +178,5 @@ void handle_create_partitions(struct request *rq, const struct create_partitions
         return;
     }
     request_hold(rq);
-    metadata_submit(rq->core, &g->change);
+    audit_change_submit(rq, &g->change);
 }

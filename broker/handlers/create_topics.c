@@ -11,6 +11,7 @@
 #include "broker/controller/topic_plan.h"
 #include "broker/image/await_leaders.h"
 #include "broker/image/describe_config.h"
+#include "broker/security/audit_change.h"
 #include "broker/security/audit_topic.h"
 #include "broker/security/quota.h"
 
@@ -198,5 +199,5 @@ void handle_create_topics(struct request *rq, const struct create_topics_request
         return;
     }
     request_hold(rq);
-    metadata_submit(rq->core, &c->change);
+    audit_change_submit(rq, &c->change);
 }

@@ -8,6 +8,7 @@
 
 #include "broker/security/acl_change.h"
 #include "broker/security/acl_index.h"
+#include "broker/security/audit_change.h"
 
 struct acl_deletion {
     struct metadata_change change;
@@ -145,5 +146,5 @@ void handle_delete_acls(struct request *rq, const struct delete_acls_request *in
         .in = in,
         .out = out};
     request_hold(rq);
-    metadata_submit(rq->core, &d->change);
+    audit_change_submit(rq, &d->change);
 }

@@ -7,6 +7,7 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/controller/names.h"
+#include "broker/security/audit_change.h"
 #include "broker/security/audit_topic.h"
 #include "broker/security/quota.h"
 
@@ -185,5 +186,5 @@ void handle_delete_topics(struct request *rq, const struct delete_topics_request
     }
     refuse_doubles(d);
     request_hold(rq);
-    metadata_submit(rq->core, &d->change);
+    audit_change_submit(rq, &d->change);
 }

@@ -8,6 +8,7 @@
 
 #include "broker/image/features.h"
 #include "broker/metadata/metadata.h"
+#include "broker/security/audit_change.h"
 
 enum { TYPES_FROM = 1, UPGRADE = 1, UNSAFE_DOWNGRADE = 3 };
 
@@ -82,16 +83,6 @@ static int16_t new_level(const struct update *u, const struct image *now)
     return wanted == level || u->in->validate_only ? -1 : wanted;
 }
 
-static void decide_update(struct metadata *m, struct metadata_change *change)
-{
-    const struct update *u = CONTAINER_OF(change, struct update, change);
-    int16_t level = is_refused(u, metadata_draft(m)) ? -1 : new_level(u, metadata_draft(m));
-
-    if (level >= 0) {
-        metadata_put_transaction_version(m, level);
-    }
-}
-
 static void answer(struct update *u)
 {
     if (u->out->error_code != KAFKA_NONE) {
@@ -104,6 +95,17 @@ static void answer(struct update *u)
     }
 }
 
+static void decide_update(struct metadata *m, struct metadata_change *change)
+{
+    struct update *u = CONTAINER_OF(change, struct update, change);
+    int16_t level = is_refused(u, metadata_draft(m)) ? -1 : new_level(u, metadata_draft(m));
+
+    if (level >= 0) {
+        metadata_put_transaction_version(m, level);
+    }
+    answer(u);
+}
+
 static void updated(struct metadata_change *change)
 {
     struct update *u = CONTAINER_OF(change, struct update, change);
@@ -111,8 +113,8 @@ static void updated(struct metadata_change *change)
     if (change->err != OK) {
         u->out->error_code = metadata_error_of(change->err);
         u->out->error_message = BYTES("The change could not be written to the metadata log.");
+        u->out->results.len = 0;
     }
-    answer(u);
     request_release(u->rq);
 }
 
@@ -131,5 +133,5 @@ void handle_update_features(struct request *rq, const struct update_features_req
         return;
     }
     request_hold(rq);
-    metadata_submit(rq->core, &u->change);
+    audit_change_submit(rq, &u->change);
 }

@@ -70,6 +70,13 @@ static int quota_compare(const struct image_block *b, const void *key)
     return order != 0 ? order : bytes_compare(x->key, y->key);
 }
 
+static int audit_compare(const struct image_block *b, const void *key)
+{
+    const struct audit_record *x = record_of(b), *y = key;
+
+    return (x->sequence > y->sequence) - (x->sequence < y->sequence);
+}
+
 static const struct {
     const struct message_info *type;
     struct image_order order;
@@ -78,6 +85,7 @@ static const struct {
     [RECORDS_SCRAM] = {&user_scram_credential_record_message, {record_of, scram_compare}},
     [RECORDS_TOKEN] = {&delegation_token_record_message, {record_of, token_compare}},
     [RECORDS_QUOTA] = {&client_quota_record_message, {record_of, quota_compare}},
+    [RECORDS_AUDIT] = {&audit_record_message, {record_of, audit_compare}},
 };
 
 /* ---- reading ---- */

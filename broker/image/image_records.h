@@ -1,5 +1,5 @@
 /* broker/image/image_records.h: metadata that the image keeps as the records that were written: ACLs, SCRAM credentials,
- * delegation tokens and client quotas.
+ * delegation tokens, client quotas, and audit records that wait for their topic.
  *
  * Each set holds one type of record, ordered by its key fields. A record replaces the one with the same key. Records are
  * written with metadata_put_record() (broker/metadata/metadata.h).
@@ -17,6 +17,7 @@ enum image_record_set {
     RECORDS_SCRAM, /* struct user_scram_credential_record, by name, then mechanism */
     RECORDS_TOKEN, /* struct delegation_token_record, by token_id */
     RECORDS_QUOTA, /* struct client_quota_record, by entity (part by part, as written), then key */
+    RECORDS_AUDIT, /* struct audit_record, by sequence */
     RECORD_SET_COUNT,
 };
 

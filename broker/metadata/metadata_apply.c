@@ -426,6 +426,21 @@ static enum err apply_token_removal(struct metadata_applier *a, const void *reco
     return OK;
 }
 
+static enum err apply_audit(struct metadata_applier *a, const void *record)
+{
+    image_edit_record_put(a->edit, RECORDS_AUDIT, record);
+    return OK;
+}
+
+static enum err apply_audit_removal(struct metadata_applier *a, const void *record)
+{
+    const struct remove_audit_record *r = record;
+
+    image_edit_record_remove(a->edit, RECORDS_AUDIT,
+                             &(struct audit_record){.sequence = r->sequence});
+    return OK;
+}
+
 static enum err apply_quota(struct metadata_applier *a, const void *record)
 {
     if (((const struct client_quota_record *)record)->remove) {
@@ -462,6 +477,8 @@ static const struct metadata_kind {
     {&delegation_token_record_message, FEATURE_LEVEL_1, apply_token, metadata_state_tokens},
     {&remove_delegation_token_record_message, FEATURE_LEVEL_1, apply_token_removal, NULL},
     {&client_quota_record_message, FEATURE_LEVEL_1, apply_quota, metadata_state_quotas},
+    {&audit_record_message, FEATURE_LEVEL_2, apply_audit, metadata_state_audit},
+    {&remove_audit_record_message, FEATURE_LEVEL_2, apply_audit_removal, NULL},
     {&producer_ids_record_message, FEATURE_LEVEL_0, apply_producer_ids,
      metadata_state_producer_ids},
 };

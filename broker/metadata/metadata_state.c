@@ -105,6 +105,11 @@ void metadata_state_quotas(struct snapshot_output *out)
     add_set(out, RECORDS_QUOTA);
 }
 
+void metadata_state_audit(struct snapshot_output *out)
+{
+    add_set(out, RECORDS_AUDIT);
+}
+
 void metadata_state_producer_ids(struct snapshot_output *out)
 {
     struct producer_ids_record r;

@@ -27,4 +27,5 @@ void metadata_state_acls(struct snapshot_output *out);
 void metadata_state_credentials(struct snapshot_output *out);
 void metadata_state_tokens(struct snapshot_output *out);
 void metadata_state_quotas(struct snapshot_output *out);
+void metadata_state_audit(struct snapshot_output *out);
 void metadata_state_producer_ids(struct snapshot_output *out);

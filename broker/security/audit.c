@@ -1,9 +1,9 @@
 /* broker/security/audit.c: one core's queue of audit records.
  *
- * FLOW     Event -> `queue` -> after at most LINGER_US one batch in `batch` -> broker_produce. One batch is under way at a time, and
+ * FLOW     Event -> `queue` -> after at most LINGER_US one batch in `batch` -> audit_writer.h. One batch is under way at a time, and
  *          is retried until it is written, so a record may appear twice but the order of a core's records is kept.
  *          A change that does not fit moves the queue, as a batch, to the end of `backlog`, which is written first.
- * LEVEL    Below feature level 1 nothing is written, because older nodes would not protect the topic.
+ * STARTUP  The startup record creates the topic only if it reports a gap. Otherwise it waits until the topic exists.
  */
 #include "broker/security/audit.h"
 
@@ -11,10 +11,12 @@
 #include "base/mem.h"
 #include "broker/config/listener_protocol.h"
 #include "broker/core/node.h"
+#include "broker/image/image_records.h"
 #include "broker/image/listener_settings.h"
 #include "broker/security/access.h"
+#include "broker/security/audit_copy.h"
 #include "broker/security/audit_json.h"
-#include "broker/security/audit_topic.h"
+#include "broker/security/audit_run.h"
 #include "protocol/batch_builder.h"
 #include "schema/apis.h"
 #include "schema/dispatch.h"
@@ -22,11 +24,7 @@
 enum {
     LINGER_US = 200 * 1000,
     RETRY_US = 1000 * 1000,
-    WRITE_US = 5 * 1000 * 1000, /* after which the topic is planned again */
     SHUTDOWN_US = 1000 * 1000,
-    FAILURE_QUIET_US = 10 * 1000 * 1000, /* a new cluster or a change of leader needs no warning */
-    FAILURE_LOG_US = 60 * 1000 * 1000,
-    SMALL_REQUEST_BYTES = 4 << 10, /* its text is always within the limits */
 };
 
 /* An event of the current window. */
@@ -43,9 +41,7 @@ struct audit {
     struct buf backlog; /* whole batches */
     struct buf batch;   /* not empty: being written, or waiting for a retry */
     int32_t batch_records;
-    struct caller caller;
-    struct audit_topic_plan plan;
-    struct broker_produce produce;
+    struct audit_writer writer;
     bool producing;
     struct timer write_timer, window_timer;
     uint64_t seed;
@@ -53,8 +49,13 @@ struct audit {
     int seen_count[AUDIT_KIND_COUNT];
     uint64_t dropped;        /* since the last overflow record */
     uint64_t dropped_logged; /* of those */
-    uint64_t warn_us;        /* when a failure is logged next; 0: the last write succeeded */
     uint64_t shutdown_us;    /* 0: the node is not stopping */
+
+    /* Core 0 only. */
+    struct audit_copy copy;
+    struct audit_last_run last_run;
+    int64_t started_ms;
+    bool owes_startup;
 };
 
 static const char *const kind_names[AUDIT_KIND_COUNT] = {"login", "login_failed", "denied"};
@@ -98,30 +99,15 @@ static void write_within(struct audit *a, uint64_t delay_us)
     }
 }
 
-static void write_failed(struct audit *a, const char *reason)
+static void written(struct audit_writer *w, bool is_written)
 {
-    uint64_t now_us = a->core->now_us;
-
-    if (a->warn_us == 0) {
-        a->warn_us = now_us + FAILURE_QUIET_US;
-    } else if (now_us >= a->warn_us) {
-        a->warn_us = now_us + FAILURE_LOG_US;
-        log_warn("cannot write audit records, keeping them for a retry",
-                 "records=%" PRIu64 " reason=\"%s\"", a->core->stats.audit_records_queued, reason);
-    }
-    write_within(a, RETRY_US);
-}
-
-static void written(struct broker_produce *p, enum kafka_error error)
-{
-    struct audit *a = CONTAINER_OF(p, struct audit, produce);
+    struct audit *a = CONTAINER_OF(w, struct audit, writer);
 
     a->producing = false;
-    if (error != KAFKA_NONE) {
-        write_failed(a, kafka_error_info(error)->name);
+    if (!is_written) {
+        write_within(a, RETRY_US);
         return;
     }
-    a->warn_us = 0;
     a->core->stats.audit_records += (uint64_t)a->batch_records;
     a->core->stats.audit_records_queued -= (uint64_t)a->batch_records;
     buf_reset(&a->batch);
@@ -159,37 +145,16 @@ static enum err take_batch(struct audit *a)
     return OK;
 }
 
-static const struct image_topic *topic_of(const struct core *c)
-{
-    return image_topic_by_name(c->image, AUDIT_TOPIC);
-}
-
 static void write_due(struct timer *t)
 {
     struct audit *a = CONTAINER_OF(t, struct audit, write_timer);
-    struct core *c = a->core;
 
-    if (!image_allows(c->image, FEATURE_LEVEL_1)) {
-        write_failed(a, FEATURE_LEVEL_ADVICE);
-        return;
-    }
-    if (topic_of(c) != NULL && !topic_of(c)->internal) {
-        write_failed(a, "an ordinary topic is named __audit_log; move its records and delete it");
-        return;
-    }
-    if (a->batch.len == 0 && take_batch(a) != OK) {
-        write_failed(a, "out of memory");
-        return;
-    }
-    audit_topic_plan(&a->plan, c->config, c->image);
-    a->produce = (struct broker_produce){.caller = &a->caller,
-                                         .topic = AUDIT_TOPIC,
-                                         .batch = buf_view(&a->batch),
-                                         .create = &a->plan.topic,
-                                         .timeout_us = WRITE_US,
-                                         .done = written};
     a->producing = true;
-    broker_produce_start(c, &a->produce);
+    if (a->batch.len == 0 && take_batch(a) != OK) {
+        audit_writer_fail(&a->writer, "out of memory");
+    } else {
+        audit_writer_start(&a->writer, buf_view(&a->batch));
+    }
 }
 
 /* ---- the queue ---- */
@@ -208,27 +173,15 @@ static void drop(struct audit *a, uint64_t events)
     open_window(a);
 }
 
-static struct audit_json *json_reset(struct audit *a)
+static struct audit_json *record_begin(struct audit *a, const char *event)
 {
-    buf_reset(&a->json.text);
-    a->json.failed = a->json.truncated = false;
+    audit_json_begin(&a->json, event, a->core->wall_ms, a->core->node->broker_id);
     return &a->json;
 }
 
-static struct audit_json *record_begin(struct audit *a, const char *event)
-{
-    struct audit_json *j = json_reset(a);
-
-    j->failed = buf_add_format(&j->text, "{\"event\":\"%s\"", event) != OK;
-    audit_json_number(j, "time", a->core->wall_ms);
-    audit_json_number(j, "node", a->core->node->broker_id);
-    return j;
-}
-
 /* False: there is no room. An urgent record may use the reserved half of the queue and the backlog, and does not linger. */
-static bool record_end(struct audit *a, bool urgent)
+static bool record_queue(struct audit *a, bool urgent)
 {
-    audit_json_add(&a->json, BYTES("}"));
     const struct batch_builder_record r = {.timestamp_ms = a->core->wall_ms,
                                            .value = buf_view(&a->json.text)};
     if (a->json.failed || (!urgent && batch_builder_size(&a->queue) > AUDIT_QUEUE_BYTES / 2)) {
@@ -244,6 +197,12 @@ static bool record_end(struct audit *a, bool urgent)
         write_within(a, urgent ? 0 : LINGER_US);
     }
     return true;
+}
+
+static bool record_end(struct audit *a, bool urgent)
+{
+    audit_json_add(&a->json, BYTES("}"));
+    return record_queue(a, urgent);
 }
 
 /* ---- repeats ---- */
@@ -315,7 +274,8 @@ static uint64_t event_hash(const struct audit *a, const struct audit_event *e)
 static void count_repeat(struct audit *a, struct seen *s, const struct audit_event *event)
 {
     if (s->repeats == 0) {
-        audit_json_event(json_reset(a), event);
+        audit_json_reset(&a->json);
+        audit_json_event(&a->json, event);
         if (a->json.failed || buf_add(&s->fields, buf_view(&a->json.text)) != OK) {
             drop(a, 1);
             return;
@@ -368,15 +328,22 @@ static bool is_administrative(int16_t api_key)
     return false;
 }
 
-static bool is_audited(const struct request *rq)
+bool audit_covers(const struct request *rq)
 {
     return rq->core->audit != NULL && !rq->caller.is_node && is_administrative(rq->api_key);
+}
+
+bool audit_starts_with(const struct request *rq)
+{
+    return !rq->core->node->is_broker && !rq->caller.is_node && audit_topic_is_secured(rq) &&
+           bytes_equal_ignoring_case(config_text(rq->core->config, CONFIG_WEIR_AUDIT_ENABLE),
+                                     BYTES("auto"));
 }
 
 /* Small requests are always served, so that a cluster whose audit topic is unavailable can be repaired. */
 bool audit_admits(const struct request *rq, const struct dispatch_row *row)
 {
-    return rq->frame_bytes <= SMALL_REQUEST_BYTES || !is_audited(rq) ||
+    return rq->frame_bytes <= AUDIT_SMALL_REQUEST_BYTES || !audit_covers(rq) ||
            (rq->core->audit->backlog.len <= AUDIT_BACKLOG_BYTES / 4 &&
             audit_json_fits(rq, row->api));
 }
@@ -384,28 +351,65 @@ bool audit_admits(const struct request *rq, const struct dispatch_row *row)
 void audit_request(const struct request *rq, const struct dispatch_row *row)
 {
     struct audit *a = rq->core->audit;
-    struct audit_position at = {0};
-    bool more = is_audited(rq) && !rq->close && !audit_changed_nothing(rq, row->api);
 
-    for (int part = 1; more && part <= AUDIT_PARTS_MAX; part++) {
-        struct audit_json *j = record_begin(a, "change");
-
-        audit_json_event(j, &(struct audit_event){.principal = caller_principal(&rq->caller),
-                                                  .listener = rq->caller.listener,
-                                                  .peer = &rq->caller.peer,
-                                                  .client_id = rq->client_id,
-                                                  .api = bytes_of(row->api->name)});
-        more = audit_json_exchange(j, rq, row->api, &at);
-        if (more || part > 1) {
-            audit_json_number(j, "part", part);
-        }
-        if (j->truncated || (more && part == AUDIT_PARTS_MAX)) {
-            audit_json_add(j, BYTES(",\"truncated\":true"));
-        }
-        if (!record_end(a, true)) {
+    if (!audit_covers(rq) || rq->is_audited || rq->close || audit_changed_nothing(rq, row->api)) {
+        return;
+    }
+    struct audit_parts parts = audit_parts_of(rq->core, rq);
+    while (audit_json_next_part(&a->json, &parts)) {
+        if (!record_queue(a, true)) {
             drop(a, 1);
         }
     }
+}
+
+/* ---- startup ---- */
+
+static bool has_topic(const struct core *c)
+{
+    const struct image_topic *topic = image_topic_by_name(c->image, AUDIT_TOPIC);
+
+    return topic != NULL && topic->internal;
+}
+
+static void report_startup(struct audit *a)
+{
+    static const char *const shutdowns[] = {[AUDIT_SHUTDOWN_UNKNOWN] = "unknown",
+                                            [AUDIT_SHUTDOWN_CLEAN] = "clean",
+                                            [AUDIT_SHUTDOWN_UNCLEAN] = "unclean"};
+    const struct audit_last_run *last = &a->last_run;
+    bool has_gap = last->shutdown == AUDIT_SHUTDOWN_UNCLEAN || last->unwritten > 0;
+
+    if (!a->owes_startup || !(has_gap || has_topic(a->core))) {
+        return;
+    }
+    audit_json_begin(&a->json, "startup", a->started_ms, a->core->node->broker_id);
+    audit_json_text(&a->json, "previous_shutdown", bytes_of(shutdowns[last->shutdown]));
+    if (last->shutdown == AUDIT_SHUTDOWN_CLEAN) {
+        audit_json_number(&a->json, "count", last->unwritten);
+    }
+    a->owes_startup = false;
+    if (!record_end(a, true)) {
+        drop(a, 1);
+    }
+}
+
+/* Of all cores, none of which runs any more. */
+static uint64_t unwritten_events(const struct node *n)
+{
+    uint64_t count = 0;
+
+    for (int i = 0; i < node_core_count(n); i++) {
+        const struct audit *a = node_core(n, i)->audit;
+
+        for (enum audit_kind kind = 0; a != NULL && kind < AUDIT_KIND_COUNT; kind++) {
+            for (int k = 0; k < a->seen_count[kind]; k++) {
+                count += a->seen[kind][k].repeats;
+            }
+        }
+        count += a == NULL ? 0 : a->dropped + a->core->stats.audit_records_queued;
+    }
+    return count;
 }
 
 /* ---- life ---- */
@@ -435,10 +439,11 @@ static bool is_wanted(const struct core *c)
             return true;
         }
     }
-    return access_is_enabled(c->config) || (topic_of(c) != NULL && topic_of(c)->internal);
+    return access_is_enabled(c->config) || has_topic(c) ||
+           image_record_count(c->image, RECORDS_AUDIT) > 0;
 }
 
-enum err audit_open(struct core *c)
+static enum err open_if_wanted(struct core *c)
 {
     if (c->audit != NULL || c->image == NULL || !is_wanted(c)) {
         return OK;
@@ -448,7 +453,7 @@ enum err audit_open(struct core *c)
         return fail(ERR_NOMEM, "no memory for the audit trail");
     }
     a->core = c;
-    a->caller = CALLER_AUDIT;
+    a->writer = (struct audit_writer){.core = c, .done = written};
     a->seed = env_random(c->env);
     a->write_timer.fire = write_due;
     a->window_timer.fire = window_ended;
@@ -456,15 +461,37 @@ enum err audit_open(struct core *c)
     buf_init(&a->batch, AUDIT_QUEUE_BYTES + BATCH_HEADER_BYTES);
     buf_init(&a->backlog, AUDIT_BACKLOG_BYTES);
     batch_builder_init(&a->queue, AUDIT_QUEUE_BYTES);
+    audit_copy_init(&a->copy, c);
+    return OK;
+}
+
+static void review(const struct core *c)
+{
+    if (c->audit != NULL && c->index == 0) {
+        report_startup(c->audit);
+        audit_copy_review(&c->audit->copy);
+    }
+}
+
+enum err audit_open(struct core *c)
+{
+    TRY(open_if_wanted(c));
+    if (c->audit != NULL && c->index == 0) {
+        c->audit->last_run = audit_run_begin(c->node);
+        c->audit->started_ms = env_wall_ms(c->env);
+        c->audit->owes_startup = true;
+    }
+    review(c);
     return OK;
 }
 
 void audit_image_changed(struct core *c, const struct image *old)
 {
     (void)old;
-    if (audit_open(c) != OK) {
+    if (open_if_wanted(c) != OK) {
         log_error("cannot start the audit trail", "reason=\"%s\"", err_cause(ERR_NOMEM));
     }
+    review(c);
 }
 
 bool audit_is_flushed(struct core *c)
@@ -497,7 +524,11 @@ void audit_free(struct core *c)
         log_warn("audit records were not written before shutdown", "records=%" PRIu64,
                  c->stats.audit_records_queued);
     }
-    broker_produce_cancel(&a->produce);
+    if (c->index == 0 && c->stopped) {
+        audit_run_end(c->node, unwritten_events(c->node));
+    }
+    audit_copy_deinit(&a->copy);
+    audit_writer_cancel(&a->writer);
     timer_wheel_cancel(&c->timers, &a->write_timer);
     timer_wheel_cancel(&c->timers, &a->window_timer);
     for (enum audit_kind kind = 0; kind < AUDIT_KIND_COUNT; kind++) {

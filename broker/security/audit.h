@@ -1,8 +1,9 @@
 /* broker/security/audit.h: the audit trail: who logged in, who was refused, and who changed what.
  *
  * Events become JSON records in the audit topic (broker/security/audit_topic.h). Each core queues its own and writes them in the
- * background, so a request never waits for the trail. A crash loses what was queued. Events that do not fit are counted, logged, and
- * reported in an "overflow" record.
+ * background, so a request never waits for the trail. A crash loses what was queued, and the next "startup" record says so
+ * (audit_run.h). Events that do not fit are counted, logged, and reported in an "overflow" record. The records of most changes take
+ * another way, on which nothing is lost: audit_change.h.
  *
  * ON       If weir.audit.enable is true. With auto: if this node has an authorizer or a listener that authenticates, or once the
  *          topic exists, so that a controller without security settings also takes part.
@@ -19,8 +20,9 @@ enum {
     AUDIT_WINDOW_US = 10 * 1000 * 1000,
     /* Distinct denials, and distinct failed logins, that a core records per window. It keeps unauthenticated clients from filling the disk. */
     AUDIT_DISTINCT_MAX = 256,
-    AUDIT_QUEUE_BYTES = 1 << 20,    /* per core; half of it is reserved for changes */
-    AUDIT_BACKLOG_BYTES = 32 << 20, /* per core: changes that did not fit into the queue */
+    AUDIT_QUEUE_BYTES = 1 << 20,         /* per core; half of it is reserved for changes */
+    AUDIT_BACKLOG_BYTES = 32 << 20,      /* per core: changes that did not fit into the queue */
+    AUDIT_SMALL_REQUEST_BYTES = 4 << 10, /* its text is always within the limits */
     AUDIT_PARTS_MAX = 128, /* records for one change; a request needs at most half of them */
 };
 
@@ -48,10 +50,16 @@ struct audit_event {
 
 /* Records the event. Call it on core `c`. It never blocks and never fails. */
 void audit_record(struct core *c, const struct audit_event *event);
+/* Is this an administrative request of a client, on a node with an audit trail? */
+bool audit_covers(const struct request *rq);
+/* Should this request start the trail? A dedicated controller may have no security settings, and then only the caller shows that the
+ * cluster has them. A stored record turns the trail on. */
+bool audit_starts_with(const struct request *rq);
 /* Call it before a handler runs. False: the trail could not hold the whole of this administrative request, so it must not be served.
  * Otherwise a client could hide a change behind padding. */
 bool audit_admits(const struct request *rq, const struct dispatch_row *row);
-/* Call it when a handler has finished. Records the request if it is an administrative one that may have changed something. */
+/* Call it when a handler has finished. Records the request if it is an administrative one that may have changed something, unless its record
+ * is stored already. */
 void audit_request(const struct request *rq, const struct dispatch_row *row);
 
 /* ---- for broker/node_life.c ---- */

@@ -7,6 +7,8 @@
 
 #include "base/text.h"
 #include "broker/config/config.h"
+#include "broker/core/node.h"
+#include "protocol/frame.h"
 
 #include <math.h>
 
@@ -53,6 +55,20 @@ void audit_json_text(struct audit_json *j, const char *name, struct bytes text)
         note(j, buf_add_format(&j->text, ",\"%s\":", name));
         add_string(j, text, AUDIT_EVENT_TEXT_BYTES_MAX);
     }
+}
+
+void audit_json_reset(struct audit_json *j)
+{
+    buf_reset(&j->text);
+    j->failed = j->truncated = false;
+}
+
+void audit_json_begin(struct audit_json *j, const char *event, int64_t time_ms, int32_t node)
+{
+    audit_json_reset(j);
+    note(j, buf_add_format(&j->text, "{\"event\":\"%s\"", event));
+    audit_json_number(j, "time", time_ms);
+    audit_json_number(j, "node", node);
 }
 
 void audit_json_event(struct audit_json *j, const struct audit_event *event)
@@ -274,6 +290,44 @@ bool audit_json_exchange(struct audit_json *j, const struct request *rq, const s
     return w.is_full;
 }
 
+struct audit_parts audit_parts_of(const struct core *c, const struct request *rq)
+{
+    uint64_t high = env_random(c->env);
+
+    return (struct audit_parts){
+        .rq = rq, .time_ms = c->wall_ms, .id = uuid_random(high, env_random(c->env))};
+}
+
+bool audit_json_next_part(struct audit_json *j, struct audit_parts *parts)
+{
+    const struct request *rq = parts->rq;
+    const struct api_info *api = api_find(rq->api_key);
+    char id[UUID_TEXT_BYTES + 1];
+
+    if (parts->is_complete) {
+        return false;
+    }
+    uuid_text(parts->id, id);
+    audit_json_begin(j, "change", parts->time_ms, rq->core->node->broker_id);
+    audit_json_text(j, "id", bytes_of(id));
+    audit_json_event(j, &(struct audit_event){.principal = caller_principal(&rq->caller),
+                                              .listener = rq->caller.listener,
+                                              .peer = &rq->caller.peer,
+                                              .client_id = rq->client_id,
+                                              .api = bytes_of(api->name)});
+    bool more = audit_json_exchange(j, rq, api, &parts->at);
+    parts->count++;
+    parts->is_complete = !more || parts->count == AUDIT_PARTS_MAX;
+    if (more || parts->count > 1) {
+        audit_json_number(j, "part", parts->count);
+    }
+    if (j->truncated || (more && parts->is_complete)) {
+        audit_json_add(j, BYTES(",\"truncated\":true"));
+    }
+    audit_json_add(j, BYTES("}"));
+    return true;
+}
+
 bool audit_json_fits(const struct request *rq, const struct api_info *api)
 {
     struct audit_json j = {0};
@@ -326,4 +380,32 @@ bool audit_changed_nothing(const struct request *rq, const struct api_info *api)
 
     return (dry_run != NULL && *dry_run) ||
            outcome_of(api->response->body, rq->out) != OUTCOME_PERHAPS_DONE;
+}
+
+static void explain(const struct struct_info *s, uint8_t *object, enum kafka_error of,
+                    struct bytes message)
+{
+    const enum kafka_error *error = member(s, object, "errorCode");
+    bool applies = error != NULL && *error == of;
+
+    for (int i = 0; i < s->field_count; i++) {
+        const struct field_info *f = &s->fields[i];
+        void *value = object + f->offset;
+        const struct message_array *array = value;
+        bool has_parts = f->kind == FIELD_STRUCT && (f->flags & FIELD_ARRAY) != 0;
+
+        if (applies && is_named(f, "errorCode")) {
+            *(enum kafka_error *)value = KAFKA_POLICY_VIOLATION;
+        } else if (applies && is_named(f, "errorMessage")) {
+            *(struct bytes *)value = message;
+        }
+        for (int32_t k = 0; has_parts && k < array->len; k++) {
+            explain(f->of, (uint8_t *)array->at + (size_t)k * f->of->bytes, of, message);
+        }
+    }
+}
+
+void audit_explain_refusal(struct request *rq, enum kafka_error of, struct bytes message)
+{
+    explain(api_find(rq->api_key)->response->body, rq->out, of, message);
 }

@@ -1,7 +1,7 @@
 /* broker/security/audit_json.h: the JSON text of audit records.
  *
  * The text is valid UTF-8 and valid JSON whatever a client sent. Functions append members that
- * begin with a comma, so the caller writes the first member and the braces.
+ * begin with a comma, so the caller starts with audit_json_begin() and adds the closing brace.
  */
 #pragma once
 
@@ -32,6 +32,20 @@ struct audit_json {
     bool truncated;
 };
 
+/* The records of one change. */
+struct audit_parts {
+    const struct request *rq;
+    int64_t time_ms;
+    struct uuid id;
+    struct audit_position at;
+    int count; /* written so far */
+    bool is_complete;
+};
+
+/* Empties the text. */
+void audit_json_reset(struct audit_json *j);
+/* Replaces the text with the beginning of a record. */
+void audit_json_begin(struct audit_json *j, const char *event, int64_t time_ms, int32_t node);
 void audit_json_add(struct audit_json *j, struct bytes raw);
 void audit_json_number(struct audit_json *j, const char *name, int64_t number);
 /* Nothing for a null text. */
@@ -45,7 +59,13 @@ void audit_json_event(struct audit_json *j, const struct audit_event *event);
  * the array elements of other parts. */
 bool audit_json_exchange(struct audit_json *j, const struct request *rq, const struct api_info *api,
                          struct audit_position *at);
+/* `c` is the calling core, which need not be the request's. */
+struct audit_parts audit_parts_of(const struct core *c, const struct request *rq);
+/* Replaces the text with the next whole record. False: there is none left. */
+bool audit_json_next_part(struct audit_json *j, struct audit_parts *parts);
 /* Is the text of the request within the limits, so that nothing of it would be cut? False also without memory. */
 bool audit_json_fits(const struct request *rq, const struct api_info *api);
 /* Is it a dry run, or has every part of it been refused for good? */
 bool audit_changed_nothing(const struct request *rq, const struct api_info *api);
+/* Wherever the response has the error `of`, replaces it with POLICY_VIOLATION and this message. */
+void audit_explain_refusal(struct request *rq, enum kafka_error of, struct bytes message);

@@ -21,7 +21,7 @@ bool caller_is_audit(const struct caller *caller)
 }
 
 /* A separate controller may have no security settings, and then it knows of them only by the caller. */
-static bool is_secured(const struct request *rq)
+bool audit_topic_is_secured(const struct request *rq)
 {
     struct bytes who = caller_principal(&rq->caller);
 
@@ -36,7 +36,7 @@ bool audit_topic_reserves(const struct request *rq, struct bytes name)
     for (size_t i = 0; same && i < name.len; i++) {
         same = (name.at[i] == '.' ? '_' : name.at[i]) == AUDIT_TOPIC.at[i];
     }
-    return same && is_secured(rq) && !caller_is_audit(&rq->caller);
+    return same && audit_topic_is_secured(rq) && !caller_is_audit(&rq->caller);
 }
 
 bool audit_topic_allows_deletion(const struct config *config, const struct image_topic *topic)

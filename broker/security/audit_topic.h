@@ -24,6 +24,8 @@
 struct request;
 
 bool caller_is_audit(const struct caller *caller);
+/* Do this node or the request's caller show that the cluster uses security? */
+bool audit_topic_is_secured(const struct request *rq);
 /* The topic's name, or a name that would collide with it because '.' and '_' count as equal. Only on a
  * cluster with security, and not for CALLER_AUDIT. */
 bool audit_topic_reserves(const struct request *rq, struct bytes name);

@@ -6,6 +6,7 @@
 
 #include "base/crypto.h"
 #include "broker/config/config.h"
+#include "broker/security/audit_change.h"
 #include "protocol/sasl/mechanism.h"
 
 struct principal principal_split(struct bytes text)
@@ -164,6 +165,6 @@ void delegation_token_change_expiry(struct request *rq, struct token_expiry_chan
         *change.error = KAFKA_DELEGATION_TOKEN_NOT_FOUND;
     } else {
         request_hold(rq);
-        metadata_submit(rq->core, &p->change);
+        audit_change_submit(rq, &p->change);
     }
 }

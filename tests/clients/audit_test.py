@@ -1,18 +1,23 @@
 #!/usr/bin/env python3
 """The audit topic of three brokers with SASL and ACLs, as clients see it; and that dumps of the metadata show no secrets."""
 import base64
+import contextlib
 import json
 import pathlib
 import re
 import shutil
 import signal
+import tempfile
 
+import tls_cluster_test
 from ask import BROKER, TOPIC, Client, Refused, accept
 from batch import batch
 from cli import rows, until, weir
 from cluster_test import Cluster, Member
 from cluster_test import weir as weir_with_retries
 from node import Tests, free_port
+from sasl import TOKENS, SaslNode, jaas, upsertion
+from tls_node import AUTHORIZER
 
 AUDIT = "__audit_log"
 SECRET = "hunter2-hunter2"
@@ -140,8 +145,62 @@ def secrets_stay_out_of_the_trail_and_of_dumps(cluster):
     assert SECRET not in text and base64.b64encode(salt).decode() not in text
 
 
+def acknowledged_changes_outlast_kill_9():
+    """The broker is killed right after each response. Each kind of change is the last one once."""
+    acl = {"resource_type": 2, "resource_name": "t", "resource_pattern_type": 3, "principal": "User:x", "host": "*", "operation": 3,
+           "permission_type": 3}
+    quota = {"entity": [{"entity_type": "user", "entity_name": "x"}], "ops": [{"key": "producer_byte_rate", "value": 1000.0}]}
+    changes = {"CreateTopics": lambda c: c.create("t", 1),
+               "CreateAcls": lambda c: c.call("create_acls", 3, creations=[acl]),
+               "AlterUserScramCredentials": lambda c: c.alter_users([upsertion("x", SECRET)]),
+               "AlterClientQuotas": lambda c: c.call("alter_client_quotas", 1, entries=[quota]),
+               "CreateDelegationToken": lambda c: c.user(),
+               "IncrementalAlterConfigs": lambda c: c.alter(TOPIC, "t", {"retention.ms": "5000"}),
+               "DeleteTopics": lambda c: c.delete("t")}
+    with SaslNode("PLAIN", jaas("PLAIN", f'user_admin="{SECRET}"'), TOKENS, f"authorizer.class.name={AUTHORIZER}",
+                  "super.users=User:admin;User:ANONYMOUS") as node:
+        for change in changes.values():
+            with node.client() as client:
+                client.plain("admin", SECRET)
+                change(client)
+                node.kill9()
+            node.start()
+
+        def recorded():
+            return [json.loads(line) for line in weir(node.at, "consume", AUDIT, "-e")[0].splitlines()]
+
+        until(lambda: AUDIT in weir(node.at, "topic", "list", "--internal")[0], "the topic")
+        until(lambda: {r.get("api") for r in recorded()} >= set(changes), "every change")
+        until(lambda: any(r.get("previous_shutdown") == "unclean" for r in recorded()), "the startup record")
+        once = {r["id"]: r for r in recorded() if r["event"] == "change"}.values()
+        assert [r["api"] for r in once] == list(changes)
+        assert all(r["principal"] == "User:admin" and '"errorCode": "NONE"' in json.dumps(r["response"]) for r in once), once
+        assert next(r for r in once if r["api"] == "CreateDelegationToken")["response"]["tokenId"]
+
+
+def a_controller_without_security_settings_records_the_first_change():
+    with tempfile.TemporaryDirectory(prefix="weir-test-") as folder, contextlib.ExitStack() as stack:
+        controller = tls_cluster_test.Member(folder, 9)
+        common = {**tls_cluster_test.voters([controller]),
+                  "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURED:SASL_PLAINTEXT"}
+        controller.settings.update({**common, "process.roles": "controller"})
+        controller.listen("CONTROLLER")
+        controller.start()
+        stack.callback(controller.stop)
+        node = stack.enter_context(SaslNode("PLAIN", jaas("PLAIN", f'user_admin="{SECRET}"'), "node.id=1", "process.roles=broker",
+                                            "weir.audit.enable=false", *(f"{key}={value}" for key, value in common.items())))
+        until(lambda: '"serving"' in node.logged(), "the broker")
+        with node.client() as client:
+            client.plain("admin", SECRET)
+            client.create("first", 1)
+        until(lambda: AUDIT in weir(node.at, "topic", "list", "--internal")[0], "the topic")
+        until(lambda: '"first"' in weir(node.at, "consume", AUDIT, "-e")[0], "the change")
+
+
 def main():
     tests = Tests()
+    tests.test(acknowledged_changes_outlast_kill_9)
+    tests.test(a_controller_without_security_settings_records_the_first_change)
     with SecuredCluster() as cluster:
         weir_with_retries(cluster, "topic", "create", "any", "-r", "3", "--dry-run")  # waits for all nodes
         for test in (logins_and_denials_are_recorded, a_change_names_its_author_through_every_node, a_super_user_cannot_harm_the_trail,

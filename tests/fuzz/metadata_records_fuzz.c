@@ -34,7 +34,8 @@ static enum err replay(struct metadata_writer *w, struct batch_builder *b)
 static size_t add(struct batch_builder *b, struct bytes from)
 {
     /* Those that we write; others come by chance. */
-    static const uint8_t kinds[] = {2, 3, 4, 9, 15, 0, 1, 5, 17, 10, 11, 14, 18, 19, 22, 26};
+    static const uint8_t kinds[] = {2,  3,  4,  9,  15, 0,  1,  5,   17,
+                                    10, 11, 14, 18, 19, 22, 26, 100, 101};
     uint8_t value[HEAD + UINT8_MAX];
     size_t len = MIN((size_t)from.at[2], from.len - HEAD);
 

@@ -1,11 +1,15 @@
 /* tests/unit/audit_test.c: what reaches the audit topic, and what cannot harm it. */
 #include "broker/security/audit.h"
 
+#include "broker/image/image_records.h"
+#include "broker/security/audit_change.h"
 #include "broker/security/audit_json.h"
 #include "broker/security/audit_topic.h"
+#include "protocol/acl.h"
 #include "protocol/frame.h"
 #include "protocol/message_json.h"
 #include "schema/alter_user_scram_credentials.h"
+#include "schema/create_acls.h"
 #include "schema/delete_records.h"
 #include "schema/delete_topics.h"
 #include "schema/incremental_alter_configs.h"
@@ -112,7 +116,8 @@ TEST(audit_records_a_change_once_and_skips_what_changed_nothing)
     CHECK_EQ(create(&t, BYTES("orders"), false), KAFKA_NONE);
     CHECK_EQ(create(&t, BYTES("orders"), false), KAFKA_TOPIC_ALREADY_EXISTS);
     wait_s(&t, 3);
-    CHECK_EQ(count_records(&t, 1, "", ""), 1);
+    CHECK_EQ(count_records(&t, 1, "\"change\"", ""), 1);
+    CHECK_EQ(count_records(&t, 1, "\"startup\"", "\"previous_shutdown\":\"unknown\""), 3);
     CHECK_EQ(
         count_records(&t, 1, "\"principal\":\"User:alice\",\"address\":\"10.9.9.9\"",
                       "\"api\":\"CreateTopics\",\"request\":{\"topics\":[{\"name\":\"orders\""),
@@ -317,6 +322,157 @@ TEST(audit_records_the_whole_of_a_padded_change_or_refuses_it)
     CHECK_EQ(count_records(&t, 0, "\"part\":", "\"errorCode\":\"NONE\""), 1);
     CHECK_EQ(count_records(&t, 0, "truncated", "") + count_records(&t, 0, "77002", ""), 0);
     CHECK_EQ(node_core(t.at[0].node, 1)->stats.audit_records_queued, 0);
+    trio_free(&t);
+}
+
+static int32_t stored_count(const struct trio *t)
+{
+    return image_record_count(trio_image(t, 0), RECORDS_AUDIT);
+}
+
+/* The trail is on, but a client's topic has its name, so nothing can be written. */
+static void start_without_topic(struct trio *t)
+{
+    struct create_topics_request_topic topic = {
+        .name = AUDIT_TOPIC, .num_partitions = 1, .replication_factor = 1};
+    struct create_topics_request in = {.topics = {&topic, 1}};
+    struct create_topics_response out;
+    const struct caller anonymous = {0};
+
+    trio_start(t);
+    CHECK_OK(
+        trio_call(t, 0, BROKER_CALL_ANY,
+                  (struct broker_call){
+                      .caller = &anonymous, .api = API_CREATE_TOPICS, .in = &in, .out = &out}));
+    trio_stop(t, 0);
+    trio_set(t->at[0].config, "weir.audit.enable", "true");
+    trio_set(t->at[0].config, "authorizer.class.name",
+             "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    trio_set(t->at[0].config, "allow.everyone.if.no.acl.found", "true");
+    trio_set(t->at[0].config, "super.users", "User:admin");
+    trio_up(t, 0);
+}
+
+/* Changes a setting of "orders". The request has `count` more names of `bytes` bytes, each six times as long in JSON. */
+static enum kafka_error change_padded(struct trio *t, const struct caller *who, int32_t count,
+                                      size_t bytes)
+{
+    struct incremental_alter_configs_request_config last = {
+        .name = BYTES("retention.ms"),
+        .value = arena_format(t->arena, "%d", 1000 + stored_count(t))};
+    struct incremental_alter_configs_request_resource resources[] = {
+        {.resource_type = RESOURCE_TOPIC, .resource_name = BYTES("orders"), .configs = {&last, 1}},
+        {.resource_type = RESOURCE_TOPIC,
+         .resource_name = BYTES("absent"),
+         .configs = incremental_alter_configs_request_configs_new(t->arena, count)}};
+    struct incremental_alter_configs_request in = {.resources = {resources, COUNT_OF(resources)}};
+    struct incremental_alter_configs_response out;
+    struct bytes name = {memset(arena_alloc(t->arena, bytes), 1, bytes), bytes};
+
+    for (int32_t i = 0; i < count; i++) {
+        resources[1].configs.at[i].name = name;
+    }
+    CHECK_OK(trio_call(
+        t, 0, BROKER_CALL_ANY,
+        (struct broker_call){
+            .caller = who, .api = API_INCREMENTAL_ALTER_CONFIGS, .in = &in, .out = &out}));
+    CHECK(out.responses.at[0].error_code == KAFKA_NONE ||
+          contains(out.responses.at[0].error_message, "audit record"));
+    return out.responses.at[0].error_code;
+}
+
+/* Repeats the change until it is refused, and gives the bytes that are stored then. */
+static int64_t fill(struct trio *t, const struct caller *who, int32_t count)
+{
+    enum kafka_error error = KAFKA_NONE;
+
+    for (int i = 0; i < 1000 && error == KAFKA_NONE; i++) {
+        error = change_padded(t, who, count, 3900);
+    }
+    CHECK_EQ(error, KAFKA_POLICY_VIOLATION);
+    const struct audit_record *last =
+        image_record_at(trio_image(t, 0), RECORDS_AUDIT, stored_count(t) - 1);
+    return last->position + (int64_t)last->text.len;
+}
+
+TEST(audit_bounds_stored_changes_and_leaves_room_for_a_repair)
+{
+    const struct caller admin = {.principal = BYTES("User:admin")};
+    struct trio t = {.count = 1, .arena = arena};
+    struct create_acls_request_creation acl = {.resource_type = ACL_CLUSTER,
+                                               .resource_name = ACL_CLUSTER_NAME,
+                                               .resource_pattern_type = ACL_LITERAL,
+                                               .principal = admin.principal,
+                                               .host = BYTES("*"),
+                                               .operation = ACL_ALL,
+                                               .permission_type = ACL_ALLOW};
+    struct create_acls_response created;
+
+    start_without_topic(&t);
+    CHECK_EQ(create(&t, BYTES("orders"), false), KAFKA_NONE);
+    call(&t, API_CREATE_ACLS, &(struct create_acls_request){.creations = {&acl, 1}}, &created);
+    CHECK_EQ(change_padded(&t, &alice, 345, 4040), KAFKA_POLICY_VIOLATION); /* over one batch */
+    CHECK_EQ(stored_count(&t), 2);
+    CHECK_EQ(fill(&t, &admin, 40) >> 20, AUDIT_STORED_BYTES_FOR_LARGE >> 20);
+    CHECK_EQ(fill(&t, &alice, 1) >> 20, AUDIT_STORED_BYTES_FOR_USERS >> 20);
+    CHECK_EQ(change_padded(&t, &admin, 0, 1), KAFKA_NONE);
+    CHECK_EQ(create(&t, BYTES("dry"), true), KAFKA_NONE);
+    int32_t count = stored_count(&t);
+    trio_down(&t, 0);
+    trio_up(&t, 0);
+    CHECK_EQ(node_core(t.at[0].node, 0)->stats.audit_records_stored, count);
+
+    struct delete_topics_request_topic topic = {.name = AUDIT_TOPIC};
+    struct delete_topics_request in = {.topics = {&topic, 1}};
+    struct delete_topics_response deleted;
+    CHECK_OK(
+        trio_call(&t, 0, BROKER_CALL_ANY,
+                  (struct broker_call){
+                      .caller = &admin, .api = API_DELETE_TOPICS, .in = &in, .out = &deleted}));
+    wait_s(&t, 5);
+    CHECK_EQ(stored_count(&t), 0);
+    CHECK_EQ(count_records(&t, 0, "\"change\"", ""), count + 1);
+    CHECK_EQ(change_padded(&t, &alice, 0, 1), KAFKA_NONE);
+    trio_free(&t);
+}
+
+TEST(audit_startup_records_mark_every_gap)
+{
+    struct trio t = {.count = 1, .arena = arena};
+
+    start_without_topic(&t);
+    record(&t, 0, AUDIT_DENIED, BYTES("User:x"));
+    record(&t, 0, AUDIT_DENIED, BYTES("User:y"));
+    trio_stop(&t, 0);
+    trio_up(&t, 0);
+    CHECK_EQ(delete_topic(&t), KAFKA_NONE);
+    wait_s(&t, 5);
+    CHECK_EQ(count_records(&t, 0, "\"previous_shutdown\":\"clean\",\"count\":2}", ""), 1);
+    trio_stop(&t, 0);
+    trio_up(&t, 0);
+    wait_s(&t, 5);
+    CHECK_EQ(count_records(&t, 0, "\"previous_shutdown\":\"clean\",\"count\":0}", ""), 1);
+    for (int i = 0; i < 2; i++) { /* the first of these runs writes nothing at all */
+        trio_down(&t, 0);
+        trio_up(&t, 0);
+    }
+    wait_s(&t, 5);
+    CHECK_EQ(count_records(&t, 0, "\"previous_shutdown\":\"unclean\"}", ""), 1);
+    CHECK_EQ(count_records(&t, 0, "\"startup\"", ""), 3);
+    trio_free(&t);
+}
+
+TEST(audit_stores_nothing_that_feature_level_1_cannot_read)
+{
+    static const char *const settings[] = {"weir.audit.enable", "true", "weir.feature.level.max",
+                                           "1", NULL};
+    struct trio t = {.count = 3, .settings = settings, .arena = arena};
+
+    trio_start(&t);
+    CHECK_EQ(create(&t, BYTES("orders"), false), KAFKA_NONE);
+    CHECK_EQ(stored_count(&t), 0);
+    wait_s(&t, 3);
+    CHECK_EQ(count_records(&t, 0, "\"change\"", "orders"), 1);
     trio_free(&t);
 }
 

@@ -1,0 +1,28 @@
+/* broker/security/audit_copy.h: the controller copies the audit records that are stored in the metadata to the audit topic.
+ *
+ * A record is removed from the metadata only after the topic has committed it. A controller that fails in between leaves it for the
+ * next one, so a record can be copied twice; both copies have the same id.
+ *
+ * OWNER  Core 0. It is part of that core's audit trail (audit.c).
+ */
+#pragma once
+
+#include "broker/metadata/metadata.h"
+#include "broker/security/audit_writer.h"
+
+struct audit_copy {
+    struct core *core;
+    struct timer timer;
+    struct audit_writer writer;
+    struct buf batch;
+    int32_t batch_records;
+    int64_t batch_end, copied_end; /* sequences: after the batch, and after all that was copied */
+    struct metadata_change removal;
+    bool is_busy; /* with a write or a removal */
+};
+
+void audit_copy_init(struct audit_copy *p, struct core *zero);
+/* Call it at startup and for every new image. */
+void audit_copy_review(struct audit_copy *p);
+/* No core runs any more. */
+void audit_copy_deinit(struct audit_copy *p);

@@ -1,0 +1,24 @@
+/* broker/security/audit_run.h: remembers how the node's last run ended, so that the next startup record can mark a gap.
+ *
+ * The file audit.state in the data directory holds "running" from startup on. A clean shutdown replaces that with the number of
+ * events that were not written. Both functions block, and only log a failure: a full disk must not keep a node from starting.
+ */
+#pragma once
+
+#include "broker/core/node.h"
+
+enum audit_shutdown {
+    AUDIT_SHUTDOWN_UNKNOWN, /* the directory is new, or the last run kept no such file */
+    AUDIT_SHUTDOWN_CLEAN,
+    AUDIT_SHUTDOWN_UNCLEAN,
+};
+
+struct audit_last_run {
+    enum audit_shutdown shutdown;
+    int64_t unwritten; /* events, after a clean shutdown */
+};
+
+/* B. While n->recovery is set. */
+struct audit_last_run audit_run_begin(const struct node *n);
+/* B. No core runs any more, and the directory is still locked. */
+void audit_run_end(const struct node *n, uint64_t unwritten);

@@ -1,0 +1,29 @@
+/* broker/security/audit_writer.h: one attempt to write a batch to the audit topic, which it creates if need be.
+ *
+ * Failures that last are logged once a minute. Below feature level 1 nothing is written, because older nodes would not protect the
+ * topic.
+ *
+ * OWNER  The core.
+ */
+#pragma once
+
+#include "broker/security/audit_topic.h"
+
+/* Starts zeroed, with `core` and `done` set. */
+struct audit_writer {
+    struct core *core;
+    /* Once per attempt, possibly inside audit_writer_start(). After a failure the batch may be in the topic or not. */
+    void (*done)(struct audit_writer *w, bool is_written);
+
+    /* Private from here on. */
+    struct caller caller;
+    struct audit_topic_plan plan;
+    struct broker_produce produce;
+    uint64_t warn_us; /* when a failure is logged next; 0: the last write succeeded */
+};
+
+/* The batch must stay until done() or the cancellation. */
+void audit_writer_start(struct audit_writer *w, struct bytes batch);
+/* In place of audit_writer_start(): reports a failure of the caller's. */
+void audit_writer_fail(struct audit_writer *w, const char *reason);
+void audit_writer_cancel(struct audit_writer *w);
