@@ -159,6 +159,7 @@ static const struct core_part parts[] = {
     {.image_changed = internal_growth_image_changed, .free = internal_growth_free},
     {.image_changed = admission_image_changed}, /* once the rest of the core follows it */
     {.image_changed = broker_watch_image_changed,
+     .parted = broker_watch_parted,
      .stop = broker_watch_say_farewell,
      .free = broker_watch_free},
     {.image_changed = members_image_changed, .retired = members_leadership_transferred},

@@ -12,13 +12,14 @@
 #include "broker/config/config.h"
 #include "broker/controller/registration.h"
 #include "broker/core/node.h"
-#include "broker/metadata/metadata.h"
+#include "broker/metadata/metadata_internal.h"
 
 enum { RETRY_US = 1000 * 1000 };
 
 struct broker_watch {
     struct metadata_change change;
     bool deciding;
+    bool is_leaving; /* this node shuts down as the only voter */
     struct core *core;
     struct timer timer;
     int count; /* of those that are away and not fenced yet */
@@ -89,7 +90,7 @@ static bool is_due(struct broker_watch *w, const struct image_broker *b, uint64_
     if (b->epoch < 0) {
         return false; /* it has not registered */
     }
-    if (has_left(w, b)) {
+    if (has_left(w, b) || (w->is_leaving && b->id == w->core->node->broker_id)) {
         is_back(w, b->id);
         return !b->fenced;
     }
@@ -192,6 +193,33 @@ void broker_watch_image_changed(struct core *c, const struct image *old)
 {
     (void)old;
     watch(c);
+}
+
+/* Of a cluster with other nodes. */
+static bool is_only_voter(const struct core *zero)
+{
+    struct replica_member members[REPLICA_COUNT_MAX];
+    bool settled;
+    int count = replica_members(&zero->metadata->replica, members, &settled), voters = 0;
+
+    for (int i = 0; i < count; i++) {
+        voters += members[i].voter;
+    }
+    return count > 1 && voters == 1 && zero->metadata->replica.role.serving;
+}
+
+bool broker_watch_parted(struct core *c)
+{
+    struct broker_watch *w = c->broker_watch;
+
+    if (w == NULL) {
+        return true;
+    }
+    if (!w->is_leaving && c->node->is_broker && is_only_voter(c)) {
+        w->is_leaving = true;
+        look(w);
+    }
+    return !w->is_leaving || !w->deciding;
 }
 
 void broker_watch_say_farewell(struct core *c)

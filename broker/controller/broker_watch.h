@@ -5,7 +5,8 @@
  * by themselves, and sooner.
  *
  * A node that stops in order says farewell to all others, and is fenced at once: until then clients would be sent to its closed
- * port. A farewell that is lost, or that an older build drops, leaves it to the time-out.
+ * port. A farewell that is lost, or that an older build drops, leaves it to the time-out. The only voter has no
+ * successor that could fence it, so it fences itself before it stops.
  *
  * A node alone, or one that is not the controller, watches none.
  */
@@ -18,6 +19,7 @@
 
 void broker_watch_peer_changed(struct core *on, int32_t node, bool alive);
 void broker_watch_image_changed(struct core *c, const struct image *old);
+bool broker_watch_parted(struct core *c);
 void broker_watch_say_farewell(struct core *c);
 void broker_watch_take_farewell(struct core *on, const struct peer_message *m);
 void broker_watch_free(struct core *c);

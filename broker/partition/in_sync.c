@@ -3,6 +3,7 @@
  * WHY      The list is computed on demand from what the replicas have reported (broker/replica/raft_group_in_sync.c).
  * DISKS    A follower whose disk hangs still receives records into memory. So the high watermark is noted, and once the note is
  *          replica.lag.time.max.ms old, a follower must have that much on disk. It is out after one to two such periods.
+ * NEW      As in Kafka, a new partition is reported with all replicas in sync. While it is empty, they have NEW_US to respond.
  */
 #include "broker/partition/in_sync.h"
 
@@ -12,7 +13,10 @@
 #include "broker/partition/leader_updates.h"
 #include "broker/peers/peers.h"
 
-enum { FAILOVER_US = 5 * 1000 * 1000 }; /* a leader elected this soon after a node was lost */
+enum {
+    FAILOVER_US = 5 * 1000 * 1000, /* a leader elected this soon after a node was lost */
+    NEW_US = 2 * 1000 * 1000,
+};
 
 static uint64_t lag_ms(const struct partition *p)
 {
@@ -72,6 +76,11 @@ static uint32_t bits_of(const struct image_partition *p, const struct replica_sy
     return bits;
 }
 
+static bool is_new(const struct partition *p)
+{
+    return p->behind == 0 && plog_end(p->log) == 0 && p->core->now_us - p->opened_us < NEW_US;
+}
+
 /* A node that was lost may be back already, with an empty disk, and the last leader could not report that. */
 static bool follows_failover(const struct core *c)
 {
@@ -89,7 +98,7 @@ void in_sync_begin(struct partition *p, const struct image_topic *topic)
         return;
     }
     const struct image_partition *now = &topic->partitions[p->key.partition];
-    if (follows_failover(p->core)) {
+    if (follows_failover(p->core) && !is_new(p)) {
         struct replica_sync s;
 
         find(p, &s);
@@ -108,7 +117,7 @@ static void publish(struct partition *p, const struct image_topic *topic,
 {
     uint32_t behind = bits_of(&topic->partitions[p->key.partition], s);
 
-    if (behind != p->behind) {
+    if (behind != p->behind && !is_new(p)) {
         p->behind = behind;
         replicas_behind_heard(topic, p->key.partition, p->replica.role.epoch, behind);
         leader_updates_tell(p);
@@ -147,5 +156,5 @@ bool in_sync_look(struct partition *p)
     if (s.in_sync < p->replica.acks.copies && p->replica.acks.copies > 1) {
         appends_refuse_unreplicated(p);
     }
-    return !s.rests;
+    return !s.rests || is_new(p);
 }

@@ -67,6 +67,28 @@ SCENARIO(an_empty_disk_is_never_in_sync, SIM_FEW_SEEDS)
     script_client_end(c);
 }
 
+/* One follower is slow to open its replica. If it stays silent, it leaves the ISR after all. */
+SCENARIO(a_new_partition_starts_with_all_replicas_in_sync, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = REPLICAS};
+    struct script_client *c = script_client_begin(&s);
+    int leader = script_controller(c), other = (leader + 1) % REPLICAS;
+    int slow = (leader + 2) % REPLICAS;
+
+    sim_node_pause(s.brokers[slow].machine, 2 * (uint64_t)NOTICE_US);
+    script_create(c, &(struct script_topic){"t", 1, {leader, other, slow}, REPLICAS, {NULL}});
+    for (uint64_t us = 0; us < NOTICE_US / 3; us += POLL_US) {
+        SCENARIO_CHECK(script_describe(c, leader, "t", 0).isr_nodes.len == REPLICAS,
+                       "a replica is out of sync after %" PRIu64 " us", us);
+        sim_run_for(run->sim, POLL_US);
+    }
+    sim_run_for(run->sim, NOTICE_US);
+    SCENARIO_CHECK(!has(script_describe(c, other, "t", 0).isr_nodes, slow),
+                   "the silent replica stays in sync");
+    sim_run_for(run->sim, NOTICE_US);
+    script_client_end(c);
+}
+
 /* It keeps answering the leader, and holds the record in memory. */
 SCENARIO(a_follower_whose_disk_hangs_falls_out_of_sync, SIM_FEW_SEEDS)
 {

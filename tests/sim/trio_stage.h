@@ -20,6 +20,7 @@ enum { TRIO_NODES = 3, TRIO_CORES = 2, SECOND_US = 1000 * 1000, TRIO_PATIENCE_US
 struct trio {
     uint64_t seed;
     int count;
+    int voter_count;             /* the first nodes are the voters; 0: all are */
     const char *const *settings; /* name, value, ..., NULL; may be NULL */
     struct arena *arena;
 
@@ -35,13 +36,14 @@ struct trio {
 static inline void trio_up(struct trio *t, int id)
 {
     struct trio_node *n = &t->at[id];
+    int voter_count = t->voter_count > 0 ? t->voter_count : t->count;
     struct node_options options = {.env = sim_node_env(n->machine),
                                    .config = n->config,
                                    .data_dir = BYTES("/data"),
                                    .core_count = TRIO_CORES,
                                    .memory_bytes = 1 << 30,
                                    .voters = t->voters,
-                                   .voter_count = t->count > 1 ? t->count : 0,
+                                   .voter_count = t->count > 1 ? voter_count : 0,
                                    .clustered = t->count > 1};
 
     CHECK_OK(node_new(&options, &n->node));
