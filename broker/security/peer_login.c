@@ -27,6 +27,7 @@ struct route {
     enum security_protocol protocol;
     struct sasl_credentials credentials;
     struct bytes problem; /* why there are no credentials; else null */
+    bool is_super_user;   /* this node's principal on that listener, at startup */
 };
 
 /* Immutable after startup, except for the counter. */
@@ -168,11 +169,35 @@ void peer_login_note_refusal(struct core *c)
     }
 }
 
+/* A node registers its data directory only after it has caught up. */
+static bool lacks_metadata(const struct core *c)
+{
+    const struct node *n = c->node;
+    const struct image_broker *b =
+        c->image == NULL ? NULL : image_broker_find(c->image, n->broker_id);
+
+    return node_has_others(n) &&
+           (b == NULL || b->epoch < 0 || !uuid_equal(b->directory, n->directory_id));
+}
+
+/* See EMPTY in the header. */
+static bool distrusts_default(const struct core *c, struct bytes listener)
+{
+    const struct peer_login *p = login_of(c);
+    const struct route *r =
+        bytes_equal(listener, p->to_controller.listener) ? &p->to_controller : &p->to_broker;
+
+    return r->is_super_user && lacks_metadata(c);
+}
+
 bool peer_login_admit(struct core *c, const struct caller *caller)
 {
     struct caller classified = *caller;
 
     access_classify(c->config, &classified);
+    if (classified.checks == CALLER_ALLOWED_BY_DEFAULT && distrusts_default(c, caller->listener)) {
+        classified.checks = CALLER_DENIED_BY_DEFAULT;
+    }
     if (caller_allowed(&classified, c->image, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
         return true;
     }
@@ -241,6 +266,29 @@ static enum err route_open(struct node *n, struct peer_login *p, struct route *r
                : OK;
 }
 
+/* False also if the principal is not known here, as with OAuth and Kerberos. */
+static bool is_super_user_on(const struct core *c, const struct route *r)
+{
+    const struct principal_rules *rules = node_tls_rules(c->node, r->listener);
+    struct tls_context *client = node_tls_pair(c, r->listener).client;
+    struct buf principal;
+    enum err e = ERR_NOT_FOUND;
+
+    buf_init(&principal, LOGIN_PRINCIPAL_BYTES_MAX);
+    if (r->credentials.username.len > 0) {
+        e = buf_add_format(&principal, "User:%.*s", BYTES_ARG(r->credentials.username));
+    } else if (rules != NULL && client != NULL) {
+        struct tls_certificate own;
+
+        tls_context_certificate(client, &own);
+        e = principal_rules_apply(rules, bytes_of(own.subject), &principal);
+    }
+    struct caller caller = {.principal = buf_view(&principal)};
+    access_classify(c->config, &caller);
+    buf_deinit(&principal);
+    return e == OK && caller.checks == CALLER_UNCHECKED;
+}
+
 enum err peer_login_open(struct core *c)
 {
     struct node *n = c->node;
@@ -262,7 +310,10 @@ enum err peer_login_open(struct core *c)
     arena_init(&p->arena, CREDENTIALS_BYTES_MAX);
     n->peer_guard = &p->guard;
     TRY(route_open(n, p, &p->to_broker, inter_broker_listener(n->config)));
-    return route_open(n, p, &p->to_controller, controller_listener(n->config));
+    TRY(route_open(n, p, &p->to_controller, controller_listener(n->config)));
+    p->to_broker.is_super_user = is_super_user_on(c, &p->to_broker);
+    p->to_controller.is_super_user = is_super_user_on(c, &p->to_controller);
+    return OK;
 }
 
 void peer_login_free(struct core *c)

@@ -10,6 +10,10 @@
  * The node that is dialed accepts the greeting only on a listener for nodes, after authentication, and from a principal with
  * ClusterAction. A new cluster has neither ACLs nor SCRAM users, so its nodes must be in super.users.
  * A node whose metadata is too old for that check gets the metadata another way: broker/peers/peer_catch_up.h.
+ *
+ * EMPTY  With allow.everyone.if.no.acl.found, a node without metadata would accept anybody, because it has no ACLs. So until it has
+ *        caught up it ignores that setting, if its own principal is in super.users. Otherwise it cannot: the nodes of a new cluster,
+ *        which look the same, then depend on the setting to accept each other.
  */
 #pragma once
 

@@ -76,6 +76,22 @@ def cluster_action_by_acl_with_mutual_tls():
         assert CATCHES_UP in third.logged() and CATCHES_UP not in first.logged()
 
 
+def an_empty_node_does_not_take_missing_acls_for_permission():
+    with cluster_of(2) as cluster:
+        first = cluster.members[0]
+        for member in cluster.members:
+            member.listen("CLIENT", "INTERNAL", "CONTROLLER")
+        cluster.set({**SMALL, **protocols(CLIENT="SSL", INTERNAL="SSL", CONTROLLER="SSL"), **broker_settings(cluster.node),
+                     **voters(cluster.members), "ssl.client.auth": "required", "authorizer.class.name": AUTHORIZER,
+                     "super.users": "User:CN=node", "allow.everyone.if.no.acl.found": "true"})
+        first.start()
+        until(lambda: "ready in" in first.logged(), "the empty node listens")
+        alice = cluster.ca.context(cluster.ca.issue("alice"))
+        assert all(is_turned_away(first, listener, alice, "without ClusterAction") for listener in ("CONTROLLER", "INTERNAL"))
+        cluster.start(cluster.members[1:])
+        until(first.serving, "the cluster forms")
+
+
 def the_password_changed_while_a_node_was_down():
     """Only one other voter is up, so there is no controller until the returning node votes."""
     with cluster_of(3) as cluster:
@@ -142,8 +158,8 @@ def a_node_that_lost_its_right_stays_out():
 
 
 tests = Tests()
-for case in (cluster_action_by_acl_with_mutual_tls, the_password_changed_while_a_node_was_down,
-             dedicated_controllers_with_one_user_each, a_node_that_lost_its_right_stays_out):
+for case in (cluster_action_by_acl_with_mutual_tls, an_empty_node_does_not_take_missing_acls_for_permission,
+             the_password_changed_while_a_node_was_down, dedicated_controllers_with_one_user_each, a_node_that_lost_its_right_stays_out):
     if not certificates.available():
         tests.skip(case.__name__, "openssl is not installed")
     elif len(sys.argv) == 1 or sys.argv[1] in case.__name__:
