@@ -1,4 +1,7 @@
-/* broker/peers/peer_catch_up.c: decides when a connection is offered, taken and closed. The header has the rules. */
+/* broker/peers/peer_catch_up.c: decides when a connection is offered, taken and closed. The header has the rules.
+ *
+ * Nothing is remembered here. Each decision is made again from the open connections and the current metadata.
+ */
 #include "broker/peers/peer_catch_up.h"
 
 #include "broker/peers/peer_guard.h"

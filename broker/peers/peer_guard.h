@@ -15,7 +15,7 @@ struct peer_guard {
     bool (*admits)(struct core *c, const struct caller *caller);
 
     /* For peer_catch_up.h. */
-    /* Grows with every login and every node that any core refuses. */
+    /* On core 0. Grows when any core has refused a login or a node. */
     uint32_t (*refusals)(const struct core *c);
     /* The offset of the core's metadata; 0 without any. */
     int64_t (*metadata_version)(const struct core *c);

@@ -1,4 +1,7 @@
-/* broker/security/audit_copy.c: one step at a time: write a batch, remove its records, and look at the image again. */
+/* broker/security/audit_copy.c: one step at a time: write a batch, remove its records, and look at the image again.
+ *
+ * A step that fails is repeated after RETRY_US. A batch is made again for each attempt, so an idle controller holds no copy.
+ */
 #include "broker/security/audit_copy.h"
 
 #include "broker/image/image_records.h"

@@ -1,4 +1,7 @@
-/* broker/security/audit_run.c: reads and writes audit.state. Any content other than a number means an unclean shutdown. */
+/* broker/security/audit_run.c: reads and writes audit.state. Any content other than a number means an unclean shutdown.
+ *
+ * Journal files show an unclean shutdown too, but a run that appended nothing leaves none.
+ */
 #include "broker/security/audit_run.h"
 
 #include "base/log.h"

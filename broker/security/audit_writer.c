@@ -1,4 +1,7 @@
-/* broker/security/audit_writer.c: checks the topic, and writes as CALLER_AUDIT. */
+/* broker/security/audit_writer.c: checks the topic, and writes as CALLER_AUDIT.
+ *
+ * Each attempt plans the topic again, because the number of brokers decides its replication factor.
+ */
 #include "broker/security/audit_writer.h"
 
 #include "base/log.h"

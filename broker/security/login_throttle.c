@@ -1,4 +1,7 @@
-/* broker/security/login_throttle.c: each limit is a token bucket that failures are charged to. */
+/* broker/security/login_throttle.c: each limit is a token bucket that failures are charged to.
+ *
+ * A success is remembered as a debt of one day in a second table, so it expires without a timer.
+ */
 #include "broker/security/login_throttle.h"
 
 #include "broker/config/config.h"

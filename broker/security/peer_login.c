@@ -17,8 +17,6 @@
 #include "broker/security/sasl_settings.h"
 #include "protocol/sasl/credentials.h"
 
-#include <stdatomic.h>
-
 enum { CREDENTIALS_BYTES_MAX = 8 << 20 };
 
 /* A listener of other nodes. */
@@ -30,12 +28,20 @@ struct route {
     bool is_super_user;   /* this node's principal on that listener, at startup */
 };
 
-/* Immutable after startup, except for the counter. */
+/* Tells core 0 of a refusal, and returns to the core that owns it. Refusals in between are not reported; a node tries again. */
+struct refusal_note {
+    struct message message;
+    int home;
+    bool is_away;
+};
+
+/* Immutable after startup, except for the last two. */
 struct peer_login {
     struct peer_guard guard;
     struct route to_broker, to_controller;
     struct arena arena;
-    _Atomic uint32_t refusals;
+    struct refusal_note notes[CORE_COUNT_MAX];
+    uint32_t refusals; /* core 0 */
 };
 
 static struct peer_login *login_of(const struct core *c)
@@ -162,10 +168,29 @@ bool peer_login_expects(const struct core *c, struct bytes listener, const struc
            caller_allowed(&caller, c->image, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
 }
 
+static void note_returned(struct core *home, struct message *m)
+{
+    (void)home;
+    CONTAINER_OF(m, struct refusal_note, message)->is_away = false;
+}
+
+static void note_arrived(struct core *zero, struct message *m)
+{
+    login_of(zero)->refusals++;
+    m->run = note_returned;
+    mailbox_send(zero, CONTAINER_OF(m, struct refusal_note, message)->home, m);
+}
+
 void peer_login_note_refusal(struct core *c)
 {
-    if (c->node->peer_guard != NULL) {
-        atomic_fetch_add_explicit(&login_of(c)->refusals, 1, memory_order_relaxed);
+    struct refusal_note *note =
+        c->peers == NULL || c->node->peer_guard == NULL ? NULL : &login_of(c)->notes[c->index];
+
+    if (note != NULL && !note->is_away) {
+        note->is_away = true;
+        note->home = c->index;
+        note->message.run = note_arrived;
+        mailbox_send(c, 0, &note->message);
     }
 }
 
@@ -217,7 +242,7 @@ bool peer_login_admit(struct core *c, const struct caller *caller)
 
 static uint32_t refusals(const struct core *c)
 {
-    return atomic_load_explicit(&login_of(c)->refusals, memory_order_relaxed);
+    return login_of(c)->refusals;
 }
 
 static int64_t metadata_version(const struct core *c)
