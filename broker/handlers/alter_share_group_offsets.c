@@ -75,6 +75,7 @@ void handle_alter_share_group_offsets(struct request *rq,
         count += (size_t)in->topics.at[i].partitions.len;
     }
     names_find_doubles(names, in->topics.len);
+    job->work.scheduled = in->weir_scheduled;
     job->work.items = ARENA_ARRAY(rq->arena, struct share_work_item, count);
     out->responses = alter_share_group_offsets_response_topics_new(rq->arena, in->topics.len);
     for (int32_t i = 0; i < out->responses.len && !rq->arena->exhausted; i++) {

@@ -648,6 +648,16 @@ void lane_index_leave(struct lane_index *x, struct lane_listener *l)
     }
 }
 
+const struct lane_index *lane_index_find(const struct partition *p)
+{
+    return index_of(p);
+}
+
+const struct list *lane_index_listeners(const struct lane_index *x)
+{
+    return &x->listeners;
+}
+
 const struct lane_table *lane_index_table(const struct lane_index *x, uint64_t *generation)
 {
     *generation = x->generation;

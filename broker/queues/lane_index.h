@@ -23,6 +23,11 @@ struct lane_listener {
 enum err lane_index_join(struct partition *p, struct lane_listener *l, struct lane_index **out);
 void lane_index_leave(struct lane_index *x, struct lane_listener *l);
 
+/* NULL: the partition has none. */
+const struct lane_index *lane_index_find(const struct partition *p);
+/* struct lane_listener. */
+const struct list *lane_index_listeners(const struct lane_index *x);
+
 /* NULL while it is loaded. *generation changes when the blocks may have other bounds than before. */
 const struct lane_table *lane_index_table(const struct lane_index *x, uint64_t *generation);
 /* The index will soon reach this offset without further appends. */

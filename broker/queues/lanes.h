@@ -6,7 +6,8 @@
  * PLAIN     One lane: every offset in order. It needs no index.
  * IN ORDER  One lane, without the duplicates of `weir-id`. Priorities and due times are ignored.
  * PRIORITY  One lane for each priority, without duplicates. The highest lane that has something comes first. Within a lane,
- *           delayed records that became due come first, ordered by due time, and then the others in offset order.
+ *           delayed records that became due come first, and then the others in offset order. The due ones are ordered by due time,
+ *           unless they are scattered over many blocks of the index: then a pass yields them in offset order (FEATURE_LEVEL_2).
  *
  * A lane's position is an offset and a point in time. The offset passes every record; it yields those that have no due time or
  * are due before that point, and skips the others. The point moves over the skipped records as they become due. So a delayed
@@ -27,6 +28,8 @@ enum lanes_order { LANES_PLAIN, LANES_IN_ORDER, LANES_PRIORITY };
 struct lane_position {
     int64_t offset;
     int64_t due_ms, due_offset; /* skipped records before this point were yielded */
+    /* So were those due before pass_ms and below pass_offset. Zeroes: no pass is under way. */
+    int64_t pass_ms, pass_offset;
 };
 
 struct lanes_position {
@@ -37,8 +40,12 @@ struct lanes_position {
 
 /* Everything from `offset` on is still to be yielded. */
 struct lanes_position lanes_position_at(enum lanes_order order, int64_t offset);
+/* With priorities: the same, and so are the records from `floor` on that are due after `now_ms`. */
+struct lanes_position lanes_position_keeping(int64_t floor, int64_t offset, int64_t now_ms);
+/* Nothing from this offset on was yielded. */
+int64_t lanes_position_end(const struct lanes_position *position);
 
-enum { LANES_POSITION_BYTES_MAX = 320 };
+enum { LANES_POSITION_BYTES_MAX = 512 };
 /* Returns the length: a few bytes for one lane. */
 size_t lanes_position_encode(const struct lanes_position *position,
                              uint8_t out[LANES_POSITION_BYTES_MAX]);
@@ -59,16 +66,19 @@ void lanes_close(struct lanes_reader *r);
 /* It also changes in lanes_peek(). It may be stored at any time, and must be stored with the first change to a taken record. */
 const struct lanes_position *lanes_position(const struct lanes_reader *r);
 
-/* Adopts the order that the topic's and the group's settings ask for, as soon as that repeats and drops no record: at once when
- * the reader has one lane, else when no record was yielded ahead of an earlier one and none is scheduled. Cheap; call it before
- * lanes_peek(). */
+/* Adopts the order that the topic's and the group's settings ask for, without repeating or dropping a record. That happens at
+ * once, except from PRIORITY to PLAIN, and from PRIORITY to IN ORDER below FEATURE_LEVEL_2: these wait until no record was yielded
+ * ahead of an earlier one and none is scheduled. Cheap; call it before lanes_peek(). */
 void lanes_reorder(struct lanes_reader *r, enum lanes_order order);
+/* Does it yield offsets in ascending order? After a change to IN ORDER its position may still have priorities for a while. */
+bool lanes_ascend(const struct lanes_reader *r);
 
 /* Consecutive offsets of one lane. Runs of fresh records ascend within a lane; runs that became due need not. */
 struct lanes_run {
     int64_t offset, count;
     int priority;
     bool became_due; /* they were skipped earlier */
+    bool ascends;    /* they became due, and belong to a pass, whose runs ascend */
     /* With ERR_NOT_FOUND: look again at this time, INT64_MAX for never. */
     int64_t next_due_ms;
 };
@@ -100,3 +110,6 @@ struct lanes_backlog {
 };
 /* Reads nothing from disk. Costs a step per 4,096 records of an indexed backlog, so do not call it for every request. */
 struct lanes_backlog lanes_backlog(struct lanes_reader *r, int64_t end);
+
+/* The first invariant that the partition's index or one of its readers violates; NULL: none. For the simulator, between turns. */
+const char *lanes_check(const struct partition *p);

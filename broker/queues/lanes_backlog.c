@@ -21,8 +21,7 @@ static void count_exactly(struct counting *c, const struct lane_detail *d, int64
     for (int64_t offset = from; offset < to; offset++) {
         struct lane_key key = lane_key_at(d, offset);
 
-        if (lane_holds(c->reader, c->lane, lane_at(d, offset)) &&
-            (offset >= at->offset || (key.due_ms != 0 && !lane_key_less(key, lane_point(at))))) {
+        if (lane_holds(c->reader, c->lane, lane_at(d, offset)) && lane_owes(at, key)) {
             *(delays && key.due_ms > c->now_ms ? &c->sum.scheduled : &c->sum.ready) += 1;
             c->sum.lowest_offset = MIN(c->sum.lowest_offset, offset);
         }
@@ -106,7 +105,7 @@ struct lanes_backlog lanes_backlog(struct lanes_reader *r, int64_t end)
     const int lanes = r->position.order == LANES_PRIORITY ? LANES_MAX : 1;
     struct counting c = {
         .reader = r, .floor = lanes_floor(r), .end = end, .sum.lowest_offset = end};
-    int64_t offset = INT64_MAX, highest = 0;
+    int64_t offset = INT64_MAX;
 
     c.now_ms = t == NULL ? 0 : lanes_now_ms(r->partition);
     if (t != NULL) {
@@ -114,14 +113,13 @@ struct lanes_backlog lanes_backlog(struct lanes_reader *r, int64_t end)
     }
     for (c.lane = 0; c.lane < lanes; c.lane++) {
         offset = MIN(offset, r->position.lanes[c.lane].offset);
-        highest = MAX(highest, r->position.lanes[c.lane].offset);
         if (t != NULL) {
             count_skipped(&c, t);
             count_fresh(&c, t);
         }
     }
     /* Without the index, any record that a lane has passed may have been skipped. */
-    c.sum.is_unknown = t == NULL && lanes > 1 && highest > c.floor;
+    c.sum.is_unknown = t == NULL && lanes > 1 && lanes_position_end(&r->position) > c.floor;
     count_unindexed(&c, t != NULL ? MAX(offset, t->end) : lanes > 1 ? c.floor : offset);
     return c.sum;
 }
@@ -136,6 +134,6 @@ enum lanes_index_state lanes_index_state(struct lanes_reader *r)
     }
     const struct lane_table *t = lanes_table(r);
 
-    return t == NULL || t->end < r->position.lanes[0].offset ? LANES_INDEX_BEHIND
-                                                             : LANES_INDEX_READY;
+    return t == NULL || t->end < lanes_position_end(&r->position) ? LANES_INDEX_BEHIND
+                                                                  : LANES_INDEX_READY;
 }

@@ -1,10 +1,10 @@
-/* broker/queues/lanes_internal.h: a reader, as lanes.c and lanes_backlog.c share it. */
+/* broker/queues/lanes_internal.h: a reader, as the lanes*.c files share it. */
 #pragma once
 
 #include "broker/queues/lane_index.h"
 #include "broker/queues/lanes.h"
 
-enum { LANES_DUE_RUN_MAX = 128 };
+enum { LANES_DUE_RUN_MAX = 128, LANES_RUN_MAX = 512, LANES_SKEW_MS_MAX = 60 * 1000 };
 
 /* The records of one block that a lane has skipped and not yet yielded. */
 struct skipped {
@@ -21,6 +21,7 @@ struct lane_state {
 struct lanes_reader {
     struct partition *partition;
     struct lanes_position position;
+    bool is_merging; /* its position has priorities, but it yields in offset order */
     void (*wake)(void *context);
     void *context;
 
@@ -32,6 +33,17 @@ struct lanes_reader {
     int64_t awaited_end; /* the index is to get there before the next run; 0: nothing is awaited */
     uint64_t caught_up_us;                            /* the turn in which it last did */
     int64_t run_block, run_due_ms[LANES_DUE_RUN_MAX]; /* of the last run that became due */
+};
+
+/* One look at one lane. */
+struct look {
+    struct lanes_reader *reader;
+    const struct lane_table *table;
+    int lane;
+    struct lane_position *at;
+    struct lane_state *state;
+    int64_t now_ms, end;
+    struct lanes_run *out;
 };
 
 static inline size_t skipped_count(const struct lane_state *l)
@@ -49,6 +61,14 @@ static inline struct lane_key lane_point(const struct lane_position *at)
     return (struct lane_key){at->due_ms, at->due_offset};
 }
 
+/* Has a lane at this position yet to yield one of its records? This defines what a position means. */
+static inline bool lane_owes(const struct lane_position *at, struct lane_key key)
+{
+    return key.offset >= at->offset ||
+           (key.due_ms != 0 && !lane_key_less(key, lane_point(at)) &&
+            (key.due_ms >= at->pass_ms || key.offset >= at->pass_offset));
+}
+
 /* No lower offset is yielded. */
 static inline int64_t lanes_floor(const struct lanes_reader *r)
 {
@@ -61,12 +81,33 @@ static inline bool lane_holds(const struct lanes_reader *r, int lane, int priori
     return r->position.order == LANES_PRIORITY ? priority == lane : priority != LANE_NONE;
 }
 
+/* ---- lanes.c ---- */
+
 /* How many records of the block are in the lane, and how many of these the reader treats as delayed. */
 int lane_records(const struct lanes_reader *r, int lane, const struct lane_summary *s);
 int lane_timed(const struct lanes_reader *r, int lane, const struct lane_summary *s);
 /* The index's table, with r->lanes built for it. NULL: not yet, and wake() follows. */
 const struct lane_table *lanes_table(struct lanes_reader *r);
+/* Moves the reader to another position. ERR_NOMEM: nothing has changed. */
+enum err lanes_adopt(struct lanes_reader *r, const struct lanes_position *position);
+
+/* ---- lanes_skipped.c ---- */
+
+/* Blocks are added in ascending order. ERR_NOMEM. */
+enum err skipped_add(struct lane_state *l, struct skipped more);
+/* Derives r->lanes[lane] from the position and the summaries. ERR_NOMEM. */
+enum err skipped_build(struct lanes_reader *r, const struct lane_table *t, int lane);
+/* The next skipped records that are due. The errors of lanes_peek(). After ERR_NOT_FOUND a pass may be waiting for the clock. */
+enum err skipped_peek(const struct look *k);
+void skipped_take(struct lanes_reader *r, const struct lanes_run *run, int64_t count);
 /* Looks into the blocks whose count is not known. Those on disk are read one by one, and it goes on when the index wakes it. */
 void lanes_count_skipped(struct lanes_reader *r);
 /* NULL: the block was dropped. */
 const struct lane_block *lanes_block_of(const struct lane_table *t, const struct skipped *s);
+
+/* ---- lanes_reorder.c ---- */
+
+/* For a reader that is merging. ERR_NOT_FOUND also if it has just become a reader with one lane. */
+enum err lanes_merge_peek(struct lanes_reader *r, const struct lane_table *t, int64_t end,
+                          struct lanes_run *out);
+void lanes_merge_take(struct lanes_reader *r, int64_t next);

@@ -1,6 +1,6 @@
 /* broker/queues/share_acquire.c: one walk over the next offsets of a share group, batch by batch.
  *
- * The offsets come from an available span or from the lanes. Those with the same verdict form a piece, which is then locked,
+ * The offsets come from an available span, the schedule or the lanes. Those with the same verdict form a piece, which is then locked,
  * finished or put aside. A batch whose records need no verdict is not opened at all. The walk has a budget, so that a filter that
  * matches nothing does not hold up the core.
  */
@@ -11,15 +11,17 @@
 #include "broker/queues/share_key_scan.h"
 #include "broker/queues/share_keys.h"
 #include "broker/queues/share_leader.h"
+#include "broker/queues/share_schedule.h"
 #include "broker/queues/share_stored.h"
 #include "broker/queues/share_verdict.h"
 
 enum {
     WORK_MAX = 16384, /* of share_reader.work: about half a millisecond */
     PIECE_WORK = 4,
-    POLLING_MS = 10 * 1000, /* a group that has fetched within this time is being polled */
-    WAITING_MIN = 256,      /* that a group may have when the core is short of memory */
-    BATCH_RANGES_MAX = 64,  /* a batch with more is not cut down */
+    POLLING_MS = 10 * 1000,   /* a group that has fetched within this time is being polled */
+    WAITING_MIN = 256,        /* that a group may have when the core is short of memory */
+    POSTPONED_PAGES_MIN = 64, /* likewise */
+    BATCH_RANGES_MAX = 512,   /* a batch with more is not cut down */
 };
 
 struct walk {
@@ -29,11 +31,13 @@ struct walk {
     struct share_holder holder;
     int64_t now_ms; /* wall clock */
     bool needs_verdicts, is_strict, is_over;
-    int64_t room; /* records that may still be acquired */
+    enum err rebuilt; /* the result of share_schedule_rebuild() */
+    int64_t room;     /* records that may still be acquired */
 
     /* The source: a span, or else a run. */
     struct share_span *span;
     struct lanes_run run;
+    bool is_released;    /* the run comes from the schedule */
     int64_t offset, end; /* what is left of it */
 
     /* The reply so far. */
@@ -60,7 +64,8 @@ static enum share_limit limit_on_new(const struct share_partition *sp)
     int64_t waiting =
         s->records[SHARE_RECORD_WAITING] + s->records[SHARE_RECORD_DEAD] + s->keys.blocked;
 
-    if (waiting >= sp->settings.waiting_max) {
+    /* Delayed spans were made before the group could postpone records, and may stay for weeks. */
+    if (waiting - (s->may_postpone ? s->delayed : 0) >= sp->settings.waiting_max) {
         return SHARE_LIMIT_WAITING;
     }
     return waiting >= WAITING_MIN && share_core_is_full(sp->reader.shared) ? SHARE_LIMIT_MEMORY
@@ -77,9 +82,18 @@ static int64_t free_locks(const struct share_partition *sp)
     return sp->settings.locks_max - sp->state.records[SHARE_RECORD_LOCKED];
 }
 
-static enum err peek(struct share_partition *sp, struct lanes_run *run)
+static bool may_postpone_more(const struct share_partition *sp)
 {
-    if (!may_take_new(sp)) {
+    return sp->state.postponed.page_count < POSTPONED_PAGES_MIN || !share_verdict_uses_keys(sp) ||
+           !share_core_is_full(sp->reader.shared);
+}
+
+static enum err peek_lanes(struct share_partition *sp, struct lanes_run *run)
+{
+    if (!share_schedule_has_room(sp)) {
+        return ERR_AGAIN;
+    }
+    if (!may_postpone_more(sp)) {
         return ERR_NOT_FOUND;
     }
     enum err e = lanes_peek(sp->lanes, share_partition_end(sp), run);
@@ -90,14 +104,35 @@ static enum err peek(struct share_partition *sp, struct lanes_run *run)
     return e;
 }
 
+/* The next records without a span. Released ones have priority 0, and come first there. */
+static enum err peek(struct share_partition *sp, struct lanes_run *run, bool *is_released)
+{
+    struct lanes_run released;
+
+    *is_released = false;
+    if (!may_take_new(sp)) {
+        return ERR_NOT_FOUND;
+    }
+    enum err scheduled = share_schedule_peek(sp, &released);
+    enum err e = scheduled == OK && lanes_ascend(sp->lanes) ? ERR_NOT_FOUND : peek_lanes(sp, run);
+
+    if (scheduled == OK && (e != OK || run->priority == 0)) {
+        *run = released;
+        *is_released = true;
+        return OK;
+    }
+    return e == ERR_NOT_FOUND ? scheduled : e;
+}
+
 bool share_can_acquire(struct share_partition *sp)
 {
     struct lanes_run run;
+    bool is_released;
 
     return may_work(sp) && free_locks(sp) > 0 && sp->reader.read_state != SHARE_READ_PENDING &&
            (sp->state.records[SHARE_RECORD_AVAILABLE] > 0 ||
             (sp->state.keys.starved.root != NULL && !sp->scan_is_interrupted) ||
-            peek(sp, &run) == OK);
+            share_schedule_can_rebuild(sp) || peek(sp, &run, &is_released) == OK);
 }
 
 enum share_limit share_limit_reached(struct share_partition *sp)
@@ -106,9 +141,10 @@ enum share_limit share_limit_reached(struct share_partition *sp)
         return SHARE_LIMIT_NONE;
     }
     const struct share_state *s = &sp->state;
-    struct lanes_backlog backlog = lanes_backlog(sp->lanes, share_partition_end(sp));
-    bool has_new = backlog.ready > 0, is_starved = s->keys.starved.root != NULL;
-    enum lanes_index_state index = lanes_index_state(sp->lanes);
+    bool has_fresh = lanes_backlog(sp->lanes, share_partition_end(sp)).ready > 0;
+    bool has_new = has_fresh || share_schedule_count(sp).ready > 0;
+    bool is_starved = s->keys.starved.root != NULL;
+    enum lanes_index_state index = MAX(lanes_index_state(sp->lanes), share_schedule_state(sp));
 
     if (!has_new && !is_starved && s->records[SHARE_RECORD_AVAILABLE] == 0) {
         return SHARE_LIMIT_NONE;
@@ -118,6 +154,9 @@ enum share_limit share_limit_reached(struct share_partition *sp)
     }
     if (has_new && !may_take_new(sp)) {
         return limit_on_new(sp);
+    }
+    if (has_fresh && !may_postpone_more(sp)) {
+        return SHARE_LIMIT_MEMORY;
     }
     if (share_stored_pending(s) >= SHARE_PENDING_MAX) {
         return SHARE_LIMIT_UNSAVED;
@@ -228,6 +267,7 @@ static void deliver(struct walk *w, int64_t last, uint64_t key_hash)
     struct share_range range = {w->offset, last};
     bool is_plain = w->span == NULL && key_hash == 0;
 
+    ASSERT(range.first > w->last_offset && last < partition_high_watermark(w->sp->partition));
     if (is_plain && w->fresh != NULL && continues_range(w, range.first, 1)) {
         share_state_extend(w->state, w->fresh, last);
         add_to_reply(w, range, 1);
@@ -253,6 +293,13 @@ static void put_aside(struct walk *w, int64_t last, const struct share_verdict *
         w->state->outcomes[SHARE_FILTERED] += (uint64_t)(last - w->offset + 1);
     }
     if (is_dropped && w->span == NULL) {
+        w->sp->has_skipped = true;
+        return;
+    }
+    ASSERT((v->action != SHARE_POSTPONE && v->action != SHARE_DEFER) ||
+           (w->span == NULL && last == w->offset));
+    if (v->action == SHARE_POSTPONE) {
+        share_schedule_add(w->sp, last, v);
         w->sp->has_skipped = true;
         return;
     }
@@ -295,6 +342,11 @@ static void apply(struct walk *w, int64_t last, const struct share_verdict *v)
         deliver(w, last, v->key_hash);
         w->is_over = w->is_strict && w->room <= 0;
     }
+    if (w->is_released && v->action != SHARE_DEFER) {
+        int64_t removed = offset_set_remove(&w->state->postponed, w->offset, last + 1);
+
+        ASSERT(removed == last + 1 - w->offset);
+    }
     w->offset = last + 1;
     w->is_over = w->is_over || w->state->failed;
 }
@@ -317,6 +369,12 @@ static enum err walk_records(struct walk *w, int64_t end)
     while (e == OK && !w->is_over && (e = share_reader_next(&w->sp->reader, &record)) == OK &&
            record.offset < end) {
         struct share_verdict v = share_verdict_of(w->sp, &record, w->span, w->now_ms);
+
+        if (w->span == NULL && !w->is_released && share_schedule_wants(w->sp, &v, w->now_ms)) {
+            v.action = SHARE_POSTPONE;
+        }
+        ASSERT(v.action != SHARE_DELIVER || v.due_ms <= w->now_ms);
+
         bool is_plain = v.action == SHARE_DELIVER && v.key_hash == 0 && w->part != NULL;
 
         if (record.offset > next || !is_plain) {
@@ -411,13 +469,15 @@ static bool isolate(struct walk *w, const struct share_span *span)
 
 static void take(struct walk *w, int64_t count)
 {
-    if (count > 0) {
+    if (w->is_released) {
+        share_schedule_take(w->sp, count);
+    } else if (count > 0) {
         lanes_take(w->sp->lanes, &w->run, count);
-        w->sp->taken += count;
     }
+    w->sp->taken += count;
 }
 
-/* Delayed records become due in any order of offsets. They become spans, which are then delivered in offset order. */
+/* Outside a pass, delayed records become due in any order of offsets. They become spans, which are then delivered in offset order. */
 static bool collect_due(struct walk *w, const struct share_span *next)
 {
     int64_t available = w->state->records[SHARE_RECORD_AVAILABLE];
@@ -438,9 +498,10 @@ static bool collect_due(struct walk *w, const struct share_span *next)
 static enum err step(struct walk *w)
 {
     struct share_span *span = share_state_next(w->state, SHARE_RECORD_AVAILABLE);
-    enum err e = peek(w->sp, &w->run);
+    enum err e = peek(w->sp, &w->run, &w->is_released);
+    bool is_unordered = e == OK && w->run.became_due && !w->run.ascends;
 
-    if (e == OK && w->run.became_due && collect_due(w, span)) {
+    if (is_unordered && collect_due(w, span)) {
         return OK;
     }
     bool is_new = e == OK && (span == NULL || w->run.priority > span->priority);
@@ -449,13 +510,14 @@ static enum err step(struct walk *w)
         return e;
     }
     w->span = is_new ? NULL : span;
+    w->is_released = w->is_released && is_new;
     w->offset = is_new ? w->run.offset : span_first(span);
     w->end = is_new ? w->run.offset + w->run.count : span->last + 1;
 
     int priority = is_new ? w->run.priority : span->priority;
 
     if (w->offset <= w->last_offset || (w->last_offset >= 0 && priority != w->priority) ||
-        (is_new && w->run.became_due) || !isolate(w, w->span)) {
+        (is_new && is_unordered) || !isolate(w, w->span)) {
         return ERR_NOT_FOUND;
     }
     e = walk_batch(w);
@@ -478,6 +540,10 @@ static enum err walk(struct walk *w)
 
     enum err scanned = share_key_scan(sp, WORK_MAX / 2);
 
+    /* A fetch first takes what the schedule has already released. */
+    w->rebuilt = w->part != NULL && share_schedule_peek(sp, &w->run) == OK
+                     ? OK
+                     : share_schedule_rebuild(sp, WORK_MAX * 3 / 4);
     while (e == OK && !w->is_over && w->room > 0 && sp->reader.work < WORK_MAX && may_work(sp)) {
         e = step(w);
     }
@@ -486,7 +552,7 @@ static enum err walk(struct walk *w)
     if (e == ERR_NOT_FOUND && sp->state.keys.starved.root != NULL) {
         return scanned;
     }
-    return e;
+    return (e == ERR_NOT_FOUND || e == ERR_AGAIN) && w->rebuilt != OK ? w->rebuilt : e;
 }
 
 void share_acquire(struct share_partition *sp, struct share_part *part)
@@ -562,12 +628,12 @@ void share_sweep(struct share_partition *sp)
 
     enum err e = walk(&w);
 
-    if (e == OK && !w.is_over) {
+    if ((e == OK && !w.is_over) || (w.rebuilt == OK && share_schedule_can_rebuild(sp))) {
         sp->sweep_us = sp->partition->core->now_us + US_PER_MS;
     } else if (e != ERR_AGAIN) {
         e = find_oldest(sp);
         share_reader_rest(&sp->reader);
     }
-    sp->sweep_is_interrupted = e == ERR_AGAIN;
+    sp->sweep_is_interrupted = e == ERR_AGAIN || share_schedule_state(sp) == LANES_INDEX_BEHIND;
     sp->state.wants_save = sp->state.wants_save || sp->has_skipped;
 }

@@ -20,7 +20,7 @@ enum share_limit {
     SHARE_LIMIT_WAITING, /* weir.share.waiting.max */
     SHARE_LIMIT_MEMORY,  /* the memory that the core has for share groups */
     SHARE_LIMIT_UNSAVED, /* too many changes wait for __share_group_state; usual for a moment */
-    SHARE_LIMIT_INDEX_BEHIND, /* the lane index is being loaded or built; usual after a restart */
+    SHARE_LIMIT_INDEX_BEHIND, /* the lane index or the schedule is being built; usual after a restart */
     SHARE_LIMIT_INDEX_FAILED, /* it cannot read the log or write its files; the log says why */
 };
 

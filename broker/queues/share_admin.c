@@ -84,6 +84,8 @@ static enum kafka_error act(struct share_leader *l, struct share_admin *a)
         return KAFKA_FENCED_STATE_EPOCH;
     }
     if (initializes && (sp == NULL || sp->is_corrupt || a->state_epoch > sp->state_epoch)) {
+        struct share_start start = share_start_after(sp, a->start_offset, a->reset);
+
         sp = share_leader_create(l, a->group, a->state_epoch);
         if (sp == NULL) {
             return KAFKA_STORAGE_ERROR;
@@ -91,7 +93,7 @@ static enum kafka_error act(struct share_leader *l, struct share_admin *a)
         share_rights_set_consumer(sp, a->consumer);
         sp->rights.is_consumer_unsaved = a->consumer.len > 0;
         if (a->start_offset >= 0) {
-            share_start_at(sp, a->start_offset);
+            share_start_at(sp, start);
         }
     }
     if (sp != NULL && deletes) {

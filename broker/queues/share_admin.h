@@ -10,6 +10,7 @@
 #pragma once
 
 #include "broker/queues/share_call.h"
+#include "protocol/queue_reset.h"
 #include "protocol/queue_stop.h"
 
 enum share_admin_action {
@@ -67,6 +68,7 @@ struct share_admin {
     /* INITIALIZE: where delivery starts; -1: share.auto.offset.reset decides at the first fetch. LIST: the lowest
      * offset to list. */
     int64_t start_offset;
+    enum queue_reset reset;          /* INITIALIZE */
     struct bytes consumer;           /* INITIALIZE: broker/queues/share_rights.h; may be null */
     struct share_inflight *inflight; /* LIST: the caller's array, filled in offset order */
     int32_t inflight_max;

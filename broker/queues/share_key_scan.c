@@ -14,6 +14,15 @@ struct scan {
     bool has_enough;
 };
 
+/* The hash of the record's key if the record may be deferred; else 0. A postponed one is filtered when its turn comes. */
+static uint64_t deferring_key(const struct share_partition *sp, const struct share_record *record)
+{
+    if (record->record.key.at != NULL && offset_set_has(&sp->state.postponed, record->offset)) {
+        return share_key_hash(record->record.key);
+    }
+    return sp->state.keys.unmarked > 0 ? share_verdict_of(sp, record, NULL, 0).key_hash : 0;
+}
+
 static enum err scan_batch(struct scan *scan, int64_t end)
 {
     struct share_partition *sp = scan->sp;
@@ -34,13 +43,12 @@ static enum err scan_batch(struct scan *scan, int64_t end)
     }
     while (is_deliverable && (e = share_reader_next(&sp->reader, &record)) == OK &&
            record.offset < end) {
-        struct share_verdict v = share_verdict_of(sp, &record, NULL, 0);
+        uint64_t hash = deferring_key(sp, &record);
 
         scan->at = record.offset + 1;
         sp->reader.work += share_verdict_work(sp, &record);
         end = sp->reader.work > 2 * scan->work_max ? scan->at : end;
-        if (v.action == SHARE_DEFER &&
-            !share_keys_scan_found(&sp->state, scan->from, v.key_hash, record.offset)) {
+        if (hash != 0 && !share_keys_scan_found(&sp->state, scan->from, hash, record.offset)) {
             scan->has_enough = true;
             return OK;
         }
@@ -53,7 +61,7 @@ static enum err scan_batch(struct scan *scan, int64_t end)
 static enum err scan_lanes(struct scan *scan)
 {
     struct share_partition *sp = scan->sp;
-    int64_t reached = lanes_position(sp->lanes)->lanes[0].offset;
+    int64_t reached = lanes_position_end(lanes_position(sp->lanes));
     int64_t end = MIN(reached, partition_high_watermark(sp->partition));
     struct lanes_run run;
 

@@ -77,6 +77,7 @@ void share_key_set_deferred(struct share_state *s, struct share_key *key, int64_
 {
     deferred = share_key_first(key) <= key->last ? MAX(deferred, 1) : 0;
     s->keys.blocked += (deferred > 0) - (key->deferred > 0);
+    s->keys.unmarked += key->is_marked ? 0 : (deferred > 0) - (key->deferred > 0);
     s->keys.deferred += deferred - key->deferred;
     key->deferred = deferred;
 }
@@ -116,11 +117,30 @@ void share_key_block(struct share_state *s, struct share_span *span, uint64_t ha
 
 void share_key_defer(struct share_state *s, struct share_key *key, int64_t offset)
 {
+    if (key->deferred > 0 &&
+        offset <= key->last) { /* a search missed it, so it has lost its turn */
+        (void)offset_set_remove(&s->postponed, offset, offset + 1);
+        (void)share_state_add(s, offset, offset, 0);
+        return;
+    }
+    key->is_marked = key->deferred > 0 ? key->is_marked : s->may_postpone;
+    if (key->is_marked) {
+        s->failed = s->failed || !offset_set_add(&s->postponed, offset);
+    } else {
+        (void)offset_set_remove(&s->postponed, offset, offset + 1);
+    }
     if (key->scan_from > key->last) {
         (void)cache(s, key, offset);
     }
     key->last = offset;
     changed(s, key, 1);
+}
+
+bool share_key_has_deferred(const struct share_state *s, uint64_t hash, int64_t offset)
+{
+    const struct share_key *key = s->keys.blocked == 0 ? NULL : share_key_find(s, hash);
+
+    return key != NULL && key->is_marked && offset >= share_key_first(key) && offset <= key->last;
 }
 
 void share_key_free(struct share_state *s, struct share_key *key)
@@ -130,16 +150,26 @@ void share_key_free(struct share_state *s, struct share_key *key)
     list_add_last(&s->keys.freed, &key->freed);
 }
 
+static void uncache_first(struct share_state *s, struct share_key *key)
+{
+    key->cached--;
+    memmove(key->cache, key->cache + 1, (size_t)key->cached * sizeof(*key->cache));
+    changed(s, key, -1);
+}
+
 static void proceed(struct share_state *s, struct share_key *key)
 {
+    /* A record of a marked key that has no bit was deleted from the log, and counted then. */
+    while (key->cached > 0 && key->is_marked &&
+           offset_set_remove(&s->postponed, key->cache[0], key->cache[0] + 1) == 0) {
+        uncache_first(s, key);
+    }
     if (key->cached > 0) {
         struct share_span *span = share_state_add(s, key->cache[0], key->cache[0], 0);
 
         if (span != NULL) {
             share_key_block(s, span, key->hash);
-            key->cached--;
-            memmove(key->cache, key->cache + 1, (size_t)key->cached * sizeof(*key->cache));
-            changed(s, key, -1);
+            uncache_first(s, key);
         }
     } else if (key->scan_from <= key->last) {
         key->starved = (struct ordered_node){.major = key->scan_from, .minor = (int64_t)key->hash};
@@ -179,24 +209,45 @@ void share_keys_loaded(struct share_state *s)
     }
 }
 
+/* Forgets the key's deferred records from `end` on. May free the key. */
+static void cut_range(struct share_state *s, struct share_key *key, int64_t end)
+{
+    while (key->cached > 0 && key->cache[key->cached - 1] >= end) {
+        key->cached--;
+    }
+    key->last = end - 1;
+    changed(s, key, 0);
+    if (key->is_starved) {
+        ordered_remove(&s->keys.starved, &key->starved);
+        key->is_starved = false;
+        proceed(s, key);
+    }
+}
+
 void share_keys_truncate(struct share_state *s, int64_t end)
 {
     map_for_each(&s->keys.all, link)
     {
         struct share_key *key = CONTAINER_OF(link, struct share_key, link);
 
-        if (key->last < end) {
-            continue;
+        if (key->last >= end) {
+            cut_range(s, key, end);
         }
-        while (key->cached > 0 && key->cache[key->cached - 1] >= end) {
-            key->cached--;
+    }
+}
+
+void share_keys_give_up(struct share_state *s)
+{
+    map_for_each(&s->keys.all, link)
+    {
+        struct share_key *key = CONTAINER_OF(link, struct share_key, link);
+
+        if (share_stored_pending(s) >= SHARE_PENDING_MAX) {
+            return;
         }
-        key->last = end - 1;
-        changed(s, key, 0);
-        if (key->is_starved) {
-            ordered_remove(&s->keys.starved, &key->starved);
-            key->is_starved = false;
-            proceed(s, key);
+        if (key->deferred > 0 && key->is_marked) {
+            s->has_scheduled = s->schedule_is_outdated = s->wants_save = true;
+            cut_range(s, key, 0);
         }
     }
 }
@@ -230,7 +281,7 @@ bool share_keys_scan_found(struct share_state *s, int64_t from, uint64_t hash, i
 
     /* A key that is further back than the search may have a record that the search did not see. */
     if (key == NULL || key->scan_from < from || offset < key->scan_from || offset > key->last ||
-        key->full_in == s->keys.scan) {
+        key->full_in == s->keys.scan || key->is_marked != offset_set_has(&s->postponed, offset)) {
         return true;
     }
     if (!cache(s, key, offset)) {

@@ -6,6 +6,9 @@
  *     from = share_keys_scan_begin();  share_keys_scan_found() for each record from there on;  share_keys_scan_end()
  *
  * One search fills the caches of all keys that it passes. So a key costs the same memory however many records wait for it.
+ *
+ * While the state may postpone records, a key is marked: its deferred records also have their bit in `postponed`. Its range may
+ * then include records that were delivered under another order, and can be given up at any time.
  */
 #pragma once
 
@@ -27,7 +30,7 @@ struct share_key {
         deferred; /* their number; only for the lag, because the log or the filter may have changed */
     uint64_t full_in; /* the search in which the cache overflowed */
     int cached;
-    bool has_span, is_starved, has_entry;
+    bool has_span, is_starved, is_marked, has_entry;
 };
 
 /* Never 0. It is stored, so it must not change. A collision only makes two keys wait for each other. */
@@ -39,8 +42,12 @@ struct share_key *share_key_find(const struct share_state *s, uint64_t hash);
 struct share_key *share_key_get(struct share_state *s, uint64_t hash);
 /* The span is one record, and now blocks this key, which has no other span. */
 void share_key_block(struct share_state *s, struct share_span *span, uint64_t hash);
-/* The record must wait for the key. Offsets ascend. */
+/* The record must wait for the key. One that is not after the deferred ones becomes available instead. */
 void share_key_defer(struct share_state *s, struct share_key *key, int64_t offset);
+/* Is this postponed record one that its key has deferred? `hash` may be 0. */
+bool share_key_has_deferred(const struct share_state *s, uint64_t hash, int64_t offset);
+/* Hands the deferred records of marked keys to the schedule. It stops when too much is unsaved; call it again after the save. */
+void share_keys_give_up(struct share_state *s);
 /* No deferred record of the key is below this offset. */
 int64_t share_key_first(const struct share_key *key);
 /* Sets the number of deferred records, and keeps the totals right. */

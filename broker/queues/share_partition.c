@@ -9,7 +9,9 @@
 
 #include "base/mem.h"
 #include "broker/queues/share_acquire.h"
+#include "broker/queues/share_keys.h"
 #include "broker/queues/share_leader.h"
+#include "broker/queues/share_schedule.h"
 #include "broker/queues/share_start.h"
 #include "broker/queues/share_stored.h"
 
@@ -64,6 +66,21 @@ static void follow_filter(struct share_partition *sp)
     }
 }
 
+static void follow_order(struct share_partition *sp)
+{
+    const struct partition *p = sp->partition;
+    struct share_state *s = &sp->state;
+
+    lanes_reorder(sp->lanes, share_partition_order(sp));
+    /* Compaction would remove postponed records and leave their bits. */
+    s->may_postpone = s->postponed.count > 0 || ((p->settings.cleanup & CLEANUP_COMPACT) == 0 &&
+                                                 p->core->feature_level >= FEATURE_LEVEL_2);
+    if (s->keys.blocked > 0 && !share_verdict_uses_keys(sp)) {
+        share_keys_give_up(s);
+    }
+    share_schedule_refresh(sp);
+}
+
 void share_partition_refresh(struct share_partition *sp)
 {
     const struct core *c = sp->partition->core;
@@ -91,7 +108,7 @@ void share_partition_refresh(struct share_partition *sp)
     if (sp->state.needs_trim) {
         share_state_trim(&sp->state, log_start);
     }
-    lanes_reorder(sp->lanes, share_partition_order(sp));
+    follow_order(sp);
 }
 
 enum lanes_order share_partition_order(const struct share_partition *sp)
@@ -99,7 +116,7 @@ enum lanes_order share_partition_order(const struct share_partition *sp)
     if (!sp->partition->settings.queue.enabled) {
         return LANES_PLAIN;
     }
-    return sp->settings.key_order || sp->state.keys.blocked > 0 ? LANES_IN_ORDER : LANES_PRIORITY;
+    return sp->settings.key_order || sp->state.keys.unmarked > 0 ? LANES_IN_ORDER : LANES_PRIORITY;
 }
 
 struct share_time share_partition_time(const struct share_partition *sp)
@@ -195,16 +212,15 @@ void share_partition_changed(struct share_partition *sp)
         sp->has_woken = true;
         wake_first(sp->partition->core, &sp->parked);
     }
+    share_schedule_run(sp);
     set_timer(sp);
 }
 
 /* ---- life ---- */
 
-/* The disk or the index has something new. Fetches that wait only for that must hear of it even if there is no record. */
-static void resume(void *context)
+/* Fetches that wait only for the disk must hear of it even if there is no record. */
+void share_partition_resume(struct share_partition *sp)
 {
-    struct share_partition *sp = context;
-
     if (sp->leader->phase != SHARE_LEADER_ACTIVE) {
         return;
     }
@@ -222,6 +238,11 @@ static void resume(void *context)
     }
     share_partition_plan_sweep(sp);
     share_partition_changed(sp);
+}
+
+static void resume(void *context)
+{
+    share_partition_resume(context);
 }
 
 static void read_ended(struct share_reader *r)
@@ -263,7 +284,9 @@ void share_partition_open(struct share_partition *sp, const struct lanes_positio
 
 enum err share_partition_open_scan(struct share_partition *sp, int64_t offset)
 {
-    struct lanes_position position = lanes_position_at(lanes_position(sp->lanes)->order, offset);
+    bool is_plain = lanes_position(sp->lanes)->order == LANES_PLAIN;
+    struct lanes_position position =
+        lanes_position_at(is_plain ? LANES_PLAIN : LANES_IN_ORDER, offset);
 
     lanes_close(sp->scan_lanes);
     sp->scan_lanes = NULL;
@@ -279,6 +302,7 @@ void share_partition_free(struct share_partition *sp)
     share_start_cancel(sp);
     dead_letters_close(sp);
     share_rights_deinit(&sp->rights);
+    share_schedule_close(sp);
     share_reader_close(&sp->reader);
     lanes_close(sp->scan_lanes);
     lanes_close(sp->lanes);
@@ -316,15 +340,19 @@ void share_partition_describe(struct share_partition *sp, struct share_summary *
     struct lanes_backlog backlog =
         lanes_backlog(sp->lanes, partition_high_watermark(sp->partition));
     int64_t lowest = MAX(backlog.lowest_offset, lanes_position(sp->lanes)->floor);
+    struct share_scheduled postponed = share_schedule_count(sp);
+    bool is_known = !backlog.is_unknown && share_schedule_state(sp) == LANES_INDEX_READY;
 
+    backlog.ready += postponed.ready;
     out->start_offset = MAX(MIN(lowest, share_state_lowest(s)), plog_start(sp->partition->log));
-    out->lag = backlog.is_unknown ? -1 : backlog.ready + unfinished(s);
-    out->depth = (struct share_depth){.ready = backlog.ready + s->records[SHARE_RECORD_AVAILABLE],
-                                      .locked = s->records[SHARE_RECORD_LOCKED],
-                                      .waiting = s->records[SHARE_RECORD_WAITING] - s->delayed +
-                                                 s->keys.deferred,
-                                      .scheduled = backlog.scheduled + s->delayed,
-                                      .dead_letters_pending = s->records[SHARE_RECORD_DEAD]};
+    out->lag = is_known ? backlog.ready + postponed.waiting + unfinished(s) : -1;
+    out->depth =
+        (struct share_depth){.ready = backlog.ready + s->records[SHARE_RECORD_AVAILABLE],
+                             .locked = s->records[SHARE_RECORD_LOCKED],
+                             .waiting = s->records[SHARE_RECORD_WAITING] - s->delayed +
+                                        s->keys.deferred + postponed.waiting,
+                             .scheduled = backlog.scheduled + postponed.scheduled + s->delayed,
+                             .dead_letters_pending = s->records[SHARE_RECORD_DEAD]};
     if (out->depth.ready > 0 && sp->oldest_ready_ms > 0) {
         out->depth.oldest_ready_age_ms = MAX(lanes_now_ms(sp->partition) - sp->oldest_ready_ms, 0);
     }
@@ -340,9 +368,11 @@ bool share_partition_is_deeper(struct share_partition *sp, int64_t limit)
     /* Between two measurements, every new record counts as ready. */
     if (sp->backlog_us == 0 || p->core->now_us - sp->backlog_us >= BACKLOG_US) {
         int64_t end = partition_high_watermark(p);
+        struct share_scheduled postponed = share_schedule_count(sp);
 
         sp->backlog_us = p->core->now_us;
-        sp->backlog_base = lanes_backlog(sp->lanes, end).ready - end + sp->taken;
+        sp->backlog_base = lanes_backlog(sp->lanes, end).ready + postponed.ready +
+                           postponed.waiting - end + sp->taken;
     }
     return sp->backlog_base + plog_end(p->log) - sp->taken + unfinished(&sp->state) >= limit;
 }

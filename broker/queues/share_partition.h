@@ -15,6 +15,7 @@
 #include "protocol/record_filter.h"
 
 struct share_leader;
+struct share_schedule;
 
 struct share_partition {
     struct share_leader *leader;
@@ -39,6 +40,8 @@ struct share_partition {
     struct lanes_reader
         *scan_lanes;          /* while a search for the next record of a key waits for the index */
     bool scan_is_interrupted; /* that search waits for the index or the disk */
+    struct share_schedule *schedule; /* NULL: none is needed; share_schedule.c */
+    uint64_t schedule_warned_us;
     struct share_reader reader;
     struct dead_letters dead_letters;
     struct share_rights rights;
@@ -83,6 +86,8 @@ enum err share_partition_open_scan(struct share_partition *sp, int64_t offset);
 void share_partition_refresh(struct share_partition *sp);
 /* Asks for a save, wakes a fetch, writes dead letters and sets the timer, as far as needed. */
 void share_partition_changed(struct share_partition *sp);
+/* The disk, the index or the schedule has something new. Outside an operation. */
+void share_partition_resume(struct share_partition *sp);
 /* Plans a sweep, because the next ready record may be another one now. */
 void share_partition_plan_sweep(struct share_partition *sp);
 /* The same outside an operation. The group is not refreshed before the sweep. */

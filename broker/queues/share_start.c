@@ -1,4 +1,4 @@
-/* broker/queues/share_start.c: share.auto.offset.reset.
+/* broker/queues/share_start.c: share.auto.offset.reset, and resets of the start offset.
  *
  * A search by timestamp cannot be cancelled, so it has its own memory and keeps the partition until it ends.
  */
@@ -14,11 +14,38 @@ struct share_search {
     struct share_partition *group; /* NULL: nobody waits for it any more */
 };
 
-void share_start_at(struct share_partition *sp, int64_t offset)
+struct share_start share_start_after(struct share_partition *old, int64_t offset,
+                                     enum queue_reset reset)
 {
-    struct lanes_position position = lanes_position_at(share_partition_order(sp), offset);
+    const struct share_start plain = {offset, offset};
+
+    if (old == NULL || old->lanes == NULL || !old->partition->settings.queue.enabled) {
+        return plain;
+    }
+    const struct partition *p = old->partition;
+    int64_t end = partition_high_watermark(p);
+    int64_t lowest =
+        MIN(lanes_backlog(old->lanes, end).lowest_offset, share_state_lowest(&old->state));
+
+    /* Keeping them takes a position with priorities, which order per key can follow only from FEATURE_LEVEL_2 on. */
+    if (reset == QUEUE_RESET_DROP || (reset != QUEUE_RESET_KEEP && offset >= end) ||
+        lowest >= MIN(offset, end) ||
+        (old->settings.key_order && p->core->feature_level < FEATURE_LEVEL_2)) {
+        return plain;
+    }
+    return (struct share_start){lowest, MIN(offset, end)};
+}
+
+void share_start_at(struct share_partition *sp, struct share_start start)
+{
+    struct lanes_position position =
+        start.scheduled_from < start.offset
+            ? lanes_position_keeping(start.scheduled_from, start.offset,
+                                     lanes_now_ms(sp->partition))
+            : lanes_position_at(share_partition_order(sp), start.offset);
 
     share_partition_open(sp, &position);
+    share_partition_refresh(sp);
     sp->start_generation = sp->state.generation;
     sp->state.wants_save = true;
 }
@@ -39,7 +66,9 @@ static enum err search_end(struct share_search *search)
     enum err e = find->err == ERR_NOT_FOUND ? OK : find->err;
 
     if (e == OK && search->group != NULL) {
-        share_start_at(search->group, find->err == OK ? find->offset : find->offset_end);
+        int64_t offset = find->err == OK ? find->offset : find->offset_end;
+
+        share_start_at(search->group, (struct share_start){offset, offset});
     }
     search_free(search);
     return e;
@@ -97,9 +126,11 @@ enum err share_start(struct share_partition *sp)
     if (sp->settings.reset == SHARE_RESET_BY_DURATION) {
         return search_start(sp);
     }
-    share_start_at(sp, sp->settings.reset == SHARE_RESET_EARLIEST
-                           ? plog_start(sp->partition->log)
-                           : partition_high_watermark(sp->partition));
+    int64_t offset = sp->settings.reset == SHARE_RESET_EARLIEST
+                         ? plog_start(sp->partition->log)
+                         : partition_high_watermark(sp->partition);
+
+    share_start_at(sp, (struct share_start){offset, offset});
     return OK;
 }
 

@@ -11,7 +11,11 @@
 
 #include <stdio.h>
 
-enum { JITTER_PERCENT = 20, REMOVED_BYTES_MAX = 256 << 20 };
+enum {
+    JITTER_PERCENT = 20,
+    REMOVED_BYTES_MAX = 256 << 20,
+    TRIM_STEP_OFFSETS = 64 * OFFSET_PAGE_OFFSETS
+};
 
 /* Why an attempt ended without success. */
 enum failure { FAILURE_RELEASED, FAILURE_TIMED_OUT, FAILURE_CLOSED };
@@ -121,7 +125,7 @@ void share_state_init(struct share_state *s, const struct share_settings *settin
                       uint64_t seed)
 {
     *s = (struct share_state){.settings = settings, .seed = seed, .generation = 1};
-    s->memory = memory;
+    s->memory = s->postponed.memory = memory;
     buf_init(&s->removed, REMOVED_BYTES_MAX);
 }
 
@@ -131,6 +135,7 @@ void share_state_deinit(struct share_state *s)
         span_free(s, span_by_offset(s->spans.root));
     }
     share_keys_deinit(s);
+    offset_set_deinit(&s->postponed);
     map_deinit(&s->members);
     buf_deinit(&s->removed);
 }
@@ -156,8 +161,9 @@ struct share_span *share_state_after(const struct share_state *s, const struct s
 int64_t share_state_lowest(const struct share_state *s)
 {
     const struct ordered_node *first = ordered_first(&s->spans);
+    int64_t without_span = MIN(share_keys_lowest(s), offset_set_next(&s->postponed, 0));
 
-    return MIN(first == NULL ? INT64_MAX : first->major, share_keys_lowest(s));
+    return MIN(first == NULL ? INT64_MAX : first->major, without_span);
 }
 
 struct share_span *share_state_add(struct share_state *s, int64_t first, int64_t last, int priority)
@@ -167,6 +173,7 @@ struct share_span *share_state_add(struct share_state *s, int64_t first, int64_t
     if (span == NULL) {
         return NULL;
     }
+    ASSERT(first >= 0 && first <= last);
     ASSERT_SLOW(share_state_from(s, first) == NULL ||
                 span_first(share_state_from(s, first)) > last);
     span->by_offset.major = first;
@@ -358,11 +365,25 @@ void share_state_advance(struct share_state *s, struct share_time now, int max)
     }
 }
 
+static void trim_postponed(struct share_state *s, int64_t log_start)
+{
+    for (int64_t first; (first = offset_set_next(&s->postponed, 0)) < log_start;) {
+        if (share_stored_pending(s) >= SHARE_PENDING_MAX) {
+            s->needs_trim = true;
+            return;
+        }
+        s->outcomes[SHARE_REMOVED] += (uint64_t)offset_set_remove(
+            &s->postponed, first, MIN(first + TRIM_STEP_OFFSETS, log_start));
+        s->schedule_is_outdated = s->wants_save = true;
+    }
+}
+
 void share_state_trim(struct share_state *s, int64_t log_start)
 {
     struct share_span *span = share_state_from(s, 0);
 
     s->needs_trim = false;
+    trim_postponed(s, log_start);
     while (span != NULL && span_first(span) < log_start) {
         bool goes = span->state == SHARE_RECORD_AVAILABLE || span->state == SHARE_RECORD_WAITING;
 
@@ -394,7 +415,8 @@ void share_state_truncate(struct share_state *s, int64_t end)
         share_state_finish(s, span);
     }
     share_keys_truncate(s, end);
-    s->wants_save = true;
+    (void)offset_set_remove(&s->postponed, end, INT64_MAX);
+    s->schedule_is_outdated = s->wants_save = true;
 }
 
 void share_state_committed(struct share_state *s, int64_t generation)

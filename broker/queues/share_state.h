@@ -9,6 +9,8 @@
  *               +----- WAITING <-----+  the same, with a back-off
  *                         DEAD <-----+  reject or delivery limit; finished once its dead letter is written
  *
+ * POSTPONED With order per key, a record that the lanes have yielded may have to wait without a span. It then has a bit in
+ *          `postponed`, and is either deferred by its key (share_keys.h) or in the group's schedule (share_schedule.h).
  * SAVING   share_stored.h writes what has changed. Saves are numbered by `generation`. Whatever must not happen before a change
  *          is durable waits for share_state_committed(): the next record of a key, and a dead letter.
  * MEMORY   If an allocation fails, `failed` is set and the operation stops half-way. The owner must then discard the state
@@ -18,7 +20,7 @@
 
 #include "base/hash_map.h"
 #include "base/list.h"
-#include "broker/queues/ordered_set.h"
+#include "broker/queues/offset_set.h"
 #include "broker/queues/share_settings.h"
 #include "schema/errors.h"
 
@@ -112,7 +114,8 @@ struct share_keys {
     struct ordered_set starved; /* their next record must be searched in the log */
     struct list unsaved;
     int64_t blocked, deferred; /* keys with deferred records, and the number of those records */
-    uint64_t scan;             /* number of the current search */
+    int64_t unmarked; /* of those keys, the ones whose records have no bit in `postponed` */
+    uint64_t scan;    /* number of the current search */
 };
 
 struct share_state {
@@ -124,6 +127,11 @@ struct share_state {
     int64_t delayed; /* waiting records that were never delivered */
     struct map members;
     struct share_keys keys;
+    struct offset_set postponed;
+    bool may_postpone;         /* set by the owner; needs FEATURE_LEVEL_2 */
+    bool has_scheduled;        /* some postponed records may not be deferred by their key */
+    bool is_scheduled_stored;  /* as last saved */
+    bool schedule_is_outdated; /* which those are has changed; the owner resets it */
     uint64_t outcomes[SHARE_OUTCOME_COUNT];
 
     struct list unsaved;     /* spans that have changed or have no entry */

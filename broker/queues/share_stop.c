@@ -7,6 +7,7 @@
 #include "broker/queues/share_acquire.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
+#include "broker/queues/share_verdict.h"
 
 #include <stdio.h>
 
@@ -57,6 +58,12 @@ void share_stop_explain(struct share_partition *sp, enum queue_stop stop, char *
                  BYTES_ARG(sp->settings.dead_letter_topic), dead_letters_problem(sp));
     } else if (stop != QUEUE_RUNNING) {
         snprintf(out, size, "%s: %s", queue_stop_info(stop)->what, queue_stop_info(stop)->advice);
+    } else if (sp->lanes != NULL && share_verdict_uses_keys(sp) != sp->settings.key_order) {
+        snprintf(out, size, "--order %s",
+                 sp->settings.key_order
+                     ? "none is still in force, until the scheduled jobs are delivered or the "
+                       "cluster has feature level 2 and the topic weir.queue=true"
+                     : "key is still in force, until no job waits for its key");
     } else if (share_rights_lack_owner(sp)) {
         share_rights_explain(sp, SHARE_ALLOWED, out, size);
     } else {

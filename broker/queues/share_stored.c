@@ -4,7 +4,10 @@
  *            first offset minus that of the previous span, span
  *     span   records - 1, flags (state + 4 * cause + 16 * priority), delivery count, [end of the wait,] key hash or 0,
  *            length and bytes of the history
- *     key    lowest deferred offset, highest minus lowest, number of deferred records
+ *     key    lowest deferred offset, highest minus lowest, number of deferred records, [1 if it is marked]
+ *
+ * The pages of postponed records are those of offset_set.c. The entry SHARE_ENTRY_SCHEDULED holds a 1, and exists while
+ * has_scheduled is set. Without it, a new leader need not read the postponed records.
  *
  * Most spans are acknowledged within a save or two. The newest ones are therefore part of the head, so that a busy group rewrites
  * one entry instead of adding and removing one for each fetch.
@@ -85,12 +88,13 @@ static void save_keys(struct share_state *s, const struct share_output *out)
     while (!list_empty(&s->keys.unsaved)) {
         struct share_key *key =
             CONTAINER_OF(list_take(&s->keys.unsaved), struct share_key, unsaved);
-        uint8_t value[3 * NUMBER_BYTES_MAX], *to = value;
+        uint8_t value[4 * NUMBER_BYTES_MAX], *to = value;
 
         if (key->deferred > 0) {
             to = varlong_put(to, share_key_first(key));
             to = varlong_put(to, key->last - share_key_first(key));
             to = varlong_put(to, key->deferred);
+            to = key->is_marked ? varlong_put(to, 1) : to;
             out->put(out->context, SHARE_ENTRY_KEYS | key->hash,
                      (struct bytes){value, (size_t)(to - value)});
         } else if (key->has_entry) {
@@ -98,6 +102,31 @@ static void save_keys(struct share_state *s, const struct share_output *out)
         }
         key->has_entry = key->deferred > 0;
     }
+}
+
+static void store_page(const void *context, int64_t page, struct bytes value)
+{
+    const struct share_output *out = context;
+
+    if (value.len > 0) {
+        out->put(out->context, SHARE_ENTRY_POSTPONED + (uint64_t)page, value);
+    } else {
+        out->remove(out->context, SHARE_ENTRY_POSTPONED + (uint64_t)page);
+    }
+}
+
+static void save_postponed(struct share_state *s, const struct share_output *out)
+{
+    uint8_t one[NUMBER_BYTES_MAX];
+
+    offset_set_save(&s->postponed, store_page, out);
+    if (s->has_scheduled && !s->is_scheduled_stored) {
+        out->put(out->context, SHARE_ENTRY_SCHEDULED,
+                 (struct bytes){one, (size_t)(varlong_put(one, 1) - one)});
+    } else if (!s->has_scheduled && s->is_scheduled_stored) {
+        out->remove(out->context, SHARE_ENTRY_SCHEDULED);
+    }
+    s->is_scheduled_stored = s->has_scheduled;
 }
 
 int64_t share_stored_save(struct share_state *s, const struct share_head *head,
@@ -119,6 +148,7 @@ int64_t share_stored_save(struct share_state *s, const struct share_head *head,
     to = put_bytes(to, head->position);
     to = save_spans(s, to, out);
     save_keys(s, out);
+    save_postponed(s, out);
     out->put(out->context, SHARE_ENTRY_HEAD, (struct bytes){value, (size_t)(to - value)});
     s->wants_save = false;
     return s->generation++;
@@ -126,7 +156,8 @@ int64_t share_stored_save(struct share_state *s, const struct share_head *head,
 
 size_t share_stored_pending(const struct share_state *s)
 {
-    return s->unsaved.len + s->keys.unsaved.len + s->removed.len / sizeof(uint64_t);
+    return s->unsaved.len + s->keys.unsaved.len + s->postponed.unsaved.len +
+           s->removed.len / sizeof(uint64_t);
 }
 
 void share_stored_remove(struct share_state *s, uint64_t key)
@@ -222,9 +253,11 @@ static void load_key(struct share_state *s, struct input *in, uint64_t hash)
 {
     int64_t first = take(in, 0, NUMBER_MAX), last = first + take(in, 0, NUMBER_MAX - first);
     int64_t deferred = take(in, 1, NUMBER_MAX);
+    bool is_marked = in->bytes.at < in->bytes.end && take(in, 1, 1) == 1;
     struct share_key *key = in->is_bad ? NULL : share_key_get(s, hash);
 
     if (key != NULL) {
+        key->is_marked = is_marked;
         key->scan_from = first;
         key->last = last;
         key->has_entry = true;
@@ -241,6 +274,14 @@ enum err share_stored_load(struct share_state *s, uint64_t key, struct bytes val
         load_head(s, &in, head);
     } else if (key > SHARE_ENTRY_KEYS && key < SHARE_ENTRY_HEAD) {
         load_key(s, &in, key - SHARE_ENTRY_KEYS);
+    } else if (key == SHARE_ENTRY_SCHEDULED) {
+        s->has_scheduled = s->is_scheduled_stored = take(&in, 1, 1) == 1;
+    } else if (key >= SHARE_ENTRY_POSTPONED && key < SHARE_ENTRY_KEYS) {
+        enum err e = offset_set_load(&s->postponed, (int64_t)(key - SHARE_ENTRY_POSTPONED), value);
+
+        s->failed = s->failed || e == ERR_NOMEM;
+        in.is_bad = e != OK;
+        in.bytes.at = in.bytes.end;
     } else if (key <= (uint64_t)NUMBER_MAX) {
         struct share_span *span = load_span(s, &in, (int64_t)key);
 

@@ -6,9 +6,11 @@
 
 #include "broker/queues/share_state.h"
 
-/* Keys below SHARE_ENTRY_KEYS are the first offsets of spans. */
-#define SHARE_ENTRY_KEYS (UINT64_C(2) << 62) /* plus the hash of a record key */
-#define SHARE_ENTRY_HEAD (UINT64_C(3) << 62)
+/* Lower keys are the first offsets of spans. The first two kinds need FEATURE_LEVEL_2. */
+#define SHARE_ENTRY_SCHEDULED ((UINT64_C(1) << 62) + 1)
+#define SHARE_ENTRY_POSTPONED ((UINT64_C(1) << 62) + 2) /* plus the number of a page */
+#define SHARE_ENTRY_KEYS      (UINT64_C(2) << 62)       /* plus the hash of a record key */
+#define SHARE_ENTRY_HEAD      (UINT64_C(3) << 62)
 
 enum { SHARE_POSITION_BYTES_MAX = 512, SHARE_HEAD_SPANS_MAX = 128 };
 

@@ -12,8 +12,7 @@ enum { PARSE_WEIGHT = 16, BYTE_PAIRS_PER_WORK = 1024 };
 bool share_verdict_uses_keys(const struct share_partition *sp)
 {
     /* Deferred records are known by a range of offsets, so the lanes must yield offsets in order. */
-    return (sp->settings.key_order || sp->state.keys.blocked > 0) &&
-           lanes_position(sp->lanes)->order != LANES_PRIORITY;
+    return (sp->settings.key_order || sp->state.keys.unmarked > 0) && lanes_ascend(sp->lanes);
 }
 
 bool share_verdict_is_needed(const struct share_partition *sp)
@@ -51,6 +50,7 @@ struct share_verdict share_verdict_of(const struct share_partition *sp,
         !is_for_group(sp, &record->record, &headers)) {
         return (struct share_verdict){.action = SHARE_FILTER};
     }
+    v.due_ms = headers.due_ms;
     v.ready_ms = headers.due_ms > 0 ? MAX(v.ready_ms, headers.due_ms) : v.ready_ms;
     v.expires_ms = headers.expires_ms > 0 ? headers.expires_ms : INT64_MAX;
     if (sp->settings.ttl_ms > 0 && v.ready_ms >= 0 &&

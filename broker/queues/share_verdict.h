@@ -9,6 +9,7 @@ enum share_action {
     SHARE_FILTER, /* the record is not for this group */
     SHARE_DEFER,  /* an earlier record of its key is unfinished */
     SHARE_DELAY,
+    SHARE_POSTPONE, /* only share_schedule_wants() says so */
     SHARE_EXPIRE,
 };
 
@@ -16,6 +17,7 @@ struct share_verdict {
     enum share_action action;
     uint64_t key_hash;  /* 0: it is not ordered by key */
     int64_t ready_ms;   /* its timestamp or due time, whichever is later; negative: unknown */
+    int64_t due_ms;     /* 0: it has none */
     int64_t expires_ms; /* INT64_MAX: never */
 };
 

@@ -11,6 +11,7 @@ import time
 
 from ask import GROUP, PATIENCE_S, TOPIC, Client, Refused, patiently
 from batch import batch, record
+from cli import rows, until, weir
 from node import Node, Tests
 from share_protocol_test import ACCEPT, Member, ack, acquired, eventually, parts
 
@@ -150,11 +151,24 @@ def duplicates_are_skipped_after_a_crash_too(node):
         assert sum(1 for _ in client.batches("once", 0)) == 5
 
 
+def only_a_purge_drops_scheduled_jobs(node):
+    def scheduled(queue):
+        return rows(node.at, "share", "status", queue)[0]["scheduled"]
+
+    for order in "none", "key":
+        weir(node.at, "share", "create", order, order, "--order", order)
+        weir(node.at, "produce", order, "tomorrow", "-k", "k", "--delay", "1d")
+        weir(node.at, "produce", order, "today")
+        for position, left in ("1", 1), (f"@{now_ms() + DAY_MS}", 1), ("end", 0):
+            weir(node.at, "group", "seek", order, "--to", position, "--yes", folder=node.data)
+            until(lambda queue=order, count=left: scheduled(queue) == count, f"{left} scheduled jobs after --to {position}")
+
+
 def main():
     tests = Tests()
     for test in (invalid_headers_and_settings_are_refused_by_name, the_state_topic_keeps_its_number_of_partitions,
                  a_high_priority_overtakes_the_backlog, delayed_records_cost_no_memory_and_hold_nothing_up,
-                 duplicates_are_skipped_after_a_crash_too):
+                 duplicates_are_skipped_after_a_crash_too, only_a_purge_drops_scheduled_jobs):
         with Node() as node:
             tests.test(test, node)
     tests.end()

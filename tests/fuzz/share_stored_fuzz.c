@@ -31,7 +31,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     share_state_init(&state, &settings, &memory, 1);
     share_state_init(&again, &settings, &memory, 2);
     for (struct bytes rest = {data, size}; e == OK && rest.len >= 3;) {
-        uint64_t keys[] = {rest.at[1], SHARE_ENTRY_KEYS | rest.at[1], SHARE_ENTRY_HEAD};
+        uint64_t keys[] = {rest.at[1], SHARE_ENTRY_KEYS | rest.at[1], SHARE_ENTRY_HEAD,
+                           SHARE_ENTRY_SCHEDULED, SHARE_ENTRY_POSTPONED + rest.at[1]};
         struct bytes value = bytes_slice(rest, 3, rest.at[2]);
 
         e = share_stored_load(&state, keys[rest.at[0] % COUNT_OF(keys)], value, &head);
@@ -39,6 +40,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     if (e == OK) {
         share_stored_loaded(&state);
+        share_state_trim(&state, OFFSET_PAGE_OFFSETS / 2);
         share_state_advance(&state, (struct share_time){0}, 100);
         (void)share_stored_save(&state, &head, &(struct share_output){put, ignore, &again});
     }

@@ -5,6 +5,8 @@
 #include "tests/sim/invariants.h"
 
 #include "broker/partition/partition.h"
+#include "broker/queues/lanes.h"
+#include "broker/queues/share_check.h"
 #include "broker/replica/replica_id.h"
 #include "storage/storage_internal.h"
 #include "tests/sim/scenario.h"
@@ -36,6 +38,15 @@ static void check_offsets(const struct partition *p, uint32_t term, struct shown
         shown->term = term;
         shown->last_stable = stable;
     }
+}
+
+static void check_queue(const struct partition *p)
+{
+    const char *why = lanes_check(p);
+
+    why = why != NULL ? why : share_check(p);
+    SCENARIO_CHECK(why == NULL, "partition %d of %.*s: %s", p->key.partition, BYTES_ARG(p->topic),
+                   why);
 }
 
 static void note_nodes(const struct partition *p, struct shown *shown)
@@ -86,6 +97,7 @@ void invariants_of_replica(const struct raft_group *g, struct shown *shown)
     if (p == NULL || p->replica.group != g) {
         return;
     }
+    check_queue(p);
     note_nodes(p, shown);
     if (g->serving) {
         check_offsets(p, g->term, shown);

@@ -4,7 +4,8 @@
  *          has at most one configuration that is not. Log start <= last stable offset <= high watermark <= log end, and the
  *          last stable offset of a leader never goes back. No mark of a log lies behind its end, no durable ticket behind the
  *          last one given out. The journal and the jobs of a store keep their bounds. The newest leader has no voter on a node
- *          that the newest metadata have taken the partition from: that node deletes its log. A violation ends the seed.
+ *          that the newest metadata have taken the partition from: that node deletes its log. A queue's index, its readers and
+ *          its share groups keep their invariants (broker/queues/lanes_check.c, share_check.c). A violation ends the seed.
  */
 #pragma once
 

@@ -84,6 +84,31 @@ SCENARIO(lanes_and_queue_state_survive_a_nemesis, SIM_FEW_SEEDS)
     lanes_stage_end(&s);
 }
 
+/* The reader skips records in many blocks, and is then so late that they are due in all of them. */
+SCENARIO(lanes_survive_a_nemesis_in_passes_and_while_their_order_changes, SIM_FEW_SEEDS)
+{
+    const struct sim_profile profile = *sim_profile_of(run->sim);
+    struct lanes_stage s = stage_of(run, run->seed % 3 == 0 ? 1 : 3);
+
+    s.order = LANES_PRIORITY;
+    s.delay_ms_max = 30000;
+    s.has_short_segments = true;
+    lanes_stage_begin(&s, DEDUP);
+    lanes_stage_run_for(&s, 6ULL * SECOND_US);
+    sim_run_for(run->sim, 12ULL * SECOND_US);
+    lanes_stage_run_for(&s, SECOND_US / 10);
+    s.reorders = run->seed % 2 == 0;
+    s.deletes = run->seed % 4 == 1;
+    sim_profile_set(run->sim, &profile);
+    struct nemesis *nemesis = cluster_stage_nemesis(&s.cluster, SECOND_US / 4, SECOND_US);
+    lanes_stage_run_for(&s, 5ULL * SECOND_US);
+    nemesis_calm(nemesis);
+    nemesis_free(nemesis);
+    (void)lanes_stage_finish(&s);
+    SCENARIO_CHECK(s.pass_runs > 0 || run->seed > 2, "no pass was made");
+    lanes_stage_end(&s);
+}
+
 static bool is_there(const struct lanes_stage *s, const char *topic)
 {
     for (int i = 0; i < s->cluster.count; i++) {

@@ -283,16 +283,18 @@ static void take_run(struct lanes_user *u, const struct lanes_run *run, int64_t 
 {
     const struct lanes_stage *s = u->stage;
     int64_t count = (int64_t)sim_random_range(s->random, 1, (uint64_t)run->count);
+    bool ascends = lanes_ascend(u->reader);
 
+    u->stage->pass_runs += run->ascends;
     for (int64_t offset = run->offset; offset < run->offset + count; offset++) {
         int64_t early_ms = lanes_stage_due_ms(s, offset) - now_ms;
 
         SCENARIO_CHECK(!is_taken(u, offset), "offset %" PRId64 " was yielded twice", offset);
         SCENARIO_CHECK(!is_duplicate(s, offset) || is_doubtful(s, offset),
                        "the duplicate at %" PRId64 " was yielded", offset);
-        SCENARIO_CHECK(s->order != LANES_PRIORITY || run->priority == priority_at(s, offset),
+        SCENARIO_CHECK(ascends || run->priority == priority_at(s, offset),
                        "offset %" PRId64 " is in the wrong lane", offset);
-        SCENARIO_CHECK(s->order != LANES_PRIORITY || early_ms <= 0 || early_ms > SKEW_MS,
+        SCENARIO_CHECK(ascends || early_ms <= 0 || early_ms > SKEW_MS,
                        "offset %" PRId64 " was yielded %" PRId64 " ms early", offset, early_ms);
         u->model.taken[offset / 64] |= UINT64_C(1) << (offset % 64);
     }
@@ -303,28 +305,42 @@ static void take_run(struct lanes_user *u, const struct lanes_run *run, int64_t 
     }
 }
 
+/* Does this skipped record come after a run that became due? */
+static bool is_later(const struct lanes_stage *s, const struct lane_position *at, int64_t offset,
+                     const struct lanes_run *run)
+{
+    int64_t due_ms = lanes_stage_due_ms(s, offset);
+
+    return run->ascends ? offset >= run->offset || due_ms >= at->pass_ms
+                        : due_ms >= lanes_stage_due_ms(s, run->offset);
+}
+
 /* Nothing that is ready was passed over. `run` NULL: the reader has found nothing. */
 static void check_choice(const struct lanes_user *u, const struct lanes_run *run, int64_t now_ms)
 {
     const struct lanes_stage *s = u->stage;
     const struct lanes_position *position = lanes_position(u->reader);
 
-    for (int64_t offset = 0; s->order == LANES_PRIORITY && offset < s->record_count; offset++) {
+    for (int64_t offset = 0; lanes_ascend(u->reader) && run != NULL && offset < run->offset;
+         offset++) {
+        SCENARIO_CHECK(!is_owed(u, offset), "offset %" PRId64 " is passed over", offset);
+    }
+    for (int64_t offset = 0; !lanes_ascend(u->reader) && offset < s->record_count; offset++) {
         int priority = is_owed(u, offset) ? priority_at(s, offset) : -1;
 
         if (priority < 0 || lanes_stage_due_ms(s, offset) > now_ms) {
             continue;
         }
         const struct lane_position *at = &position->lanes[priority];
-        if (offset >= at->offset &&
-            (offset >= replica_promised(&u->partition->replica) || at->due_ms > now_ms)) {
+        if (at->pass_ms > now_ms + 1 ||
+            (offset >= at->offset &&
+             (offset >= replica_promised(&u->partition->replica) || at->due_ms > now_ms))) {
             continue; /* not indexed yet, or the lane waits for the clock */
         }
         SCENARIO_CHECK(run != NULL && priority <= run->priority,
                        "offset %" PRId64 " is passed over", offset);
         SCENARIO_CHECK(priority < run->priority || offset >= at->offset ||
-                           (run->became_due &&
-                            lanes_stage_due_ms(s, offset) >= lanes_stage_due_ms(s, run->offset)),
+                           (run->became_due && is_later(s, at, offset, run)),
                        "offset %" PRId64 " was due earlier", offset);
     }
 }
@@ -356,6 +372,10 @@ static bool take_some(struct lanes_user *u)
     struct lanes_run run;
     enum err e = OK;
 
+    if (s->reorders) {
+        lanes_reorder(u->reader,
+                      sim_random_below(s->random, 8) == 0 ? LANES_IN_ORDER : LANES_PRIORITY);
+    }
     for (uint64_t n = sim_random_range(s->random, 1, 80); n > 0 && e == OK; n--) {
         e = lanes_peek(u->reader, end, &run);
         if (checks && e != ERR_AGAIN && (n == 1 || e != OK)) {
@@ -462,15 +482,20 @@ struct lanes_user *lanes_stage_finish(struct lanes_stage *s)
 
 void lanes_stage_begin(struct lanes_stage *s, const char *name, const char *value)
 {
-    static const char *const settings[] = {"share.coordinator.state.topic.num.partitions", "1",
-                                           "log.retention.check.interval.ms", "500", NULL};
+    static const char *const settings[] = {"log.roll.ms",
+                                           "100",
+                                           "share.coordinator.state.topic.num.partitions",
+                                           "1",
+                                           "log.retention.check.interval.ms",
+                                           "500",
+                                           NULL};
     struct script_topic topic = {.name = LANES_TOPIC,
                                  .partitions = 1,
                                  .brokers = {0, 1, 2},
                                  .replicas = s->replicas != 0 ? s->replicas : s->cluster.count,
                                  .settings = {"weir.queue", "true", name, value}};
 
-    s->cluster.settings = settings;
+    s->cluster.settings = s->has_short_segments ? settings : settings + 2;
     s->client = script_client_begin(&s->cluster);
     s->random = s->cluster.random;
     s->confirmed_sums = sim_alloc(LANES_VERSIONS_MAX * sizeof(*s->confirmed_sums));

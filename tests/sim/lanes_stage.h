@@ -53,11 +53,13 @@ struct lanes_stage {
     int64_t delay_ms_max; /* counted from lanes_stage_begin() */
     enum lanes_order order;
     bool takes, deletes, loses_records;
-    bool stays_open; /* else it closes and opens again now and then */
+    bool reorders;           /* the reader changes between PRIORITY and IN ORDER */
+    bool has_short_segments; /* and so many blocks */
+    bool stays_open;         /* else it closes and opens again now and then */
 
     struct script_client *client;
     struct sim_random *random;
-    int64_t begin_ms, confirmed_version, deleted_to;
+    int64_t begin_ms, confirmed_version, deleted_to, pass_runs;
     uint64_t *confirmed_sums;
     struct lanes_user *users; /* by broker */
 };

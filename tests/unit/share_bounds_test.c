@@ -103,7 +103,7 @@ TEST(share_key_order_applies_to_a_backlog_without_priorities_at_once)
     }
 }
 
-TEST(share_key_order_waits_rather_than_repeat_a_record_of_high_priority)
+TEST(share_key_order_applies_at_once_and_repeats_no_record_of_high_priority)
 {
     struct trio t = {.count = 1, .arena = arena};
 
@@ -113,7 +113,7 @@ TEST(share_key_order_waits_rather_than_repeat_a_record_of_high_priority)
     stage_produce(&t, (struct stage_batch){.count = 2, .key = "k"});
     CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 5000), 2);
     stage_configure(&t, RESOURCE_GROUP, GROUP, PAIRS("weir.share.order", "key"));
-    CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 5000), 0, 1, 3, 4);
+    CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 5000), 0, 1, 3);
     trio_free(&t);
 }
 

@@ -4,6 +4,7 @@
  */
 #include "tools/admin/share_group.h"
 
+#include "protocol/queue_reset.h"
 #include "schema/alter_share_group_offsets.h"
 #include "schema/delete_share_group_offsets.h"
 #include "tools/admin/configs.h"
@@ -230,7 +231,9 @@ static struct alter_share_group_offsets_request_topics targets_of(struct arena *
 enum err share_plan_alter(struct cli *c, struct group_plan *p)
 {
     struct alter_share_group_offsets_request rq = {.group_id = p->group,
-                                                   .topics = targets_of(c->arena, p)};
+                                                   .topics = targets_of(c->arena, p),
+                                                   .weir_scheduled = p->purges ? QUEUE_RESET_DROP
+                                                                               : QUEUE_RESET_KEEP};
     struct alter_share_group_offsets_response rs;
     struct client_call call = {.broker = p->coordinator,
                                .api = API_ALTER_SHARE_GROUP_OFFSETS,

@@ -313,6 +313,9 @@ static int go(struct seek *s)
             "a share group also forgets its delivery counts, and which later records it has "
             "finished; --undo cannot restore those\n",
             cli_err(s->cli));
+        (void)fputs(s->plan.purges ? "scheduled jobs are dropped too\n"
+                                   : "jobs that are not due yet stay scheduled\n",
+                    cli_err(s->cli));
     }
     exit = cli_confirm(s->cli, "Reset the group's offsets");
     return exit == CLI_OK ? apply(s) : exit;
@@ -353,6 +356,7 @@ static int find(struct seek *s)
                               &s->view);
 
     s->plan.group = s->group;
+    s->plan.purges = cli_has(s->cli, CLI_OPT_TO) && s->to.kind == CLI_POSITION_END;
     if (exit == CLI_NOT_FOUND && may_be_new) {
         enum err e = group_find_coordinator(s->cli, s->group, &s->plan.coordinator);
         return e == OK ? CLI_OK : cli_fail_err(s->cli, e, "seek");

@@ -46,6 +46,7 @@ struct share_work {
     struct share_work_item *items;
     int32_t count;
     int32_t state_epoch;    /* a partition with a higher one ignores a start offset or a deletion */
+    int8_t scheduled;       /* of a reset: enum queue_reset */
     bool deletes_group;     /* after DELETE */
     uint64_t token;         /* identifies the change in step 3; 0: there is no step 3 */
     enum kafka_error error; /* for the whole group */

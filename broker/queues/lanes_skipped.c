@@ -1,0 +1,354 @@
+/* broker/queues/lanes_skipped.c: the delayed records that a lane has skipped, and the order in which they are yielded.
+ *
+ * BOUNDS   For each block with skipped records the lane knows a lower bound of their keys. It looks into a block only when that
+ *          bound is due, so records that are due next week cost 32 bytes per block and no I/O.
+ * PASSES   Records are yielded by due time while the due ones lie in a few blocks. With more, that order would read a block of the
+ *          index and a batch of the log for every record. The lane then makes a pass: it yields all that are due at that moment in
+ *          offset order, which reads each block and batch once. The further a group falls behind, the less a record costs.
+ */
+#include "broker/queues/lanes_internal.h"
+
+enum { DUE_BLOCKS_MAX = 4 }; /* without a pass; half of the details that the index caches */
+
+const struct lane_block *lanes_block_of(const struct lane_table *t, const struct skipped *s)
+{
+    size_t i = lane_table_find(t, s->block);
+
+    return i < lane_table_count(t) && lane_table_at(t, i)->summary.first == s->block
+               ? lane_table_at(t, i)
+               : NULL;
+}
+
+enum err skipped_add(struct lane_state *l, struct skipped more)
+{
+    struct skipped *last = skipped_count(l) == 0 ? NULL : skipped_at(l, skipped_count(l) - 1);
+
+    if (last != NULL && last->block == more.block) {
+        last->next = lane_key_less(more.next, last->next) ? more.next : last->next;
+        last->count += more.count;
+    } else {
+        TRY(buf_add(&l->skipped, (struct bytes){(const uint8_t *)&more, sizeof(more)}));
+    }
+    l->next_due_ms = MIN(l->next_due_ms, more.next.due_ms);
+    return OK;
+}
+
+static void skipped_remove(struct lane_state *l, size_t i)
+{
+    l->skipped.len -= sizeof(struct skipped);
+    memmove(skipped_at(l, i), skipped_at(l, i + 1), l->skipped.len - i * sizeof(struct skipped));
+}
+
+/* The number of the first entry whose block does not begin before `block`. */
+static size_t skipped_find(const struct lane_state *l, int64_t block)
+{
+    size_t low = 0, high = skipped_count(l);
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (skipped_at(l, middle)->block < block) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+enum err skipped_build(struct lanes_reader *r, const struct lane_table *t, int lane)
+{
+    const struct lane_position *at = &r->position.lanes[lane];
+    const int64_t floor = lanes_floor(r);
+    struct lane_state *l = &r->lanes[lane];
+
+    buf_reset(&l->skipped);
+    l->next_due_ms = INT64_MAX;
+    for (size_t i = lane_table_find(t, floor); i < lane_table_count(t); i++) {
+        const struct lane_summary *s = &lane_table_at(t, i)->summary;
+
+        if (MAX(s->first, floor) >= at->offset) {
+            break;
+        }
+        if (lane_timed(r, lane, s) > 0 &&
+            !lane_key_less((struct lane_key){s->due_max, s->end - 1}, lane_point(at))) {
+            bool whole = s->first >= floor && s->end <= at->offset && s->due_min > at->due_ms &&
+                         (s->first >= at->pass_offset || s->due_min >= at->pass_ms);
+            const struct skipped all = {s->first, {whole ? s->due_min : 0, 0}, s->timed[lane]};
+
+            TRY(skipped_add(l, all));
+            r->has_uncounted = r->has_uncounted || !whole;
+        }
+    }
+    return OK;
+}
+
+/* ---- records that became due ---- */
+
+static bool is_skipped(const struct look *k, const struct lane_detail *d, int64_t floor,
+                       uint32_t place)
+{
+    int64_t offset = lane_ordered(d, place);
+
+    return offset >= floor && offset < k->at->offset && lane_owes(k->at, lane_key_at(d, offset));
+}
+
+/* Makes `s` exact, and returns the place of its first record in the block's order. */
+static uint32_t look_into(const struct look *k, const struct lane_detail *d, struct skipped *s)
+{
+    const int64_t floor = lanes_floor(k->reader);
+    uint32_t first = lane_detail_search(d, k->lane, lane_point(k->at));
+    uint32_t end = lane_detail_search(d, k->lane + 1, (struct lane_key){0, 0});
+
+    while (first < end && !is_skipped(k, d, floor, first)) {
+        first++;
+    }
+    s->count = (int32_t)(end - first);
+    if (d->first < floor || d->first + d->count > k->at->offset || d->first < k->at->pass_offset) {
+        for (uint32_t i = first; i < end; i++) {
+            s->count -= !is_skipped(k, d, floor, i);
+        }
+    }
+    if (s->count > 0) {
+        s->next = lane_key_at(d, lane_ordered(d, first));
+    }
+    return first;
+}
+
+/* The block with the lowest bound; *rival is the lowest bound of the others. There is at least one. */
+static size_t find_earliest(const struct lane_state *l, struct lane_key *rival)
+{
+    size_t best = 0;
+
+    *rival = (struct lane_key){INT64_MAX, INT64_MAX};
+    for (size_t i = 1; i < skipped_count(l); i++) {
+        struct lane_key key = skipped_at(l, i)->next;
+
+        if (!lane_key_less(key, *rival)) {
+            continue;
+        }
+        if (lane_key_less(key, skipped_at(l, best)->next)) {
+            *rival = skipped_at(l, best)->next;
+            best = i;
+        } else {
+            *rival = key;
+        }
+    }
+    return best;
+}
+
+/* From `place` on, while the records follow each other both in offset and in time. */
+static void due_run(const struct look *k, const struct lane_detail *d, uint32_t place,
+                    struct lane_key rival)
+{
+    struct lanes_run *run = k->out;
+
+    *run = (struct lanes_run){
+        .offset = lane_ordered(d, place), .priority = k->lane, .became_due = true};
+    k->reader->run_block = d->first;
+    for (; place < d->timed_count && run->count < LANES_DUE_RUN_MAX; place++) {
+        struct lane_key key = lane_key_at(d, lane_ordered(d, place));
+
+        if (key.offset != run->offset + run->count || key.offset >= k->at->offset ||
+            lane_at(d, key.offset) != k->lane || key.due_ms > k->now_ms ||
+            lane_key_less(rival, key)) {
+            break;
+        }
+        k->reader->run_due_ms[run->count++] = key.due_ms;
+    }
+}
+
+static bool needs_pass(const struct look *k)
+{
+    int due_blocks = 0;
+
+    if (k->reader->partition->core->feature_level < FEATURE_LEVEL_2 || k->at->due_ms > k->now_ms) {
+        return false;
+    }
+    for (size_t i = 0; i < skipped_count(k->state) && due_blocks <= DUE_BLOCKS_MAX; i++) {
+        int64_t due_ms = skipped_at(k->state, i)->next.due_ms;
+
+        due_blocks += due_ms != 0 && due_ms <= k->now_ms;
+    }
+    return due_blocks > DUE_BLOCKS_MAX;
+}
+
+/* ERR_NOT_FOUND also if it has begun a pass. */
+static enum err peek_earliest(const struct look *k)
+{
+    struct lane_state *l = k->state;
+
+    while (l->next_due_ms <= k->now_ms) {
+        if (skipped_count(l) == 0) {
+            l->next_due_ms = INT64_MAX;
+            break;
+        }
+        struct lane_key rival;
+        size_t i = find_earliest(l, &rival);
+        struct skipped *s = skipped_at(l, i);
+
+        l->next_due_ms = s->next.due_ms;
+        if (s->next.due_ms > k->now_ms) {
+            break;
+        }
+        if (needs_pass(k)) {
+            k->at->pass_ms = k->now_ms + 1;
+            k->at->pass_offset = 0;
+            break;
+        }
+        const struct lane_block *b = lanes_block_of(k->table, s);
+        const struct lane_detail *d = b == NULL ? NULL : lane_index_detail(k->reader->index, b);
+        if (b != NULL && d == NULL) {
+            return ERR_AGAIN;
+        }
+        uint32_t place = d == NULL ? 0 : look_into(k, d, s);
+        if (d == NULL || s->count == 0) {
+            skipped_remove(l, i);
+        } else if (s->next.due_ms <= k->now_ms && !lane_key_less(rival, s->next)) {
+            due_run(k, d, place, rival);
+            return OK;
+        }
+    }
+    return ERR_NOT_FOUND;
+}
+
+/* ---- passes ---- */
+
+static bool is_in_pass(const struct look *k, const struct lane_detail *d, int64_t offset)
+{
+    struct lane_key key = lane_key_at(d, offset);
+
+    return key.due_ms < k->at->pass_ms && lane_at(d, offset) == k->lane && lane_owes(k->at, key);
+}
+
+/* False: the pass has nothing more in this block, and has moved past it. */
+static bool pass_run(const struct look *k, const struct lane_detail *d)
+{
+    int64_t first = MAX(MAX(k->at->pass_offset, d->first), lanes_floor(k->reader));
+    int64_t end = MIN(d->first + d->count, k->at->offset), count = 0;
+
+    while (first < end && !is_in_pass(k, d, first)) {
+        first++;
+    }
+    while (first + count < end && count < LANES_RUN_MAX && is_in_pass(k, d, first + count)) {
+        count++;
+    }
+    k->at->pass_offset = MAX(k->at->pass_offset, MIN(first, end));
+    if (count > 0) {
+        *k->out = (struct lanes_run){.offset = first,
+                                     .count = count,
+                                     .priority = k->lane,
+                                     .became_due = true,
+                                     .ascends = true};
+        k->reader->run_block = d->first;
+    }
+    return count > 0;
+}
+
+/* ERR_NOT_FOUND: the pass has ended. */
+static enum err peek_pass(const struct look *k)
+{
+    struct lane_state *l = k->state;
+    /* A block whose last record was just taken still has to be counted. */
+    size_t block = lane_table_find(k->table, k->at->pass_offset - 1);
+    size_t i = block == lane_table_count(k->table)
+                   ? skipped_count(l)
+                   : skipped_find(l, lane_table_at(k->table, block)->summary.first);
+
+    while (i < skipped_count(l)) {
+        struct skipped *s = skipped_at(l, i);
+
+        if (s->next.due_ms >= k->at->pass_ms) {
+            i++;
+            continue;
+        }
+        const struct lane_block *b = lanes_block_of(k->table, s);
+        const struct lane_detail *d = b == NULL ? NULL : lane_index_detail(k->reader->index, b);
+        if (b != NULL && d == NULL) {
+            return ERR_AGAIN;
+        }
+        if (d != NULL && pass_run(k, d)) {
+            return OK;
+        }
+        if (d != NULL) {
+            (void)look_into(k, d, s);
+        }
+        if (d == NULL || s->count == 0) {
+            skipped_remove(l, i);
+        } else {
+            i++;
+        }
+    }
+    *k->at = (struct lane_position){.offset = k->at->offset, .due_ms = k->at->pass_ms};
+    return ERR_NOT_FOUND;
+}
+
+/* ---- the reader's side ---- */
+
+enum err skipped_peek(const struct look *k)
+{
+    /* A pass ends with nothing due before pass_ms, so at most one more follows it here. */
+    for (;;) {
+        int64_t early_ms = k->at->pass_ms - 1 - k->now_ms;
+
+        if (k->at->pass_ms != 0 && early_ms > 0 && early_ms <= LANES_SKEW_MS_MAX) {
+            k->out->next_due_ms = MIN(k->out->next_due_ms, k->at->pass_ms - 1);
+            return ERR_NOT_FOUND;
+        }
+        enum err e = k->at->pass_ms != 0 ? peek_pass(k) : ERR_NOT_FOUND;
+
+        e = e == ERR_NOT_FOUND ? peek_earliest(k) : e;
+        if (e != ERR_NOT_FOUND || k->at->pass_ms == 0) {
+            return e;
+        }
+    }
+}
+
+void skipped_take(struct lanes_reader *r, const struct lanes_run *run, int64_t count)
+{
+    struct lane_position *at = &r->position.lanes[run->priority];
+    const struct lane_state *l = &r->lanes[run->priority];
+    size_t i = skipped_find(l, r->run_block);
+
+    ASSERT(run->offset + count <= at->offset && run->ascends == (at->pass_ms != 0));
+    if (run->ascends) {
+        ASSERT(at->pass_offset == run->offset);
+        at->pass_offset += count;
+    } else {
+        ASSERT(!lane_key_less((struct lane_key){r->run_due_ms[0], run->offset}, lane_point(at)));
+        at->due_ms = r->run_due_ms[count - 1];
+        at->due_offset = run->offset + count;
+    }
+    if (i < skipped_count(l) && skipped_at(l, i)->block == r->run_block) {
+        skipped_at(l, i)->count -= (int32_t)count;
+    }
+}
+
+void lanes_count_skipped(struct lanes_reader *r)
+{
+    struct look k = {.reader = r, .table = lanes_table(r)};
+
+    for (; k.table != NULL && r->has_uncounted && k.lane < LANES_MAX; k.lane++) {
+        k.at = &r->position.lanes[k.lane];
+        k.state = &r->lanes[k.lane];
+        for (size_t i = skipped_count(k.state); i > 0; i--) {
+            struct skipped *s = skipped_at(k.state, i - 1);
+
+            if (s->next.due_ms != 0) {
+                continue;
+            }
+            const struct lane_block *b = lanes_block_of(k.table, s);
+            const struct lane_detail *d = b == NULL ? NULL : lane_index_detail(r->index, b);
+            if (b != NULL && d == NULL) {
+                return;
+            }
+            if (d != NULL) {
+                (void)look_into(&k, d, s);
+            }
+            if (d == NULL || s->count == 0) {
+                skipped_remove(k.state, i - 1);
+            }
+        }
+    }
+    r->has_uncounted = r->has_uncounted && k.table == NULL;
+}

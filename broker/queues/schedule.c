@@ -1,0 +1,367 @@
+/* broker/queues/schedule.c: pages of entries in offset order, and the passes over them.
+ *
+ * ORDER    When an entry is due, the holds say until when earlier records of its key keep it back, and it wakes again then. So a
+ *          key's entries are released at ascending times. A pass releases in offset order for one fixed time, and incoming entries
+ *          are released only at its end. So no entry overtakes an earlier one of its key.
+ * COST     A pass reads only the pages that have something for it. The further the group is behind, the more each of them has.
+ */
+#include "broker/queues/schedule.h"
+
+#include "base/hash_map.h"
+
+enum {
+    RELEASED_MAX = 4096, /* that wait to be taken; a step may pass it */
+    RUN_MAX = 512,
+    BUFFER_BYTES_MAX = 1 << 30,
+};
+
+#define HELD (UINT64_C(1) << 63) /* in key_hash: due_ms is the end of the hold */
+
+static const struct schedule_summary no_entries = {.wake_min = INT64_MAX};
+
+static size_t page_count(const struct schedule *s)
+{
+    return s->pages.len / sizeof(struct schedule_summary);
+}
+
+static struct schedule_summary *page_at(const struct schedule *s, size_t i)
+{
+    return (struct schedule_summary *)(void *)s->pages.at + i;
+}
+
+static const struct schedule_entry *entries_of(const struct buf *b, size_t *count)
+{
+    *count = b->len / sizeof(struct schedule_entry);
+    return (const struct schedule_entry *)(const void *)b->at;
+}
+
+static size_t released_count(const struct schedule *s)
+{
+    return s->released.len / sizeof(int64_t) - s->taken;
+}
+
+void schedule_init(struct schedule *s, struct env *env, const char *dir)
+{
+    struct buf *buffers[] = {&s->incoming,      &s->pages,          &s->released,
+                             &s->step.incoming, &s->step.new_pages, &s->step.released};
+
+    *s = (struct schedule){.wake_ms = INT64_MAX};
+    for (size_t i = 0; i < COUNT_OF(buffers); i++) {
+        buf_init(buffers[i], BUFFER_BYTES_MAX);
+    }
+    schedule_file_init(&s->step.file, env, dir);
+}
+
+void schedule_deinit(struct schedule *s)
+{
+    buf_deinit(&s->incoming);
+    buf_deinit(&s->pages);
+    buf_deinit(&s->released);
+    buf_deinit(&s->step.incoming);
+    buf_deinit(&s->step.new_pages);
+    buf_deinit(&s->step.released);
+    schedule_holds_deinit(&s->step.holds);
+    schedule_file_deinit(&s->step.file);
+}
+
+/* ---- adding and taking ---- */
+
+static size_t filter_bit(uint64_t key_hash)
+{
+    return map_hash_u64(key_hash, 1) % ((size_t)8 * SCHEDULE_KEY_FILTER_BYTES);
+}
+
+enum err schedule_add(struct schedule *s, struct schedule_entry entry)
+{
+    size_t bit = filter_bit(entry.key_hash);
+
+    ASSERT((entry.key_hash & HELD) == 0);
+    TRY(buf_add(&s->incoming, (struct bytes){(const uint8_t *)&entry, sizeof(entry)}));
+    s->key_filter[bit / 8] |= (uint8_t)(1U << (bit % 8));
+    s->count++;
+    return OK;
+}
+
+bool schedule_has_room(const struct schedule *s)
+{
+    return s->incoming.len / sizeof(struct schedule_entry) < SCHEDULE_INCOMING_MAX;
+}
+
+bool schedule_may_have_key(const struct schedule *s, uint64_t key_hash)
+{
+    size_t bit = filter_bit(key_hash);
+
+    return (s->key_filter[bit / 8] >> (bit % 8) & 1) != 0;
+}
+
+int64_t schedule_peek(const struct schedule *s, int64_t *offset)
+{
+    int64_t left = (int64_t)MIN(released_count(s), (size_t)RUN_MAX), count = 0;
+
+    if (left == 0) {
+        return 0;
+    }
+    const int64_t *next = (const int64_t *)(const void *)s->released.at + s->taken;
+
+    *offset = next[0];
+    while (count < left && next[count] == next[0] + count) {
+        count++;
+    }
+    return count;
+}
+
+void schedule_take(struct schedule *s, int64_t count)
+{
+    ASSERT(count >= 0 && (size_t)count <= released_count(s));
+    s->taken += (size_t)count;
+    s->count -= count;
+}
+
+bool schedule_has_work(const struct schedule *s, int64_t now_ms)
+{
+    return s->is_passing || s->wake_ms <= now_ms || s->incoming.len > 0 || s->step.incoming.len > 0;
+}
+
+/* ---- a step, on the helper thread ---- */
+
+/* Releases the entry if it may go. Otherwise *stays is set, and the entry says when it wakes. */
+static enum err wake(struct schedule_step *step, struct schedule_entry *e, bool *stays)
+{
+    int64_t held_ms = step->now_ms;
+
+    if (e->due_ms <= step->now_ms && e->key_hash != 0 && (e->key_hash & HELD) == 0) {
+        TRY(schedule_holds_find(&step->holds, &step->file, e, step->now_ms, &held_ms));
+    }
+    if (held_ms > step->now_ms) {
+        e->key_hash |= HELD;
+        e->due_ms = held_ms;
+    }
+    *stays = e->due_ms > step->now_ms;
+    return *stays ? OK
+                  : buf_add(&step->released,
+                            (struct bytes){(const uint8_t *)&e->offset, sizeof(e->offset)});
+}
+
+/* Takes a page out of the file. */
+static enum err page_take(struct schedule_step *step, const struct schedule_summary *summary,
+                          struct schedule_page *out)
+{
+    TRY(schedule_file_read(&step->file, summary->slot, out));
+    schedule_file_free(&step->file, summary->slot);
+    return OK;
+}
+
+static enum err page_put(struct schedule_step *step, struct schedule_page *page,
+                         struct schedule_summary *out)
+{
+    *out = no_entries;
+    for (const struct schedule_entry *e = page->entries; e < page->entries + page->count; e++) {
+        out->wake_min = MIN(out->wake_min, e->due_ms);
+        out->wake_max = MAX(out->wake_max, e->due_ms);
+        out->held = (uint16_t)(out->held + ((e->key_hash & HELD) != 0));
+        out->count++;
+    }
+    return page->count == 0 ? OK : schedule_file_add(&step->file, page, &out->slot);
+}
+
+static enum err visit(struct schedule_step *step, struct schedule_summary *summary)
+{
+    struct schedule_page page;
+    size_t kept = 0;
+
+    TRY(page_take(step, summary, &page));
+    for (size_t i = 0; i < page.count; i++) {
+        bool stays = false;
+
+        TRY(wake(step, &page.entries[i], &stays));
+        page.entries[kept] = page.entries[i];
+        kept += stays;
+    }
+    page.count = kept;
+    return page_put(step, &page, summary);
+}
+
+static enum err put_new_page(struct schedule_step *step, struct schedule_page *page)
+{
+    struct schedule_summary summary;
+
+    TRY(page_put(step, page, &summary));
+    page->count = 0;
+    return buf_add(&step->new_pages, (struct bytes){(const uint8_t *)&summary, sizeof(summary)});
+}
+
+/* The entries that stay fill the last page, and then new ones. */
+static enum err store_incoming(struct schedule_step *step)
+{
+    size_t count;
+    const struct schedule_entry *entries = entries_of(&step->incoming, &count);
+    struct schedule_page page = {0};
+    bool has_begun = false;
+
+    for (size_t i = 0; i < count; i++) {
+        struct schedule_entry e = entries[i];
+        bool stays = true;
+
+        if (step->may_release_incoming && step->visited == step->visit_count) {
+            TRY(wake(step, &e, &stays));
+        }
+        if (!stays) {
+            continue;
+        }
+        if (!has_begun && step->last_page.count > 0) {
+            TRY(page_take(step, &step->last_page, &page));
+        }
+        has_begun = true;
+        if (page.count == SCHEDULE_PAGE_ENTRIES) {
+            TRY(put_new_page(step, &page));
+        }
+        page.entries[page.count++] = e;
+    }
+    return has_begun ? put_new_page(step, &page) : OK;
+}
+
+enum err schedule_work(struct schedule_step *step)
+{
+    size_t count;
+    const struct schedule_entry *entries = entries_of(&step->incoming, &count);
+
+    TRY(schedule_holds_add(&step->holds, &step->file, entries, count, step->now_ms));
+    for (; step->visited < step->visit_count && step->released.len / sizeof(int64_t) < RELEASED_MAX;
+         step->visited++) {
+        TRY(visit(step, &step->visits[step->visited].page));
+        if (step->visits[step->visited].number + 1 == step->page_count) {
+            step->last_page = step->visits[step->visited].page;
+        }
+    }
+    return store_incoming(step);
+}
+
+/* ---- before and after a step ---- */
+
+static void drop_empty_pages(struct schedule *s)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < page_count(s); i++) {
+        if (page_at(s, i)->count > 0) {
+            *page_at(s, kept++) = *page_at(s, i);
+        }
+    }
+    s->pages.len = kept * sizeof(struct schedule_summary);
+}
+
+static void pass_to(struct schedule *s, size_t end)
+{
+    for (; s->pass_at < end; s->pass_at++) {
+        s->wake_ms = MIN(s->wake_ms, page_at(s, s->pass_at)->wake_min);
+    }
+    s->is_passing = s->pass_at < page_count(s);
+}
+
+bool schedule_plan(struct schedule *s, int64_t now_ms)
+{
+    struct schedule_step *step = &s->step;
+    bool has_room = released_count(s) < RELEASED_MAX;
+
+    s->now_ms = s->is_passing ? s->now_ms : MAX(s->now_ms, now_ms);
+    if (!s->is_passing && has_room && s->wake_ms <= s->now_ms) {
+        drop_empty_pages(s);
+        s->is_passing = true;
+        s->pass_at = 0;
+        s->wake_ms = INT64_MAX;
+    }
+    if (s->incoming.len == 0 && !(s->is_passing && has_room)) {
+        return false;
+    }
+    step->now_ms = s->now_ms;
+    step->page_count = page_count(s);
+    step->last_page = step->page_count == 0 ? no_entries : *page_at(s, step->page_count - 1);
+    step->visit_count = step->visited = 0;
+    for (step->pass_end = s->pass_at;
+         s->is_passing && has_room && step->pass_end < step->page_count &&
+         step->visit_count < SCHEDULE_VISITS_MAX;
+         step->pass_end++) {
+        if (page_at(s, step->pass_end)->wake_min <= s->now_ms) {
+            step->visits[step->visit_count].number = step->pass_end;
+            step->visits[step->visit_count++].page = *page_at(s, step->pass_end);
+        }
+    }
+    step->may_release_incoming = has_room && (!s->is_passing || step->pass_end == step->page_count);
+    step->incoming = s->incoming;
+    buf_init(&s->incoming, BUFFER_BYTES_MAX);
+    return true;
+}
+
+static void add_new_pages(struct schedule *s)
+{
+    const struct buf *new_pages = &s->step.new_pages;
+    size_t first = page_count(s) == 0 ? 0 : page_count(s) - 1;
+
+    memcpy(page_at(s, first), new_pages->at, new_pages->len);
+    s->pages.len = first * sizeof(struct schedule_summary) + new_pages->len;
+    for (size_t i = first; i < page_count(s); i++) {
+        s->wake_ms = MIN(s->wake_ms, page_at(s, i)->wake_min);
+    }
+}
+
+enum err schedule_finish(struct schedule *s)
+{
+    struct schedule_step *step = &s->step;
+
+    if (s->taken > 0) {
+        s->released.len = released_count(s) * sizeof(int64_t);
+        memmove(s->released.at, s->released.at + s->taken * sizeof(int64_t), s->released.len);
+        s->taken = 0;
+    }
+    TRY(buf_reserve(&s->pages, step->new_pages.len));
+    TRY(buf_add(&s->released, buf_view(&step->released)));
+    for (size_t i = 0; i < step->visited; i++) {
+        *page_at(s, step->visits[i].number) = step->visits[i].page;
+    }
+    if (s->is_passing) {
+        pass_to(s, step->visited < step->visit_count ? step->visits[step->visited].number
+                                                     : step->pass_end);
+    }
+    if (step->new_pages.len > 0) {
+        add_new_pages(s);
+    }
+    buf_deinit(&step->incoming);
+    buf_reset(&step->new_pages);
+    buf_reset(&step->released);
+    return OK;
+}
+
+/* ---- counting ---- */
+
+static void count_incoming(const struct buf *incoming, int64_t now_ms, struct schedule_counts *c)
+{
+    size_t count;
+    const struct schedule_entry *entries = entries_of(incoming, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        *(entries[i].due_ms > now_ms ? &c->scheduled : &c->ready) += 1;
+    }
+}
+
+struct schedule_counts schedule_count(const struct schedule *s, int64_t now_ms)
+{
+    struct schedule_counts c = {.ready = (int64_t)released_count(s)};
+
+    count_incoming(&s->incoming, now_ms, &c);
+    count_incoming(&s->step.incoming, now_ms, &c);
+    for (size_t i = 0; i < page_count(s); i++) {
+        const struct schedule_summary *p = page_at(s, i);
+        int64_t ready = p->wake_max <= now_ms ? p->count : 0;
+
+        if (p->wake_min <= now_ms && now_ms < p->wake_max) { /* as if they were spread evenly */
+            ready = 1 + (int64_t)((double)(p->count - 1) * (double)(now_ms - p->wake_min) /
+                                  (double)(p->wake_max - p->wake_min));
+        }
+        int64_t held = MIN((int64_t)p->held, p->count - ready);
+
+        c.ready += ready;
+        c.held += held;
+        c.scheduled += p->count - ready - held;
+    }
+    return c;
+}

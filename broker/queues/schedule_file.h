@@ -1,0 +1,43 @@
+/* broker/queues/schedule_file.h: numbered pages of schedule entries, in memory and in a temporary file.
+ *
+ * The first SCHEDULE_MEMORY_PAGES slots are in memory, so a small schedule has no file. The file has no name: it goes with its
+ * descriptor or the process, and nothing is ever recovered from it. One owner at a time. Functions marked B block.
+ */
+#pragma once
+
+#include "base/env.h"
+
+enum { SCHEDULE_PAGE_ENTRIES = 170, SCHEDULE_MEMORY_PAGES = 64 };
+
+struct schedule_entry {
+    uint64_t key_hash; /* 0: the record has no key */
+    int64_t offset, due_ms;
+};
+
+/* Fills 4 KiB. */
+struct schedule_page {
+    uint64_t checksum, count;
+    struct schedule_entry entries[SCHEDULE_PAGE_ENTRIES];
+};
+
+struct schedule_file {
+    struct env *env;
+    char path[ENV_PATH_BYTES]; /* under which the file is created */
+    int file;                  /* -1: none yet */
+    uint32_t slot_count;
+    struct buf free_slots; /* uint32_t */
+    struct schedule_page *memory[SCHEDULE_MEMORY_PAGES];
+};
+
+/* The file will be created in `dir`. */
+void schedule_file_init(struct schedule_file *f, struct env *env, const char *dir);
+void schedule_file_deinit(struct schedule_file *f);
+/* The first part of that, which takes a while for a large file. */
+void schedule_file_close(struct schedule_file *f);
+
+/* B. Stores the page in a free slot. ERR_NOMEM, ERR_NOSPACE, ERR_IO, ERR_LIMIT. */
+enum err schedule_file_add(struct schedule_file *f, struct schedule_page *page, uint32_t *slot);
+/* B. The same errors, and ERR_CORRUPT. */
+enum err schedule_file_read(struct schedule_file *f, uint32_t slot, struct schedule_page *out);
+/* The next page that is added gets this slot. */
+void schedule_file_free(struct schedule_file *f, uint32_t slot);

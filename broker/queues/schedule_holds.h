@@ -1,0 +1,31 @@
+/* broker/queues/schedule_holds.h: until when do earlier delayed records hold a key back?
+ *
+ * The delayed records are kept in a schedule_file, as a few runs that are sorted by key and offset. Adding never looks a key up,
+ * and reads and writes sequentially. A question reads at most one page per run. About half a byte per record stays in memory.
+ * A zeroed struct is empty. One owner at a time; all but deinit block. After an error it can only be freed.
+ */
+#pragma once
+
+#include "broker/queues/schedule_file.h"
+
+enum { SCHEDULE_RUNS_MAX = 40 };
+
+struct schedule_run {
+    struct buf fences; /* what is known of each page */
+    int64_t count, first_offset, due_max;
+};
+
+struct schedule_holds {
+    struct schedule_run runs[SCHEDULE_RUNS_MAX]; /* oldest first */
+    int run_count;
+};
+
+void schedule_holds_deinit(struct schedule_holds *h);
+
+/* Adds those of the entries that have a key and are due after `now_ms`, which never goes back. Their offsets are higher than all
+ * earlier ones. The errors of schedule_file.h. */
+enum err schedule_holds_add(struct schedule_holds *h, struct schedule_file *f,
+                            const struct schedule_entry *entries, size_t count, int64_t now_ms);
+/* The latest due time of the records with this entry's key and a lower offset, or `now_ms` if that is later. */
+enum err schedule_holds_find(const struct schedule_holds *h, struct schedule_file *f,
+                             const struct schedule_entry *entry, int64_t now_ms, int64_t *out_ms);

@@ -1,0 +1,312 @@
+/* broker/queues/share_schedule.c: feeds a schedule from the log, and runs its steps on a helper thread.
+ *
+ * After a failed step the records that are already released can still be taken. A new schedule is built after RETRY_US.
+ */
+#include "broker/queues/share_schedule.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/core/node.h"
+#include "broker/queues/schedule.h"
+#include "broker/queues/share_keys.h"
+#include "storage/plog_task.h"
+
+enum {
+    RETRY_US = US_PER_S,
+    WARN_US = 60 * US_PER_S,
+    CLOCK_BACK_MS_MAX = 1000, /* beyond it the schedule would release too early */
+};
+
+struct share_schedule {
+    struct plog_task task;
+    struct share_partition *group; /* NULL: discarded */
+    struct schedule schedule;
+    int64_t
+        read_from; /* the postponed records from here on are not in it yet; INT64_MAX: all are */
+    bool uses_keys, is_running;
+    uint64_t retry_us; /* not 0: a step has failed */
+};
+
+static bool is_built(const struct share_schedule *x)
+{
+    return x->read_from == INT64_MAX && x->retry_us == 0;
+}
+
+/* ---- steps ---- */
+
+static void schedule_free(struct share_schedule *x)
+{
+    schedule_deinit(&x->schedule);
+    mem_free(x);
+}
+
+static void failed(struct share_schedule *x, enum err e)
+{
+    struct share_partition *sp = x->group;
+    const struct partition *p = sp->partition;
+
+    x->retry_us = p->core->now_us + RETRY_US;
+    if (sp->schedule_warned_us == 0 || p->core->now_us - sp->schedule_warned_us >= WARN_US) {
+        sp->schedule_warned_us = p->core->now_us;
+        log_warn("cannot order the scheduled records of a share group, retrying",
+                 "group=%.*s topic=%.*s partition=%d error=%s: %s",
+                 BYTES_ARG(share_partition_group(sp)), BYTES_ARG(p->topic), p->key.partition,
+                 err_name(e), err_cause(e));
+    }
+}
+
+static enum err step_work(struct plog_task *t, struct env *env, const char *dir)
+{
+    (void)env;
+    (void)dir;
+    return schedule_work(&CONTAINER_OF(t, struct share_schedule, task)->schedule.step);
+}
+
+static void step_done(struct plog_task *t, enum err e)
+{
+    struct share_schedule *x = CONTAINER_OF(t, struct share_schedule, task);
+
+    x->is_running = false;
+    if (x->group == NULL) {
+        schedule_free(x);
+        return;
+    }
+    e = e == OK ? schedule_finish(&x->schedule) : e;
+    if (e != OK) {
+        failed(x, e);
+    }
+    if (e != ERR_CLOSED) {
+        share_partition_resume(x->group);
+    }
+}
+
+void share_schedule_run(struct share_partition *sp)
+{
+    struct share_schedule *x = sp->schedule;
+
+    if (x == NULL || x->is_running || sp->partition->core->stopping) {
+        return;
+    }
+    int64_t now_ms = lanes_now_ms(sp->partition);
+
+    if (x->retry_us == 0 && schedule_plan(&x->schedule, now_ms)) {
+        enum err e = plog_task_start(sp->partition->log, &x->task);
+
+        x->is_running = e == OK;
+        if (e != OK) {
+            failed(x, e);
+        }
+    }
+    if (x->retry_us != 0 || share_schedule_can_rebuild(sp)) {
+        share_partition_plan_sweep(sp);
+    } else if (x->schedule.wake_ms > now_ms) {
+        sp->next_due_ms = MIN(sp->next_due_ms, x->schedule.wake_ms);
+    }
+}
+
+/* ---- life ---- */
+
+static void create(struct share_partition *sp, int64_t read_from)
+{
+    const struct core *c = sp->partition->core;
+    struct share_schedule *x = mem_zalloc(1, sizeof(*x));
+
+    sp->state.failed = sp->state.failed || x == NULL;
+    if (x != NULL) {
+        x->task = (struct plog_task){step_work, step_done};
+        x->group = sp;
+        x->read_from = read_from;
+        x->uses_keys = share_verdict_uses_keys(sp);
+        /* Not in the log's directory, which does not exist until the log is first flushed. */
+        schedule_init(&x->schedule, c->env, c->node->data_dir);
+    }
+    sp->schedule = x;
+}
+
+static enum err close_work(struct plog_task *t, struct env *env, const char *dir)
+{
+    (void)env;
+    (void)dir;
+    schedule_file_close(&CONTAINER_OF(t, struct share_schedule, task)->schedule.step.file);
+    return OK;
+}
+
+void share_schedule_close(struct share_partition *sp)
+{
+    const struct partition *p = sp->partition;
+    struct share_schedule *x = sp->schedule;
+
+    sp->schedule = NULL;
+    if (x == NULL) {
+        return;
+    }
+    x->group = NULL;
+    if (x->is_running) {
+        return;
+    }
+    x->task.work = close_work;
+    if (x->schedule.step.file.file < 0 || p->deleted || p->core->stopping ||
+        p->core->node->closing || plog_task_start(p->log, &x->task) != OK) {
+        schedule_free(x);
+    }
+}
+
+static bool is_outdated(const struct share_partition *sp, const struct share_schedule *x)
+{
+    return sp->state.schedule_is_outdated || x->uses_keys != share_verdict_uses_keys(sp) ||
+           (x->retry_us != 0 && sp->partition->core->now_us >= x->retry_us) ||
+           x->schedule.now_ms - lanes_now_ms(sp->partition) > CLOCK_BACK_MS_MAX;
+}
+
+void share_schedule_refresh(struct share_partition *sp)
+{
+    struct share_state *s = &sp->state;
+    const struct share_schedule *x = sp->schedule;
+
+    if (x != NULL && is_outdated(sp, x)) {
+        share_schedule_close(sp);
+    } else if (x != NULL && is_built(x) && x->schedule.count == 0) {
+        share_schedule_close(sp);
+        s->has_scheduled = false;
+    }
+    s->schedule_is_outdated = false;
+    /* A key's search misses a record that the group would now skip. The schedule then finishes it. */
+    s->has_scheduled = s->postponed.count > 0 && (s->has_scheduled || s->keys.blocked == 0);
+    if (s->has_scheduled && sp->schedule == NULL) {
+        create(sp, 0);
+    }
+}
+
+/* ---- records ---- */
+
+bool share_schedule_wants(const struct share_partition *sp, const struct share_verdict *v,
+                          int64_t now_ms)
+{
+    if (v->action == SHARE_FILTER || !sp->state.may_postpone || !share_verdict_uses_keys(sp)) {
+        return false;
+    }
+    return (v->due_ms > now_ms && v->action != SHARE_EXPIRE) ||
+           (v->key_hash != 0 && sp->schedule != NULL &&
+            schedule_may_have_key(&sp->schedule->schedule, v->key_hash));
+}
+
+void share_schedule_add(struct share_partition *sp, int64_t offset, const struct share_verdict *v)
+{
+    struct share_state *s = &sp->state;
+
+    if (sp->schedule == NULL) {
+        create(sp, INT64_MAX);
+    }
+    ASSERT(s->failed || (is_built(sp->schedule) && sp->schedule->uses_keys));
+    s->has_scheduled = true;
+    s->failed = s->failed || !offset_set_add(&s->postponed, offset) ||
+                schedule_add(&sp->schedule->schedule,
+                             (struct schedule_entry){v->key_hash, offset, v->due_ms}) != OK;
+}
+
+bool share_schedule_has_room(const struct share_partition *sp)
+{
+    const struct share_schedule *x = sp->schedule;
+
+    return x == NULL || !x->uses_keys || (is_built(x) && schedule_has_room(&x->schedule));
+}
+
+enum err share_schedule_peek(const struct share_partition *sp, struct lanes_run *out)
+{
+    const struct share_schedule *x = sp->schedule;
+
+    if (x == NULL) {
+        return ERR_NOT_FOUND;
+    }
+    *out = (struct lanes_run){0};
+    out->count = schedule_peek(&x->schedule, &out->offset);
+    if (out->count > 0) {
+        return OK;
+    }
+    return !is_built(x) || schedule_has_work(&x->schedule, lanes_now_ms(sp->partition))
+               ? ERR_AGAIN
+               : ERR_NOT_FOUND;
+}
+
+void share_schedule_take(struct share_partition *sp, int64_t count)
+{
+    schedule_take(&sp->schedule->schedule, count);
+}
+
+/* ---- rebuilding ---- */
+
+bool share_schedule_can_rebuild(const struct share_partition *sp)
+{
+    const struct share_schedule *x = sp->schedule;
+
+    return x != NULL && x->read_from != INT64_MAX && x->retry_us == 0 &&
+           schedule_has_room(&x->schedule);
+}
+
+/* An offset without a record has no key and no due time. It is released at once, and then skipped. */
+static enum err read_entry(struct share_partition *sp, struct schedule_entry *entry)
+{
+    struct share_record record;
+    struct queue_headers headers;
+    int64_t next = 0;
+    enum err e = share_reader_batch(&sp->reader, entry->offset, &next);
+
+    e = e == OK ? share_reader_seek(&sp->reader, entry->offset) : e;
+    e = e == OK ? share_reader_next(&sp->reader, &record) : e;
+    if (e != OK || record.offset != entry->offset) {
+        return e == ERR_NOT_FOUND ? OK : e;
+    }
+    (void)queue_headers_parse(&record.record, record.timestamp_ms, &headers);
+    entry->due_ms = headers.due_ms;
+    entry->key_hash = record.record.key.at == NULL ? 0 : share_key_hash(record.record.key);
+    return OK;
+}
+
+enum err share_schedule_rebuild(struct share_partition *sp, int64_t work_max)
+{
+    struct share_schedule *x = sp->schedule;
+
+    while (share_schedule_can_rebuild(sp) && sp->reader.work < work_max) {
+        x->read_from = offset_set_next(&sp->state.postponed, x->read_from);
+        if (x->read_from == INT64_MAX) {
+            break;
+        }
+        struct schedule_entry entry = {.offset = x->read_from};
+
+        sp->reader.work++;
+        TRY(read_entry(sp, &entry));
+        if (!share_key_has_deferred(&sp->state, entry.key_hash, entry.offset)) {
+            entry.key_hash = x->uses_keys ? entry.key_hash : 0;
+            TRY(schedule_add(&x->schedule, entry));
+        }
+        x->read_from++;
+    }
+    return OK;
+}
+
+/* ---- figures ---- */
+
+enum lanes_index_state share_schedule_state(const struct share_partition *sp)
+{
+    const struct share_schedule *x = sp->schedule;
+
+    if (x == NULL || is_built(x)) {
+        return LANES_INDEX_READY;
+    }
+    return x->retry_us != 0 ? LANES_INDEX_FAILED : LANES_INDEX_BEHIND;
+}
+
+struct share_scheduled share_schedule_count(const struct share_partition *sp)
+{
+    const struct share_state *s = &sp->state;
+    const struct share_schedule *x = sp->schedule;
+
+    if (x == NULL) {
+        return (struct share_scheduled){0};
+    }
+    struct schedule_counts c = schedule_count(&x->schedule, lanes_now_ms(sp->partition));
+    int64_t lacking =
+        is_built(x) ? 0 : MAX(s->postponed.count - s->keys.deferred - x->schedule.count, 0);
+
+    return (struct share_scheduled){c.ready + lacking, c.held, c.scheduled};
+}
