@@ -1,13 +1,17 @@
 /* tests/bench/queue_load.c: workers that send messages to a queue, or take them as members of a share group.
  *
  *     weir_queue_load HOST:PORT send|take NAME WORKERS BATCH MESSAGES
+ *     weir_queue_load HOST:PORT schedule NAME WORKERS BATCH MESSAGES DELAY_MS SPREAD_MS KEYS
  *
  * NAME is the topic, with one partition, and the group. Each worker has its own connection, and repeats one round until MESSAGES
  * have been moved. It sends BATCH messages with acks=all; or it fetches at most BATCH and accepts them with a request of its own.
+ * `schedule` sends tiny messages with one of KEYS keys each, which are due at random within SPREAD_MS after DELAY_MS from now.
  * Prints one line of JSON. The rate does not include joining the group.
  */
+#include "base/hash_map.h"
 #include "protocol/batch_builder.h"
 #include "protocol/frame.h"
+#include "protocol/queue_headers.h"
 #include "schema/find_coordinator.h"
 #include "schema/produce.h"
 #include "schema/share_acknowledge.h"
@@ -27,6 +31,7 @@ enum {
     ACQUIRE_RECORD_LIMIT = 1,
     MESSAGE_BYTES = 1000,
     WORKERS_MAX = 200,
+    JOB_BYTES = 8,
     BATCH_MAX = 250,
     MESSAGES_MAX = 100 * 1000 * 1000,
     WAIT_MS = 50,
@@ -51,6 +56,7 @@ struct run {
     struct uuid topic_id;
     int batch, active;
     int64_t wanted, claimed, moved;
+    int64_t first_due_ms, spread_ms, key_count; /* zeroes: nothing is scheduled */
     uint64_t begin_us, end_us;
     struct buf records;
     struct worker workers[WORKERS_MAX];
@@ -68,9 +74,54 @@ static struct worker *worker_of(const struct load_link *l)
 
 /* ---- requests ---- */
 
+static enum err add_record(struct run *r, struct batch_builder *builder, int64_t number)
+{
+    uint8_t value[MESSAGE_BYTES];
+    char key[24], due[24];
+    struct record_header header = {.key = BYTES(QUEUE_HEADER_DUE)};
+    struct batch_builder_record record = {.timestamp_ms = env_wall_ms(r->load.env),
+                                          .value = {value, sizeof(value)}};
+
+    if (r->spread_ms > 0) {
+        uint64_t random = map_hash_u64((uint64_t)number, 1);
+
+        (void)snprintf(key, sizeof(key), "%" PRId64, number % r->key_count);
+        (void)snprintf(due, sizeof(due), "%" PRId64,
+                       r->first_due_ms + (int64_t)(random % (uint64_t)r->spread_ms));
+        header.value = bytes_of(due);
+        record.key = bytes_of(key);
+        record.value.len = JOB_BYTES;
+        record.headers = &header;
+        record.header_count = 1;
+    }
+    memset(value, 'm', record.value.len);
+    return batch_builder_add(builder, &record);
+}
+
+static void make_records(struct run *r)
+{
+    struct batch_builder builder;
+    struct batch_builder_options options = batch_builder_options_default();
+    enum err e = OK;
+
+    buf_reset(&r->records);
+    batch_builder_init(&builder, r->records.max);
+    for (int i = 0; i < r->batch && e == OK; i++) {
+        e = add_record(r, &builder, r->claimed + i);
+    }
+    if (e != OK || batch_builder_finish(&builder, &options, &r->records) != OK) {
+        load_fail("cannot build a batch: %s", err_crumb());
+    }
+    batch_builder_deinit(&builder);
+}
+
 static void send_produce(struct load_link *l)
 {
     struct run *r = run_of(l);
+
+    if (r->records.len == 0 || r->spread_ms > 0) {
+        make_records(r);
+    }
     struct produce_request_partition partition = {.records = buf_view(&r->records)};
     struct produce_request_topic topic = {.name = r->name, .partition_data = {&partition, 1}};
     struct produce_request rq = {.acks = -1, .timeout_ms = TIMEOUT_MS, .topic_data = {&topic, 1}};
@@ -257,27 +308,6 @@ static void answer(struct load_link *l, int16_t api, const void *response)
 
 /* ---- the program ---- */
 
-static void make_records(struct run *r)
-{
-    struct batch_builder builder;
-    struct batch_builder_options options = batch_builder_options_default();
-    uint8_t value[MESSAGE_BYTES];
-    enum err e = OK;
-
-    memset(value, 'm', sizeof(value));
-    buf_init(&r->records, (size_t)2 * BATCH_MAX * MESSAGE_BYTES);
-    batch_builder_init(&builder, r->records.max);
-    for (int i = 0; i < r->batch && e == OK; i++) {
-        e = batch_builder_add(
-            &builder, &(struct batch_builder_record){.timestamp_ms = env_wall_ms(r->load.env),
-                                                     .value = {value, sizeof(value)}});
-    }
-    if (e != OK || batch_builder_finish(&builder, &options, &r->records) != OK) {
-        load_fail("cannot build a batch: %s", err_crumb());
-    }
-    batch_builder_deinit(&builder);
-}
-
 static int number(const char *text, int max)
 {
     int64_t n = 0;
@@ -290,18 +320,27 @@ static int number(const char *text, int max)
 
 int main(int argc, char **argv)
 {
-    if (argc != 7 || (strcmp(argv[2], "send") != 0 && strcmp(argv[2], "take") != 0)) {
-        load_fail("HOST:PORT send|take NAME WORKERS BATCH MESSAGES");
+    bool schedules = argc == 10 && strcmp(argv[2], "schedule") == 0;
+
+    if (!schedules &&
+        (argc != 7 || (strcmp(argv[2], "send") != 0 && strcmp(argv[2], "take") != 0))) {
+        load_fail(
+            "HOST:PORT send|take|schedule NAME WORKERS BATCH MESSAGES [DELAY_MS SPREAD_MS KEYS]");
     }
     struct run r = {.load = {.up = proceed, .answer = answer, .due = proceed},
-                    .sends = strcmp(argv[2], "send") == 0,
+                    .sends = strcmp(argv[2], "take") != 0,
                     .name = bytes_of(argv[3]),
                     .active = number(argv[4], WORKERS_MAX),
                     .batch = number(argv[5], BATCH_MAX),
                     .wanted = number(argv[6], MESSAGES_MAX)};
 
     load_open(&r.load, argv[1], r.active);
-    make_records(&r);
+    buf_init(&r.records, (size_t)2 * BATCH_MAX * MESSAGE_BYTES);
+    if (schedules) {
+        r.first_due_ms = env_wall_ms(r.load.env) + number(argv[7], INT32_MAX);
+        r.spread_ms = number(argv[8], INT32_MAX);
+        r.key_count = number(argv[9], MESSAGES_MAX);
+    }
     for (int i = 0; i < r.active; i++) {
         (void)snprintf(r.workers[i].id, sizeof(r.workers[i].id), "worker%016" PRIx64,
                        env_random(r.load.env));
