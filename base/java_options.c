@@ -1,4 +1,7 @@
-/* base/java_options.c: system properties, and Java's rules for choosing an HTTP proxy. */
+/* base/java_options.c: system properties, and Java's rules for choosing an HTTP proxy.
+ *
+ * The rules are those of the "Networking Properties" of Java, without SOCKS. No value can contain a space.
+ */
 #include "base/java_options.h"
 
 #include <stdio.h>

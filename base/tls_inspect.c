@@ -1,4 +1,7 @@
-/* base/tls_inspect.c: what a context's own certificate says, and whether a peer would accept it. */
+/* base/tls_inspect.c: what a context's own certificate says, and whether a peer would accept it.
+ *
+ * Nothing here uses the network, so a broker can try a certificate before any peer sees it.
+ */
 #include "base/tls_internal.h"
 
 #include <openssl/err.h>

@@ -1,4 +1,7 @@
-/* broker/config/config_unused.c: compares the security settings with the listeners that this node opens or dials. */
+/* broker/config/config_unused.c: compares the security settings with the listeners that this node opens or dials.
+ *
+ * Only static settings are examined, because the result is printed before the node has any metadata.
+ */
 #include "broker/config/config_unused.h"
 
 #include "broker/config/endpoints.h"

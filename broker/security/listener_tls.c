@@ -1,4 +1,7 @@
-/* broker/security/listener_tls.c: looks up the ssl.* settings of a listener. */
+/* broker/security/listener_tls.c: looks up the ssl.* settings of a listener.
+ *
+ * One table names the settings that are passed on as text, so each of them can also be changed at run time.
+ */
 #include "broker/security/listener_tls.h"
 
 #include "broker/config/listener_protocol.h"
