@@ -10,10 +10,8 @@ option(WEIR_TEST_HOOKS "slow assertions and fault hooks" OFF)
 option(WEIR_FUZZ "build the libFuzzer targets (clang only)" OFF)
 option(WEIR_TESTS "build the tests" ON)
 option(WEIR_WERROR "treat warnings as errors; off in a release build, which a newer compiler must not break" ${WEIR_TESTS})
-option(WEIR_STATIC "link weir without shared libraries, for containers" OFF)
-include(CMakeDependentOption)
-cmake_dependent_option(WEIR_CURL "HTTP requests with libcurl: OAuth endpoints, weir share push" ON "NOT WEIR_STATIC" OFF)
-cmake_dependent_option(WEIR_KERBEROS "the SASL mechanism GSSAPI with MIT Kerberos" ON "NOT WEIR_STATIC" OFF)
+option(WEIR_CURL "HTTP requests with libcurl: OAuth endpoints, weir share push" ON)
+option(WEIR_KERBEROS "the SASL mechanism GSSAPI with MIT Kerberos" ON)
 
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "" FORCE)
@@ -55,11 +53,6 @@ if(WEIR_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link)
 endif()
 
-if(WEIR_STATIC)
-  set(CMAKE_FIND_LIBRARY_SUFFIXES .a)
-  add_link_options(-static)
-endif()
-
 find_package(Threads REQUIRED)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
@@ -81,7 +74,6 @@ function(weir_module name)
   target_link_libraries(weir_${name} PUBLIC ${ARGN})
 endfunction()
 
-set(OPENSSL_USE_STATIC_LIBS ${WEIR_STATIC})
 find_package(OpenSSL 3.0 REQUIRED)
 weir_module(base Threads::Threads OpenSSL::SSL ${CMAKE_DL_LIBS})
 # libcurl and Kerberos are loaded on first use, so only their headers are needed here.
