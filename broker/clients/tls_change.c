@@ -6,6 +6,7 @@
 #include "broker/clients/tls_change.h"
 
 #include "broker/clients/dispatch.h"
+#include "broker/config/listener_protocol.h"
 #include "broker/controller/alter_config.h"
 #include "broker/core/node.h"
 #include "broker/security/access.h"
@@ -119,6 +120,37 @@ static struct bytes first_static_setting(const struct config_alteration *a)
     return BYTES_NULL;
 }
 
+static bool names_tls_listener(const struct core *c, struct bytes name, enum config_key key)
+{
+    const struct endpoints *own = &c->node->endpoints;
+    int count = own->count + own->count_controllers;
+
+    for (int i = 0; i <= count; i++) {
+        struct bytes listener = i < count ? own->listeners[i].name : controller_listener(c->config);
+
+        if (listener_setting_is(name, listener, BYTES_NULL, key) &&
+            security_protocol_has_tls(listener_protocol(c->config, listener))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The name of a setting that is meant to keep clients out, but applies to no listener of this node; null if there is none. */
+static struct bytes first_unused_protection(const struct core *c, const struct config_alteration *a)
+{
+    for (int32_t i = 0; i < a->count; i++) {
+        enum config_key key = config_listener_key(a->alters[i].key);
+
+        if (a->alters[i].operation != ALTER_DELETE &&
+            (key == CONFIG_SSL_CLIENT_AUTH || key == CONFIG_WEIR_SSL_CRL_LOCATION) &&
+            !names_tls_listener(c, a->alters[i].key, key)) {
+            return a->alters[i].key;
+        }
+    }
+    return BYTES_NULL;
+}
+
 static bool changes_tls(const struct config_alteration *a)
 {
     bool found = false;
@@ -162,6 +194,12 @@ static struct bytes refusal_of(struct request *rq, struct config_alteration *a, 
         return BYTES_NULL;
     }
     *is_own = broker == rq->core->node->broker_id;
+    struct bytes unused = *is_own ? first_unused_protection(rq->core, a) : BYTES_NULL;
+    if (unused.at != NULL) {
+        return arena_format(rq->arena,
+                            "%.*s would have no effect: it names no TLS listener of this broker.",
+                            BYTES_ARG(unused));
+    }
     return *is_own || rq->to_controller
                ? BYTES_NULL
                : BYTES("TLS settings must be sent to the broker that they are for.");

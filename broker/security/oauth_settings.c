@@ -127,6 +127,11 @@ static enum err check_no_verification_is_meant(const struct sasl_scope *scope)
     const struct config_extra *extra;
     bool another_verifies = false;
 
+    if (mentions(config_text(c, CONFIG_SASL_JAAS_CONFIG), "jwks") ||
+        mentions(config_of_listener(c, scope->listener, BYTES_NULL, CONFIG_SASL_JAAS_CONFIG),
+                 "jwks")) {
+        return fail(ERR_USAGE, "another JAAS entry hides the one with the JWKS URL; " SET_THE_URL);
+    }
     if (bytes_of(getenv("OAUTH_JWKS_ENDPOINT_URI")).len > 0 ||
         java_property(bytes_of(getenv("KAFKA_OPTS")), "oauth.jwks.endpoint.uri").len > 0) {
         return fail(ERR_USAGE,

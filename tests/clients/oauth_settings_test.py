@@ -68,6 +68,7 @@ def a_check_that_would_not_be_made_stops_the_start(provider):
                 ((placeholder, f"listener.name.secured.{EXPECTED[1]}"), "expected.audience has no effect"),
                 ((placeholder, f"listener.name.secure.{URL}file:/x"), "applies to no listener"),
                 ((placeholder, "listener.name.secured.sasl.oauthbearer.jwks.endpoint.uri=file:/x"), "applies to no listener"),
+                ((placeholder, f"sasl.jaas.config={entry(OAUTH, 'oauth.jwks.endpoint.uri=x')}"), "hides the one"),
                 ((f"weir.sasl.jaas.file={file.name}",), "several entries"),
                 ((jaas(OAUTH, 'oauth.custom.claim.check="@.a"'), *verified), "oauth.custom.claim.check"),
                 ((jaas(OAUTH, "oauth.check.audience=true"), verified[0], verified[2], "sasl.oauthbearer.allow.unverified.audience=true"),

@@ -123,7 +123,7 @@ def bodies_are_signed(at, folder):
     (folder / "secret").write_text("whsec_" + base64.b64encode(b"\0binary").decode() + "\n")
     with Endpoint() as endpoint:
         push(at, "signed", endpoint.url, "-n", "1", "--secret-file", str(folder / "secret"))
-        push(at, "signed", endpoint.url, "-n", "1", env={"WEIR_PUSH_SECRET": "text"})
+        push(at, "signed", endpoint.url, "-n", "1", env={"WEIR_PUSH_SECRET": "text", "http_proxy": "nothing://is-used", "no_proxy": ""})
     for secret, (_, headers, body, _) in zip((b"\0binary", b"text"), endpoint.requests, strict=True):
         signed = f"{headers['Webhook-Id']}.{headers['Webhook-Timestamp']}.".encode() + body
         assert headers["Webhook-Signature"] == "v1," + base64.b64encode(hmac.digest(secret, signed, "sha256")).decode()

@@ -119,12 +119,13 @@ def revoked_clients_are_cut_off(folder):
         until(lambda: not tls_findings(node.at), "a healthy broker")
         assert not still_serves(kept) and is_served(node.secured, ca.context(ann))
 
-        for text, status in (revocation_list(ca), 0), (revocation_list(ca, server), 5):
-            settings = {"security.protocol": "SSL", **broker_settings(ann), "ssl.crl.location": write(ca.base + ".own", text)}
+        for text, verifies, status in (revocation_list(ca), "true", 0), (revocation_list(ca, server), "true", 5), (revocation_list(ca), "false", 2):
+            settings = {"security.protocol": "SSL", **broker_settings(ann), "ssl.crl.location": write(ca.base + ".own", text),
+                        "enable.ssl.certificate.verification": verifies}
             file = write(ca.base + ".properties", "".join(f"{key}={value}\n" for key, value in settings.items()))
             done = subprocess.run([WEIR, "topic", "list", "-b", node.secured, "--command-config", file], capture_output=True, text=True,
                                   timeout=WAIT_S, check=False)
-            assert done.returncode == status and (status == 0 or "revoked" in done.stderr), done
+            assert done.returncode == status and (status != 5 or "revoked" in done.stderr), done
 
 
 def a_revoked_authority_takes_its_certificates_along(folder):
@@ -155,6 +156,8 @@ def an_unusable_list_stops_the_start(folder):
     for text, words in ("", "empty"), (revocation_list(ca, signer=stranger), "signature"), (revocation_list(ca) + revocation_list(ca)[:99], "damaged"):
         assert words in (said := refusal_to_start({**settings, CRL: write(ca.base + ".crl", text)})), said
     assert "ca.absent" in refusal_to_start({**settings, CRL: ca.base + ".absent"})
+    openssl("req", "-x509", "-key", ca.key, "-subj", "/CN=Test ca", "-addext", "keyUsage=keyCertSign", "-out", ca.certificate)
+    assert "cRLSign" in refusal_to_start({**settings, CRL: write(ca.base + ".crl", revocation_list(ca))})
 
 
 def a_node_keeps_a_certificate_that_the_others_accept(_):
@@ -192,11 +195,31 @@ def a_node_keeps_a_certificate_that_the_others_accept(_):
         until(lambda: "rejects its own certificate" in third.logged(), "the revoked node's error")
 
 
+def a_broker_checks_the_certificate_that_it_shows_to_controllers(_):
+    with cluster_of(2) as cluster:
+        controller, broker = cluster.members
+        own = cluster.ca.issue("broker", "/CN=node")
+        controller.listen("CONTROLLER")
+        broker.listen("INTERNAL")
+        cluster.set({**protocols(INTERNAL="PLAINTEXT", CONTROLLER="SSL"), **voters([controller]), **broker_settings(cluster.node),
+                     "authorizer.class.name": AUTHORIZER, "super.users": "User:CN=node;User:ANONYMOUS"})
+        controller.settings.update({"process.roles": "controller", "ssl.client.auth": "required"})
+        broker.settings.update({"process.roles": "broker", **broker_settings(own)})
+        cluster.start()
+        right = read(own.pem)
+        for renewed, words in ((Authority(cluster.folder, "other").issue("foreign", "/CN=node"), "local issuer"),
+                               (cluster.ca.issue("renamed"), "lacks ClusterAction")):
+            write(own.pem, read(renewed.pem))
+            until(lambda words=words: words in tls_findings(broker.at("INTERNAL")), words)
+        write(own.pem, right)
+        until(lambda: not tls_findings(broker.at("INTERNAL")), "the end of the finding")
+
+
 def main():
     tests = Tests()
     for case in (the_chain_has_valid_issuers_and_cross_certificates, an_obsolete_cipher_is_named, revoked_clients_are_cut_off,
                  a_revoked_authority_takes_its_certificates_along, an_unusable_list_stops_the_start,
-                 a_node_keeps_a_certificate_that_the_others_accept):
+                 a_node_keeps_a_certificate_that_the_others_accept, a_broker_checks_the_certificate_that_it_shows_to_controllers):
         if x509 is None or not certificates.available():
             tests.skip(case.__name__, "openssl or python3-cryptography is not installed")
         elif len(sys.argv) == 1 or sys.argv[1] in case.__name__:

@@ -209,6 +209,8 @@ def a_dynamic_change_is_validated_and_survives_a_restart(ca, server):
                 ({location: alice.pem}, "ssl.allow.dn.changes"),
                 ({location: ca.issue("fewer", "/CN=server", names="DNS:localhost").pem}, "ssl.allow.san.changes"),
                 ({"listener.name.ssl.ssl.principal.mapping.rules": "DEFAULT"}, "only at startup"),
+                ({"listener.name.tls.ssl.client.auth": "required"}, "names no TLS listener"),
+                ({"listener.name.plaintext.weir.ssl.crl.location": "/a"}, "names no TLS listener"),
             ):
                 error = refusal(admin.alter, BROKER, "1", change)
                 assert error.name == "INVALID_REQUEST" and words in error.message, error

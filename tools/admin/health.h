@@ -8,6 +8,7 @@
  *     voter       a voter of the metadata quorum does not replicate
  *     storage     replicas on a node are corrupt, or cannot be written
  *     queue       share groups are stopped; the finding begins with the reason (protocol/queue_stop.h)
+ *     tls         a node has rejected new TLS files, or has an expired revocation list (tls_health.h)
  *     leader      partitions have no leader
  *     min_isr     partitions refuse acks=all
  *     replica     replicas are out of sync
