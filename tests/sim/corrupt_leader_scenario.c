@@ -366,6 +366,41 @@ SCENARIO(a_corrupt_replica_leads_if_no_other_can, SIM_FEW_SEEDS)
     end(&c);
 }
 
+/* The intact follower misses an election, so only the corrupt one has the whole log when the leader dies. */
+static void outrun_follower(struct corrupt_cluster *c, int follower)
+{
+    int old = leader(c);
+
+    takeover_isolate(&c->stage, follower);
+    kill_broker(c, old);
+    restart(c, old);
+    takeover_wait_leader(&c->stage, old);
+    kill_broker(c, old);
+    sim_net_heal_all(c->stage.run->sim);
+}
+
+/* The leader is fenced, and still reaches only the corrupt follower. */
+static void cut_leader_from_controller(struct corrupt_cluster *c, int follower)
+{
+    move_controller(c, follower);
+    sim_net_cut_both(c->stage.brokers[leader(c)].machine, c->stage.brokers[follower].machine);
+}
+
+SCENARIO(a_corrupt_replica_leads_until_an_intact_one_can, SIM_FEW_SEEDS)
+{
+    struct corrupt_cluster c = {.refuses_rebuilds = true};
+
+    begin_corrupt(&c, run, REPLICAS);
+    sim_run_for(run->sim, SECOND_US);
+    int follower = c.brokers[1] + c.brokers[2] - leader(&c);
+
+    (run->seed % 2 == 0 ? outrun_follower : cut_leader_from_controller)(&c, follower);
+    c.may_lead = true;
+    takeover_wait_leader(&c.stage, c.brokers[0]);
+    await(&c, intact_replica_leads, WATCH_US, "the corrupt replica keeps leadership");
+    end(&c);
+}
+
 static bool all_are_corrupt(void *context)
 {
     for (int i = 0; i < REPLICAS; i++) {

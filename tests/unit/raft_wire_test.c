@@ -154,3 +154,18 @@ TEST(a_configuration_that_cannot_be_is_refused)
     at[1] = RAFT_MEMBER_MAX + 1;
     CHECK_EQ(raft_wire_read_configuration((struct bytes){at, len}, &back), ERR_MALFORMED);
 }
+
+TEST(a_corruption_notice_may_grow_but_must_be_whole_and_of_a_known_kind)
+{
+    uint8_t memory[RAFT_WIRE_NOTICE_BYTES + 1] = {0};
+    struct raft_wire_notice read;
+
+    raft_wire_write_notice(&(struct raft_wire_notice){RAFT_NOTICE_INSIST, 77}, memory);
+    CHECK_OK(raft_wire_read_notice((struct bytes){memory, sizeof(memory)}, &read));
+    CHECK(read.kind == RAFT_NOTICE_INSIST && read.replica_id == 77);
+    for (size_t len = 0; len < RAFT_WIRE_NOTICE_BYTES; len++) {
+        CHECK_EQ(raft_wire_read_notice((struct bytes){memory, len}, &read), ERR_MALFORMED);
+    }
+    memory[0] = RAFT_NOTICE_INSIST + 1;
+    CHECK_EQ(raft_wire_read_notice((struct bytes){memory, sizeof(memory)}, &read), ERR_MALFORMED);
+}
