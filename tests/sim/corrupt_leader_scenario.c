@@ -250,6 +250,16 @@ static void silence_leader(struct corrupt_cluster *c)
     scenario_core_leave(p->core);
 }
 
+/* As a leader of an older version does. */
+static void transfer_regardless(struct corrupt_cluster *c)
+{
+    const struct partition *p = script_replica(c->client, leader(c), NODE_TOPIC, 0);
+
+    scenario_core_enter(p->core);
+    raft_group_transfer_leadership(p->replica.group, c->corrupt_id);
+    scenario_core_leave(p->core);
+}
+
 static void drain_leader(struct corrupt_cluster *c)
 {
     const int32_t stay[] = {c->brokers[0], c->brokers[1] + c->brokers[2] - leader(c)};
@@ -276,8 +286,8 @@ static bool is_transferring(void *context)
 SCENARIO(no_election_picks_a_corrupt_replica, SIM_FEW_SEEDS)
 {
     static void (*const elections[])(struct corrupt_cluster *) = {
-        elect_preferred, stop_leader,  kill_leader,
-        silence_leader,  drain_leader, restart_corrupt_node};
+        elect_preferred, stop_leader,          kill_leader,        silence_leader,
+        drain_leader,    restart_corrupt_node, transfer_regardless};
     struct corrupt_cluster c = {.refuses_rebuilds = true};
 
     begin_corrupt(&c, run, REPLICAS);
