@@ -19,8 +19,7 @@ enum {
     REFRESH_US = 35 * SECOND_US,
     ABSENT_US_MAX = 12 * SECOND_US,
     SHORT_ABSENT_US_MAX = 2 * SECOND_US,
-    IDLE_US = 100 * SECOND_US,
-    AWAKE_MS_MAX = 200, /* of IDLE_US */
+    AWAKE_MS_MAX = 200, /* of REFRESH_US */
     LATENCY_US = 5000,
     ROUNDS = 4,
 };
@@ -204,7 +203,17 @@ static uint64_t awake_ms(const struct idle_cluster *c)
     return sum;
 }
 
-SCENARIO(idle_partitions_stay_quiesced_while_a_node_is_down, SIM_FEW_SEEDS)
+/* A broker drops announcements when it lacks memory, or gets too many for topics that it does not know yet. */
+static void lose_announcements(struct idle_cluster *c, int down)
+{
+    int follower = REPLICAS - down - script_leader(c->client, "first", 0);
+    const struct image_topic *topic = topic_on(c, follower, "first");
+
+    replicas_behind_heard(topic, 0, leader_of(topic, 0).epoch, 0);
+    leader_stepped_down(topic, 0, leader_of(topic, 0));
+}
+
+SCENARIO(idle_partitions_stay_quiesced_and_announced_while_a_node_is_down, SIM_FEW_SEEDS)
 {
     struct idle_cluster c = {.stage = {.run = run, .count = REPLICAS}};
     int down = (int)(run->seed % REPLICAS);
@@ -215,7 +224,8 @@ SCENARIO(idle_partitions_stay_quiesced_while_a_node_is_down, SIM_FEW_SEEDS)
     await_convergence(&c, CONVERGE_US);
     uint64_t before_ms = awake_ms(&c);
 
-    sim_run_for(run->sim, IDLE_US);
+    lose_announcements(&c, down);
+    sim_run_for(run->sim, REFRESH_US);
     SCENARIO_CHECK(awake_ms(&c) - before_ms <= AWAKE_MS_MAX, "awake for %" PRIu64 " ms",
                    awake_ms(&c) - before_ms);
     await_convergence(&c, SECOND_US);
@@ -261,19 +271,5 @@ SCENARIO(an_idle_replica_that_stops_unheard_is_noticed, SIM_FEW_SEEDS)
     SCENARIO_CHECK(p.leader_id >= 0 && p.leader_id != stopped && p.isr_nodes.len == REPLICAS - 1,
                    "broker %d has stopped; the leader is %d, with %d replicas in sync", stopped,
                    p.leader_id, p.isr_nodes.len);
-    script_client_end(c.client);
-}
-
-/* A broker drops announcements when it lacks memory, or gets too many for topics that it does not know yet. */
-SCENARIO(lost_announcements_of_idle_partitions_are_repeated, SIM_FEW_SEEDS)
-{
-    struct idle_cluster c = {.stage = {.run = run, .count = REPLICAS + 1}};
-
-    begin(&c);
-    const struct image_topic *topic = topic_on(&c, REPLICAS, "first");
-
-    leader_stepped_down(topic, 0, leader_of(topic, 0));
-    replicas_behind_heard(topic, 1, leader_of(topic, 1).epoch, 1);
-    await_convergence(&c, REFRESH_US);
     script_client_end(c.client);
 }
