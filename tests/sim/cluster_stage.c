@@ -11,6 +11,7 @@
 #include "broker/metadata/metadata_members.h"
 #include "broker/partition/partition.h"
 #include "broker/peers/peers.h"
+#include "tests/sim/kafka_link.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/queue_ledger.h"
@@ -41,6 +42,13 @@ static void set(struct config *c, const char *key, const char *value)
                    "%s=%s: %s", key, value, err_crumb());
 }
 
+void cluster_stage_configure(struct cluster_stage *s, int broker, const char *key,
+                             const char *value)
+{
+    ASSERT(s->brokers[broker].node == NULL);
+    set(s->brokers[broker].config, key, value);
+}
+
 void cluster_stage_down(struct cluster_stage *s, int broker)
 {
     promises_leave(s->promises, s->brokers[broker].node);
@@ -54,6 +62,10 @@ bool cluster_stage_up(struct cluster_stage *s, int broker)
     struct cluster_broker *b = &s->brokers[broker];
     char data_dir[16];
 
+    if (s->starting != NULL) {
+        s->starting(s, broker);
+    }
+    b->starts++;
     (void)snprintf(data_dir, sizeof(data_dir), "/data%d", b->disks);
     struct node_options options = {
         .env = sim_node_env(b->machine),
@@ -468,7 +480,10 @@ static void clients_add(struct cluster_stage *s)
     struct sim_node *writers = sim_node_add(s->run->sim, "10.0.1.1");
 
     s->reading = sim_node_add(s->run->sim, "10.0.2.1");
-
+    if (s->user != NULL) {
+        kafka_link_user_set(writers, s->user);
+        kafka_link_user_set(s->reading, s->user);
+    }
     for (int i = 0; i < CLUSTER_WRITERS; i++) {
         s->writers[i] =
             node_writer_new(sim_node_env(writers),

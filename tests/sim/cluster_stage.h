@@ -32,6 +32,9 @@ struct cluster_stage {
         *settings;           /* more of them for all brokers: name, value, ..., NULL; may be NULL */
     uint32_t pause_us_max;   /* of the writers, after each batch */
     int32_t value_bytes_max; /* 0: up to 50 */
+    const char *user; /* as whom the writers, readers and a script log in; NULL: they do not */
+    /* Before each startup of a broker, to change its settings or its files; may be NULL. */
+    void (*starting)(struct cluster_stage *s, int broker);
 
     bool at_rest; /* no partition is moved any more */
 
@@ -43,6 +46,7 @@ struct cluster_stage {
         struct config *config;
         struct node *node; /* NULL: down */
         int disks;         /* that it has had */
+        int starts;        /* so far */
     } brokers[CLUSTER_BROKERS_MAX];
     struct sim_node *victims[CLUSTER_BROKERS_MAX]; /* of a nemesis */
     struct move *moves[CLUSTER_BROKERS_MAX];       /* one at a time from each broker */
@@ -52,6 +56,9 @@ struct cluster_stage {
 };
 
 void cluster_stage_set(struct cluster_stage *s);
+/* While the broker is down or starting. */
+void cluster_stage_configure(struct cluster_stage *s, int broker, const char *key,
+                             const char *value);
 /* The process is gone. */
 void cluster_stage_down(struct cluster_stage *s, int broker);
 /* False: the machine went down meanwhile. */

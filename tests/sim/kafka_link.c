@@ -6,6 +6,7 @@
 #include "tests/sim/kafka_link.h"
 
 #include "protocol/frame.h"
+#include "tests/sim/env_sim.h"
 
 #include <stdio.h>
 
@@ -17,10 +18,18 @@ enum {
     RECEIVE_BYTES = 16 << 10,
 };
 
+#define USER_PATH "/kafka-user"
+
+void kafka_link_user_set(struct sim_node *machine, const char *user)
+{
+    sim_disk_put(sim_node_disk(machine), USER_PATH, bytes_of(user));
+}
+
 void kafka_link_init(struct kafka_link *l, struct env *e, const char *host, uint16_t port)
 {
     *l = (struct kafka_link){.env = e, .socket = -1, .server.port = port};
     (void)snprintf(l->server.host, sizeof(l->server.host), "%s", host);
+    buf_init(&l->user, LINK_BYTES_MAX);
     buf_init(&l->in, LINK_BYTES_MAX);
     buf_init(&l->out, LINK_BYTES_MAX);
     ASSERT(env_poller_new(e, &l->poller) == OK);
@@ -33,21 +42,31 @@ static void close_socket(struct kafka_link *l)
         env_close_socket(l->env, l->socket);
         l->socket = -1;
     }
+    sasl_client_free(l->login);
+    l->login = NULL;
 }
 
 void kafka_link_deinit(struct kafka_link *l)
 {
     close_socket(l);
     env_poller_free(l->env, l->poller);
+    buf_deinit(&l->user);
     buf_deinit(&l->in);
     buf_deinit(&l->out);
 }
 
-static void next_server(struct kafka_link *l)
+int kafka_link_broker(const struct kafka_link *l)
 {
     int at = 0;
 
-    if (l->server_count > 1 && sscanf(l->server.host, "10.0.0.%d", &at) == 1) {
+    return sscanf(l->server.host, "10.0.0.%d", &at) == 1 ? at - 1 : -1;
+}
+
+static void next_server(struct kafka_link *l)
+{
+    int at = kafka_link_broker(l) + 1;
+
+    if (l->server_count > 1 && at > 0) {
         (void)snprintf(l->server.host, sizeof(l->server.host), "10.0.0.%d",
                        at % l->server_count + 1);
     }
@@ -59,6 +78,7 @@ void kafka_link_drop(struct kafka_link *l)
 
     next_server(l);
     close_socket(l);
+    l->drops++;
     l->connected = false;
     l->waiting_count = 0;
     l->out_sent = 0;
@@ -79,11 +99,16 @@ void kafka_link_go(struct kafka_link *l, const char *host)
     }
 }
 
+static bool is_established(const struct kafka_link *l)
+{
+    return l->connected || l->login != NULL;
+}
+
 static void watch(struct kafka_link *l)
 {
-    uint32_t interest = !l->connected ? ENV_WRITABLE : ENV_READABLE;
+    uint32_t interest = !is_established(l) ? ENV_WRITABLE : ENV_READABLE;
 
-    if (l->connected && l->out_sent < l->out.len) {
+    if (is_established(l) && l->out_sent < l->out.len) {
         interest |= ENV_WRITABLE;
     }
     (void)env_watch(l->env, l->poller, l->socket, interest, l);
@@ -190,6 +215,50 @@ static enum err take_frames(struct kafka_link *l)
     return OK;
 }
 
+static void come_up(struct kafka_link *l)
+{
+    l->connected = true;
+    l->up(l->context);
+}
+
+static enum err login_step(struct kafka_link *l, struct bytes response)
+{
+    struct bytes request;
+
+    TRY(sasl_client_step(l->login, response, &request));
+    buf_reset(&l->in);
+    if (request.at != NULL) {
+        return buf_add(&l->out, request);
+    }
+    sasl_client_free(l->login);
+    l->login = NULL;
+    come_up(l);
+    return OK;
+}
+
+static enum err login_begin(struct kafka_link *l)
+{
+    buf_reset(&l->user);
+    if (sim_disk_peek(sim_node_disk(sim_node_of(l->env)), USER_PATH, &l->user) != OK) {
+        come_up(l);
+        return OK;
+    }
+    l->credentials = (struct sasl_credentials){.mechanism = SASL_PLAIN,
+                                               .username = buf_view(&l->user),
+                                               .password = BYTES(KAFKA_LINK_PASSWORD)};
+    TRY(sasl_client_new(l->env, &l->credentials, bytes_of(l->server.host), &l->login));
+    return login_step(l, BYTES_NULL);
+}
+
+static enum err take_login_frame(struct kafka_link *l)
+{
+    bool is_whole = l->in.len >= FRAME_LENGTH_BYTES &&
+                    l->in.len - FRAME_LENGTH_BYTES >= wire_load_u32(l->in.at);
+
+    return is_whole ? login_step(l, bytes_slice(buf_view(&l->in), FRAME_LENGTH_BYTES, l->in.len))
+                    : OK;
+}
+
 static enum err receive(struct kafka_link *l)
 {
     size_t got = 0;
@@ -197,23 +266,20 @@ static enum err receive(struct kafka_link *l)
     ASSERT(buf_reserve(&l->in, RECEIVE_BYTES) == OK);
     TRY(env_receive(l->env, l->socket, l->in.at + l->in.len, RECEIVE_BYTES, &got));
     l->in.len += got;
-    return take_frames(l);
+    return l->login != NULL ? take_login_frame(l) : take_frames(l);
 }
 
 static void ready(struct kafka_link *l, uint32_t bits)
 {
     enum err e = OK;
 
-    if (!l->connected) {
+    if (!is_established(l)) {
         e = env_connect_result(l->env, l->socket);
-        if (e == OK) {
-            l->connected = true;
-            l->up(l->context);
-        }
+        e = e == OK ? login_begin(l) : e;
     } else if ((bits & ENV_READABLE) != 0) {
         e = receive(l);
     }
-    if (l->connected && (e == OK || e == ERR_AGAIN)) {
+    if (is_established(l) && (e == OK || e == ERR_AGAIN)) {
         e = flush(l);
     }
     if (e != OK && e != ERR_AGAIN) {

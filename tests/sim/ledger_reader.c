@@ -194,6 +194,9 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
     arena_reset(&r->arena);
     r->asked = false;
     ASSERT(fetch_response_read(&r->arena, body, asked->version, &rs) == OK);
+    if (rs.error_code == KAFKA_NONE && rs.throttle_time_ms > 0 && rs.responses.len == 0) {
+        return; /* over its quota */
+    }
     if (rs.error_code != KAFKA_NONE || rs.responses.len != 1 ||
         rs.responses.at[0].partitions.len != 1) {
         is_wrong(r, "an answer of another form: error, topics", rs.error_code, rs.responses.len);

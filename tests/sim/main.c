@@ -3,6 +3,7 @@
  *     weir_sim [name part] --seeds FROM COUNT   so many seeds of every scenario whose name holds the text
  *     weir_sim [name part] --seed N [--trace]   one seed, with its hash; --trace tells every event
  *     --profile swarm|calm                      swarm (the default) draws faults from the seed
+ *     --with A,B  --without C,D|all             forces what a scenario draws by name (everything/world.h)
  *     --twice                                   runs each seed twice and compares the hashes
  *     -l                                        lists the scenarios
  *
@@ -33,7 +34,7 @@ enum {
 };
 
 struct options {
-    const char *name_part;
+    const char *name_part, *with, *without;
     uint64_t from, count;
     bool calm, trace, twice, one, list;
 };
@@ -50,6 +51,7 @@ struct progress {
     uint64_t seed;
     uint64_t simulated_us; /* of all seeds that passed */
     bool finished;         /* all seeds; what fails then is the leak check */
+    char drawn[SCENARIO_DRAWN_BYTES];
 };
 
 /* What processes that play scenarios side by side have in common. */
@@ -87,13 +89,15 @@ _Noreturn void scenario_fail(const char *file, int line, const char *format, ...
 
 /* One world from beginning to end; its hash. */
 static uint64_t run_once(const struct scenario *s, const struct options *o, uint64_t seed,
-                         uint64_t *took_us)
+                         char *drawn, uint64_t *took_us)
 {
     struct sim_profile profile =
         o->calm ? sim_profile_calm() : sim_profile_from_seed(seed, s->with);
     struct arena arena;
-    struct scenario_run run = {sim_new(seed, &profile), seed, &arena};
+    struct scenario_run run = {
+        sim_new(seed, &profile), seed, &arena, o->trace, o->with, o->without, drawn};
 
+    drawn[0] = 0;
     arena_init(&arena, ARENA_BYTES_MAX);
     if (o->trace) {
         sim_trace_on(run.sim);
@@ -101,6 +105,7 @@ static uint64_t run_once(const struct scenario *s, const struct options *o, uint
     s->run(&run);
     uint64_t hash = sim_hash(run.sim);
     if (o->one) {
+        printf("%s%s", drawn, drawn[0] == 0 ? "" : "\n");
         printf("%s seed %" PRIu64 ": hash %016" PRIx64 ", %" PRIu64 " events, %" PRIu64 " ms\n",
                s->name, seed, hash, sim_event_count(run.sim), sim_now(run.sim) / 1000);
     }
@@ -111,14 +116,15 @@ static uint64_t run_once(const struct scenario *s, const struct options *o, uint
 }
 
 /* How many simulated microseconds it took. */
-static uint64_t run_seed(const struct scenario *s, const struct options *o, uint64_t seed)
+static uint64_t run_seed(const struct scenario *s, const struct options *o, uint64_t seed,
+                         char *drawn)
 {
     uint64_t took_us;
 
     /* Processor time: a seed never waits, and a busy machine must not fail it. */
     (void)setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = SEED_SECONDS_MAX}, NULL);
-    uint64_t hash = run_once(s, o, seed, &took_us);
-    if (o->twice && run_once(s, o, seed, &took_us) != hash) {
+    uint64_t hash = run_once(s, o, seed, drawn, &took_us);
+    if (o->twice && run_once(s, o, seed, drawn, &took_us) != hash) {
         scenario_fail(s->name, 0, "the same seed gave two histories");
     }
     return took_us;
@@ -136,7 +142,7 @@ static bool run_child(const struct scenario *s, const struct options *o, uint64_
     if (child == 0) {
         for (uint64_t seed = from; seed < o->from + o->count; seed++) {
             shared->seed = seed;
-            shared->simulated_us += run_seed(s, o, seed);
+            shared->simulated_us += run_seed(s, o, seed, shared->drawn);
         }
         shared->finished = true;
         exit(EXIT_SUCCESS); /* with the leak check */
@@ -146,6 +152,18 @@ static bool run_child(const struct scenario *s, const struct options *o, uint64_
         printf("%s: ended by signal %d\n", s->name, WTERMSIG(status));
     }
     return WIFEXITED(status) && WEXITSTATUS(status) == 0;
+}
+
+static void print_failure(const struct scenario *s, const struct options *o,
+                          const struct progress *p)
+{
+    printf("FAILED %s seed %" PRIu64 "\n", s->name, p->seed);
+    if (p->drawn[0] != 0) {
+        printf("  drew%s\n", p->drawn);
+    }
+    printf("  weir_sim %s --seed %" PRIu64 "%s%s%s%s%s --trace\n", s->name, p->seed,
+           o->calm ? " --profile calm" : "", o->with[0] != 0 ? " --with " : "", o->with,
+           o->without[0] != 0 ? " --without " : "", o->without);
 }
 
 /* How many seeds failed. */
@@ -165,8 +183,7 @@ static uint64_t run_scenario(const struct scenario *s, const struct options *o,
                    from, shared->seed);
             return failed;
         }
-        printf("FAILED %s seed %" PRIu64 "\n  weir_sim %s --seed %" PRIu64 "%s --trace\n", s->name,
-               shared->seed, s->name, shared->seed, o->calm ? " --profile calm" : "");
+        print_failure(s, o, shared);
         if (failed == FAILURES_SHOWN_MAX) {
             printf("%s: the rest of its seeds is left out\n", s->name);
             return o->from + o->count - shared->seed - 1 + failed;
@@ -190,6 +207,10 @@ static int option_take(struct options *o, int left, char **words)
         o->from = strtoull(words[1], NULL, 10);
         o->count = strtoull(words[2], NULL, 10);
         return 3;
+    }
+    if ((strcmp(word, "--with") == 0 || strcmp(word, "--without") == 0) && left > 1) {
+        *(strcmp(word, "--with") == 0 ? &o->with : &o->without) = words[1];
+        return 2;
     }
     if (strcmp(word, "--profile") == 0 && left > 1) {
         o->calm = strcmp(words[1], "calm") == 0;
@@ -257,7 +278,7 @@ static bool run_all(const struct options *o, struct shared *all)
 
 int main(int argc, char **argv)
 {
-    struct options o = {.name_part = "", .from = 1, .count = 100};
+    struct options o = {.name_part = "", .with = "", .without = "", .from = 1, .count = 100};
 
     for (int i = 1; i < argc;) {
         int taken = option_take(&o, argc - i, argv + i);
@@ -265,7 +286,8 @@ int main(int argc, char **argv)
         if (taken == 0) {
             (void)fprintf(stderr,
                           "usage: weir_sim [name] --seed N | --seeds FROM COUNT"
-                          " [--profile swarm|calm] [--trace] [--twice] | -l\n");
+                          " [--profile swarm|calm] [--with NAMES] [--without NAMES] [--trace] "
+                          "[--twice] | -l\n");
             return 2;
         }
         i += taken;

@@ -57,6 +57,15 @@ static void gone_down(void *context)
     v->up = sim_after(m->sim, m->calm ? 1 : length(m), come_up, v);
 }
 
+void nemesis_restart(struct nemesis *m, uint32_t victim, uint64_t within_us)
+{
+    struct victim *v = &m->victims[victim];
+
+    ASSERT(victim < m->config.victim_count && !sim_node_up(v->node) && v->up == NULL);
+    m->config.down(m->config.context, v->node);
+    v->up = sim_after(m->sim, 1 + below(m, within_us), come_up, v);
+}
+
 static void heal(void *context)
 {
     struct nemesis *m = context;

@@ -43,6 +43,8 @@ struct nemesis_config {
 struct nemesis;
 
 struct nemesis *nemesis_new(struct sim *s, const struct nemesis_config *config);
+/* The scenario has ended the process of this victim. It is restarted within so long. */
+void nemesis_restart(struct nemesis *m, uint32_t victim, uint64_t within_us);
 void nemesis_calm(struct nemesis *m);
 /* How often it struck: a scenario should see to it that it did. */
 uint64_t nemesis_count(const struct nemesis *m, enum nemesis_kind kind);

@@ -13,15 +13,20 @@ struct queue_client_options {
     int32_t id, partition;
     int server_count;
     uint32_t pause_us_max; /* between two batches, or for the work on one fetch */
+    uint32_t rest_ppm;     /* how often a worker waits for a few seconds before it fetches */
     uint64_t seed;
 };
 
 struct queue_producer;
 struct queue_worker;
 
-/* Sends the partition's jobs in order, idempotently, until each is acknowledged. */
+/* Sends its jobs in order, idempotently or in transactions, until each is acknowledged. `id` / QUEUE_PARTITIONS says which of the
+ * partition's producers it is. */
 struct queue_producer *queue_producer_new(struct env *e, const struct queue_client_options *o);
 void queue_producer_free(struct queue_producer *p);
+/* It has its producer id. Faults must wait for that: a late request for one would fence it. */
+bool queue_producer_is_ready(const struct queue_producer *p);
+bool queue_producer_is_done(const struct queue_producer *p);
 
 /* A share consumer. It accepts, releases and rejects jobs by their kind. Now and then it lets a lock expire or closes its
  * connection. */

@@ -8,6 +8,8 @@
 enum {
     KEYS = 5,
     PRIORITIES = 3,
+    ABORTED_ONE_IN = 5,
+    DELAYED_ONE_IN = 4,
     DELAY_MS_MAX = 6000,
     CLOCK_SLACK_US = 20 * 1000, /* clocks drift, and brokers count in milliseconds */
 };
@@ -18,9 +20,34 @@ static enum job_kind draw_kind(const struct queue_ledger *l, struct sim_random *
                                           JOB_FILTERED, JOB_DUPLICATE, JOB_EXPIRED};
     uint64_t at = sim_random_below(r, 2 * COUNT_OF(kinds));
     enum job_kind kind = at < COUNT_OF(kinds) ? kinds[at] : JOB_GOOD;
-    uint32_t needs = kind == JOB_FILTERED ? QUEUE_FILTER : kind > JOB_FILTERED ? QUEUE_HEADERS : 0;
+    uint32_t needs = kind == JOB_FILTERED    ? QUEUE_FILTER
+                     : kind == JOB_DUPLICATE ? QUEUE_IDS
+                     : kind == JOB_EXPIRED   ? QUEUE_EXPIRY
+                                             : 0;
 
     return (l->features & needs) == needs ? kind : JOB_GOOD;
+}
+
+static struct job draw_job(const struct queue_ledger *l, struct sim_random *r, bool is_first)
+{
+    struct job j = {.kind = is_first ? JOB_GOOD : draw_kind(l, r),
+                    .key = (int32_t)sim_random_below(r, KEYS),
+                    .offset = -1};
+
+    if (is_first || j.kind == JOB_DUPLICATE) { /* in order, and not in a transaction */
+        j.key -= j.key % l->producer_count;
+    }
+    j.producer = j.key % l->producer_count;
+    j.is_uncommitted = (l->features & QUEUE_TRANSACTIONS) != 0 && j.producer == 1;
+    j.is_aborted = j.is_uncommitted && sim_random_below(r, ABORTED_ONE_IN) == 0;
+    if ((l->features & QUEUE_PRIORITIES) != 0 && j.kind != JOB_EXPIRED) {
+        j.priority = (int32_t)sim_random_below(r, PRIORITIES);
+    }
+    if ((l->features & QUEUE_DELAYS) != 0 && j.kind != JOB_EXPIRED &&
+        sim_random_below(r, DELAYED_ONE_IN) == 0) {
+        j.delay_ms = (int32_t)sim_random_range(r, 1, DELAY_MS_MAX);
+    }
+    return j;
 }
 
 void queue_ledger_fill(struct queue_ledger *l)
@@ -28,31 +55,51 @@ void queue_ledger_fill(struct queue_ledger *l)
     struct sim_random *r = sim_random(l->sim);
 
     for (int p = 0; p < QUEUE_PARTITIONS; p++) {
-        for (int n = 0; n < QUEUE_JOBS; n++) {
-            struct job *j = &l->jobs[p][n];
-
-            *j = (struct job){.kind = n == 0 ? JOB_GOOD : draw_kind(l, r),
-                              .key = (int32_t)sim_random_below(r, KEYS)};
-            if ((l->features & QUEUE_HEADERS) != 0 && j->kind != JOB_EXPIRED) {
-                j->priority = (int32_t)sim_random_below(r, PRIORITIES);
-                j->delay_ms =
-                    sim_random_below(r, 4) == 0 ? (int32_t)sim_random_range(r, 1, DELAY_MS_MAX) : 0;
-            }
+        for (int n = 0; n < l->job_count; n++) {
+            l->jobs[p][n] = draw_job(l, r, n == 0);
         }
     }
 }
 
-static bool is_skipped(const struct job *j)
+static bool is_skipped(const struct queue_ledger *l, const struct job *j)
 {
-    return j->kind == JOB_FILTERED || j->kind == JOB_DUPLICATE;
+    return j->kind == JOB_FILTERED || j->kind == JOB_DUPLICATE ||
+           (j->is_aborted && (l->features & QUEUE_READ_COMMITTED) != 0);
 }
 
-static struct job *job_at(struct queue_ledger *l, int64_t partition, int64_t offset)
+static uint64_t expiry_us(const struct queue_ledger *l, const struct job *j)
 {
-    SCENARIO_CHECK(partition >= 0 && partition < QUEUE_PARTITIONS && offset >= 0 &&
-                       offset < QUEUE_JOBS,
-                   "there is no job %" PRId64 "/%" PRId64, partition, offset);
-    return &l->jobs[partition][offset];
+    if (j->kind == JOB_EXPIRED) {
+        return 0;
+    }
+    return l->ttl_ms == 0 ? INT64_MAX : j->due_us + (uint64_t)l->ttl_ms * US_PER_MS;
+}
+
+static struct job *job_at(struct queue_ledger *l, int64_t partition, int64_t n)
+{
+    SCENARIO_CHECK(partition >= 0 && partition < QUEUE_PARTITIONS && n >= 0 && n < l->job_count,
+                   "there is no job %" PRId64 "/%" PRId64, partition, n);
+    return &l->jobs[partition][n];
+}
+
+int32_t queue_ledger_epoch(const struct queue_ledger *l, int32_t partition)
+{
+    int32_t epoch = 0;
+
+    for (int i = 0; i < CLUSTER_BROKERS_MAX; i++) {
+        epoch = MAX(epoch, l->epochs[partition][i]);
+    }
+    return epoch;
+}
+
+void queue_ledger_stored(struct queue_ledger *l, int64_t partition, int64_t job, int64_t offset)
+{
+    struct job *j = job_at(l, partition, job);
+
+    SCENARIO_CHECK(j->offset < 0 || j->offset == offset,
+                   "job %" PRId64 "/%" PRId64 " is at offsets %" PRId64 " and %" PRId64, partition,
+                   job, j->offset, offset);
+    j->offset = offset;
 }
 
 /* A job may run out of attempts unseen, so one that is overtaken is judged in the end. */
@@ -60,30 +107,37 @@ static void check_key_order(struct queue_ledger *l, const struct delivery *d)
 {
     struct job *jobs = l->jobs[d->partition];
 
-    for (int64_t n = 0; n < QUEUE_JOBS; n++) {
+    for (int64_t n = 0; n < l->job_count; n++) {
         struct job *other = &jobs[n];
 
-        if (n == d->offset || other->key != jobs[d->offset].key || is_skipped(other)) {
+        if (n == d->job || other->key != jobs[d->job].key || is_skipped(l, other)) {
             continue;
         }
-        if (n < d->offset) {
+        if (n < d->job) {
             other->overtaken = other->overtaken || (other->accepts == 0 && !other->rejected);
         } else {
             SCENARIO_CHECK(other->ended_us == 0 || d->asked_us <= other->ended_us,
                            "job %d/%" PRId64 " is delivered after job %" PRId64 " of its key",
-                           d->partition, d->offset, n);
+                           d->partition, d->job, n);
         }
     }
 }
 
 void queue_ledger_delivered(struct queue_ledger *l, const struct delivery *d)
 {
-    struct job *j = job_at(l, d->partition, d->offset);
+    struct job *j = job_at(l, d->partition, d->job);
     uint64_t now_us = sim_now(l->sim);
     const char *wrong = NULL;
 
-    if (is_skipped(j) || j->kind == JOB_EXPIRED) {
-        wrong = "although it is filtered, a duplicate or expired";
+    queue_ledger_stored(l, d->partition, d->job, d->offset);
+    if (is_skipped(l, j) || j->kind == JOB_EXPIRED) {
+        wrong = "although it is filtered, a duplicate, aborted or expired";
+    } else if (j->is_uncommitted && (l->features & QUEUE_READ_COMMITTED) != 0) {
+        wrong = "before its transaction is committed";
+    } else if (d->asked_us > expiry_us(l, j) + CLOCK_SLACK_US) {
+        wrong = "after its time to live";
+    } else if (l->epochs[d->partition][d->broker] < d->asked_epoch) {
+        wrong = "by a leader that had been replaced";
     } else if (j->ended_us != 0 && (l->is_calm || d->asked_us > j->ended_us)) {
         wrong = "after its end was confirmed";
     } else if (now_us + CLOCK_SLACK_US < j->due_us) {
@@ -100,18 +154,19 @@ void queue_ledger_delivered(struct queue_ledger *l, const struct delivery *d)
         wrong = "after a later job of its key";
     }
     SCENARIO_CHECK(wrong == NULL, "job %d/%" PRId64 " (attempt %d) is delivered %s", d->partition,
-                   d->offset, d->count, wrong);
+                   d->job, d->count, wrong);
     if ((l->features & QUEUE_KEY_ORDER) != 0) {
         check_key_order(l, d);
     }
     j->delivery_count = d->count;
     j->holder = d->worker;
+    j->asked_us = MAX(j->asked_us, d->asked_us);
     j->held_until_us = d->asked_us + (uint64_t)QUEUE_LOCK_MS * US_PER_MS;
 }
 
 void queue_ledger_verdict_sent(struct queue_ledger *l, const struct delivery *d)
 {
-    struct job *j = job_at(l, d->partition, d->offset);
+    struct job *j = job_at(l, d->partition, d->job);
 
     j->accepts += d->verdict == JOB_ACCEPT;
     j->rejected = j->rejected || d->verdict == JOB_REJECT;
@@ -120,7 +175,7 @@ void queue_ledger_verdict_sent(struct queue_ledger *l, const struct delivery *d)
 
 void queue_ledger_verdict_confirmed(struct queue_ledger *l, const struct delivery *d)
 {
-    struct job *j = job_at(l, d->partition, d->offset);
+    struct job *j = job_at(l, d->partition, d->job);
 
     if (d->verdict != JOB_RELEASE) {
         /* As with Kafka, a late verdict on a job that has ended otherwise succeeds without effect. */
@@ -128,21 +183,21 @@ void queue_ledger_verdict_confirmed(struct queue_ledger *l, const struct deliver
 
         j->is_accepted = j->is_accepted || (in_time && d->verdict == JOB_ACCEPT);
         j->ended_us = j->ended_us == 0 ? sim_now(l->sim) : j->ended_us;
-    } else if ((l->features & QUEUE_BACKOFF) != 0) {
+    } else if (l->backoff_ms > 0) {
         j->released_us = sim_now(l->sim);
-        j->retry_us = d->verdict_us + (uint64_t)QUEUE_BACKOFF_MS * US_PER_MS;
+        j->retry_us = d->verdict_us + (uint64_t)l->backoff_ms * US_PER_MS;
     }
 }
 
 void queue_ledger_verdict_refused(struct queue_ledger *l, const struct delivery *d)
 {
-    job_at(l, d->partition, d->offset)->accepts -= d->verdict == JOB_ACCEPT;
+    job_at(l, d->partition, d->job)->accepts -= d->verdict == JOB_ACCEPT;
 }
 
 void queue_ledger_session_ended(struct queue_ledger *l, int32_t worker)
 {
     for (int p = 0; p < QUEUE_PARTITIONS; p++) {
-        for (int n = 0; n < QUEUE_JOBS; n++) {
+        for (int n = 0; n < l->job_count; n++) {
             struct job *j = &l->jobs[p][n];
 
             j->held_until_us = j->holder == worker ? 0 : j->held_until_us;
@@ -150,42 +205,59 @@ void queue_ledger_session_ended(struct queue_ledger *l, int32_t worker)
     }
 }
 
-void queue_ledger_dead_letter(struct queue_ledger *l, int64_t partition, int64_t offset)
+static bool has_true_cause(const struct queue_ledger *l, const struct job *j,
+                           const struct dead_letter *letter)
 {
-    struct job *j = job_at(l, partition, offset);
-    bool is_exhausted = j->delivery_count == QUEUE_DELIVERY_LIMIT;
-
-    SCENARIO_CHECK(!is_skipped(j), "skipped job %" PRId64 "/%" PRId64 " has a dead letter",
-                   partition, offset);
-    SCENARIO_CHECK(!l->is_calm ||
-                       (!j->is_dead && (is_exhausted || j->rejected || j->kind == JOB_EXPIRED)),
-                   "job %" PRId64 "/%" PRId64 " has a dead letter too many", partition, offset);
-    j->is_dead = true;
+    if (bytes_starts_with(letter->message, BYTES("Offset rejected"))) {
+        return j->rejected;
+    }
+    if (bytes_starts_with(letter->message, BYTES("Offset delivery count"))) {
+        return letter->delivery_count == QUEUE_DELIVERY_LIMIT &&
+               (!l->is_calm || j->delivery_count == QUEUE_DELIVERY_LIMIT);
+    }
+    return letter->written_us + CLOCK_SLACK_US >= expiry_us(l, j);
 }
 
-const struct job *queue_ledger_unfinished(const struct queue_ledger *l)
+void queue_ledger_dead_letter(struct queue_ledger *l, const struct dead_letter *letter)
 {
-    for (int p = 0; p < QUEUE_PARTITIONS; p++) {
-        for (int n = 0; n < QUEUE_JOBS; n++) {
-            const struct job *j = &l->jobs[p][n];
+    struct job *j = job_at(l, letter->partition, letter->job);
+    const char *wrong = NULL;
 
-            if (!is_skipped(j) && j->accepts == 0 && !j->is_dead) {
-                return j;
-            }
-        }
+    queue_ledger_stored(l, letter->partition, letter->job, letter->offset);
+    if (is_skipped(l, j)) {
+        wrong = "although it is filtered, a duplicate or aborted";
+    } else if (!has_true_cause(l, j, letter)) {
+        wrong = "with a false cause";
+    } else if (j->asked_us > letter->written_us + CLOCK_SLACK_US) {
+        wrong = "and was delivered afterwards";
+    } else if (l->is_calm && j->is_dead) {
+        wrong = "twice";
     }
-    return NULL;
+    SCENARIO_CHECK(wrong == NULL, "job %" PRId64 "/%" PRId64 " has a dead letter %s: %.*s",
+                   letter->partition, letter->job, wrong, BYTES_ARG(letter->message));
+    j->is_dead = true;
 }
 
 void queue_ledger_close(const struct queue_ledger *l)
 {
     for (int p = 0; p < QUEUE_PARTITIONS; p++) {
-        for (int n = 0; n < QUEUE_JOBS; n++) {
+        uint64_t missing = 0;
+
+        for (int n = 0; n < l->job_count; n++) {
             const struct job *j = &l->jobs[p][n];
 
+            /* An accept without an answer may have come after the job was dropped. */
+            bool is_missing = !is_skipped(l, j) && j->accepts == 0 && !j->is_dead;
+            bool may_be_dropped = !j->is_accepted && l->dropped[p] > 0;
+
+            missing += is_missing;
+            SCENARIO_CHECK(missing <= l->dropped[p],
+                           "job %d/%d at offset %" PRId64 " is lost after %d attempts; %" PRIu64
+                           " were counted as dropped",
+                           p, n, j->offset, j->delivery_count, l->dropped[p]);
             SCENARIO_CHECK(!j->is_dead || !j->is_accepted,
                            "job %d/%d was accepted and has a dead letter", p, n);
-            SCENARIO_CHECK(!j->overtaken || j->is_dead,
+            SCENARIO_CHECK(!j->overtaken || j->is_dead || may_be_dropped,
                            "job %d/%d was overtaken by a later job of its key", p, n);
         }
     }

@@ -1,25 +1,29 @@
 /* tests/sim/queue_ledger.h: the jobs of a simulated work queue, and what its clients have seen of each.
  *
- * The ledger knows only what crosses the network. Job n of a partition is the record at offset n. Clients report each delivery
+ * The ledger knows only what crosses the network. Job n of a partition is the record with the value n. Clients report each delivery
  * and acknowledgement, and a report that breaks a promise ends the seed:
  *
  *   - A job is not delivered by a fetch that was sent after its accept or reject was confirmed.
  *   - A job is not delivered before it is due, nor during the back-off of a confirmed release.
- *   - Filtered, duplicate and expired jobs are never delivered, and none more often than the delivery limit.
+ *   - Filtered, duplicate, expired and (with read_committed) uncommitted jobs are never delivered, and none more often than the delivery limit.
  *   - With key order, a job is delivered only after the earlier jobs of its key have ended.
  *   - In a world without faults, no job has two holders, and its delivery count rises by one.
- *   - In the end every job is accepted or in the dead-letter topic, and not both.
+ *   - A leader delivers nothing to a fetch that was sent while a later leader was serving.
+ *   - A dead letter names a true cause, and its job is not delivered after it was written.
+ *   - In the end every job is accepted, in the dead-letter topic or counted as dropped, and not both accepted and dead.
+ *
+ * Only the epochs of leaders and the broker's counts of dropped jobs come from inside the brokers (queue_stage_watch()).
  */
 #pragma once
 
-#include "tests/sim/scenario.h"
+#include "tests/sim/cluster_stage.h"
 
 enum {
     QUEUE_PARTITIONS = 2,
-    QUEUE_JOBS = 60, /* of each partition */
+    QUEUE_JOBS_MAX = 160,    /* of each partition */
+    QUEUE_PRODUCERS_MAX = 2, /* of each partition */
     QUEUE_DELIVERY_LIMIT = 4,
     QUEUE_LOCK_MS = 2000,
-    QUEUE_BACKOFF_MS = 300,
 };
 
 #define QUEUE_TOPIC      "jobs"
@@ -27,11 +31,16 @@ enum {
 #define QUEUE_DEAD_TOPIC "dlq.jobs"
 
 enum queue_feature {
-    QUEUE_BACKOFF = 1 << 0,
-    QUEUE_KEY_ORDER = 1 << 1,
-    QUEUE_FILTER = 1 << 2,
-    QUEUE_HEADERS = 1 << 3, /* delay, priority, expiry and ids */
-    QUEUE_FEATURE_SETS = 1 << 4,
+    QUEUE_KEY_ORDER = 1 << 0,
+    QUEUE_FILTER = 1 << 1,
+    QUEUE_DELAYS = 1 << 2,
+    QUEUE_PRIORITIES = 1 << 3,
+    QUEUE_EXPIRY = 1 << 4,
+    QUEUE_IDS = 1 << 5,
+    QUEUE_TRANSACTIONS = 1 << 6, /* the second producer uses them, and aborts some */
+    QUEUE_READ_COMMITTED = 1 << 7,
+    QUEUE_DROPS = 1 << 8, /* the group has no dead-letter topic */
+    QUEUE_HEADERS = QUEUE_DELAYS | QUEUE_PRIORITIES | QUEUE_EXPIRY | QUEUE_IDS,
 };
 
 enum job_kind {
@@ -50,7 +59,12 @@ enum job_verdict { JOB_ABANDON, JOB_ACCEPT, JOB_RELEASE, JOB_REJECT };
 struct job {
     enum job_kind kind;
     int32_t key, priority, delay_ms;
-    uint64_t due_us;        /* set when it is first sent */
+    int32_t producer;       /* all jobs of a key have the same */
+    bool is_aborted;        /* its transaction will be */
+    bool is_uncommitted;    /* it is in a transaction whose commit was not requested yet */
+    int64_t offset;         /* -1: not known yet */
+    uint64_t due_us;        /* set when it is first sent; 0: it was not */
+    uint64_t asked_us;      /* when the latest fetch that got it was sent */
     uint64_t ended_us;      /* an accept or reject was confirmed then; 0: none was */
     uint64_t retry_us;      /* the end of the back-off of the last confirmed release */
     uint64_t released_us;   /* when that release was confirmed */
@@ -66,22 +80,33 @@ struct job {
 
 struct queue_ledger {
     struct sim *sim;
-    uint32_t features; /* enum queue_feature */
-    bool is_calm;      /* no process, disk or connection fails */
-    struct job jobs[QUEUE_PARTITIONS][QUEUE_JOBS];
+    uint32_t features;                 /* enum queue_feature */
+    int32_t job_count, producer_count; /* of each partition */
+    int32_t backoff_ms, ttl_ms;        /* 0: none */
+    bool is_calm;                      /* no process, disk or connection fails */
+    bool may_be_denied;                /* workers lose Read on the topic now and then */
+    bool is_ending;                    /* producers send their remaining jobs without pauses */
+    struct job jobs[QUEUE_PARTITIONS][QUEUE_JOBS_MAX];
+    int32_t epochs[QUEUE_PARTITIONS][CLUSTER_BROKERS_MAX]; /* the last in which each has served */
+    uint64_t dropped[QUEUE_PARTITIONS];                    /* as the leaders have counted */
 };
 
 /* Draws the jobs. The other fields are set. */
 void queue_ledger_fill(struct queue_ledger *l);
 
 struct delivery {
-    int32_t worker, partition, count;
-    int64_t offset;
-    uint64_t asked_us; /* when the fetch was sent */
+    int32_t worker, broker, partition, count;
+    int64_t job, offset;
+    uint64_t asked_us;   /* when the fetch was sent */
+    int32_t asked_epoch; /* queue_ledger_epoch() then */
     enum job_verdict verdict;
     uint64_t verdict_us; /* when the verdict was sent */
 };
 
+/* The newest epoch in which a leader has served. */
+int32_t queue_ledger_epoch(const struct queue_ledger *l, int32_t partition);
+/* A broker has named the job's offset. */
+void queue_ledger_stored(struct queue_ledger *l, int64_t partition, int64_t job, int64_t offset);
 void queue_ledger_delivered(struct queue_ledger *l, const struct delivery *d);
 void queue_ledger_verdict_sent(struct queue_ledger *l, const struct delivery *d);
 void queue_ledger_verdict_confirmed(struct queue_ledger *l, const struct delivery *d);
@@ -89,9 +114,13 @@ void queue_ledger_verdict_confirmed(struct queue_ledger *l, const struct deliver
 void queue_ledger_verdict_refused(struct queue_ledger *l, const struct delivery *d);
 /* The worker's connection has closed, which releases its locks. */
 void queue_ledger_session_ended(struct queue_ledger *l, int32_t worker);
-void queue_ledger_dead_letter(struct queue_ledger *l, int64_t partition, int64_t offset);
 
-/* NULL: every job has ended. */
-const struct job *queue_ledger_unfinished(const struct queue_ledger *l);
-/* Checks what can be known only after every job has ended. */
+struct dead_letter {
+    int64_t partition, job, offset, delivery_count;
+    struct bytes message;
+    uint64_t written_us;
+};
+void queue_ledger_dead_letter(struct queue_ledger *l, const struct dead_letter *letter);
+
+/* When the brokers say that no job is left, and all dead letters are read: checks that every job is accounted for. */
 void queue_ledger_close(const struct queue_ledger *l);

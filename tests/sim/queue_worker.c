@@ -21,6 +21,9 @@ enum {
     ABANDON_PPM = 40 * 1000,
     CLOSE_PPM = 30 * 1000,
     SLOW_PPM = 30 * 1000, /* the work takes longer than the lock lasts */
+    REST_US_MAX = 2 * 1000 * 1000,
+    NO_JOB = -1,
+    MARKER = -2, /* of a transaction: acknowledged as a gap, which has the number of JOB_ABANDON */
     MEMORY_BYTES = 1 << 20,
 };
 
@@ -30,8 +33,8 @@ struct queue_worker {
     struct queue_client_options options;
     struct sim_random random;
     struct arena arena;
-    int32_t session_epoch;
-    struct delivery held[QUEUE_JOBS]; /* without those that it abandons */
+    int32_t session_epoch, asked_epoch;
+    struct delivery held[2 * QUEUE_JOBS_MAX]; /* without those that it abandons */
     int32_t held_count;
     uint64_t asked_us, busy_until_us;
     bool stopping;
@@ -43,7 +46,9 @@ static void note_verdicts_sent(struct queue_worker *w)
 {
     for (int32_t i = 0; i < w->held_count; i++) {
         w->held[i].verdict_us = sim_now(w->options.ledger->sim);
-        queue_ledger_verdict_sent(w->options.ledger, &w->held[i]);
+        if (w->held[i].job != MARKER) {
+            queue_ledger_verdict_sent(w->options.ledger, &w->held[i]);
+        }
     }
 }
 
@@ -80,6 +85,7 @@ static void send_fetch(struct queue_worker *w)
             w->held[i].offset, w->held[i].offset, verdict_of(w, &w->held[i]), NULL};
     }
     w->asked_us = sim_now(w->options.ledger->sim);
+    w->asked_epoch = queue_ledger_epoch(w->options.ledger, w->options.partition);
     kafka_link_send(&w->link, API_SHARE_FETCH, VERSION, &rq, 0);
 }
 
@@ -111,10 +117,13 @@ static void send_acknowledge(struct queue_worker *w)
 static void settle(struct queue_worker *w, enum kafka_error e)
 {
     bool refused = e == KAFKA_INVALID_RECORD_STATE || e == KAFKA_SHARE_SESSION_NOT_FOUND ||
-                   e == KAFKA_INVALID_SHARE_SESSION_EPOCH;
+                   e == KAFKA_INVALID_SHARE_SESSION_EPOCH || e == KAFKA_TOPIC_AUTHORIZATION_FAILED;
 
     SCENARIO_CHECK(e != KAFKA_INVALID_REQUEST, "a valid acknowledgement is called invalid");
     for (int32_t i = 0; i < w->held_count; i++) {
+        if (w->held[i].job == MARKER) {
+            continue;
+        }
         if (e == KAFKA_NONE) {
             queue_ledger_verdict_confirmed(w->options.ledger, &w->held[i]);
         } else if (refused) {
@@ -135,7 +144,7 @@ static enum job_verdict judge(struct queue_worker *w, enum job_kind kind)
     return kind == JOB_INVALID ? JOB_REJECT : JOB_ACCEPT;
 }
 
-static bool has_job(struct bytes records, int64_t offset)
+static int64_t job_in(struct bytes records, int64_t offset)
 {
     struct batch b;
 
@@ -148,11 +157,13 @@ static bool has_job(struct bytes records, int64_t offset)
         record_reader_init(&reader, batch_records(b.bytes), b.header.record_count);
         while (record_next(&reader, &r) == OK) {
             if (b.header.base_offset + r.offset_delta == offset) {
-                return bytes_to_i64(r.value, &value) == OK && value == offset;
+                return batch_is_control(&b.header)           ? MARKER
+                       : bytes_to_i64(r.value, &value) == OK ? value
+                                                             : NO_JOB;
             }
         }
     }
-    return false;
+    return NO_JOB;
 }
 
 static void take_records(struct queue_worker *w, const struct share_fetch_response_partition *p)
@@ -169,13 +180,19 @@ static void take_records(struct queue_worker *w, const struct share_fetch_respon
             struct delivery d = {.worker = w->options.id,
                                  .partition = w->options.partition,
                                  .count = range->delivery_count,
+                                 .broker = kafka_link_broker(&w->link),
+                                 .job = job_in(p->records, offset),
                                  .offset = offset,
-                                 .asked_us = w->asked_us};
+                                 .asked_us = w->asked_us,
+                                 .asked_epoch = w->asked_epoch};
 
-            SCENARIO_CHECK(has_job(p->records, offset), "acquired job %" PRId64 " is not sent",
-                           offset);
+            if (d.job == MARKER) {
+                w->held[w->held_count++] = d;
+                continue;
+            }
+            SCENARIO_CHECK(d.job >= 0, "no job was sent for the acquired offset %" PRId64, offset);
             queue_ledger_delivered(l, &d);
-            d.verdict = judge(w, l->jobs[d.partition][offset].kind);
+            d.verdict = judge(w, l->jobs[d.partition][d.job].kind);
             w->held[w->held_count] = d;
             w->held_count += d.verdict != JOB_ABANDON;
         }
@@ -222,7 +239,8 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
     struct queue_worker *w = context;
     enum kafka_error e = asked->api == API_SHARE_FETCH ? fetched(w, body) : acknowledged(w, body);
 
-    SCENARIO_CHECK(e == KAFKA_NONE || kafka_error_info(e)->retriable,
+    SCENARIO_CHECK(e == KAFKA_NONE || kafka_error_info(e)->retriable ||
+                       (e == KAFKA_TOPIC_AUTHORIZATION_FAILED && w->options.ledger->may_be_denied),
                    "a worker gets error %d, which Java's client does not retry", e);
     if (e != KAFKA_NONE) {
         kafka_link_drop(&w->link);
@@ -246,6 +264,10 @@ static void go_on(struct queue_worker *w)
     arena_reset(&w->arena);
     if (w->held_count > 0 && sim_random_chance(&w->random, CLOSE_PPM)) {
         kafka_link_drop(&w->link);
+        return;
+    }
+    if (w->held_count == 0 && sim_random_chance(&w->random, w->options.rest_ppm)) {
+        w->busy_until_us = env_now_us(w->link.env) + sim_random_below(&w->random, REST_US_MAX);
         return;
     }
     note_verdicts_sent(w);

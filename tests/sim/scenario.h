@@ -16,10 +16,15 @@
 
 #include "tests/sim/env_sim.h"
 
+enum { SCENARIO_DRAWN_BYTES = 2048 };
+
 struct scenario_run {
     struct sim *sim;
     uint64_t seed;
     struct arena *arena; /* fresh; freed afterwards */
+    bool is_traced;
+    const char *with, *without; /* comma-separated names from the command line; never NULL */
+    char *drawn; /* SCENARIO_DRAWN_BYTES, empty at first. This text is printed if the seed fails */
 };
 
 struct scenario {

@@ -32,12 +32,12 @@ struct script_client {
     struct env_thread *thread;
     bool stopping;
     /* The call under way. */
-    enum { IDLE, TO_CONNECT, TO_SEND, SENT } state;
+    enum { IDLE, TO_CONNECT, TO_SEND, SENT, TO_DROP } state;
     const char *host;
-    int16_t api;
-    const void *request;
-    void *response;
-    bool answered;
+    struct script_request request;
+    struct bytes response; /* null: there is none */
+    bool tries_once;
+    uint32_t drops; /* of the link, when it began */
 };
 
 static void up(void *context)
@@ -55,12 +55,9 @@ static void down(void *context)
 static void answer(void *context, const struct kafka_link_waiting *asked, struct bytes body)
 {
     struct script_client *c = context;
-    struct wire_reader r = wire_reader_of(arena_copy(c->arena, body));
 
-    SCENARIO_CHECK(message_read(&r, c->arena, api_find(asked->api)->response, asked->version,
-                                c->response) == OK,
-                   "the answer to API %d does not parse", asked->api);
-    c->answered = true;
+    (void)asked;
+    c->response = arena_copy(c->arena, body);
     c->state = IDLE;
 }
 
@@ -68,18 +65,23 @@ static bool step(void *context)
 {
     struct script_client *c = context;
 
+    if (c->state == TO_DROP) {
+        kafka_link_drop(&c->link);
+        c->state = IDLE;
+    }
     if (c->state == TO_CONNECT) {
         kafka_link_go(&c->link, c->host);
+        c->drops = c->link.drops;
         c->state = TO_SEND;
     }
     if (c->state == TO_SEND && c->link.connected) {
         c->state = SENT;
-        kafka_link_send(&c->link, c->api,
-                        c->api == API_PRODUCE ? (int16_t)PRODUCE_VERSION
-                                              : api_find(c->api)->last_stable,
-                        c->request, 0);
+        kafka_link_send_bytes(&c->link, c->request.api, c->request.version, c->request.body, 0);
     }
     kafka_link_poll(&c->link, STEP_US);
+    if (c->state == TO_SEND && c->tries_once && c->link.drops != c->drops) {
+        c->state = IDLE;
+    }
     if (c->state == TO_CONNECT || (c->state == TO_SEND && c->link.connected)) {
         env_wake(c->link.env, c->link.poller);
     }
@@ -91,34 +93,81 @@ static bool is_idle(void *context)
     return ((const struct script_client *)context)->state == IDLE;
 }
 
+/* False: it has not ended in time. */
+static bool exchange(struct script_client *c, int broker, struct script_request request)
+{
+    c->host = c->stage->voters[broker].at.host;
+    c->request = request;
+    c->response = BYTES_NULL;
+    c->state = TO_CONNECT;
+    env_wake(c->link.env, c->link.poller);
+    return sim_run_until(c->stage->run->sim, is_idle, c, request.wait_us);
+}
+
+static int16_t version_of(int16_t api)
+{
+    return api == API_PRODUCE ? (int16_t)PRODUCE_VERSION : api_find(api)->last_stable;
+}
+
+static struct script_request encode(struct script_client *c, int16_t api, const void *request,
+                                    uint64_t wait_us)
+{
+    return (struct script_request){
+        api, version_of(api),
+        message_bytes(c->arena, api_find(api)->request, version_of(api), request), wait_us};
+}
+
+static bool decode(struct script_client *c, int16_t api, struct bytes body, void *response)
+{
+    struct wire_reader r = wire_reader_of(body);
+
+    SCENARIO_CHECK(body.at == NULL || message_read(&r, c->arena, api_find(api)->response,
+                                                   version_of(api), response) == OK,
+                   "the answer to API %d does not parse", api);
+    return body.at != NULL;
+}
+
 bool script_call(struct script_client *c, int broker, int16_t api, const void *request,
                  void *response)
 {
-    c->host = c->stage->voters[broker].at.host;
-    c->api = api;
-    c->request = request;
-    c->response = response;
-    c->answered = false;
-    c->state = TO_CONNECT;
-    env_wake(c->link.env, c->link.poller);
-    SCENARIO_CHECK(sim_run_until(c->stage->run->sim, is_idle, c, WAIT_US),
+    c->tries_once = false;
+    SCENARIO_CHECK(exchange(c, broker, encode(c, api, request, WAIT_US)),
                    "broker %d accepts no connection", broker);
-    return c->answered;
+    return decode(c, api, c->response, response);
+}
+
+struct bytes script_try_bytes(struct script_client *c, int broker, struct script_request request)
+{
+    if (broker < 0) {
+        return BYTES_NULL;
+    }
+    c->tries_once = true;
+    if (!exchange(c, broker, request)) {
+        c->state = TO_DROP;
+        env_wake(c->link.env, c->link.poller);
+        ASSERT(sim_run_until(c->stage->run->sim, is_idle, c, WAIT_US));
+    }
+    return c->response;
+}
+
+bool script_try(struct script_client *c, int broker, int16_t api, const void *request,
+                void *response)
+{
+    return decode(c, api, script_try_bytes(c, broker, encode(c, api, request, SCRIPT_TRY_US)),
+                  response);
 }
 
 /* ---- life ---- */
 
-struct script_client *script_client_begin(struct cluster_stage *s)
+struct script_client *script_client_new(struct cluster_stage *s, const char *host, const char *user)
 {
-    const struct sim_profile calm = sim_profile_calm();
     struct script_client *c = ARENA_NEW(s->run->arena, struct script_client);
+    struct sim_node *machine = sim_node_add(s->run->sim, host);
+    struct env *env = sim_node_env(machine);
 
-    sim_profile_set(s->run->sim, &calm);
-    cluster_stage_set(s);
-    SCENARIO_CHECK(cluster_stage_wait(s, cluster_stage_is_settled, WAIT_US), "no cluster forms");
-    sim_run_for(s->run->sim, CONNECTED_US);
-    struct env *env = sim_node_env(sim_node_add(s->run->sim, "10.0.3.1"));
-
+    if (user != NULL) {
+        kafka_link_user_set(machine, user);
+    }
     *c = (struct script_client){.stage = s, .arena = s->run->arena};
     kafka_link_init(&c->link, env, s->voters[0].at.host, PORT);
     c->link.up = up;
@@ -129,28 +178,81 @@ struct script_client *script_client_begin(struct cluster_stage *s)
     return c;
 }
 
-void script_client_end(struct script_client *c)
+void script_client_free(struct script_client *c)
 {
     c->stopping = true;
     env_wake(c->link.env, c->link.poller);
     env_thread_join(c->link.env, c->thread);
     kafka_link_deinit(&c->link);
+}
+
+void script_client_arena_set(struct script_client *c, struct arena *arena)
+{
+    c->arena = arena;
+}
+
+struct arena *script_client_arena(const struct script_client *c)
+{
+    return c->arena;
+}
+
+int64_t script_wall_ms(const struct script_client *c)
+{
+    return env_wall_ms(c->link.env);
+}
+
+void script_sleep(const struct script_client *c, uint64_t us)
+{
+    sim_run_for(c->stage->run->sim, us);
+}
+
+struct script_client *script_client_begin(struct cluster_stage *s)
+{
+    const struct sim_profile calm = sim_profile_calm();
+
+    sim_profile_set(s->run->sim, &calm);
+    cluster_stage_set(s);
+    SCENARIO_CHECK(cluster_stage_wait(s, cluster_stage_is_settled, WAIT_US), "no cluster forms");
+    sim_run_for(s->run->sim, CONNECTED_US);
+    return script_client_new(s, "10.0.5.1", s->user);
+}
+
+void script_client_end(struct script_client *c)
+{
+    script_client_free(c);
     cluster_stage_look(c->stage);
     cluster_stage_strike(c->stage);
 }
 
 /* ---- requests ---- */
 
-static struct int32_array brokers_of(const struct script_topic *t)
+static struct int32_array brokers_of(struct script_client *c, const struct script_topic *t,
+                                     int32_t partition)
 {
-    return (struct int32_array){(int32_t *)(uintptr_t)t->brokers, t->replicas};
+    struct int32_array brokers = int32_array_new(c->arena, t->replicas);
+
+    for (int32_t i = 0; i < t->replicas; i++) {
+        brokers.at[i] =
+            t->brokers[0] == SCRIPT_SPREAD ? (partition + i) % c->stage->count : t->brokers[i];
+    }
+    return brokers;
+}
+
+static int32_t pair_count(const char *const *settings)
+{
+    int32_t count = 0;
+
+    for (; *settings != NULL; settings += 2) {
+        count++;
+    }
+    return count;
 }
 
 void script_create(struct script_client *c, const struct script_topic *t)
 {
     struct create_topics_request rq;
     struct create_topics_response rs;
-    int32_t setting_count = (t->settings[0] != NULL) + (t->settings[2] != NULL);
+    int32_t setting_count = pair_count(t->settings);
 
     create_topics_request_init(&rq);
     rq.timeout_ms = TIMEOUT_MS;
@@ -162,7 +264,7 @@ void script_create(struct script_client *c, const struct script_topic *t)
     to->assignments = create_topics_request_assignments_new(c->arena, t->partitions);
     for (int32_t i = 0; i < t->partitions; i++) {
         to->assignments.at[i].partition_index = i;
-        to->assignments.at[i].broker_ids = brokers_of(t);
+        to->assignments.at[i].broker_ids = brokers_of(c, t, i);
     }
     to->configs = create_topics_request_configs_new(c->arena, setting_count);
     for (size_t i = 0; i < (size_t)setting_count; i++) {
@@ -197,6 +299,28 @@ void script_set_broker_config(struct script_client *c, int broker, const char *n
                    "%s is not set on broker %d", name, broker);
 }
 
+enum kafka_error script_try_set_group(struct script_client *c, int broker, const char *group,
+                                      const char *const *settings)
+{
+    struct incremental_alter_configs_request rq;
+    struct incremental_alter_configs_response rs;
+
+    incremental_alter_configs_request_init(&rq);
+    rq.resources = incremental_alter_configs_request_resources_new(c->arena, 1);
+    struct incremental_alter_configs_request_resource *to = &rq.resources.at[0];
+
+    to->resource_type = RESOURCE_GROUP;
+    to->resource_name = bytes_of(group);
+    to->configs = incremental_alter_configs_request_configs_new(c->arena, pair_count(settings));
+    for (int32_t i = 0; i < to->configs.len; i++, settings += 2) {
+        to->configs.at[i].name = bytes_of(settings[0]);
+        to->configs.at[i].value = bytes_of(settings[1]);
+    }
+    return script_try(c, broker, API_INCREMENTAL_ALTER_CONFIGS, &rq, &rs)
+               ? rs.responses.at[0].error_code
+               : KAFKA_NETWORK_EXCEPTION;
+}
+
 void script_reassign(struct script_client *c, const struct script_topic *t)
 {
     struct alter_partition_reassignments_request rq;
@@ -210,7 +334,7 @@ void script_reassign(struct script_client *c, const struct script_topic *t)
     to->partitions = alter_partition_reassignments_request_partitions_new(c->arena, t->partitions);
     for (int32_t i = 0; i < t->partitions; i++) {
         to->partitions.at[i].partition_index = i;
-        to->partitions.at[i].replicas = brokers_of(t);
+        to->partitions.at[i].replicas = brokers_of(c, t, i);
     }
     SCENARIO_CHECK(
         script_call(c, script_controller(c), API_ALTER_PARTITION_REASSIGNMENTS, &rq, &rs) &&
@@ -293,6 +417,36 @@ const struct partition *script_replica(const struct script_client *c, int broker
     return t == NULL ? NULL
                      : partition_find(node_core(n, core_of_partition(n, &t->id, partition)), &t->id,
                                       partition);
+}
+
+int script_serving(const struct script_client *c, const char *topic, int32_t partition)
+{
+    int broker = -1;
+    int32_t epoch = -1;
+
+    for (int i = 0; i < c->stage->count; i++) {
+        const struct partition *p = script_replica(c, i, topic, partition);
+
+        if (p != NULL && p->replica.role.serving && p->replica.role.epoch > epoch) {
+            broker = i;
+            epoch = p->replica.role.epoch;
+        }
+    }
+    return broker;
+}
+
+struct uuid script_topic_id(const struct script_client *c, const char *topic)
+{
+    for (int i = 0; i < c->stage->count; i++) {
+        const struct node *n = c->stage->brokers[i].node;
+        const struct image_topic *t =
+            n == NULL ? NULL : image_topic_by_name(node_core(n, 0)->image, bytes_of(topic));
+
+        if (t != NULL) {
+            return t->id;
+        }
+    }
+    return (struct uuid){0};
 }
 
 int script_leader(struct script_client *c, const char *topic, int32_t partition)

@@ -5,7 +5,9 @@
  *     struct script_ack ack = script_produce(c, script_leader(c, "t", 0), &(struct script_batch){"t", 0, -1, 10, 1});
  *     script_client_end(c);
  *
- * Every call runs the world until the answer is there. Answers live in the scenario's arena.
+ * Every call runs the world until the answer is there. Answers live in the client's arena, which is the scenario's unless
+ * script_client_arena_set() names another. Only the functions with "try" in their name and those that look inside are meant for
+ * times with faults.
  */
 #pragma once
 
@@ -16,25 +18,58 @@
 
 struct script_client;
 
+enum { SCRIPT_TRY_US = 1000 * 1000 };
+
 /* Sets the stage in a world without random faults, and waits until the cluster has formed. */
 struct script_client *script_client_begin(struct cluster_stage *s);
 /* Also strikes the stage. */
 void script_client_end(struct script_client *c);
 
+/* A further client, on a new machine with this address. `user` NULL: it does not log in. */
+struct script_client *script_client_new(struct cluster_stage *s, const char *host,
+                                        const char *user);
+void script_client_free(struct script_client *c);
+void script_client_arena_set(struct script_client *c, struct arena *arena);
+struct arena *script_client_arena(const struct script_client *c);
+/* The clock of the client's machine. */
+int64_t script_wall_ms(const struct script_client *c);
+void script_sleep(const struct script_client *c, uint64_t us);
+
 /* False: the connection broke, or there was no answer in time. */
 bool script_call(struct script_client *c, int broker, int16_t api, const void *request,
                  void *response);
 
+/* The same with one attempt to connect, and at most SCRIPT_TRY_US in all. `broker` -1 fails at once. After false, the request may
+ * still take effect. */
+bool script_try(struct script_client *c, int broker, int16_t api, const void *request,
+                void *response);
+
+struct script_request {
+    int16_t api, version;
+    struct bytes body;
+    uint64_t wait_us;
+};
+/* The same with messages that are encoded, without their headers. Null: no answer. */
+struct bytes script_try_bytes(struct script_client *c, int broker, struct script_request request);
+
+enum {
+    SCRIPT_SETTINGS_MAX = 10,
+    SCRIPT_SPREAD = -1, /* as the first broker: partition n is on the brokers from n on */
+};
+
 struct script_topic {
     const char *name;
     int32_t partitions;
-    int32_t brokers[CLUSTER_BROKERS_MAX], replicas; /* of every partition; the first leads */
-    const char *settings[4];                        /* name, value, name, value */
+    int32_t brokers[CLUSTER_BROKERS_MAX], replicas;    /* of every partition; the first leads */
+    const char *settings[2 * SCRIPT_SETTINGS_MAX + 1]; /* name, value, ..., NULL */
 };
 /* Returns when every partition has a leader. */
 void script_create(struct script_client *c, const struct script_topic *t);
 void script_set_broker_config(struct script_client *c, int broker, const char *name,
                               const char *value);
+/* `settings`: name, value, ..., NULL. NETWORK_EXCEPTION: no answer. */
+enum kafka_error script_try_set_group(struct script_client *c, int broker, const char *group,
+                                      const char *const *settings);
 /* Starts to reassign all partitions of the topic to t->brokers. */
 void script_reassign(struct script_client *c, const struct script_topic *t);
 
@@ -58,6 +93,10 @@ struct metadata_response_partition script_describe(struct script_client *c, int 
 /* NULL: the broker is down or has no such replica. */
 const struct partition *script_replica(const struct script_client *c, int broker, const char *topic,
                                        int32_t partition);
+/* The broker whose replica serves in the newest epoch; -1: none serves. */
+int script_serving(const struct script_client *c, const char *topic, int32_t partition);
+/* Of a topic that a running broker knows. Zeroes: none does. */
+struct uuid script_topic_id(const struct script_client *c, const char *topic);
 /* Waits for a replica that serves; returns its broker. */
 int script_leader(struct script_client *c, const char *topic, int32_t partition);
 int script_controller(const struct script_client *c);

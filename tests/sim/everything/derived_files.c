@@ -1,0 +1,95 @@
+/* tests/sim/everything/derived_files.c: the indexes of segments and queues are missing, damaged, slow or cannot be written.
+ *
+ * They can be built again from the log, so none of this may change what clients see.
+ */
+#include "tests/sim/everything/world.h"
+
+enum {
+    LIST_BYTES_MAX = 16 << 20,
+    LOSS_PERCENT = 60,
+    SLOW_PERCENT = 50,
+    CHANGE_PERCENT = 10,
+    READ_US_MAX = 300 * MS_US
+};
+
+static bool is_derived(const char *path)
+{
+    const char *suffix = strrchr(path, '.');
+
+    return suffix != NULL && (strcmp(suffix, ".lanes") == 0 || strcmp(suffix, ".idx") == 0);
+}
+
+static void lose_files(struct world *w, int broker)
+{
+    struct sim_disk *disk = world_disk(w, broker);
+    struct buf files;
+
+    buf_init(&files, LIST_BYTES_MAX);
+    ASSERT(sim_disk_files(disk, &files) == OK);
+    for (size_t at = 0; at < files.len; at += strlen((const char *)files.at + at) + 1) {
+        const char *path = (const char *)files.at + at;
+        uint64_t size = 0;
+
+        if (!is_derived(path) || !world_chance(w, LOSS_PERCENT)) {
+            continue;
+        }
+        if (sim_disk_size(disk, path, &size) && size > 0 && world_chance(w, 30)) {
+            (void)sim_disk_flip(disk, path, world_below(w, size), 1);
+        } else {
+            (void)env_unlink(sim_node_env(w->cluster.brokers[broker].machine), path);
+        }
+    }
+    buf_deinit(&files);
+}
+
+/* An index is built by reading the log, and lags while reads are slow. */
+static void slow_down(struct world *w, int broker)
+{
+    struct sim_disk *disk = world_disk(w, broker);
+
+    sim_disk_faults_clear(disk);
+    if (world_chance(w, SLOW_PERCENT)) {
+        sim_disk_fault_add(disk, &(struct sim_disk_fault){
+                                     .op = SIM_DISK_READ,
+                                     .path_part = "/topics/",
+                                     .nth = 1,
+                                     .for_ever = true,
+                                     .slow_us = world_below(w, 1 + world_below(w, READ_US_MAX))});
+    }
+    if (world_chance(w, 25)) {
+        sim_disk_fault_add(disk, &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
+                                                          .path_part = ".lanes",
+                                                          .nth = 1,
+                                                          .for_ever = true,
+                                                          .err = ERR_IO});
+    }
+}
+
+static void starting(struct world *w, void *state, int broker)
+{
+    (void)state;
+    if (w->cluster.brokers[broker].starts > 0) {
+        lose_files(w, broker);
+    }
+    if (w->nemesis != NULL) {
+        slow_down(w, broker);
+    }
+}
+
+static void act(struct world *w, void *state)
+{
+    (void)state;
+    if (world_chance(w, CHANGE_PERCENT)) {
+        slow_down(w, world_any_broker(w));
+    }
+}
+
+static void calm(struct world *w, void *state)
+{
+    (void)state;
+    for (int i = 0; i < w->cluster.count; i++) {
+        sim_disk_faults_clear(world_disk(w, i));
+    }
+}
+
+const struct part derived_files_part = {.starting = starting, .act = act, .calm = calm};

@@ -1,0 +1,62 @@
+/* tests/sim/everything/parts.c: all features and faults, and how often each is drawn.
+ *
+ * The order matters: logins come before the parts that add ACLs, and health is asked last.
+ */
+#include "tests/sim/everything/world.h"
+
+extern const struct part settings_part, levels_part, logins_part, stream_part, idle_part,
+    compaction_part, retention_part, transactions_part, queue_part, access_part, quotas_part,
+    reassignments_part, replicas_part, health_part, stalls_part, splits_part, restarts_part,
+    derived_files_part, full_disks_part, bit_flips_part, new_disks_part;
+
+#define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
+
+/* clang-format off */
+const struct part_row part_rows[] = {
+    /* These rule out others. Due times and expiry follow the wall clock. */
+    {.name = "level_0",        .percent = 4},
+    {.name = "clock_jumps",    .percent = 6,   NEMESIS(WALL_JUMP)},
+
+    /* Features */
+    {.name = "four_nodes",     .percent = 20},
+    {.name = "two_replicas",   .percent = 30,  .excludes = "level_0"},
+    {.name = "settings",       .percent = 100, .part = &settings_part},
+    {.name = "levels",         .percent = 100, .part = &levels_part},
+    {.name = "logins",         .percent = 60,  .part = &logins_part, .excludes = "level_0"},
+    {.name = "stream",         .percent = 100, .part = &stream_part},
+    {.name = "idle",           .percent = 60,  .part = &idle_part},
+    {.name = "compaction",     .percent = 50,  .part = &compaction_part},
+    {.name = "retention",      .percent = 35,  .part = &retention_part, .excludes = "clock_jumps"},
+    {.name = "transactions",   .percent = 30,  .part = &transactions_part},
+    {.name = "queue",          .percent = 75,  .part = &queue_part, .excludes = "level_0,clock_jumps"},
+    {.name = "access",         .percent = 60,  .part = &access_part, .needs = "logins", .excludes = "clock_jumps"},
+    {.name = "quotas",         .percent = 25,  .part = &quotas_part, .excludes = "level_0"},
+    {.name = "reassignments",  .percent = 30,  .part = &reassignments_part},
+
+    /* Faults */
+    {.name = "slow_world",     .percent = 50}, /* the delays and network errors of sim_profile.h */
+    {.name = "cuts",           .percent = 30,  NEMESIS(CUT)},
+    {.name = "isolation",      .percent = 30,  NEMESIS(ISOLATE)},
+    {.name = "clogs",          .percent = 30,  NEMESIS(CLOG)},
+    {.name = "resets",         .percent = 30,  NEMESIS(RESET)},
+    {.name = "pauses",         .percent = 30,  NEMESIS(PAUSE)},
+    {.name = "kills",          .percent = 35,  NEMESIS(KILL)},
+    {.name = "power_losses",   .percent = 35,  NEMESIS(POWER_OFF)},
+    {.name = "crash_points",   .percent = 30,  NEMESIS(CRASH_POINT)},
+    {.name = "no_room",        .percent = 20,  NEMESIS(NO_ROOM)},
+    {.name = "slow_syncs",     .percent = 30,  NEMESIS(SLOW_SYNC)},
+    {.name = "stalls",         .percent = 40,  .part = &stalls_part},
+    {.name = "splits",         .percent = 35,  .part = &splits_part},
+    {.name = "restarts",       .percent = 35,  .part = &restarts_part},
+    {.name = "derived_files",  .percent = 45,  .part = &derived_files_part},
+    {.name = "full_disks",     .percent = 20,  .part = &full_disks_part, .excludes = "level_0"},
+    {.name = "bit_flips",      .percent = 35,  .part = &bit_flips_part, .excludes = "level_0"},
+    {.name = "new_disks",      .percent = 25,  .part = &new_disks_part},
+    {.name = "blackout",       .percent = 20}, /* after the first convergence */
+
+    /* Checks of the whole cluster */
+    {.name = "replicas",       .percent = 100, .part = &replicas_part},
+    {.name = "health",         .percent = 100, .part = &health_part},
+    {.name = NULL},
+};
+/* clang-format on */

@@ -1,0 +1,146 @@
+/* tests/sim/everything/queue.c: a work queue with any combination of its options. queue_ledger.h says what is checked.
+ *
+ * With logins, a user without special rights owns the group. Denials come and go: they pause workers or dead letters, and must
+ * lose nothing.
+ */
+#include "tests/sim/everything/acls.h"
+#include "tests/sim/queue_stage.h"
+
+enum { DENIAL_PERCENT = 10, REST_PPM = 150 * 1000, DRAIN_SECONDS = 300 };
+
+static const struct acl denials[] = {
+    {"owner", ACL_DENY, ACL_READ, ACL_TOPIC, QUEUE_TOPIC},
+    {"owner", ACL_DENY, ACL_WRITE, ACL_TOPIC, QUEUE_DEAD_TOPIC},
+    {WORLD_APP, ACL_DENY, ACL_READ, ACL_TOPIC, QUEUE_TOPIC},
+};
+
+static uint32_t draw_features(struct world *w)
+{
+    static const struct {
+        const char *name;
+        uint32_t percent, bit;
+    } options[] = {
+        {"key_order", 50, QUEUE_KEY_ORDER},
+        {"filter", 30, QUEUE_FILTER},
+        {"delays", 50, QUEUE_DELAYS},
+        {"priorities", 40, QUEUE_PRIORITIES},
+        {"expiry", 30, QUEUE_EXPIRY},
+        {"dedup_ids", 40, QUEUE_IDS},
+        {"job_transactions", 30, QUEUE_TRANSACTIONS},
+        {"read_committed", 50, QUEUE_READ_COMMITTED},
+        {"no_dead_letters", 15, QUEUE_DROPS},
+    };
+    uint32_t features = 0;
+
+    for (size_t i = 0; i < COUNT_OF(options); i++) {
+        features |= world_option(w, options[i].name, options[i].percent) ? options[i].bit : 0;
+    }
+    return features;
+}
+
+static void draw(struct world *w, void *state)
+{
+    static const char *const settings[] = {QUEUE_BROKER_SETTINGS};
+    struct queue_stage *q = state;
+
+    for (size_t i = 0; i < COUNT_OF(settings); i += 2) {
+        world_setting(w, settings[i], settings[i + 1]);
+    }
+    world_pick_setting(w, "share.coordinator.state.topic.segment.bytes", 2000, 16777216);
+    q->ledger.features = draw_features(w);
+    q->ledger.job_count = (int32_t)world_pick(w, "jobs", 50, 100, QUEUE_JOBS_MAX);
+    q->ledger.producer_count = QUEUE_PRODUCERS_MAX;
+    q->ledger.backoff_ms =
+        world_option(w, "backoff", 50) ? (int32_t)world_pick(w, "backoff_ms", 1, 300, 2000) : 0;
+    q->ledger.ttl_ms =
+        world_option(w, "ttl", 25) ? (int32_t)world_pick(w, "ttl_ms", 500, 4000, 15000) : 0;
+    q->ledger.may_be_denied = world_has(w, "logins") && world_option(w, "queue_denials", 50);
+    q->is_queue_topic =
+        (q->ledger.features & QUEUE_HEADERS) != 0 || world_option(w, "queue_topic", 50);
+    q->depth_max =
+        world_option(w, "depth_limit", 25) ? (int32_t)world_pick(w, "depth_max", 1, 10, 40) : 0;
+    q->history =
+        world_option(w, "long_log", 35) ? (int32_t)world_pick(w, "history", 4090, 9000) : 0;
+    q->pause_us_max = (uint32_t)world_pick(w, "job_pause_ms", 100, 1000, 2000) * MS_US;
+    q->rest_ppm = REST_PPM;
+}
+
+static void set_up(struct world *w, void *state)
+{
+    struct queue_stage *q = state;
+
+    q->cluster = &w->cluster;
+    q->admin = w->admin;
+    q->owner = world_client(w, "10.0.5.2", "owner");
+    q->replicas = w->replicas;
+    if (world_has(w, "logins")) {
+        acl_set(w, &(struct acl){"owner", ACL_ALLOW, ACL_ALL, ACL_GROUP, QUEUE_GROUP}, true);
+        acl_set(w, &(struct acl){"owner", ACL_ALLOW, ACL_READ, ACL_TOPIC, QUEUE_TOPIC}, true);
+        acl_set(w, &(struct acl){"owner", ACL_ALLOW, ACL_WRITE, ACL_TOPIC, QUEUE_DEAD_TOPIC}, true);
+    }
+    queue_stage_set(q);
+    script_client_free(q->owner);
+    q->owner = NULL;
+}
+
+static void start(struct world *w, void *state)
+{
+    queue_stage_start(state, world_user(w, WORLD_APP));
+}
+
+static void act(struct world *w, void *state)
+{
+    const struct queue_stage *q = state;
+
+    if (q->ledger.may_be_denied && world_chance(w, DENIAL_PERCENT)) {
+        const struct acl *denial = &denials[world_below(w, COUNT_OF(denials))];
+
+        (void)acl_try_set(w, denial, world_chance(w, 40));
+    }
+}
+
+static void watch(struct world *w, void *state)
+{
+    (void)w;
+    queue_stage_watch(state);
+}
+
+static void quiet(struct world *w, void *state)
+{
+    struct queue_stage *q = state;
+
+    for (size_t i = 0; q->ledger.may_be_denied && i < COUNT_OF(denials); i++) {
+        acl_set(w, &denials[i], false);
+    }
+    q->ledger.is_ending = true;
+}
+
+static const char *pending(struct world *w, void *state)
+{
+    (void)w;
+    return queue_stage_pending(state);
+}
+
+static void verify(struct world *w, void *state)
+{
+    (void)w;
+    queue_stage_check(state);
+}
+
+static void release(struct world *w, void *state)
+{
+    (void)w;
+    queue_stage_end(state);
+}
+
+const struct part queue_part = {.state_bytes = sizeof(struct queue_stage),
+                                .draw = draw,
+                                .set_up = set_up,
+                                .start = start,
+                                .act = act,
+                                .watch = watch,
+                                .quiet = quiet,
+                                .pending = pending,
+                                .pending_seconds = DRAIN_SECONDS,
+                                .verify = verify,
+                                .free = release};

@@ -1,0 +1,156 @@
+/* tests/sim/everything/world.h: what the features and faults of the all-features scenario share, and how one joins it.
+ *
+ * A feature or a fault is a `struct part` in a file of its own, and one row in parts.c. A seed goes through these phases. In each,
+ * the scenario calls that function of every drawn part, in the order of the table:
+ *
+ *     draw -> (the cluster forms) -> set_up -> start -> act, act, ... -> calm -> quiet -> pending, ... -> verify -> free
+ *             \______________ without faults ________/  \_ faults __/           \________ without faults _________/
+ *
+ * Every function may be NULL. All but draw(), starting(), watch() and problems() may run the world.
+ */
+#pragma once
+
+#include "tests/sim/nemesis.h"
+#include "tests/sim/script_records.h"
+
+enum {
+    MS_US = 1000,
+    SECOND_US = 1000 * MS_US,
+    WORLD_PARTS_MAX = 64,
+    WORLD_SETTINGS_MAX = 64,
+    WORLD_PROBLEMS_MAX = 256,
+    WORLD_PROBLEM_BYTES = 160,
+};
+
+/* With logins: a super user, and the user of ordinary clients, whom ACLs allow everything. */
+#define WORLD_ADMIN "admin"
+#define WORLD_APP   "app"
+
+struct world;
+
+struct part {
+    size_t state_bytes; /* zeroed; passed to each function */
+    /* Chooses its options and the brokers' settings. */
+    void (*draw)(struct world *w, void *state);
+    /* Before each startup of a broker, the first one included. It may change that broker's settings and files. */
+    void (*starting)(struct world *w, void *state, int broker);
+    /* Creates its topics, groups and users. */
+    void (*set_up)(struct world *w, void *state);
+    /* Starts its clients. */
+    void (*start)(struct world *w, void *state);
+    /* A few times a second: sends requests or injects a fault, and checks what its clients have seen. Any node may be down. */
+    void (*act)(struct world *w, void *state);
+    /* After every event from start() on, for invariants. It must be cheap. */
+    void (*watch)(struct world *w, void *state);
+    /* Calls world_problem() for everything that `weir cluster health` has to report. Ten times a second. */
+    void (*problems)(struct world *w, void *state);
+    /* Ends its faults. */
+    void (*calm)(struct world *w, void *state);
+    /* Lets its clients finish. */
+    void (*quiet)(struct world *w, void *state);
+    /* NULL when it has converged; otherwise what is missing. It must not write, nor wake idle partitions. */
+    const char *(*pending)(struct world *w, void *state);
+    uint32_t
+        pending_seconds; /* how long that may take; 0: as long as the cluster's own convergence */
+    /* Compares everything with its model, once all parts have converged. It may be called again after a blackout. */
+    void (*verify)(struct world *w, void *state);
+    void (*free)(struct world *w, void *state);
+};
+
+struct part_row {
+    const char *name;
+    uint32_t percent;             /* of the seeds; 100: it cannot be turned off */
+    const struct part *part;      /* NULL: others ask world_has() */
+    const char *needs, *excludes; /* earlier rows, separated by commas; may be NULL */
+    uint32_t
+        nemesis; /* kinds of faults that the nemesis injects for it: bits 1 << enum nemesis_kind */
+};
+
+/* Ends with a row without a name. */
+extern const struct part_row part_rows[];
+
+struct world_problem {
+    char text[WORLD_PROBLEM_BYTES];
+    uint64_t due_us; /* health must report it from then on */
+    bool is_seen;
+};
+
+struct world {
+    struct scenario_run *run;
+    struct sim *sim;
+    struct sim_random *random;
+    struct cluster_stage cluster;
+    int32_t replicas;            /* of the parts' topics */
+    struct script_client *admin; /* from set_up() on */
+    struct nemesis *nemesis;     /* from the first act() on; it restarts the brokers */
+    struct arena scratch; /* of requests, responses and texts; reset between the calls of parts */
+    bool has_damage;      /* a disk has lost data that may not be restored yet: no other one may */
+
+    /* Private to the scenario. */
+    struct drawn_part {
+        const struct part_row *row;
+        void *state;
+    } drawn[WORLD_PARTS_MAX];
+    int drawn_count;
+    const char *settings[2 * WORLD_SETTINGS_MAX + 1];
+    int setting_count;
+    struct world_problem problems[WORLD_PROBLEMS_MAX];
+    int problem_count;
+};
+
+/* Calls that function of every drawn part that has it. */
+#define WORLD_CALL(w_, function_, ...)                                    \
+    for (int i_ = 0; i_ < (w_)->drawn_count; i_++) {                      \
+        const struct part *part_ = (w_)->drawn[i_].row->part;             \
+        if (part_ != NULL && part_->function_ != NULL) {                  \
+            part_->function_((w_), (w_)->drawn[i_].state, ##__VA_ARGS__); \
+        }                                                                 \
+    }
+
+/* ---- drawing ----
+ * Named draws are printed when a seed fails. Each depends only on the seed and its name, so forcing one leaves the others alone. */
+
+/* Draws the rows of the table. */
+void world_draw_parts(struct world *w);
+bool world_has(const struct world *w, const char *row);
+/* True in so many percent of the seeds. `weir_sim --with NAME` and `--without NAME` force it. */
+bool world_option(struct world *w, const char *name, uint32_t percent);
+/* One of the values, each as likely. `--with NAME=VALUE` forces it. */
+int64_t world_pick_from(struct world *w, const char *name, const int64_t *values, size_t count);
+#define world_pick(w_, name_, ...)                                 \
+    world_pick_from((w_), (name_), (const int64_t[]){__VA_ARGS__}, \
+                    sizeof((const int64_t[]){__VA_ARGS__}) / sizeof(int64_t))
+/* A setting of all brokers, in draw(). The texts must last. */
+void world_setting(struct world *w, const char *key, const char *value);
+/* Picks its value. */
+#define world_pick_setting(w_, key_, ...) \
+    world_setting((w_), (key_), world_number((w_), world_pick((w_), (key_), __VA_ARGS__)))
+
+/* Unnamed draws, for act(). */
+bool world_chance(struct world *w, uint32_t percent);
+uint64_t world_below(struct world *w, uint64_t below);
+int world_any_broker(struct world *w);
+
+/* ---- helpers ---- */
+
+/* As text that lasts. */
+const char *world_number(struct world *w, int64_t number);
+/* In the scratch arena. */
+const char *world_text(struct world *w, const char *format, ...) PRINTF_LIKE(2, 3);
+/* The name if clients log in, else NULL. */
+const char *world_user(const struct world *w, const char *name);
+/* A further client that uses the scratch arena. The caller frees it. */
+struct script_client *world_client(struct world *w, const char *host, const char *user);
+struct sim_disk *world_disk(const struct world *w, int broker);
+bool world_is_up(const struct world *w, int broker);
+/* Shuts a running broker down cleanly. It starts again within so long; without a nemesis at once. */
+void world_restart(struct world *w, int broker, uint64_t within_us);
+
+/* ---- health ---- */
+
+/* In problems(). Health may overlook it for `grace_us`, counted from when the same text was first reported without a break. */
+void world_problem(struct world *w, uint64_t grace_us, const char *format, ...) PRINTF_LIKE(3, 4);
+/* Asks all parts for their problems. */
+void world_find_problems(struct world *w);
+/* A current problem whose grace had ended at that time; NULL: none. */
+const char *world_overdue_problem(const struct world *w, uint64_t at_us);

@@ -1,0 +1,39 @@
+/* tests/sim/script_records.h: a script writes and reads single records, and takes part in share groups.
+ *
+ * Every function makes one attempt, unless it says otherwise. NETWORK_EXCEPTION means that there was no answer.
+ */
+#pragma once
+
+#include "protocol/batch_builder.h"
+#include "tests/sim/script_client.h"
+
+/* One batch with acks=all and without a producer id, to the current leader. The timestamps are set here. */
+struct script_ack script_try_produce(struct script_client *c, const char *topic, int32_t partition,
+                                     const struct batch_builder_record *records, int32_t count);
+
+struct script_record {
+    int64_t offset, timestamp_ms;
+    struct bytes key, value, headers;
+};
+/* The last header of that name; null if there is none. */
+struct bytes script_record_header(const struct script_record *r, const char *name);
+
+struct script_reader {
+    const char *topic;
+    int32_t partition;
+    void (*take)(void *context, const struct script_record *r);
+    void *context;
+    int64_t next;                  /* the offset to read from; it moves */
+    int64_t start, high_watermark; /* as the last successful fetch has named them */
+};
+/* One Fetch, with read_uncommitted. Below the start of the log, it moves `next` there instead. */
+enum kafka_error script_try_fetch(struct script_client *c, int broker, struct script_reader *r);
+/* Reads from the leader up to the high watermark, with retries. The seed fails if that is not possible. */
+void script_read_all(struct script_client *c, struct script_reader *r);
+
+/* A new member subscribes to the topic, and sends no further heartbeat. Tries each broker once. */
+enum kafka_error script_try_join(struct script_client *c, int broker_count, const char *group,
+                                 const char *topic);
+/* One ShareFetch in a new session, which acknowledges nothing. `next` is ignored. */
+enum kafka_error script_try_share_fetch(struct script_client *c, const char *group,
+                                        struct script_reader *r);
