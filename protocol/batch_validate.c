@@ -192,7 +192,8 @@ static bool check_bytes(struct batch_check *c)
         return batch_refuse(c, KAFKA_INVALID_RECORD,
                             BYTES("The base offset of a batch must be 0."));
     }
-    if ((int64_t)c->batch.len > c->in->rules->batch_bytes_max) {
+    if ((int64_t)c->batch.len - (c->in->rules->queue ? BATCH_UNCOUNTED_BYTES_MAX : 0) >
+        c->in->rules->batch_bytes_max) {
         return batch_refuse_size(c, c->batch.len);
     }
     if (batch_header_read(c->batch, &c->header) != OK || !batch_crc_ok(c->batch)) {
@@ -225,6 +226,13 @@ static bool check_header(struct batch_check *c)
     return true;
 }
 
+/* On a queue topic, check_bytes() could not know yet how many bytes do not count. */
+static bool check_counted_size(struct batch_check *c)
+{
+    return (int64_t)c->batch.len - c->uncounted_bytes <= c->in->rules->batch_bytes_max ||
+           batch_refuse_size(c, c->batch.len);
+}
+
 static bool check_segment(struct batch_check *c)
 {
     if ((int64_t)c->out->batch.len > c->in->rules->segment_bytes) {
@@ -244,7 +252,7 @@ enum err batch_validate(const struct batch_submission *in, struct batch_verdict 
                                   .max_timestamp = BATCH_NO_TIMESTAMP,
                                   .log_append_time_ms = BATCH_NO_TIMESTAMP};
     bool passed = check_frames(&c) && check_bytes(&c) && check_header(&c) &&
-                  batch_check_records(&c) && check_segment(&c);
+                  batch_check_records(&c) && check_counted_size(&c) && check_segment(&c);
     if (c.nomem || in->arena->exhausted) {
         return fail(ERR_NOMEM, "out of memory for validating a batch");
     }

@@ -5,6 +5,10 @@
 
 #include "protocol/batch_validate.h"
 
+/* Redrive adds the header weir-only-group to a record that may have been just within max.message.bytes. So on a queue topic
+ * that header does not count in a batch of one record, up to this many bytes. */
+enum { BATCH_UNCOUNTED_BYTES_MAX = 1024 };
+
 /* One validation on its way. */
 struct batch_check {
     const struct batch_submission *in;
@@ -16,6 +20,7 @@ struct batch_check {
     bool wrong_time;           /* at least one of them for its time */
     struct bytes header_error; /* about the first invalid `weir-` header; null: none */
     int64_t max_timestamp;
+    int64_t uncounted_bytes; /* known once the records have been checked */
     bool nomem;
 };
 

@@ -62,6 +62,11 @@ static bool check_queue_headers(struct batch_check *c, const struct record *reco
                  " ms, but weir.queue.delay.max.ms of the topic is %" PRId64 ".",
                  h.due_ms - in->now_ms, in->rules->queue_delay_max_ms);
     }
+    if (e == OK && h.only_group.len > 0 && c->header.record_count == 1) {
+        enum { HEADER_OVERHEAD_BYTES = 32 }; /* its name, and the lengths in and around it */
+        c->uncounted_bytes =
+            MIN((int64_t)h.only_group.len + HEADER_OVERHEAD_BYTES, BATCH_UNCOUNTED_BYTES_MAX);
+    }
     if (e == OK) {
         return true;
     }
@@ -280,7 +285,7 @@ static bool pack(struct batch_check *c, const struct batch_builder *b, struct bu
     if (e == ERR_NOMEM) {
         return batch_give_up(c);
     }
-    if (e != OK || (int64_t)packed->len > rules->batch_bytes_max) {
+    if (e != OK || (int64_t)packed->len - c->uncounted_bytes > rules->batch_bytes_max) {
         return batch_refuse_size(c, e == OK ? packed->len : batch_builder_size(b));
     }
     c->out->batch = arena_copy(c->in->arena, buf_view(packed));

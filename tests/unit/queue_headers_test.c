@@ -106,6 +106,53 @@ TEST(only_a_queue_topic_refuses_an_invalid_weir_header_and_names_it)
     }
 }
 
+/* A batch of `count` records that is `excess` bytes larger than the topic allows. */
+static enum kafka_error validate_oversized(struct bytes group, int count, int excess, bool is_queue,
+                                           struct arena *arena)
+{
+    const struct record_header header = {BYTES("weir-only-group"), group};
+    const struct batch_builder_record r = {.timestamp_ms = NOW,
+                                           .value = BYTES("job"),
+                                           .headers = &header,
+                                           .header_count = group.len > 0};
+    const struct batch_builder_options o = batch_builder_options_default();
+    struct batch_rules rules = batch_rules_default();
+    struct batch_verdict verdict;
+    struct batch_builder b;
+    struct buf batch;
+
+    batch_builder_init(&b, BYTES_MAX);
+    buf_init(&batch, BYTES_MAX);
+    for (int i = 0; i < count; i++) {
+        CHECK_OK(batch_builder_add(&b, &r));
+    }
+    CHECK_OK(batch_builder_finish(&b, &o, &batch));
+    rules.queue = is_queue;
+    rules.batch_bytes_max = (int64_t)batch.len - excess;
+    CHECK_OK(batch_validate(&(struct batch_submission){.records = buf_view(&batch),
+                                                       .produce_version = 13,
+                                                       .now_ms = NOW,
+                                                       .rules = &rules,
+                                                       .arena = arena},
+                            &verdict));
+    buf_deinit(&batch);
+    batch_builder_deinit(&b);
+    return verdict.error;
+}
+
+TEST(the_header_of_a_redriven_record_does_not_count_toward_the_size_limit)
+{
+    struct bytes group = BYTES("workers"), long_group = arena_format(arena, "%05000d", 0);
+
+    CHECK_EQ(validate_oversized(group, 1, 26, true, arena), KAFKA_NONE);
+    CHECK_EQ(validate_oversized(group, 1, 40, true, arena), KAFKA_MESSAGE_TOO_LARGE);
+    CHECK_EQ(validate_oversized(group, 1, 1, false, arena), KAFKA_MESSAGE_TOO_LARGE);
+    CHECK_EQ(validate_oversized(group, 2, 1, true, arena), KAFKA_MESSAGE_TOO_LARGE);
+    CHECK_EQ(validate_oversized(BYTES_NULL, 1, 1, true, arena), KAFKA_MESSAGE_TOO_LARGE);
+    CHECK_EQ(validate_oversized(BYTES_NULL, 1, 0, true, arena), KAFKA_NONE);
+    CHECK_EQ(validate_oversized(long_group, 1, 1025, true, arena), KAFKA_MESSAGE_TOO_LARGE);
+}
+
 TEST(a_stored_record_keeps_its_valid_weir_headers_beside_an_invalid_one)
 {
     const struct record_header headers[] = {{BYTES("weir-priority"), BYTES("high")},
