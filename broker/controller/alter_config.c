@@ -430,6 +430,14 @@ static bool plan_group(struct plan *p, const struct image *image)
         OK) {
         return refuse_alteration(p, KAFKA_INVALID_CONFIG, why);
     }
+    /* An older leader would ignore it, and give up on records that are to be retried without limit. */
+    if (own_config((struct own_configs){p->at, p->count}, BYTES("weir.share.attempts")).at !=
+            NULL &&
+        !image_allows(image, FEATURE_LEVEL_2)) {
+        return refuse_alteration(
+            p, KAFKA_INVALID_CONFIG,
+            BYTES("Cannot set weir.share.attempts: " FEATURE_LEVEL_ADVICE "."));
+    }
     return set_owner(p, image);
 }
 

@@ -55,5 +55,9 @@ void share_settings_resolve(const struct config *config, const struct image *ima
         .filter = group_config_text(&v, own, GROUP_CONFIG_WEIR_SHARE_FILTER),
         .owner = own_config(own, OWNER_SETTING),
     };
+    struct bytes attempts = group_config_text(&v, own, GROUP_CONFIG_WEIR_SHARE_ATTEMPTS);
+
+    out->delivery_limit = bytes_equal(attempts, BYTES("once")) ? 1 : out->delivery_limit;
+    out->is_unlimited = bytes_equal(attempts, BYTES("unlimited"));
     resolve_reset(group_config_text(&v, own, GROUP_CONFIG_SHARE_AUTO_OFFSET_RESET), out);
 }

@@ -7,7 +7,8 @@ enum share_reset { SHARE_RESET_LATEST, SHARE_RESET_EARLIEST, SHARE_RESET_BY_DURA
 
 struct share_settings {
     int64_t lock_ms;        /* share.record.lock.duration.ms */
-    int32_t delivery_limit; /* share.delivery.count.limit */
+    int32_t delivery_limit; /* share.delivery.count.limit, or 1 with weir.share.attempts=once */
+    bool is_unlimited;      /* weir.share.attempts=unlimited: delivery_limit ends no record */
     int32_t locks_max;      /* share.partition.max.record.locks */
     bool may_renew;         /* share.renew.acknowledge.enable */
     bool read_committed;    /* share.isolation.level */

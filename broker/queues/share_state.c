@@ -13,6 +13,7 @@
 
 enum {
     JITTER_PERCENT = 20,
+    UNLIMITED_PAUSE_MS = 10,
     REMOVED_BYTES_MAX = 256 << 20,
     TRIM_STEP_OFFSETS = 64 * OFFSET_PAGE_OFFSETS
 };
@@ -337,11 +338,16 @@ static void retry(struct share_state *s, struct share_span *span, enum failure w
     add_history(s, span, wall_ms, words[why]);
     s->outcomes[why == FAILURE_TIMED_OUT ? SHARE_TIMED_OUT : SHARE_RELEASED] +=
         (uint64_t)span_size(span);
-    if (span->delivery_count >= s->settings->delivery_limit) {
+    bool is_at_limit = span->delivery_count >= s->settings->delivery_limit;
+
+    if (is_at_limit && !s->settings->is_unlimited) {
         share_state_give_up(s, span, SHARE_CAUSE_EXHAUSTED);
     } else if (why != FAILURE_CLOSED && s->settings->backoff_ms > 0) {
         /* The clock is rounded down, so one more millisecond keeps the retry from being early. */
         change(s, span, SHARE_RECORD_WAITING, wall_ms + backoff_ms(s, span->delivery_count) + 1);
+    } else if (is_at_limit) {
+        /* Retries go first, so without a pause a record that always fails would stop all others. */
+        change(s, span, SHARE_RECORD_WAITING, wall_ms + UNLIMITED_PAUSE_MS);
     } else {
         change(s, span, SHARE_RECORD_AVAILABLE, -span->priority);
     }

@@ -441,6 +441,28 @@ TEST(share_state_forgets_removed_records_but_not_locks_and_dead_letters)
     CHECK_EQ(memory, 0);
 }
 
+TEST(share_state_with_unlimited_attempts_pauses_and_stops_counting_at_the_largest_count)
+{
+    const struct share_settings settings = {.delivery_limit = 5, .is_unlimited = true};
+    const struct share_holder holder = {.member = BYTES("a")};
+    struct share_time at = {0};
+    struct share_state s;
+    size_t memory = 0;
+
+    share_state_init(&s, &settings, &memory, 1);
+    struct share_span *span = share_state_add(&s, 0, 0, 0);
+
+    for (int attempt = 1; attempt < INT16_MAX + 10; attempt++) {
+        share_state_lock(&s, span, &holder);
+        CHECK_EQ(span->delivery_count, MIN(attempt, INT16_MAX));
+        share_state_release_all(&s, holder.member, at);
+        CHECK_EQ(s.records[attempt < 5 ? SHARE_RECORD_AVAILABLE : SHARE_RECORD_WAITING], 1);
+        at.wall_ms += 10;
+        share_state_advance(&s, at, 1);
+    }
+    share_state_deinit(&s);
+}
+
 TEST(share_key_hashes_never_change)
 {
     CHECK_EQ(share_key_hash(BYTES("a")), UINT64_C(0x2f63dc4c8601ec8c));
