@@ -893,6 +893,7 @@ components:
         group: {type: string}
         redriven: {type: [integer, "null"]}
         gone: {type: [integer, "null"]}
+        skipped: {type: [integer, "null"]}
         discarded: {type: [integer, "null"]}
     Transaction:
       required: [transactional_id, producer_id, producer_epoch, state, since, partitions, blocks]

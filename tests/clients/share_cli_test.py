@@ -202,15 +202,12 @@ def redrive_returns_dead_letters_to_their_group(at, _):
     assert pending(at, "bystander") == 0 and len(rows(at, "consume", "redo", "-e")) == 6
 
 
-def redrive_reads_originals_and_keeps_its_place_after_a_failure(at, _):
+def redrive_reads_the_originals_of_dead_letters_without_a_copy(at, _):
     create(at, "bare", "-c", "errors.deadletterqueue.copy.record.enable=false", jobs=["lost", "kept" * 100])
     work(at, "bare", "-n", "2", script="exit 65")
     until(lambda: pending(at, "bare") == 2, "the dead letters")
     weir(at, "produce", "dlq.bare", "stray")
     weir(at, "topic", "trim", "bare", "--to", "1", "--yes")
-    weir(at, "topic", "alter", "bare", "-c", "max.message.bytes=200")
-    assert "MESSAGE_TOO_LARGE" in weir(at, "dlq", "redrive", "bare", expect=REFUSED)[1] and pending(at, "bare") == 3
-    weir(at, "topic", "alter", "bare", "--unset", "max.message.bytes")
     out, errors = weir(at, "dlq", "redrive", "bare", "-o", "json", expect=PARTLY)
     assert (json.loads(out)[0]["redriven"], json.loads(out)[0]["gone"]) == (1, 1) and "@ 0 cannot" in errors and "not a dead letter" in errors
     assert work(at, "bare", "-n", "1")[0] == ["kept" * 100]
@@ -277,7 +274,7 @@ with Node("group.share.min.record.lock.duration.ms=1000") as node:
     for test in (create_can_be_repeated, a_new_group_gets_the_jobs_that_wait, the_command_gets_the_record, the_exit_status_decides,
                  a_job_that_takes_too_long_is_stopped, locks_are_renewed_and_a_signal_lets_jobs_finish,
                  a_killed_worker_leaves_no_job_running, mistakes_take_no_job, produce_sets_the_queue_headers,
-                 redrive_returns_dead_letters_to_their_group, redrive_reads_originals_and_keeps_its_place_after_a_failure,
+                 redrive_returns_dead_letters_to_their_group, redrive_reads_the_originals_of_dead_letters_without_a_copy,
                  group_commands_know_share_groups):
         with tempfile.TemporaryDirectory() as scratch:
             tests.test(test, node.at, pathlib.Path(scratch))

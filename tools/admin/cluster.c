@@ -9,7 +9,7 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 
-enum { CREATE_LOOKS_MAX = 4, TOLD_MAX = 10 };
+enum { CREATE_LOOKS_MAX = 4, TOLD_MAX = 10, REPLICAS_ADVISED = 3 };
 
 /* ---- topics ---- */
 
@@ -85,8 +85,12 @@ int cluster_topic_or_new(struct cli *c, struct arena *arena, struct bytes name,
                          struct metadata_response_topic *out)
 {
     struct metadata_response m;
-    enum err e = OK;
+    enum err e = client_metadata(c->client, arena, &name, 1, &m);
 
+    if (e == OK && m.topics.len == 1 &&
+        m.topics.at[0].error_code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+        return cluster_topic(c, arena, name, out);
+    }
     /* A broker may say for a moment that the topic it is making is unknown. */
     client_create_topics(c->client, true);
     for (struct client_retry retry = {0}; retry.count < CREATE_LOOKS_MAX;) {
@@ -98,7 +102,27 @@ int cluster_topic_or_new(struct cli *c, struct arena *arena, struct bytes name,
         }
     }
     client_create_topics(c->client, false);
-    return cluster_topic(c, arena, name, out);
+    int exit = cluster_topic(c, arena, name, out);
+
+    if (exit == CLI_OK) {
+        cluster_warn_unreplicated(c, name, cluster_replicas(out));
+    }
+    return exit;
+}
+
+void cluster_warn_unreplicated(struct cli *c, struct bytes topic, int32_t replicas)
+{
+    struct metadata_response m;
+
+    if (replicas == 1 && client_metadata(c->client, c->arena, &BYTES_NULL, 0, &m) == OK &&
+        m.brokers.len > 1) {
+        (void)cli_fail(c, CLI_OK,
+                       "warning: topic %.*s has one replica, so it is unavailable while that node "
+                       "is down and is lost with its disk\n"
+                       "  add replicas with 'weir topic alter %.*s -r %d'; the broker setting "
+                       "default.replication.factor applies to new topics",
+                       BYTES_ARG(topic), BYTES_ARG(topic), MIN(m.brokers.len, REPLICAS_ADVISED));
+    }
 }
 
 void cluster_await_topic(struct cli *c, struct bytes name)
@@ -366,4 +390,25 @@ int cluster_tell_leaderless(const struct cli *c, const struct cluster_offset *an
                        found > TOLD_MAX ? " ..." : "");
     }
     return found;
+}
+
+int64_t cluster_record_count(struct cli *c, const struct metadata_response_topic *t)
+{
+    struct cluster_offset *starts = cluster_offsets_of(c->arena, t, CLUSTER_OFFSET_START);
+    struct cluster_offset *ends = cluster_offsets_of(c->arena, t, CLUSTER_OFFSET_END);
+    int32_t count = t->partitions.len;
+    int64_t sum = 0;
+
+    if (starts == NULL || ends == NULL ||
+        cluster_offsets(c->client, c->arena, starts, count, CLUSTER_READ_ALL) != OK ||
+        cluster_offsets(c->client, c->arena, ends, count, CLUSTER_READ_ALL) != OK) {
+        return -1;
+    }
+    for (int32_t i = 0; i < count; i++) {
+        if (starts[i].error != KAFKA_NONE || ends[i].error != KAFKA_NONE) {
+            return -1;
+        }
+        sum += ends[i].offset - starts[i].offset;
+    }
+    return sum;
 }

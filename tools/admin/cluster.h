@@ -11,9 +11,11 @@ int cluster_topics(struct cli *c, struct arena *arena, const struct bytes *names
 /* One topic that must be there; prints what to do if it is not. Partitions are in order of their numbers. */
 int cluster_topic(struct cli *c, struct arena *arena, struct bytes name,
                   struct metadata_response_topic *out);
-/* The same for a topic to write to: where the broker allows it, the question makes it. */
+/* The same for a topic to write to. A missing one is created if the broker allows that. */
 int cluster_topic_or_new(struct cli *c, struct arena *arena, struct bytes name,
                          struct metadata_response_topic *out);
+/* Every command that creates a topic calls this. It warns if `replicas` is 1 and the cluster has more brokers than that. */
+void cluster_warn_unreplicated(struct cli *c, struct bytes topic, int32_t replicas);
 /* After creating a topic: waits a few seconds at most until the broker reports it. */
 void cluster_await_topic(struct cli *c, struct bytes name);
 /* By the command's arguments, which are globs; without any all are. */
@@ -53,3 +55,5 @@ enum err cluster_offsets(struct client *c, struct arena *arena, struct cluster_o
  * topic. */
 int cluster_tell_leaderless(const struct cli *c, const struct cluster_offset *answers,
                             int32_t count);
+/* The offsets that all partitions of a topic span; -1 if a partition does not answer. */
+int64_t cluster_record_count(struct cli *c, const struct metadata_response_topic *t);

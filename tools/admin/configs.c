@@ -89,20 +89,29 @@ int configs_describe(struct cli *c, const struct configs_target *t,
     return CLI_OK;
 }
 
-enum err configs_find(struct cli *c, const struct configs_target *t, struct bytes name,
-                      struct describe_configs_response_config *out)
+enum err configs_read(struct cli *c, const struct configs_target *t,
+                      struct describe_configs_response_configs *out)
 {
     struct describe_configs_response_result result = {0};
 
-    *out = (struct describe_configs_response_config){.name = name};
     TRY(describe(c, t, &result));
-    if (result.error_code != KAFKA_NONE) {
-        return client_refused(c->client, "cannot read the settings", result.error_code,
-                              result.error_message);
-    }
-    for (int32_t i = 0; i < result.configs.len; i++) {
-        if (bytes_equal(result.configs.at[i].name, name)) {
-            *out = result.configs.at[i];
+    *out = result.configs;
+    return result.error_code == KAFKA_NONE
+               ? OK
+               : client_refused(c->client, "cannot read the settings", result.error_code,
+                                result.error_message);
+}
+
+enum err configs_find(struct cli *c, const struct configs_target *t, struct bytes name,
+                      struct describe_configs_response_config *out)
+{
+    struct describe_configs_response_configs all = {0};
+
+    *out = (struct describe_configs_response_config){.name = name};
+    TRY(configs_read(c, t, &all));
+    for (int32_t i = 0; i < all.len; i++) {
+        if (bytes_equal(all.at[i].name, name)) {
+            *out = all.at[i];
         }
     }
     return OK;

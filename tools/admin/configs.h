@@ -42,6 +42,9 @@ enum configs_source configs_own_source(const struct configs_target *t);
 /* All settings with their synonyms, sorted by name. */
 int configs_describe(struct cli *c, const struct configs_target *t,
                      struct describe_configs_response_configs *out);
+/* The same without printing or sorting. ERR_UNSUPPORTED: the broker refused. */
+enum err configs_read(struct cli *c, const struct configs_target *t,
+                      struct describe_configs_response_configs *out);
 /* One setting, without printing. Its value is null if the target has no such setting. ERR_UNSUPPORTED: the broker refused. */
 enum err configs_find(struct cli *c, const struct configs_target *t, struct bytes name,
                       struct describe_configs_response_config *out);

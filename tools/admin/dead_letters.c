@@ -10,7 +10,11 @@
 #include "tools/admin/configs.h"
 #include "tools/admin/share_group.h"
 
+#include <stdarg.h>
+
 #define ERRORS_PREFIX "__dlq.errors."
+
+enum { REASON_BYTES_MAX = 400 };
 
 static struct bytes header_of(const struct consumed *record, const char *name)
 {
@@ -166,6 +170,24 @@ int dead_letters_read(struct cli *c, struct dead_letters *d, const struct dead_l
     int exit = read_all(c, d, reader, v);
     topic_reader_free(reader);
     return exit;
+}
+
+void dead_letters_report(const struct cli *c, const struct dead_letters *d,
+                         const struct consumed *record, const char *format, ...)
+{
+    struct dead_letter letter;
+    char why[REASON_BYTES_MAX];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(why, sizeof(why), format, args);
+    va_end(args);
+    (void)dead_letter_parse(record, &letter);
+    (void)cli_fail(c, CLI_OK,
+                   "%.*s[%d] @ %" PRId64 " cannot be redriven (dead letter %.*s[%d] @ %" PRId64
+                   "): %s",
+                   BYTES_ARG(bytes_slice(letter.topic, 0, TOPIC_NAME_BYTES_MAX)), letter.partition,
+                   letter.offset, BYTES_ARG(d->topic.name), record->partition, record->offset, why);
 }
 
 int dead_letters_commit(struct cli *c, const struct dead_letters *d)

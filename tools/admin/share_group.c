@@ -144,6 +144,50 @@ share_group_start(const struct describe_share_group_offsets_response_topics *top
 
 /* ---- settings ---- */
 
+static bool is_replaced(struct incremental_alter_configs_request_configs replaced,
+                        struct bytes name)
+{
+    for (int32_t i = 0; i < replaced.len; i++) {
+        if (bytes_equal(replaced.at[i].name, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void share_group_tell_inherited(struct cli *c, struct bytes group,
+                                struct incremental_alter_configs_request_configs replaced)
+{
+    struct configs_target target = {CONFIGS_GROUP, group, CLIENT_ANY_BROKER};
+    struct describe_share_group_offsets_response_topics known;
+    struct describe_configs_response_configs now;
+    bool has_told = false;
+
+    if (share_group_describe(c, group, -1, &known) != OK || known.len > 0 ||
+        configs_read(c, &target, &now) != OK) {
+        return;
+    }
+    for (const struct describe_configs_response_config *s = now.at; s < now.at + now.len; s++) {
+        if (s->config_source != CONFIGS_FROM_GROUP || s->read_only ||
+            is_replaced(replaced, s->name)) {
+            continue;
+        }
+        if (!has_told) {
+            (void)cli_fail(
+                c, CLI_OK,
+                "warning: the new queue %.*s inherits settings that its name already had:",
+                BYTES_ARG(group));
+        }
+        has_told = true;
+        (void)fprintf(cli_err(c), "    %.*s=%.*s\n", BYTES_ARG(cli_plain(c->arena, s->name)),
+                      BYTES_ARG(cli_plain(c->arena, s->value)));
+    }
+    if (has_told) {
+        (void)fprintf(cli_err(c), "  remove one with: weir config unset --group %.*s KEY\n",
+                      BYTES_ARG(cli_plain(c->arena, cli_quoted(c->arena, group))));
+    }
+}
+
 int share_group_prefer_start(struct cli *c, struct bytes group,
                              const struct metadata_response_topic *topic)
 {

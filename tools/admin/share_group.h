@@ -5,10 +5,12 @@
 #pragma once
 
 #include "schema/describe_share_group_offsets.h"
+#include "tools/admin/configs.h"
 #include "tools/admin/group_plan.h"
 
 #define SHARE_OFFSET_RESET BYTES("share.auto.offset.reset")
 #define SHARE_DLQ_TOPIC    BYTES("errors.deadletterqueue.topic.name")
+#define SHARE_DLQ_ENABLE   BYTES("errors.deadletterqueue.group.enable")
 #define SHARE_QUEUE_TOPIC  BYTES("weir.queue")
 
 /* cli_connect(), and a check that the broker has share groups. */
@@ -28,6 +30,11 @@ bool share_group_has_topic(const struct describe_share_group_offsets_response_to
 enum kafka_error
 share_group_start(const struct describe_share_group_offsets_response_topics *topics,
                   struct bytes topic, int32_t partition, int64_t *out);
+
+/* A group's settings outlive it, as in Kafka. If the group has no topic yet, this lists on standard error those that it has
+ * already, except for the ones in `replaced`. */
+void share_group_tell_inherited(struct cli *c, struct bytes group,
+                                struct incremental_alter_configs_request_configs replaced);
 
 /* Kafka starts a new group after the last record, which surprises someone who has just produced jobs. If the group has neither
  * offsets nor its own share.auto.offset.reset, this sets that to "earliest". It explains on standard error what will happen. */

@@ -48,6 +48,7 @@ struct producer {
     int64_t producer_id;
     int16_t producer_epoch;
     struct compression *compression;
+    int compression_level;
     struct batch_builder cut; /* a piece of a batch */
     struct arena arena;       /* of a round */
     struct producer_outcome outcome;
@@ -90,7 +91,7 @@ static enum err make_batch(struct producer *p, struct part *t, struct bytes *out
         from = &p->cut;
     }
     o.codec = p->options.codec;
-    o.level = codec_level_default(o.codec);
+    o.level = p->compression_level;
     o.compression = p->compression;
     o.producer_id = p->producer_id;
     o.producer_epoch = p->producer_epoch;
@@ -126,6 +127,7 @@ static void note_failure(struct producer *p, struct part *t, enum kafka_error er
         o->partition = (int32_t)(t - p->parts);
         (void)snprintf(o->message, sizeof(o->message), "%.*s", BYTES_ARG(message));
     }
+    t->asked = p->options.stops_at_failure ? left_in(t) : t->asked;
     o->failed += t->asked;
     finish_piece(t);
 }
@@ -368,6 +370,14 @@ const struct producer_outcome *producer_outcome(const struct producer *p)
     return &p->outcome;
 }
 
+void producer_restart(struct producer *p, enum codec codec, int level)
+{
+    ASSERT(!producer_has_pending(p));
+    p->outcome = (struct producer_outcome){0};
+    p->options.codec = codec;
+    p->compression_level = level;
+}
+
 static int32_t partition_for(struct producer *p, const struct producer_record *r)
 {
     if (r->partition != PRODUCER_PARTITION_BY_KEY) {
@@ -457,6 +467,7 @@ enum err producer_new(const struct producer_options *options, struct producer **
     }
     p->options = *options;
     p->client = options->client;
+    p->compression_level = codec_level_default(options->codec);
     p->producer_id = BATCH_NO_PRODUCER_ID;
     p->producer_epoch = -1;
     arena_init(&p->arena, ROUND_BYTES_MAX);

@@ -20,6 +20,7 @@ struct producer_options {
     const struct metadata_response_topic *topic; /* partitions in order of their numbers; stays */
     int16_t acks;
     enum codec codec;
+    bool stops_at_failure; /* a refusal also fails the later pending records of its partition */
     /* A batch was stored; offset -1: unknown (acks=0, or a repetition that the broker had). */
     void (*on_sent)(void *context, int32_t partition, int64_t offset, int32_t count);
     void *context;
@@ -55,4 +56,6 @@ bool producer_has_pending(const struct producer *p);
  * producer_outcome() and producer_free() are left to call: more records under these sequences could be taken for
  * repetitions. */
 enum err producer_flush(struct producer *p);
+/* Clears the outcome, and sets the compression of later batches. Nothing may be pending. */
+void producer_restart(struct producer *p, enum codec codec, int level);
 const struct producer_outcome *producer_outcome(const struct producer *p);

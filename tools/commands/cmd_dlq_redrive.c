@@ -1,249 +1,276 @@
 /* tools/commands/cmd_dlq_redrive.c: `weir dlq redrive`: produces dead letters to the partitions that they came from.
  *
- * The position moves only after the copies are stored, so a failure can repeat a record but cannot lose one. It stops at the
- * end that the dead-letter topic had when it began, or a record that fails again would go round for ever.
+ * Anyone who may write to the dead-letter topic can forge a dead letter, and this command has the rights of the operator. So it
+ * reads and writes only topics that the group consumes. It stops at the end that the dead-letter topic had when it began, or a
+ * record that fails again would go round for ever.
  */
 #include "tools/cli/cli_internal.h"
 
 #include "base/env_linux.h"
-#include "protocol/queue_headers.h"
 #include "tools/admin/cluster.h"
-#include "tools/admin/dead_letters.h"
+#include "tools/admin/redrive_window.h"
 #include "tools/admin/share_group.h"
-#include "tools/client/producer.h"
 
 #include <stdio.h>
 
-enum { RECORD_BYTES_MAX = 1 << 30, PROGRESS_US = 2 * US_PER_S };
-
-/* A topic that dead letters came from. */
-struct source {
-    struct source *next;
-    struct metadata_response_topic topic;
-    struct producer *producer; /* NULL: the topic is gone, or this is a dry run */
-    bool exists;
-};
+enum { SCRATCH_BYTES_MAX = 64 << 20, PROGRESS_US = 2 * US_PER_S };
 
 struct redrive {
     struct cli *cli;
     struct dead_letters letters;
-    struct source *sources;
-    struct arena record;
+    struct describe_share_group_offsets_response_topics topics; /* of the group */
+    struct redrive_target
+        *targets; /* one for each of them; without partitions until it is needed */
+    struct redrive_window *window;
+    struct arena scratch;
     bool dry_run, discards;
-    int64_t copied, gone;       /* since the last commit */
-    int64_t committed, skipped; /* before it */
+    bool has_failed; /* settling or committing; nothing more is tried */
+    struct redrive_counts committed;
     uint64_t shown_us;
 };
-
-static int open_source(struct redrive *r, struct source *s)
-{
-    struct cli *c = r->cli;
-    struct producer_options options = {
-        .env = c->env, .client = c->client, .topic = &s->topic, .acks = PRODUCER_ACKS_ALL};
-    struct metadata_response m;
-    struct bytes name = s->topic.name;
-    int exit = cluster_topics(c, c->arena, &name, 1, &m);
-
-    if (exit != CLI_OK ||
-        (m.topics.len == 1 && m.topics.at[0].error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)) {
-        return exit;
-    }
-    exit = cluster_topic(c, c->arena, name, &s->topic);
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    s->exists = true;
-    if (!share_topic_may_be_queue(c, name)) {
-        (void)cli_fail(
-            c, CLI_OK,
-            "warning: %.*s lacks weir.queue=true, so its other share groups get the copies too",
-            BYTES_ARG(name));
-    }
-    enum err e = r->dry_run ? OK : producer_new(&options, &s->producer);
-    return e == OK ? CLI_OK : cli_fail_err(c, e, "redrive");
-}
-
-/* NULL after an error. */
-static struct source *source_of(struct redrive *r, struct bytes topic, int *exit)
-{
-    struct source *s = r->sources;
-
-    while (s != NULL && !bytes_equal(s->topic.name, topic)) {
-        s = s->next;
-    }
-    if (s != NULL) {
-        return s;
-    }
-    s = ARENA_NEW(r->cli->arena, struct source);
-    if (s == NULL) {
-        *exit = cli_fail(r->cli, CLI_REFUSED, "out of memory");
-        return NULL;
-    }
-    *s = (struct source){.next = r->sources, .topic.name = arena_copy(r->cli->arena, topic)};
-    r->sources = s;
-    *exit = open_source(r, s);
-    return *exit == CLI_OK ? s : NULL;
-}
-
-/* Takes the result of producer_add() or producer_flush(). */
-static int check(struct redrive *r, const struct source *s, enum err e)
-{
-    const struct producer_outcome *o = producer_outcome(s->producer);
-
-    if (o->failed > 0) {
-        int exit = cli_fail_kafka(r->cli, s->topic.name, o->error, bytes_of(o->message));
-        return e == ERR_CLOSED ? CLI_NO_SERVER : exit;
-    }
-    return e == OK ? CLI_OK : cli_fail_err(r->cli, e, "redrive");
-}
-
-static int copy(struct redrive *r, const struct source *s, int32_t partition,
-                const struct consumed *from)
-{
-    struct bytes rest = from->headers;
-    int32_t count = 0;
-
-    r->copied++;
-    if (r->dry_run) {
-        return CLI_OK;
-    }
-    arena_reset(&r->record);
-    struct record_header *headers =
-        ARENA_ARRAY(&r->record, struct record_header, from->header_count + 1);
-    if (headers == NULL) {
-        return cli_fail(r->cli, CLI_REFUSED, "out of memory for a record");
-    }
-    while (record_header_next(&rest, &headers[count])) {
-        count += dead_letter_keeps_header(headers[count].key);
-    }
-    headers[count++] = (struct record_header){BYTES(QUEUE_HEADER_ONLY_GROUP), r->letters.group};
-    struct producer_record record = {
-        env_wall_ms(r->cli->env), from->key, from->value, headers, count, partition};
-    return check(r, s, producer_add(s->producer, &record));
-}
-
-static int report_gone(struct redrive *r, const struct dead_letter *letter, const char *why)
-{
-    r->gone++;
-    return cli_fail(r->cli, CLI_OK, "%.*s[%d] @ %" PRId64 " cannot be redriven: %s",
-                    BYTES_ARG(letter->topic), letter->partition, letter->offset, why);
-}
-
-/* For a dead letter without a body. */
-static int copy_original(struct redrive *r, const struct source *s,
-                         const struct dead_letter *letter)
-{
-    struct consumer_partition place = {.index = letter->partition,
-                                       .leader =
-                                           s->topic.partitions.at[letter->partition].leader_id,
-                                       .at = letter->offset,
-                                       .to = letter->offset + 1};
-    struct consumer_options options = {r->cli->client, s->topic.name, s->topic.topic_id, &place, 1,
-                                       false};
-    struct cluster_offset end = {.topic = s->topic.name,
-                                 .partition = place.index,
-                                 .leader = place.leader,
-                                 .at = CLUSTER_OFFSET_END};
-    struct consumer *reader = NULL;
-    struct consumed original;
-
-    arena_reset(&r->record);
-    enum err e = cluster_offsets(r->cli->client, &r->record, &end, 1, CLUSTER_READ_ALL);
-    e = e == OK && end.error != KAFKA_NONE
-            ? client_refused(r->cli->client, "cannot read the offsets", end.error, BYTES_NULL)
-            : e;
-    e = e == OK ? topic_reader_new(&options, &reader) : e;
-    if (e != OK) {
-        return cli_fail_err(r->cli, e, cli_cstr(r->cli->arena, s->topic.name));
-    }
-    place.to = MIN(place.to, end.offset); /* a fetch at the end would wait for ever */
-    while ((e = topic_reader_next(reader, &original)) == ERR_AGAIN) {
-    }
-    enum kafka_error error = e == ERR_USAGE ? topic_reader_refused(reader)->error : KAFKA_NONE;
-    int exit = e == OK ? copy(r, s, letter->partition, &original)
-               : e == ERR_NOT_FOUND || error == KAFKA_OFFSET_OUT_OF_RANGE
-                   ? report_gone(r, letter, "its body was not copied, and the original is gone")
-               : e == ERR_USAGE ? cli_fail_kafka(r->cli, s->topic.name, error, BYTES_NULL)
-                                : cli_fail_err(r->cli, e, "redrive");
-    topic_reader_free(reader);
-    return exit;
-}
-
-static int visit(void *context, const struct consumed *record, const struct dead_letter *letter)
-{
-    struct redrive *r = context;
-    int exit = CLI_OK;
-
-    if (r->discards) {
-        r->copied++;
-        return CLI_OK;
-    }
-    const struct source *s = source_of(r, letter->topic, &exit);
-    if (s == NULL) {
-        return exit;
-    }
-    if (!s->exists || letter->partition >= s->topic.partitions.len) {
-        return report_gone(r, letter, "the partition is gone");
-    }
-    bool has_body = record->key.at != NULL || record->value.at != NULL;
-    return has_body ? copy(r, s, letter->partition, record) : copy_original(r, s, letter);
-}
 
 static int commit(void *context)
 {
     struct redrive *r = context;
     struct cli *c = r->cli;
-    int exit = CLI_OK;
+    struct redrive_counts counts = r->committed;
+    int exit = redrive_window_settle(r->window, &counts);
+    int stored = r->dry_run ? CLI_OK : dead_letters_commit(c, &r->letters);
 
-    for (const struct source *s = r->sources; s != NULL && exit == CLI_OK; s = s->next) {
-        exit = s->producer == NULL ? CLI_OK : check(r, s, producer_flush(s->producer));
-    }
-    exit = exit == CLI_OK && !r->dry_run ? dead_letters_commit(c, &r->letters) : exit;
-    if (exit == CLI_OK) {
-        r->committed += r->copied;
-        r->skipped += r->gone;
-        r->copied = r->gone = 0;
+    if (stored == CLI_OK) {
+        r->committed = counts;
     }
     if (c->terminal_err && env_now_us(c->env) - r->shown_us > PROGRESS_US) {
         r->shown_us = env_now_us(c->env);
-        (void)fprintf(cli_err(r->cli), "%" PRId64 " so far\n", r->committed);
+        (void)fprintf(cli_err(c), "%" PRId64 " so far\n", r->committed.redriven);
+    }
+    r->has_failed = exit != CLI_OK || stored != CLI_OK;
+    return exit != CLI_OK ? exit : stored;
+}
+
+/* ---- one dead letter ---- */
+
+/* Takes the result of adding to the window. */
+static int added(const struct redrive *r, bool fitted)
+{
+    return fitted ? CLI_OK : cli_fail(r->cli, CLI_REFUSED, "out of memory for a record");
+}
+
+static int add_gone(struct redrive *r, const struct consumed *record, const char *why)
+{
+    dead_letters_report(r->cli, &r->letters, record, "%s", why);
+    return added(r, redrive_window_gone(r->window, record));
+}
+
+/* Subscribing alone gives a group no start offset. An error may hide one. */
+static bool is_consumed(const struct describe_share_group_offsets_response_topic *t)
+{
+    for (int32_t i = 0; i < t->partitions.len; i++) {
+        if (t->partitions.at[i].start_offset >= 0 || t->partitions.at[i].error_code != KAFKA_NONE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* NULL if the group does not consume the topic. */
+static struct redrive_target *target_of(const struct redrive *r, struct bytes topic)
+{
+    for (int32_t i = 0; i < r->topics.len; i++) {
+        if (bytes_equal(r->topics.at[i].topic_name, topic) && is_consumed(&r->topics.at[i])) {
+            return &r->targets[i];
+        }
+    }
+    return NULL;
+}
+
+static int open_target(struct redrive *r, struct redrive_target *t, struct bytes name)
+{
+    int exit = cluster_topic(r->cli, r->cli->arena, name, &t->topic);
+
+    t->may_be_queue = exit != CLI_OK || share_topic_may_be_queue(r->cli, name);
+    if (!t->may_be_queue) {
+        (void)cli_fail(
+            r->cli, CLI_OK,
+            "warning: %.*s lacks weir.queue=true, so its other share groups get the copies too",
+            BYTES_ARG(name));
     }
     return exit;
 }
 
-static int run(struct redrive *r, int64_t count_max)
+static int add_foreign(struct redrive *r, const struct consumed *record, struct bytes topic)
+{
+    struct metadata_response m = {0};
+    int exit = topic.len > TOPIC_NAME_BYTES_MAX
+                   ? CLI_OK
+                   : cluster_topics(r->cli, &r->scratch, &topic, 1, &m);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    if (m.topics.len == 1 && m.topics.at[0].error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+        return add_gone(r, record, "the topic is gone");
+    }
+    dead_letters_report(r->cli, &r->letters, record,
+                        "the group does not consume that topic, or this user may not describe it");
+    return added(r, redrive_window_skip(r->window, record));
+}
+
+/* `e` is why the original of a dead letter could not be read. */
+static int add_unread(struct redrive *r, const struct consumed *record, struct bytes topic,
+                      const struct consumer *reader, enum err e)
+{
+    enum kafka_error error = e == ERR_USAGE ? topic_reader_refused(reader)->error : KAFKA_NONE;
+
+    if (e == ERR_NOT_FOUND || error == KAFKA_OFFSET_OUT_OF_RANGE) {
+        return add_gone(r, record, "its body was not copied, and the original is gone");
+    }
+    if (e == ERR_LIMIT || e == ERR_CORRUPT || e == ERR_MALFORMED) {
+        dead_letters_report(r->cli, &r->letters, record, "the original cannot be read: %s",
+                            err_reason());
+        return added(r, redrive_window_skip(r->window, record));
+    }
+    return e == ERR_USAGE ? cli_fail_kafka(r->cli, topic, error, BYTES_NULL)
+                          : cli_fail_err(r->cli, e, "redrive");
+}
+
+/* For a dead letter without a body. */
+static int add_original(struct redrive *r, const struct consumed *record,
+                        const struct dead_letter *letter, struct redrive_target *t)
+{
+    struct consumer_partition place = {.index = letter->partition,
+                                       .leader = cluster_leader(&t->topic, letter->partition),
+                                       .at = letter->offset,
+                                       .to = letter->offset + 1};
+    struct consumer_options options = {r->cli->client, t->topic.name, t->topic.topic_id, &place, 1,
+                                       false};
+    struct cluster_offset end = {.topic = t->topic.name,
+                                 .partition = place.index,
+                                 .leader = place.leader,
+                                 .at = CLUSTER_OFFSET_END};
+    struct consumer *reader = NULL;
+    struct consumed original;
+    enum err e = cluster_offsets(r->cli->client, &r->scratch, &end, 1, CLUSTER_READ_ALL);
+
+    e = e == OK && end.error != KAFKA_NONE
+            ? client_refused(r->cli->client, "cannot read the offsets", end.error, BYTES_NULL)
+            : e;
+    e = e == OK ? topic_reader_new(&options, &reader) : e;
+    if (e != OK) {
+        return cli_fail_err(r->cli, e, cli_cstr(r->cli->arena, t->topic.name));
+    }
+    place.to = MIN(place.to, end.offset); /* a fetch at the end would wait for ever */
+    while ((e = topic_reader_next(reader, &original)) == ERR_AGAIN) {
+    }
+    int exit = e == OK ? added(r, redrive_window_send(r->window, record, &original, t, place.index))
+                       : add_unread(r, record, t->topic.name, reader, e);
+
+    topic_reader_free(reader);
+    return exit;
+}
+
+static int add_letter(struct redrive *r, const struct consumed *record,
+                      const struct dead_letter *letter)
+{
+    if (r->discards) {
+        return added(r, redrive_window_discard(r->window, record));
+    }
+    struct redrive_target *t = target_of(r, letter->topic);
+
+    arena_reset(&r->scratch);
+    if (t == NULL) {
+        return add_foreign(r, record, letter->topic);
+    }
+    int exit = t->topic.partitions.len == 0 ? open_target(r, t, letter->topic) : CLI_OK;
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    if (letter->partition >= t->topic.partitions.len) {
+        return add_gone(r, record, "the partition is gone");
+    }
+    return record->key.at != NULL || record->value.at != NULL
+               ? added(r, redrive_window_send(r->window, record, record, t, letter->partition))
+               : add_original(r, record, letter, t);
+}
+
+static int visit(void *context, const struct consumed *record, const struct dead_letter *letter)
+{
+    struct redrive *r = context;
+    int exit = add_letter(r, record, letter);
+
+    if (exit != CLI_OK) {
+        r->letters.partitions[record->partition].at = record->offset; /* it is still pending */
+        return exit;
+    }
+    return redrive_window_is_full(r->window) ? commit(r) : CLI_OK;
+}
+
+/* ---- the command ---- */
+
+static int print_counts(const struct redrive *r)
 {
     static const struct cli_column columns[] = {{"GROUP", "group", CLI_TEXT},
                                                 {"REDRIVEN", "redriven", CLI_NUMBER},
-                                                {"GONE", "gone", CLI_NUMBER}};
+                                                {"GONE", "gone", CLI_NUMBER},
+                                                {"SKIPPED", "skipped", CLI_NUMBER}};
     static const struct cli_column discarded[] = {{"GROUP", "group", CLI_TEXT},
                                                   {"DISCARDED", "discarded", CLI_NUMBER}};
     struct cli *c = r->cli;
+    struct cli_table *t = r->discards ? cli_table_begin(c, discarded, COUNT_OF(discarded))
+                                      : cli_table_begin(c, columns, COUNT_OF(columns));
+
+    cli_cell(t, r->letters.group);
+    cli_cell_number(t, r->committed.redriven);
+    if (!r->discards) {
+        cli_cell_number(t, r->committed.gone);
+        cli_cell_number(t, r->committed.skipped);
+    }
+    int end = cli_table_end(t);
+
+    if (r->dry_run) {
+        (void)fputs("dry run: nothing was changed\n", cli_err(c));
+    } else if (r->committed.skipped > 0) {
+        (void)cli_fail(c, CLI_OK,
+                       "fix what made it skip dead letters, and run it again; 'weir dlq show' "
+                       "lists the pending ones");
+    }
+    return end;
+}
+
+static int run(struct redrive *r, int64_t count_max)
+{
     /* Committing first shows that the position can be stored, before anything is copied. */
     int exit = commit(r);
 
     exit = exit == CLI_OK
-               ? dead_letters_read(c, &r->letters,
+               ? dead_letters_read(r->cli, &r->letters,
                                    &(struct dead_letter_visitor){visit, commit, r, count_max})
                : exit;
-    exit = exit == CLI_OK ? commit(r) : exit;
-    if (exit != CLI_OK && r->committed == 0) {
+    int last = r->has_failed ? CLI_OK : commit(r);
+    int64_t left_out = r->committed.gone + r->committed.skipped;
+
+    exit = exit == CLI_OK ? last : exit;
+    if (exit != CLI_OK && r->committed.redriven + left_out == 0) {
         return exit;
     }
-    struct cli_table *t = r->discards ? cli_table_begin(c, discarded, COUNT_OF(discarded))
-                                      : cli_table_begin(c, columns, COUNT_OF(columns));
-    cli_cell(t, r->letters.group);
-    cli_cell_number(t, r->committed);
-    if (!r->discards) {
-        cli_cell_number(t, r->skipped);
+    int end = print_counts(r);
+
+    return env_linux_stop_asked()           ? CLI_INTERRUPTED
+           : exit != CLI_OK || left_out > 0 ? CLI_PARTLY
+                                            : end;
+}
+
+static int find_topics(struct redrive *r)
+{
+    struct cli *c = r->cli;
+    enum err e = share_group_describe(c, r->letters.group, -1, &r->topics);
+
+    if (e != OK) {
+        return cli_fail_err(c, e, cli_cstr(c->arena, r->letters.group));
     }
-    int end = cli_table_end(t);
-    if (r->dry_run) {
-        (void)fputs("dry run: nothing was changed\n", cli_err(r->cli));
-    }
-    return env_linux_stop_asked()             ? CLI_INTERRUPTED
-           : exit != CLI_OK || r->skipped > 0 ? CLI_PARTLY
-                                              : end;
+    r->targets = ARENA_ARRAY(c->arena, struct redrive_target, r->topics.len);
+    return r->targets != NULL ? CLI_OK : cli_fail(c, CLI_REFUSED, "out of memory");
 }
 
 int command_dlq_redrive(struct cli *c)
@@ -259,6 +286,7 @@ int command_dlq_redrive(struct cli *c)
     }
     int exit = share_group_connect(c);
     exit = exit == CLI_OK ? dead_letters_open(c, c->arguments[0], &r.letters) : exit;
+    exit = exit == CLI_OK && !r.discards ? find_topics(&r) : exit;
     if (exit == CLI_OK && r.discards && !r.dry_run) {
         exit = cli_confirm(c, "Mark the pending dead letters as done without sending them back");
     }
@@ -269,13 +297,16 @@ int command_dlq_redrive(struct cli *c)
     if (c->embedding == NULL && env_linux_on_stop(c->env, client_poller(c->client)) != OK) {
         return cli_fail(c, CLI_REFUSED, "cannot install signal handlers: %s", err_reason());
     }
-    arena_init(&r.record, RECORD_BYTES_MAX);
-    exit = run(&r, count_max);
-    for (const struct source *s = r.sources; s != NULL; s = s->next) {
-        if (s->producer != NULL) {
-            producer_free(s->producer);
-        }
+    r.window = redrive_window_new(c, &r.letters, r.dry_run);
+    if (r.window == NULL) {
+        return cli_fail(c, CLI_REFUSED, "out of memory");
     }
-    arena_deinit(&r.record);
+    arena_init(&r.scratch, SCRATCH_BYTES_MAX);
+    exit = run(&r, count_max);
+    for (int32_t i = 0; i < r.topics.len; i++) {
+        redrive_target_close(&r.targets[i]);
+    }
+    redrive_window_free(r.window);
+    arena_deinit(&r.scratch);
     return exit;
 }

@@ -11,6 +11,10 @@
 #include "tools/admin/configs.h"
 #include "tools/admin/share_group.h"
 
+#define ATTEMPTS_LIMIT BYTES("share.delivery.count.limit")
+#define ATTEMPTS_MODE  BYTES("weir.share.attempts")
+#define BACKOFF        BYTES("weir.share.backoff.ms")
+
 enum { SETTINGS_MAX = CLI_VALUES_MAX + 16 };
 
 struct create {
@@ -18,7 +22,8 @@ struct create {
     struct configs_target group;
     struct bytes dead_letters; /* the topic; empty: none */
     bool from_end;
-    int64_t partitions;
+    bool is_new;                  /* the group has no topic yet */
+    int64_t partitions, replicas; /* -1: the broker's default */
     struct incremental_alter_configs_request_configs settings;
     struct cli_table *table;
 };
@@ -55,14 +60,27 @@ static void set(struct create *k, struct bytes name, struct bytes value)
                    : config_without_units(group_config_info(key), value, k->cli->arena);
 }
 
+/* Kafka's setting cannot express one attempt or unlimited ones. */
+static void take_attempts(struct create *k)
+{
+    struct bytes value = cli_value(k->cli, CLI_OPT_ATTEMPTS);
+
+    if (bytes_equal(value, BYTES("1"))) {
+        set(k, ATTEMPTS_MODE, BYTES("once"));
+    } else if (bytes_equal(value, BYTES("unlimited"))) {
+        set(k, ATTEMPTS_MODE, value);
+    } else if (value.at != NULL) {
+        set(k, ATTEMPTS_LIMIT, value);
+    }
+}
+
 static int take_settings(struct create *k)
 {
     static const struct {
         const char *name;
         enum cli_option option;
         bool is_duration;
-    } rows[] = {{"share.delivery.count.limit", CLI_OPT_ATTEMPTS, false},
-                {"share.record.lock.duration.ms", CLI_OPT_LOCK, true},
+    } rows[] = {{"share.record.lock.duration.ms", CLI_OPT_LOCK, true},
                 {"weir.share.backoff.ms", CLI_OPT_BACKOFF, true},
                 {"weir.share.ttl.ms", CLI_OPT_TTL, true},
                 {"weir.share.order", CLI_OPT_ORDER, false},
@@ -72,6 +90,7 @@ static int take_settings(struct create *k)
     struct bytes text, name, value;
     int64_t ms;
 
+    take_attempts(k);
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         value = cli_value(c, rows[i].option);
         if (value.at != NULL && rows[i].is_duration) {
@@ -95,10 +114,9 @@ static int take_settings(struct create *k)
     return CLI_OK;
 }
 
-/* Sets a value unless an option or the group has one. Returns the value that will apply. */
-static struct bytes set_default(struct create *k,
-                                const struct describe_configs_response_configs *now,
-                                struct bytes name, struct bytes value)
+/* The value that an option gives, or else the group's own; null if there is neither. */
+static struct bytes own_value(struct create *k, const struct describe_configs_response_configs *now,
+                              struct bytes name)
 {
     const struct incremental_alter_configs_request_config *given = find_setting(k, name);
 
@@ -110,8 +128,36 @@ static struct bytes set_default(struct create *k,
             return now->at[i].value;
         }
     }
-    set(k, name, value);
-    return value;
+    return BYTES_NULL;
+}
+
+/* Sets a value unless an option or the group has one. Returns the value that will apply. */
+static struct bytes set_default(struct create *k,
+                                const struct describe_configs_response_configs *now,
+                                struct bytes name, struct bytes value)
+{
+    struct bytes own = own_value(k, now, name);
+
+    if (own.at == NULL) {
+        set(k, name, value);
+    }
+    return own.at == NULL ? value : own;
+}
+
+static void plan_attempts(struct create *k, const struct describe_configs_response_configs *now)
+{
+    struct bytes mode = own_value(k, now, ATTEMPTS_MODE), backoff = own_value(k, now, BACKOFF);
+
+    if (mode.at != NULL && find_setting(k, ATTEMPTS_MODE) == NULL &&
+        find_setting(k, ATTEMPTS_LIMIT) != NULL) {
+        k->settings.at[k->settings.len++] = (struct incremental_alter_configs_request_config){
+            .name = ATTEMPTS_MODE, .config_operation = CONFIGS_DELETE, .value = BYTES_NULL};
+    } else if (bytes_equal(mode, BYTES("unlimited")) &&
+               (backoff.at == NULL || bytes_equal(backoff, BYTES("0")))) {
+        (void)cli_fail(k->cli, CLI_OK,
+                       "warning: with unlimited attempts, jobs that always fail can keep the "
+                       "workers from all others; add --backoff");
+    }
 }
 
 static int plan_settings(struct create *k)
@@ -123,6 +169,7 @@ static int plan_settings(struct create *k)
     if (exit != CLI_OK) {
         return exit;
     }
+    plan_attempts(k, &now);
     /* Partitions that are added later are read from their start, also after --from end. */
     (void)set_default(k, &now, SHARE_OFFSET_RESET, BYTES("earliest"));
     k->dead_letters = set_default(k, &now, SHARE_DLQ_TOPIC,
@@ -153,6 +200,16 @@ static enum err send_create(struct cli *c, struct create_topics_request_topic *t
     return OK;
 }
 
+static void warn_of_other_replicas(const struct create *k, const struct metadata_response_topic *t)
+{
+    if (k->replicas > 0 && k->replicas != cluster_replicas(t)) {
+        (void)cli_fail(k->cli, CLI_OK,
+                       "warning: topic %.*s exists and keeps its replication factor of %d\n"
+                       "  change it with: weir topic alter %.*s -r %" PRId64,
+                       BYTES_ARG(t->name), cluster_replicas(t), BYTES_ARG(t->name), k->replicas);
+    }
+}
+
 /* Looks first, so that a user who may not create topics can use existing ones. */
 static int ensure_topic(struct create *k, struct create_topics_request_topic *topic, bool *created)
 {
@@ -162,9 +219,14 @@ static int ensure_topic(struct create *k, struct create_topics_request_topic *to
     int exit = cluster_topics(c, c->arena, &topic->name, 1, &m);
 
     *created = false;
-    if (exit != CLI_OK || (m.topics.len == 1 && m.topics.at[0].error_code == KAFKA_NONE)) {
+    if (exit != CLI_OK) {
         return exit;
     }
+    if (m.topics.len == 1 && m.topics.at[0].error_code == KAFKA_NONE) {
+        warn_of_other_replicas(k, &m.topics.at[0]);
+        return CLI_OK;
+    }
+    topic->replication_factor = (int16_t)k->replicas;
     enum err e = send_create(c, topic, &result);
     if (e == OK && result.error_code == KAFKA_INVALID_CONFIG &&
         bytes_equal(topic->configs.at[0].name, SHARE_QUEUE_TOPIC)) {
@@ -178,6 +240,7 @@ static int ensure_topic(struct create *k, struct create_topics_request_topic *to
     if (!*created && result.error_code != KAFKA_TOPIC_ALREADY_EXISTS) {
         return cli_fail_kafka(c, topic->name, result.error_code, result.error_message);
     }
+    cluster_warn_unreplicated(c, topic->name, *created ? result.replication_factor : -1);
     cluster_await_topic(c, topic->name);
     return CLI_OK;
 }
@@ -187,7 +250,6 @@ static int ensure_queue_topic(struct create *k)
     struct create_topics_request_config queue = {.name = SHARE_QUEUE_TOPIC, .value = BYTES("true")};
     struct create_topics_request_topic topic = {.name = k->cli->arguments[1],
                                                 .num_partitions = (int32_t)k->partitions,
-                                                .replication_factor = -1,
                                                 .configs = {&queue, 1}};
     bool created = false;
     int exit = ensure_topic(k, &topic, &created);
@@ -201,12 +263,10 @@ static int ensure_queue_topic(struct create *k)
 static int ensure_dead_letter_topic(struct create *k)
 {
     struct create_topics_request_config configs[] = {
-        {.name = BYTES("errors.deadletterqueue.group.enable"), .value = BYTES("true")},
+        {.name = SHARE_DLQ_ENABLE, .value = BYTES("true")},
         {.name = BYTES("retention.ms"), .value = BYTES("-1")}};
-    struct create_topics_request_topic topic = {.name = k->dead_letters,
-                                                .num_partitions = 1,
-                                                .replication_factor = -1,
-                                                .configs = {configs, COUNT_OF(configs)}};
+    struct create_topics_request_topic topic = {
+        .name = k->dead_letters, .num_partitions = 1, .configs = {configs, COUNT_OF(configs)}};
     struct configs_target target = {CONFIGS_TOPIC, k->dead_letters, CLIENT_ANY_BROKER};
     struct describe_configs_response_config enabled;
     bool created = false;
@@ -245,6 +305,7 @@ static int plan_offsets(struct create *k, struct group_plan *plan)
         c->arena, &topic, k->from_end ? CLUSTER_OFFSET_END : CLUSTER_OFFSET_START);
     enum err e = at == NULL ? fail(ERR_NOMEM, "out of memory")
                             : share_group_describe(c, plan->group, -1, &known);
+    k->is_new = e == OK && known.len == 0;
     if (e == OK && share_group_has_topic(&known, topic.name)) {
         return CLI_OK;
     }
@@ -262,12 +323,37 @@ static int plan_offsets(struct create *k, struct group_plan *plan)
     return e == OK ? CLI_OK : cli_fail_err(c, e, cli_cstr(c->arena, plan->group));
 }
 
+/* A deleted queue can leave its dead letters behind, in a topic that was kept. */
+static void tell_old_dead_letters(struct create *k)
+{
+    struct cli *c = k->cli;
+    struct metadata_response m;
+    int64_t count = k->dead_letters.len > 0 &&
+                            client_metadata(c->client, c->arena, &k->dead_letters, 1, &m) == OK &&
+                            m.topics.len == 1
+                        ? cluster_record_count(c, &m.topics.at[0])
+                        : 0;
+
+    if (count > 0) {
+        (void)cli_fail(c, CLI_OK,
+                       "warning: %.*s is not empty; the new queue inherits any dead letters of an "
+                       "earlier %.*s\n"
+                       "  see them with: weir dlq show %.*s",
+                       BYTES_ARG(k->dead_letters), BYTES_ARG(k->group.name),
+                       BYTES_ARG(cli_quoted(c->arena, k->group.name)));
+    }
+}
+
 static int ensure_group(struct create *k)
 {
     struct cli *c = k->cli;
     struct group_plan plan = {.group = k->group.name};
     int exit = plan_offsets(k, &plan);
 
+    if (exit == CLI_OK && k->is_new) {
+        share_group_tell_inherited(c, k->group.name, k->settings);
+        tell_old_dead_letters(k);
+    }
     if (exit == CLI_OK && k->settings.len > 0) {
         exit = configs_alter(c, &k->group, k->settings);
     }
@@ -295,11 +381,15 @@ int command_share_create(struct cli *c)
     if (k.settings.at == NULL) {
         return cli_fail(c, CLI_REFUSED, "out of memory");
     }
-    if (!cli_number(c, CLI_OPT_PARTITIONS, -1, &k.partitions)) {
+    if (!cli_number(c, CLI_OPT_PARTITIONS, -1, &k.partitions) ||
+        !cli_number(c, CLI_OPT_REPLICAS, -1, &k.replicas)) {
         return CLI_USAGE;
     }
     if (cli_has(c, CLI_OPT_PARTITIONS) && (k.partitions < 1 || k.partitions > INT32_MAX)) {
         return cli_fail(c, CLI_USAGE, "-p: expected 1 or more partitions");
+    }
+    if (cli_has(c, CLI_OPT_REPLICAS) && (k.replicas < 1 || k.replicas > INT16_MAX)) {
+        return cli_fail(c, CLI_USAGE, "-r: expected 1 or more replicas");
     }
     int exit = share_group_from(c, &k.from_end);
     exit = exit == CLI_OK ? take_settings(&k) : exit;

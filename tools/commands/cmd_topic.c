@@ -57,28 +57,6 @@ static void keep_listed(struct cli *c, struct metadata_response *m)
     m->topics.len = range.count;
 }
 
-/* Records in all partitions, -1 when one does not say. */
-static int64_t record_count(struct cli *c, const struct metadata_response_topic *t)
-{
-    struct cluster_offset *starts = cluster_offsets_of(c->arena, t, CLUSTER_OFFSET_START);
-    struct cluster_offset *ends = cluster_offsets_of(c->arena, t, CLUSTER_OFFSET_END);
-    int32_t count = t->partitions.len;
-    int64_t sum = 0;
-
-    if (starts == NULL || ends == NULL ||
-        cluster_offsets(c->client, c->arena, starts, count, CLUSTER_READ_ALL) != OK ||
-        cluster_offsets(c->client, c->arena, ends, count, CLUSTER_READ_ALL) != OK) {
-        return -1;
-    }
-    for (int32_t i = 0; i < count; i++) {
-        if (starts[i].error != KAFKA_NONE || ends[i].error != KAFKA_NONE) {
-            return -1;
-        }
-        sum += ends[i].offset - starts[i].offset;
-    }
-    return sum;
-}
-
 int command_topic_list(struct cli *c)
 {
     static const struct cli_column columns[] = {{"TOPIC", "topic", CLI_TEXT},
@@ -232,6 +210,7 @@ int command_topic_create(struct cli *c)
             failed++;
         } else {
             print_created(c, t, topic);
+            cluster_warn_unreplicated(c, topic->name, existed ? -1 : topic->replication_factor);
         }
     }
     return cli_table_end_partly(t, rs.topics.len - failed, failed, exit);
@@ -260,7 +239,7 @@ static int print_plan(struct cli *c, FILE *to)
         if (exit != CLI_OK) {
             return exit;
         }
-        int64_t records = record_count(c, &t);
+        int64_t records = cluster_record_count(c, &t);
         (void)fprintf(to, "%.*s: %d partition%s", BYTES_ARG(t.name), t.partitions.len,
                       t.partitions.len == 1 ? "" : "s");
         if (records >= 0) {

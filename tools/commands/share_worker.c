@@ -368,6 +368,10 @@ int share_worker_run(struct cli *c, const struct share_handler *handler)
     exit = exit == CLI_OK ? share_group_from(c, &from_end) : exit;
     exit = exit == CLI_OK ? share_group_connect(c) : exit;
     exit = exit == CLI_OK ? cluster_topic(c, c->arena, c->arguments[1], &topic) : exit;
+    if (exit == CLI_OK) {
+        share_group_tell_inherited(c, c->arguments[0],
+                                   (struct incremental_alter_configs_request_configs){0});
+    }
     exit =
         exit == CLI_OK && !from_end ? share_group_prefer_start(c, c->arguments[0], &topic) : exit;
     if (exit != CLI_OK) {

@@ -59,6 +59,8 @@ const posting = (body) => ({ method: "POST", headers: { "Content-Type": "applica
 
 export const get = (path, query, signal) => request(path, query, { signal });
 export const post = (path, body = {}) => change(path, {}, posting(body));
+/** A dry run. Unlike a change, it may find that only a part would succeed. */
+export const dryRun = (path, body) => request(path, {}, posting({ ...body, dry_run: true }));
 export const remove = (path, query) => change(path, query, { method: "DELETE" });
 
 /** A read whose parameters may be too long for a URL. */

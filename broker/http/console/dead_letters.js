@@ -1,7 +1,7 @@
 // A queue's dead letters, with the history of their attempts, and the forms that redrive or discard them.
 
 import { action } from "./actions.js";
-import { get, post, session } from "./api.js";
+import { dryRun, get, post, session } from "./api.js";
 import { openForm } from "./dialog.js";
 import { h } from "./dom.js";
 import { count, plain, plural, time } from "./format.js";
@@ -66,9 +66,11 @@ function attempts({ topic, partition, offset, history }) {
 }
 
 function openRedrive(group, discard) {
-  const send = (parameters) => post(["dead-letters", group, "redrive"], { ...parameters, discard });
+  const path = ["dead-letters", group, "redrive"];
+  const send = (parameters) => post(path, { ...parameters, discard });
   const handled = ({ items: [row] }) => (discard ? row.discarded : row.redriven);
   const gone = ({ items: [row] }) => row.gone ?? 0;
+  const skipped = ({ items: [row] }) => row.skipped ?? 0;
   const outcome = discard ? "discarded" : "sent back to the queue";
   openForm({
     title: `${discard ? "Discard" : "Redrive"} the dead letters of ${group}`,
@@ -80,12 +82,13 @@ function openRedrive(group, discard) {
       field("How many", input("limit", { type: "number", min: 1, placeholder: "All, up to 10,000" }), "The oldest come first."),
     ],
     preview: {
-      load: ({ limit }) => send({ count: Number(limit) || undefined, dry_run: true }),
-      view: (plan) => notice("info", `${plural(handled(plan), "record")} will be ${outcome}.`, gone(plan) > 0 && ` ${count(gone(plan))} no longer exist.`),
+      load: ({ limit }) => dryRun(path, { count: Number(limit) || undefined, discard }),
+      view: (plan) => notice("info", `${plural(handled(plan), "record")} will be ${outcome}.`, gone(plan) > 0 && ` ${count(gone(plan))} no longer exist.`,
+        skipped(plan) > 0 && ` ${count(skipped(plan))} cannot be redriven and will be skipped.`),
     },
     // The count keeps dead letters that arrived after the preview out of it.
     async submit(values, plan) {
-      const previewed = handled(plan) + gone(plan);
+      const previewed = handled(plan) + gone(plan) + skipped(plan);
       return `${plural(previewed > 0 ? handled(await send({ count: previewed })) : 0, "record")} ${outcome}.`;
     },
   });

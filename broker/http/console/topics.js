@@ -98,9 +98,9 @@ function openCreate() {
     ],
     async submit({ topic, partitions, replicas, retention, cleanup }) {
       const config = [retention && `retention.ms=${retention}`, cleanup && `cleanup.policy=${cleanup}`].filter(Boolean);
-      await post(["topics"], { topic, partitions: Number(partitions) || undefined, replicas: Number(replicas) || undefined, config });
+      const { messages } = await post(["topics"], { topic, partitions: Number(partitions) || undefined, replicas: Number(replicas) || undefined, config });
       navigate(["topics", topic]);
-      return `Created topic ${topic}.`;
+      return `Created topic ${topic}.${messages.some((text) => text.includes("has one replica")) ? " It has one replica, so it is lost with that node's disk." : ""}`;
     },
   });
 }

@@ -1,0 +1,229 @@
+/* tools/commands/cmd_share_delete.c: `weir share delete`: removes a queue's group, its own topics, its redrive group and settings.
+ *
+ * The group goes first, because its coordinator refuses that while a worker runs, and then nothing has changed. After a later
+ * failure the other parts are still tried, so that no setting stays behind for the next queue of that name.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "schema/delete_groups.h"
+#include "schema/delete_topics.h"
+#include "tools/admin/cluster.h"
+#include "tools/admin/group_text.h"
+#include "tools/admin/queue_parts.h"
+#include "tools/admin/share_group.h"
+
+#include <stdio.h>
+
+enum part_kind { PART_GROUP, PART_TOPIC, PART_SETTINGS };
+
+struct part {
+    enum part_kind kind;
+    struct bytes name;
+    const char *label;
+    struct bytes detail;
+    bool is_kept;
+    int32_t coordinator; /* of a group */
+};
+
+struct deletion {
+    struct cli *cli;
+    struct queue_parts queue;
+    struct part *parts; /* in the order of deletion */
+    int32_t count;
+};
+
+/* ---- the plan ---- */
+
+static struct bytes unfinished_text(struct cli *c, const struct group_view_group *g,
+                                    const char *what)
+{
+    int64_t lag = group_lag(g);
+
+    return lag < 0 ? BYTES_NULL : arena_format(c->arena, "%s: %" PRId64, what, lag);
+}
+
+static struct bytes records_text(struct cli *c, struct bytes name)
+{
+    struct metadata_response m;
+    int64_t count = client_metadata(c->client, c->arena, &name, 1, &m) == OK && m.topics.len == 1 &&
+                            m.topics.at[0].error_code == KAFKA_NONE
+                        ? cluster_record_count(c, &m.topics.at[0])
+                        : -1;
+
+    return count < 0 ? BYTES_NULL : arena_format(c->arena, "records: %" PRId64, count);
+}
+
+static struct bytes names_text(struct cli *c,
+                               struct incremental_alter_configs_request_configs settings)
+{
+    struct bytes text = settings.at[0].name;
+
+    for (int32_t i = 1; i < settings.len; i++) {
+        text =
+            arena_format(c->arena, "%.*s, %.*s", BYTES_ARG(text), BYTES_ARG(settings.at[i].name));
+    }
+    return text;
+}
+
+static void plan_group(struct deletion *d, const struct group_view_group *g, const char *label,
+                       const char *lag_label)
+{
+    if (g != NULL) {
+        d->parts[d->count++] = (struct part){.kind = PART_GROUP,
+                                             .name = g->name,
+                                             .label = label,
+                                             .detail = unfinished_text(d->cli, g, lag_label),
+                                             .coordinator = g->coordinator};
+    }
+}
+
+static int plan(struct deletion *d)
+{
+    enum { PARTS_BESIDE_TOPICS = 3 };
+    struct cli *c = d->cli;
+    const struct queue_parts *q = &d->queue;
+
+    if (q->group != NULL && group_is_active(q->group)) {
+        return cli_fail_kafka(c, q->group->name, KAFKA_NON_EMPTY_GROUP,
+                              arena_format(c->arena, "%.*s: stop them first",
+                                           BYTES_ARG(group_hosts_text(c->arena, q->group))));
+    }
+    d->parts = ARENA_ARRAY(c->arena, struct part, q->topic_count + PARTS_BESIDE_TOPICS);
+    if (d->parts == NULL) {
+        return cli_fail(c, CLI_REFUSED, "out of memory");
+    }
+    plan_group(d, q->group, "share group", "unfinished records");
+    for (const struct queue_topic *t = q->topics; t < q->topics + q->topic_count; t++) {
+        bool is_kept = t->kept_because.at != NULL;
+
+        d->parts[d->count++] =
+            (struct part){.kind = PART_TOPIC,
+                          .name = t->name,
+                          .label = t->has_dead_letters ? "dead-letter topic" : "topic",
+                          .detail = is_kept ? t->kept_because : records_text(c, t->name),
+                          .is_kept = is_kept};
+    }
+    plan_group(d, q->redrive_group, "redrive group", "pending dead letters");
+    if (q->settings.len > 0) {
+        d->parts[d->count++] = (struct part){.kind = PART_SETTINGS,
+                                             .name = c->arguments[0],
+                                             .label = "settings",
+                                             .detail = names_text(c, q->settings)};
+    }
+    return CLI_OK;
+}
+
+static void print_plan(const struct deletion *d)
+{
+    struct arena *arena = d->cli->arena;
+
+    for (const struct part *p = d->parts; p < d->parts + d->count; p++) {
+        (void)fprintf(stderr, "%s %s %.*s%s%.*s%s\n", p->is_kept ? "keep" : "delete", p->label,
+                      BYTES_ARG(cli_plain(arena, p->name)), p->detail.len > 0 ? " (" : "",
+                      BYTES_ARG(cli_plain(arena, p->detail)), p->detail.len > 0 ? ")" : "");
+    }
+}
+
+/* ---- deleting ---- */
+
+static int delete_group(struct cli *c, const struct part *p)
+{
+    struct bytes name = p->name;
+    struct delete_groups_request rq = {.groups_names = {&name, 1}};
+    struct delete_groups_response rs;
+    struct client_call call = {
+        .broker = p->coordinator, .api = API_DELETE_GROUPS, .request = &rq, .response = &rs};
+    enum err e = client_do(c->client, &call, c->arena);
+
+    if (e != OK || rs.results.len != 1) {
+        return cli_fail_err(c, e == OK ? ERR_MALFORMED : e, cli_cstr(c->arena, name));
+    }
+    return rs.results.at[0].error_code == KAFKA_NONE
+               ? CLI_OK
+               : cli_fail_kafka(c, name, rs.results.at[0].error_code,
+                                rs.results.at[0].error_message);
+}
+
+static int delete_topic(struct cli *c, struct bytes name)
+{
+    struct delete_topics_request_topic topic = {.name = name};
+    struct delete_topics_request rq = {
+        .topics = {&topic, 1}, .timeout_ms = (int32_t)MIN(client_timeout_ms(c->client), INT32_MAX)};
+    struct delete_topics_response rs;
+    struct client_call call = {
+        .broker = CLIENT_ANY_BROKER, .api = API_DELETE_TOPICS, .request = &rq, .response = &rs};
+    enum err e = client_do(c->client, &call, c->arena);
+
+    if (e != OK || rs.responses.len != 1) {
+        return cli_fail_err(c, e == OK ? ERR_MALFORMED : e, cli_cstr(c->arena, name));
+    }
+    return rs.responses.at[0].error_code == KAFKA_NONE
+               ? CLI_OK
+               : cli_fail_kafka(c, name, rs.responses.at[0].error_code,
+                                rs.responses.at[0].error_message);
+}
+
+static int delete_part(const struct deletion *d, const struct part *p)
+{
+    const struct configs_target group = {CONFIGS_GROUP, p->name, CLIENT_ANY_BROKER};
+
+    return p->kind == PART_GROUP   ? delete_group(d->cli, p)
+           : p->kind == PART_TOPIC ? delete_topic(d->cli, p->name)
+                                   : configs_alter(d->cli, &group, d->queue.settings);
+}
+
+static int carry_out(const struct deletion *d, bool dry_run)
+{
+    static const struct cli_column columns[] = {{"NAME", "name", CLI_TEXT},
+                                                {"KIND", "kind", CLI_TEXT},
+                                                {"RESULT", "result", CLI_TEXT},
+                                                {"DETAIL", "detail", CLI_TEXT}};
+    struct cli_table *t = cli_table_begin(d->cli, columns, COUNT_OF(columns));
+    int done = 0, failed = 0, exit = CLI_OK;
+
+    for (const struct part *p = d->parts; p < d->parts + d->count && (done > 0 || failed == 0);
+         p++) {
+        int result = p->is_kept || dry_run ? CLI_OK : delete_part(d, p);
+
+        if (result != CLI_OK) {
+            exit = result;
+            failed++;
+            continue;
+        }
+        cli_cell(t, p->name);
+        cli_cell(t, bytes_of(p->label));
+        cli_cell(t, bytes_of(p->is_kept ? "kept" : dry_run ? "would be deleted" : "deleted"));
+        cli_cell(t, p->detail);
+        done++;
+    }
+    return cli_table_end_partly(t, done, failed, exit);
+}
+
+int command_share_delete(struct cli *c)
+{
+    struct deletion d = {.cli = c};
+    const struct configs_target group = {CONFIGS_GROUP, c->arguments[0], CLIENT_ANY_BROKER};
+    bool dry_run = cli_has(c, CLI_OPT_DRY_RUN);
+    int exit = share_group_connect(c);
+
+    exit = exit == CLI_OK
+               ? queue_parts_find(c, group.name, cli_has(c, CLI_OPT_KEEP_TOPICS), &d.queue)
+               : exit;
+    exit = exit == CLI_OK ? plan(&d) : exit;
+    if (exit == CLI_OK && d.count == 0 && !cli_has(c, CLI_OPT_IF_EXISTS)) {
+        return cli_fail(c, CLI_NOT_FOUND,
+                        "there is no queue %.*s\n  list queues with 'weir share status'",
+                        BYTES_ARG(group.name));
+    }
+    /* A user who may not remove the settings would delete the queue only in part. */
+    if (exit == CLI_OK && d.queue.settings.len > 0) {
+        exit = configs_validate(c, &group, d.queue.settings);
+    }
+    if (exit == CLI_OK && !dry_run && d.count > 0) {
+        if (c->terminal_in && !cli_has(c, CLI_OPT_YES)) {
+            print_plan(&d);
+        }
+        exit = cli_confirm(c, "Delete the queue and the records of its own topics");
+    }
+    return exit == CLI_OK ? carry_out(&d, dry_run) : exit;
+}
