@@ -10,12 +10,14 @@
 #include "broker/config/config_value.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/coordinators/host.h"
+#include "broker/coordinators/share/share_upkeep.h"
 #include "broker/core/node.h"
 
 /* The machine's state. */
 struct hosted_groups {
     struct machine *machine;
     struct groups *groups;
+    struct share_upkeep upkeep;
     uint64_t begun_us; /* loading */
 };
 
@@ -35,6 +37,7 @@ static enum err create(struct machine *m, void **state)
         mem_free(h);
         return e;
     }
+    h->upkeep = (struct share_upkeep){.core = machine_core(m), .groups = h->groups};
     *state = h;
     return OK;
 }
@@ -54,6 +57,7 @@ static void loaded(void *state, int64_t end_offset)
     struct hosted_groups *h = state;
 
     groups_loaded(h->groups, end_offset);
+    share_upkeep_wake(&h->upkeep);
     if (groups_count(h->groups) > 0) {
         log_info("groups loaded", "partition=%d groups=%zu end_offset=%" PRId64 " ms=%" PRIu64,
                  machine_partition(h->machine), groups_count(h->groups), end_offset,
@@ -63,7 +67,10 @@ static void loaded(void *state, int64_t end_offset)
 
 static void committed(void *state, int64_t end_offset)
 {
-    groups_durable(((struct hosted_groups *)state)->groups, end_offset);
+    struct hosted_groups *h = state;
+
+    groups_durable(h->groups, end_offset);
+    share_upkeep_watch(&h->upkeep);
 }
 
 static void lost(void *state)
@@ -79,13 +86,17 @@ static void ended(void *state, const struct batch_end_transaction *end)
 
 static void image_changed(void *state, const struct image *old)
 {
-    groups_image_changed(((struct hosted_groups *)state)->groups, old);
+    struct hosted_groups *h = state;
+
+    groups_image_changed(h->groups, old);
+    share_upkeep_wake(&h->upkeep);
 }
 
 static void destroy(void *state)
 {
     struct hosted_groups *h = state;
 
+    share_upkeep_close(&h->upkeep);
     if (machine_core(h->machine)->node->closing) {
         groups_forget_calls(h->groups);
     }

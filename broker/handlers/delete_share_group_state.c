@@ -13,6 +13,8 @@ static void write_result(struct request *rq, const struct share_admin *result, v
     (void)rq;
     out->partition = result->partition;
     out->error_code = result->error;
+    out->weir_state_epoch =
+        result->error == KAFKA_FENCED_STATE_EPOCH ? result->summary.state_epoch : -1;
 }
 
 void handle_delete_share_group_state(struct request *rq,

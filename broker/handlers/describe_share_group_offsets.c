@@ -4,7 +4,7 @@
  * A partition that the group has not read, or that does not exist, has start offset -1 and no error.
  */
 #include "schema/describe_share_group_offsets.h"
-#include "broker/coordinators/share/share_job.h"
+#include "broker/coordinators/share/share_describe.h"
 #include "broker/handlers/handler.h"
 #include "broker/security/access.h"
 #include "schema/read_share_group_state_summary.h"
@@ -157,7 +157,7 @@ static void describe_group(struct share_job *job,
     size_t count = 0;
 
     if (in->topics.len < 0) {
-        share_job_start(job, group_share_partitions);
+        share_describe_start(job);
         return;
     }
     for (int32_t i = 0; i < in->topics.len; i++) {

@@ -4,7 +4,7 @@
  * committed progress. All actions can be repeated safely.
  *
  * ERRORS   NOT_LEADER_OR_FOLLOWER: the partition is not here, another replica leads it, or the state had to be loaded again.
- *          FENCED_STATE_EPOCH: the stored state epoch is higher. REQUEST_TIMED_OUT: the state was not loaded or committed in time.
+ *          FENCED_STATE_EPOCH: the stored state epoch is higher; `summary` has it. REQUEST_TIMED_OUT: the state was not loaded or committed in time.
  *          KAFKA_STORAGE_ERROR: the log is offline, or memory is short. UNSUPPORTED_VERSION: not all nodes support share groups yet.
  */
 #pragma once

@@ -74,6 +74,7 @@ struct groups {
     struct coordinator base;
     uint64_t seed; /* of hashes of what clients choose */
     struct map by_id;
+    size_t share_count; /* of these, share groups */
     struct pending_offsets pending;
     struct coordinator_timer expiry;
     struct group_load load;

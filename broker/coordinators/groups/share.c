@@ -101,6 +101,7 @@ static void share_free(struct groups *g, struct group *group)
     share_topics_free(&group->share->topics);
     mem_counted_free(group->share);
     group->share = NULL;
+    g->share_count--;
     group->type = NULL;
 }
 
@@ -158,6 +159,7 @@ enum err share_new(struct groups *g, struct group *group)
         return fail(ERR_NOMEM, "out of memory for a share group");
     }
     group->type = &share_type;
+    g->share_count++;
     group->share->epoch = group->share->target_epoch = SHARE_FIRST_EPOCH;
     return OK;
 }

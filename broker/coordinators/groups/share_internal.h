@@ -55,6 +55,7 @@ struct share_group {
     uint64_t
         work_until_us; /* it is given up then; without a token, heartbeats plan no work before then */
     bool work_holds_assignment;
+    uint64_t visited_layout, revisit_us; /* share_visits.c */
 };
 
 /* ---- share.c ---- */
@@ -83,6 +84,7 @@ void share_put_member(struct groups *g, struct group *group, struct bytes id,
                       const struct share_group_member_metadata_value *value);
 /* The member is freed. */
 void share_put_member_tombstones(struct groups *g, struct share_group_member *m);
+void share_put_epoch(struct groups *g, struct group *group, int32_t epoch, int64_t metadata_hash);
 void share_put_next_epoch(struct groups *g, struct group *group, int64_t metadata_hash);
 void share_put_target(struct groups *g, struct share_group_member *m,
                       struct share_assignment target);

@@ -38,14 +38,19 @@ void share_put_member_tombstones(struct groups *g, struct share_group_member *m)
     share_put_member(g, group, m->id, NULL);
 }
 
-void share_put_next_epoch(struct groups *g, struct group *group, int64_t metadata_hash)
+void share_put_epoch(struct groups *g, struct group *group, int32_t epoch, int64_t metadata_hash)
 {
     const struct share_group_metadata_key key = {group->id};
-    const struct share_group_metadata_value value = {.epoch = group->share->epoch + 1,
+    const struct share_group_metadata_value value = {.epoch = epoch,
                                                      .metadata_hash = metadata_hash};
 
     groups_put(g, group, &GROUP_RECORD(share_group_metadata, 0, &key, &value));
     g->base.host.stats->group_rebalances_share++;
+}
+
+void share_put_next_epoch(struct groups *g, struct group *group, int64_t metadata_hash)
+{
+    share_put_epoch(g, group, group->share->epoch + 1, metadata_hash);
 }
 
 void share_put_target(struct groups *g, struct share_group_member *m,

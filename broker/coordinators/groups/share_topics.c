@@ -191,7 +191,10 @@ static bool list_partitions(const struct groups *g, const struct group *group,
         for (int32_t p = first_selected(&own.at[i], selection); t != NULL && p < t->partition_count;
              p++) {
             work->items[work->count++] =
-                (struct share_work_item){.topic_id = t->id, .topic_name = name, .partition = p};
+                (struct share_work_item){.topic_id = t->id,
+                                         .topic_name = name,
+                                         .partition = p,
+                                         .is_added = p >= own.at[i].partition_count};
         }
     }
     return work->items != NULL;
@@ -345,6 +348,30 @@ void group_share_partitions(struct groups *g, struct coordinator_call *c)
     group_call_end(g, group, c);
 }
 
+void group_share_grow(struct groups *g, struct coordinator_call *c)
+{
+    struct share_work *work = c->share_work;
+    struct group *group = group_find(g, work->group);
+    int32_t kept = 0;
+
+    for (int32_t i = 0; i < work->count && group != NULL && group->share != NULL; i++) {
+        const struct share_topic *topic =
+            share_topic_find(group->share->topics, work->items[i].topic_id);
+
+        if (topic != NULL && topic->partition_count > 0 &&
+            work->items[i].partition >= topic->partition_count) {
+            work->items[kept++] = work->items[i];
+        }
+    }
+    work->count = kept;
+    if (kept > 0 && share_is_working(g, group)) {
+        work->error = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+    } else if (kept > 0) {
+        work_begin(g, group, work, SHARE_WORK_GROW);
+    }
+    group_call_end(g, group, c);
+}
+
 /* ---- the outcome ---- */
 
 enum { FORGOTTEN = -1 }; /* partition_count in a draft */
@@ -383,6 +410,23 @@ static bool record_outcome(struct groups *g, struct group *group, const struct s
     return is_complete;
 }
 
+/* No change of the group has begun since the deletion, so the state that has refused it is from a group whose records were lost, or
+ * that was deleted. The group's epoch passes it, and the next attempt succeeds. */
+static void pass_stale_epoch(struct groups *g, struct group *group, struct share_work *work)
+{
+    if (work->fenced_by > group->share->epoch && work->fenced_by < INT32_MAX / 2) {
+        share_put_epoch(g, group, work->fenced_by, group->share->metadata_hash);
+        if (list_empty(&group->share->members)) {
+            share_put_target_epoch(g, group, 0);
+        }
+    }
+    for (int32_t i = 0; i < work->count; i++) {
+        if (work->items[i].error == KAFKA_FENCED_STATE_EPOCH) {
+            work->items[i].error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        }
+    }
+}
+
 void group_share_finish(struct groups *g, struct coordinator_call *c)
 {
     struct share_work *work = c->share_work;
@@ -392,6 +436,9 @@ void group_share_finish(struct groups *g, struct coordinator_call *c)
     if (group == NULL || group->share == NULL || group->share->work_token != work->token) {
         group_call_refuse(g, group, c, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
         return;
+    }
+    if (work->kind == SHARE_WORK_DELETE) {
+        pass_stale_epoch(g, group, work);
     }
     bool is_complete = work->kind == SHARE_WORK_RESET || record_outcome(g, group, work);
     group->share->work_token = 0;

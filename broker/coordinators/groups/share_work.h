@@ -33,6 +33,7 @@ struct share_work_item {
     int32_t partition;
     int64_t start_offset;  /* for GROW and RESET */
     struct bytes consumer; /* likewise (broker/queues/share_rights.h); null: the request's caller */
+    bool is_added; /* DESCRIBE: the partition is newer than the group's record of its topic */
     /* An item that has an error before step 2 is skipped. */
     enum kafka_error error;
     const struct read_share_group_state_summary_response_partition *summary; /* from DESCRIBE */
@@ -47,6 +48,7 @@ struct share_work {
     int32_t count;
     int32_t state_epoch;    /* a partition with a higher one ignores a start offset or a deletion */
     int8_t scheduled;       /* of a reset: enum queue_reset */
+    int32_t fenced_by;      /* after DELETE: the highest epoch that has refused it; else 0 */
     bool deletes_group;     /* after DELETE */
     uint64_t token;         /* identifies the change in step 3; 0: there is no step 3 */
     enum kafka_error error; /* for the whole group */
@@ -63,5 +65,18 @@ void group_share_delete(struct groups *g, struct coordinator_call *c);
 /* Fills the items with all partitions of the group's topics, or with none if there is no such share group. */
 void group_share_partitions(struct groups *g, struct coordinator_call *c);
 
+/* The caller gives added partitions, and those that need no start any more are taken out. COORDINATOR_LOAD_IN_PROGRESS: another
+ * change is under way. */
+void group_share_grow(struct groups *g, struct coordinator_call *c);
+
 /* Step 3. COORDINATOR_LOAD_IN_PROGRESS: another change has started, or the coordinator has changed. */
 void group_share_finish(struct groups *g, struct coordinator_call *c);
+
+/* ---- for broker/coordinators/share/share_upkeep.h; these are no operations ---- */
+
+size_t group_share_count(const struct groups *g);
+/* Calls visit() for the share groups whose partitions or leaders have changed since their last visit, until it returns false. A
+ * visit is repeated after a while, unless group_share_visited() reports its success. */
+void group_share_visit_due(struct groups *g, bool (*visit)(void *context, struct bytes group),
+                           void *context);
+void group_share_visited(struct groups *g, struct bytes id);

@@ -205,6 +205,8 @@ static enum kafka_error result_of(struct leader_call *c, int32_t at)
         struct delete_share_group_state_response_topics all = c->out.deleted.results;
 
         if (at < all.len && all.at[at].partitions.len == 1) {
+            c->job->work.fenced_by =
+                MAX(c->job->work.fenced_by, all.at[at].partitions.at[0].weir_state_epoch);
             return all.at[at].partitions.at[0].error_code;
         }
     } else {

@@ -20,6 +20,7 @@ struct share_job {
     uint64_t retry_us;   /* how long to keep trying partitions that have failed */
     int32_t records_max; /* DESCRIBE: weir_records_max */
     bool writes;         /* as in struct coordinator_request */
+    void (*done)(struct share_job *job);
     void *context;
     int32_t at; /* the caller's: which group of the request this is */
 
@@ -28,7 +29,6 @@ struct share_job {
     bool is_planned; /* step 1 has succeeded, so work.error is from step 3 */
 
     /* Private to share_job.c. */
-    void (*done)(struct share_job *job);
     struct leader_call *calls;
     int32_t call_count, calls_away;
     bool *is_open; /* per item */

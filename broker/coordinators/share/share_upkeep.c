@@ -1,0 +1,121 @@
+/* broker/coordinators/share/share_upkeep.c: a few visits at a time. A change of leader causes no event here, so a timer looks. */
+#include "broker/coordinators/share/share_upkeep.h"
+
+#include "base/mem.h"
+#include "broker/coordinators/groups/share_work.h"
+#include "broker/core/node.h"
+#include "broker/security/broker_call.h"
+#include "schema/apis.h"
+#include "schema/describe_share_group_offsets.h"
+
+enum {
+    LOOK_US = 5 * US_PER_S,
+    SOON_US = 100 * US_PER_MS,
+    VISITS_MAX = 16,
+    VISIT_ARENA_BYTES = 64 << 20,
+};
+
+struct visit {
+    struct list_link link;
+    struct share_upkeep *upkeep;
+    struct arena arena;
+    struct bytes group;
+    struct broker_call call;
+    struct describe_share_group_offsets_response out;
+};
+
+static void visit_free(struct visit *v)
+{
+    broker_call_cancel(&v->call);
+    list_remove(&v->upkeep->visits, &v->link);
+    arena_deinit(&v->arena);
+    mem_free(v);
+}
+
+static bool is_complete(const struct describe_share_group_offsets_response_group *group)
+{
+    for (int32_t i = 0; i < group->topics.len; i++) {
+        for (int32_t k = 0; k < group->topics.at[i].partitions.len; k++) {
+            if (group->topics.at[i].partitions.at[k].error_code != KAFKA_NONE) {
+                return false;
+            }
+        }
+    }
+    return group->error_code == KAFKA_NONE;
+}
+
+static void visited(struct broker_call *call, enum err e)
+{
+    struct visit *v = CONTAINER_OF(call, struct visit, call);
+    struct share_upkeep *u = v->upkeep;
+
+    if (e == OK && v->out.groups.len == 1 && is_complete(&v->out.groups.at[0])) {
+        group_share_visited(u->groups, v->group);
+    }
+    visit_free(v);
+    if (list_empty(&u->visits)) {
+        share_upkeep_wake(u);
+    }
+}
+
+/* A visit that cannot start is repeated like one that has failed. */
+static bool visit(void *context, struct bytes group)
+{
+    struct share_upkeep *u = context;
+    struct visit *v = mem_zalloc(1, sizeof(*v));
+    struct describe_share_group_offsets_request_group one = {.group_id = group, .topics.len = -1};
+    struct describe_share_group_offsets_request in = {.groups = {&one, 1}, .weir_records_max = -1};
+
+    if (v == NULL) {
+        return false;
+    }
+    v->upkeep = u;
+    list_add_last(&u->visits, &v->link);
+    arena_init(&v->arena, VISIT_ARENA_BYTES);
+    v->group = arena_copy(&v->arena, group);
+    v->call = (struct broker_call){.api = API_DESCRIBE_SHARE_GROUP_OFFSETS,
+                                   .in = &in,
+                                   .out = &v->out,
+                                   .arena = &v->arena,
+                                   .done = visited};
+    broker_call_start(u->core, u->core->node->broker_id, &v->call);
+    return u->visits.len < VISITS_MAX;
+}
+
+static void look(struct timer *t)
+{
+    struct share_upkeep *u = CONTAINER_OF(t, struct share_upkeep, timer);
+
+    if (u->visits.len < VISITS_MAX) {
+        group_share_visit_due(u->groups, visit, u);
+    }
+    share_upkeep_watch(u);
+}
+
+static void look_within(struct share_upkeep *u, uint64_t delay_us)
+{
+    if (group_share_count(u->groups) > 0 &&
+        (!timer_pending(&u->timer) || u->timer.due_us > u->core->now_us + delay_us)) {
+        timer_wheel_cancel(&u->core->timers, &u->timer);
+        u->timer.fire = look;
+        core_timer(u->core, &u->timer, delay_us);
+    }
+}
+
+void share_upkeep_wake(struct share_upkeep *u)
+{
+    look_within(u, SOON_US);
+}
+
+void share_upkeep_watch(struct share_upkeep *u)
+{
+    look_within(u, LOOK_US);
+}
+
+void share_upkeep_close(struct share_upkeep *u)
+{
+    timer_wheel_cancel(&u->core->timers, &u->timer);
+    while (!list_empty(&u->visits)) {
+        visit_free(CONTAINER_OF(list_first(&u->visits), struct visit, link));
+    }
+}
