@@ -27,6 +27,9 @@ const struct queue_stop_info *queue_stop_info(enum queue_stop stop)
         [QUEUE_STOP_MEMORY] = {"memory", "the broker has no memory for more waiting records",
                                "find out why jobs fail, or give the broker more memory "
                                "(weir.memory.limit.bytes)"},
+        [QUEUE_STOP_INDEX_FAILED] =
+            {"index_failed", "the index of priorities and due times cannot be built",
+             "see the node's log, and repair the disk or the partition that it names"},
     };
 
     ASSERT(stop != QUEUE_RUNNING && (size_t)stop < COUNT_OF(infos));

@@ -16,8 +16,9 @@ enum queue_stop {
     QUEUE_STOP_DEAD_LETTER_TOPIC, /* dead letters; workers still get records */
     QUEUE_STOP_WAITING_LIMIT,
     QUEUE_STOP_MEMORY,
+    QUEUE_STOP_INDEX_FAILED,
 };
-enum { QUEUE_STOP_COUNT = QUEUE_STOP_MEMORY + 1 };
+enum { QUEUE_STOP_COUNT = QUEUE_STOP_INDEX_FAILED + 1 };
 
 struct queue_stop_info {
     const char *name;   /* "not_authorized" */

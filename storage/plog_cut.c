@@ -247,6 +247,19 @@ enum err plog_truncate_index(struct plog *l, uint64_t index, uint64_t *ticket)
     return cut(l, &to, ticket);
 }
 
+enum err plog_start_segment(struct plog *l)
+{
+    uint64_t ticket;
+
+    if (l->damage != OK) {
+        TRY(plog_truncate_index(l, mark_index(&l->end), &ticket));
+        TRY(l->damage);
+    }
+    return list_empty(&l->segments) || plog_last_segment(l)->summary.base_offset == l->end.offset
+               ? OK
+               : plog_roll(l);
+}
+
 enum err plog_journal_state(struct plog *l)
 {
     const struct segment *g = plog_last_segment(l);

@@ -70,6 +70,9 @@ enum err plog_truncate_index(struct plog *l, uint64_t index, uint64_t *ticket);
  * plog_truncate_index() gives it up, also at the index where the log ends now, the log takes no entries, and the hidden bytes
  * stay in the file. */
 bool plog_end_is_hidden(const struct plog *l);
+/* Gives up a hidden end, and makes the next entry begin a segment, so that a log start there frees all older files. Errors as
+ * plog_append(). */
+enum err plog_start_segment(struct plog *l);
 /* When it was opened, its files ended before what its checkpoint calls durable. It takes entries all the same. */
 bool plog_end_was_lost(const struct plog *l);
 /* When it was opened, a segment was missing and later ones were there. The next start does not know of it. */

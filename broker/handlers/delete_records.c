@@ -1,10 +1,11 @@
 /* broker/handlers/delete_records.c: DeleteRecords: partitions lose their first records.
  *
- * Topics of the brokers themselves keep theirs. Only disks have to be waited for, at worst until a leader without a majority
+ * Internal topics keep theirs, except for corrupt queue state (broker/queues/state_discard.h). Only disks have to be waited for, at worst until a leader without a majority
  * steps down, so the time-out of the request is not looked at.
  */
 #include "schema/delete_records.h"
 #include "broker/handlers/handler.h"
+#include "broker/image/internal_topics.h"
 #include "broker/partition/trim.h"
 #include "schema/dispatch.h"
 
@@ -29,7 +30,7 @@ static void delete_one(struct request *rq, const struct image_topic *topic,
         out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         return;
     }
-    if (topic->internal) {
+    if (topic->internal && !bytes_equal(topic->name, SHARE_STATE_TOPIC)) {
         out->error_code = KAFKA_INVALID_TOPIC_EXCEPTION;
         return;
     }

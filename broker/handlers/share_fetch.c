@@ -1,7 +1,5 @@
 /* broker/handlers/share_fetch.c: ShareFetch: a member of a share group acknowledges records and acquires new ones
  * (broker/coordinators/share/share_request.h).
- *
- * min_bytes is not used: the response leaves as soon as there is a record, because its lock is already running.
  */
 #include "schema/share_fetch.h"
 #include "broker/coordinators/share/share_request.h"
@@ -133,6 +131,7 @@ void handle_share_fetch(struct request *rq, const struct share_fetch_request *in
     r->call.member = in->member_id;
     r->call.records_max = MAX(in->max_records, 0);
     r->call.bytes_max = (size_t)MAX(in->max_bytes, 0);
+    r->call.bytes_min = (size_t)MAX(MIN(in->min_bytes, in->max_bytes), 0);
     r->call.batch_size = MAX(in->batch_size, 0);
     r->call.record_limit = in->share_acquire_mode == ACQUIRE_RECORD_LIMIT;
     r->call.wait_us = (uint64_t)MIN(MAX(in->max_wait_ms, 0), (int32_t)WAIT_MS_MAX) * US_PER_MS;

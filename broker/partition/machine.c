@@ -308,6 +308,19 @@ void machine_reload(struct machine *m)
     load_soon(m);
 }
 
+enum kafka_error machine_discard(struct machine *m, int64_t *start)
+{
+    enum kafka_error error = m->kind->discard == NULL ? KAFKA_INVALID_TOPIC_EXCEPTION
+                                                      : m->kind->discard(m->partition, start);
+
+    if (error == KAFKA_NONE) {
+        read_drop(m);
+        timer_wheel_cancel(&m->core->timers, &m->retry);
+        machine_reload(m);
+    }
+    return error;
+}
+
 void machine_log_moved(struct machine *m, enum err e)
 {
     if (!m->active) {
@@ -327,6 +340,11 @@ void machine_role_changed(struct machine *m)
 struct core *machine_core(const struct machine *m)
 {
     return m->core;
+}
+
+struct partition *machine_owner(const struct machine *m)
+{
+    return m->partition;
 }
 
 int32_t machine_epoch(const struct machine *m)

@@ -32,6 +32,9 @@ struct machine_kind {
     /* The end of a producer's transaction in this partition is committed. NULL: nothing of its concern. */
     void (*ended)(void *state, const struct batch_end_transaction *end);
     void (*image_changed)(void *state, const struct image *old);
+    /* Optional. DeleteRecords gives up the corrupt log of `p`: appends what must be known afterwards, and sets *start to the new
+     * log start. An error refuses the request. */
+    enum kafka_error (*discard)(struct partition *p, int64_t *start);
     /* What waits is refused, unless the node is being taken apart (node->closing): then it is gone already. */
     void (*destroy)(void *state);
 };
@@ -85,3 +88,9 @@ void machines_image_changed(struct core *core, const struct image *old);
 void machines_stop(struct core *core);
 /* After partitions_close(): the memory of those whose messages were on their way. */
 void machines_close(struct core *core);
+
+/* DeleteRecords up to *start, which may be raised. INVALID_TOPIC_EXCEPTION unless the kind allows it. The caller sets the log
+ * start in the same step, and the state is loaded again from there. */
+enum kafka_error machine_discard(struct machine *m, int64_t *start);
+/* The partition whose log it reads. */
+struct partition *machine_owner(const struct machine *m);

@@ -134,3 +134,12 @@ int64_t observers_retained_from(struct partition *p)
     }
     return from;
 }
+
+void observers_start_may_move(struct partition *p, bool is_after)
+{
+    for (struct partition_observer *o = p->observers; o != NULL; o = o->next) {
+        if (o->hooks->start_may_move != NULL) {
+            o->hooks->start_may_move(o, is_after);
+        }
+    }
+}

@@ -27,6 +27,8 @@ struct partition_hooks {
     /* Leadership is to move to this replica, or to any if `to` is 0. True: not yet. With 0 the caller asks again; otherwise the
      * observer starts the transfer itself within a second. Must not change the observers. */
     bool (*holds_transfer)(struct partition_observer *o, uint64_t to);
+    /* Just before and just after retention or DeleteRecords on this node may move the log start. Must not change the observers. */
+    void (*start_may_move)(struct partition_observer *o, bool is_after);
     /* retention.ms deletes nothing from this offset on. INT64_MAX: no objection. Must not change the observers. */
     int64_t (*retained_from)(struct partition_observer *o);
 };
@@ -55,3 +57,4 @@ void observers_closed(struct partition *p);
 enum kafka_error observers_admit(struct partition *p, const char **message);
 bool observers_hold_transfer(struct partition *p, uint64_t to);
 int64_t observers_retained_from(struct partition *p);
+void observers_start_may_move(struct partition *p, bool is_after);

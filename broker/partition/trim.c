@@ -6,6 +6,8 @@
  */
 #include "broker/partition/trim.h"
 
+#include "broker/partition/machine.h"
+
 static void trim_back_home(struct partition_op *op)
 {
     struct trim *t = CONTAINER_OF(op, struct trim, op);
@@ -44,7 +46,8 @@ static void trim_at_owner(struct partition_op *op, struct partition *p)
     }
 
     int64_t offset = t->offset == TRIM_TO_HIGH_WATERMARK ? partition_high_watermark(p) : t->offset;
-    enum kafka_error error = refusal(p, offset);
+    enum kafka_error error =
+        p->machine != NULL ? machine_discard(p->machine, &offset) : refusal(p, offset);
 
     t->log_start = plog_start(p->log);
     if (error != KAFKA_NONE || offset <= t->log_start) {
@@ -52,7 +55,9 @@ static void trim_at_owner(struct partition_op *op, struct partition *p)
         return;
     }
     t->log_start = offset;
+    observers_start_may_move(p, false);
     enum err e = replica_start_set(&p->replica, offset, &t->mark);
+    observers_start_may_move(p, true);
     if (e != OK) {
         trim_finish(t, e == ERR_NOT_LEADER ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_STORAGE_ERROR);
         return;

@@ -7,7 +7,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "broker/queues/share_partition.h"
+#include "broker/queues/share_leader.h"
 #include "broker/queues/share_stored.h"
 #include "broker/security/broker_produce.h"
 #include "broker/security/owner.h"
@@ -298,6 +298,7 @@ static void finish_records(struct share_state *s, const int64_t *offsets, int32_
 
         /* Only this file changes dead spans, and it takes each from its beginning. */
         ASSERT(span != NULL && span->state == SHARE_RECORD_DEAD && span_first(span) == offsets[i]);
+        ASSERT(if_committed(s, span) != NULL);
         if (share_state_cut(s, span, offsets[i] + (count - i) - 1)) {
             i += (int32_t)span_size(span);
             s->outcomes[SHARE_DEAD_LETTERED] += (uint64_t)span_size(span);
@@ -324,6 +325,12 @@ static void written(struct broker_produce *p, enum kafka_error error)
     share_partition_changed(sp);
 }
 
+/* Expired records need the most rights. */
+static enum share_cause cause_to_check(const struct dead_letter_write *w)
+{
+    return w->has_expired ? SHARE_CAUSE_EXPIRED : SHARE_CAUSE_REJECTED;
+}
+
 static enum err produce(struct dead_letter_write *w, bool creates)
 {
     static const struct image_config configs[] = {
@@ -333,6 +340,7 @@ static enum err produce(struct dead_letter_write *w, bool creates)
     const struct batch_builder_options options = batch_builder_options_default();
     struct bytes topic = w->sp->settings.dead_letter_topic;
 
+    ASSERT(share_rights_of_letter(w->sp, cause_to_check(w)) == SHARE_ALLOWED);
     TRY(batch_builder_finish(&w->letters, &options, &w->batch));
     memcpy(w->topic, topic.at, topic.len);
     if (w->sp->settings.owner.len > 0) {
@@ -382,11 +390,12 @@ static void discard(struct share_partition *sp)
     sp->dead_letters.problem = NULL;
     while (share_stored_pending(&sp->state) < SHARE_PENDING_MAX &&
            (span = share_state_next(&sp->state, SHARE_RECORD_DEAD)) != NULL) {
+        sp->state.outcomes[SHARE_DISCARDED] += (uint64_t)span_size(span);
         share_state_finish(&sp->state, span);
     }
 }
 
-void dead_letters_check(struct share_partition *sp)
+void dead_letters_recheck(struct share_partition *sp)
 {
     const struct dead_letter_write *w = sp->dead_letters.write;
 
@@ -404,7 +413,7 @@ void dead_letters_check(struct share_partition *sp)
     if (problem != NULL) {
         retry_later(sp, problem);
     } else {
-        (void)authorize(sp, w->has_expired ? SHARE_CAUSE_EXPIRED : SHARE_CAUSE_REJECTED);
+        (void)authorize(sp, cause_to_check(w));
     }
 }
 
@@ -468,4 +477,31 @@ void dead_letters_write(struct share_partition *sp)
     if (e != OK && e != ERR_AGAIN) {
         retry_later(sp, err_text(e));
     }
+}
+
+const char *dead_letters_check(const struct share_partition *sp)
+{
+    const struct core *c = sp->partition->core;
+    const struct dead_letter_write *w = sp->dead_letters.write;
+    const struct share_state *s = &sp->state;
+    struct share_settings settings;
+
+    if (w == NULL || w->letters.count == 0) {
+        bool is_due = if_committed(s, share_state_next(s, SHARE_RECORD_DEAD)) != NULL;
+
+        return is_due && w == NULL && !timer_pending(&sp->dead_letters.retry) && !s->failed &&
+                       !sp->leader->is_saving && !list_linked(&sp->unsaved)
+                   ? "a committed dead record waits, and nothing will write its dead letter"
+                   : NULL;
+    }
+    struct share_span *first = share_state_from(s, w->offsets[0]);
+
+    if (if_committed(s, first) == NULL || first->state != SHARE_RECORD_DEAD) {
+        return "a dead letter is written before the death of its record is committed";
+    }
+    share_settings_resolve(c->config, c->image, share_partition_group(sp), &settings);
+    return settings.owner.len > 0 && !owner_allowed(c->config, c->image, settings.owner, ACL_READ,
+                                                    ACL_TOPIC, sp->partition->topic)
+               ? "a dead letter is written for an owner without Read"
+               : NULL;
 }

@@ -24,10 +24,13 @@ struct dead_letters {
 /* Starts a write if there are dead records and none is under way. The group is refreshed. */
 void dead_letters_write(struct share_partition *sp);
 /* The metadata has changed: gives up a write that is not allowed any more, before it is retried. */
-void dead_letters_check(struct share_partition *sp);
+void dead_letters_recheck(struct share_partition *sp);
 void dead_letters_close(struct share_partition *sp);
 
 /* Why the dead letters that wait cannot be written: the right that is missing now, and any other cause as a literal or NULL. The
  * group is refreshed. */
 enum share_denial dead_letters_denial(struct share_partition *sp);
 const char *dead_letters_problem(const struct share_partition *sp);
+
+/* Between two turns of the core: the invariant that does not hold, or NULL. */
+const char *dead_letters_check(const struct share_partition *sp);

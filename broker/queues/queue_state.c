@@ -159,23 +159,14 @@ static void answered_by_node(struct core *on, struct peer_call *call, enum err e
     step_soon(s);
 }
 
-/* Stored data depends on this choice, so it must never change. Topic ids are random. */
-static int32_t store_of(const struct plog_key *key, int32_t count)
-{
-    uint32_t sum = (uint32_t)key->partition;
-
-    for (size_t i = 0; i < sizeof(key->topic_id.at); i++) {
-        sum += key->topic_id.at[i] * (uint32_t)(2 * i + 1);
-    }
-    return (int32_t)(sum % (uint32_t)count);
-}
-
 /* -1: not known. */
 static int32_t store_leader(const struct queue_state *s, const struct image_topic *topic)
 {
-    return s->core->peers == NULL
-               ? s->core->node->broker_id
-               : leader_of(topic, store_of(&s->partition->key, topic->partition_count)).broker;
+    return s->core->peers == NULL ? s->core->node->broker_id
+                                  : leader_of(topic, state_store_of(s->partition->key.topic_id,
+                                                                    s->partition->key.partition,
+                                                                    topic->partition_count))
+                                        .broker;
 }
 
 static void send_request(struct queue_state *s)
@@ -183,6 +174,8 @@ static void send_request(struct queue_state *s)
     struct core *c = s->core;
     const struct image_topic *topic = image_topic_by_name(c->image, SHARE_STATE_TOPIC);
 
+    /* The state must never be ahead of the records that a crash leaves in the log. */
+    ASSERT(s->progress == UNSENT && replica_promised(&s->partition->replica) >= s->head.log.end);
     if (topic == NULL) {
         topic_auto_create(c, SHARE_STATE_TOPIC);
     }
@@ -191,7 +184,8 @@ static void send_request(struct queue_state *s)
         retry_later(s);
         return;
     }
-    int32_t index = store_of(&s->partition->key, topic->partition_count);
+    int32_t index = state_store_of(s->partition->key.topic_id, s->partition->key.partition,
+                                   topic->partition_count);
     if (leader == c->node->broker_id) {
         s->progress = AT_CORE;
         s->op = (struct partition_op){
@@ -229,6 +223,7 @@ static void write_begin(struct queue_state *s)
 {
     struct buf emptied = s->request;
 
+    ASSERT(s->committed_mark == s->head.sequence && s->changed_mark == s->head.sequence + 1);
     s->request = s->changes;
     s->changes = emptied;
     s->head.sequence++;
@@ -344,6 +339,7 @@ static void take_answer(struct queue_state *s)
     } else if (s->phase == READING) {
         page_arrived(s, &a);
     } else if (a.status == STATE_OK) {
+        ASSERT(s->head.kind == STATE_WRITE && s->head.sequence == s->committed_mark + 1);
         buffer_clear(&s->request);
         s->committed_mark = s->head.sequence;
         s->user->committed(s->context, s->committed_mark);
@@ -529,6 +525,26 @@ bool queue_state_is_committed(const struct queue_state *s, uint64_t mark)
 bool queue_state_has_room(const struct queue_state *s)
 {
     return s->changes.len < QUEUE_STATE_UNSENT_BYTES_SOFT;
+}
+
+const char *queue_state_check(const struct queue_state *s)
+{
+    bool is_moving = s->step_queued || s->progress != UNSENT || timer_pending(&s->retry) ||
+                     s->phase == CONFIRMING ||
+                     replica_promised(&s->partition->replica) < s->head.log.end;
+
+    if (s->phase >= FAILED) {
+        return NULL;
+    }
+    if (s->head.sequence - s->committed_mark != (s->phase == LOADED && s->request.len > 0)) {
+        return "the write that is under way is not the one after the last commit";
+    }
+    if (s->changed_mark != s->head.sequence + (s->changes.len > 0)) {
+        return "the mark does not cover exactly the changes that were made";
+    }
+    return (s->request.len > 0 || s->changes.len > 0) && !is_moving
+               ? "a request or a change waits, and nothing will send it"
+               : NULL;
 }
 
 /* ---- parts of a core ---- */

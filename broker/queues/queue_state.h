@@ -63,6 +63,9 @@ bool queue_state_is_committed(const struct queue_state *s, uint64_t mark);
 /* False: many changes wait to be sent. Put off what can wait (handing out records, timers) until committed(). */
 bool queue_state_has_room(const struct queue_state *s);
 
+/* Between two turns of the core: the invariant that does not hold, or NULL. */
+const char *queue_state_check(const struct queue_state *s);
+
 /* ---- for broker/node_life.c ---- */
 
 /* A request to a node that has died is sent again at once. */

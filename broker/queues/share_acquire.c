@@ -311,7 +311,9 @@ static void put_aside(struct walk *w, int64_t last, const struct share_verdict *
     bool blocks = v->action == SHARE_DELAY || w->sp->settings.dead_letter_topic.len > 0;
     struct share_span *span = take_span(w, last, blocks ? v->key_hash : 0);
 
-    if (span != NULL && is_dropped) {
+    if (span != NULL && is_dropped && span_first(span) < w->state->log_start) {
+        share_state_drop(w->state, span);
+    } else if (span != NULL && is_dropped) {
         share_state_finish(w->state, span);
     } else if (span != NULL && v->action == SHARE_DELAY) {
         share_state_delay(w->state, span, v->ready_ms);

@@ -13,6 +13,8 @@
 
 #include <stdio.h>
 
+#define CONSUMER_UNKNOWN "unknown" /* as an owner, it has no rights */
+
 static void finish(struct share_waiter *w, enum kafka_error error)
 {
     struct share_admin *a = CONTAINER_OF(w, struct share_admin, waiter);
@@ -67,8 +69,20 @@ static void describe(struct share_partition *sp, struct share_admin *a)
     }
     /* A part of a principal could be another one. */
     if (bytes_to_cstr(buf_view(&sp->rights.consumer), out->consumer, sizeof(out->consumer)) != OK) {
-        snprintf(out->consumer, sizeof(out->consumer), "unknown");
+        snprintf(out->consumer, sizeof(out->consumer), CONSUMER_UNKNOWN);
     }
+}
+
+/* The group may have had state, so its lag is what its first fetch will find. */
+static void describe_lost(const struct partition *p, struct share_admin *a)
+{
+    int64_t start = plog_start(p->log), lag = partition_high_watermark(p) - start;
+
+    a->summary.exists = true;
+    a->summary.start_offset = start;
+    a->summary.lag = a->summary.depth.ready = lag;
+    a->summary.depth.oldest_ready_age_ms = -1;
+    snprintf(a->status.consumer, sizeof(a->status.consumer), CONSUMER_UNKNOWN);
 }
 
 static enum kafka_error act(struct share_leader *l, struct share_admin *a)
@@ -81,6 +95,7 @@ static enum kafka_error act(struct share_leader *l, struct share_admin *a)
         .leader_epoch = l->partition->replica.role.epoch, .start_offset = -1, .lag = -1};
     if (sp != NULL && (initializes || (deletes && a->state_epoch != -1)) &&
         a->state_epoch < sp->state_epoch) {
+        a->summary.state_epoch = sp->state_epoch;
         return KAFKA_FENCED_STATE_EPOCH;
     }
     if (initializes && (sp == NULL || sp->is_corrupt || a->state_epoch > sp->state_epoch)) {
@@ -104,6 +119,8 @@ static enum kafka_error act(struct share_leader *l, struct share_admin *a)
             list(sp, a);
         }
         share_partition_changed(sp);
+    } else if (l->has_lost_state && !deletes) {
+        describe_lost(l->partition, a);
     }
     return KAFKA_NONE;
 }

@@ -3,6 +3,9 @@
  * All acknowledgements are sent at once. Records are acquired on one partition after another, because the limits apply to all of
  * them together. A part that finds nothing stays parked on its partition until it is woken. When the call is over, parked parts
  * are recalled, and done() follows once no other core refers to the call any more.
+ *
+ * A part that has records, but fewer than bytes_min, locks none of them and is visited again after a tenth of the wait. It is not
+ * parked, because the records that are there would wake it at once.
  */
 #include "broker/queues/share_call.h"
 
@@ -11,6 +14,9 @@
 
 enum {
     BUSY_US = US_PER_S, /* the longest wait for the disk or the stored state */
+    RECHECKS = 10,
+    RECHECK_US_MIN = 2 * US_PER_MS,
+    RECHECK_US_MAX = 50 * US_PER_MS,
     REPLY_BYTES_MAX =
         16 << 20, /* records are copied, so a reply is limited even if the client's is not */
 };
@@ -106,6 +112,13 @@ static void visited(struct partition_op *op)
         part->is_woken_early = false;
         want_visit(part);
     }
+    call->bytes_ready += part->bytes_ready;
+    if (part->bytes_ready > 0 && call->recheck_us == 0) {
+        uint64_t pause_us = MIN(call->wait_us / RECHECKS, (uint64_t)RECHECK_US_MAX);
+
+        call->recheck_us = MIN(call->core->now_us + MAX(pause_us, (uint64_t)RECHECK_US_MIN),
+                               call->start_us + call->wait_us);
+    }
     call->has_failed = call->has_failed || part->error != KAFKA_NONE;
     if (part->record_count > 0) {
         call->record_count += part->record_count;
@@ -124,6 +137,30 @@ static size_t bytes_left(const struct share_call *call)
     return max - MIN(call->bytes, max);
 }
 
+static size_t bytes_missing(const struct share_call *call)
+{
+    bool may_wait = call->record_count == 0 && call->core->now_us - call->start_us < call->wait_us;
+
+    return may_wait ? call->bytes_min - MIN(call->bytes_ready, call->bytes_min) : 0;
+}
+
+/* The parts that had too few bytes want another visit when it is time, or when another part has found enough. */
+static void recheck(struct share_call *call)
+{
+    if (call->recheck_us == 0 ||
+        (call->core->now_us < call->recheck_us && call->record_count == 0)) {
+        return;
+    }
+    call->recheck_us = 0;
+    call->visits = 0;
+    for (int32_t i = 0; i < call->count; i++) {
+        if (call->parts[i].bytes_ready > 0 && !call->parts[i].wants_visit) {
+            call->parts[i].wants_visit = true;
+            call->wanting++;
+        }
+    }
+}
+
 static void visit_next(struct share_call *call)
 {
     while (!call->parts[call->next].wants_visit) {
@@ -139,6 +176,9 @@ static void visit_next(struct share_call *call)
     call->next = (call->next + 1) % call->count;
     part->records_max = call->records_max - call->record_count;
     part->bytes_max = bytes_left(call);
+    call->bytes_ready -= part->bytes_ready;
+    part->bytes_ready = 0;
+    part->bytes_min = bytes_missing(call);
     part->is_first = call->record_count == 0;
     part->record_bytes = share_buffer_take(call->core);
     buf_init(&part->acquired_ranges, INT32_MAX);
@@ -159,9 +199,10 @@ static bool keeps_waiting(struct share_call *call)
 {
     struct core *c = call->core;
     uint64_t wait_us = call->busy > 0 ? MAX(call->wait_us, (uint64_t)BUSY_US) : call->wait_us;
-    uint64_t until_us = call->start_us + wait_us;
+    uint64_t until_us = call->recheck_us != 0 ? call->recheck_us : call->start_us + wait_us;
 
-    if (call->record_count > 0 || call->has_failed || call->parked == 0 || c->now_us >= until_us) {
+    if (call->record_count > 0 || call->has_failed ||
+        (call->parked == 0 && call->recheck_us == 0) || c->now_us >= until_us) {
         return false;
     }
     if (!timer_pending(&call->timer) || call->timer.due_us != until_us) {
@@ -198,7 +239,11 @@ static void advance(struct share_call *call)
         return;
     }
     call->is_advancing = true;
-    while (!call->is_visiting && !call->is_over && call->count > 0 && may_visit(call)) {
+    while (!call->is_visiting && !call->is_over && call->count > 0) {
+        recheck(call);
+        if (!may_visit(call)) {
+            break;
+        }
         visit_next(call);
     }
     if (!call->is_visiting && !call->has_recalled && (call->is_over || !keeps_waiting(call))) {

@@ -61,6 +61,7 @@ struct share_part {
     /* The limits of one visit, and what it found. */
     int32_t records_max, record_count;
     size_t bytes_max;
+    size_t bytes_min, bytes_ready; /* the latter is more than 0 if it was too little to acquire */
     bool is_first, is_busy, did_park, did_unpark;
     /* The partition's core owns these while the part is parked. */
     struct message wake;
@@ -87,6 +88,8 @@ struct share_call {
     bool
         record_limit; /* records_max is strict (KIP-1206); otherwise a batch is acquired to its end */
     uint64_t wait_us; /* for the first record; 0: do not wait */
+    size_t
+        bytes_min; /* until the wait is over, nothing is acquired unless the parts have this much together */
     /* A partition without state for the group creates it with state epoch 0. Otherwise it reports UNKNOWN_TOPIC_OR_PARTITION. */
     bool may_create;
     void (*done)(struct share_call *call);
@@ -100,6 +103,9 @@ struct share_call {
     int32_t visits;        /* so far, up to `count` */
     int32_t record_count;
     size_t bytes;
+    size_t bytes_ready; /* of all parts */
+    uint64_t
+        recheck_us; /* when the parts with too few bytes are visited again; 0: there are none */
     bool is_visiting, is_advancing, has_failed, is_over, has_recalled, is_done;
 };
 

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/image/internal_topics.h"
 #include "broker/queues/share_leader.h"
+#include "broker/queues/share_removal.h"
 #include "broker/queues/share_start.h"
 
 #include <stdio.h>
@@ -176,20 +177,32 @@ static enum kafka_error admit(struct partition_observer *o, const char **message
     return KAFKA_NONE;
 }
 
-/* A record must not age out while it waits for a retry or for its dead letter. */
+static void start_may_move(struct partition_observer *o, bool is_after)
+{
+    const struct share_leader *l = leader_of_observer(o);
+
+    if (l->phase == SHARE_LEADER_ACTIVE) {
+        share_for_each_group(l, sp)
+        {
+            (is_after ? share_removal_end : share_removal_begin)(sp);
+        }
+    }
+}
+
+/* Until the state is loaded, any record may be waiting for a retry. */
 static int64_t retained_from(struct partition_observer *o)
 {
     const struct share_leader *l = leader_of_observer(o);
-    int64_t lowest = l->phase == SHARE_LEADER_LOADING ? 0 : INT64_MAX;
+    int64_t lowest = INT64_MAX;
 
+    if (l->phase != SHARE_LEADER_ACTIVE) {
+        return l->waiting_since_us != 0 ? 0 : lowest;
+    }
     share_for_each_group(l, sp)
     {
-        const struct share_span *span = share_state_from(&sp->state, 0);
+        int64_t own = share_removal_held_from(sp);
 
-        while (span != NULL && span->state < SHARE_RECORD_WAITING) {
-            span = share_state_from(&sp->state, span->last + 1);
-        }
-        lowest = span == NULL ? lowest : MIN(lowest, span_first(span));
+        lowest = MIN(lowest, own);
     }
     return lowest;
 }
@@ -198,6 +211,7 @@ static const struct partition_hooks hooks = {.moved = moved,
                                              .role_changed = role_changed,
                                              .closed = closed,
                                              .admit = admit,
+                                             .start_may_move = start_may_move,
                                              .retained_from = retained_from,
                                              .holds_transfer = holds_transfer};
 
@@ -275,7 +289,7 @@ void share_leaders_image_changed(struct core *c, const struct image *old)
         /* The sweep applies the new settings to groups that get no request. */
         share_for_each_group(l, sp)
         {
-            dead_letters_check(sp);
+            dead_letters_recheck(sp);
             share_partition_wake_later(sp);
         }
         load_if_queue(l);

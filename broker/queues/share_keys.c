@@ -164,6 +164,10 @@ static void proceed(struct share_state *s, struct share_key *key)
            offset_set_remove(&s->postponed, key->cache[0], key->cache[0] + 1) == 0) {
         uncache_first(s, key);
     }
+    while (key->cached > 0 && !key->is_marked && key->cache[0] < s->log_start) {
+        s->outcomes[SHARE_REMOVED]++;
+        uncache_first(s, key);
+    }
     if (key->cached > 0) {
         struct share_span *span = share_state_add(s, key->cache[0], key->cache[0], 0);
 
@@ -176,6 +180,8 @@ static void proceed(struct share_state *s, struct share_key *key)
         key->is_starved = true;
         ordered_add(&s->keys.starved, &key->starved);
     } else {
+        s->outcomes[SHARE_REMOVED] +=
+            key->is_trimmed && !key->is_marked ? (uint64_t)key->deferred : 0;
         share_key_set_deferred(s, key, 0);
         if (key->has_entry) {
             share_stored_remove(s, SHARE_ENTRY_KEYS | key->hash);
@@ -301,6 +307,7 @@ void share_keys_scan_end(struct share_state *s, int64_t end)
 
         ordered_remove(&s->keys.starved, node);
         key->is_starved = false;
+        key->is_trimmed = key->is_trimmed || node->major < s->log_start;
         if (key->full_in != s->keys.scan) {
             key->scan_from = MAX(key->scan_from, MIN(end, key->last + 1));
         }

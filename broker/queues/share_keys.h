@@ -31,6 +31,7 @@ struct share_key {
     uint64_t full_in; /* the search in which the cache overflowed */
     int cached;
     bool has_span, is_starved, is_marked, has_entry;
+    bool is_trimmed; /* a search began below the log start */
 };
 
 /* Never 0. It is stored, so it must not change. A collision only makes two keys wait for each other. */

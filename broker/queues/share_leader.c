@@ -6,6 +6,7 @@
 #include "broker/queues/share_leader.h"
 
 #include "base/log.h"
+#include "broker/queues/share_removal.h"
 #include "broker/queues/share_stored.h"
 
 enum {
@@ -170,7 +171,7 @@ void share_leader_unload(struct share_leader *l)
     timer_wheel_cancel(&c->timers, &l->drain_timer);
     timer_wheel_cancel(&c->timers, &l->gather_timer);
     l->phase = SHARE_LEADER_IDLE;
-    l->is_saving = l->has_dropped = false;
+    l->is_saving = l->has_dropped = l->has_lost_state = false;
     l->drain_since_us = l->transfer_to = l->waiting_since_us = 0;
     answer_all(l, UINT64_MAX, KAFKA_NOT_LEADER_OR_FOLLOWER);
     share_parts_wake(c, &l->parked);
@@ -225,7 +226,9 @@ static void save_group(struct share_leader *l, struct share_partition *sp)
 
     ASSERT(!sp->is_corrupt);
     if (sp->lanes != NULL) {
-        head.position.len = lanes_position_encode(lanes_position(sp->lanes), position);
+        struct lanes_position at = share_removal_position(sp);
+
+        head.position.len = lanes_position_encode(&at, position);
     }
     if (sp->replaces_stored) {
         queue_state_drop(l->stored, share_partition_group(sp));
@@ -247,6 +250,7 @@ static void committed(void *context, uint64_t mark);
 /* Groups beyond the room of one save wait for the next, and so do all waiters. */
 static void save(struct share_leader *l)
 {
+    ASSERT(l->phase == SHARE_LEADER_ACTIVE && !l->is_saving && list_empty(&l->await_commit));
     list_for_each (&l->unsaved, link) {
         if (CONTAINER_OF(link, struct share_partition, unsaved)->state.failed) {
             share_leader_reload(l, "out of memory");
@@ -328,6 +332,7 @@ static void committed(void *context, uint64_t mark)
     if (!l->is_saving || mark < l->mark) {
         return;
     }
+    ASSERT(queue_state_is_committed(l->stored, l->mark));
     l->is_saving = false;
     l->waiting_since_us = 0;
     l->committed_us = l->partition->core->now_us;
@@ -339,6 +344,7 @@ static void committed(void *context, uint64_t mark)
         bool was_started = share_partition_is_started(sp);
 
         share_partition_refresh(sp);
+        ASSERT(sp->saving_generation == sp->state.committed + 1);
         share_state_committed(&sp->state, sp->saving_generation);
         if (!was_started && share_partition_is_started(sp)) {
             share_parts_wake(l->partition->core, &sp->parked);
@@ -387,6 +393,10 @@ static enum err load_entry(void *context, struct bytes group, uint64_t key, stru
     struct share_partition *sp = group_find(l, group);
     struct share_head head = {0};
 
+    if (group.len == 0) {
+        l->has_lost_state = true;
+        return OK;
+    }
     if (sp == NULL) {
         sp = share_partition_new(l, group);
         if (sp == NULL) {
@@ -428,8 +438,10 @@ static void loaded(void *context, int64_t valid_end)
 {
     struct share_leader *l = context;
 
+    ASSERT(l->phase == SHARE_LEADER_LOADING);
     l->phase = SHARE_LEADER_ACTIVE;
     l->waiting_since_us = 0;
+    l->loaded_us = l->partition->core->now_us;
     l->seen_end = partition_high_watermark(l->partition);
     share_for_each_group(l, sp)
     {
@@ -437,9 +449,7 @@ static void loaded(void *context, int64_t valid_end)
         if (valid_end != INT64_MAX && sp->lanes != NULL) {
             truncate_group(sp, valid_end);
         }
-        sp->log_start = plog_start(l->partition->log);
         share_partition_refresh(sp);
-        share_state_trim(&sp->state, sp->log_start);
         share_partition_changed(sp);
     }
     answer_until(l, &l->await_load, UINT64_MAX, KAFKA_NONE);

@@ -41,6 +41,8 @@ struct share_leader {
     size_t expected_waiters;
     struct timer gather_timer;
     struct timer timer;
+    uint64_t loaded_us;
+    bool has_lost_state;       /* state_discard.h: a group without state starts at the log start */
     uint64_t load_after_us;    /* after a failure */
     uint64_t waiting_since_us; /* for the load or the commit; 0: it waits for neither */
 

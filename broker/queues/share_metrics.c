@@ -19,7 +19,8 @@ const char *share_outcome_name(enum share_outcome outcome)
                                                            [SHARE_EXPIRED] = "expired",
                                                            [SHARE_FILTERED] = "filtered",
                                                            [SHARE_DEAD_LETTERED] = "dead_lettered",
-                                                           [SHARE_REMOVED] = "removed"};
+                                                           [SHARE_REMOVED] = "removed",
+                                                           [SHARE_DISCARDED] = "discarded"};
 
     return names[outcome];
 }

@@ -94,14 +94,8 @@ void share_partition_refresh(struct share_partition *sp)
     if (sp->lanes == NULL) {
         return;
     }
-    const struct lanes_position *position = lanes_position(sp->lanes);
-
     if (sp->log_start != log_start) {
-        if (position->order == LANES_PLAIN) {
-            int64_t reached = MAX(position->lanes[0].offset, sp->log_start);
-
-            sp->state.outcomes[SHARE_REMOVED] += (uint64_t)MAX(log_start - reached, 0);
-        }
+        share_removal_count(sp, log_start);
         sp->log_start = log_start;
         sp->state.needs_trim = true;
     }

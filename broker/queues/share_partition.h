@@ -11,6 +11,7 @@
 #include "broker/queues/lanes.h"
 #include "broker/queues/share_admin.h"
 #include "broker/queues/share_reader.h"
+#include "broker/queues/share_removal.h"
 #include "broker/queues/share_rights.h"
 #include "protocol/record_filter.h"
 
@@ -47,6 +48,7 @@ struct share_partition {
     struct share_rights rights;
     bool is_corrupt;   /* its stored state is invalid: it delivers and saves nothing */
     int64_t log_start; /* as last seen */
+    struct share_removal removal;
 
     struct list parked;  /* struct share_part: fetches that wait, oldest first */
     uint64_t fetched_us; /* time of the last fetch; 0: none */

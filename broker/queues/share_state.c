@@ -288,11 +288,23 @@ void share_state_give_up(struct share_state *s, struct share_span *span, enum sh
 
     s->outcomes[outcomes[cause]] += (uint64_t)span_size(span);
     if (s->settings->dead_letter_topic.len == 0) {
+        s->outcomes[SHARE_DISCARDED] += (uint64_t)span_size(span);
         share_state_finish(s, span);
         return;
     }
     span->cause = (uint8_t)cause;
     change(s, span, SHARE_RECORD_DEAD, s->generation);
+}
+
+void share_state_drop(struct share_state *s, struct share_span *span)
+{
+    s->outcomes[SHARE_REMOVED] += (uint64_t)span_size(span);
+    if (span->delivery_count > 0 && s->settings->dead_letter_topic.len > 0) {
+        span->cause = SHARE_CAUSE_EXPIRED;
+        change(s, span, SHARE_RECORD_DEAD, s->generation);
+    } else {
+        share_state_finish(s, span);
+    }
 }
 
 /* ---- failed attempts ---- */
@@ -389,6 +401,7 @@ void share_state_trim(struct share_state *s, int64_t log_start)
     struct share_span *span = share_state_from(s, 0);
 
     s->needs_trim = false;
+    s->log_start = log_start;
     trim_postponed(s, log_start);
     while (span != NULL && span_first(span) < log_start) {
         bool goes = span->state == SHARE_RECORD_AVAILABLE || span->state == SHARE_RECORD_WAITING;
@@ -403,8 +416,7 @@ void share_state_trim(struct share_state *s, int64_t log_start)
         int64_t next = span->last + 1;
 
         if (goes) {
-            s->outcomes[SHARE_REMOVED] += (uint64_t)span_size(span);
-            share_state_finish(s, span);
+            share_state_drop(s, span);
         }
         span = share_state_from(s, next);
     }

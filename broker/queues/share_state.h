@@ -64,8 +64,9 @@ enum share_outcome {
     SHARE_FILTERED,
     SHARE_DEAD_LETTERED,
     SHARE_REMOVED, /* retention or DeleteRecords removed it unfinished */
+    SHARE_DISCARDED, /* it was rejected, exhausted or expired, and the group has no dead-letter topic */
 };
-enum { SHARE_OUTCOME_COUNT = SHARE_REMOVED + 1 };
+enum { SHARE_OUTCOME_COUNT = SHARE_DISCARDED + 1 };
 
 enum { SHARE_HISTORY_BYTES_MAX = 2048, SHARE_CLIENT_ID_BYTES_MAX = 48 };
 
@@ -136,6 +137,7 @@ struct share_state {
 
     struct list unsaved;     /* spans that have changed or have no entry */
     struct buf removed;      /* uint64_t keys of entries */
+    int64_t log_start;       /* as given to share_state_trim() */
     int64_t generation;      /* of the next save, from 1 */
     int64_t committed;       /* the last generation that is durable */
     bool wants_save, failed; /* acquiring alone does not ask for a save */
@@ -187,6 +189,8 @@ void share_state_extend(struct share_state *s, struct share_span *span, int64_t 
 void share_state_delay(struct share_state *s, struct share_span *span, int64_t due_ms);
 /* The span becomes dead, or finished if the group has no dead-letter topic. */
 void share_state_give_up(struct share_state *s, struct share_span *span, enum share_cause cause);
+/* Its records were deleted from the log. It becomes dead if it was delivered and there is a dead-letter topic; else finished. */
+void share_state_drop(struct share_state *s, struct share_span *span);
 /* Frees the span. */
 void share_state_finish(struct share_state *s, struct share_span *span);
 

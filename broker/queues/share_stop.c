@@ -25,18 +25,27 @@ static enum share_denial denial_of(struct share_partition *sp)
     return summary.depth.ready > 0 ? denial : SHARE_ALLOWED;
 }
 
+/* The other limits end by themselves, or are reported as a state that is unavailable. */
 static enum queue_stop limit_of(struct share_partition *sp)
 {
-    const struct share_state *s = &sp->state;
-    int64_t waiting =
-        s->records[SHARE_RECORD_WAITING] + s->records[SHARE_RECORD_DEAD] + s->keys.blocked;
-
-    return waiting >= sp->settings.waiting_max ? QUEUE_STOP_WAITING_LIMIT : QUEUE_RUNNING;
+    switch ((int)share_limit_reached(sp)) {
+    case SHARE_LIMIT_WAITING:
+        return QUEUE_STOP_WAITING_LIMIT;
+    case SHARE_LIMIT_MEMORY:
+        return QUEUE_STOP_MEMORY;
+    case SHARE_LIMIT_INDEX_FAILED:
+        return QUEUE_STOP_INDEX_FAILED;
+    default:
+        return QUEUE_RUNNING;
+    }
 }
 
 enum queue_stop share_stop_of(struct share_partition *sp)
 {
     share_partition_refresh(sp);
+    if (sp->state.wants_save || sp->state.failed) {
+        share_partition_changed(sp);
+    }
     if (share_state_is_unavailable(sp->partition)) {
         return QUEUE_STOP_STATE_UNAVAILABLE;
     }

@@ -9,6 +9,7 @@
 #include "broker/queues/share_acquire.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
+#include "broker/queues/share_min_bytes.h"
 #include "broker/queues/share_start.h"
 
 /* ---- acknowledging ---- */
@@ -102,6 +103,20 @@ static void confirmed(struct replica_confirmation *c, bool leads)
     partition_op_finish(&part->acquire_op);
 }
 
+static void acquire_if_enough(struct share_partition *sp, struct share_part *part)
+{
+    size_t ready = part->bytes_min > 1 && share_can_acquire(sp)
+                       ? share_ready_bytes(sp, part->bytes_min)
+                       : part->bytes_min;
+
+    if (ready > 0 && ready < part->bytes_min) {
+        part->bytes_ready = ready;
+        sp->fetched_us = sp->partition->core->now_us;
+    } else {
+        share_acquire(sp, part);
+    }
+}
+
 static void acquire(struct share_leader *l, struct share_part *part, bool was_woken)
 {
     const struct share_call *call = part->call;
@@ -123,14 +138,20 @@ static void acquire(struct share_leader *l, struct share_part *part, bool was_wo
     }
     sp->has_woken = sp->has_woken && !was_woken;
     share_rights_fetched(sp, call->caller);
+    if (l->has_lost_state && sp->lanes == NULL && sp->state_epoch == 0) {
+        int64_t oldest = plog_start(l->partition->log);
+
+        share_start_at(sp, (struct share_start){oldest, oldest});
+    }
     if (share_start(sp) != OK) {
         part->error = KAFKA_STORAGE_ERROR;
     } else if (share_partition_is_started(sp)) {
-        share_acquire(sp, part);
+        acquire_if_enough(sp, part);
     } else {
         part->is_busy = true;
     }
-    if (part->record_count == 0 && part->error == KAFKA_NONE && part->is_first) {
+    if (part->record_count == 0 && part->error == KAFKA_NONE && part->is_first &&
+        part->bytes_ready == 0) {
         share_part_park(&sp->parked, part);
     }
     share_partition_changed(sp);

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
+#include "broker/queues/state_discard.h"
 #include "broker/queues/state_table.h"
 
 enum {
@@ -311,6 +312,7 @@ static enum err emit_write(struct state_store *s, struct stored_partition *p,
             TRY(emit_change(s, p, name, &g, &change));
         }
     }
+    ASSERT(rq->session == session.id && rq->sequence == session.sequence + 1);
     session.sequence = rq->sequence;
     session.log = rq->log;
     p->readable = false;
@@ -430,6 +432,25 @@ void state_store_asked(struct core *on, const struct peer_message *m, struct pee
                       (struct state_reply){answer_peer, q});
 }
 
+const char *state_store_check(const struct machine *m)
+{
+    const struct state_store *s = machine_state(m);
+    int64_t previous = s->committed_offset + 1;
+
+    list_for_each (&s->waiters, link) {
+        const struct waiter *w = CONTAINER_OF(link, const struct waiter, link);
+
+        if (w->end_offset < previous || w->end_offset > s->end_offset) {
+            return "an answer waits for an offset that is committed, out of order, or not written";
+        }
+        previous = w->end_offset;
+    }
+    if (s->end_offset != plog_end(machine_owner(m)->log)) {
+        return "the table does not end where its log ends";
+    }
+    return s->builder.count > 0 ? "the table has records that were not appended" : NULL;
+}
+
 /* ---- the machine ---- */
 
 static enum err create(struct machine *m, void **state)
@@ -491,7 +512,10 @@ static void loaded(void *state, int64_t end_offset)
 {
     struct state_store *s = state;
 
-    s->end_offset = end_offset;
+    s->end_offset = MAX(s->end_offset, end_offset); /* committed() may have swept already */
+    if (state_mark_if_lost(machine_owner(s->machine), &s->table)) {
+        machine_reload(s->machine);
+    }
     image_changed(s, NULL);
 }
 
@@ -499,6 +523,7 @@ static void committed(void *state, int64_t end_offset)
 {
     struct state_store *s = state;
 
+    ASSERT(end_offset >= s->committed_offset);
     s->committed_offset = end_offset;
     while (!list_empty(&s->waiters)) {
         struct waiter *w = CONTAINER_OF(list_first(&s->waiters), struct waiter, link);
@@ -546,5 +571,6 @@ const struct machine_kind state_store_machine = {
     .committed = committed,
     .lost = lost,
     .image_changed = image_changed,
+    .discard = state_discard,
     .destroy = destroy,
 };

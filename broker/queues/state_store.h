@@ -21,3 +21,6 @@ void state_store_serve(struct core *on, struct partition *p, struct bytes reques
                        struct state_reply reply);
 /* The same for PEER_QUEUE_STATE. */
 void state_store_asked(struct core *on, const struct peer_message *m, struct peer_request *q);
+
+/* Between two turns of the core, for an active machine of this kind: the invariant that does not hold, or NULL. */
+const char *state_store_check(const struct machine *m);

@@ -160,3 +160,14 @@ enum err state_answer_parse(struct bytes in, struct state_answer *out)
     take_page(&r, &out->next);
     return take_changes(&r, &out->changes);
 }
+
+/* Stored data depends on this choice, so it must never change. Topic ids are random. */
+int32_t state_store_of(struct uuid topic_id, int32_t partition, int32_t count)
+{
+    uint32_t sum = (uint32_t)partition;
+
+    for (size_t i = 0; i < sizeof(topic_id.at); i++) {
+        sum += topic_id.at[i] * (uint32_t)(2 * i + 1);
+    }
+    return (int32_t)(sum % (uint32_t)count);
+}

@@ -81,3 +81,6 @@ struct state_change {
 enum err state_change_add(struct buf *out, const struct state_change *change);
 /* Takes the first change off `rest`. ERR_NOT_FOUND: none is left. ERR_MALFORMED. */
 enum err state_change_next(struct bytes *rest, struct state_change *out);
+
+/* Which of the `count` partitions of __share_group_state stores the state of this partition. */
+int32_t state_store_of(struct uuid topic_id, int32_t partition, int32_t count);

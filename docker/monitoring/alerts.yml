@@ -138,6 +138,18 @@ groups:
           summary: "The dead letters of {{ $labels.consumergroup }} cannot be written."
           runbook_url: docs/monitoring.md#weirdeadlettersblocked
 
+      # A new leader counts what was deleted before it loaded the queue, so a series may begin above 0.
+      - alert: WeirJobsDropped
+        expr: |
+          sum by (job, consumergroup, topic, outcome) (
+            increase(weir_share_outcomes_total{outcome=~"removed|discarded"}[15m]) > 0
+            or (weir_share_outcomes_total{outcome=~"removed|discarded"} > 0 unless weir_share_outcomes_total offset 15m)
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: "Unfinished jobs of {{ $labels.consumergroup }} in {{ $labels.topic }} were {{ $labels.outcome }}."
+          runbook_url: docs/monitoring.md#weirjobsdropped
+
       - alert: WeirQueueStopped
         expr: max by (job, consumergroup, topic, reason) (weir_share_stopped) > 0
         for: 2m

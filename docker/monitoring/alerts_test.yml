@@ -276,6 +276,27 @@ tests:
               summary: "The dead letters of g cannot be written."
               runbook_url: docs/monitoring.md#weirdeadlettersblocked
 
+  # Old losses and accepted jobs are quiet. The series of a new leader begins above 0.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_share_outcomes_total{job="a", instance="n1", consumergroup="g", topic="t", outcome="discarded"}', values: 0x29 1x20}
+      - {series: 'weir_share_outcomes_total{job="a", instance="n2", consumergroup="h", topic="t", outcome="removed"}', values: _x30 5x20}
+      - {series: 'weir_share_outcomes_total{job="b", instance="n3", consumergroup="g", topic="t", outcome="removed"}', values: 7x50}
+      - {series: 'weir_share_outcomes_total{job="b", instance="n3", consumergroup="g", topic="t", outcome="accepted"}', values: 0+9x50}
+    alert_rule_test:
+      - {alertname: WeirJobsDropped, eval_time: 25m, exp_alerts: []}
+      - alertname: WeirJobsDropped
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, consumergroup: g, topic: t, outcome: discarded}
+            exp_annotations:
+              summary: "Unfinished jobs of g in t were discarded."
+              runbook_url: docs/monitoring.md#weirjobsdropped
+          - exp_labels: {severity: warning, job: a, consumergroup: h, topic: t, outcome: removed}
+            exp_annotations:
+              summary: "Unfinished jobs of h in t were removed."
+              runbook_url: docs/monitoring.md#weirjobsdropped
+
   # A queue that runs, or stops for a moment, is quiet.
   - interval: 1m
     input_series:

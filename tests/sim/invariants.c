@@ -7,6 +7,7 @@
 #include "broker/partition/partition.h"
 #include "broker/queues/lanes.h"
 #include "broker/queues/share_check.h"
+#include "broker/queues/share_leader_check.h"
 #include "broker/replica/replica_id.h"
 #include "storage/storage_internal.h"
 #include "tests/sim/scenario.h"
@@ -118,4 +119,11 @@ void invariants_of_store(const struct store *s)
         s->flushes <= FLUSHES_MAX && s->closing <= CLOSING_MAX &&
             (journal_used(&s->journal) <= s->journal.bytes_max || s->journal.used.len == 1),
         "the store of core %d passes a bound", s->config.core);
+}
+
+void invariants_of_share_leaders(const struct core *c)
+{
+    const char *broken = share_leader_check(c);
+
+    SCENARIO_CHECK(broken == NULL, "share leaders of core %d: %s", c->index, broken);
 }

@@ -22,3 +22,5 @@ struct shown {
 
 void invariants_of_replica(const struct raft_group *g, struct shown *shown);
 void invariants_of_store(const struct store *s);
+/* Saves, stores and dead letters of the share groups: broker/queues/share_leader_check.h. */
+void invariants_of_share_leaders(const struct core *c);

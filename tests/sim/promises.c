@@ -328,6 +328,7 @@ static bool turn_ended(struct core *c)
     if (c->store != NULL) {
         invariants_of_store(c->store);
     }
+    invariants_of_share_leaders(c);
     return false;
 }
 

@@ -1,13 +1,10 @@
 /* tests/unit/share_rights_test.c: dead letters, expiry and filters are authorized as the group's owner and consumer. */
 #include "broker/security/owner.h"
 #include "schema/alter_configs.h"
-#include "schema/alter_share_group_offsets.h"
 #include "schema/create_acls.h"
-#include "schema/create_partitions.h"
 #include "schema/delete_acls.h"
-#include "schema/find_coordinator.h"
 #include "schema/share_group_heartbeat.h"
-#include "tests/sim/share_stage.h"
+#include "tests/sim/share_requests.h"
 
 #define LETTERS   BYTES("dlq.jobs")
 #define TARGET    "errors.deadletterqueue.topic.name", "dlq.jobs"
@@ -23,14 +20,6 @@
 
 enum { SETTLE_MS = 12000 }; /* longer than the longest retry, and than a worker counts as running */
 
-static void call_as(struct trio *t, const struct caller *caller, int16_t api, const void *in,
-                    void *out)
-{
-    CHECK_OK(trio_call(t, t->count - 1, BROKER_CALL_ANY,
-                       (struct broker_call){.caller = caller, .api = api, .in = in, .out = out}));
-    stage_run_ms(t, 100);
-}
-
 static void allow_from(struct trio *t, const char *host, enum acl_operation operation,
                        enum acl_resource type, struct bytes name)
 {
@@ -44,7 +33,7 @@ static void allow_from(struct trio *t, const char *host, enum acl_operation oper
     in.creations.at[0].host = bytes_of(host);
     in.creations.at[0].operation = (int8_t)operation;
     in.creations.at[0].permission_type = ACL_ALLOW;
-    call_as(t, NULL, API_CREATE_ACLS, &in, &out);
+    stage_request(t, NULL, API_CREATE_ACLS, &in, &out);
     CHECK_EQ(out.results.at[0].error_code, KAFKA_NONE);
 }
 
@@ -64,7 +53,7 @@ static void revoke(struct trio *t, enum acl_operation operation, struct bytes to
     in.filters.at[0].principal_filter = in.filters.at[0].host_filter = BYTES_NULL;
     in.filters.at[0].operation = (int8_t)operation;
     in.filters.at[0].permission_type = ACL_ALLOW;
-    call_as(t, NULL, API_DELETE_ACLS, &in, &out);
+    stage_request(t, NULL, API_DELETE_ACLS, &in, &out);
     CHECK_EQ(out.filter_results.at[0].matching_acls.len, 1);
 }
 
@@ -81,7 +70,7 @@ static enum kafka_error set_as(struct trio *t, const struct caller *caller, cons
     struct incremental_alter_configs_request in = {.resources = {&resource, 1}};
     struct incremental_alter_configs_response out;
 
-    call_as(t, caller, API_INCREMENTAL_ALTER_CONFIGS, &in, &out);
+    stage_request(t, caller, API_INCREMENTAL_ALTER_CONFIGS, &in, &out);
     return out.responses.at[0].error_code;
 }
 
@@ -233,16 +222,6 @@ TEST(share_topics_do_not_expire_for_a_consumer_that_has_lost_read)
     trio_free(&t);
 }
 
-static void find_coordinator(struct trio *t)
-{
-    struct bytes key = GROUP;
-    struct find_coordinator_request in = {.key = BYTES(""), .coordinator_keys = {&key, 1}};
-    struct find_coordinator_response out;
-
-    call_as(t, NULL, API_FIND_COORDINATOR, &in, &out);
-    stage_run_ms(t, 2000);
-}
-
 static void join(struct trio *t, const struct caller *caller, struct bytes topic)
 {
     struct share_group_heartbeat_request in = {.group_id = GROUP,
@@ -251,38 +230,13 @@ static void join(struct trio *t, const struct caller *caller, struct bytes topic
                                                .subscribed_topic_names = {&topic, 1}};
     struct share_group_heartbeat_response out;
 
-    call_as(t, caller, API_SHARE_GROUP_HEARTBEAT, &in, &out);
+    stage_request(t, caller, API_SHARE_GROUP_HEARTBEAT, &in, &out);
     CHECK_EQ(out.error_code, KAFKA_NONE);
-}
-
-static void add_partition(struct trio *t)
-{
-    struct create_partitions_request_topic topic = {
-        .name = JOBS, .count = stage_topic(t, JOBS)->partition_count + 1, .assignments.len = -1};
-    struct create_partitions_request in = {.topics = {&topic, 1}, .timeout_ms = 5000};
-    struct create_partitions_response out;
-
-    call_as(t, NULL, API_CREATE_PARTITIONS, &in, &out);
-    CHECK_EQ(out.results.at[0].error_code, KAFKA_NONE);
-    stage_run_ms(t, 3000);
 }
 
 static struct share_admin status_of_added(struct trio *t)
 {
     return stage_admin(t, (struct share_admin){.partition = 1, .action = SHARE_ADMIN_DESCRIBE});
-}
-
-static enum kafka_error seek_as(struct trio *t, const struct caller *caller)
-{
-    struct alter_share_group_offsets_request_partition partition = {0};
-    struct alter_share_group_offsets_request_topic topic = {.topic_name = JOBS,
-                                                            .partitions = {&partition, 1}};
-    struct alter_share_group_offsets_request in = {.group_id = GROUP, .topics = {&topic, 1}};
-    struct alter_share_group_offsets_response out;
-
-    call_as(t, caller, API_ALTER_SHARE_GROUP_OFFSETS, &in, &out);
-    CHECK_EQ(out.error_code, KAFKA_NONE);
-    return out.responses.at[0].partitions.at[0].error_code;
 }
 
 TEST(share_groups_are_not_attached_to_a_topic_by_a_user_with_only_describe)
@@ -292,10 +246,10 @@ TEST(share_groups_are_not_attached_to_a_topic_by_a_user_with_only_describe)
     start(&t, PAIRS(COPY, TARGET));
     CHECK_EQ(set_as(&t, ADMIN, SHORT_TTL), KAFKA_NONE);
     allow(&t, ACL_DESCRIBE, JOBS);
-    find_coordinator(&t);
-    CHECK_EQ(seek_as(&t, TEAM), KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    stage_find_coordinator(&t);
+    CHECK_EQ(stage_seek(&t, TEAM, 0), KAFKA_TOPIC_AUTHORIZATION_FAILED);
     join(&t, TEAM, JOBS);
-    add_partition(&t);
+    stage_add_partition(&t);
     join(&t, TEAM, JOBS);
     join(&t, ADMIN, LETTERS);
     stage_run_ms(&t, SETTLE_MS);
@@ -370,10 +324,10 @@ TEST(share_owners_cannot_be_set_or_removed_and_go_with_the_last_setting)
     CHECK_EQ(set_as(&t, TEAM, "weir.owner", "node - Node:internal"), KAFKA_INVALID_CONFIG);
     CHECK_EQ(set_as(&t, TEAM, "weir.owner", NULL), KAFKA_NONE);
     CHECK_EQ(set_as(&t, USER("other"), SHORT_TTL), KAFKA_GROUP_AUTHORIZATION_FAILED);
-    call_as(&t, ADMIN, API_ALTER_CONFIGS, &replace, &out);
+    stage_request(&t, ADMIN, API_ALTER_CONFIGS, &replace, &out);
     CHECK(strcmp(status(&t).status.owner, "User:team") == 0);
     replace.validate_only = false;
-    call_as(&t, ADMIN, API_ALTER_CONFIGS, &replace, &out);
+    stage_request(&t, ADMIN, API_ALTER_CONFIGS, &replace, &out);
     CHECK(strcmp(status(&t).status.owner, "User:admin") == 0);
     CHECK_EQ(set_as(&t, TEAM, "weir.share.ttl.ms", NULL), KAFKA_NONE);
     CHECK(image_resource_find(trio_image(&t, 0), RESOURCE_GROUP, GROUP) == NULL);
@@ -400,4 +354,18 @@ TEST(owner_texts_keep_the_principal_and_give_no_rights_if_they_are_malformed)
         CHECK(!owner_allowed(config, NULL, bytes_of(malformed[i]), ACL_READ, ACL_TOPIC, JOBS));
     }
     config_free(config);
+}
+
+TEST(share_added_partitions_inherit_the_consumer_of_their_topic)
+{
+    struct trio t = {.count = 1, .arena = arena, .settings = PAIRS(SECURED)};
+
+    start(&t, NULL);
+    allow(&t, ACL_READ, JOBS);
+    stage_find_coordinator(&t);
+    CHECK_EQ(stage_seek(&t, TEAM, 0), KAFKA_NONE);
+    stage_add_partition(&t);
+    stage_run_ms(&t, 3000);
+    CHECK(strcmp(status_of_added(&t).status.consumer, "client 10.1.0.7 User:team") == 0);
+    trio_free(&t);
 }

@@ -1,0 +1,132 @@
+/* broker/queues/share_removal.c: holds retention back for retries, and counts the records that it deletes.
+ *
+ * With priorities or due times, the position does not say which deleted offsets were unfinished, and the index forgets them. So
+ * the backlog is measured before and after the log start moves. Without that, as after a failover, all offsets from the slowest
+ * lane on are counted, which may include finished records of a higher priority.
+ */
+#include "broker/queues/share_removal.h"
+
+#include "broker/queues/share_leader.h"
+#include "storage/store.h"
+
+enum {
+    ABSENT_US = 60 * US_PER_S, /* without a fetch for this long, a group has no workers */
+    MEASURED_US =
+        5 * US_PER_S, /* with replicas, DeleteRecords moves the log start a moment later */
+};
+
+/* ---- holding ---- */
+
+static bool has_workers(const struct share_partition *sp)
+{
+    return sp->partition->core->now_us - MAX(sp->fetched_us, sp->leader->loaded_us) < ABSENT_US;
+}
+
+/* A first attempt holds nothing: a group that is slower than its producers would otherwise turn retention off. */
+static bool holds(const struct share_partition *sp, const struct share_span *span)
+{
+    if (span->state == SHARE_RECORD_AVAILABLE) {
+        return span->delivery_count > 0 &&
+               (sp->settings.dead_letter_topic.len > 0 || has_workers(sp));
+    }
+    return span->state != SHARE_RECORD_LOCKED || span->delivery_count > 1;
+}
+
+int64_t share_removal_held_from(const struct share_partition *sp)
+{
+    const struct share_span *span = share_state_from(&sp->state, sp->log_start);
+
+    while (span != NULL && !holds(sp, span)) {
+        span = share_state_from(&sp->state, span->last + 1);
+    }
+    return span == NULL ? INT64_MAX : MAX(span_first(span), sp->log_start);
+}
+
+static bool is_past_retention(const struct partition *p, int64_t offset)
+{
+    return (p->settings.cleanup & CLEANUP_DELETE) != 0 && p->settings.retention_ms >= 0 &&
+           store_now(p->core->store).earliest_ms - plog_stamp_at(p->log, offset).append_ms >
+               p->settings.retention_ms;
+}
+
+static void give_up_abandoned(struct share_partition *sp)
+{
+    struct share_state *s = &sp->state;
+
+    for (struct share_span *span = share_state_from(s, sp->log_start);
+         span != NULL && share_stored_pending(s) < SHARE_PENDING_MAX &&
+         is_past_retention(sp->partition, span->last);
+         span = share_state_from(s, span->last + 1)) {
+        if (span->state == SHARE_RECORD_AVAILABLE && span->delivery_count > 0) {
+            share_state_give_up(s, span, SHARE_CAUSE_EXPIRED);
+        }
+    }
+}
+
+/* ---- counting ---- */
+
+void share_removal_begin(struct share_partition *sp)
+{
+    share_partition_refresh(sp);
+    if (sp->settings.dead_letter_topic.len > 0 && !has_workers(sp) && !sp->state.failed) {
+        give_up_abandoned(sp);
+    }
+    share_partition_changed(sp);
+    if (sp->lanes != NULL && lanes_position(sp->lanes)->order != LANES_PLAIN) {
+        int64_t end = partition_high_watermark(sp->partition);
+
+        sp->removal = (struct share_removal){.measured_us = sp->partition->core->now_us,
+                                             .backlog = lanes_backlog(sp->lanes, end),
+                                             .end = end,
+                                             .taken = sp->taken};
+    }
+}
+
+void share_removal_end(struct share_partition *sp)
+{
+    if (sp->lanes != NULL && sp->log_start != plog_start(sp->partition->log)) {
+        share_partition_refresh(sp);
+        share_partition_plan_sweep(sp);
+        share_partition_changed(sp);
+    }
+}
+
+static int64_t slowest_offset(const struct lanes_position *position)
+{
+    int64_t offset = position->lanes[0].offset;
+
+    for (int lane = 1; position->order == LANES_PRIORITY && lane < LANES_MAX; lane++) {
+        offset = MIN(offset, position->lanes[lane].offset);
+    }
+    return MAX(offset, position->floor);
+}
+
+void share_removal_count(struct share_partition *sp, int64_t log_start)
+{
+    const struct lanes_position *position = lanes_position(sp->lanes);
+    struct share_removal *before = &sp->removal;
+    int64_t count = log_start - MAX(slowest_offset(position), sp->log_start);
+
+    if (before->measured_us != 0 && log_start <= before->end &&
+        sp->partition->core->now_us - before->measured_us < MEASURED_US) {
+        struct lanes_backlog now = lanes_backlog(sp->lanes, before->end);
+
+        count = MIN(log_start - MAX(before->backlog.lowest_offset, sp->log_start),
+                    before->backlog.ready + before->backlog.scheduled - now.ready - now.scheduled -
+                        (sp->taken - before->taken));
+    }
+    before->measured_us = 0;
+    sp->state.outcomes[SHARE_REMOVED] += (uint64_t)MAX(count, 0);
+    sp->state.wants_save = sp->state.wants_save || log_start > MAX(position->floor, sp->log_start);
+}
+
+struct lanes_position share_removal_position(const struct share_partition *sp)
+{
+    struct lanes_position position = *lanes_position(sp->lanes);
+
+    position.floor = MAX(position.floor, sp->log_start);
+    for (int lane = 0; lane < LANES_MAX; lane++) {
+        position.lanes[lane].offset = MAX(position.lanes[lane].offset, position.floor);
+    }
+    return position;
+}
