@@ -27,7 +27,7 @@ static void check_controller(struct findings *f, const struct cluster_nodes *n)
     }
 }
 
-static void check_reachable(struct findings *f, const struct cluster_node *n)
+static void check_reachable(struct findings *f, const struct cluster_node *n, bool has_controller)
 {
     struct arena *arena = f->cli->arena;
     struct finding one = {.check = "node", .wrong = true, .since_ms = n->heard_ms};
@@ -36,7 +36,7 @@ static void check_reachable(struct findings *f, const struct cluster_node *n)
         one.what =
             arena_format(arena, "node %d at %.*s:%d is away", n->id, BYTES_ARG(n->host), n->port);
         one.advice =
-            n->replicas > 0
+            n->replicas > 0 || !has_controller
                 ? BYTES(
                       "start it; the end of its log says why it stopped. If it is running, check "
                       "its "
@@ -54,35 +54,79 @@ static void check_reachable(struct findings *f, const struct cluster_node *n)
 static void check_disk(struct findings *f, const struct cluster_node *n)
 {
     if (n->disk > 0 && n->disk_free < n->disk / PERCENT * FREE_PERCENT_MIN) {
-        finding_add(
-            f, &(struct finding){.check = "disk",
-                                 .wrong = true,
-                                 .what = arena_format(f->cli->arena,
-                                                      "node %d has %" PRId64 " of %" PRId64
-                                                      " MiB of disk space left",
-                                                      n->id, n->disk_free / MIB, n->disk / MIB),
-                                 .advice = BYTES("shorten retention (weir topic alter TOPIC -c "
-                                                 "retention.ms=1d), or enlarge the disk")});
+        finding_add(f, &(struct finding){
+                           .check = "disk",
+                           .wrong = true,
+                           .what = arena_format(f->cli->arena,
+                                                "node %d has %" PRId64 " of %" PRId64
+                                                " MiB of disk space left",
+                                                n->id, n->disk_free / MIB, n->disk / MIB),
+                           .advice = BYTES("shorten retention with 'weir topic alter TOPIC -c "
+                                           "retention.ms=1d', or enlarge the disk")});
     }
 }
 
 /* ---- replicas on a node ---- */
 
+/* The remedy for corruption depends on it. */
+enum kind { ANY_KIND, REPLICATED, ONLY_QUEUE_STATE, ONLY_INTERNAL, ONLY_COPY };
+
 /* By the value of weir_fault in DescribeLogDirs. */
 static const struct fault {
-    const char *name, *what, *advice;
+    const char *name;
+    enum kind kind;
+    const char *what, *advice;
 } faults[] = {
-    {"corrupt", "has corrupt data that is not repaired yet",
-     "it is repaired from another replica, so keep the others running. With only one replica, "
-     "restore the "
-     "files that the node's log names, or skip the damage with 'weir topic trim'"},
-    {"failed", "cannot write after a disk error",
+    {"corrupt", REPLICATED, "has corrupt data that is not repaired yet",
+     "it is repaired from another replica, so keep the others running"},
+    {"corrupt", ONLY_QUEUE_STATE, "has corrupt queue state and no other replica",
+     "restore the files that the node's log names, or discard the state with 'weir topic trim "
+     "__share_group_state -p PARTITION --to end'. Its queues then start again at their oldest "
+     "records: finished jobs are delivered again, and none is lost"},
+    {"corrupt", ONLY_INTERNAL, "has corrupt data of an internal topic and no other replica",
+     "restore the files that the node's log names"},
+    {"corrupt", ONLY_COPY, "has corrupt data and no other replica",
+     "restore the files that the node's log names, or delete all records of the partition with "
+     "'weir topic trim TOPIC -p PARTITION --to end' (not if the topic is only compacted)"},
+    {"failed", ANY_KIND, "cannot write after a disk error",
      "check the disk and the node's log, then restart the node"},
-    {"full", "cannot write because its disk is full",
-     "free space with 'weir topic trim' or a shorter retention, or enlarge the disk"},
+    {"full", ANY_KIND, "cannot write because its disk is full",
+     "free space with 'weir topic trim TOPIC --to POSITION' or a shorter retention, or enlarge the "
+     "disk"},
 };
 
-static void report_fault(struct findings *f, int32_t node,
+/* NULL: the metadata does not list it. */
+static const struct metadata_response_topic *topic_named(const struct cluster_nodes *n,
+                                                         struct bytes name)
+{
+    for (int32_t i = 0; i < n->metadata.topics.len; i++) {
+        if (bytes_equal(n->metadata.topics.at[i].name, name)) {
+            return &n->metadata.topics.at[i];
+        }
+    }
+    return NULL;
+}
+
+static enum kind kind_of(const struct cluster_nodes *n, struct bytes topic, int32_t partition)
+{
+    const struct metadata_response_topic *t = topic_named(n, topic);
+
+    for (int32_t i = 0; t != NULL && i < t->partitions.len; i++) {
+        if (t->partitions.at[i].partition_index == partition &&
+            t->partitions.at[i].replica_nodes.len > 1) {
+            return REPLICATED;
+        }
+    }
+    if (t == NULL && n->count > 1) {
+        return REPLICATED;
+    }
+    if (bytes_equal(topic, BYTES("__share_group_state"))) {
+        return ONLY_QUEUE_STATE;
+    }
+    return t != NULL && t->is_internal ? ONLY_INTERNAL : ONLY_COPY;
+}
+
+static void report_fault(struct findings *f, const struct cluster_nodes *n, int32_t node,
                          const struct describe_log_dirs_response_result *dir,
                          const struct fault *fault)
 {
@@ -93,8 +137,11 @@ static void report_fault(struct findings *f, int32_t node,
         const struct describe_log_dirs_response_topic *t = &dir->topics.at[i];
 
         for (int32_t k = 0; k < t->partitions.len; k++) {
-            if (bytes_equal(t->partitions.at[k].weir_fault, bytes_of(fault->name))) {
-                health_problem_add(arena, &found, t->name, t->partitions.at[k].partition_index);
+            int32_t partition = t->partitions.at[k].partition_index;
+
+            if (bytes_equal(t->partitions.at[k].weir_fault, bytes_of(fault->name)) &&
+                (fault->kind == ANY_KIND || fault->kind == kind_of(n, t->name, partition))) {
+                health_problem_add(arena, &found, t->name, partition);
             }
         }
     }
@@ -135,7 +182,8 @@ static void report_queue_stop(struct findings *f, int32_t node,
 }
 
 /* A node that has not joined its cluster answers ApiVersions, and holds or closes everything else. */
-static void check_storage(struct findings *f, const struct cluster_node *n)
+static void check_storage(struct findings *f, const struct cluster_nodes *all,
+                          const struct cluster_node *n)
 {
     struct cli *c = f->cli;
     struct describe_log_dirs_request rq;
@@ -162,7 +210,7 @@ static void check_storage(struct findings *f, const struct cluster_node *n)
     }
     for (int32_t i = 0; i < rs.results.len; i++) {
         for (size_t k = 0; k < COUNT_OF(faults); k++) {
-            report_fault(f, n->id, &rs.results.at[i], &faults[k]);
+            report_fault(f, all, n->id, &rs.results.at[i], &faults[k]);
         }
         for (int stop = QUEUE_RUNNING + 1; stop < QUEUE_STOP_COUNT; stop++) {
             report_queue_stop(f, n->id, &rs.results.at[i], queue_stop_info((enum queue_stop)stop));
@@ -217,9 +265,9 @@ void health_check_nodes(struct findings *f, const struct cluster_nodes *n)
 {
     check_controller(f, n);
     for (int32_t i = 0; i < n->count; i++) {
-        check_reachable(f, &n->at[i]);
+        check_reachable(f, &n->at[i], n->decides);
         check_disk(f, &n->at[i]);
-        check_storage(f, &n->at[i]);
+        check_storage(f, n, &n->at[i]);
     }
     check_voters(f, n);
 }

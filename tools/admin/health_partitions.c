@@ -4,6 +4,7 @@
  */
 #include "tools/admin/health.h"
 
+#include "tools/admin/cordon.h"
 #include "tools/admin/min_isr.h"
 
 enum { NAMED_MAX = 5 };
@@ -58,23 +59,61 @@ static const struct {
          "lists the partitions"},
     [REPLICA_DOWN] =
         {"replica", "replicas are out of sync, because their nodes are down",
-         "start the missing nodes, or move their replicas with 'weir cluster drain NODE'"},
+         "start the missing nodes; the other nodes cannot take over all of their replicas"},
     [CATCHING_UP] =
         {"replica", "replicas are catching up",
          "do not stop a node until they are in sync. If that takes long, see the logs of the nodes "
          "that 'weir cluster status' shows as behind"},
 };
 
-static enum condition condition_of(const struct cluster_nodes *n,
-                                   const struct metadata_response_partition *p, int64_t minimum)
+static int32_t replicas_up(const struct cluster_nodes *n,
+                           const struct metadata_response_partition *p)
 {
-    int32_t count = p->replica_nodes.len, up = 0;
+    int32_t up = 0;
 
-    for (int32_t i = 0; i < count; i++) {
+    for (int32_t i = 0; i < p->replica_nodes.len; i++) {
         const struct cluster_node *node = cluster_node_find(n, p->replica_nodes.at[i]);
 
         up += node != NULL && node->state == NODE_UP;
     }
+    return up;
+}
+
+/* A drain refuses unless it can move every replica of the node: that needs a controller, leaders, and enough other nodes. */
+static bool can_drain(struct cli *c, const struct cluster_nodes *n)
+{
+    int32_t takers = 0;
+    bool can = n->decides;
+
+    for (int32_t i = 0; i < n->count; i++) {
+        takers += n->at[i].state == NODE_UP && !node_is_cordoned(c, n->at[i].id);
+    }
+    for (int32_t i = 0; i < n->metadata.topics.len && can; i++) {
+        const struct metadata_response_topic *t = &n->metadata.topics.at[i];
+
+        for (int32_t k = 0; k < t->partitions.len && can; k++) {
+            const struct metadata_response_partition *p = &t->partitions.at[k];
+
+            can = replicas_up(n, p) == p->replica_nodes.len ||
+                  (p->leader_id >= 0 && p->replica_nodes.len <= takers);
+        }
+    }
+    return can;
+}
+
+static struct bytes advice_for(struct cli *c, const struct cluster_nodes *n, enum condition is)
+{
+    return is == REPLICA_DOWN && can_drain(c, n) ? BYTES(
+                                                       "start the missing nodes, or move their "
+                                                       "replicas with 'weir cluster drain NODE'")
+                                                 : bytes_of(conditions[is].advice);
+}
+
+static enum condition condition_of(const struct cluster_nodes *n,
+                                   const struct metadata_response_partition *p, int64_t minimum)
+{
+    int32_t count = p->replica_nodes.len, up = replicas_up(n, p);
+
     if (p->leader_id < 0) {
         return up == 0 ? ALL_LOST : up * 2 <= count ? MAJORITY_LOST : NOT_ELECTED;
     }
@@ -106,9 +145,12 @@ void health_check_partitions(struct findings *f, const struct cluster_nodes *n)
         }
     }
     for (size_t i = 0; i < COUNT_OF(found); i++) {
+        if (found[i].count == 0) {
+            continue;
+        }
         health_problem_report(f, &found[i],
                               (struct finding){.check = conditions[i].check,
                                                .what = bytes_of(conditions[i].what),
-                                               .advice = bytes_of(conditions[i].advice)});
+                                               .advice = advice_for(f->cli, n, (enum condition)i)});
     }
 }

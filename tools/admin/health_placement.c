@@ -156,7 +156,8 @@ void health_check_placement(struct findings *f, const struct cluster_nodes *n)
     }
     health_problem_report(
         f, &crowded,
-        (struct finding){.check = "rack",
-                         .what = BYTES("replicas share a rack although another rack has none"),
-                         .advice = BYTES("run 'weir cluster balance' to spread them")});
+        (struct finding){
+            .check = "rack",
+            .what = BYTES("replicas share a rack although another rack has none"),
+            .advice = BYTES("when all nodes are up, run 'weir cluster balance' to spread them")});
 }
