@@ -1,4 +1,7 @@
-/* protocol/queue_stop.c: the texts for a stopped work queue. */
+/* protocol/queue_stop.c: the texts for a stopped work queue.
+ *
+ * tests/clients/health_advice_test.py runs every command that they advise.
+ */
 #include "protocol/queue_stop.h"
 
 const struct queue_stop_info *queue_stop_info(enum queue_stop stop)

@@ -485,6 +485,7 @@ const char *dead_letters_check(const struct share_partition *sp)
     const struct dead_letter_write *w = sp->dead_letters.write;
     const struct share_state *s = &sp->state;
     struct share_settings settings;
+    struct caller owner;
 
     if (w == NULL || w->letters.count == 0) {
         bool is_due = if_committed(s, share_state_next(s, SHARE_RECORD_DEAD)) != NULL;
@@ -500,8 +501,9 @@ const char *dead_letters_check(const struct share_partition *sp)
         return "a dead letter is written before the death of its record is committed";
     }
     share_settings_resolve(c->config, c->image, share_partition_group(sp), &settings);
-    return settings.owner.len > 0 && !owner_allowed(c->config, c->image, settings.owner, ACL_READ,
-                                                    ACL_TOPIC, sp->partition->topic)
+    owner_of(c->config, settings.owner, &owner);
+    return settings.owner.len > 0 &&
+                   !caller_allowed(&owner, c->image, ACL_READ, ACL_TOPIC, sp->partition->topic)
                ? "a dead letter is written for an owner without Read"
                : NULL;
 }

@@ -1,4 +1,7 @@
-/* broker/queues/share_leader_check.c: what must hold so that an acknowledgement is durable before it is answered, and is answered. */
+/* broker/queues/share_leader_check.c: what must hold so that an acknowledgement is durable before it is answered, and is answered.
+ *
+ * The invariants of a group's records are in share_check.c.
+ */
 #include "broker/queues/share_leader_check.h"
 
 #include "broker/queues/share_leader.h"

@@ -1,4 +1,7 @@
-/* broker/queues/share_min_bytes.c: adds up the sizes of batches for fetch.min.bytes. */
+/* broker/queues/share_min_bytes.c: adds up the sizes of batches for fetch.min.bytes.
+ *
+ * Only batch headers are looked at; no batch is decompressed.
+ */
 #include "broker/queues/share_min_bytes.h"
 
 enum { BATCHES_MAX = 256 }; /* that are looked at; later records count with the same average size */

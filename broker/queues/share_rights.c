@@ -1,4 +1,7 @@
-/* broker/queues/share_rights.c: checks the owner and the consumer of a share group against the newest ACLs. */
+/* broker/queues/share_rights.c: checks the owner and the consumer of a share group against the newest ACLs.
+ *
+ * A fetch costs one comparison. The ACLs are consulted once per image for Read, and once per batch of dead letters for Write.
+ */
 #include "broker/queues/share_rights.h"
 
 #include "broker/queues/queue_state.h"
@@ -18,8 +21,10 @@ static bool may(const struct share_partition *sp, struct bytes owner, enum acl_o
                 enum acl_resource type, struct bytes name)
 {
     const struct core *c = sp->partition->core;
+    struct caller caller;
 
-    return owner_allowed(c->config, c->image, owner, operation, type, name);
+    owner_of(c->config, owner, &caller);
+    return caller_allowed(&caller, c->image, operation, type, name);
 }
 
 static struct share_rights *current(struct share_partition *sp)

@@ -1,5 +1,8 @@
-/* broker/queues/state_discard.c: the marks go into a new segment before the log start moves there, so a crash in between leaves
- * the log corrupt, but never empty without them. */
+/* broker/queues/state_discard.c: writes the marks of lost state.
+ *
+ * They go into a new segment before the log start moves there. So a crash in between leaves the log corrupt, but never empty
+ * without them.
+ */
 #include "broker/queues/state_discard.h"
 
 #include "base/log.h"

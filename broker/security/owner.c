@@ -1,4 +1,7 @@
-/* broker/security/owner.c: the stored form of an owner. The principal comes last, because it may contain blanks. */
+/* broker/security/owner.c: the stored form of an owner.
+ *
+ * The principal comes last, because it may contain blanks.
+ */
 #include "broker/security/owner.h"
 
 #define KIND_CLIENT "client"
@@ -58,13 +61,4 @@ void owner_of(const struct config *config, struct bytes text, struct caller *out
         *out = CALLER_UNKNOWN;
     }
     access_classify(config, out);
-}
-
-bool owner_allowed(const struct config *config, const struct image *image, struct bytes text,
-                   enum acl_operation operation, enum acl_resource type, struct bytes name)
-{
-    struct caller caller;
-
-    owner_of(config, text, &caller);
-    return caller_allowed(&caller, image, operation, type, name);
 }

@@ -26,6 +26,3 @@ enum err owner_write(struct buf *out, const struct caller *caller);
 /* A caller that is classified by this node's settings. Its principal points into `text`. A malformed text gives a caller without
  * rights of its own. */
 void owner_of(const struct config *config, struct bytes text, struct caller *out);
-/* For a single check. */
-bool owner_allowed(const struct config *config, const struct image *image, struct bytes text,
-                   enum acl_operation operation, enum acl_resource type, struct bytes name);

@@ -334,6 +334,14 @@ TEST(share_owners_cannot_be_set_or_removed_and_go_with_the_last_setting)
     trio_free(&t);
 }
 
+static bool reads_without_acls(const struct config *config, struct bytes text)
+{
+    struct caller owner;
+
+    owner_of(config, text, &owner);
+    return caller_allowed(&owner, NULL, ACL_READ, ACL_TOPIC, JOBS);
+}
+
 TEST(owner_texts_keep_the_principal_and_give_no_rights_if_they_are_malformed)
 {
     static const char *const secured[] = {SECURED};
@@ -348,10 +356,10 @@ TEST(owner_texts_keep_the_principal_and_give_no_rights_if_they_are_malformed)
     owner_of(config, owner_text(arena, &odd), &read);
     CHECK_BYTES_EQ(read.principal, odd.principal);
     CHECK(strcmp(read.peer.host, "::1") == 0 && read.checks == CALLER_DENIED_BY_DEFAULT);
-    CHECK(owner_allowed(config, NULL, owner_text(arena, ADMIN), ACL_READ, ACL_TOPIC, JOBS));
-    CHECK(owner_allowed(config, NULL, owner_text(arena, &CALLER_NODE), ACL_READ, ACL_TOPIC, JOBS));
+    CHECK(reads_without_acls(config, owner_text(arena, ADMIN)));
+    CHECK(reads_without_acls(config, owner_text(arena, &CALLER_NODE)));
     for (size_t i = 0; i < COUNT_OF(malformed); i++) {
-        CHECK(!owner_allowed(config, NULL, bytes_of(malformed[i]), ACL_READ, ACL_TOPIC, JOBS));
+        CHECK(!reads_without_acls(config, bytes_of(malformed[i])));
     }
     config_free(config);
 }

@@ -152,6 +152,16 @@ static void report_fault(struct findings *f, const struct cluster_nodes *n, int3
                          .advice = bytes_of(fault->advice)});
 }
 
+static bool has_name(struct string_array names, const char *name)
+{
+    for (int32_t i = 0; i < names.len; i++) {
+        if (bytes_equal(names.at[i], bytes_of(name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void report_queue_stop(struct findings *f, int32_t node,
                               const struct describe_log_dirs_response_result *dir,
                               const struct queue_stop_info *stop)
@@ -163,12 +173,8 @@ static void report_queue_stop(struct findings *f, int32_t node,
         const struct describe_log_dirs_response_topic *t = &dir->topics.at[i];
 
         for (int32_t k = 0; k < t->partitions.len; k++) {
-            struct string_array names = t->partitions.at[k].weir_queue_stops;
-
-            for (int32_t n = 0; n < names.len; n++) {
-                if (bytes_equal(names.at[n], bytes_of(stop->name))) {
-                    health_problem_add(arena, &found, t->name, t->partitions.at[k].partition_index);
-                }
+            if (has_name(t->partitions.at[k].weir_queue_stops, stop->name)) {
+                health_problem_add(arena, &found, t->name, t->partitions.at[k].partition_index);
             }
         }
     }

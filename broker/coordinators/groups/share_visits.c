@@ -1,4 +1,7 @@
-/* broker/coordinators/groups/share_visits.c: remembers which partitions and leaders a share group had when it was last visited. */
+/* broker/coordinators/groups/share_visits.c: remembers which partitions and leaders a share group had when it was last visited.
+ *
+ * Nothing of it is stored, so a new coordinator visits every group that has partitions.
+ */
 #include "broker/coordinators/groups/share_internal.h"
 #include "broker/image/leaders.h"
 

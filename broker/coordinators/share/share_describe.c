@@ -1,4 +1,7 @@
-/* broker/coordinators/share/share_describe.c: up to three jobs in a row: describe, start the added partitions, describe again. */
+/* broker/coordinators/share/share_describe.c: up to three jobs in a row: describe, start the added partitions, describe again.
+ *
+ * The second and third are needed only once after partitions were added.
+ */
 #include "broker/coordinators/share/share_describe.h"
 
 #include "schema/read_share_group_state_summary.h"

@@ -1,4 +1,7 @@
-/* broker/coordinators/share/share_upkeep.c: a few visits at a time. A change of leader causes no event here, so a timer looks. */
+/* broker/coordinators/share/share_upkeep.c: a few visits at a time. A change of leader causes no event here, so a timer looks.
+ *
+ * A look costs a step per partition of the coordinator's share groups, and sends nothing unless one has changed.
+ */
 #include "broker/coordinators/share/share_upkeep.h"
 
 #include "base/mem.h"
