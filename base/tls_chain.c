@@ -10,17 +10,30 @@
 
 enum { CHAIN_LENGTH_MAX = 10 }; /* Java accepts no more */
 
-enum validity { EXPIRED, NOT_YET_VALID, VALID };
+enum validity { TOO_WEAK, EXPIRED, NOT_YET_VALID, VALID };
 
 struct chain {
+    SSL_CTX *ctx; /* has no chain yet */
     const struct tls_store *store;
     int64_t now_ms;
     X509 *at[CHAIN_LENGTH_MAX]; /* borrowed from the store */
     int len;
 };
 
-static enum validity validity_of(const struct chain *c, const X509 *x)
+/* OpenSSL refuses to send a key or a signature that is below its security level, such as SHA-1. */
+static bool is_too_weak(const struct chain *c, X509 *x)
 {
+    bool is_refused = SSL_CTX_add1_chain_cert(c->ctx, x) != 1;
+
+    (void)SSL_CTX_clear_chain_certs(c->ctx);
+    return is_refused;
+}
+
+static enum validity validity_of(const struct chain *c, X509 *x)
+{
+    if (is_too_weak(c, x)) {
+        return TOO_WEAK;
+    }
     return tls_time_ms(X509_get0_notAfter(x)) < c->now_ms    ? EXPIRED
            : tls_time_ms(X509_get0_notBefore(x)) > c->now_ms ? NOT_YET_VALID
                                                              : VALID;
@@ -65,16 +78,18 @@ static X509 *next_issuer(const struct chain *c, X509 *x)
     return best;
 }
 
+/* A weak certificate fails the start only if the first path needs it. No peer needs a root. */
 static void add_issuers(struct chain *c)
 {
     X509 *x;
 
-    while (c->len < CHAIN_LENGTH_MAX && (x = next_issuer(c, c->at[c->len - 1])) != NULL) {
+    while (c->len < CHAIN_LENGTH_MAX && (x = next_issuer(c, c->at[c->len - 1])) != NULL &&
+           !(is_root(x) && is_too_weak(c, x))) {
         c->at[c->len++] = x;
     }
     for (int i = 0; i < c->len; i++) {
         while (c->len < CHAIN_LENGTH_MAX && (x = next_issuer(c, c->at[i])) != NULL &&
-               validity_of(c, x) != EXPIRED) {
+               validity_of(c, x) > EXPIRED) {
             c->at[c->len++] = x;
         }
     }
@@ -82,7 +97,7 @@ static void add_issuers(struct chain *c)
 
 enum err tls_chain_use(SSL_CTX *ctx, const struct tls_store *store, int64_t now_ms)
 {
-    struct chain c = {.store = store, .now_ms = now_ms, .len = 1};
+    struct chain c = {.ctx = ctx, .store = store, .now_ms = now_ms, .len = 1};
 
     if (store->key == NULL) {
         return fail(ERR_USAGE, "the key store has no private key");

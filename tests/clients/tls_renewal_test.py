@@ -85,6 +85,25 @@ def the_chain_has_valid_issuers_and_cross_certificates(folder):
         assert len(chain) == 5 and all(c.not_valid_after > in_days(0) for c in chain), chain
 
 
+def weak_certificates_are_left_out_unless_the_chain_needs_them(folder):
+    root, old = Authority(folder, "root"), Authority(folder, "old")
+    middle = Authority(folder, "middle", root)
+    server, short = middle.issue("server"), str(folder / "short")
+    openssl("req", "-x509", "-newkey", "rsa:768", "-nodes", "-subj", "/CN=short", "-keyout", short + ".key", "-out", short + ".crt")
+
+    def signed(holder, issuer, digest):
+        openssl("req", "-x509", "-key", holder.key, "-subj", "/" + parsed(holder)[0].subject.rfc4514_string(), digest,
+                "-CA", issuer + ".crt", "-CAkey", issuer + ".key", "-out", str(folder / "signed"))
+        return read(str(folder / "signed"))
+
+    own, weak_middle = read(server.key) + read(server.certificate), signed(middle, root.base, "-sha1")
+    store = (own + read(middle.certificate) + weak_middle + read(root.certificate) + signed(root, old.base, "-sha1") +
+             signed(root, short, "-sha256") + read(short + ".crt"))
+    with TlsNode({"ssl.keystore.location": write(server.base + ".store", store)}) as node:
+        assert is_served(node.secured, root.context())
+    assert "too weak" in refusal_to_start({"ssl.keystore.location": write(server.base + ".store", own + weak_middle)})
+
+
 def an_obsolete_cipher_is_named(folder):
     server, legacy = Authority(folder).issue("server"), ("-provider", "legacy", "-provider", "default", "-passout", "pass:" + PASSWORD)
     key = server.base + ".old"
@@ -217,9 +236,10 @@ def a_broker_checks_the_certificate_that_it_shows_to_controllers(_):
 
 def main():
     tests = Tests()
-    for case in (the_chain_has_valid_issuers_and_cross_certificates, an_obsolete_cipher_is_named, revoked_clients_are_cut_off,
-                 a_revoked_authority_takes_its_certificates_along, an_unusable_list_stops_the_start,
-                 a_node_keeps_a_certificate_that_the_others_accept, a_broker_checks_the_certificate_that_it_shows_to_controllers):
+    for case in (the_chain_has_valid_issuers_and_cross_certificates, weak_certificates_are_left_out_unless_the_chain_needs_them,
+                 an_obsolete_cipher_is_named, revoked_clients_are_cut_off, a_revoked_authority_takes_its_certificates_along,
+                 an_unusable_list_stops_the_start, a_node_keeps_a_certificate_that_the_others_accept,
+                 a_broker_checks_the_certificate_that_it_shows_to_controllers):
         if x509 is None or not certificates.available():
             tests.skip(case.__name__, "openssl or python3-cryptography is not installed")
         elif len(sys.argv) == 1 or sys.argv[1] in case.__name__:
