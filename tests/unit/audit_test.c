@@ -436,6 +436,38 @@ TEST(audit_bounds_stored_changes_and_leaves_room_for_a_repair)
     trio_free(&t);
 }
 
+static void restart_with_trail(struct trio *t, const char *enable)
+{
+    trio_stop(t, 0);
+    trio_set(t->at[0].config, "weir.audit.enable", enable);
+    trio_up(t, 0);
+}
+
+TEST(audit_refuses_administrators_at_the_last_limit_until_the_trail_is_off)
+{
+    struct trio t = {.count = 1, .arena = arena};
+
+    start_without_topic(&t); /* without ACLs, every user has Alter on the cluster */
+    CHECK_EQ(create(&t, BYTES("orders"), false), KAFKA_NONE);
+    (void)fill(&t, &alice, 40);
+    CHECK_EQ(fill(&t, &alice, 1) >> 20, AUDIT_STORED_BYTES_FOR_ADMINS >> 20);
+    int32_t count = stored_count(&t);
+    CHECK_EQ(change_padded(&t, &alice, 0, 1), KAFKA_POLICY_VIOLATION);
+    CHECK_EQ(create(&t, BYTES("refused"), false), KAFKA_POLICY_VIOLATION);
+    CHECK_EQ(delete_topic(&t), KAFKA_POLICY_VIOLATION);
+    CHECK(image_topic_by_name(trio_image(&t, 0), BYTES("refused")) == NULL);
+
+    restart_with_trail(&t, "false");
+    CHECK_EQ(delete_topic(&t), KAFKA_NONE);
+    CHECK_EQ(stored_count(&t), count);
+    restart_with_trail(&t, "true");
+    wait_s(&t, 5);
+    CHECK_EQ(stored_count(&t), 0);
+    CHECK_EQ(count_records(&t, 0, "\"change\"", ""), count);
+    CHECK_EQ(change_padded(&t, &alice, 0, 1), KAFKA_NONE);
+    trio_free(&t);
+}
+
 TEST(audit_startup_records_mark_every_gap)
 {
     struct trio t = {.count = 1, .arena = arena};
