@@ -176,6 +176,14 @@ groups:
           summary: "More than 10 logins or TLS handshakes failed in 5 minutes."
           runbook_url: docs/monitoring.md#weirauthenticationfailures
 
+      - alert: WeirLoginsThrottled
+        expr: increase(weir_sasl_logins_throttled_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps delaying or refusing logins after too many failures."
+          runbook_url: docs/monitoring.md#weirloginsthrottled
+
       - alert: WeirCertificateReloadFailed
         expr: increase(weir_tls_reloads_failed_total[1h]) > 0
         labels: {severity: warning}
@@ -197,3 +205,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has lost audit events."
           runbook_url: docs/monitoring.md#weirauditrecordsdropped
+
+      - alert: WeirAuditRecordsWaiting
+        expr: max by (job) (weir_audit_records_stored) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Audit records that cannot be copied to the audit topic: {{ $value }}."
+          runbook_url: docs/monitoring.md#weirauditrecordswaiting

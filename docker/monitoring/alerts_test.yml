@@ -348,6 +348,21 @@ tests:
               summary: "More than 10 logins or TLS handshakes failed in 5 minutes."
               runbook_url: docs/monitoring.md#weirauthenticationfailures
 
+  # One burst is quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_sasl_logins_throttled_total{job="a", instance="n1"}', values: 0x9 3+3x20}
+      - {series: 'weir_sasl_logins_throttled_total{job="b", instance="n2"}', values: 0x9 500x20}
+    alert_rule_test:
+      - {alertname: WeirLoginsThrottled, eval_time: 19m, exp_alerts: []}
+      - alertname: WeirLoginsThrottled
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, instance: n1}
+            exp_annotations:
+              summary: "n1 keeps delaying or refusing logins after too many failures."
+              runbook_url: docs/monitoring.md#weirloginsthrottled
+
   # Old failures are quiet.
   - interval: 1m
     input_series:
@@ -392,3 +407,19 @@ tests:
             exp_annotations:
               summary: "n1 has lost audit events."
               runbook_url: docs/monitoring.md#weirauditrecordsdropped
+
+  # Every node reports the same records. Those that are copied soon are quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_audit_records_stored{job="a", instance="n1"}', values: 0x9 7x20}
+      - {series: 'weir_audit_records_stored{job="a", instance="n2"}', values: 0x9 7x20}
+      - {series: 'weir_audit_records_stored{job="b", instance="n3"}', values: 0x9 40x2 0x18}
+    alert_rule_test:
+      - {alertname: WeirAuditRecordsWaiting, eval_time: 14m, exp_alerts: []}
+      - alertname: WeirAuditRecordsWaiting
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a}
+            exp_annotations:
+              summary: "Audit records that cannot be copied to the audit topic: 7."
+              runbook_url: docs/monitoring.md#weirauditrecordswaiting
