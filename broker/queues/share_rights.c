@@ -15,7 +15,7 @@
 
 enum { POLLING_US = 10 * US_PER_S }; /* a worker that has fetched within this time is running */
 
-#define HOW_TO_OWN "change any setting of the group, or set one to the value that it has"
+#define HOW_TO_OWN "review the group's settings, and set one of them again"
 
 static bool may(const struct share_partition *sp, struct bytes owner, enum acl_operation operation,
                 enum acl_resource type, struct bytes name)

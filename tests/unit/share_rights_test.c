@@ -285,7 +285,7 @@ TEST(share_groups_without_an_owner_work_unless_expiry_would_reveal_records)
     restart(&t);
     stage_produce(&t, (struct stage_batch){0});
     expect(&t, 3, 0, NULL);
-    CHECK(strstr(status(&t).status.advice, "To become the owner, change") != NULL);
+    CHECK(strstr(status(&t).status.advice, "To become the owner, review") != NULL);
     CHECK_EQ(set_as(&t, ADMIN, TARGET), KAFKA_NONE);
     CHECK_EQ(status(&t).status.advice[0], 0);
     trio_free(&t);
