@@ -1,4 +1,7 @@
-/* broker/queues/lanes_check.c: the invariants of a partition's lane index and of its readers. It reads summaries only. */
+/* broker/queues/lanes_check.c: the invariants of a partition's lane index and of its readers.
+ *
+ * It reads only summaries, so its cost grows with the blocks and not with the records.
+ */
 #include "broker/queues/lanes_internal.h"
 
 static const char *check_block(const struct lane_block *b, int64_t after)

@@ -40,7 +40,7 @@ static size_t released_count(const struct schedule *s)
     return s->released.len / sizeof(int64_t) - s->taken;
 }
 
-void schedule_init(struct schedule *s, struct env *env, const char *dir)
+void schedule_init(struct schedule *s, struct env *env, const char *dir, uint32_t memory_slots)
 {
     struct buf *buffers[] = {&s->incoming,      &s->pages,          &s->released,
                              &s->step.incoming, &s->step.new_pages, &s->step.released};
@@ -49,7 +49,7 @@ void schedule_init(struct schedule *s, struct env *env, const char *dir)
     for (size_t i = 0; i < COUNT_OF(buffers); i++) {
         buf_init(buffers[i], BUFFER_BYTES_MAX);
     }
-    schedule_file_init(&s->step.file, env, dir);
+    schedule_file_init(&s->step.file, env, dir, memory_slots);
 }
 
 void schedule_deinit(struct schedule *s)
@@ -62,6 +62,18 @@ void schedule_deinit(struct schedule *s)
     buf_deinit(&s->step.released);
     schedule_holds_deinit(&s->step.holds);
     schedule_file_deinit(&s->step.file);
+}
+
+size_t schedule_memory(const struct schedule *s)
+{
+    return s->pages.len + schedule_holds_memory(&s->step.holds) +
+           schedule_file_memory(&s->step.file);
+}
+
+static void release_memory(struct buf *b)
+{
+    buf_deinit(b);
+    buf_init(b, BUFFER_BYTES_MAX);
 }
 
 /* ---- adding and taking ---- */
@@ -115,6 +127,10 @@ void schedule_take(struct schedule *s, int64_t count)
     ASSERT(count >= 0 && (size_t)count <= released_count(s));
     s->taken += (size_t)count;
     s->count -= count;
+    if (released_count(s) == 0) {
+        release_memory(&s->released);
+        s->taken = 0;
+    }
 }
 
 bool schedule_has_work(const struct schedule *s, int64_t now_ms)
@@ -325,9 +341,9 @@ enum err schedule_finish(struct schedule *s)
     if (step->new_pages.len > 0) {
         add_new_pages(s);
     }
-    buf_deinit(&step->incoming);
-    buf_reset(&step->new_pages);
-    buf_reset(&step->released);
+    release_memory(&step->incoming);
+    release_memory(&step->new_pages);
+    release_memory(&step->released);
     return OK;
 }
 

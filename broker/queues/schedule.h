@@ -5,7 +5,8 @@
  *
  *     schedule_plan()  ->  schedule_work() on a helper thread  ->  schedule_finish()
  *
- * Meanwhile the owner may call every other function except schedule_plan() and schedule_deinit(). Times are on the wall clock.
+ * Meanwhile the owner may call every other function except schedule_plan(), schedule_memory() and schedule_deinit().
+ * Times are on the wall clock.
  */
 #pragma once
 
@@ -57,9 +58,11 @@ struct schedule {
     struct schedule_step step;
 };
 
-/* Its file is created in `dir` if one is needed. */
-void schedule_init(struct schedule *s, struct env *env, const char *dir);
+/* `dir` and `memory_slots` are for schedule_file_init(). */
+void schedule_init(struct schedule *s, struct env *env, const char *dir, uint32_t memory_slots);
 void schedule_deinit(struct schedule *s);
+/* The bytes that grow with the number of records. Not during a step. */
+size_t schedule_memory(const struct schedule *s);
 
 /* ERR_NOMEM. */
 enum err schedule_add(struct schedule *s, struct schedule_entry entry);

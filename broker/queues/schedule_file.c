@@ -1,4 +1,7 @@
-/* broker/queues/schedule_file.c: pages are written as they are in memory, because only this process reads them. */
+/* broker/queues/schedule_file.c: a list of free slots over an array and a file.
+ *
+ * Pages are written as they are in memory, because only this process reads them. The checksum covers the slot's number too.
+ */
 #include "broker/queues/schedule_file.h"
 
 #include "base/crc32c.h"
@@ -10,9 +13,10 @@ enum { PAGE_BYTES = 4096, FREE_SLOTS_BYTES_MAX = 1 << 30 };
 
 static_assert(sizeof(struct schedule_page) == PAGE_BYTES, "a page");
 
-void schedule_file_init(struct schedule_file *f, struct env *env, const char *dir)
+void schedule_file_init(struct schedule_file *f, struct env *env, const char *dir,
+                        uint32_t memory_slots)
 {
-    *f = (struct schedule_file){.env = env, .file = -1};
+    *f = (struct schedule_file){.env = env, .file = -1, .memory_slots = memory_slots};
     (void)snprintf(f->path, sizeof(f->path), "%.900s/schedule-%016" PRIx64 ".tmp", dir,
                    env_random(env));
     buf_init(&f->free_slots, FREE_SLOTS_BYTES_MAX);
@@ -29,10 +33,16 @@ void schedule_file_close(struct schedule_file *f)
 void schedule_file_deinit(struct schedule_file *f)
 {
     schedule_file_close(f);
-    for (size_t i = 0; i < SCHEDULE_MEMORY_PAGES; i++) {
+    for (size_t i = 0; i < MIN(f->slot_count, f->memory_slots); i++) {
         mem_free(f->memory[i]);
     }
+    mem_free(f->memory);
     buf_deinit(&f->free_slots);
+}
+
+size_t schedule_file_memory(const struct schedule_file *f)
+{
+    return (size_t)MIN(f->slot_count, f->memory_slots) * PAGE_BYTES;
 }
 
 static size_t used_bytes(const struct schedule_page *page)
@@ -46,9 +56,9 @@ static uint64_t checksum_of(const struct schedule_page *page, uint32_t slot)
                                        used_bytes(page) - sizeof(page->checksum)});
 }
 
-static uint64_t position_of(uint32_t slot)
+static uint64_t position_of(const struct schedule_file *f, uint32_t slot)
 {
-    return (uint64_t)(slot - SCHEDULE_MEMORY_PAGES) * PAGE_BYTES;
+    return (uint64_t)(slot - f->memory_slots) * PAGE_BYTES;
 }
 
 /* The list has room for every slot, so that freeing cannot fail. */
@@ -60,8 +70,9 @@ static enum err take_slot(struct schedule_file *f, uint32_t *slot)
         return OK;
     }
     TRY(buf_reserve(&f->free_slots, ((size_t)f->slot_count + 1) * sizeof(*slot)));
-    if (f->slot_count < SCHEDULE_MEMORY_PAGES &&
-        (f->memory[f->slot_count] = mem_alloc(PAGE_BYTES)) == NULL) {
+    f->memory = f->memory != NULL ? f->memory : mem_zalloc(f->memory_slots, sizeof(void *));
+    if (f->memory == NULL || (f->slot_count < f->memory_slots &&
+                              (f->memory[f->slot_count] = mem_alloc(PAGE_BYTES)) == NULL)) {
         return fail(ERR_NOMEM, "out of memory for the schedule of a share group");
     }
     *slot = f->slot_count++;
@@ -79,7 +90,7 @@ enum err schedule_file_add(struct schedule_file *f, struct schedule_page *page, 
 {
     ASSERT(page->count > 0 && page->count <= SCHEDULE_PAGE_ENTRIES);
     TRY(take_slot(f, slot));
-    if (*slot < SCHEDULE_MEMORY_PAGES) {
+    if (*slot < f->memory_slots) {
         memcpy(f->memory[*slot], page, used_bytes(page));
         return OK;
     }
@@ -93,7 +104,8 @@ enum err schedule_file_add(struct schedule_file *f, struct schedule_page *page, 
     }
     memset((uint8_t *)page + used_bytes(page), 0, PAGE_BYTES - used_bytes(page));
     page->checksum = checksum_of(page, *slot);
-    return env_write(f->env, f->file, &(struct env_slice){page, PAGE_BYTES}, 1, position_of(*slot));
+    return env_write(f->env, f->file, &(struct env_slice){page, PAGE_BYTES}, 1,
+                     position_of(f, *slot));
 }
 
 enum err schedule_file_read(struct schedule_file *f, uint32_t slot, struct schedule_page *out)
@@ -101,11 +113,11 @@ enum err schedule_file_read(struct schedule_file *f, uint32_t slot, struct sched
     size_t got = 0;
 
     ASSERT(slot < f->slot_count);
-    if (slot < SCHEDULE_MEMORY_PAGES) {
+    if (slot < f->memory_slots) {
         memcpy(out, f->memory[slot], used_bytes(f->memory[slot]));
         return OK;
     }
-    TRY(env_read(f->env, f->file, out, PAGE_BYTES, position_of(slot), &got));
+    TRY(env_read(f->env, f->file, out, PAGE_BYTES, position_of(f, slot), &got));
     if (got < PAGE_BYTES || out->count == 0 || out->count > SCHEDULE_PAGE_ENTRIES ||
         out->checksum != checksum_of(out, slot)) {
         return fail(ERR_CORRUPT, "a page of the temporary file %s is corrupt", f->path);

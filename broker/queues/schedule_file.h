@@ -1,13 +1,13 @@
 /* broker/queues/schedule_file.h: numbered pages of schedule entries, in memory and in a temporary file.
  *
- * The first SCHEDULE_MEMORY_PAGES slots are in memory, so a small schedule has no file. The file has no name: it goes with its
+ * The first slots are in memory, so a small schedule has no file. The file has no name: it goes with its
  * descriptor or the process, and nothing is ever recovered from it. One owner at a time. Functions marked B block.
  */
 #pragma once
 
 #include "base/env.h"
 
-enum { SCHEDULE_PAGE_ENTRIES = 170, SCHEDULE_MEMORY_PAGES = 64 };
+enum { SCHEDULE_PAGE_ENTRIES = 170 };
 
 struct schedule_entry {
     uint64_t key_hash; /* 0: the record has no key */
@@ -24,16 +24,20 @@ struct schedule_file {
     struct env *env;
     char path[ENV_PATH_BYTES]; /* under which the file is created */
     int file;                  /* -1: none yet */
-    uint32_t slot_count;
+    uint32_t slot_count, memory_slots;
     struct buf free_slots; /* uint32_t */
-    struct schedule_page *memory[SCHEDULE_MEMORY_PAGES];
+    struct schedule_page **memory;
 };
 
-/* The file will be created in `dir`. */
-void schedule_file_init(struct schedule_file *f, struct env *env, const char *dir);
+/* The file will be created in `dir`, once more than `memory_slots` pages (at least 1) are needed. */
+void schedule_file_init(struct schedule_file *f, struct env *env, const char *dir,
+                        uint32_t memory_slots);
 void schedule_file_deinit(struct schedule_file *f);
 /* The first part of that, which takes a while for a large file. */
 void schedule_file_close(struct schedule_file *f);
+
+/* The bytes of the pages in memory. */
+size_t schedule_file_memory(const struct schedule_file *f);
 
 /* B. Stores the page in a free slot. ERR_NOMEM, ERR_NOSPACE, ERR_IO, ERR_LIMIT. */
 enum err schedule_file_add(struct schedule_file *f, struct schedule_page *page, uint32_t *slot);

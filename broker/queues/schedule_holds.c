@@ -12,7 +12,7 @@
 
 #include <stdlib.h>
 
-enum { FENCES_BYTES_MAX = 1 << 30, FILTER_BYTES = 76, FILTER_BITS = 8 * FILTER_BYTES };
+enum { FENCES_BYTES_MAX = 1 << 30, FILTER_BYTES = 44, FILTER_BITS = 8 * FILTER_BYTES };
 
 struct fence {
     uint64_t key_hash; /* of the page's first entry */
@@ -48,6 +48,16 @@ void schedule_holds_deinit(struct schedule_holds *h)
         buf_deinit(&h->runs[i].fences);
     }
     h->run_count = 0;
+}
+
+size_t schedule_holds_memory(const struct schedule_holds *h)
+{
+    size_t bytes = 0;
+
+    for (int i = 0; i < h->run_count; i++) {
+        bytes += h->runs[i].fences.len;
+    }
+    return bytes;
 }
 
 /* ---- writing a run ---- */

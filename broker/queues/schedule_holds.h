@@ -1,8 +1,8 @@
 /* broker/queues/schedule_holds.h: until when do earlier delayed records hold a key back?
  *
  * The delayed records are kept in a schedule_file, as a few runs that are sorted by key and offset. Adding never looks a key up,
- * and reads and writes sequentially. A question reads at most one page per run. About half a byte per record stays in memory.
- * A zeroed struct is empty. One owner at a time; all but deinit block. After an error it can only be freed.
+ * and reads and writes sequentially. A question reads at most one page per run. About a third of a byte per record stays in memory.
+ * A zeroed struct is empty. One owner at a time; adding and finding block. After an error it can only be freed.
  */
 #pragma once
 
@@ -21,6 +21,8 @@ struct schedule_holds {
 };
 
 void schedule_holds_deinit(struct schedule_holds *h);
+/* In bytes. */
+size_t schedule_holds_memory(const struct schedule_holds *h);
 
 /* Adds those of the entries that have a key and are due after `now_ms`, which never goes back. Their offsets are higher than all
  * earlier ones. The errors of schedule_file.h. */

@@ -10,18 +10,14 @@
 #include "broker/partition/traffic.h"
 #include "broker/queues/share_key_scan.h"
 #include "broker/queues/share_keys.h"
-#include "broker/queues/share_leader.h"
 #include "broker/queues/share_schedule.h"
-#include "broker/queues/share_stored.h"
 #include "broker/queues/share_verdict.h"
 
 enum {
     WORK_MAX = 16384, /* of share_reader.work: about half a millisecond */
     PIECE_WORK = 4,
-    POLLING_MS = 10 * 1000,   /* a group that has fetched within this time is being polled */
-    WAITING_MIN = 256,        /* that a group may have when the core is short of memory */
-    POSTPONED_PAGES_MIN = 64, /* likewise */
-    BATCH_RANGES_MAX = 512,   /* a batch with more is not cut down */
+    POLLING_MS = 10 * 1000, /* a group that has fetched within this time is being polled */
+    BATCH_RANGES_MAX = 512, /* a batch with more is not cut down */
 };
 
 struct walk {
@@ -48,121 +44,6 @@ struct walk {
     struct share_range ranges[BATCH_RANGES_MAX]; /* acquired in the reader's batch */
     size_t range_count;
 };
-
-/* ---- bounds ---- */
-
-static bool may_work(const struct share_partition *sp)
-{
-    return share_partition_is_started(sp) && !sp->state.failed &&
-           !share_leader_is_draining(sp->leader) &&
-           share_stored_pending(&sp->state) < SHARE_PENDING_MAX;
-}
-
-static enum share_limit limit_on_new(const struct share_partition *sp)
-{
-    const struct share_state *s = &sp->state;
-    int64_t waiting =
-        s->records[SHARE_RECORD_WAITING] + s->records[SHARE_RECORD_DEAD] + s->keys.blocked;
-
-    /* Delayed spans were made before the group could postpone records, and may stay for weeks. */
-    if (waiting - (s->may_postpone ? s->delayed : 0) >= sp->settings.waiting_max) {
-        return SHARE_LIMIT_WAITING;
-    }
-    return waiting >= WAITING_MIN && share_core_is_full(sp->reader.shared) ? SHARE_LIMIT_MEMORY
-                                                                           : SHARE_LIMIT_NONE;
-}
-
-static bool may_take_new(const struct share_partition *sp)
-{
-    return limit_on_new(sp) == SHARE_LIMIT_NONE;
-}
-
-static int64_t free_locks(const struct share_partition *sp)
-{
-    return sp->settings.locks_max - sp->state.records[SHARE_RECORD_LOCKED];
-}
-
-static bool may_postpone_more(const struct share_partition *sp)
-{
-    return sp->state.postponed.page_count < POSTPONED_PAGES_MIN || !share_verdict_uses_keys(sp) ||
-           !share_core_is_full(sp->reader.shared);
-}
-
-static enum err peek_lanes(struct share_partition *sp, struct lanes_run *run)
-{
-    if (!share_schedule_has_room(sp)) {
-        return ERR_AGAIN;
-    }
-    if (!may_postpone_more(sp)) {
-        return ERR_NOT_FOUND;
-    }
-    enum err e = lanes_peek(sp->lanes, share_partition_end(sp), run);
-
-    if (e == ERR_NOT_FOUND) {
-        sp->next_due_ms = run->next_due_ms;
-    }
-    return e;
-}
-
-/* The next records without a span. Released ones have priority 0, and come first there. */
-static enum err peek(struct share_partition *sp, struct lanes_run *run, bool *is_released)
-{
-    struct lanes_run released;
-
-    *is_released = false;
-    if (!may_take_new(sp)) {
-        return ERR_NOT_FOUND;
-    }
-    enum err scheduled = share_schedule_peek(sp, &released);
-    enum err e = scheduled == OK && lanes_ascend(sp->lanes) ? ERR_NOT_FOUND : peek_lanes(sp, run);
-
-    if (scheduled == OK && (e != OK || run->priority == 0)) {
-        *run = released;
-        *is_released = true;
-        return OK;
-    }
-    return e == ERR_NOT_FOUND ? scheduled : e;
-}
-
-bool share_can_acquire(struct share_partition *sp)
-{
-    struct lanes_run run;
-    bool is_released;
-
-    return may_work(sp) && free_locks(sp) > 0 && sp->reader.read_state != SHARE_READ_PENDING &&
-           (sp->state.records[SHARE_RECORD_AVAILABLE] > 0 ||
-            (sp->state.keys.starved.root != NULL && !sp->scan_is_interrupted) ||
-            share_schedule_can_rebuild(sp) || peek(sp, &run, &is_released) == OK);
-}
-
-enum share_limit share_limit_reached(struct share_partition *sp)
-{
-    if (sp->lanes == NULL) {
-        return SHARE_LIMIT_NONE;
-    }
-    const struct share_state *s = &sp->state;
-    bool has_fresh = lanes_backlog(sp->lanes, share_partition_end(sp)).ready > 0;
-    bool has_new = has_fresh || share_schedule_count(sp).ready > 0;
-    bool is_starved = s->keys.starved.root != NULL;
-    enum lanes_index_state index = MAX(lanes_index_state(sp->lanes), share_schedule_state(sp));
-
-    if (!has_new && !is_starved && s->records[SHARE_RECORD_AVAILABLE] == 0) {
-        return SHARE_LIMIT_NONE;
-    }
-    if (index != LANES_INDEX_READY && (has_new || is_starved)) {
-        return index == LANES_INDEX_FAILED ? SHARE_LIMIT_INDEX_FAILED : SHARE_LIMIT_INDEX_BEHIND;
-    }
-    if (has_new && !may_take_new(sp)) {
-        return limit_on_new(sp);
-    }
-    if (has_fresh && !may_postpone_more(sp)) {
-        return SHARE_LIMIT_MEMORY;
-    }
-    if (share_stored_pending(s) >= SHARE_PENDING_MAX) {
-        return SHARE_LIMIT_UNSAVED;
-    }
-    return free_locks(sp) > 0 ? SHARE_LIMIT_NONE : SHARE_LIMIT_LOCKS;
-}
 
 /* ---- the reply ---- */
 
@@ -388,7 +269,7 @@ static enum err walk_records(struct walk *w, int64_t end)
             apply(w, record.offset, &v);
         }
         /* A large batch must not take the group far past its bounds. */
-        if (!is_plain && w->span == NULL && next < end && !may_take_new(w->sp)) {
+        if (!is_plain && w->span == NULL && next < end && !share_may_take_new(w->sp)) {
             w->is_over = true;
         }
         w->sp->reader.work += share_verdict_work(w->sp, &record);
@@ -500,7 +381,7 @@ static bool collect_due(struct walk *w, const struct share_span *next)
 static enum err step(struct walk *w)
 {
     struct share_span *span = share_state_next(w->state, SHARE_RECORD_AVAILABLE);
-    enum err e = peek(w->sp, &w->run, &w->is_released);
+    enum err e = share_peek(w->sp, &w->run, &w->is_released);
     bool is_unordered = e == OK && w->run.became_due && !w->run.ascends;
 
     if (is_unordered && collect_due(w, span)) {
@@ -546,7 +427,8 @@ static enum err walk(struct walk *w)
     w->rebuilt = w->part != NULL && share_schedule_peek(sp, &w->run) == OK
                      ? OK
                      : share_schedule_rebuild(sp, WORK_MAX * 3 / 4);
-    while (e == OK && !w->is_over && w->room > 0 && sp->reader.work < WORK_MAX && may_work(sp)) {
+    while (e == OK && !w->is_over && w->room > 0 && sp->reader.work < WORK_MAX &&
+           share_may_work(sp)) {
         e = step(w);
     }
     copy_batch(w);
@@ -567,10 +449,10 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
                                 .now_ms = (int64_t)(sp->partition->core->now_us / US_PER_MS)},
                      .needs_verdicts = share_verdict_is_needed(sp),
                      .is_strict = call->record_limit || share_verdict_uses_keys(sp),
-                     .room = MIN(part->records_max, free_locks(sp))};
+                     .room = MIN(part->records_max, share_free_locks(sp))};
 
     sp->fetched_us = sp->partition->core->now_us;
-    if (w.room <= 0 || !may_work(sp)) {
+    if (w.room <= 0 || !share_may_work(sp)) {
         return;
     }
     enum err e = walk(&w);
@@ -620,7 +502,7 @@ void share_sweep(struct share_partition *sp)
 {
     struct walk w = {.sp = sp, .needs_verdicts = true, .room = 1};
 
-    if (!may_work(sp)) {
+    if (!share_may_work(sp)) {
         if (sp->lanes != NULL) {
             share_partition_plan_sweep(sp);
         }

@@ -1,6 +1,7 @@
 /* broker/queues/share_schedule.c: feeds a schedule from the log, and runs its steps on a helper thread.
  *
- * After a failed step the records that are already released can still be taken. A new schedule is built after RETRY_US.
+ * After a failed step the records that are already released can still be taken. A new schedule is built after RETRY_US. It
+ * keeps more in memory, so that a queue of moderate size can be drained on a full disk.
  */
 #include "broker/queues/share_schedule.h"
 
@@ -14,7 +15,9 @@
 enum {
     RETRY_US = US_PER_S,
     WARN_US = 60 * US_PER_S,
-    CLOCK_BACK_MS_MAX = 1000, /* beyond it the schedule would release too early */
+    MEMORY_PAGES = 16,
+    MEMORY_PAGES_AFTER_FAILURE = 768, /* about 60,000 records */
+    CLOCK_BACK_MS_MAX = 1000,         /* beyond it the schedule would release too early */
 };
 
 struct share_schedule {
@@ -24,7 +27,8 @@ struct share_schedule {
     int64_t
         read_from; /* the postponed records from here on are not in it yet; INT64_MAX: all are */
     bool uses_keys, is_running;
-    uint64_t retry_us; /* not 0: a step has failed */
+    size_t counted_bytes; /* in the memory of the core's groups */
+    uint64_t retry_us;    /* not 0: a step has failed */
 };
 
 static bool is_built(const struct share_schedule *x)
@@ -38,6 +42,12 @@ static void schedule_free(struct share_schedule *x)
 {
     schedule_deinit(&x->schedule);
     mem_free(x);
+}
+
+static void count_memory(struct share_schedule *x, size_t bytes)
+{
+    *x->group->state.memory += bytes - x->counted_bytes;
+    x->counted_bytes = bytes;
 }
 
 static void failed(struct share_schedule *x, enum err e)
@@ -72,6 +82,7 @@ static void step_done(struct plog_task *t, enum err e)
         return;
     }
     e = e == OK ? schedule_finish(&x->schedule) : e;
+    count_memory(x, schedule_memory(&x->schedule));
     if (e != OK) {
         failed(x, e);
     }
@@ -118,7 +129,8 @@ static void create(struct share_partition *sp, int64_t read_from)
         x->read_from = read_from;
         x->uses_keys = share_verdict_uses_keys(sp);
         /* Not in the log's directory, which does not exist until the log is first flushed. */
-        schedule_init(&x->schedule, c->env, c->node->data_dir);
+        schedule_init(&x->schedule, c->env, c->node->data_dir,
+                      sp->schedule_warned_us == 0 ? MEMORY_PAGES : MEMORY_PAGES_AFTER_FAILURE);
     }
     sp->schedule = x;
 }
@@ -140,6 +152,7 @@ void share_schedule_close(struct share_partition *sp)
     if (x == NULL) {
         return;
     }
+    count_memory(x, 0);
     x->group = NULL;
     if (x->is_running) {
         return;

@@ -265,7 +265,7 @@ TEST(share_key_order_lets_other_keys_pass_any_number_of_scheduled_jobs)
     finish(q, 20000);
 }
 
-TEST(share_schedules_are_built_again_after_their_file_has_failed)
+TEST(share_schedules_are_built_again_in_memory_when_their_file_fails)
 {
     static const struct sim_disk_fault faults[] = {
         {.op = SIM_DISK_OPEN, .err = ERR_LIMIT},
@@ -286,17 +286,42 @@ TEST(share_schedules_are_built_again_after_their_file_has_failed)
             add(q, k % 20000, k < 20000 ? 20000 : 0);
         }
         send_jobs(q);
-        stage_run_ms(&q->t, 3500);
         for (int tries = 0; limit(q) != SHARE_LIMIT_INDEX_FAILED; tries++) {
-            CHECK(tries < 20);
+            CHECK(tries < 100);
             stage_run_ms(&q->t, 70);
         }
         CHECK_EQ(stage_describe(&q->t).lag, -1);
-        sim_disk_faults_clear(disk);
         stage_run_ms(&q->t, 3000);
         CHECK_EQ(stage_describe(&q->t).lag, 4000);
         finish(q, 20000);
     }
+}
+
+static void set_other_memory(struct queue *q, int64_t change)
+{
+    struct partition *p = enter(q);
+
+    p->core->share_core->memory += (size_t)change;
+    trio_leave(p->core);
+}
+
+TEST(share_groups_postpone_no_more_jobs_when_memory_is_short)
+{
+    enum { GAP = OFFSET_PAGE_OFFSETS, PAGES = 70, OTHER_BYTES = 1 << 30 };
+    struct queue *q = queue_start(arena, 1, true, NULL);
+    struct bytes delayed = stage_build(
+        &q->t, (struct stage_batch){.count = GAP, .headers = PAIRS("weir-delay-ms", "900000")});
+
+    set_other_memory(q, OTHER_BYTES);
+    for (int i = 0; i < PAGES; i++) {
+        CHECK_EQ(stage_send(&q->t, delayed).error_code, KAFKA_NONE);
+    }
+    stage_produce(&q->t, (struct stage_batch){0});
+    CHECK_EQ(stage_fetch(&q->t, "a", 1, 3000)->count, 0);
+    CHECK_EQ(limit(q), SHARE_LIMIT_MEMORY);
+    set_other_memory(q, -OTHER_BYTES);
+    CHECK_ACQUIRED(stage_fetch(&q->t, "a", 1, 3000), (int64_t)PAGES * GAP);
+    trio_free(&q->t);
 }
 
 TEST(share_jobs_are_not_held_by_a_scheduled_job_that_was_deleted)
@@ -377,6 +402,37 @@ TEST(share_jobs_keep_their_order_through_changes_of_order_and_restarts)
         }
         finish(q, 15000);
     }
+}
+
+TEST(share_scheduled_jobs_are_not_early_after_the_clock_was_set_back)
+{
+    struct queue *q = queue_start(arena, 1, true, NULL);
+
+    add(q, 0, 10000);
+    add(q, 0, 0);
+    send_jobs(q);
+    stage_run_ms(&q->t, 12000);
+    sim_node_wall_jump(q->t.at[0].machine, -10000);
+    CHECK_EQ(drain(q), 0);
+    CHECK_EQ(stage_describe(&q->t).depth.scheduled, 1);
+    finish(q, 10000);
+}
+
+/* As if the search for a key's next record had passed over it. */
+TEST(share_postponed_jobs_that_no_key_has_are_found_by_the_schedule)
+{
+    struct queue *q = queue_start(arena, 1, true, NULL);
+
+    add(q, 0, 0);
+    send_jobs(q);
+    CHECK_EQ(drain(q), 1);
+
+    struct partition *p = enter(q);
+
+    CHECK(offset_set_add(&share_leader_find(share_leader_active(p), GROUP)->state.postponed, 0));
+    trio_leave(p->core);
+    q->jobs[0].is_done = false;
+    finish(q, 0);
 }
 
 TEST(share_groups_store_nothing_new_below_feature_level_2)

@@ -2,7 +2,7 @@
 """tools/bench/queues.py: the broker's CPU time per message of a work queue, next to Apache Kafka if that is asked for.
 
     tools/dev bench queues [--kafka] [--pairs N] [--scale FACTOR]
-    tools/dev bench queues --scheduled JOBS... [--order none|key] [--when late|restart|on-time]
+    tools/dev bench queues --scheduled JOBS... [--order none|key] [--when late|restart|on-time] [--keys N]
 
 Workers send a backlog of 1,000-byte messages to one partition, each waiting for its confirmation. Then they take the backlog as
 members of a share group, with one ShareFetch and one ShareAcknowledge per round. "16 x 1" is 16 connections with one message per
@@ -22,6 +22,7 @@ import argparse
 import itertools
 import pathlib
 import statistics
+import sys
 import time
 
 from servers import WEIR, Kafka, Server, Weir, load, memory_mib, run
@@ -30,7 +31,6 @@ WORKLOADS = ((16, 1, 20_000), (4, 100, 200_000))  # workers, messages per round,
 RUNS = 3
 ORDERS, WHENS = ("none", "key"), ("late", "restart", "on-time")
 ON_TIME_JOBS, ON_TIME_RATE = 30_000, 2_000
-SEND_RATE_MIN = 200_000  # jobs per second; no job is due before all are sent at this rate
 
 
 def measure(server: Server, workers: int, batch: int, backlog: int) -> None:
@@ -55,14 +55,16 @@ def cpu_us(server: Weir) -> float:
     return sum(int(path.read_text(encoding="ascii").split()[0]) for path in threads) / 1000
 
 
-def measure_scheduled(jobs: int, order: str, when: str) -> None:
+def measure_scheduled(jobs: int, order: str, when: str, options: argparse.Namespace) -> None:
     with Weir(f"weir.memory.limit.bytes={64 << 20}") as server:
         run(WEIR, "share", "create", "jobs", "jobs", "--order", order, "-b", server.at)
-        delay_ms = 2000 + jobs * 1000 // SEND_RATE_MIN
+        delay_ms = 2000 + jobs * 1000 // options.send_rate
         spread_ms = jobs * 1000 // ON_TIME_RATE if when == "on-time" else 3000
         start_at = time.monotonic() + (delay_ms + (0 if when == "on-time" else spread_ms + 100)) / 1000
         before_us = cpu_us(server)
-        load("weir_queue_load", server, "schedule", "jobs", 4, 250, jobs, delay_ms, spread_ms, jobs)
+        load("weir_queue_load", server, "schedule", "jobs", 4, 250, jobs, delay_ms, spread_ms, options.keys or jobs)
+        if time.monotonic() > start_at:
+            sys.exit("jobs became due before all were sent: use a lower --send-rate")
         time.sleep(max(start_at - time.monotonic(), 0))
         send_us, before_us = (cpu_us(server) - before_us) / jobs, cpu_us(server)
         peak_mib = memory_mib(server.pid(), "VmHWM")
@@ -85,10 +87,12 @@ def main() -> None:
     parser.add_argument("--scheduled", type=int, nargs="+", metavar="JOBS", help="measure queues with so many scheduled jobs instead")
     parser.add_argument("--order", choices=ORDERS, nargs="+", default=ORDERS, help="of the scheduled jobs (default: both)")
     parser.add_argument("--when", choices=WHENS, nargs="+", default=WHENS, help="the scheduled jobs are taken (default: all)")
+    parser.add_argument("--keys", type=int, default=0, help="number of keys of the scheduled jobs (default: one for each)")
+    parser.add_argument("--send-rate", type=int, default=200_000, help="no job is due before all are sent at so many per second")
     options = parser.parse_args()
     if options.scheduled:
         for order, when, jobs in itertools.product(options.order, options.when, options.scheduled * options.pairs):
-            measure_scheduled(jobs, order, when)
+            measure_scheduled(jobs, order, when, options)
         return
     kinds: tuple[type[Server], ...] = (Weir, Kafka) if options.kafka else (Weir,)
     for kind in kinds * options.pairs:

@@ -1,0 +1,125 @@
+/* broker/queues/share_bounds.c: the limits of a group, and the sources of its new records.
+ *
+ * share_limit_reached() tests what the other functions test, so a new limit belongs in both.
+ */
+#include "broker/queues/share_bounds.h"
+
+#include "broker/queues/share_leader.h"
+#include "broker/queues/share_schedule.h"
+#include "broker/queues/share_stored.h"
+
+/* What a group may have when the core is short of memory. */
+enum { WAITING_MIN = 256, POSTPONED_PAGES_MIN = 64 };
+
+bool share_may_work(const struct share_partition *sp)
+{
+    return share_partition_is_started(sp) && !sp->state.failed &&
+           !share_leader_is_draining(sp->leader) &&
+           share_stored_pending(&sp->state) < SHARE_PENDING_MAX;
+}
+
+static enum share_limit limit_on_new(const struct share_partition *sp)
+{
+    const struct share_state *s = &sp->state;
+    int64_t waiting =
+        s->records[SHARE_RECORD_WAITING] + s->records[SHARE_RECORD_DEAD] + s->keys.blocked;
+
+    /* Delayed spans were made before the group could postpone records, and may stay for weeks. */
+    if (waiting - (s->may_postpone ? s->delayed : 0) >= sp->settings.waiting_max) {
+        return SHARE_LIMIT_WAITING;
+    }
+    return waiting >= WAITING_MIN && share_core_is_full(sp->reader.shared) ? SHARE_LIMIT_MEMORY
+                                                                           : SHARE_LIMIT_NONE;
+}
+
+bool share_may_take_new(const struct share_partition *sp)
+{
+    return limit_on_new(sp) == SHARE_LIMIT_NONE;
+}
+
+int64_t share_free_locks(const struct share_partition *sp)
+{
+    return sp->settings.locks_max - sp->state.records[SHARE_RECORD_LOCKED];
+}
+
+static bool may_postpone_more(const struct share_partition *sp)
+{
+    return sp->state.postponed.page_count < POSTPONED_PAGES_MIN || !share_verdict_uses_keys(sp) ||
+           !share_core_is_full(sp->reader.shared);
+}
+
+static enum err peek_lanes(struct share_partition *sp, struct lanes_run *run)
+{
+    if (!share_schedule_has_room(sp)) {
+        return ERR_AGAIN;
+    }
+    if (!may_postpone_more(sp)) {
+        return ERR_NOT_FOUND;
+    }
+    enum err e = lanes_peek(sp->lanes, share_partition_end(sp), run);
+
+    if (e == ERR_NOT_FOUND) {
+        sp->next_due_ms = run->next_due_ms;
+    }
+    return e;
+}
+
+enum err share_peek(struct share_partition *sp, struct lanes_run *run, bool *is_released)
+{
+    struct lanes_run released;
+
+    *is_released = false;
+    if (!share_may_take_new(sp)) {
+        return ERR_NOT_FOUND;
+    }
+    enum err scheduled = share_schedule_peek(sp, &released);
+    enum err e = scheduled == OK && lanes_ascend(sp->lanes) ? ERR_NOT_FOUND : peek_lanes(sp, run);
+
+    if (scheduled == OK && (e != OK || run->priority == 0)) {
+        *run = released;
+        *is_released = true;
+        return OK;
+    }
+    return e == ERR_NOT_FOUND ? scheduled : e;
+}
+
+bool share_can_acquire(struct share_partition *sp)
+{
+    struct lanes_run run;
+    bool is_released;
+
+    return share_may_work(sp) && share_free_locks(sp) > 0 &&
+           sp->reader.read_state != SHARE_READ_PENDING &&
+           (sp->state.records[SHARE_RECORD_AVAILABLE] > 0 ||
+            (sp->state.keys.starved.root != NULL && !sp->scan_is_interrupted) ||
+            share_schedule_can_rebuild(sp) || share_peek(sp, &run, &is_released) == OK);
+}
+
+enum share_limit share_limit_reached(struct share_partition *sp)
+{
+    if (sp->lanes == NULL) {
+        return SHARE_LIMIT_NONE;
+    }
+    const struct share_state *s = &sp->state;
+    bool has_fresh = lanes_backlog(sp->lanes, share_partition_end(sp)).ready > 0;
+    bool has_new = has_fresh || share_schedule_count(sp).ready > 0;
+    bool is_starved = s->keys.starved.root != NULL;
+    enum lanes_index_state index = MAX(lanes_index_state(sp->lanes), share_schedule_state(sp));
+
+    if (!has_new && !is_starved && s->records[SHARE_RECORD_AVAILABLE] == 0) {
+        return SHARE_LIMIT_NONE;
+    }
+    if (index != LANES_INDEX_READY && (has_new || is_starved)) {
+        return index == LANES_INDEX_FAILED ? SHARE_LIMIT_INDEX_FAILED : SHARE_LIMIT_INDEX_BEHIND;
+    }
+    if (has_new && !share_may_take_new(sp)) {
+        return limit_on_new(sp);
+    }
+    if (has_fresh && !may_postpone_more(sp)) {
+        return SHARE_LIMIT_MEMORY;
+    }
+    if (share_stored_pending(s) >= SHARE_PENDING_MAX) {
+        return SHARE_LIMIT_UNSAVED;
+    }
+    return share_free_locks(sp) > 0 ? SHARE_LIMIT_NONE : SHARE_LIMIT_LOCKS;
+}
