@@ -147,7 +147,7 @@ static bool is_outsider(const struct share_partition *sp, const struct acl_index
            !reads_from_some_host(sp, index, acl->principal);
 }
 
-/* A principal that may use the group and read its dead letters, but not this topic. Null: the ACLs name none. */
+/* A principal that may use the group and read its dead letters, but not this topic. Null: there is none. */
 static struct bytes find_outsider(const struct share_partition *sp)
 {
     const struct acl_index *index = acl_index_of(sp->partition->core->image);
@@ -156,7 +156,11 @@ static struct bytes find_outsider(const struct share_partition *sp)
         filter_for(ACL_TOPIC, sp->settings.dead_letter_topic, BYTES_NULL),
         filter_for(ACL_TOPIC, sp->partition->topic, BYTES_NULL)};
 
-    if (index == NULL) {
+    /* With allow.everyone.if.no.acl.found, users that no ACL names have rights too. */
+    const struct access_control_entry_record anyone = {.principal = ACL_WILDCARD_PRINCIPAL,
+                                                       .host = BYTES("*")};
+
+    if (index == NULL || is_outsider(sp, index, &anyone)) {
         return ACL_WILDCARD_PRINCIPAL;
     }
     for (size_t i = 0; i < COUNT_OF(filters); i++) {

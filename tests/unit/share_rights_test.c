@@ -291,6 +291,26 @@ TEST(share_groups_without_an_owner_work_unless_expiry_would_reveal_records)
     trio_free(&t);
 }
 
+TEST(share_groups_without_an_owner_do_not_reveal_records_to_users_that_no_acl_names)
+{
+    struct trio t = {.count = 1,
+                     .arena = arena,
+                     .settings = PAIRS(SECURED, "weir.feature.level.max", "1",
+                                       "allow.everyone.if.no.acl.found", "true")};
+
+    stage_start(&t, NULL, PAIRS(COPY));
+    stage_create(&t, LETTERS, PAIRS("errors.deadletterqueue.group.enable", "true"));
+    allow(&t, ACL_READ, JOBS);
+    CHECK_EQ(fetch_as(&t, TEAM, 1)->count, 0);
+    CHECK_EQ(set_as(&t, USER("other"), TARGET), KAFKA_NONE);
+    CHECK_EQ(set_as(&t, USER("other"), SHORT_TTL), KAFKA_NONE);
+    stage_produce(&t, (struct stage_batch){0});
+    expect(&t, 0, 1, "User:* may read its dead letters but not the topic");
+    allow(&t, ACL_READ, LETTERS);
+    expect(&t, 1, 0, NULL);
+    trio_free(&t);
+}
+
 TEST(share_owners_are_checked_once_the_cluster_has_an_authorizer)
 {
     struct trio t = {.count = 1, .arena = arena};
