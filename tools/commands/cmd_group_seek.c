@@ -314,7 +314,8 @@ static int go(struct seek *s)
             "finished; --undo cannot restore those\n",
             cli_err(s->cli));
         (void)fputs(s->plan.purges ? "scheduled jobs are dropped too\n"
-                                   : "jobs that are not due yet stay scheduled\n",
+                                   : "jobs that are not due yet stay scheduled, except with "
+                                     "--order key below feature level 2\n",
                     cli_err(s->cli));
     }
     exit = cli_confirm(s->cli, "Reset the group's offsets");
