@@ -3,13 +3,17 @@
 import base64
 import json
 import random
+import signal
+import subprocess
 
+from ask import Client, accept, patiently
 from cli import (
     DENIED,
     NOT_FOUND,
     PARTLY,
     REFUSED,
     USAGE,
+    WAIT_S,
     Running,
     command,
     rows,
@@ -61,6 +65,18 @@ def write_dead_letters(at, group, *letters):
 def allow_only(at, operations, *resource):
     """Other resources stay open to everyone."""
     weir(at, "acl", "add", "User:ANONYMOUS", "--operation", operations, *resource)
+
+
+def only_subscribe(at, group, topic):
+    """Joins and leaves without a fetch, which needs only Describe on the topic."""
+    def join_and_leave():
+        with Client(at) as client:
+            found = accept(client.call("find_coordinator", 4, coordinator_keys=[group])["coordinators"][0], "coordinator")
+        with Client(f"{found['host']}:{found['port']}") as client:
+            for fields in {"member_epoch": 0, "subscribed_topic_names": [topic]}, {"member_epoch": -1}:
+                accept(client.call("share_group_heartbeat", 1, group_id=group, member_id="visitor", **fields), "heartbeat")
+
+    patiently(join_and_leave)
 
 
 def redrive_writes_only_to_the_topics_of_the_group(at):
@@ -182,6 +198,10 @@ def delete_keeps_the_topics_that_others_may_use(at):
     assert kept(at, "two") == {"both": "group reader uses it"}
     weir(at, "share", "delete", "reader", "--yes", expect=REFUSED)
     assert kept(at, "three") == {"events": "it lacks weir.queue=true"}
+    weir(at, "share", "create", "six", "six")
+    weir(at, "topic", "create", "unread", "-c", "weir.queue=true")
+    only_subscribe(at, "six", "unread")
+    assert kept(at, "six") == {"unread": "the group has only subscribed to it"}
     assert set(kept(at, "four", "--keep-topics")) == {"four", "dlq.four"}
     allow_only(at, "Alter,Create", "--cluster")
     allow_only(at, "Describe,DescribeConfigs", "--topic", "five")
@@ -209,21 +229,32 @@ def attempts_can_be_one_or_unlimited(at):
         assert "feature level" in weir(older.at, "share", "create", "tries", "tries", "--attempts", "1", expect=REFUSED)[1]
 
 
-def an_unreplicated_topic_on_a_cluster_gets_a_warning():
+def an_unreplicated_topic_on_a_cluster_gets_a_warning(cluster):
     def warnings(*arguments):
         return weir(cluster.at, *arguments)[1].count("has one replica")
 
-    with Cluster() as cluster:
-        for member in cluster.members:
-            until(lambda at=member.at: len(rows(at, "cluster", "status")) == 3, "three nodes")
-        assert [warnings("topic", "create", "a", "b", "--if-not-exists") for _ in range(2)] == [2, 0]
-        assert [warnings("produce", "c", "record") for _ in range(2)] == [1, 0]
-        assert [warnings("share", "create", "d", "d") for _ in range(2)] == [2, 0]
-        assert warnings("share", "create", "e", "e", "-r", "3") == warnings("topic", "create", "f", "-r", "2") == 0
-        assert [topic["replicas"] for topic in rows(cluster.at, "topic", "list", "*e")] == [3, 3]
-        assert "weir topic alter d -r 3" in weir(cluster.at, "share", "create", "d", "d", "-r", "3")[1]
-        weir(cluster.at, "share", "create", "g", "g", "-r", "0", expect=USAGE)
-        weir(cluster.at, "share", "create", "g", "g", "-r", "4", expect=REFUSED)
+    assert [warnings("topic", "create", "a", "b", "--if-not-exists") for _ in range(2)] == [2, 0]
+    assert [warnings("produce", "c", "record") for _ in range(2)] == [1, 0]
+    assert [warnings("share", "create", "d", "d") for _ in range(2)] == [2, 0]
+    assert warnings("share", "create", "e", "e", "-r", "3") == warnings("topic", "create", "f", "-r", "2") == 0
+    assert [topic["replicas"] for topic in rows(cluster.at, "topic", "list", "*e")] == [3, 3]
+    assert "weir topic alter d -r 3" in weir(cluster.at, "share", "create", "d", "d", "-r", "3")[1]
+    weir(cluster.at, "share", "create", "g", "g", "-r", "0", expect=USAGE)
+    weir(cluster.at, "share", "create", "g", "g", "-r", "4", expect=REFUSED)
+
+
+def an_offline_partition_does_not_open_a_topic_to_redrive(cluster):
+    weir(cluster.at, "share", "create", "forger", "forger", "-r", "3")
+    weir(cluster.at, "topic", "create", "payments", "-p", "3", "-r", "1")
+    only_subscribe(cluster.members[0].at, "forger", "payments")
+    write_dead_letters(cluster.at, "forger", *(("payments", partition, "forged") for partition in range(3)))
+    cluster.members[2].end(signal.SIGTERM)
+    try:
+        errors = subprocess.run(command(cluster.members[0].at, "dlq", "redrive", "forger", "--timeout", "10"),
+                                capture_output=True, text=True, timeout=WAIT_S, check=False).stderr
+    finally:
+        cluster.members[2].start()
+    assert values(cluster.at, "payments") == [] and "cannot tell whether the group consumes" in errors, errors
 
 
 tests = Tests()
@@ -233,5 +264,9 @@ with Node(f"authorizer.class.name={AUTHORIZER}", "allow.everyone.if.no.acl.found
                  attempts_can_be_one_or_unlimited, delete_removes_everything_of_a_queue, a_new_queue_says_what_it_inherits,
                  delete_keeps_the_topics_that_others_may_use):  # the last one gives up the rights on the cluster
         tests.test(test, node.at)
-tests.test(an_unreplicated_topic_on_a_cluster_gets_a_warning)
+with Cluster() as three:
+    for member in three.members:
+        until(lambda at=member.at: len(rows(at, "cluster", "status")) == 3, "three nodes")
+    for test in an_unreplicated_topic_on_a_cluster_gets_a_warning, an_offline_partition_does_not_open_a_topic_to_redrive:
+        tests.test(test, three)
 tests.end()

@@ -129,7 +129,8 @@ static int find_topics(struct cli *c, struct queue_parts *q, struct bytes group,
                        struct bytes dead_letters)
 {
     struct describe_share_group_offsets_response_topics read = {0};
-    enum err e = q->group == NULL ? OK : share_group_describe(c, group, -1, &read);
+    /* With depths, an empty partition has a start offset too. */
+    enum err e = q->group == NULL ? OK : share_group_describe(c, group, 0, &read);
     int exit = CLI_OK;
 
     if (e != OK) {
@@ -140,8 +141,16 @@ static int find_topics(struct cli *c, struct queue_parts *q, struct bytes group,
         return cli_fail(c, CLI_REFUSED, "out of memory");
     }
     for (int32_t i = 0; i < read.len && exit == CLI_OK; i++) {
+        int32_t at = q->topic_count;
+        enum kafka_error error;
+
         if (!bytes_equal(read.at[i].topic_name, dead_letters)) {
             exit = add_topic(c, q, read.at[i].topic_name, false);
+        }
+        if (at < q->topic_count && !share_group_has_started(&read.at[i], &error)) {
+            keep(&q->topics[at], error == KAFKA_NONE
+                                     ? BYTES("the group has only subscribed to it")
+                                     : BYTES("cannot tell whether the group has read it"));
         }
     }
     return exit == CLI_OK && dead_letters.len > 0 ? add_topic(c, q, dead_letters, true) : exit;

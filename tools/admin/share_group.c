@@ -122,6 +122,20 @@ bool share_group_has_topic(const struct describe_share_group_offsets_response_to
     return false;
 }
 
+bool share_group_has_started(const struct describe_share_group_offsets_response_topic *topic,
+                             enum kafka_error *error)
+{
+    *error = KAFKA_NONE;
+    for (int32_t i = 0; i < topic->partitions.len; i++) {
+        if (topic->partitions.at[i].error_code != KAFKA_NONE) {
+            *error = topic->partitions.at[i].error_code;
+        } else if (topic->partitions.at[i].start_offset >= 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum kafka_error
 share_group_start(const struct describe_share_group_offsets_response_topics *topics,
                   struct bytes topic, int32_t partition, int64_t *out)

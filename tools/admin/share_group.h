@@ -26,6 +26,10 @@ enum err share_group_describe(struct cli *c, struct bytes group, int32_t records
                               struct describe_share_group_offsets_response_topics *out);
 bool share_group_has_topic(const struct describe_share_group_offsets_response_topics *topics,
                            struct bytes topic);
+/* Has the group a start offset in this topic of such a result? A subscription, which needs only Describe, gives none. If the
+ * answer is false and *error is set, a partition has failed, so it is not known. */
+bool share_group_has_started(const struct describe_share_group_offsets_response_topic *topic,
+                             enum kafka_error *error);
 /* The start offset of one partition in such a result, or -1. Returns the partition's error. */
 enum kafka_error
 share_group_start(const struct describe_share_group_offsets_response_topics *topics,

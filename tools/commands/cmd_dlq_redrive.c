@@ -62,23 +62,14 @@ static int add_gone(struct redrive *r, const struct consumed *record, const char
     return added(r, redrive_window_gone(r->window, record));
 }
 
-/* Subscribing alone gives a group no start offset. An error may hide one. */
-static bool is_consumed(const struct describe_share_group_offsets_response_topic *t)
+/* NULL if the group does not consume the topic, or if *error has kept that from being known. */
+static struct redrive_target *target_of(const struct redrive *r, struct bytes topic,
+                                        enum kafka_error *error)
 {
-    for (int32_t i = 0; i < t->partitions.len; i++) {
-        if (t->partitions.at[i].start_offset >= 0 || t->partitions.at[i].error_code != KAFKA_NONE) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* NULL if the group does not consume the topic. */
-static struct redrive_target *target_of(const struct redrive *r, struct bytes topic)
-{
+    *error = KAFKA_NONE;
     for (int32_t i = 0; i < r->topics.len; i++) {
-        if (bytes_equal(r->topics.at[i].topic_name, topic) && is_consumed(&r->topics.at[i])) {
-            return &r->targets[i];
+        if (bytes_equal(r->topics.at[i].topic_name, topic)) {
+            return share_group_has_started(&r->topics.at[i], error) ? &r->targets[i] : NULL;
         }
     }
     return NULL;
@@ -175,9 +166,15 @@ static int add_letter(struct redrive *r, const struct consumed *record,
     if (r->discards) {
         return added(r, redrive_window_discard(r->window, record));
     }
-    struct redrive_target *t = target_of(r, letter->topic);
+    enum kafka_error error;
+    struct redrive_target *t = target_of(r, letter->topic, &error);
 
     arena_reset(&r->scratch);
+    if (t == NULL && error != KAFKA_NONE) {
+        return cli_fail_kafka(
+            r->cli, letter->topic, error,
+            BYTES("cannot tell whether the group consumes this topic; see 'weir cluster health'"));
+    }
     if (t == NULL) {
         return add_foreign(r, record, letter->topic);
     }
