@@ -19,8 +19,8 @@ static enum err check_host(const struct node_certificate_change *c, struct bytes
         tls_context_has_host(c->current.server, name) &&
         !tls_context_has_host(c->next.server, name)) {
         return fail(ERR_USAGE,
-                    "other nodes connect to %s, which the new certificate does not name; add it as "
-                    "a subject alternative name",
+                    "peers connect to %s, which the new certificate does not name; add it as a "
+                    "subject alternative name",
                     name);
     }
     return OK;
@@ -132,4 +132,13 @@ enum err node_certificate_check(const struct node_certificate_change *c)
                     err_reason());
     }
     return is_ssl ? check_principal(c) : OK;
+}
+
+enum err node_certificate_check_for_clients(const struct node_certificate_change *c)
+{
+    if (c->next.server == NULL || c->settings->any_host_name ||
+        config_bool(c->node->config, CONFIG_SSL_ALLOW_SAN_CHANGES) || check_hosts(c) == OK) {
+        return OK;
+    }
+    return fail(ERR_USAGE, "%s, or set ssl.allow.san.changes", err_reason());
 }

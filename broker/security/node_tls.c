@@ -182,7 +182,7 @@ static enum err load_replacement(const struct entry *entry, bool is_clustered,
     TRY(load(env, entry, change->settings, &change->next));
     TRY(check_dates(env, change->next));
     if (!is_clustered || !entry->is_dialed) {
-        return OK;
+        return node_certificate_check_for_clients(change);
     }
     TRY(check_own_trust(env, change->next));
     return node_certificate_check(change);

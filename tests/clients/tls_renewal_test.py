@@ -205,7 +205,7 @@ def a_node_keeps_a_certificate_that_the_others_accept(_):
                                (ca.issue("unmapped", "/O=node"), "no rule"), (ca.issue("renamed"), "User:renamed lacks ClusterAction")):
             write(own[first].pem, read(renewed.pem))
             until(lambda words=words: words in findings(), words)
-            assert serial("INTERNAL") == serial("CONTROLLER") == before
+            assert serial("INTERNAL") == serial("CONTROLLER") == before and is_served(first.at("CLIENT"), ca.context(cluster.node))
         cluster.weir(second, "acl", "add", "renamed", "--operation", "ClusterAction", "--cluster", "--host", "127.0.0.0/8", "--host", "::1")
         until(lambda: not findings() and serial("INTERNAL") != before, "the renewal")
 
