@@ -35,7 +35,7 @@ SANITIZED_SIM_SEEDS, SIM_SEEDS, RAFT_SIM_SEEDS = 20, 80, 200
 
 # These start first, so that the run does not end with one long script on an idle machine.
 LONGEST = ("unit", "console_test", "java_group_test", "cluster_cli_test", "trouble_test", "refused_write_test", "membership_test",
-           "runbooks_test", "cluster_transaction_test", "group_cli_test")
+           "runbooks_test", "soak_test", "cluster_transaction_test", "group_cli_test")
 
 
 @dataclass
