@@ -20,14 +20,23 @@
 
 /* -- one log -- */
 
+/* A log that had entries in a failed group refuses until the journal has its state again. */
+static enum err refusal(const struct plog *l, enum plog_role role)
+{
+    if (l->failure != OK) {
+        return l->failure;
+    }
+    return list_linked(&l->failed_link) ? l->store->journal_err : reserve_refusal(l->store, role);
+}
+
 enum err plog_refusal(const struct plog *l)
 {
-    return l->failure != OK ? l->failure : reserve_refusal(l->store, l->role);
+    return refusal(l, l->role);
 }
 
 enum err plog_cut_refusal(const struct plog *l)
 {
-    return l->failure != OK ? l->failure : reserve_refusal(l->store, PLOG_METADATA);
+    return refusal(l, PLOG_METADATA);
 }
 
 enum err plog_append_refusal(const struct plog *l, const struct appending *a)
@@ -180,10 +189,9 @@ static enum err quarantine_fill(struct store *s, struct quarantine_order *o)
         const struct journal_file *f = CONTAINER_OF(link, struct journal_file, link);
 
         if (o->key_count > 0 && f->generation >= from) {
-            TRY(quarantine_order_file(o, j, f->number));
+            TRY(quarantine_order_file(o, j, f));
         }
     }
-    o->last_end = j->current == NULL ? UINT64_MAX : (j->busy ? j->write.position : j->position);
     o->incarnation = j->incarnation;
     o->core = j->core;
     o->number = ++s->quarantine_count;

@@ -484,6 +484,9 @@ bool plog_has_room(const struct plog *l, size_t bytes)
     /* An append that begins a segment takes a chunk although the tail has room: it may pass the bound by that one. */
     size_t slack = more > 0 ? 0 : CHUNK_BYTES_MAX;
 
+    if (s->journal_errors.switching) {
+        return false;
+    }
     if (dirty > 0 && dirty + more > store_dirty_max(s) + slack) {
         s->memory_wanted = true;
         return false;
@@ -610,6 +613,9 @@ enum err plog_journal(struct plog *l, const struct journal_entry *entry)
 {
     struct store *s = l->store;
 
+    if (s->journal_err != OK && !s->journal_errors.restating) {
+        return ERR_LIMIT; /* nothing may precede the state of the logs that lost entries */
+    }
     TRY(journal_add(&s->journal, entry));
     flush_note_entry(l);
     if (!list_linked(&l->open_link)) {

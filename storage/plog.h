@@ -16,8 +16,9 @@
  *          handed out (P4).
  * OWNER    The core of the partition: every function is for that core only, except the three marked B,
  *          which block and belong to start-up and helper jobs.
- * FAILURE  A failed journal write or sync, or a failed segment write: the log refuses appends (ERR_IO,
- *          or ERR_NOSPACE until there is space again) and goes on reading. A bad CRC below the durable
+ * FAILURE  After a failed write or sync the log refuses appends and goes on reading: with ERR_NOSPACE until there is space, with
+ *          ERR_IO until the journal works again or, if its own file failed, until the next startup.
+ *          A bad CRC below the durable
  *          floor: ERR_CORRUPT for that range, kept and reported; above it a torn tail, cut at open.
  */
 #pragma once

@@ -7,9 +7,9 @@
  *          with the writing of that checkpoint.
  * YOUNGER  Checkpoints count how often the log began anew: one that counts as many as the entry was written after it, and is
  *          believed instead.
- * FAILURE  A journal that fails before the entry is durable leaves a log whose old files memory does not know any more. On a
- *          full disk the entry is written again when there is room. After any other failure the log takes nothing until the
- *          next start, which finds the old log or the new one.
+ * FAILURE  A journal that fails before the entry is durable leaves a log whose old files memory does not know any more. The
+ *          entry is written again to the next journal file. If the journal gives up, the log takes nothing until the next
+ *          startup, which finds the old log or the new one.
  */
 #include "base/mem.h"
 #include "storage/storage_internal.h"
@@ -24,10 +24,10 @@ static void wait_for(struct plog *l, uint64_t ticket)
     l->cut.ticket = l->start_ticket = l->raft->reset_ticket = ticket;
 }
 
-void reset_lose(struct plog *l, enum err e)
+void reset_lose(struct plog *l, bool will_retry)
 {
     wait_for(l, UINT64_MAX);
-    if (e != ERR_NOSPACE) {
+    if (!will_retry) {
         plog_fail(l, "the journal failed before the log reset was written");
     }
 }

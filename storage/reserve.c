@@ -213,8 +213,11 @@ enum err reserve_refusal(const struct store *s, enum plog_role role)
 {
     const struct reserve *r = &s->reserve;
 
-    if (s->journal_err != OK || s->flush_err == ERR_IO) {
-        return s->journal_err != OK ? s->journal_err : s->flush_err;
+    if (s->journal_err != OK && !s->journal_errors.switching) {
+        return s->journal_err;
+    }
+    if (s->flush_err == ERR_IO) {
+        return ERR_IO;
     }
     if (role == PLOG_METADATA) {
         return OK;

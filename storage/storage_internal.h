@@ -247,6 +247,15 @@ static inline bool plog_is_committed(const struct plog *l, const struct segment 
 
 /* -- the store -- */
 
+/* I/O errors of the journal (commit.c). */
+struct journal_errors {
+    uint32_t count; /* since the last quiet period */
+    uint64_t last_us;
+    bool
+        switching; /* the first attempt with a new file is under way: appends wait and are not refused */
+    bool restating; /* the state of the affected logs is being added to the open group */
+};
+
 struct store {
     struct store_config config;
     struct env *env;
@@ -269,6 +278,7 @@ struct store {
     struct env_slice stage;    /* store_stage() */
     uint64_t ticket_next, ticket_open, ticket_flying, ticket_durable;
     enum err journal_err, flush_err; /* why appends are refused */
+    struct journal_errors journal_errors;
     enum err state_told;
     uint64_t now_us, retry_us, idle_us;
     uint64_t kept_from; /* journal generation of logs closed before they were flushed; 0: none */
@@ -344,7 +354,9 @@ void store_close_file(struct store *s, int file);
 
 /* commit.c */
 void commit_start(struct store *s);     /* the open group flies, if the journal is free */
-void commit_try_again(struct store *s); /* after ERR_NOSPACE, when it is time */
+void commit_try_again(struct store *s); /* after a failure, when it is time */
+/* Has the journal failed, and will it try another file? */
+bool commit_will_retry(const struct store *s);
 void store_journal_failed(struct store *s, enum err e);
 static inline void plog_tell(struct plog *l, enum err e)
 {
@@ -718,8 +730,8 @@ enum err recovery_save_last(struct store_recovery *r);
 /* Its new beginning is not durable. */
 bool reset_is_pending(const struct plog *l);
 /* The journal failed, and does not have it: the old files stay, and memory does not know them any more. */
-void reset_lose(struct plog *l, enum err e);
-/* After ERR_NOSPACE: the entry once more, durable with the next ticket. Errors as journal_add(). */
+void reset_lose(struct plog *l, bool will_retry);
+/* After a journal failure: the entry once more, durable with the next ticket. Errors as journal_add(). */
 enum err reset_again(struct plog *l);
 /* B. Takes what comes before the newest RESET out of the entries. *anew: the log begins with that one, and its checkpoint is in
  * place of the file's. ERR_IO: it cannot be read. ERR_NOMEM. */

@@ -5,8 +5,8 @@
  *          group has ended the next one waits for one more turn, and longer under load: fewer and larger groups.
  * LANES    journal (width 1): groups, so nothing delays a commit. flush (width 1): everything else that
  *          writes, in order. The read lane is shared by all cores and brought by the caller.
- * FAILURE  journal_err and flush_err say why the core refuses appends. ERR_NOSPACE is left again (commit.c); ERR_IO
- *          stays until the next start. A file of one log that fails concerns that log alone (failure.c).
+ * FAILURE  journal_err and flush_err say why the core refuses appends. The journal retries in another file (commit.c); a
+ *          flush_err of ERR_IO stays until the next start. A file of one log that fails concerns that log alone (failure.c).
  * STOP     The lanes are emptied and given up; what is left is done here and now by running the same jobs in
  *          place (inline_jobs). Logs outlive the store as shells that only wait for plog_free().
  */
@@ -237,7 +237,7 @@ uint64_t store_deadline_us(const struct store *s)
     if (s->gathering || loads_are_due(s)) {
         return s->now_us;
     }
-    if (s->journal_err == ERR_NOSPACE || s->flush_err == ERR_NOSPACE) {
+    if (commit_will_retry(s) || s->flush_err == ERR_NOSPACE) {
         at = MIN(at, s->retry_us);
     }
     return at;

@@ -6,13 +6,20 @@
  *          A log that wants to hear of that (plog_want_written) is told before the sync. The helper goes on to the
  *          sync without waiting, and a group in which no log wants it is one job as ever.
  * FAILURE  What was not durable goes back to the last durable mark, and the logs hear of it. But what a log was told
- *          to be written stays: readers may have it. After ERR_NOSPACE the journal tries a new file once a
- *          second. First comes the group that was called written, if there is one, then what every log is that lost
- *          entries: some may be on disk. Appends are taken after that. After ERR_IO nothing is tried before the next start.
+ *          to be written stays: readers may have it.
+ * RETRY    The failed file is never written or synced again. The journal continues in another file: first with the group that was
+ *          reported as written, if there is one, then with the start, end and note of every log that lost entries. So a failed
+ *          group that did reach the disk is truncated again at the next startup. Appends are accepted when that is durable.
+ * LIMIT    A full disk is retried once a second for ever. After an I/O error the first attempt starts at once, and the other logs
+ *          only wait for it. Further attempts follow once a second. After ERRORS_MAX errors without a quiet minute between them,
+ *          the core refuses appends until the next startup.
  */
+#include "base/log.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
+
+enum { ERRORS_MAX = 16, ERRORS_FORGOTTEN_US = 60 * 1000 * 1000 };
 
 /* The log's end goes back to what it holds whatever becomes of the group. Its files are cut when the journal has its state. */
 static void take_back(struct store *s, struct plog *l)
@@ -54,19 +61,49 @@ static void take_back_all(struct store *s, bool kept)
     }
 }
 
+bool commit_will_retry(const struct store *s)
+{
+    return s->journal_err != OK && s->journal_errors.count < ERRORS_MAX;
+}
+
+/* Before journal_err is set. */
+static void count_io_error(struct store *s)
+{
+    struct journal_errors *x = &s->journal_errors;
+    uint64_t now_us = env_now_us(s->env);
+    uint64_t quiet_us = s->journal_err != OK ? 0 : x->count == 0 ? UINT64_MAX : now_us - x->last_us;
+
+    x->count = quiet_us >= ERRORS_FORGOTTEN_US ? 1 : x->count + 1;
+    x->last_us = now_us;
+    x->switching = quiet_us >= RETRY_US && x->count < ERRORS_MAX;
+    journal_abandon(&s->journal);
+    if (x->count < ERRORS_MAX) {
+        log_error("a journal write or fsync failed; continuing in another journal file",
+                  "core=%d errors=%" PRIu32 " cause=\"%s\"", s->config.core, x->count, s->cause);
+    } else {
+        log_error(
+            "the journal keeps failing; the partitions of this core accept no writes until the "
+            "broker restarts",
+            "core=%d errors=%" PRIu32 " cause=\"%s\"", s->config.core, x->count, s->cause);
+    }
+}
+
 void store_journal_failed(struct store *s, enum err e)
 {
     /* They have heard of it, and since then nothing came; but of a group that was kept they think that it flies. */
     bool known = s->trying && !s->told_written;
 
-    s->trying = false;
+    s->trying = s->journal_errors.switching = false;
+    if (store_refusal_of(e) == ERR_IO) {
+        count_io_error(s);
+    }
     s->journal_err = store_refusal_of(e);
-    s->retry_us = s->now_us + RETRY_US;
+    s->retry_us = s->journal_errors.switching ? s->now_us : env_now_us(s->env) + RETRY_US;
     if (e == ERR_NOSPACE) {
         reserve_lend(s);
     }
 
-    bool keep = s->told_written && s->journal_err == ERR_NOSPACE;
+    bool keep = s->told_written && commit_will_retry(s);
 
     journal_fail(&s->journal, keep);
     take_back_all(s, keep);
@@ -76,7 +113,7 @@ void store_journal_failed(struct store *s, enum err e)
         struct plog *l = CONTAINER_OF(list_take_first(&s->told_logs), struct plog, told_link);
 
         if (reset_is_pending(l) && !(keep && l->raft->reset_ticket <= s->ticket_flying)) {
-            reset_lose(l, s->journal_err);
+            reset_lose(l, commit_will_retry(s));
         }
         if (!known) {
             plog_tell(l, s->journal_err);
@@ -109,7 +146,7 @@ static void journal_drop(struct store_job *j)
 
 static void accept_again(struct store *s)
 {
-    s->trying = false;
+    s->trying = s->journal_errors.switching = false;
     s->journal_err = OK;
     while (!list_empty(&s->failed_logs)) {
         (void)list_take_first(&s->failed_logs);
@@ -219,10 +256,22 @@ void commit_start(struct store *s)
     store_submit(s, s->journal_lane, &s->journal_job);
 }
 
+static enum err restate_failed_logs(struct store *s)
+{
+    enum err e = OK;
+
+    s->journal_errors.restating = true;
+    list_for_each (&s->failed_logs, link) {
+        e = e == OK ? plog_journal_state(CONTAINER_OF(link, struct plog, failed_link)) : e;
+    }
+    s->journal_errors.restating = false;
+    return e;
+}
+
 /* A new file, whose first groups say what the logs are. */
 void commit_try_again(struct store *s)
 {
-    if (s->journal_err != ERR_NOSPACE || s->now_us < s->retry_us) {
+    if (!commit_will_retry(s) || s->now_us < s->retry_us) {
         return;
     }
     s->retry_us = s->now_us + RETRY_US;
@@ -237,11 +286,9 @@ void commit_try_again(struct store *s)
         accept_again(s);
         return;
     }
-    list_for_each (&s->failed_logs, link) {
-        if (plog_journal_state(CONTAINER_OF(link, struct plog, failed_link)) != OK) {
-            store_journal_failed(s, ERR_NOSPACE);
-            return;
-        }
+    if (restate_failed_logs(s) != OK) {
+        store_journal_failed(s, ERR_NOSPACE);
+        return;
     }
     (void)store_ticket(s);
     s->trying = true;

@@ -252,6 +252,7 @@ static enum err next_file(struct journal *j, uint64_t need)
     }
     f->generation = j->generation_next++;
     f->salt = env_random(j->env);
+    f->durable = 0;
     list_add_last(&j->used, &f->link);
     j->current = f;
     j->position = JOURNAL_BLOCK_BYTES;
@@ -436,12 +437,20 @@ void journal_end(struct journal *j)
         j->bytes -= j->current->bytes - j->write.reserve;
         j->current->bytes = j->write.reserve;
     }
+    j->current->durable = j->position;
     j->sequence_durable = j->sequence_next - 1;
     if (j->flying.room > MEM_HUGE_PAGE_BYTES && j->flying.len < j->flying.room / 4) {
         mem_free(j->flying.at);
         j->flying = (struct journal_buffer){0};
     }
     j->flying.len = 0;
+}
+
+void journal_abandon(struct journal *j)
+{
+    if (j->current != NULL) {
+        j->current->abandoned = true;
+    }
 }
 
 void journal_fail(struct journal *j, bool keep)
@@ -520,7 +529,7 @@ uint64_t journal_used(const struct journal *j)
     uint64_t sum = 0;
 
     list_for_each (&j->used, link) {
-        sum += file_of(link)->bytes;
+        sum += file_of(link)->abandoned ? 0 : file_of(link)->bytes;
     }
     return sum;
 }

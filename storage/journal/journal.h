@@ -28,7 +28,9 @@ struct journal_file {
     uint64_t number, generation, salt;
     uint64_t bytes;   /* that groups may fill, with the header */
     uint64_t written; /* below: all of it was written before, by groups or zeroes */
+    uint64_t durable; /* end of the last synced group of this use; 0: there is none */
     int file;         /* -1: to be created */
+    bool abandoned;   /* after an I/O error: it leaves its share of bytes_max to the next file */
     bool retired;     /* removed instead of reused: it failed, or may hold deleted records */
 };
 
@@ -120,6 +122,8 @@ void journal_end(struct journal *j);
 /* After a failure: the current file is not written any more. The open group is dropped, the one in flight as
  * well unless `keep`: then the next journal_begin() writes it into another file. */
 void journal_fail(struct journal *j, bool keep);
+/* Before journal_fail(), after an I/O error: a full journal gets room for the next file. The caller bounds how often. */
+void journal_abandon(struct journal *j);
 
 /* Files of a generation below `below` are free; not the current one unless `current_too`. Those that
  * cannot be used again go to j->gone. */
@@ -129,7 +133,7 @@ void journal_recycle(struct journal *j, uint64_t below, bool current_too);
 bool journal_retire_all(struct journal *j);
 /* Is the oldest file in use a retired one? */
 bool journal_is_draining(const struct journal *j);
-/* Bytes of the files in use. */
+/* Bytes of the files in use, without abandoned ones. */
 uint64_t journal_used(const struct journal *j);
 /* Gives back buffers while nothing is collected or written. True: there were some. */
 bool journal_shrink(struct journal *j);

@@ -23,12 +23,14 @@ void quarantine_order_init(struct quarantine_order *o, const char *journal_dir)
     *o = (struct quarantine_order){0};
     (void)snprintf(o->journal_dir, sizeof(o->journal_dir), "%s", journal_dir);
     buf_init(&o->files, NAMES_BYTES_MAX);
+    buf_init(&o->ends, NAMES_BYTES_MAX);
 }
 
 void quarantine_order_deinit(struct quarantine_order *o)
 {
     mem_free(o->keys);
     buf_deinit(&o->files);
+    buf_deinit(&o->ends);
 }
 
 enum err quarantine_order_key(struct quarantine_order *o, const struct plog_key *key)
@@ -47,11 +49,16 @@ enum err quarantine_order_key(struct quarantine_order *o, const struct plog_key 
     return OK;
 }
 
-enum err quarantine_order_file(struct quarantine_order *o, const struct journal *j, uint64_t number)
+enum err quarantine_order_file(struct quarantine_order *o, const struct journal *j,
+                               const struct journal_file *f)
 {
     char path[ENV_PATH_BYTES];
 
-    journal_path(j, number, path);
+    if (f->durable == 0) {
+        return OK; /* it may still have the header and the entries of its previous use */
+    }
+    TRY(buf_add(&o->ends, (struct bytes){(const uint8_t *)&f->durable, sizeof(f->durable)}));
+    journal_path(j, f->number, path);
     const char *name = strrchr(path, '/') + 1;
     return buf_add(&o->files, (struct bytes){(const uint8_t *)name, strlen(name) + 1});
 }
@@ -201,11 +208,13 @@ enum err quarantine_copy(struct env *env, struct quarantine_order *o)
     for (size_t i = 0; e == OK && i < o->key_count; i++) {
         e = recovery_want(&r, &o->keys[i]);
     }
-    for (size_t at = 0, next; e == OK && at < o->files.len; at = next) {
+    for (size_t at = 0, i = 0; e == OK && at < o->files.len; i++) {
         const char *name = (const char *)o->files.at + at;
+        uint64_t end;
 
-        next = at + strlen(name) + 1;
-        e = recovery_scan_file(&r, name, next == o->files.len ? o->last_end : UINT64_MAX);
+        memcpy(&end, o->ends.at + i * sizeof(end), sizeof(end));
+        at += strlen(name) + 1;
+        e = recovery_scan_file(&r, name, end);
     }
     if (e == OK) {
         e = quarantine_write(&r, o);

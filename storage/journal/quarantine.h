@@ -8,6 +8,7 @@
 #include "storage/plog.h"
 
 struct journal;
+struct journal_file;
 struct store_recovery;
 
 /* What to copy, and to where. The core fills it, a helper carries it out. */
@@ -15,8 +16,8 @@ struct quarantine_order {
     char journal_dir[ENV_PATH_BYTES];
     struct plog_key *keys;
     size_t key_count, key_cap;
-    struct buf files;  /* names in journal_dir, oldest first, each with a NUL */
-    uint64_t last_end; /* of the last one: groups behind it may be on their way */
+    struct buf files; /* names in journal_dir, oldest first, each with a NUL */
+    struct buf ends;  /* a uint64_t for each: groups after it have failed, or are being written */
     uint64_t incarnation;
     uint32_t core, number; /* of the file that is made: each number once */
     uint64_t bytes_max;    /* ERR_IO: it would be larger */
@@ -28,7 +29,7 @@ void quarantine_order_deinit(struct quarantine_order *o);
 /* ERR_NOMEM. */
 enum err quarantine_order_key(struct quarantine_order *o, const struct plog_key *key);
 enum err quarantine_order_file(struct quarantine_order *o, const struct journal *j,
-                               uint64_t number);
+                               const struct journal_file *f);
 
 /* B. Reads the files and copies what the logs have there. */
 enum err quarantine_copy(struct env *env, struct quarantine_order *o);

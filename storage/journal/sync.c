@@ -171,7 +171,7 @@ void sync_run(struct store *s)
 {
     struct journal *j = &s->journal;
 
-    if (s->sync_busy || s->flush_err == ERR_IO || s->journal_err == ERR_IO) {
+    if (s->sync_busy || s->flush_err == ERR_IO || (s->journal_err != OK && !commit_will_retry(s))) {
         return;
     }
     if (!list_empty(&s->unsynced_segments) &&
@@ -193,6 +193,11 @@ void sync_run(struct store *s)
     uint64_t oldest = sync_oldest_needed(s);
     if (oldest >= below) {
         journal_recycle(j, oldest, all);
+        trash_journals(s);
+    } else if (j->wanted && list_empty(&s->unsynced_segments) && j->used.len > 1 &&
+               CONTAINER_OF(list_first(&j->used), struct journal_file, link)->generation < oldest) {
+        /* Streams hold the newer files, and need room for a SYNCED entry to release them. */
+        journal_recycle(j, oldest, false);
         trash_journals(s);
     } else {
         sync_start(s);

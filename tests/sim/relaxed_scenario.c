@@ -334,6 +334,7 @@ SCENARIO(consumers_notice_that_offsets_are_given_again, 0)
         sim_disk_fault_add(sim_node_disk(machine), &(struct sim_disk_fault){.op = SIM_DISK_SYNC,
                                                                             .path_part = "journal",
                                                                             .nth = 1,
+                                                                            .for_ever = true,
                                                                             .err = ERR_IO});
         sim_run_for(sim, sim_random_below(random, CUT_EVERY_US));
         sim_node_power_off(machine);

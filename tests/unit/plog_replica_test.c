@@ -250,11 +250,13 @@ TEST(a_new_beginning_that_the_journal_loses_leaves_the_old_log_to_the_next_start
     CHECK_OK(plog_note_set(h->logs[LOG].log, BYTES("kept"), &ticket));
     storage_settle(h);
     unmodel(h);
-    sim_disk_fault_add(sim_node_disk(h->node),
-                       &(struct sim_disk_fault){
-                           .op = SIM_DISK_WRITE, .path_part = ".journal", .nth = 1, .err = ERR_IO});
+    sim_disk_fault_add(sim_node_disk(h->node), &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
+                                                                        .path_part = ".journal",
+                                                                        .nth = 1,
+                                                                        .for_ever = true,
+                                                                        .err = ERR_IO});
     CHECK_OK(plog_reset(h->logs[LOG].log, &origin, &ticket));
-    for (int k = 0; k < 5; k++) {
+    for (int k = 0; k < 30; k++) {
         storage_settle(h);
         sim_run_for(sim, 1000000);
     }

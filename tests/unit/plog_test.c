@@ -357,20 +357,18 @@ static void fail_after_written(enum err with)
     storage_settle(h);
     sim_run_for(sim, 2000000);
     storage_settle(h);
-    CHECK_EQ(plog_durable_end(h->logs[1].log), with == ERR_NOSPACE ? 5 : 2);
-    CHECK_ERR(plog_state(h->logs[1].log), with == ERR_NOSPACE ? OK : ERR_IO);
-    if (with == ERR_NOSPACE) {
-        CHECK_EQ(plog_durable_end(h->logs[2].log), 1);
-        append(h, 1, 1, 10);
-        storage_settle(h);
-    }
+    CHECK_EQ(plog_durable_end(h->logs[1].log), 5);
+    CHECK_OK(plog_state(h->logs[1].log));
+    CHECK_EQ(plog_durable_end(h->logs[2].log), 1);
+    append(h, 1, 1, 10);
+    storage_settle(h);
     storage_check(h);
     CHECK_OK(storage_crash_and_restart(h, 1, true));
     storage_check(h);
     end(h, sim);
 }
 
-/* The disk is full, so the group waits for another file; that one fails for good. */
+/* The disk is full, so the group waits for another file; all further ones fail. */
 TEST(a_log_hears_when_a_group_that_was_kept_is_lost_after_all)
 {
     struct sim *sim;
@@ -390,9 +388,13 @@ TEST(a_log_hears_when_a_group_that_was_kept_is_lost_after_all)
     }
     CHECK(!h->logs[2].failed);
     f.err = ERR_IO;
+    f.for_ever = true;
     sim_disk_fault_add(sim_node_disk(h->node), &f);
-    sim_run_for(sim, 2000000);
-    storage_settle(h);
+    for (int i = 0; i < 30; i++) {
+        sim_run_for(sim, 1000000);
+        storage_settle(h);
+    }
+    sim_disk_faults_clear(sim_node_disk(h->node));
     CHECK_ERR(plog_state(h->logs[1].log), ERR_IO);
     CHECK_EQ(plog_end(h->logs[2].log), 0);
     CHECK(h->logs[2].failed);
