@@ -167,9 +167,13 @@ static void carry_padding(struct plog *l, struct flush_job *f)
     }
     uint64_t len = f->upto - l->flushed_at, end = f->position + len;
     uint64_t size = p->exists ? p->size : 0;
-    if (end + DIRECT_BLOCK_BYTES > size) {
+    uint64_t blocks_end = (end + DIRECT_BLOCK_BYTES - 1) / DIRECT_BLOCK_BYTES * DIRECT_BLOCK_BYTES;
+    if (blocks_end > size) {
+        uint64_t ahead = MIN(len * GROWTH_WRITES, stream_large_file_bytes(l->store));
+        uint64_t wanted = blocks_end + MIN(ahead, held_space_allowance(l));
+
         size = f->grow_to =
-            end + DIRECT_BLOCK_BYTES + MIN(len * GROWTH_WRITES, stream_large_file_bytes(l->store));
+            MAX(blocks_end, MIN(wanted, (uint64_t)MAX(l->settings.segment_bytes, 0)));
     }
     *p = (struct padding){.exists = true, .base = f->base, .from = end, .size = size};
 }
@@ -369,6 +373,7 @@ static void flush_done(struct store *s, struct flush_job *f)
     l->flush_busy = false;
     l->dir_made = l->dir_made || f->make_dirs; /* perhaps: it is removed with the log */
     take_file(s, f, e);
+    s->held.free_bytes = f->free_bytes != 0 ? f->free_bytes : s->held.free_bytes;
     if (l->gone || l->failure != OK) {
         return;
     }
@@ -574,7 +579,7 @@ void flush_run(struct store *s)
         return;
     }
     if (s->flush_err != OK) {
-        s->retry_us = s->now_us + RETRY_US;
+        s->retry_us = s->now_us + held_space_retry_us(s);
     }
     if (list_empty(&s->flush_queue) && s->flushes == 0 &&
         (s->memory_wanted || s->chunks->dirty_bytes > store_dirty_max(s) / 2)) {

@@ -37,6 +37,7 @@ struct flush_job {
     struct err_kept outcome;
 
     /* For the core, when the job is done. */
+    uint64_t free_bytes; /* of the file system before the preallocation; 0: not measured */
     uint64_t checkpoint_at;
     int64_t checkpoint_end;
     bool covers_control; /* the checkpoint is younger than the cuts in the journal */

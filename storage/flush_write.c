@@ -54,9 +54,20 @@ static enum err cut_files(struct env *env, const struct flush_job *f)
     return segment_file_cut(env, path, f->cut.position);
 }
 
-/* Preallocation only saves time, so a lack of space is left for the write to find. */
-static enum err grow(struct env *env, const struct flush_job *f)
+/* Preallocation only saves time, so a lack of space is left for the write to find. The core chose the size from an earlier
+ * measurement, and another program may have taken the space since. */
+static enum err grow(struct env *env, struct flush_job *f)
 {
+    enum { FREE_PART = 4 };
+    struct env_disk_space space;
+
+    if (env_space(env, f->dir, &space) != OK) {
+        return OK;
+    }
+    f->free_bytes = MAX(space.free_bytes, UINT64_C(1));
+    if (f->grow_to - f->position > space.free_bytes / FREE_PART) {
+        return OK;
+    }
     enum err e = env_allocate(env, f->file, f->position, f->grow_to - f->position);
 
     if (e == OK) {

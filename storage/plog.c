@@ -484,7 +484,7 @@ bool plog_has_room(const struct plog *l, size_t bytes)
     /* An append that begins a segment takes a chunk although the tail has room: it may pass the bound by that one. */
     size_t slack = more > 0 ? 0 : CHUNK_BYTES_MAX;
 
-    if (s->journal_errors.switching) {
+    if (s->journal_errors.switching || (held_space_is_reclaiming(s) && l->role != PLOG_METADATA)) {
         return false;
     }
     if (dirty > 0 && dirty + more > store_dirty_max(s) + slack) {

@@ -129,7 +129,7 @@ static void removal_done(struct store *s, struct store_job *j)
 
 void removal_run(struct store *s)
 {
-    bool full = s->reserve.lent || s->journal_err == ERR_NOSPACE || s->flush_err == ERR_NOSPACE;
+    bool full = s->reserve.lent || held_space_is_short(s);
     uint64_t at_us = removal_deadline_us(s);
 
     if (at_us == UINT64_MAX || (!full && s->now_us < at_us)) {

@@ -8,7 +8,8 @@
  *          may not use up the last RESERVE_OWN_BYTES. Users' logs wait until the file is there again.
  * REPLICAS Raft's own entries and notes go on like metadata. Followers may use the rest of the freed space for records that
  *          the partition must commit before it can elect a leader or delete records (plog_borrow_reserve).
- * BACK     The file is made again when twice its size and a journal file are free. With less, the next append would find
+ * WAIT     While space that is held can still be freed, appends wait and the file is made again as soon as it fits (held_space.c).
+ * BACK     Once appends are refused, the file is made again when twice its size and a journal file are free. With less, the next append would find
  *          the disk full again, and producers would see errors come and go. Until then the journal gives its files back: on a small
  *          disk they may take more room than deleting every topic would free.
  */
@@ -30,6 +31,7 @@ struct reserve_job {
     uint64_t bytes;        /* of the file, if the file system is large */
     uint64_t beside_bytes; /* to be free as well when it was full */
     bool was_full;
+    bool could_free; /* a store held space when the job began */
     uint32_t cores;
     struct env_disk_space space;
     uint64_t share_bytes;
@@ -39,7 +41,7 @@ void reserve_init(struct store *s)
 {
     struct reserve *r = &s->reserve;
 
-    *r = (struct reserve){.share_bytes = UINT64_MAX, .free_bytes = UINT64_MAX, .cores = 1};
+    *r = (struct reserve){.share_bytes = UINT64_MAX, .free_bytes = UINT64_MAX};
     (void)snprintf(r->path, sizeof(r->path), "%.900s/%s%d", s->data_dir, prefix, s->config.core);
     s->journal.makes_way = r->path;
 }
@@ -116,15 +118,8 @@ static void removed(struct store *s)
     struct reserve *r = &s->reserve;
 
     r->there = r->wanted = false;
-    r->due_us = s->now_us + RETRY_US;
+    r->due_us = s->now_us + held_space_retry_us(s);
     s->retry_us = s->now_us; /* what failed has room now */
-}
-
-static void release_journal(struct store *s)
-{
-    if (s->journal.bytes > RESERVE_OWN_BYTES) {
-        erasure_release_journal(s);
-    }
 }
 
 static void made(struct store *s, const struct reserve_job *x)
@@ -137,11 +132,13 @@ static void made(struct store *s, const struct reserve_job *x)
         r->lent = false;
     } else if (x->job.err == ERR_NOSPACE) {
         r->lent = true;
-        release_journal(s);
+        held_space_request(s);
+        if (!x->could_free) {
+            held_space_end_reclaim(s);
+        }
     }
     r->wanted = r->wanted && r->there;
-    r->due_us = s->now_us + RETRY_US;
-    s->journal.sparing = r->lent;
+    r->due_us = s->now_us + held_space_retry_us(s);
     store_state_changed(s, "reserve");
 }
 
@@ -150,7 +147,7 @@ static void reserve_done(struct store *s, struct store_job *j)
     const struct reserve_job *x = CONTAINER_OF(j, struct reserve_job, job);
 
     s->reserve.busy = false;
-    s->reserve.free_bytes = x->space.free_bytes;
+    s->reserve.free_bytes = s->held.free_bytes = x->space.free_bytes;
     if (x->remove) {
         removed(s);
     } else {
@@ -163,6 +160,10 @@ void reserve_lend(struct store *s)
 {
     struct reserve *r = &s->reserve;
 
+    if (!r->lent && store_refusal(s) == OK) {
+        held_space_begin_reclaim(s);
+    }
+    held_space_request(s);
     r->lent = true;
     r->wanted = r->there || r->busy;
     s->journal.sparing = true;
@@ -203,8 +204,9 @@ void reserve_run(struct store *s)
     x->remove = r->there;
     x->bytes = store_dirty_max(s) + RESERVE_OWN_BYTES;
     x->beside_bytes = s->journal.file_bytes;
-    x->was_full = r->lent;
-    x->cores = r->cores;
+    x->was_full = r->lent && !held_space_is_reclaiming(s);
+    x->could_free = held_space_exists(s);
+    x->cores = s->group->count;
     r->busy = true;
     store_submit(s, s->flush_lane, &x->job);
 }
@@ -219,7 +221,7 @@ enum err reserve_refusal(const struct store *s, enum plog_role role)
     if (s->flush_err == ERR_IO) {
         return ERR_IO;
     }
-    if (role == PLOG_METADATA) {
+    if (role == PLOG_METADATA || held_space_is_reclaiming(s)) {
         return OK;
     }
     if (s->flush_err != OK) {
@@ -244,9 +246,9 @@ bool plog_borrow_reserve(struct plog *l, size_t bytes)
     }
     if (store_refusal(s) != OK ||
         r->free_bytes < RESERVE_OWN_BYTES + cost + s->chunks->dirty_bytes) {
-        release_journal(s);
+        held_space_release_journal(s);
         return false;
     }
-    r->free_bytes -= MIN(cost * r->cores, r->free_bytes - RESERVE_OWN_BYTES);
+    r->free_bytes -= MIN(cost * s->group->count, r->free_bytes - RESERVE_OWN_BYTES);
     return true;
 }

@@ -29,7 +29,6 @@ struct reserve {
     uint64_t share_bytes; /* the most this core may keep; UINT64_MAX: not known yet */
     uint64_t free_bytes;  /* of the file system, when it was last asked */
     uint64_t due_us;      /* when to try and make the file */
-    uint32_t cores;       /* that share the file system */
     bool there;
     bool lent;   /* the disk was full, and there is no room for the file yet */
     bool wanted; /* the disk is full, and the file is still there */

@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "storage/held_space.h"
 #include "storage/journal/erasure.h"
 #include "storage/journal/journal.h"
 #include "storage/journal/sync_set.h"
@@ -17,6 +18,7 @@
 #include "storage/scrub.h"
 #include "storage/segment.h"
 #include "storage/store.h"
+#include "storage/store_group.h"
 #include "storage/unlinked_file.h"
 
 #include "base/hash_map.h"
@@ -294,6 +296,9 @@ struct store {
     bool group_ended, gathering; /* since the last commit; the open group waits for the next one */
     bool memory_wanted;          /* an append was turned away because too much is dirty */
     size_t state_bytes, state_bytes_max; /* of all logs: samples, producers, segments */
+    struct store_group *group;
+    struct store_member *member; /* its own */
+    struct held_space held;
     struct reserve reserve;
     struct erasure erasure;
     struct scrub scrub;
@@ -527,6 +532,8 @@ bool stream_passes_cache(const struct plog *l, uint64_t bytes);
 bool stream_may_pad(const struct plog *l);
 /* The store is idle: streams remove their padding. */
 void stream_idle(struct store *s);
+/* The disk is full: they remove it even if they are busy. */
+void stream_drop_padding(struct store *s);
 /* When stream_run() has something to do; UINT64_MAX for never. */
 uint64_t stream_deadline_us(const struct store *s);
 /* Starts what is due. */
@@ -656,8 +663,6 @@ struct recovered_log {
     bool anew;        /* that was begun: the next failure is final */
 };
 
-enum { RECOVERY_STORES_MAX = 64 };
-
 struct recovered_file {
     char name[96];
     uint64_t incarnation, generation, live_from, salt, first_sequence, durable_before,
@@ -678,7 +683,7 @@ struct store_recovery {
     struct map logs;  /* struct recovered_log of every key in the journals */
     struct map known; /* the same struct for every log that was opened */
     bool choosy;      /* entries of other logs than those in `logs` are passed over */
-    struct store *stores[RECOVERY_STORES_MAX];
+    struct store *stores[STORE_GROUP_MAX];
     int store_count;
     int open_file; /* of files[open_index], for payloads; -1: none */
     uint32_t open_index;

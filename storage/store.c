@@ -167,12 +167,12 @@ enum err store_refusal_of(enum err e)
 
 void store_flush_failed(struct store *s, enum err e, const char *what)
 {
-    if (s->flush_err != ERR_IO) {
-        s->flush_err = store_refusal_of(e);
-        s->retry_us = s->now_us + RETRY_US;
-    }
     if (e == ERR_NOSPACE) {
         reserve_lend(s);
+    }
+    if (s->flush_err != ERR_IO) {
+        s->flush_err = store_refusal_of(e);
+        s->retry_us = s->now_us + held_space_retry_us(s);
     }
     store_state_changed(s, what);
 }
@@ -198,6 +198,7 @@ static bool should_gather(struct store *s)
 void store_commit(struct store *s, uint64_t now_us)
 {
     s->now_us = now_us;
+    held_space_run(s);
     commit_try_again(s);
     quarantine_run(s);
     reserve_run(s);
@@ -225,6 +226,7 @@ void store_commit(struct store *s, uint64_t now_us)
         stream_idle(s);
         flush_run(s);
     }
+    held_space_publish(s);
 }
 
 uint64_t store_deadline_us(const struct store *s)
@@ -233,7 +235,7 @@ uint64_t store_deadline_us(const struct store *s)
 
     at = MIN(at, MIN(removal_deadline_us(s), compaction_deadline_us(s)));
     at = MIN(at, MIN(erasure_deadline_us(s), scrub_deadline_us(s)));
-    at = MIN(at, stream_deadline_us(s));
+    at = MIN(at, MIN(stream_deadline_us(s), held_space_deadline_us(s)));
     if (s->gathering || loads_are_due(s)) {
         return s->now_us;
     }
@@ -381,6 +383,7 @@ void store_free(struct store *s)
     journal_deinit(&s->journal);
     mem_free(s->stage.at);
     chunk_pool_free(s->chunks);
+    store_group_leave(s);
     mem_free(s);
 }
 

@@ -5,7 +5,7 @@
  * ROUND    An append goes into memory alone. What all streams have gathered is written and synced by one batch of flushes. Then a
  *          SYNCED entry of the journal says up to where, and with that entry's group the appends are durable.
  * PADDING  A round writes whole blocks into preallocated space, so the file ends in zeroes (flush.c). They are removed before the
- *          log continues in another segment, before the stream ends, and when the store is idle.
+ *          log continues in another segment, before the stream ends, when the store is idle and when the disk is full.
  * NAMED    The files may hold more than was acknowledged, so a start must know where the log ends: the newest durable
  *          SYNCED entry stays in the journal as long as the log streams, with all entries of the log past its position.
  *          The first one comes before the first byte.
@@ -27,7 +27,8 @@ enum {
 
 bool stream_may_pad(const struct plog *l)
 {
-    return stream_flows(l) && l->stream.heavy < LIGHT_ROUNDS && !l->stream.padding.is_unwanted;
+    return stream_flows(l) && l->stream.heavy < LIGHT_ROUNDS && !l->stream.padding.is_unwanted &&
+           !held_space_is_short(l->store);
 }
 
 void stream_note_group(struct plog *l, uint64_t bytes)
@@ -268,9 +269,8 @@ void stream_run(struct store *s)
         }
         if (l->stream.way == STREAM_LOST) {
             part(l);
-        } else if (e != OK) {
+        } else if (e != OK && (e != ERR_NOSPACE || !held_space_is_reclaiming(s))) {
             refuse(l, e);
-            remove_padding(l); /* a full disk needs the space */
         }
     }
     stream_policy_update(s);
@@ -290,6 +290,18 @@ void stream_idle(struct store *s)
 {
     list_for_each (&s->streams, link) {
         remove_padding(CONTAINER_OF(link, struct plog, stream.link));
+    }
+}
+
+void stream_drop_padding(struct store *s)
+{
+    list_for_each (&s->streams, link) {
+        struct plog *l = CONTAINER_OF(link, struct plog, stream.link);
+
+        if (l->stream.padding.exists) {
+            l->stream.padding.is_unwanted = true;
+            flush_want(l);
+        }
     }
 }
 

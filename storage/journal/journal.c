@@ -209,11 +209,14 @@ static void discard(struct journal *j, struct journal_file *f)
 }
 
 /* Files are removed oldest first, so that a scan never misses one between two others. */
-static void discard_spares(struct journal *j)
+bool journal_discard_spares(struct journal *j)
 {
+    bool any = !list_empty(&j->spare);
+
     while (!list_empty(&j->spare)) {
         discard(j, file_of(list_take(&j->spare)));
     }
+    return any;
 }
 
 /* Spare files make way for it. */
@@ -498,7 +501,7 @@ void journal_recycle(struct journal *j, uint64_t below, bool current_too)
             j->current = NULL;
         }
         if (f->retired || f->file < 0 || f->bytes != j->file_bytes) {
-            discard_spares(j);
+            (void)journal_discard_spares(j);
             discard(j, f);
         } else {
             list_add_last(&j->spare, link);
@@ -511,7 +514,7 @@ bool journal_retire_all(struct journal *j)
     if (j->kept || j->open.entry_count > 0) {
         return false;
     }
-    discard_spares(j);
+    (void)journal_discard_spares(j);
     list_for_each (&j->used, link) {
         file_of(link)->retired = true;
     }

@@ -131,6 +131,8 @@ void journal_recycle(struct journal *j, uint64_t below, bool current_too);
 /* No file that exists now is reused: spare ones go to j->gone at once, the others when they are recycled. False: nothing was
  * done, because entries in memory would reach a newer file; call again after journal_begin(). */
 bool journal_retire_all(struct journal *j);
+/* Spare files go to j->gone. False: there were none. */
+bool journal_discard_spares(struct journal *j);
 /* Is the oldest file in use a retired one? */
 bool journal_is_draining(const struct journal *j);
 /* Bytes of the files in use, without abandoned ones. */

@@ -132,9 +132,7 @@ void store_recover_lend_files(struct store_recovery *r, size_t count)
 
 enum err recovery_join(struct store_recovery *r, struct store *s)
 {
-    if (r->store_count == RECOVERY_STORES_MAX) {
-        return fail(ERR_LIMIT, "more than %d cores", RECOVERY_STORES_MAX);
-    }
+    TRY(store_group_join(s, r->store_count == 0 ? NULL : r->stores[0]));
     if (r->store_count == 0) {
         s->lock = r->lock;
         r->lock = -1;
@@ -504,9 +502,6 @@ enum err store_recover_end(struct store_recovery *r)
     struct store *home = r->store_count == 0 ? NULL : r->stores[0];
     enum err e = OK;
 
-    for (int i = 0; i < r->store_count; i++) {
-        r->stores[i]->reserve.cores = (uint32_t)r->store_count;
-    }
     if (home != NULL) {
         e = settle(r, home);
         for (int i = 0; e == OK && i < r->store_count; i++) {

@@ -1,0 +1,30 @@
+/* storage/store_group.c: joins and leaves the group of a data directory's stores. */
+#include "storage/store_group.h"
+
+#include "base/mem.h"
+#include "storage/storage_internal.h"
+
+enum err store_group_join(struct store *s, const struct store *other)
+{
+    struct store_group *g = other != NULL ? other->group : mem_zalloc(1, sizeof(*g));
+
+    if (g == NULL) {
+        return fail(ERR_NOMEM, "out of memory for the shared state of the stores");
+    }
+    if (g->count == STORE_GROUP_MAX) {
+        return fail(ERR_LIMIT, "more than %d cores", STORE_GROUP_MAX);
+    }
+    s->group = g;
+    s->member = &g->members[g->count++];
+    s->member->home = s->config.home;
+    g->users++;
+    return OK;
+}
+
+void store_group_leave(struct store *s)
+{
+    if (s->group != NULL && --s->group->users == 0) {
+        mem_free(s->group);
+    }
+    s->group = NULL;
+}
