@@ -81,6 +81,7 @@ struct env_job {
 
 struct env_disk_space {
     uint64_t free_bytes, total_bytes;
+    uint64_t free_files; /* inodes; UINT64_MAX if the file system has no fixed number */
 };
 
 /* One end of a connection: "127.0.0.1", "::1". */

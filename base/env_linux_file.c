@@ -360,6 +360,7 @@ static enum err path_space(struct env *e, const char *path, struct env_disk_spac
     }
     out->free_bytes = (uint64_t)s.f_bavail * s.f_frsize;
     out->total_bytes = (uint64_t)s.f_blocks * s.f_frsize;
+    out->free_files = s.f_files == 0 ? UINT64_MAX : (uint64_t)s.f_favail;
     return OK;
 }
 

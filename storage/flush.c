@@ -21,6 +21,7 @@ enum {
     GATHER_US = 100 * 1000,
     GATHER_BYTES_MAX = 768 << 10,
     GATHER_MEMORY_PART = 4,
+    NEW_FILES = 3,      /* a directory, a segment and a checkpoint */
     GROWTH_WRITES = 32, /* preallocation lasts for so many writes of the current size */
 };
 
@@ -527,6 +528,11 @@ void flush_add(struct plog *l)
     carry_checkpoint(l, f);
     carry_cut(l, f);
     f->make_dirs = !l->dir_made;
+    if (l->role != PLOG_METADATA &&
+        (f->make_dirs || f->create || (f->checkpoint.len > 0 && l->checkpoint_end == 0))) {
+        f->need = (struct room){.bytes = NEW_FILES * ROOM_BLOCK_BYTES + (f->upto - l->flushed_at),
+                                .files = NEW_FILES};
+    }
     f->sync_names = l->raft != NULL && !l->dir_synced;
     f->witness = plog_note(l).len > 0;
     f->covers_all = f->upto >= l->stable.at &&

@@ -14,6 +14,7 @@ struct flush_job {
     struct plog *log;
     char dir[ENV_PATH_BYTES];
     bool make_dirs;
+    struct room need;    /* for new files, which must leave the floor (room.h); zeroes: no check */
     struct padding trim; /* to be removed, if it exists */
     struct file_cut cut;
 

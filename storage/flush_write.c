@@ -76,11 +76,25 @@ static enum err grow(struct env *env, struct flush_job *f)
     return e == ERR_NOSPACE ? OK : e;
 }
 
-static enum err prepare(struct env *env, struct flush_job *f)
+/* The bytes of the jobs before this one are not written yet, so they count too. */
+static enum err check_room(const struct store_job *j, const struct flush_job *f, uint64_t *promised)
 {
+    if (f->need.files > 0) {
+        TRY(room_check(j->env, j->store->data_dir, j->store->group->count,
+                       (struct room){*promised + f->need.bytes, f->need.files}));
+        *promised += f->need.bytes;
+    }
+    return OK;
+}
+
+/* Truncation frees space, so the room for a new segment is checked after it. */
+static enum err prepare(const struct store_job *j, struct flush_job *f, uint64_t *promised)
+{
+    struct env *env = j->env;
     char path[ENV_PATH_BYTES];
 
     if (f->make_dirs) {
+        TRY(check_room(j, f, promised));
         TRY(log_dirs_make(env, f->dir));
     }
     if (f->trim.exists) {
@@ -88,6 +102,7 @@ static enum err prepare(struct env *env, struct flush_job *f)
         TRY(segment_file_cut(env, path, f->trim.from));
     }
     TRY(cut_files(env, f));
+    TRY(f->make_dirs ? OK : check_room(j, f, promised));
     log_path(f, f->base, f->path);
     if (f->count > 0 && f->file < 0) {
         TRY(env_open(env, f->path, ENV_OPEN_WRITE | (f->create ? ENV_OPEN_CREATE : 0U), &f->file));
@@ -237,9 +252,10 @@ static void sync_directories(struct env *env, const struct flush_batch *b)
 void flush_batch_work(struct store_job *j)
 {
     const struct flush_batch *b = CONTAINER_OF(j, struct flush_batch, job);
+    uint64_t promised = 0;
 
     list_for_each (&b->jobs, link) {
-        err_keep(&job_of(link)->outcome, prepare(j->env, job_of(link)));
+        err_keep(&job_of(link)->outcome, prepare(j, job_of(link), &promised));
     }
     write_all(j->env, b);
     sync_segments(j->env, b);

@@ -42,7 +42,8 @@ uint64_t held_space_allowance(const struct plog *l)
 /* A journal file is freed by flushing its logs, so flushes must work. */
 static bool journal_is_releasable(const struct store *s)
 {
-    return s->journal.bytes > RESERVE_OWN_BYTES && s->flush_err == OK && s->kept_from == 0;
+    return s->journal.bytes > RESERVE_OWN_BYTES && s->flush_err == OK && s->kept_from == 0 &&
+           !s->deferred.keeps_journals;
 }
 
 static bool holds_space(const struct store *s)

@@ -78,12 +78,20 @@ enum err plog_make(struct store *s, const struct plog_config *config, struct plo
     return OK;
 }
 
+enum err plog_make_blind(struct store *s, const struct plog_config *config, struct plog **out)
+{
+    TRY(plog_make(s, config, out));
+    (*out)->blind = (*out)->dir_made = (*out)->note_lost = true;
+    return OK;
+}
+
 enum err plog_new(struct store *s, const struct plog_config *config, struct plog **out)
 {
     if (s->recovery != NULL) {
         TRY(recovery_known(s->recovery, &config->key));
     }
-    return plog_make(s, config, out);
+    enum err e = deferred_take(s, config, out);
+    return e == ERR_NOT_FOUND ? plog_make(s, config, out) : e;
 }
 
 static void list_leave(struct list *in, struct list_link *link)
@@ -160,6 +168,7 @@ void plog_free(struct plog *l)
             s->kept_from = s->kept_from == 0 ? needed : MIN(s->kept_from, needed);
         }
         recovery_forget(s->recovery, l);
+        deferred_forget(l);
         plog_detach(l);
     }
     if (l->users == 0) {

@@ -68,7 +68,7 @@ struct plog_appended {
     uint64_t ticket; /* of a log that streams: without meaning */
 };
 
-/* A log that never had data on this node: no I/O at all. ERR_NOMEM. */
+/* A log that never had data on this node, or the successor of a placeholder (plog_can_reopen()): no I/O at all. ERR_NOMEM. */
 enum err plog_new(struct store *s, const struct plog_config *config, struct plog **out);
 
 /* B. Opens what is on disk, or a new log: takes in the journal's entries that the segment files lack,
@@ -113,9 +113,13 @@ uint64_t plog_bytes(const struct plog *l); /* of all segments */
 int64_t plog_max_timestamp(const struct plog *l);
 enum err
 plog_state(const struct plog *l); /* OK, ERR_IO, ERR_NOSPACE: why it refuses; ERR_CORRUPT */
-/* False: its files could not be opened or read at the start. What it holds, its offsets too, is not known before the
- * next one. */
+/* False: its files could not be opened or read at the start. What it holds, its offsets too, is not known. */
 bool plog_is_known(const struct plog *l);
+/* Is it a placeholder for a log whose journal entries found no room on the disk at startup? It is not known, and its state is
+ * ERR_NOSPACE. The store opens the log when there is room, and then calls on_durable(). It may be deleted meanwhile. */
+bool plog_is_deferred(const struct plog *l);
+/* That has happened. After plog_free() of the placeholder, plog_new() with the same key gives the opened log. */
+bool plog_can_reopen(const struct plog *l);
 struct producers *plog_producers(struct plog *l);
 
 /* The largest epoch <= `epoch` that has batches and its end offset; false when there is none

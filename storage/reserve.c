@@ -3,7 +3,7 @@
  * WHY      To delete a topic takes a record in the metadata log, and a start writes what the journals hold into the segment
  *          files. Without any space neither works, so a full disk could not be emptied by the means of Kafka.
  * ENOUGH   The journal holds nothing that files lack but what is dirty in memory, and that is bounded by the file's size
- *          (store_dirty_max). So after `kill -9` on a full disk the redo has room.
+ *          (store_dirty_max). So after `kill -9` on a full disk the redo has room, unless very many logs need new files (room.h).
  * ORDER    Metadata needs a group in the journal only, and goes on while flushes fail. Committed offsets end earlier: they
  *          may not use up the last RESERVE_OWN_BYTES. Users' logs wait until the file is there again.
  * REPLICAS Raft's own entries and notes go on like metadata. Followers may use the rest of the freed space for records that
@@ -20,7 +20,7 @@
 
 #include <stdio.h>
 
-enum { NAMES_BYTES_MAX = 1 << 20 };
+enum { NAMES_BYTES_MAX = 1 << 20, BESIDE_FILES = 8 };
 
 static const char prefix[] = "reserve-";
 
@@ -28,6 +28,8 @@ struct reserve_job {
     struct store_job job;
     char path[ENV_PATH_BYTES];
     bool remove;
+    bool only_measures; /* deferred logs need the space */
+    bool wants_headroom, made_headroom;
     uint64_t bytes;        /* of the file, if the file system is large */
     uint64_t beside_bytes; /* to be free as well when it was full */
     bool was_full;
@@ -76,12 +78,21 @@ static enum err make(struct env *env, struct reserve_job *x)
 {
     int file;
 
-    x->share_bytes = x->space.total_bytes / RESERVE_SHARE / x->cores;
+    if (x->share_bytes == 0) {
+        x->share_bytes = x->space.total_bytes / RESERVE_SHARE / x->cores;
+    }
     uint64_t bytes = MIN(x->bytes, x->share_bytes);
     uint64_t need = x->was_full ? 2 * bytes + x->beside_bytes : bytes;
     if (x->space.free_bytes < need) {
         return fail(ERR_NOSPACE, "%" PRIu64 " bytes are free, and %" PRIu64 " are needed",
                     x->space.free_bytes, need);
+    }
+    if (x->was_full) {
+        TRY(room_check(env, x->job.store->data_dir, x->cores,
+                       (struct room){.files = BESIDE_FILES}));
+    }
+    if (x->only_measures) {
+        return fail(ERR_NOSPACE, "the journal of an earlier run is not replayed yet");
     }
     TRY(env_open(env, x->path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file));
     enum err e = env_allocate(env, file, 0, bytes);
@@ -103,6 +114,8 @@ static void reserve_work(struct store_job *j)
     enum err e = env_space(j->env, j->store->data_dir, &x->space);
     if (!x->remove) {
         j->err = e == OK ? make(j->env, x) : e;
+        x->made_headroom = j->err == OK && x->wants_headroom &&
+                           headroom_make(j->env, j->store->data_dir, x->cores) == OK;
     }
 }
 
@@ -127,6 +140,7 @@ static void made(struct store *s, const struct reserve_job *x)
     struct reserve *r = &s->reserve;
 
     r->there = x->job.err == OK;
+    r->has_headroom = r->has_headroom || x->made_headroom;
     r->share_bytes = x->share_bytes == 0 ? r->share_bytes : x->share_bytes;
     if (r->there && !r->wanted) {
         r->lent = false;
@@ -205,10 +219,21 @@ void reserve_run(struct store *s)
     x->bytes = store_dirty_max(s) + RESERVE_OWN_BYTES;
     x->beside_bytes = s->journal.file_bytes;
     x->was_full = r->lent && !held_space_is_reclaiming(s);
+    if (held_space_is_reclaiming(s) && r->share_bytes != UINT64_MAX) {
+        x->share_bytes = r->share_bytes; /* the same file again */
+    }
     x->could_free = held_space_exists(s);
+    x->only_measures = s->deferred.keeps_journals;
+    x->wants_headroom = s->config.core == 0 && !r->has_headroom && !held_space_is_reclaiming(s);
     x->cores = s->group->count;
     r->busy = true;
     store_submit(s, s->flush_lane, &x->job);
+}
+
+/* While no journal file can be recycled, the second half of the journal is for metadata. */
+static bool is_journal_scarce(const struct store *s)
+{
+    return s->deferred.keeps_journals && journal_used(&s->journal) > s->journal.bytes_max / 2;
 }
 
 enum err reserve_refusal(const struct store *s, enum plog_role role)
@@ -228,7 +253,8 @@ enum err reserve_refusal(const struct store *s, enum plog_role role)
         return s->flush_err;
     }
     if (role == PLOG_OFFSETS) {
-        return r->lent && r->free_bytes < RESERVE_OWN_BYTES ? ERR_NOSPACE : OK;
+        return r->lent && (r->free_bytes < RESERVE_OWN_BYTES || is_journal_scarce(s)) ? ERR_NOSPACE
+                                                                                      : OK;
     }
     return r->lent ? ERR_NOSPACE : OK;
 }
@@ -244,7 +270,7 @@ bool plog_borrow_reserve(struct plog *l, size_t bytes)
     if (!r->lent || r->there) {
         return false; /* free_bytes is from before the disk was full */
     }
-    if (store_refusal(s) != OK ||
+    if (store_refusal(s) != OK || is_journal_scarce(s) ||
         r->free_bytes < RESERVE_OWN_BYTES + cost + s->chunks->dirty_bytes) {
         held_space_release_journal(s);
         return false;

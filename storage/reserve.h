@@ -30,9 +30,10 @@ struct reserve {
     uint64_t free_bytes;  /* of the file system, when it was last asked */
     uint64_t due_us;      /* when to try and make the file */
     bool there;
-    bool lent;   /* the disk was full, and there is no room for the file yet */
-    bool wanted; /* the disk is full, and the file is still there */
-    bool busy;   /* a job makes or removes it */
+    bool lent;         /* the disk was full, and there is no room for the file yet */
+    bool wanted;       /* the disk is full, and the file is still there */
+    bool has_headroom; /* storage/room.h: core 0 has made it */
+    bool busy;         /* a job makes or removes it */
 };
 
 void reserve_init(struct store *s);

@@ -110,6 +110,11 @@ static enum err checkpoint_now(struct plog *l, struct sync_set *y)
     char dir[ENV_PATH_BYTES];
     int file;
 
+    if (!is_precious(l) && l->checkpoint_end == 0 &&
+        room_check(env, l->store->data_dir, l->store->group->count,
+                   (struct room){ROOM_BLOCK_BYTES, 1}) != OK) {
+        return OK; /* it would only save a scan, and the next startup needs the space */
+    }
     TRY(checkpoint_take(l));
     plog_dir(l, dir);
     TRY(checkpoint_prepare(env, dir, buf_view(&l->checkpoint), &file));

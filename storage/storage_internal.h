@@ -14,7 +14,9 @@
 #include "storage/plog_load.h"
 #include "storage/plog_raft.h"
 #include "storage/recovery/checkpoint.h"
+#include "storage/recovery/deferred.h"
 #include "storage/reserve.h"
+#include "storage/room.h"
 #include "storage/scrub.h"
 #include "storage/segment.h"
 #include "storage/store.h"
@@ -212,7 +214,8 @@ struct plog {
     bool must_checkpoint; /* a cut or a log start in the journal waits for one */
     bool taken_covers;    /* the taken one is younger than those */
     struct file_cut cut;
-    enum err failure; /* ERR_IO: one of its files failed; it takes nothing before the next start */
+    /* ERR_IO: one of its files failed; it takes nothing before the next start. ERR_NOSPACE: plog_is_deferred(). */
+    enum err failure;
     bool note_lost;   /* plog_note_lost() */
     bool end_lost;    /* plog_end_was_lost() */
     bool file_lost;   /* plog_file_was_lost() */
@@ -299,6 +302,7 @@ struct store {
     struct store_group *group;
     struct store_member *member; /* its own */
     struct held_space held;
+    struct deferred deferred;
     struct reserve reserve;
     struct erasure erasure;
     struct scrub scrub;
@@ -334,6 +338,8 @@ enum {
 };
 
 /* store.c */
+/* A store in which a helper opens logs for `of`, with the group's recovery. It has no journal and no lanes, and needs no deinit. */
+void store_init_scratch(struct store *scratch, const struct store *of);
 void store_submit(struct store *s, struct env_lane *lane, struct store_job *j);
 enum err store_refusal(const struct store *s);
 /* Keeps why a helper failed, for the log lines that follow. */
@@ -372,6 +378,8 @@ static inline void plog_tell(struct plog *l, enum err e)
 
 /* plog.c */
 enum err plog_make(struct store *s, const struct plog_config *config, struct plog **out);
+/* One whose files could not be opened; the caller sets its failure. */
+enum err plog_make_blind(struct store *s, const struct plog_config *config, struct plog **out);
 void plog_dir(const struct plog *l, char out[ENV_PATH_BYTES]);
 /* Out of every list of the store, without its memory. */
 void plog_detach(struct plog *l);
@@ -661,13 +669,14 @@ struct recovered_log {
     bool failed;      /* its entries must outlive the journals they are in */
     bool unproved;    /* a sync of its files failed: they are to be written anew, once */
     bool anew;        /* that was begun: the next failure is final */
+    bool is_deferred; /* there was no room for its entries */
 };
 
 struct recovered_file {
     char name[96];
     uint64_t incarnation, generation, live_from, salt, first_sequence, durable_before,
         last_sequence;
-    uint64_t last_group_at; /* in the file */
+    uint64_t last_group_at, groups_end; /* in the file */
     uint32_t core;
     bool damaged;
     bool last_durable; /* its successor says so of the last group */
@@ -693,6 +702,15 @@ struct store_recovery {
     bool metadata_seen;                /* a log of the node itself was opened and was not empty */
     struct portion *filling, *syncing; /* files that were written from the journals */
     size_t spare_files;                /* store_recover_lend_files() */
+    bool lacks_room;                   /* the entries of all logs may not fit (redo_room.c) */
+    uint32_t quarantine_core,
+        quarantine_number; /* of the file for failed logs; number 0: it is written */
+
+    /* When startup has ended with the journal files still there (deferred.c). */
+    bool is_late;
+    uint32_t stores_waiting; /* that may need them */
+    enum err removal;        /* ERR_NOSPACE: still to be done; ERR_IO: it has failed for good */
+    char full_why[160];
 };
 
 /* B. All journals of the data directory. */
@@ -776,7 +794,28 @@ bool recovery_again(struct store_recovery *r, struct recovered_log *log);
 enum err recovery_redone(struct store_recovery *r, struct recovered_log *log, int file,
                          const char *dir, size_t files_max);
 
-/* plog_open.c: B. Writes the files of an open log anew from the journals, with the checkpoint; as at its opening, they
+/* B. Syncs all that was given so far. */
+void recovery_sync(struct store_recovery *r);
+/* B. The same, and logs whose sync fails are written again. Afterwards each opened log is durable or has failed. */
+void recovery_prove_all(struct store_recovery *r);
+/* B. After that, for the logs of a store. */
+void recovery_make_witnesses(const struct store_recovery *r, const struct store *s);
+/* B. When no log is deferred: copies the entries of failed logs and removes the old files. May be repeated after ERR_NOSPACE. */
+enum err recovery_remove_journals(struct store_recovery *r);
+/* B. Closes the file that payloads were last read from. */
+void recovery_close_journal(struct store_recovery *r);
+
+/* redo_room.c */
+/* B. Sets lacks_room, for the logs that are still to be opened. */
+void recovery_room_plan(struct store_recovery *r);
+/* B. After the scan: frees the blocks of the journal files that hold no entry. */
+void recovery_shrink_journals(struct store_recovery *r);
+/* B. ERR_NOSPACE: the entries that are not done must not be written now. */
+enum err recovery_room_for(const struct plog *l, const struct recovered_log *log, const char *dir);
+
+/* plog_open.c: B. As plog_open(), but any error is returned, and no placeholder is made. */
+enum err plog_open_late(struct store *s, const struct plog_config *config, struct plog **out);
+/* B. Writes the files of an open log anew from the journals, with the checkpoint; as at its opening, they
  * are synced later. Only while the node starts: no job works with the log. */
 enum err plog_renew(struct plog *l);
 

@@ -201,6 +201,7 @@ void store_commit(struct store *s, uint64_t now_us)
     held_space_run(s);
     commit_try_again(s);
     quarantine_run(s);
+    deferred_run(s);
     reserve_run(s);
     removal_run(s);
     compaction_run(s);
@@ -236,6 +237,7 @@ uint64_t store_deadline_us(const struct store *s)
     at = MIN(at, MIN(removal_deadline_us(s), compaction_deadline_us(s)));
     at = MIN(at, MIN(erasure_deadline_us(s), scrub_deadline_us(s)));
     at = MIN(at, MIN(stream_deadline_us(s), held_space_deadline_us(s)));
+    at = MIN(at, deferred_deadline_us(s));
     if (s->gathering || loads_are_due(s)) {
         return s->now_us;
     }
@@ -277,6 +279,20 @@ static void lists_init(struct store *s)
     for (size_t i = 0; i < COUNT_OF(all); i++) {
         list_init(all[i]);
     }
+    deferred_init(&s->deferred);
+}
+
+void store_init_scratch(struct store *scratch, const struct store *of)
+{
+    *scratch = (struct store){.config = of->config,
+                              .env = of->env,
+                              .group = of->group,
+                              .recovery = of->group->recovery,
+                              .state_bytes = of->state_bytes,
+                              .state_bytes_max = of->state_bytes_max,
+                              .files_max = STORE_FILES_MIN};
+    lists_init(scratch);
+    memcpy(scratch->data_dir, of->data_dir, sizeof(scratch->data_dir));
 }
 
 static void journal_setup(struct store *s)
@@ -373,6 +389,7 @@ void store_free(struct store *s)
         j->drop(j);
     }
     logs_detach(s);
+    deferred_deinit(&s->deferred);
     removals_free(s);
     erasure_deinit(&s->erasure);
     ASSERT(list_empty(&s->files));
@@ -424,6 +441,9 @@ static enum err close_cleanly(struct store *s)
 {
     commit_start(s);
     TRY(store_refusal(s));
+    if (s->deferred.keeps_journals) {
+        return fail(ERR_NOSPACE, "the disk is still too full to replay the journal; it is kept");
+    }
     TRY(stream_close(s));
     if (s->journal.open.entry_count > 0) {
         return fail(ERR_LIMIT, "the journal has no room for the last writes before shutdown");

@@ -5,6 +5,7 @@
  *             metadata log first). Entries of keys nobody opens are dropped.
  *          3. store_recover_end() (B): the redone segments are synced (that may go on in the background),
  *             old journals go, directories of unknown topics are removed.
+ *             On a full disk the old journals stay until every log has found room (plog_is_deferred()).
  *          The number of cores may differ at each start; ownership is nowhere on disk.
  * RUN      Appends collect in the open journal group; store_commit(), once per turn of the core's loop,
  *          hands the group to the journal's helper if it is free. Finished jobs come back as events;
@@ -49,7 +50,7 @@ struct store_config {
     struct store_recovery *recovery; /* of this start; needed */
     struct env_lane *read_lane;      /* shared by all cores: cold reads */
     struct env_lane *backlog_lane;   /* shared, width 1: store_disk_use_set(); NULL: read_lane */
-    struct env_lane *slow_lane;      /* shared: unlink, rename */
+    struct env_lane *slow_lane;      /* shared, width 1: unlink, rename, deferred logs */
     /* Something of the disk changed for the worse or the better; for the log line and metrics. */
     void (*on_state)(void *context, enum err e);
     void *context;

@@ -24,6 +24,7 @@ enum err store_group_join(struct store *s, const struct store *other)
 void store_group_leave(struct store *s)
 {
     if (s->group != NULL && --s->group->users == 0) {
+        store_recover_free(s->group->recovery);
         mem_free(s->group);
     }
     s->group = NULL;

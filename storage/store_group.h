@@ -14,8 +14,9 @@ struct store_recovery;
 enum { STORE_GROUP_MAX = 64 };
 
 struct store_group {
-    uint32_t count, users;     /* stores that have joined; that have not left */
-    _Atomic uint32_t requests; /* to free held space (held_space.h) */
+    uint32_t count, users;           /* stores that have joined; that have not left */
+    _Atomic uint32_t requests;       /* to free held space (held_space.h) */
+    struct store_recovery *recovery; /* owned; kept after startup for deferred logs, or NULL */
     struct store_member {
         struct env_poller *home;
         _Atomic uint64_t held_until_us; /* UINT64_MAX: it holds space now; 0: it never did */

@@ -41,7 +41,7 @@ static struct bytes fault_of(const struct plog *log)
         return BYTES("corrupt");
     }
     if (state == ERR_NOSPACE) {
-        return BYTES("full");
+        return plog_is_deferred(log) ? BYTES("offline") : BYTES("full");
     }
     return state == OK ? BYTES_NULL : BYTES("failed");
 }

@@ -177,7 +177,11 @@ enum err metadata_snapshot_write(struct env *env, const char *data_dir,
     if (e != OK && e != ERR_NOT_FOUND) {
         return e;
     }
-    TRY(write_file(env, fresh, s, bytes));
+    e = write_file(env, fresh, s, bytes);
+    if (e != OK) {
+        (void)env_unlink(env, fresh); /* it may hold the last free space of the disk */
+        return e;
+    }
     TRY(env_rename(env, fresh, path));
     return env_sync_dir(env, dir);
 }

@@ -260,7 +260,7 @@ static void partition_take(struct core *on, struct metrics_tour *t, const struct
         add_usage(t, &p->traffic, plog_bytes(p->log));
         share_metrics_of(p, take_share, t);
     }
-    if (p != NULL && t->ranges != NULL) {
+    if (p != NULL && t->ranges != NULL && plog_is_known(p->log)) {
         t->ranges[t->topic][t->partition] =
             (struct metrics_range){plog_start(p->log), partition_high_watermark(p)};
     }

@@ -276,6 +276,10 @@ static bool take(struct append *a, struct partition *p)
         append_finish(a, KAFKA_NOT_LEADER_OR_FOLLOWER);
         return true;
     }
+    if (!plog_is_known(p->log)) { /* its producers are unknown too: no sequence can be validated */
+        append_finish(a, KAFKA_STORAGE_ERROR);
+        return true;
+    }
     if (a->acks == -1 && !in_sync_enough(p)) {
         append_finish(a, KAFKA_NOT_ENOUGH_REPLICAS);
         return true;

@@ -218,9 +218,11 @@ static void load_begin(struct machine *m)
     }
     m->next_offset = plog_start(m->partition->log);
     m->end_offset = plog_end(m->partition->log);
-    enum err e = plog_is_known(m->partition->log)
-                     ? m->kind->create(m, &m->state)
-                     : fail(ERR_IO, "its log could not be read at startup; restart the broker");
+    enum err e =
+        plog_is_known(m->partition->log)
+            ? m->kind->create(m, &m->state)
+            : fail(ERR_IO, "its log could not be opened at startup; %s",
+                   plog_is_deferred(m->partition->log) ? "free disk space" : "restart the broker");
     if (e != OK) {
         load_failed(m, e);
         return;

@@ -174,10 +174,25 @@ void partition_appended(struct partition *p, size_t bytes)
     p->marks[p->mark_count - 1] = (struct partition_mark){plog_end(p->log), p->appended_bytes};
 }
 
+static void try_again(struct timer *t);
+
+/* All partitions of the core are compared with the image. */
+static void reconcile_soon(struct core *c)
+{
+    c->partitions_lack = true;
+    timer_wheel_cancel(&c->timers, &c->partitions_timer);
+    c->partitions_timer.fire = try_again;
+    core_timer(c, &c->partitions_timer, 0);
+}
+
 static void log_moved(void *context, enum err e)
 {
     struct partition *p = context;
 
+    if (plog_can_reopen(p->log)) {
+        reconcile_soon(p->core);
+        return;
+    }
     partition_enter(p);
     maintenance_replica_moved(p);
     follow_watermark(p);
@@ -390,6 +405,7 @@ static enum err add(struct core *c, const struct image_topic *topic, int32_t par
         e = machine_new(p, kind, &p->machine);
     }
     if (e != OK) {
+        replica_close(&p->replica); /* its files stay */
         partition_free(p);
         return e;
     }
@@ -497,6 +513,21 @@ static enum err open_new(struct following *f, const struct image_topic *topic, i
     return e;
 }
 
+/* The disk had no room for its log at startup, and has now. The partition is made again, with that log. */
+static enum err reopen(struct following *f, struct partition *p, const struct image_topic *topic)
+{
+    int32_t partition = p->key.partition;
+
+    if (p->ops > 0) {
+        return ERR_AGAIN; /* a visit still uses the placeholder */
+    }
+    partition_enter(p);
+    let_go(p, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    replica_close(&p->replica);
+    partition_leave(p);
+    return open_new(f, topic, partition);
+}
+
 /* What this core lacks of the topic appears, what it has is brought up to date, or goes. */
 static enum err follow_topic(struct following *f, const struct image_topic *topic)
 {
@@ -508,6 +539,8 @@ static enum err follow_topic(struct following *f, const struct image_topic *topi
 
         if (p != NULL && p->replica.id == id) {
             change(p, topic);
+            enum err e = plog_can_reopen(p->log) ? reopen(f, p, topic) : OK;
+            first = first == OK ? e : first;
             continue;
         }
         if (p != NULL) {

@@ -301,6 +301,10 @@ void raft_group_begin(struct raft_group *g)
 {
     enum err e = OK;
 
+    if (plog_is_deferred(g->log)) {
+        g->fatal =
+            true; /* its term, vote and entries are unknown; a new group follows when they are */
+    }
     if (g->fatal) {
         return;
     }

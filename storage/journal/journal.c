@@ -36,7 +36,6 @@ enum {
     AHEAD_BYTES_MAX = 1 << 20,
     AHEAD_GROUP_BYTES_MAX = 128 << 10,
     ZEROES_BYTES = 64 << 10,
-    SPARING_FILE_BYTES = 256 << 10,
 };
 
 void journal_init(struct journal *j, struct env *env, const char *dir, uint32_t core,
@@ -114,7 +113,7 @@ static struct journal_file *spare_for(const struct journal *j, uint64_t need)
 
 static uint64_t bytes_of_small(const struct journal *j, uint64_t need)
 {
-    return MAX(MIN(j->file_bytes, (uint64_t)SPARING_FILE_BYTES), JOURNAL_BLOCK_BYTES + need);
+    return MAX(MIN(j->file_bytes, (uint64_t)JOURNAL_SMALL_FILE_BYTES), JOURNAL_BLOCK_BYTES + need);
 }
 
 static uint64_t bytes_of_new(const struct journal *j, uint64_t need)

@@ -20,7 +20,8 @@
 enum {
     JOURNAL_FILE_BYTES = 8 << 20,
     JOURNAL_GROUP_BYTES_MAX = (4 << 20) - (4 << 10), /* two fit into a file beside its header */
-    JOURNAL_KEPT_BYTES = 256 << 10
+    JOURNAL_KEPT_BYTES = 256 << 10,
+    JOURNAL_SMALL_FILE_BYTES = 256 << 10, /* on a full disk */
 };
 
 struct journal_file {

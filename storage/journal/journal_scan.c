@@ -255,6 +255,7 @@ static enum err scan_groups(struct journal_scan *c)
         c->file->last_group_at = c->position;
         c->expected = g.sequence + 1;
         c->position += journal_padded(g.bytes);
+        c->file->groups_end = c->position;
     }
     return OK;
 }
@@ -533,6 +534,14 @@ enum err recovery_scan_file(struct store_recovery *r, const char *name, uint64_t
     return r->files[r->file_count - 1].damaged ? fail(ERR_IO, "%s is damaged", name) : OK;
 }
 
+void recovery_close_journal(struct store_recovery *r)
+{
+    if (r->open_file >= 0) {
+        (void)env_close(r->env, r->open_file);
+        r->open_file = -1;
+    }
+}
+
 static enum err read_payload(struct store_recovery *r, const struct recovered_entry *entry,
                              struct buf *out)
 {
@@ -540,10 +549,7 @@ static enum err read_payload(struct store_recovery *r, const struct recovered_en
     size_t got;
 
     if (r->open_file < 0 || r->open_index != entry->file) {
-        if (r->open_file >= 0) {
-            (void)env_close(r->env, r->open_file);
-            r->open_file = -1;
-        }
+        recovery_close_journal(r);
         TRY(open_journal(&c, r->files[entry->file].name));
         r->open_file = c.handle;
         r->open_index = entry->file;

@@ -9,6 +9,8 @@
  *          the real one's number): any start, also that of an earlier release, reads it behind the journal of the core.
  * TWICE    Where both are found, the group is redone twice. For each of its logs it holds the last entries, and all of them
  *          since the group before, so the second time ends where the first one did.
+ * FULL     Without room for the copy the journal file itself is synced. That suffices where the journal bypasses the page cache,
+ *          because the group was then read from the device.
  * NAME     The copy has another name until it is synced: one that is found is whole.
  */
 #include "base/crc32c.h"
@@ -89,6 +91,18 @@ static enum err copy_group(struct store_recovery *r, const struct recovered_file
     return OK;
 }
 
+static enum err sync_in_place(const struct store_recovery *r, const char *name)
+{
+    char path[ENV_PATH_BYTES];
+    int file;
+
+    (void)snprintf(path, sizeof(path), "%.900s/%.100s", r->journal_dir, name);
+    TRY(env_open(r->env, path, ENV_OPEN_WRITE, &file));
+    enum err e = sync_once(env_sync(r->env, file));
+    (void)env_close(r->env, file);
+    return e;
+}
+
 static bool has_copy(const struct store_recovery *r, const struct recovered_file *of)
 {
     for (uint32_t i = 0; i < r->file_count; i++) {
@@ -107,6 +121,7 @@ static enum err save_last(struct store_recovery *r, uint32_t last)
     enum err e = ERR_NOT_FOUND;
     struct journal_group g;
     struct buf bytes;
+    uint32_t found = last;
 
     buf_init(&bytes, SIZE_MAX / 2);
     for (uint32_t i = last + 1; e == ERR_NOT_FOUND && i > 0; i--) {
@@ -115,10 +130,13 @@ static enum err save_last(struct store_recovery *r, uint32_t last)
         if (f->incarnation != of.incarnation || f->core != of.core) {
             break;
         }
-        e = recovery_last_group(r, i - 1, &bytes, &g);
+        found = i - 1;
+        e = recovery_last_group(r, found, &bytes, &g);
     }
     if (e == OK) {
-        e = copy_group(r, &of, &g);
+        e = room_check(r->env, r->data_dir, 1, (struct room){JOURNAL_BLOCK_BYTES + g.bytes, 1});
+        e = e == OK ? copy_group(r, &of, &g) : e;
+        e = e == ERR_NOSPACE ? sync_in_place(r, r->files[found].name) : e;
     }
     buf_deinit(&bytes);
     return e == ERR_NOT_FOUND ? OK : e;

@@ -219,9 +219,7 @@ enum err quarantine_copy(struct env *env, struct quarantine_order *o)
     if (e == OK) {
         e = quarantine_write(&r, o);
     }
-    if (r.open_file >= 0) {
-        (void)env_close(env, r.open_file);
-    }
+    recovery_close_journal(&r);
     recovery_maps_free(&r);
     return e;
 }
@@ -286,9 +284,7 @@ enum err quarantine_drop_logs(struct env *env, const char *journal_dir, const ch
     if (e == OK) {
         e = write_without(&r, keys, key_count);
     }
-    if (r.open_file >= 0) {
-        (void)env_close(env, r.open_file);
-    }
+    recovery_close_journal(&r);
     recovery_maps_free(&r);
     return e;
 }

@@ -126,6 +126,9 @@ uint64_t sync_oldest_needed(const struct store *s)
 {
     uint64_t oldest = s->kept_from == 0 ? UINT64_MAX : s->kept_from;
 
+    if (s->deferred.keeps_journals) {
+        return 1; /* all of this run */
+    }
     list_for_each (&s->dirty_logs, link) {
         oldest = MIN(oldest, CONTAINER_OF(link, struct plog, dirty_link)->unflushed_from);
     }

@@ -52,8 +52,6 @@ static inline bool opening_is_within(const struct checkpoint *c, int64_t base, u
 /* B. For a log that the journals mention: this checkpoint durably replaces the old one before the journals go. If that fails,
  * the log fails. ERR_NOMEM. */
 enum err recovery_checkpoint(const struct opening *o, struct bytes content);
-/* B. Syncs all that was given so far. */
-void recovery_sync(struct store_recovery *r);
 
 /* opening_scan.c */
 /* Damage: it is kept, and counted. */

@@ -543,7 +543,7 @@ static enum err open_log(struct store *s, struct plog *l)
     struct store_recovery *r = s->recovery;
     struct opening o = {.log = l, .recovery = r, .env = s->env};
 
-    if (recovery_is_known(r, &l->key)) {
+    if (!r->is_late && recovery_is_known(r, &l->key)) {
         recovery_sync(r); /* the checkpoint of its last opening may not be renamed yet */
     }
     TRY(recovery_known(r, &l->key));
@@ -559,19 +559,6 @@ static enum err open_log(struct store *s, struct plog *l)
     buf_deinit(&o.names);
     r->metadata_seen = r->metadata_seen || (uuid_is_zero(l->key.topic_id) && l->end.offset > 0);
     return e;
-}
-
-/* Nothing is known of it, so it says ERR_IO to everything; its files and its entries in the journals stay. */
-static enum err open_blind(struct store *s, const struct plog_config *config, struct plog **out)
-{
-    struct recovered_log *entries = recovery_log(s->recovery, &config->key);
-
-    TRY(plog_make(s, config, out));
-    (*out)->blind = (*out)->dir_made = (*out)->note_lost = true;
-    if (entries != NULL) {
-        entries->failed = true;
-    }
-    return OK;
 }
 
 enum { WHY_BYTES = 160 };
@@ -609,24 +596,59 @@ enum err plog_renew(struct plog *l)
                       l->stable.offset);
 }
 
+static enum err open_twice(struct store *s, const struct plog_config *config, char why[WHY_BYTES],
+                           struct plog **out)
+{
+    struct plog *l;
+    enum err e = open_new(s, config, why, &l);
+
+    if (e == ERR_IO && recovery_again(s->recovery, recovery_log(s->recovery, &config->key))) {
+        e = open_new(s, config, why, &l);
+    }
+    TRY(e);
+    ASSERT(l->stable.at == l->end.at && l->flushed_at == l->end.at && l->start <= l->end.offset);
+    recovery_opened(s->recovery, l);
+    plog_count_state(l);
+    *out = l;
+    return OK;
+}
+
+enum err plog_open_late(struct store *s, const struct plog_config *config, struct plog **out)
+{
+    char why[WHY_BYTES] = "";
+    enum err e = open_twice(s, config, why, out);
+
+    return e == OK ? OK : fail(e, "%s", why);
+}
+
+/* Nothing is known of a blind log, so it refuses everything; its files and its entries in the journals stay. */
 enum err plog_open(struct store *s, const struct plog_config *config, struct plog **out)
 {
     char why[WHY_BYTES] = "";
     struct plog *l;
 
-    ASSERT(s->recovery != NULL);
+    ASSERT(s->recovery != NULL && !s->recovery->is_late);
     struct recovered_log *entries = recovery_log(s->recovery, &config->key);
-    enum err e = open_new(s, config, why, &l);
-    if (e == ERR_IO && recovery_again(s->recovery, entries)) {
-        e = open_new(s, config, why, &l);
+    enum err e = open_twice(s, config, why, out);
+    if (e == ERR_NOSPACE && config->role == PLOG_METADATA) {
+        return fail(e, "the disk has no room to recover the metadata log; free some space: %s",
+                    why);
     }
+    if (e != ERR_IO && e != ERR_NOSPACE) {
+        return e;
+    }
+    TRY(plog_make_blind(s, config, &l));
     if (e == ERR_IO) {
-        TRY(open_blind(s, config, &l));
         plog_fail(l, why);
+    } else if (deferred_add(l) == OK) {
+        (void)snprintf(s->recovery->full_why, sizeof(s->recovery->full_why), "%s", why);
     } else {
-        TRY(e);
-        recovery_opened(s->recovery, l);
-        plog_count_state(l);
+        plog_free(l);
+        return ERR_NOMEM;
+    }
+    if (entries != NULL) {
+        entries->failed = entries->failed || e == ERR_IO;
+        entries->is_deferred = e == ERR_NOSPACE;
     }
     *out = l;
     return OK;

@@ -298,6 +298,7 @@ static enum err redo_all(struct redo *o)
 {
     const struct recovered_entry *synced = mark_done(o->entries);
 
+    TRY(recovery_room_for(o->log, o->entries, o->dir));
     if (synced != NULL) {
         *o->floor = (struct redo_floor){
             .known = true, .base = synced->segment_base, .position = synced->position};

@@ -12,6 +12,7 @@
  *          entries are set aside (quarantine.c), so that the old journals can go all the same: an old entry of another
  *          log, redone after that log has gone on, would write over what is newer. When they cannot go, no core takes
  *          anything.
+ * FULL     A log whose entries find no room is deferred, and so is the end of step 4 (deferred.c).
  */
 #include "storage/store.h"
 
@@ -28,6 +29,7 @@
 enum {
     NAMES_BYTES_MAX = 256 << 20,
     SPARE_FILES_MAX = 4096,      /* larger portions gain little */
+    LATE_FILES_MAX = 16,         /* clients have the other descriptors by then */
     PORTION_BYTES_MAX = 2 << 20, /* of the checkpoints that wait in memory */
 };
 
@@ -80,6 +82,7 @@ static enum err make_dirs(struct store_recovery *r)
     char lock[ENV_PATH_BYTES];
     (void)snprintf(lock, sizeof(lock), "%.900s/lock", r->data_dir);
     TRY(env_lock(r->env, lock, &r->lock));
+    headroom_release(r->env, r->data_dir);
     TRY(reserve_remove_all(r->env, r->data_dir));
     TRY(env_mkdir(r->env, r->journal_dir));
     TRY(env_mkdir(r->env, topics));
@@ -115,6 +118,11 @@ enum err store_recover(struct env *env, const char *data_dir, struct store_recov
     if (e != OK) {
         store_recover_free(r);
         return e;
+    }
+    recovery_room_plan(r);
+    if (r->lacks_room) {
+        recovery_shrink_journals(r);
+        recovery_room_plan(r);
     }
     *out = r;
     return OK;
@@ -161,9 +169,7 @@ void store_recover_free(struct store_recovery *r)
         ASSERT(r->stores[i] != NULL);
         r->stores[i]->recovery = NULL;
     }
-    if (r->open_file >= 0) {
-        (void)env_close(r->env, r->open_file);
-    }
+    recovery_close_journal(r);
     if (r->lock >= 0) {
         (void)env_close(r->env, r->lock);
     }
@@ -265,12 +271,18 @@ bool recovery_again(struct store_recovery *r, struct recovered_log *log)
     return !log->failed;
 }
 
-/* Two portions have open files at a time. */
+/* Two portions have open files at a time. After startup this runs on a helper already, which syncs them itself. */
 static void sync_if_full(struct store_recovery *r, size_t files_max)
 {
     size_t open = 2 * (r->filling->descriptors + 1) + PORTION_DESCRIPTORS_BESIDE + FILES_BESIDE_MAX;
 
-    if (open > files_max + r->spare_files || r->filling->checkpoint_bytes > PORTION_BYTES_MAX) {
+    if (r->is_late) {
+        if (r->filling->descriptors >= LATE_FILES_MAX ||
+            r->filling->checkpoint_bytes > PORTION_BYTES_MAX) {
+            recovery_sync(r);
+        }
+    } else if (open > files_max + r->spare_files ||
+               r->filling->checkpoint_bytes > PORTION_BYTES_MAX) {
         next_portion(r);
         portion_sync_begin(r->syncing);
     }
@@ -361,7 +373,8 @@ static enum err journals_go(const struct store_recovery *r)
         (void)snprintf(path, sizeof(path), "%.900s/%.100s", r->journal_dir, r->files[i].name);
         if (r->files[i].damaged) {
             (void)snprintf(kept, sizeof(kept), "%.1000s.damaged", path);
-            TRY(env_rename(r->env, path, kept));
+            enum err e = env_rename(r->env, path, kept);
+            TRY(e == ERR_NOT_FOUND ? OK : e); /* an earlier attempt has renamed it */
             TRY(sync_once(env_sync_dir(r->env, r->journal_dir)));
         } else {
             TRY(journal_remove(r->env, r->journal_dir, path));
@@ -381,13 +394,14 @@ static bool any_failed(const struct store_recovery *r)
     return false;
 }
 
-static void write_anew(struct store_recovery *r)
+void recovery_prove_all(struct store_recovery *r)
 {
+    recovery_sync(r);
     map_for_each(&r->logs, link)
     {
         struct recovered_log *l = CONTAINER_OF(link, struct recovered_log, link);
 
-        if (recovery_again(r, l)) {
+        if (recovery_again(r, l) && !(l->is_deferred && l->log == NULL)) {
             enum err e = l->log == NULL ? fail(ERR_IO, "the log was closed during recovery")
                                         : plog_renew(l->log);
             if (e != OK) {
@@ -398,42 +412,94 @@ static void write_anew(struct store_recovery *r)
     recovery_sync(r);
 }
 
-/* The journals are gone, so each note stands in a durable checkpoint. */
-static void witnesses_make(const struct store *s)
+/* Each note stands in a durable checkpoint by now. */
+void recovery_make_witnesses(const struct store_recovery *r, const struct store *s)
 {
     char dir[ENV_PATH_BYTES];
 
     list_for_each (&s->logs, link) {
         const struct plog *l = CONTAINER_OF(link, const struct plog, link);
 
-        if (plog_note(l).len > 0 && l->failure == OK) {
-            plog_dir(l, dir);
-            witness_make(s->env, dir);
+        if (plog_note(l).len == 0 || l->failure != OK) {
+            continue;
         }
+        if (r->lacks_room &&
+            room_check(r->env, r->data_dir, s->group->count, (struct room){.files = 1}) != OK) {
+            return;
+        }
+        plog_dir(l, dir);
+        witness_make(s->env, dir);
     }
 }
 
 /* Everything stands in synced files, or in a journal file of this start. */
-static enum err settle(struct store_recovery *r, struct store *home)
+enum err recovery_remove_journals(struct store_recovery *r)
 {
     struct quarantine_order order;
 
-    recovery_sync(r);
-    write_anew(r);
-    if (r->file_count == 0) {
-        return OK;
-    }
-    if (any_failed(r)) {
+    ASSERT(r->stores_waiting == 0 && r->filling->files.count + r->syncing->files.count == 0);
+    if (r->file_count > 0 && r->quarantine_number != 0 && any_failed(r)) {
         quarantine_order_init(&order, r->journal_dir);
         order.incarnation = r->incarnation;
-        order.core = home->journal.core;
-        order.number = ++home->quarantine_count;
+        order.core = r->quarantine_core;
+        order.number = r->quarantine_number;
         order.bytes_max = UINT64_MAX; /* no more than there was */
         enum err e = quarantine_write(r, &order);
         quarantine_order_deinit(&order);
         TRY(e);
     }
+    r->quarantine_number = 0;
     return journals_go(r);
+}
+
+static size_t deferred_count(const struct store_recovery *r)
+{
+    size_t count = 0;
+
+    for (int i = 0; i < r->store_count; i++) {
+        count += r->stores[i]->deferred.unopened;
+    }
+    return count;
+}
+
+/* ERR_NOSPACE: the journals must stay until there is room. */
+static enum err settle(struct store_recovery *r, struct store *home)
+{
+    recovery_prove_all(r);
+    r->quarantine_core = home->journal.core;
+    r->quarantine_number = ++home->quarantine_count;
+    if (deferred_count(r) > 0) {
+        return fail(ERR_NOSPACE, "%s", r->full_why);
+    }
+    TRY(recovery_remove_journals(r));
+    for (int i = 0; i < r->store_count; i++) {
+        recovery_make_witnesses(r, r->stores[i]);
+    }
+    return OK;
+}
+
+/* The stores' group owns the recovery from now on. */
+static void defer(struct store_recovery *r, const char *why)
+{
+    log_error(
+        "the disk is too full to replay the journal; partitions stay offline and writes are "
+        "refused until there is room. Delete a topic, or free other space or inodes",
+        "dir=%s offline_partitions=%zu cause=\"%s\"", r->data_dir, deferred_count(r), why);
+    map_for_each(&r->logs, link)
+    {
+        CONTAINER_OF(link, struct recovered_log, link)->log = NULL;
+    }
+    r->is_late = true;
+    r->removal = ERR_NOSPACE;
+    r->stores_waiting = (uint32_t)r->store_count;
+    r->stores[0]->group->recovery = r;
+    while (r->store_count > 0) {
+        struct store *s = r->stores[--r->store_count];
+
+        s->recovery = NULL;
+        deferred_begin(s, why);
+    }
+    recovery_close_journal(r);
 }
 
 struct strays_job {
@@ -500,27 +566,28 @@ void store_recover_keep_others(struct store_recovery *r)
 enum err store_recover_end(struct store_recovery *r)
 {
     struct store *home = r->store_count == 0 ? NULL : r->stores[0];
-    enum err e = OK;
+    enum err settled = home == NULL ? OK : settle(r, home), e = OK;
+    char why[sizeof(home->cause)];
 
-    if (home != NULL) {
-        e = settle(r, home);
-        for (int i = 0; e == OK && i < r->store_count; i++) {
-            witnesses_make(r->stores[i]);
+    (void)snprintf(why, sizeof(why), "%s", settled == OK ? "" : err_crumb());
+    if (settled != OK && r->last_unsaved) {
+        e = fail(settled, "cannot remove or fsync the journals of earlier runs: %s",
+                 r->unsaved_why);
+    } else if (settled == ERR_NOMEM) {
+        e = settled;
+    } else if (settled != OK && settled != ERR_NOSPACE) { /* what there is can be read */
+        for (int i = 0; i < r->store_count; i++) {
+            (void)snprintf(r->stores[i]->cause, sizeof(why), "%s", why);
+            store_flush_failed(r->stores[i], ERR_IO, "journals of earlier runs");
         }
-        if (e != OK && r->last_unsaved) {
-            e = fail(e, "cannot remove or fsync the journals of earlier runs: %s", r->unsaved_why);
-        } else if (e != OK && e != ERR_NOMEM) {
-            char why[sizeof(home->cause)];
-
-            (void)snprintf(why, sizeof(why), "%s", err_crumb());
-            for (int i = 0; i < r->store_count; i++) {
-                (void)snprintf(r->stores[i]->cause, sizeof(why), "%s", why);
-                store_flush_failed(r->stores[i], ERR_IO, "journals of earlier runs");
-            }
-            e = OK; /* what there is can be read */
-        }
-        e = e == OK ? strays_go(r, home) : e;
     }
-    store_recover_free(r);
+    if (e == OK && home != NULL) {
+        e = strays_go(r, home);
+    }
+    if (e == OK && settled == ERR_NOSPACE) {
+        defer(r, why);
+    } else {
+        store_recover_free(r);
+    }
     return e;
 }

@@ -231,6 +231,17 @@ bool plog_is_known(const struct plog *l)
     return !l->unknown;
 }
 
+bool plog_is_deferred(const struct plog *l)
+{
+    return l->unknown && l->state == ERR_NOSPACE;
+}
+
+bool plog_can_reopen(const struct plog *l)
+{
+    (void)l;
+    return false;
+}
+
 struct producers *plog_producers(struct plog *l)
 {
     return l->producers;

@@ -7,6 +7,7 @@
 
 #include "broker/core/node.h"
 #include "broker/partition/partition.h"
+#include "broker/replica/raft_group_internal.h"
 
 enum {
     PAUSE_US_MAX = 800 * 1000,
@@ -176,6 +177,69 @@ SCENARIO(clusters_elect_a_leader_that_full_disks_can_follow, SIM_FEW_SEEDS)
     SCENARIO_CHECK(cluster_stage_wait(&s, acked_is_read_while_squeezed, 2 * (uint64_t)WAIT_US),
                    "records cannot be read");
     free_disks(&s);
+    cluster_stage_check(&s);
+    cluster_stage_strike(&s);
+}
+
+/* ---- replicas whose records are only in the journal, and find no room at startup ---- */
+
+/* Also checks that such a replica runs no Raft, so that it neither votes nor acknowledges. */
+static int deferred_replicas(const struct cluster_stage *s, int broker)
+{
+    struct node *n = s->brokers[broker].node;
+    int count = 0;
+
+    for (int i = 0; n != NULL && i < n->core_count; i++) {
+        map_for_each(&node_core(n, i)->partitions, link)
+        {
+            const struct partition *p = CONTAINER_OF(link, const struct partition, link);
+
+            if (plog_is_deferred(p->log)) {
+                SCENARIO_CHECK(p->replica.group == NULL || p->replica.group->raft == NULL,
+                               "partition %d takes part without its log", p->key.partition);
+                count++;
+            }
+        }
+    }
+    return count;
+}
+
+static bool none_is_deferred(void *stage)
+{
+    const struct cluster_stage *s = stage;
+    int count = 0;
+
+    for (int i = 0; i < s->count; i++) {
+        count += deferred_replicas(s, i);
+    }
+    return count == 0;
+}
+
+SCENARIO(replicas_without_room_at_startup_stay_offline_and_come_back, SIM_FEW_SEEDS)
+{
+    enum {
+        FREE_FILES = 30
+    }; /* enough for the node's own files, and below the floor for new logs */
+    struct cluster_stage s = {.run = run, .count = 3, .pause_us_max = PAUSE_US_MAX};
+
+    cluster_stage_set(&s);
+    int full = 1 + (int)sim_random_below(s.random, (uint64_t)s.count);
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, WAIT_US), "there is no topic");
+    sim_run_for(run->sim, sim_random_below(s.random, BETWEEN_US_MAX));
+    for (int i = 0; i < full; i++) {
+        sim_disk_free_files_set(sim_node_disk(s.brokers[i].machine), FREE_FILES);
+        cluster_stage_power_cut(&s, i);
+    }
+    sim_run_for(run->sim, SETTLE_US);
+    if (sim_random_below(s.random, 2) == 0) {
+        cluster_stage_blackout(&s);
+        sim_run_for(run->sim, SETTLE_US);
+    }
+    sim_note(run->sim, "%d replicas of the first broker are offline", deferred_replicas(&s, 0));
+    for (int i = 0; i < full; i++) {
+        sim_disk_free_files_set(sim_node_disk(s.brokers[i].machine), UINT64_MAX);
+    }
+    SCENARIO_CHECK(cluster_stage_wait(&s, none_is_deferred, WAIT_US), "replicas stay offline");
     cluster_stage_check(&s);
     cluster_stage_strike(&s);
 }

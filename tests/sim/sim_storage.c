@@ -104,6 +104,9 @@ static void on_durable(void *context, struct plog *l, enum err e)
     struct storage_log *g = context;
 
     STORAGE_CHECK(g->log == l, "on_durable of a log that is gone");
+    if (g->blind) {
+        return;
+    }
     if (e != OK) {
         g->failed = true;
         STORAGE_CHECK(plog_end(l) >= MAX(g->model.acked, g->model.written),
@@ -180,16 +183,23 @@ void storage_host_free(struct storage_host *h)
     sim_release(h);
 }
 
+static struct plog_config config_of(struct storage_host *h, int log)
+{
+    struct storage_log *g = &h->logs[log];
+
+    return (struct plog_config){.key = g->key,
+                                .topic = bytes_of(g->topic),
+                                .settings = g->settings,
+                                .role = log == 0 ? PLOG_METADATA : PLOG_RECORDS,
+                                .on_durable = on_durable,
+                                .context = g};
+}
+
 static enum err open_logs(struct storage_host *h)
 {
     for (int i = 0; i < STORAGE_LOGS; i++) {
         struct storage_log *g = &h->logs[i];
-        struct plog_config c = {.key = g->key,
-                                .topic = bytes_of(g->topic),
-                                .settings = g->settings,
-                                .role = i == 0 ? PLOG_METADATA : PLOG_RECORDS,
-                                .on_durable = on_durable,
-                                .context = g};
+        struct plog_config c = config_of(h, i);
 
         g->core = (int)(i % h->cores);
         g->failed = false;
@@ -233,7 +243,8 @@ static void compare_opened(struct storage_host *h, struct storage_log *g)
         h->losses++;
         g->damaged = true;
     }
-    g->blind = h->logs_may_fail && plog_state(g->log) == ERR_IO && end == 0;
+    g->blind = h->logs_may_fail &&
+               (plog_is_deferred(g->log) || (plog_state(g->log) == ERR_IO && end == 0));
     if (g->damaged || g->blind) {
         return;
     }
@@ -374,6 +385,21 @@ static void check_ends(const struct storage_host *h)
     }
 }
 
+static void reopen_deferred(struct storage_host *h)
+{
+    for (int i = 0; i < STORAGE_LOGS; i++) {
+        struct storage_log *g = &h->logs[i];
+
+        if (g->log != NULL && plog_can_reopen(g->log)) {
+            struct plog_config c = config_of(h, i);
+
+            plog_free(g->log);
+            STORAGE_CHECK(plog_new(h->stores[g->core], &c, &g->log) == OK, "it is not reopened");
+            compare_opened(h, g);
+        }
+    }
+}
+
 bool storage_turn(struct storage_host *h)
 {
     struct env_event events[EVENTS];
@@ -395,10 +421,11 @@ bool storage_turn(struct storage_host *h)
         store_commit(h->stores[i], env_now_us(h->env));
         check_ends(h);
     }
+    reopen_deferred(h);
     for (int i = 0; i < STORAGE_LOGS; i++) {
         struct model *m = &h->logs[i].model;
 
-        if (m->start > m->start_acked &&
+        if (m->start > m->start_acked && !h->logs[i].blind &&
             h->stores[h->logs[i].core]->ticket_durable >= m->start_ticket && !h->logs[i].failed) {
             m->start_acked = m->start;
         }
@@ -692,7 +719,7 @@ void storage_check_log(struct storage_host *h, int log)
     struct storage_log *g = &h->logs[log];
     int64_t at = g->model.start, next = 0;
 
-    if (g->damaged) {
+    if (g->damaged || plog_is_deferred(g->log)) {
         return;
     }
     while (at < g->model.end) {

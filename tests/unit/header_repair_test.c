@@ -87,6 +87,7 @@ static void start_without_checkpoint(const struct stage *s)
 
     (void)snprintf(path, sizeof(path), "%.1000s/checkpoint", s->dir);
     CHECK_OK(env_unlink(s->host->stores[0]->env, path));
+    CHECK_OK(env_sync_dir(s->host->stores[0]->env, s->dir));
     CHECK_OK(storage_crash_and_restart(s->host, 1, true));
 }
 

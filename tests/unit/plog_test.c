@@ -131,9 +131,13 @@ TEST(an_idle_log_costs_no_file)
     storage_settle(h);
     buf_init(&names, 1 << 16);
     CHECK_OK(sim_disk_files(sim_node_disk(h->node), &names));
-    static const char beside[] = "/data/lock\0/data/reserve-0";
-    CHECK_EQ(names.len, sizeof(beside));
-    CHECK(memcmp(names.at, beside, sizeof(beside)) == 0);
+    for (size_t at = 0; at < names.len; at += strlen((const char *)names.at + at) + 1) {
+        const char *name = (const char *)names.at + at;
+
+        CHECK_SAYS(strcmp(name, "/data/lock") == 0 || strcmp(name, "/data/reserve-0") == 0 ||
+                       bytes_starts_with(bytes_of(name), BYTES("/data/headroom/")),
+                   "%s", name);
+    }
     buf_deinit(&names);
     CHECK_EQ(store_deadline_us(h->stores[0]), UINT64_MAX);
     end(h, sim);

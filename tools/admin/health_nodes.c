@@ -90,6 +90,10 @@ static const struct fault {
      "'weir topic trim TOPIC -p PARTITION --to end' (not if the topic is only compacted)"},
     {"failed", ANY_KIND, "cannot write after a disk error",
      "check the disk and the node's log, then restart the node"},
+    {"offline", ANY_KIND,
+     "keeps partitions offline because its disk has no room to replay their journal",
+     "delete a topic, free other space or inodes, or enlarge the disk; they then come online by "
+     "themselves"},
     {"full", ANY_KIND, "cannot write because its disk is full",
      "free space with 'weir topic trim TOPIC --to POSITION' or a shorter retention, or enlarge the "
      "disk"},
