@@ -64,6 +64,7 @@ static void copy_next(const struct direct_write *w, struct env_slice to)
             done += part.len;
         }
     }
+    ASSERT(done == to.len || (w->pads && to.len - done < DIRECT_BLOCK_BYTES));
     memset((uint8_t *)to.at + done, 0, to.len - done);
 }
 
@@ -102,6 +103,8 @@ static bool write_some(struct env *env, struct env_slice stage, struct direct_wr
                                  (size_t)MIN(w->blocks_end - w->next, (uint64_t)stage.len - used)};
 
         if (part.len > 0 && w->outcome->err == OK) {
+            ASSERT(w->direct >= 0 && w->next >= w->position);
+            ASSERT(w->next % DIRECT_BLOCK_BYTES == 0 && part.len % DIRECT_BLOCK_BYTES == 0);
             copy_next(w, part);
             parts[n++] = (struct env_write){w->direct, part, w->next, w->outcome};
             w->next += part.len;
@@ -126,6 +129,7 @@ void direct_write_all(struct env *env, struct env_slice stage, struct direct_wri
     for (int i = 0; i < count; i++) {
         struct direct_write *w = &writes[i];
 
+        ASSERT(w->next == w->blocks_end || w->outcome->err != OK);
         write_cached(env, w, w->blocks_end, w->end);
         if (w->direct >= 0) {
             err_keep(w->outcome, env_close(env, w->direct));

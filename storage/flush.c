@@ -176,6 +176,7 @@ static void carry_padding(struct plog *l, struct flush_job *f)
         size = f->grow_to =
             MAX(blocks_end, MIN(wanted, (uint64_t)MAX(l->settings.segment_bytes, 0)));
     }
+    ASSERT(stream_flows(l) && l->stream.named_from != 0 && blocks_end <= size);
     *p = (struct padding){.exists = true, .base = f->base, .from = end, .size = size};
 }
 
@@ -197,6 +198,9 @@ static void carry_bytes(struct plog *l, struct flush_job *f)
     f->position = l->flushed_at - g->at;
     f->upto = MIN(limit, segment_end(g));
     gather(l, f);
+    ASSERT(f->upto <= segment_end(g));
+    /* Bytes that are not durable reach a file only where a durable SYNCED entry says how to cut them off. */
+    ASSERT(f->upto <= l->stable.at || l->stream.named_from != 0);
     f->direct = stream_passes_cache(l, f->upto - l->flushed_at);
     l->files_written_us = l->store->now_us;
 
@@ -306,6 +310,7 @@ static void written(struct plog *l, struct flush_job *f)
     g->created = true;
     segment_written(g, s, from);
     if (f->syncs) {
+        ASSERT(!f->create); /* the name of a new file needs a sync of its directory too */
         segment_settled(g, s);
     }
     if (f->index.len > 0 && g->index_loaded && !list_linked(&g->index_lru)) {

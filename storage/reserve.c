@@ -145,7 +145,7 @@ static void made(struct store *s, const struct reserve_job *x)
     if (r->there && !r->wanted) {
         r->lent = false;
     } else if (x->job.err == ERR_NOSPACE) {
-        r->lent = true;
+        r->lent = s->journal.sparing = true;
         held_space_request(s);
         if (!x->could_free) {
             held_space_end_reclaim(s);

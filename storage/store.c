@@ -425,6 +425,7 @@ static enum err journals_remove(struct store *s)
 {
     struct list *all[] = {&s->journal.gone, &s->journal.spare, &s->journal.used};
 
+    ASSERT(sync_oldest_needed(s) == UINT64_MAX && !s->journal.busy && !s->journal.kept);
     journal_close(&s->journal);
     for (size_t i = 0; i < COUNT_OF(all); i++) {
         list_for_each (all[i], link) {

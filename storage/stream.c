@@ -51,6 +51,7 @@ void stream_note_group(struct plog *l, uint64_t bytes)
 
 static void end(struct plog *l)
 {
+    ASSERT(l->stream.way != STREAM_NOT);
     list_remove(&l->store->streams, &l->stream.link);
     l->stream = (struct stream){.way = STREAM_NOT};
 }
@@ -63,6 +64,8 @@ static bool fall_back(struct plog *l)
     uint64_t at = l->journaled.at;
     int64_t offset = l->journaled.offset;
 
+    ASSERT(stream_flows(l) && !l->stream.has_goal);
+    ASSERT(l->flushed_at <= at); /* the files hold nothing that the journal lacks */
     list_for_each (&l->chunks, link) {
         const struct chunk *c = CONTAINER_OF(link, struct chunk, in_log);
 
@@ -93,6 +96,8 @@ static bool fall_back(struct plog *l)
 
 static void set_goal(struct plog *l, const struct mark *to)
 {
+    ASSERT(!l->stream.has_goal);
+    ASSERT(l->stable.at <= to->at && to->at <= l->end.at);
     l->stream.goal = *to;
     l->stream.goal_from = journal_generation(&l->store->journal);
     l->stream.has_goal = true;
@@ -166,6 +171,12 @@ static void name(struct plog *l)
         return;
     }
 
+    /* The entry acknowledges everything before the goal. */
+    ASSERT(m->has_goal && l->failure == OK && l->store->journal_err == OK);
+    ASSERT(m->goal.at <= l->flushed_at && m->goal.at <= segment_end(g) && !l->cut.pending);
+    ASSERT(m->way == STREAM_BEGINS || (stream_flows(l) && m->goal.at >= l->journaled.at));
+    ASSERT_SLOW(m->synced || is_synced(l));
+
     struct journal *j = &l->store->journal;
     if (!journal_wants(j, 0) && m->named_from >= journal_generation(j)) {
         return; /* what is kept back is for streams that hold an older file */
@@ -210,6 +221,7 @@ static bool step(struct plog *l)
 
 static void start_round(struct store *s)
 {
+    ASSERT(store_refusal(s) == OK && !s->sync_busy && s->batch == NULL);
     for (size_t n = s->streams.len; n > 0 && flush_added_bytes(s) < STREAM_ROUND_BYTES; n--) {
         struct plog *l = CONTAINER_OF(list_take(&s->streams), struct plog, stream.link);
 
@@ -226,7 +238,9 @@ static void start_round(struct store *s)
 /* No sync will make it durable, or not soon: it is taken back, and its producers are told. */
 static void refuse(struct plog *l, enum err e)
 {
+    ASSERT(e != OK && l->stable.at <= l->journaled.at);
     if (l->end.at > l->journaled.at) {
+        ASSERT(stream_flows(l));
         plog_take_back(l, &l->journaled);
         plog_tell(l, e);
     }
@@ -235,6 +249,7 @@ static void refuse(struct plog *l, enum err e)
 /* What the journal has is told first. */
 static void part(struct plog *l)
 {
+    ASSERT(l->stream.way == STREAM_LOST && l->failure != OK);
     if (l->stable.at == l->journaled.at) {
         plog_take_back(l, &l->journaled);
         end(l);
@@ -332,7 +347,10 @@ enum err stream_close(struct store *s)
         TRY(store_refusal(s));
     }
     while (!list_empty(&s->streams)) {
-        end(CONTAINER_OF(list_first(&s->streams), struct plog, stream.link));
+        struct plog *l = CONTAINER_OF(list_first(&s->streams), struct plog, stream.link);
+
+        ASSERT(rests(l)); /* the journal files are removed next */
+        end(l);
     }
     return OK;
 }
@@ -378,6 +396,7 @@ void stream_durable(struct plog *l)
     struct stream *m = &l->stream;
 
     if (m->named_next != 0 && m->named_ticket <= l->store->ticket_durable) {
+        ASSERT(m->way != STREAM_NOT && m->way != STREAM_LOST && m->named_next >= m->named_from);
         m->named_from = m->named_next;
         m->named_next = 0;
         m->loose = m->way == STREAM_BEGINS;
@@ -385,6 +404,7 @@ void stream_durable(struct plog *l)
         plog_drop_old(l);
     }
     if (m->way == STREAM_ENDS && m->reached <= l->stable.at && !l->cut.pending) {
+        ASSERT(!m->padding.exists && l->journaled.at == l->end.at);
         end(l);
     }
 }
@@ -409,6 +429,7 @@ uint64_t stream_needed_from(const struct plog *l)
 
 void stream_cut(struct plog *l, const struct mark *to)
 {
+    ASSERT(to->at <= l->end.at);
     if (l->journaled.at > to->at) {
         l->journaled = *to;
     }

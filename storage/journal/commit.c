@@ -31,6 +31,7 @@ static void take_back(struct store *s, struct plog *l)
         list_add_last(&s->told_logs, &l->told_link);
     }
     l->wants_written = false;
+    ASSERT(l->flying.at >= l->stable.at); /* nothing that is durable is taken back */
     plog_take_back(l, &l->flying);
     if (l->cut.pending) {
         l->cut.ticket = UINT64_MAX;
@@ -146,6 +147,7 @@ static void journal_drop(struct store_job *j)
 
 static void accept_again(struct store *s)
 {
+    ASSERT(s->journal_err != OK && !s->journal.kept && s->journal.open.entry_count == 0);
     s->trying = s->journal_errors.switching = false;
     s->journal_err = OK;
     while (!list_empty(&s->failed_logs)) {
@@ -193,6 +195,7 @@ static void journal_done(struct store *s, struct store_job *j)
         reserve_lend(s);
         store_state_changed(s, "journal");
     }
+    ASSERT(s->ticket_flying >= s->ticket_durable);
     s->ticket_durable = s->ticket_flying;
     if (kept && !list_empty(&s->failed_logs)) {
         s->trying = false; /* their state comes next, at once */
@@ -207,6 +210,7 @@ static void journal_done(struct store *s, struct store_job *j)
             break;
         }
         struct plog *l = CONTAINER_OF(link, struct plog, flying_link);
+        ASSERT(l->stable.at <= l->flying.at && l->flying.at <= l->journaled.at);
         l->stable = l->flying;
         flush_durable(l);
         stream_durable(l);

@@ -317,6 +317,9 @@ enum err journal_begin(struct journal *j, bool *begun)
         j->open.entry_count = 0;
     }
     j->kept = false;
+    ASSERT(!j->current->abandoned && j->position + need <= j->current->bytes);
+    ASSERT(j->position % JOURNAL_BLOCK_BYTES == 0 && j->position >= j->current->durable);
+    ASSERT(need <= j->flying.room);
     memset(j->flying.at + j->flying.len, 0, need - j->flying.len);
     journal_group_seal(j->flying.at,
                        &(struct journal_group){.salt = j->current->salt,
@@ -431,7 +434,8 @@ enum err journal_sync(struct journal_write *w)
 
 void journal_end(struct journal *j)
 {
-    ASSERT(j->busy);
+    ASSERT(j->busy && j->write.err == OK && j->write.file >= 0);
+    ASSERT(j->write.position + j->write.len == j->position);
     j->busy = false;
     j->kept_from = 0;
     j->current->file = j->write.file;
@@ -495,7 +499,9 @@ void journal_recycle(struct journal *j, uint64_t below, bool current_too)
             (f == j->current && (j->busy || j->open.entry_count > 0 || !current_too))) {
             continue;
         }
+        ASSERT(link == list_first(&j->used)); /* a scan must never find a hole */
         list_remove(&j->used, link);
+        j->recycled = f->generation;
         if (f == j->current) {
             j->current = NULL;
         }

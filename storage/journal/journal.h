@@ -73,6 +73,7 @@ struct journal {
     struct list gone;             /* not to be used again: close, unlink and free them */
     uint64_t bytes;               /* of all files */
     uint64_t number_next, generation_next, sequence_next, sequence_durable;
+    uint64_t recycled; /* the newest generation that was given up; 0: none */
     bool wanted;       /* an append was turned away for lack of a file */
     bool sparing;      /* the disk is full: new files are small */
     bool has_deletion; /* an entry that deletes records was added; erasure.c clears it */

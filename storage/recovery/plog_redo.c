@@ -175,6 +175,8 @@ static enum err write_gathered(struct redo *o)
 {
     struct env_slice all = {o->payload.at, o->payload.len};
 
+    ASSERT(all.len == 0 || (o->file >= 0 && o->base == o->floor->base));
+    ASSERT(all.len <= o->floor->position);
     o->payload.len = 0;
     return all.len == 0 ? OK : env_write(o->env, o->file, &all, 1, o->floor->position - all.len);
 }
@@ -184,6 +186,8 @@ static enum err redo_append(struct redo *o, const struct recovered_entry *e)
 {
     bool follows = is_adjacent(o, e);
 
+    ASSERT(e->kind == JOURNAL_APPEND && !e->done);
+    ASSERT(follows ? o->payload.len >= e->len : o->payload.len == e->len);
     TRY(take_file(o, e->segment_base));
     if (!follows) {
         TRY(cut_first(o, e));
@@ -222,6 +226,7 @@ static enum err redo_cut(struct redo *o, const struct recovered_entry *e)
     uint64_t size;
     int file;
 
+    ASSERT(o->payload.len == 0); /* earlier appends are written before they are cut */
     if (e->position == 0 && e->segment_base > 0) {
         TRY(take_file(o, e->segment_base));
     }
@@ -248,6 +253,7 @@ static enum err redo_reset(struct redo *o)
 {
     struct buf names;
 
+    ASSERT(o->payload.len == 0);
     TRY(leave_file(o));
     buf_init(&names, NAMES_BYTES_MAX);
     enum err e = segment_list(o->env, o->dir, &names);
@@ -352,6 +358,7 @@ enum err plog_redo(struct plog *l, struct recovered_log *entries, const char *di
 
     buf_init(&o.payload, SIZE_MAX / 2);
     enum err e = redo_all(&o);
+    ASSERT(e != OK || (o.file < 0 && o.payload.len == 0)); /* every written file will be synced */
     if (o.file >= 0) {
         (void)env_close(o.env, o.file);
     }

@@ -18,6 +18,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "storage/invariants.h"
 #include "storage/journal/quarantine.h"
 #include "storage/recovery/opening.h"
 #include "storage/recovery/portion.h"
@@ -119,6 +120,7 @@ enum err store_recover(struct env *env, const char *data_dir, struct store_recov
         store_recover_free(r);
         return e;
     }
+    recovery_check(r);
     recovery_room_plan(r);
     if (r->lacks_room) {
         recovery_shrink_journals(r);
@@ -231,6 +233,7 @@ static void next_portion(struct store_recovery *r)
     struct portion *full = r->filling;
 
     take_results(r);
+    ASSERT(r->syncing->files.count == 0 && list_empty(&r->syncing->checkpoints));
     r->filling = r->syncing;
     r->syncing = full;
 }
@@ -369,6 +372,12 @@ static enum err journals_go(const struct store_recovery *r)
 {
     char path[ENV_PATH_BYTES], kept[ENV_PATH_BYTES];
 
+    map_for_each(&r->logs, link)
+    {
+        const struct recovered_log *l = CONTAINER_OF(link, const struct recovered_log, link);
+
+        ASSERT(!l->unproved); /* its files are synced, or its entries are in quarantine */
+    }
     for (uint32_t i = 0; i < r->file_count; i++) {
         (void)snprintf(path, sizeof(path), "%.900s/%.100s", r->journal_dir, r->files[i].name);
         if (r->files[i].damaged) {

@@ -9,6 +9,7 @@
 #include "broker/queues/share_check.h"
 #include "broker/queues/share_leader_check.h"
 #include "broker/replica/replica_id.h"
+#include "storage/invariants.h"
 #include "storage/storage_internal.h"
 #include "tests/sim/scenario.h"
 
@@ -113,8 +114,7 @@ void invariants_of_replica(const struct raft_group *g, struct shown *shown)
 
 void invariants_of_store(const struct store *s)
 {
-    SCENARIO_CHECK(s->ticket_durable <= s->ticket_flying && s->ticket_flying <= s->ticket_next,
-                   "ticket %" PRIu64 " is durable too early", s->ticket_durable);
+    store_check(s);
     SCENARIO_CHECK(
         s->flushes <= FLUSHES_MAX && s->closing <= CLOSING_MAX &&
             (journal_used(&s->journal) <= s->journal.bytes_max || s->journal.used.len == 1),

@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "protocol/record.h"
+#include "storage/invariants.h"
 #include "storage/storage_internal.h"
 #include "tests/sim/sim_mem.h"
 
@@ -415,10 +416,12 @@ bool storage_turn(struct storage_host *h)
             STORAGE_CHECK(events[k].kind == ENV_EVENT_JOB &&
                               store_job_done(h->stores[i], events[k].tag),
                           "an event of nobody");
+            store_check(h->stores[i]);
             check_ends(h);
         }
         any = any || n > 0;
         store_commit(h->stores[i], env_now_us(h->env));
+        store_check(h->stores[i]);
         check_ends(h);
     }
     reopen_deferred(h);

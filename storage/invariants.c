@@ -1,0 +1,172 @@
+/* storage/invariants.c: the invariants of direct writes, of the journal and its replay, and of the disk's space. */
+#include "storage/invariants.h"
+
+#include "storage/storage_internal.h"
+
+/* -- direct writes -- */
+
+static void check_marks(const struct plog *l)
+{
+    ASSERT(l->stable.at <= l->flying.at && l->flying.at <= l->journaled.at);
+    ASSERT(l->journaled.at <= l->end.at && l->flushed_at <= l->end.at);
+    ASSERT(l->stable.offset <= l->journaled.offset && l->journaled.offset <= l->end.offset);
+}
+
+static void check_stream(const struct plog *l)
+{
+    const struct stream *m = &l->stream;
+
+    check_marks(l);
+    ASSERT(m->way != STREAM_NOT);
+    ASSERT((m->way == STREAM_LOST) == (l->failure != OK));
+    if (m->way == STREAM_LOST) {
+        return;
+    }
+    /* Only a stream that flows has appends that the journal lacks, or bytes in its files that are not acknowledged. */
+    ASSERT(m->way == STREAM_FLOWS || l->journaled.at == l->end.at);
+    ASSERT(m->way == STREAM_FLOWS || !m->padding.exists);
+    ASSERT(m->way != STREAM_BEGINS || l->flushed_at <= l->stable.at);
+    ASSERT(l->flushed_at <= MAX(m->reached, l->stable.at));
+    /* Then a SYNCED entry must tell the next startup where the log ends. */
+    ASSERT(m->way == STREAM_BEGINS || m->named_from != 0);
+    ASSERT(m->named_next == 0 || m->named_next >= m->named_from);
+    ASSERT(m->named_next == 0 || list_linked(&l->open_link) || list_linked(&l->flying_link));
+    ASSERT(!m->has_goal || (m->goal.at <= l->end.at && m->goal_from >= m->named_from));
+}
+
+void stream_check(const struct store *s)
+{
+    ASSERT(s->streams.len <= journal_kept_bytes(&s->journal) / JOURNAL_BLOCK_BYTES);
+    ASSERT(s->batch == NULL);
+    list_for_each (&s->streams, link) {
+        check_stream(CONTAINER_OF(link, const struct plog, stream.link));
+    }
+}
+
+/* -- the journal -- */
+
+static void check_files(const struct journal *j)
+{
+    uint64_t bytes = 0, generation = j->recycled;
+
+    list_for_each (&j->used, link) {
+        const struct journal_file *f = CONTAINER_OF(link, const struct journal_file, link);
+
+        ASSERT(f->generation > generation && f->generation < j->generation_next);
+        ASSERT(f->durable <= f->bytes && f->durable % JOURNAL_BLOCK_BYTES == 0);
+        ASSERT(!f->abandoned || (f->retired && f != j->current)); /* never written again */
+        ASSERT(f != j->current || link == list_last(&j->used));
+        generation = f->generation;
+        bytes += f->bytes;
+    }
+    list_for_each (&j->spare, link) {
+        const struct journal_file *f = CONTAINER_OF(link, const struct journal_file, link);
+
+        ASSERT(!f->retired && f->file >= 0 && f->generation <= j->recycled);
+        bytes += f->bytes;
+    }
+    ASSERT(bytes == j->bytes);
+}
+
+static void check_groups(const struct store *s)
+{
+    const struct journal *j = &s->journal;
+
+    ASSERT(j->sequence_durable < j->sequence_next);
+    ASSERT(!j->busy || (j->current != NULL && !j->kept));
+    /* The next group begins where the last synced one ends, so no acknowledged block is written again. */
+    ASSERT(j->current == NULL || j->position <= j->current->bytes);
+    ASSERT(j->current == NULL || j->current->durable == 0 ||
+           j->current->durable == (j->busy ? j->write.position : j->position));
+    ASSERT(list_empty(&s->flying_logs) || j->busy || j->kept);
+    ASSERT(list_empty(&s->open_logs) || j->open.entry_count > 0);
+    ASSERT(s->ticket_durable <= s->ticket_flying && s->ticket_flying <= s->ticket_next);
+}
+
+static void check_failure(const struct store *s)
+{
+    const struct journal *j = &s->journal;
+
+    ASSERT(s->journal_err != OK || (list_empty(&s->failed_logs) && !s->trying && !j->kept));
+    /* After a failure only the kept group and the state of the logs are written. */
+    ASSERT(s->journal_err == OK || s->trying || (!j->busy && j->open.entry_count == 0));
+    ASSERT(!j->kept || s->told_written);
+    ASSERT(!s->journal_errors.switching || (s->journal_err == ERR_IO && commit_will_retry(s)));
+    ASSERT(!s->journal_errors.restating && list_empty(&s->told_logs));
+}
+
+void journal_check(const struct store *s)
+{
+    const struct deferred *d = &s->deferred;
+
+    check_files(&s->journal);
+    check_groups(s);
+    check_failure(s);
+    ASSERT(sync_oldest_needed(s) > s->journal.recycled);
+    list_for_each (&s->dirty_logs, link) {
+        const struct plog *l = CONTAINER_OF(link, const struct plog, dirty_link);
+
+        check_marks(l);
+        ASSERT(l->unflushed_from != 0);
+    }
+    ASSERT(d->queue.len <= d->unopened && d->unopened <= d->logs.len);
+    ASSERT(d->unopened == 0 || s->recovery != NULL || (d->keeps_journals && !d->has_reported));
+    ASSERT(!d->keeps_journals || s->group->recovery != NULL);
+}
+
+static void check_entries(const struct store_recovery *r, const struct recovered_log *l)
+{
+    ASSERT(l->count <= l->cap);
+    for (size_t i = 0; i < l->count; i++) {
+        const struct recovered_entry *e = &l->entries[i];
+
+        ASSERT(e->file < r->file_count && r->files[e->file].generation != 0);
+        ASSERT(e->at > JOURNAL_BLOCK_BYTES && e->at + e->len <= r->files[e->file].groups_end);
+        ASSERT(i == 0 || e[-1].file < e->file || (e[-1].file == e->file && e[-1].at < e->at));
+    }
+}
+
+void recovery_check(const struct store_recovery *r)
+{
+    for (uint32_t i = 1; i < r->file_count; i++) {
+        const struct recovered_file *f = &r->files[i], *before = f - 1;
+
+        ASSERT(before->incarnation <= f->incarnation);
+        ASSERT(before->incarnation < f->incarnation || before->core <= f->core);
+    }
+    map_for_each(&r->logs, link)
+    {
+        check_entries(r, CONTAINER_OF(link, const struct recovered_log, link));
+    }
+}
+
+/* -- space -- */
+
+void space_check(const struct store *s)
+{
+    const struct reserve *r = &s->reserve;
+    const bool reclaims = held_space_is_reclaiming(s);
+
+    ASSERT(!r->wanted || (r->lent && (r->there || r->busy)));
+    ASSERT(!r->lent || s->journal.sparing);
+    /* While the reserve is released, records are refused or wait. */
+    ASSERT(!r->lent || reclaims || reserve_refusal(s, PLOG_RECORDS) != OK);
+    ASSERT(!reclaims || s->journal_err != OK || reserve_refusal(s, PLOG_RECORDS) != ERR_NOSPACE);
+    /* A full disk refuses metadata only if the journal itself cannot be written. */
+    ASSERT(s->journal_err != OK || reserve_refusal(s, PLOG_METADATA) != ERR_NOSPACE);
+    ASSERT(!s->deferred.keeps_journals || (r->lent && !r->there && !reclaims));
+    list_for_each (&s->streams, link) {
+        const struct padding *p =
+            &CONTAINER_OF(link, const struct plog, stream.link)->stream.padding;
+
+        ASSERT(!p->exists || p->from <= p->size);
+        ASSERT(!p->exists || p->size - p->from < stream_large_file_bytes(s) + JOURNAL_BLOCK_BYTES);
+    }
+}
+
+void store_check(const struct store *s)
+{
+    stream_check(s);
+    journal_check(s);
+    space_check(s);
+}
