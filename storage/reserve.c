@@ -8,8 +8,8 @@
  *          may not use up the last RESERVE_OWN_BYTES. Users' logs wait until the file is there again.
  * REPLICAS Raft's own entries and notes go on like metadata. Followers may use the rest of the freed space for records that
  *          the partition must commit before it can elect a leader or delete records (plog_borrow_reserve).
- * WAIT     While space that is held can still be freed, appends wait and the file is made again as soon as it fits (held_space.c).
- * BACK     Once appends are refused, the file is made again when twice its size and a journal file are free. With less, the next append would find
+ * WAIT     While space that is held can still be freed, appends wait for the file instead of being refused (held_space.c).
+ * BACK     The file is made again when twice its size and a journal file are free. With less, the next append would find
  *          the disk full again, and producers would see errors come and go. Until then the journal gives its files back: on a small
  *          disk they may take more room than deleting every topic would free.
  */
@@ -218,7 +218,7 @@ void reserve_run(struct store *s)
     x->remove = r->there;
     x->bytes = store_dirty_max(s) + RESERVE_OWN_BYTES;
     x->beside_bytes = s->journal.file_bytes;
-    x->was_full = r->lent && !held_space_is_reclaiming(s);
+    x->was_full = r->lent;
     if (held_space_is_reclaiming(s) && r->share_bytes != UINT64_MAX) {
         x->share_bytes = r->share_bytes; /* the same file again */
     }

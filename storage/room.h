@@ -20,7 +20,7 @@ struct room {
  * that cannot be measured has room: the write will tell. */
 enum err room_check(struct env *env, const char *data_dir, uint32_t cores, struct room need);
 
-/* Creates what is missing of the headroom. ERR_NOSPACE, ERR_IO. */
+/* Creates the headroom unless it exists. ERR_NOSPACE, ERR_IO. */
 enum err headroom_make(struct env *env, const char *data_dir, uint32_t cores);
 /* Removes it if the disk is nearly full. */
 void headroom_release(struct env *env, const char *data_dir);

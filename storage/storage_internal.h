@@ -670,6 +670,7 @@ struct recovered_log {
     bool unproved;    /* a sync of its files failed: they are to be written anew, once */
     bool anew;        /* that was begun: the next failure is final */
     bool is_deferred; /* there was no room for its entries */
+    struct room need; /* for them and a checkpoint: measured, or an upper estimate */
 };
 
 struct recovered_file {
@@ -734,6 +735,8 @@ enum err recovery_known(struct store_recovery *r, const struct plog_key *key);
 bool recovery_is_known(const struct store_recovery *r, const struct plog_key *key);
 /* B. Appends the directory of every log that was not opened, each with a NUL. */
 enum err recovery_find_strays(const struct store_recovery *r, struct buf *strays);
+/* The key in the name of a log's directory. False: it is no such name. */
+bool recovery_parse_dir(const char *name, struct plog_key *key);
 /* The log is freed while the node starts. No recovery: nothing to do. */
 void recovery_forget(struct store_recovery *r, const struct plog *l);
 /* B. Appends the payload of an entry of this log. ERR_NOT_FOUND: the disk never had it, and it is a TRUNCATE now, as what
@@ -806,12 +809,12 @@ enum err recovery_remove_journals(struct store_recovery *r);
 void recovery_close_journal(struct store_recovery *r);
 
 /* redo_room.c */
-/* B. Sets lacks_room, for the logs that are still to be opened. */
+/* B. After the scan: finds what each log needs, and sets lacks_room. On a full disk it shrinks the journal files. */
+void recovery_room_prepare(struct store_recovery *r);
+/* B. Sets lacks_room again, for the logs that are still to be opened. */
 void recovery_room_plan(struct store_recovery *r);
-/* B. After the scan: frees the blocks of the journal files that hold no entry. */
-void recovery_shrink_journals(struct store_recovery *r);
 /* B. ERR_NOSPACE: the entries that are not done must not be written now. */
-enum err recovery_room_for(const struct plog *l, const struct recovered_log *log, const char *dir);
+enum err recovery_room_for(const struct plog *l, struct recovered_log *log, const char *dir);
 
 /* plog_open.c: B. As plog_open(), but any error is returned, and no placeholder is made. */
 enum err plog_open_late(struct store *s, const struct plog_config *config, struct plog **out);

@@ -121,11 +121,7 @@ enum err store_recover(struct env *env, const char *data_dir, struct store_recov
         return e;
     }
     recovery_check(r);
-    recovery_room_plan(r);
-    if (r->lacks_room) {
-        recovery_shrink_journals(r);
-        recovery_room_plan(r);
-    }
+    recovery_room_prepare(r);
     *out = r;
     return OK;
 }
@@ -314,7 +310,7 @@ static enum err name_add(struct buf *b, const char *name)
 }
 
 /* "<topic id>-<partition>" */
-static bool parse_dir(const char *name, struct plog_key *key)
+bool recovery_parse_dir(const char *name, struct plog_key *key)
 {
     struct bytes n = bytes_of(name);
     int64_t partition;
@@ -342,7 +338,7 @@ static enum err find_strays_of(const struct store_recovery *r, const char *topic
     for (size_t at = 0; e == OK && at < names.len; at += strlen((const char *)names.at + at) + 1) {
         const char *name = (const char *)names.at + at;
 
-        if (parse_dir(name, &key) && !recovery_is_known(r, &key)) {
+        if (recovery_parse_dir(name, &key) && !recovery_is_known(r, &key)) {
             (void)snprintf(path, sizeof(path), "%.600s/topics/%.250s/%.100s", r->data_dir, topic,
                            name);
             e = name_add(strays, path);

@@ -1,6 +1,6 @@
 /* storage/recovery/redo_room.c: decides whether the disk has room to redo a log, and makes room in the old journal files.
  *
- * PLAN     If an upper estimate for all logs fits, nothing more is checked: the old journal files go afterwards, and that frees space.
+ * PLAN     If all logs fit, nothing more is checked: the old journal files go afterwards, and that frees space.
  *          Otherwise each log is measured before its first write, and must leave the floor (room.h). So a log is redone whole or
  *          not at all, and the metadata can still be written.
  * SHRINK   Journal files are preallocated. On a full disk, the blocks after their last group are given back.
@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 enum {
+    NAMES_BYTES_MAX = 256 << 20,
     DIRECTORIES = 2,   /* of the topic and of the log */
     FILES_PER_LOG = 4, /* those, a checkpoint and a witness */
     NODE_FILES = 16,   /* meta.properties, the clock and the like */
@@ -41,7 +42,8 @@ void recovery_room_plan(struct store_recovery *r)
         const struct recovered_log *l = CONTAINER_OF(link, const struct recovered_log, link);
 
         if (!r->is_late || l->is_deferred) {
-            add_estimate(l, &need);
+            need.bytes += l->need.bytes;
+            need.files += l->need.files;
         }
     }
     r->lacks_room = room_check(r->env, r->data_dir, 0, need) != OK;
@@ -59,7 +61,7 @@ static void shorten(const struct store_recovery *r, const char *path, uint64_t b
     }
 }
 
-void recovery_shrink_journals(struct store_recovery *r)
+static void shrink_journals(struct store_recovery *r)
 {
     char path[ENV_PATH_BYTES];
 
@@ -95,13 +97,14 @@ static void add_growth(struct env *env, const char *dir, int64_t base, uint64_t 
     need->bytes += journal_padded(to) - MIN(journal_padded(to), journal_padded(MAX(size, from)));
 }
 
-static struct room growth_of(const struct plog *l, const struct recovered_log *log, const char *dir)
+static struct room growth_of(struct env *env, const struct recovered_log *log, const char *dir,
+                             bool has_dir)
 {
     const struct recovered_entry *first = NULL; /* of the appends to one segment */
     struct room need = {0};
     uint64_t end = 0;
 
-    add_files(&need, l->dir_made ? 0 : DIRECTORIES);
+    add_files(&need, has_dir ? 0 : DIRECTORIES);
     for (size_t i = 0; i <= log->count; i++) {
         const struct recovered_entry *e = i == log->count ? NULL : &log->entries[i];
 
@@ -109,7 +112,7 @@ static struct room growth_of(const struct plog *l, const struct recovered_log *l
             continue;
         }
         if (first != NULL && (e == NULL || e->segment_base != first->segment_base)) {
-            add_growth(l->store->env, dir, first->segment_base, first->position, end, &need);
+            add_growth(env, dir, first->segment_base, first->position, end, &need);
             first = NULL;
         }
         if (e != NULL) {
@@ -140,20 +143,60 @@ static enum err check_with_checkpoints(const struct store_recovery *r, uint32_t 
 }
 
 /* A log whose files do not grow may use the floor: its new checkpoint replaces the old one. */
-enum err recovery_room_for(const struct plog *l, const struct recovered_log *log, const char *dir)
+enum err recovery_room_for(const struct plog *l, struct recovered_log *log, const char *dir)
 {
     struct store_recovery *r = l->store->recovery;
 
     if (!r->lacks_room || l->role == PLOG_METADATA) {
         return OK;
     }
-    struct room need = growth_of(l, log, dir);
+    struct room need = growth_of(r->env, log, dir, l->dir_made);
     uint32_t cores = need.bytes == 0 ? 0 : l->store->group->count;
     add_files(&need, needs_checkpoint(log));
+    log->need = need;
     enum err e = need.bytes == 0 ? OK : check_with_checkpoints(r, cores, need);
     if (e != OK && r->filling->checkpoints.len + r->syncing->checkpoints.len > 0) {
         recovery_sync(r);
         e = room_check(r->env, r->data_dir, cores, need);
     }
     return e;
+}
+
+/* -- all logs -- */
+
+/* No log is open yet, so every directory is listed. One that cannot be keeps its estimate. */
+static void measure_all(struct store_recovery *r)
+{
+    struct plog_key key;
+    struct buf dirs;
+
+    buf_init(&dirs, NAMES_BYTES_MAX);
+    (void)recovery_find_strays(r, &dirs);
+    for (size_t at = 0; at < dirs.len; at += strlen((const char *)dirs.at + at) + 1) {
+        const char *dir = (const char *)dirs.at + at, *slash = strrchr(dir, '/');
+        struct recovered_log *log =
+            slash != NULL && recovery_parse_dir(slash + 1, &key) ? recovery_log(r, &key) : NULL;
+
+        if (log != NULL) {
+            log->need = growth_of(r->env, log, dir, true);
+            add_files(&log->need, needs_checkpoint(log));
+        }
+    }
+    buf_deinit(&dirs);
+}
+
+void recovery_room_prepare(struct store_recovery *r)
+{
+    map_for_each(&r->logs, link)
+    {
+        struct recovered_log *l = CONTAINER_OF(link, struct recovered_log, link);
+
+        add_estimate(l, &l->need);
+    }
+    recovery_room_plan(r);
+    if (r->lacks_room) {
+        shrink_journals(r);
+        measure_all(r);
+        recovery_room_plan(r);
+    }
 }

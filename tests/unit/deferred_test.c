@@ -268,3 +268,21 @@ TEST(first_checkpoints_do_not_take_the_last_inodes)
     accepts(h, METADATA);
     work_end(h, sim);
 }
+
+TEST(logs_that_all_fit_are_not_left_offline)
+{
+    struct sim *sim;
+    struct storage_host *h = host_new(&sim, 1, 1);
+
+    CHECK_OK(storage_crash_and_restart(h, 1, false));
+    for (int log = 0; log < STORAGE_LOGS; log++) {
+        CHECK_OK(append(h, log, VALUE_BYTES));
+    }
+    storage_settle(h);
+    fill(h, LACK_FILES);
+    sim_disk_free_files_set(sim_node_disk(h->node), 6);
+    CHECK_OK(storage_crash_and_restart(h, 1, false));
+    CHECK_EQ(offline_count(h), 0);
+    storage_check(h);
+    work_end(h, sim);
+}

@@ -19,6 +19,7 @@ static struct storage_host *host_new(struct sim **sim, uint64_t seed, int cores,
 
     h->journal_file_bytes = 256 << 10;
     h->stream_bytes = STREAM_BYTES;
+    h->memory_bytes = 1 << 20; /* so the reserve is small beside what is preallocated */
     for (int i = 0; i < STORAGE_LOGS; i++) {
         h->logs[i].settings.segment_bytes = segment_bytes;
         h->logs[i].settings.delete_delay_ms = 3600 * INT64_C(1000);
