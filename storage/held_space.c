@@ -1,7 +1,7 @@
 /* storage/held_space.c: limits preallocation, and frees held space on all cores before an append is refused.
  *
  * LIMIT    All streams of all cores together preallocate one part in PREALLOCATED_PART of the free space at most.
- * REQUEST  A store that finds the disk full counts up a shared number and wakes the others. For SHORT_US each of them then
+ * REQUEST  A store that finds the disk full sends a request from core to core, as a job that does nothing. For SHORT_US each of them then
  *          preallocates nothing, uses small journal files and removes deleted segments without delay.
  * RECLAIM  Meanwhile the store has released its reserve (reserve.c), and its appends wait. That ends when the reserve exists again.
  *          Appends are refused only if there is no room for it although no store holds space, or after RECLAIM_US.
@@ -15,7 +15,6 @@ enum {
     SHORT_US = 10 * 1000 * 1000,
     RECLAIM_US = 3 * 1000 * 1000,
     RECLAIM_RETRY_US = 20 * 1000,
-    RECENTLY_US = 1000 * 1000, /* the space may have been freed after the write failed */
 };
 
 static const struct padding *padding_of(const struct list_link *link)
@@ -57,52 +56,65 @@ static bool holds_space(const struct store *s)
            !list_empty(&s->removals) || s->removing || s->unlinked_file.file >= 0;
 }
 
-void held_space_publish(struct store *s)
-{
-    bool holds = holds_space(s);
-
-    if (holds != (atomic_load(&s->member->held_until_us) == UINT64_MAX)) {
-        atomic_store(&s->member->held_until_us, holds ? UINT64_MAX : s->now_us);
-    }
-}
-
-static bool was_held_after(const struct store *s, uint64_t us)
-{
-    for (uint32_t i = 0; i < s->group->count; i++) {
-        if (atomic_load(&s->group->members[i].held_until_us) > us) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool held_space_exists(const struct store *s)
 {
-    return was_held_after(s, UINT64_MAX - 1);
+    return s->held.others_hold || holds_space(s);
+}
+
+/* -- requests -- */
+
+static void carry_request(struct env_job *job)
+{
+    (void)job; /* only its event matters */
+}
+
+/* A store that is being closed has no lanes, and nothing waits for the request any more. */
+static void pass_on(struct store *s, struct space_request *r)
+{
+    if (s->flush_lane != NULL) {
+        r->job =
+            (struct env_job){.run = carry_request,
+                             .home = s->group->members[(s->member + 1) % s->group->count].home};
+        env_job_submit(s->env, s->flush_lane, &r->job);
+    }
+}
+
+void held_space_request(struct store *s)
+{
+    struct space_request *r = &s->group->members[s->member].request;
+
+    s->held.is_requested = true;
+    if (s->group->count > 1 && !s->held.is_requesting) {
+        s->held.is_requesting = true;
+        *r = (struct space_request){.sender = s->member};
+        pass_on(s, r);
+    }
+}
+
+bool held_space_take_request(struct store *s, struct env_job *job)
+{
+    if (job->run != carry_request) {
+        return false;
+    }
+    struct space_request *r = CONTAINER_OF(job, struct space_request, job);
+    if (r->sender == s->member) {
+        s->held.is_requesting = false;
+        s->held.others_hold = r->found_held;
+    } else {
+        s->held.is_requested = true;
+        r->found_held = r->found_held || holds_space(s);
+        pass_on(s, r);
+    }
+    return true;
 }
 
 /* -- the store that needs space -- */
 
-void held_space_request(struct store *s)
-{
-    if (s->flush_lane == NULL) {
-        return; /* it is being closed, and the others may be gone */
-    }
-    (void)atomic_fetch_add(&s->group->requests, 1);
-    for (uint32_t i = 0; i < s->group->count; i++) {
-        if (&s->group->members[i] != s->member) {
-            env_wake(s->env, s->group->members[i].home);
-        }
-    }
-}
-
 void held_space_begin_reclaim(struct store *s)
 {
-    uint64_t now_us = env_now_us(s->env);
-
-    if (s->held.reclaim_until_us == 0 &&
-        was_held_after(s, now_us - MIN(now_us, (uint64_t)RECENTLY_US))) {
-        s->held.reclaim_until_us = now_us + RECLAIM_US;
+    if (!held_space_is_reclaiming(s)) {
+        s->held.reclaim_until_us = env_now_us(s->env) + RECLAIM_US;
+        s->held.others_hold = s->group->count > 1;
     }
 }
 
@@ -140,10 +152,9 @@ void held_space_release_journal(struct store *s)
 void held_space_run(struct store *s)
 {
     struct held_space *h = &s->held;
-    uint32_t requests = atomic_load(&s->group->requests);
 
-    if (requests != h->requests_seen) {
-        h->requests_seen = requests;
+    if (h->is_requested) {
+        h->is_requested = false;
         h->short_until_us = s->now_us + SHORT_US;
         held_space_release_journal(s);
     }

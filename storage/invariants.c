@@ -1,4 +1,7 @@
-/* storage/invariants.c: the invariants of direct writes, of the journal and its replay, and of the disk's space. */
+/* storage/invariants.c: the invariants of direct writes, of the journal and its replay, and of the disk's space.
+ *
+ * WHY      A crash shows a broken invariant only if it comes at that moment. These checks find it in every simulated step.
+ */
 #include "storage/invariants.h"
 
 #include "storage/storage_internal.h"

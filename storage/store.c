@@ -73,7 +73,7 @@ void store_submit(struct store *s, struct env_lane *lane, struct store_job *j)
 bool store_job_done(struct store *s, struct env_job *job)
 {
     if (job->run != store_job_run) {
-        return false;
+        return held_space_take_request(s, job);
     }
     struct store_job *j = CONTAINER_OF(job, struct store_job, job);
     if (j->store != s) {
@@ -227,7 +227,6 @@ void store_commit(struct store *s, uint64_t now_us)
         stream_idle(s);
         flush_run(s);
     }
-    held_space_publish(s);
 }
 
 uint64_t store_deadline_us(const struct store *s)

@@ -1,4 +1,7 @@
-/* storage/store_group.c: joins and leaves the group of a data directory's stores. */
+/* storage/store_group.c: joins and leaves the group of a data directory's stores.
+ *
+ * LIFE     Stores are closed one after the other, in any order. So no single one owns the group: the last to leave frees it.
+ */
 #include "storage/store_group.h"
 
 #include "base/mem.h"
@@ -15,8 +18,8 @@ enum err store_group_join(struct store *s, const struct store *other)
         return fail(ERR_LIMIT, "more than %d cores", STORE_GROUP_MAX);
     }
     s->group = g;
-    s->member = &g->members[g->count++];
-    s->member->home = s->config.home;
+    s->member = g->count++;
+    g->members[s->member].home = s->config.home;
     g->users++;
     return OK;
 }

@@ -6,20 +6,24 @@
 
 #include "base/env.h"
 
-#include <stdatomic.h>
-
 struct store;
 struct store_recovery;
 
 enum { STORE_GROUP_MAX = 64 };
 
+/* A message that visits every store and returns to its sender (held_space.c). It belongs to the core that it has reached. */
+struct space_request {
+    struct env_job job;
+    uint32_t sender; /* index of the member */
+    bool found_held; /* a store on its way held space */
+};
+
 struct store_group {
     uint32_t count, users;           /* stores that have joined; that have not left */
-    _Atomic uint32_t requests;       /* to free held space (held_space.h) */
     struct store_recovery *recovery; /* owned; kept after startup for deferred logs, or NULL */
     struct store_member {
         struct env_poller *home;
-        _Atomic uint64_t held_until_us; /* UINT64_MAX: it holds space now; 0: it never did */
+        struct space_request request; /* here, because it may outlive its sender */
     } members[STORE_GROUP_MAX];
 };
 
