@@ -161,7 +161,7 @@ TEST(a_partition_never_has_two_readers_and_in_the_end_has_one)
         struct world w = {.h = consumer_host(arena), .partitions = 4};
 
         for (int i = 0; i < MEMBERS; i++) {
-            (void)snprintf(w.clients[i].id, sizeof(w.clients[i].id), "m%d", i);
+            (void)snprintf(w.clients[i].id, sizeof(w.clients[i].id), "m%hhu", (uint8_t)i);
         }
         for (int i = 0; i < STEPS; i++) {
             step(&w);
