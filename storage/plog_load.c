@@ -21,9 +21,6 @@
 enum {
     LOAD_BYTES_MAX = 1 << 20, /* unless one batch is larger */
     TURN_BYTES = 1 << 20,
-    /* A read of at most POINT_READ_BYTES that continues no other one loads little, because the next is likely elsewhere too. */
-    POINT_READ_BYTES = 4 << 10,
-    POINT_LOAD_BYTES = 32 << 10,
     /* A reader at most this part of the cache behind another one shares its chunks, for so many loads. */
     FOLLOWER_PART = 4,
     KEPT_LOADS = 64,
@@ -294,12 +291,9 @@ static struct load *load_new(struct plog_read_work *w, struct segment *g)
     aim(r, before, d);
     d->from = (struct damage_place){d->position, d->expect, false};
     d->is_only_reader = note_reader(d);
-    bool is_point =
-        !r->entries && before == NULL && r->bytes_max <= POINT_READ_BYTES && w->need == 0;
-    uint64_t bytes = is_point ? POINT_LOAD_BYTES : load_bytes(w);
-
     if (d->position < d->limit) {
-        d->chunk = memory_for(d, before, (size_t)MIN(bytes, d->limit - d->position));
+        d->chunk =
+            memory_for(d, before, (size_t)MIN((uint64_t)load_bytes(w), d->limit - d->position));
     }
     if (d->chunk == NULL) {
         mem_free(d);
