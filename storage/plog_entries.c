@@ -140,8 +140,13 @@ bool entries_collect(struct plog_read *r)
     struct chunk *c = chunk_of(r->log, r, &from);
     bool found = c != NULL;
 
-    while (c != NULL && collect_chunk(r, c, from)) {
-        c = read_chunk_after(r->log, c);
+    while (c != NULL) {
+        chunk_ref(c); /* the chunk for the rest of a hole may evict this one */
+        struct chunk *next =
+            collect_chunk(r, c, from) && c->log != NULL ? read_chunk_after(r->log, c) : NULL;
+
+        chunk_unref(c);
+        c = next;
         from = 0;
     }
     return found;

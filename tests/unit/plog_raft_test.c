@@ -387,6 +387,14 @@ TEST(a_reader_that_ends_within_an_emptied_batch_gets_the_rest_of_it)
     (void)mem_fail_nth(0);
     CHECK_EQ(r.range_count, 0);
     plog_read_release(&r);
+
+    h->logs[LOG].damaged = true; /* the model does not know the copy */
+    CHECK_OK(storage_stop(h));
+    CHECK_OK(storage_start(h, 1));
+    h->logs[LOG].log->store->chunks->bytes_max = 0; /* the rest evicts the chunk that is read */
+    struct buf got = read_all(h, LOG, 15, BYTES_MAX);
+    CHECK_BYTES_EQ(buf_view(&got), emptied(want, 10, 5));
+    buf_deinit(&got);
     end(h, sim);
 }
 
