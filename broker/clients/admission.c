@@ -14,6 +14,7 @@
 #include "broker/controller/registration.h"
 #include "broker/core/node.h"
 #include "broker/peers/peers.h"
+#include "broker/security/access.h"
 #include "schema/apis.h"
 
 static const char not_in_yet[] =
@@ -73,6 +74,28 @@ static bool is_answered_at_once(int16_t api_key)
            api_key == API_SASL_AUTHENTICATE;
 }
 
+/* A node that has never joined with this disk has no ACLs, or only the oldest. Its denials would be fatal for clients, and its
+ * default might allow what an ACL denies. Super users need no ACLs, and must be able to see what is wrong. */
+static bool cannot_authorize(const struct exchange *e)
+{
+    const struct core *c = e->rq.core;
+
+    if (!c->node->options.clustered || c->image == NULL || is_answered_at_once(e->rq.api_key)) {
+        return false;
+    }
+    const struct image_broker *self = image_broker_find(c->image, c->node->broker_id);
+    bool has_other_disk =
+        self != NULL && self->epoch >= 0 && !uuid_equal(self->directory, c->node->directory_id);
+
+    if (image_version(c->image) > 0 && !has_other_disk) {
+        return false;
+    }
+    struct caller caller = e->rq.caller;
+
+    access_classify(c->config, &caller);
+    return caller.checks != CALLER_UNCHECKED;
+}
+
 static void send_away(struct exchange *e, const char *why)
 {
     e->rq.holds = 1;
@@ -89,6 +112,10 @@ static void let_in(struct core *c)
     while ((link = list_take_first(&c->admission.waiting)) != NULL) {
         struct waiting *w = CONTAINER_OF(link, struct waiting, link);
 
+        if (cannot_authorize(w->e)) {
+            send_away(w->e, not_in_yet);
+            continue;
+        }
         image_unref(w->e->rq.image);
         w->e->rq.image = image_ref(c->image);
         dispatch_serve(w->e, w->frame);
@@ -122,6 +149,10 @@ bool admission_wait(struct exchange *e, struct bytes frame)
         send_away(e,
                   "this node cannot reach a majority of the brokers; the client should try another "
                   "broker");
+        return true;
+    }
+    if (!c->admission.closed && cannot_authorize(e)) {
+        send_away(e, not_in_yet);
         return true;
     }
     if (!c->admission.closed || is_answered_at_once(e->rq.api_key) ||

@@ -5,7 +5,8 @@
  * has heard of the other nodes that are there; ADMISSION_US at most. ApiVersions and SASL requests are answered at once.
  *
  * Where others serve while this node has a new or an emptied disk, the connection ends instead: being taken in lasts seconds,
- * and clients that are sent away go to the others at once, as they do when a broker does not listen.
+ * and clients that are sent away go to the others at once, as they do when a broker does not listen. With an
+ * authorizer, that also holds after ADMISSION_US for a node without metadata that reaches no other, except for super users.
  *
  * A node that is cut off from most brokers hears of no new leader. A client with no other connection would ask it again and
  * again, for as long as the cut lasts. So Metadata and FindCoordinator end the connection there, and the client tries another
