@@ -215,15 +215,31 @@ static bool has_true_cause(const struct queue_ledger *l, const struct job *j,
         return letter->delivery_count == QUEUE_DELIVERY_LIMIT &&
                (!l->is_calm || j->delivery_count == QUEUE_DELIVERY_LIMIT);
     }
-    return letter->written_us + CLOCK_SLACK_US >= expiry_us(l, j);
+    return letter->written_us + CLOCK_SLACK_US >= expiry_us(l, j) ||
+           j->offset < l->trimmed[letter->partition];
+}
+
+/* Only a record that was deleted may lack its copy. */
+static int64_t job_without_copy(const struct queue_ledger *l, const struct dead_letter *letter)
+{
+    for (int64_t n = 0; n < l->job_count; n++) {
+        if (l->jobs[letter->partition][n].offset == letter->offset &&
+            letter->offset < l->trimmed[letter->partition]) {
+            return n;
+        }
+    }
+    scenario_fail(__FILE__, __LINE__,
+                  "the dead letter of offset %" PRId64 " in partition %" PRId64 " has no copy",
+                  letter->offset, letter->partition);
 }
 
 void queue_ledger_dead_letter(struct queue_ledger *l, const struct dead_letter *letter)
 {
-    struct job *j = job_at(l, letter->partition, letter->job);
+    const int64_t n = letter->job >= 0 ? letter->job : job_without_copy(l, letter);
+    struct job *j = job_at(l, letter->partition, n);
     const char *wrong = NULL;
 
-    queue_ledger_stored(l, letter->partition, letter->job, letter->offset);
+    queue_ledger_stored(l, letter->partition, n, letter->offset);
     if (is_skipped(l, j)) {
         wrong = "although it is filtered, a duplicate or aborted";
     } else if (!has_true_cause(l, j, letter)) {
@@ -234,7 +250,7 @@ void queue_ledger_dead_letter(struct queue_ledger *l, const struct dead_letter *
         wrong = "twice";
     }
     SCENARIO_CHECK(wrong == NULL, "job %" PRId64 "/%" PRId64 " has a dead letter %s: %.*s",
-                   letter->partition, letter->job, wrong, BYTES_ARG(letter->message));
+                   letter->partition, n, wrong, BYTES_ARG(letter->message));
     j->is_dead = true;
 }
 
@@ -248,14 +264,16 @@ void queue_ledger_close(const struct queue_ledger *l)
 
             /* An accept without an answer may have come after the job was dropped. */
             bool is_missing = !is_skipped(l, j) && j->accepts == 0 && !j->is_dead;
-            bool may_be_dropped = !j->is_accepted && l->dropped[p] > 0;
+            bool is_trimmed = j->offset < l->trimmed[p];
+            bool may_be_dropped =
+                is_trimmed || (!j->is_accepted && (l->features & QUEUE_DROPS) != 0);
 
             missing += is_missing;
-            SCENARIO_CHECK(missing <= l->dropped[p],
+            SCENARIO_CHECK(!is_missing || (may_be_dropped && missing <= l->dropped[p]),
                            "job %d/%d at offset %" PRId64 " is lost after %d attempts; %" PRIu64
                            " were counted as dropped",
                            p, n, j->offset, j->delivery_count, l->dropped[p]);
-            SCENARIO_CHECK(!j->is_dead || !j->is_accepted,
+            SCENARIO_CHECK(!j->is_dead || !j->is_accepted || is_trimmed,
                            "job %d/%d was accepted and has a dead letter", p, n);
             SCENARIO_CHECK(!j->overtaken || j->is_dead || may_be_dropped,
                            "job %d/%d was overtaken by a later job of its key", p, n);

@@ -40,6 +40,7 @@ enum queue_feature {
     QUEUE_TRANSACTIONS = 1 << 6, /* the second producer uses them, and aborts some */
     QUEUE_READ_COMMITTED = 1 << 7,
     QUEUE_DROPS = 1 << 8, /* the group has no dead-letter topic */
+    QUEUE_TRIMS = 1 << 9, /* records are deleted whether or not they are finished */
     QUEUE_HEADERS = QUEUE_DELAYS | QUEUE_PRIORITIES | QUEUE_EXPIRY | QUEUE_IDS,
 };
 
@@ -89,6 +90,7 @@ struct queue_ledger {
     struct job jobs[QUEUE_PARTITIONS][QUEUE_JOBS_MAX];
     int32_t epochs[QUEUE_PARTITIONS][CLUSTER_BROKERS_MAX]; /* the last in which each has served */
     uint64_t dropped[QUEUE_PARTITIONS];                    /* as the leaders have counted */
+    int64_t trimmed[QUEUE_PARTITIONS]; /* a request to delete the records below it was sent */
 };
 
 /* Draws the jobs. The other fields are set. */
@@ -116,7 +118,8 @@ void queue_ledger_verdict_refused(struct queue_ledger *l, const struct delivery 
 void queue_ledger_session_ended(struct queue_ledger *l, int32_t worker);
 
 struct dead_letter {
-    int64_t partition, job, offset, delivery_count;
+    int64_t partition, offset, delivery_count;
+    int64_t job; /* -1: it has no copy */
     struct bytes message;
     uint64_t written_us;
 };

@@ -224,8 +224,7 @@ static void count_dropped(void *context, const struct share_metrics *m)
 {
     uint64_t *count = context;
 
-    *count +=
-        m->outcomes[SHARE_REJECTED] + m->outcomes[SHARE_EXHAUSTED] + m->outcomes[SHARE_EXPIRED];
+    *count += m->outcomes[SHARE_DISCARDED] + m->outcomes[SHARE_REMOVED];
 }
 
 /* The counters restart whenever a leader loads the group, and are absent for at least one event before that. */
@@ -257,7 +256,7 @@ void queue_stage_watch(struct queue_stage *q)
             if (p != NULL && p->replica.role.serving) {
                 q->ledger.epochs[i][broker] = p->replica.role.epoch;
             }
-            if ((q->ledger.features & QUEUE_DROPS) != 0) {
+            if ((q->ledger.features & QUEUE_DROPS) != 0 || q->ledger.trimmed[i] > 0) {
                 follow_dropped(q, i, broker, p);
             }
         }
@@ -328,7 +327,7 @@ static void take_dead_letter(void *context, const struct script_record *r)
         &q->ledger,
         &(struct dead_letter){
             .partition = number_of(script_record_header(r, "__dlq.errors.partition")),
-            .job = number_of(r->value),
+            .job = r->value.at == NULL ? -1 : number_of(r->value),
             .offset = number_of(script_record_header(r, "__dlq.errors.offset")),
             .delivery_count = number_of(script_record_header(r, "__dlq.errors.delivery.count")),
             .message = script_record_header(r, "__dlq.errors.message"),

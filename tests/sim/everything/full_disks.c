@@ -1,6 +1,7 @@
 /* tests/sim/everything/full_disks.c: another program fills a broker's disk, up to little or nothing, and frees it again.
  *
- * CHECKED  Health reports the disk. Once there is space again, the cluster converges without a restart.
+ * CHECKED  Health reports the disk. Once there is space again, the cluster converges without a restart. The exception is a
+ *          file system that refuses the fsync instead of the write, because a failed fsync is never retried.
  */
 #include "tests/sim/everything/world.h"
 
@@ -14,12 +15,14 @@ enum {
 
 struct full_disks {
     uint64_t capacity[CLUSTER_BROKERS_MAX]; /* 0: no limit */
+    bool needs_restart[CLUSTER_BROKERS_MAX];
 };
 
 static void limit(struct world *w, struct full_disks *f, int broker, uint64_t capacity)
 {
     sim_note(w->sim, "the disk of broker %d is limited to %" PRIu64 " bytes", broker, capacity);
     f->capacity[broker] = capacity;
+    f->needs_restart[broker] |= capacity != 0 && sim_profile_of(w->sim)->full_at_sync;
     sim_disk_capacity_set(world_disk(w, broker), capacity == 0 ? UINT64_MAX : capacity);
 }
 
@@ -52,8 +55,13 @@ static void problems(struct world *w, void *state)
 
 static void calm(struct world *w, void *state)
 {
+    struct full_disks *f = state;
+
     for (int i = 0; i < w->cluster.count; i++) {
-        limit(w, state, i, 0);
+        limit(w, f, i, 0);
+        if (f->needs_restart[i]) {
+            cluster_stage_power_cut(&w->cluster, i);
+        }
     }
 }
 

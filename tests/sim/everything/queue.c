@@ -3,10 +3,18 @@
  * With logins, a user without special rights owns the group. Denials come and go: they pause workers or dead letters, and must
  * lose nothing.
  */
+#include "schema/delete_records.h"
 #include "tests/sim/everything/acls.h"
+#include "tests/sim/everything/replicas.h"
 #include "tests/sim/queue_stage.h"
 
-enum { DENIAL_PERCENT = 10, REST_PPM = 150 * 1000, DRAIN_SECONDS = 300 };
+enum {
+    DENIAL_PERCENT = 10,
+    TRIM_PERCENT = 6,
+    KEPT_MAX = 40,
+    REST_PPM = 150 * 1000,
+    DRAIN_SECONDS = 300
+};
 
 static const struct acl denials[] = {
     {"owner", ACL_DENY, ACL_READ, ACL_TOPIC, QUEUE_TOPIC},
@@ -35,7 +43,9 @@ static uint32_t draw_features(struct world *w)
     for (size_t i = 0; i < COUNT_OF(options); i++) {
         features |= world_option(w, options[i].name, options[i].percent) ? options[i].bit : 0;
     }
-    return features;
+    /* A deleted record takes its id with it. */
+    return (features & QUEUE_IDS) == 0 && world_option(w, "trims", 25) ? features | QUEUE_TRIMS
+                                                                       : features;
 }
 
 static void draw(struct world *w, void *state)
@@ -88,10 +98,37 @@ static void start(struct world *w, void *state)
     queue_stage_start(state, world_user(w, WORLD_APP));
 }
 
+static void trim(struct world *w, struct queue_ledger *l, int32_t partition)
+{
+    const struct partition *leader = replicas_leader(w, QUEUE_TOPIC, partition);
+    const int64_t offset =
+        leader == NULL ? 0 : partition_high_watermark(leader) - (int64_t)world_below(w, KEPT_MAX);
+    struct delete_records_request rq;
+    struct delete_records_response rs;
+
+    if (offset <= 0) {
+        return;
+    }
+    sim_note(w->sim, "trim partition %d of the queue to %" PRId64, partition, offset);
+    l->trimmed[partition] = MAX(l->trimmed[partition], offset);
+    delete_records_request_init(&rq);
+    rq.timeout_ms = SCRIPT_TRY_US / MS_US;
+    rq.topics = delete_records_request_topics_new(&w->scratch, 1);
+    rq.topics.at[0].name = BYTES(QUEUE_TOPIC);
+    rq.topics.at[0].partitions = delete_records_request_partitions_new(&w->scratch, 1);
+    rq.topics.at[0].partitions.at[0].partition_index = partition;
+    rq.topics.at[0].partitions.at[0].offset = offset;
+    (void)script_try(w->admin, script_serving(w->admin, QUEUE_TOPIC, partition), API_DELETE_RECORDS,
+                     &rq, &rs);
+}
+
 static void act(struct world *w, void *state)
 {
-    const struct queue_stage *q = state;
+    struct queue_stage *q = state;
 
+    if ((q->ledger.features & QUEUE_TRIMS) != 0 && world_chance(w, TRIM_PERCENT)) {
+        trim(w, &q->ledger, (int32_t)world_below(w, QUEUE_PARTITIONS));
+    }
     if (q->ledger.may_be_denied && world_chance(w, DENIAL_PERCENT)) {
         const struct acl *denial = &denials[world_below(w, COUNT_OF(denials))];
 
