@@ -48,6 +48,7 @@ struct lane_index {
     bool is_loaded, has_load_failed, is_stuck, is_used;
     uint64_t generation, warned_us;
     struct lane_table table;
+    int64_t promised; /* lane_index_promised() */
 
     size_t saved;           /* so many of the table's blocks are in files */
     struct lane_place next; /* where the next one goes; position 0: into a new file */
@@ -432,6 +433,7 @@ static bool scan(struct lane_index *x)
 {
     int64_t end = indexable_end(x->partition);
 
+    x->promised = lane_index_promised(x);
     if (x->is_stuck && timer_pending(&x->retry)) {
         return false;
     }
@@ -662,6 +664,11 @@ const struct lane_table *lane_index_table(const struct lane_index *x, uint64_t *
 {
     *generation = x->generation;
     return x->is_loaded ? &x->table : NULL;
+}
+
+int64_t lane_index_promised(const struct lane_index *x)
+{
+    return MAX(x->promised, replica_promised(&x->partition->replica));
 }
 
 int64_t lane_index_goal(const struct lane_index *x)

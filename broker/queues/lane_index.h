@@ -32,6 +32,9 @@ const struct list *lane_index_listeners(const struct lane_index *x);
 const struct lane_table *lane_index_table(const struct lane_index *x, uint64_t *generation);
 /* The index will soon reach this offset without further appends. */
 int64_t lane_index_goal(const struct lane_index *x);
+/* The highest replica_promised() that it has seen. The current one falls when a full disk makes this replica take back records
+ * that the others have committed. The same records return, so the index keeps them. */
+int64_t lane_index_promised(const struct lane_index *x);
 /* The last attempt to load the index or to extend it has failed. */
 bool lane_index_has_failed(const struct lane_index *x);
 /* The detail of a block of the table, valid until the listener's callback returns. NULL: wake() follows. */

@@ -29,7 +29,8 @@ static const char *check_block(const struct lane_block *b, int64_t after)
                : NULL;
 }
 
-static const char *check_table(const struct partition *p, const struct lane_table *t)
+static const char *check_table(const struct partition *p, const struct lane_table *t,
+                               int64_t promised)
 {
     int64_t end = t->from;
 
@@ -45,8 +46,8 @@ static const char *check_table(const struct partition *p, const struct lane_tabl
         return "a block ends after the index";
     }
     /* Sealed blocks may come from files, and a replica learns only after its start what is committed. */
-    return t->last_is_open && end > MAX(replica_promised(&p->replica), plog_start(p->log))
-               ? "the index has records that are not committed and synced"
+    return t->last_is_open && end > MAX(promised, plog_start(p->log))
+               ? "the index has records that are not committed"
                : NULL;
 }
 
@@ -112,7 +113,7 @@ const char *lanes_check(const struct partition *p)
         return NULL;
     }
     const struct lane_table *t = lane_index_table(x, &generation);
-    const char *why = t == NULL ? NULL : check_table(p, t);
+    const char *why = t == NULL ? NULL : check_table(p, t, lane_index_promised(x));
 
     list_for_each (lane_index_listeners(x), link) {
         const struct lanes_reader *r = CONTAINER_OF(link, const struct lanes_reader, listener.link);
