@@ -6,7 +6,13 @@
 
 #include <stdio.h>
 
-enum { FLIP_PERCENT = 15, BYTES_MAX = 64 << 20, SCRUB_GRACE_US = 20 * SECOND_US };
+enum {
+    FLIP_PERCENT = 15,
+    LAST_FLIP_TRIES = 20,
+    LAST_FLIP_EVERY_US = 200 * MS_US,
+    BYTES_MAX = 64 << 20,
+    SCRUB_GRACE_US = 20 * SECOND_US
+};
 
 struct bit_flips {
     uint64_t scrub_us;
@@ -135,6 +141,17 @@ static void act(struct world *w, void *state)
     }
 }
 
+/* A last flip, when the replicas have compacted most differently, and no other fault helps to repair it. */
+static void quiet(struct world *w, void *state)
+{
+    for (int i = 0; i < LAST_FLIP_TRIES && !w->has_damage; i++) {
+        if (replicas_are_redundant(w)) {
+            flip(w, state);
+        }
+        sim_run_for(w->sim, LAST_FLIP_EVERY_US);
+    }
+}
+
 static void problems(struct world *w, void *state)
 {
     struct bit_flips *f = state;
@@ -170,5 +187,6 @@ const struct part bit_flips_part = {.state_bytes = sizeof(struct bit_flips),
                                     .draw = draw,
                                     .act = act,
                                     .problems = problems,
+                                    .quiet = quiet,
                                     .pending = pending,
                                     .free = release};

@@ -3,11 +3,12 @@
  * They can be built again from the log, so none of this may change what clients see.
  */
 #include "tests/sim/everything/world.h"
+#include "tests/sim/queue_ledger.h"
 
 enum {
     LIST_BYTES_MAX = 16 << 20,
     LOSS_PERCENT = 60,
-    SLOW_PERCENT = 50,
+    SLOW_PERCENT = 75,
     CHANGE_PERCENT = 10,
     READ_US_MAX = 300 * MS_US
 };
@@ -42,19 +43,24 @@ static void lose_files(struct world *w, int broker)
     buf_deinit(&files);
 }
 
-/* An index is built by reading the log, and lags while reads are slow. */
+/* An index is built by reading the log, and lags while reads are slow. Queues are singled out at times, or whatever needs their
+ * index would be just as slow. */
 static void slow_down(struct world *w, int broker)
 {
     struct sim_disk *disk = world_disk(w, broker);
+    struct sim_profile profile = *sim_profile_of(w->sim);
 
+    profile.cache_miss_ppm = SIM_PPM;
+    sim_profile_set(w->sim, &profile);
     sim_disk_faults_clear(disk);
     if (world_chance(w, SLOW_PERCENT)) {
-        sim_disk_fault_add(disk, &(struct sim_disk_fault){
-                                     .op = SIM_DISK_READ,
-                                     .path_part = "/topics/",
-                                     .nth = 1,
-                                     .for_ever = true,
-                                     .slow_us = world_below(w, 1 + world_below(w, READ_US_MAX))});
+        sim_disk_fault_add(
+            disk, &(struct sim_disk_fault){
+                      .op = SIM_DISK_READ,
+                      .path_part = world_chance(w, 25) ? "/topics/" : "/topics/" QUEUE_TOPIC "/",
+                      .nth = 1,
+                      .for_ever = true,
+                      .slow_us = world_below(w, READ_US_MAX)});
     }
     if (world_chance(w, 25)) {
         sim_disk_fault_add(disk, &(struct sim_disk_fault){.op = SIM_DISK_WRITE,

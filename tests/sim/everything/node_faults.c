@@ -1,4 +1,4 @@
-/* tests/sim/everything/node_faults.c: faults that interrupt one broker and destroy nothing.
+/* tests/sim/everything/node_faults.c: faults that interrupt brokers and destroy nothing.
  *
  * The nemesis has similar ones, but aims at clients as well, and never shuts a broker down cleanly.
  */
@@ -11,6 +11,7 @@ enum {
     SPLIT_PERCENT = 10,
     HEAL_PERCENT = 15,
     RESTART_PERCENT = 8,
+    OUTAGE_PERCENT = 4,
     DOWN_US_MAX = 3 * SECOND_US,
 };
 
@@ -53,6 +54,22 @@ static void restart(struct world *w, void *state)
     }
 }
 
+/* The next leader of every partition has only what is on its disk: no cache, and no index in memory. */
+static void outage(struct world *w, void *state)
+{
+    (void)state;
+    if (!world_chance(w, OUTAGE_PERCENT)) {
+        return;
+    }
+    for (int i = 0; i < w->cluster.count; i++) {
+        if (world_is_up(w, i)) {
+            sim_node_power_off(w->cluster.brokers[i].machine);
+            nemesis_restart(w->nemesis, (uint32_t)i, SECOND_US);
+        }
+    }
+}
+
+const struct part outages_part = {.act = outage};
 const struct part stalls_part = {.act = stall};
 const struct part splits_part = {.act = split};
 const struct part restarts_part = {.act = restart};

@@ -7,7 +7,7 @@
 extern const struct part settings_part, levels_part, logins_part, stream_part, idle_part,
     compaction_part, retention_part, transactions_part, queue_part, access_part, quotas_part,
     reassignments_part, replicas_part, health_part, stalls_part, splits_part, restarts_part,
-    derived_files_part, full_disks_part, bit_flips_part, new_disks_part;
+    outages_part, derived_files_part, full_disks_part, bit_flips_part, new_disks_part;
 
 #define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
 
@@ -48,6 +48,7 @@ const struct part_row part_rows[] = {
     {.name = "stalls",         .percent = 40,  .part = &stalls_part},
     {.name = "splits",         .percent = 35,  .part = &splits_part},
     {.name = "restarts",       .percent = 35,  .part = &restarts_part},
+    {.name = "outages",        .percent = 30,  .part = &outages_part},
     {.name = "derived_files",  .percent = 45,  .part = &derived_files_part},
     {.name = "full_disks",     .percent = 20,  .part = &full_disks_part, .excludes = "level_0"},
     {.name = "bit_flips",      .percent = 35,  .part = &bit_flips_part, .excludes = "level_0"},

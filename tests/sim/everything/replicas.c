@@ -2,7 +2,7 @@
  *
  * CHECKED  In the end every node is ready, no reassignment is left, and every replica is a voter, is not corrupt, and has all that
  *          its leader has committed. Health reports a node that is down, a partition without a leader, and a replica that is known
- *          to be corrupt or does not advance.
+ *          to be corrupt or does not advance. Without faults, a corrupt replica does not get leadership back.
  */
 #include "tests/sim/everything/replicas.h"
 
@@ -13,12 +13,15 @@
 enum {
     NO_LEADER_GRACE_US = 15 * SECOND_US, /* longer than the controller needs to fence a broker */
     BEHIND_GRACE_US = 5 * SECOND_US,     /* after replica.lag.time.max.ms */
+    CORRUPT_EPOCHS_MAX = 2, /* the one in which it finds out, and one after a restart of all */
     READY_TRIES_MAX = 600,
     READY_EVERY_US = 100 * MS_US,
 };
 
 struct replicas {
     uint64_t lag_us;
+    /* Since the faults have stopped: the epochs in which a replica has led while it was known to be corrupt. */
+    int32_t corrupt_epoch, corrupt_epochs;
 };
 
 /* One partition of the newest metadata. */
@@ -215,6 +218,17 @@ static void draw(struct world *w, void *state)
     world_setting(w, "replica.lag.time.max.ms", world_number(w, lag_ms));
 }
 
+static void check_leader_is_intact(const struct world *w, struct replicas *r, const struct view *v)
+{
+    if (w->nemesis == NULL && v->leader != NULL &&
+        v->leader->replica.role.epoch != r->corrupt_epoch && plog_has_corruption(v->leader->log)) {
+        r->corrupt_epoch = v->leader->replica.role.epoch;
+        SCENARIO_CHECK(++r->corrupt_epochs <= CORRUPT_EPOCHS_MAX,
+                       "a corrupt replica of %.*s[%d] becomes leader again and again",
+                       BYTES_ARG(v->topic->name), v->index);
+    }
+}
+
 static void problems_of(struct world *w, const struct replicas *r, const struct view *v)
 {
     if (v->leader == NULL) {
@@ -251,6 +265,7 @@ static void problems(struct world *w, void *state)
     }
     for (int32_t at = 0; next_view(w, image, &at, &v);) {
         problems_of(w, state, &v);
+        check_leader_is_intact(w, state, &v);
     }
 }
 
