@@ -8,7 +8,7 @@ import urllib.request
 
 from certificates import broker_settings, write
 from node import WEIR, free_port
-from sasl import SHA_512, entry
+from sasl import SHA_256, entry
 from tls_cluster_test import Cluster, protocols, voters
 from tls_node import AUTHORIZER
 
@@ -16,9 +16,9 @@ USERS = "admin", "node", "app", "guest"
 LOOK_S = 0.5
 LOCK_MS = 5000
 SETTINGS = {
-    "authorizer.class.name": AUTHORIZER, "sasl.enabled.mechanisms": SHA_512, "sasl.mechanism.controller.protocol": SHA_512,
-    "sasl.mechanism.inter.broker.protocol": SHA_512, "default.replication.factor": 3, "auto.create.topics.enable": "false",
-    "weir.sasl.scram.initial.users": ",".join(f"{SHA_512}=[name={user},password={user}-secret]" for user in USERS),
+    "authorizer.class.name": AUTHORIZER, "sasl.enabled.mechanisms": SHA_256, "sasl.mechanism.controller.protocol": SHA_256,
+    "sasl.mechanism.inter.broker.protocol": SHA_256, "default.replication.factor": 3, "auto.create.topics.enable": "false",
+    "weir.sasl.scram.initial.users": ",".join(f"{SHA_256}=[name={user},password={user}-secret]" for user in USERS),
     "offsets.topic.num.partitions": 4, "transaction.state.log.num.partitions": 4, "share.coordinator.state.topic.num.partitions": 4,
     # Short intervals, so that a short run has compaction, preferred elections, expired locks and rebalances.
     "log.cleaner.backoff.ms": 1000, "leader.imbalance.check.interval.seconds": 5, "group.initial.rebalance.delay.ms": 0,
@@ -41,12 +41,12 @@ class SoakCluster(Cluster):
                   **broker_settings(self.node), "sasl.jaas.config": self.jaas("node"), "super.users": "User:admin;User:node"})
         self.at = ",".join(member.at("CLIENT") for member in self.members)
         for user in USERS:
-            write(self.login(user), f"bootstrap.servers={self.at}\nsecurity.protocol=SASL_SSL\nsasl.mechanism={SHA_512}\n"
+            write(self.login(user), f"bootstrap.servers={self.at}\nsecurity.protocol=SASL_SSL\nsasl.mechanism={SHA_256}\n"
                   f"ssl.truststore.type=PEM\nssl.truststore.location={self.ca.certificate}\nsasl.jaas.config={self.jaas(user)}\n")
 
     @staticmethod
     def jaas(user):
-        return entry(SHA_512, f'username="{user}" password="{user}-secret"')
+        return entry(SHA_256, f'username="{user}" password="{user}-secret"')
 
     def login(self, user):
         """The user's file of client properties."""

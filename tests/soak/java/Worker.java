@@ -12,7 +12,7 @@ import org.apache.kafka.common.errors.AuthorizationException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
 class Worker extends Client {
-    static final int FATES = 40, REJECTED = 0, POISON = 1, RELEASE_PERCENT = 10;
+    static final int FATES = 40, REJECTED = 0, POISON = 1, RELEASE_PERCENT = 10, DENIED_PAUSE_MS = 3000;
 
     private final String group = options.get("group");
     private long polls, connectedMs;
@@ -26,21 +26,22 @@ class Worker extends Client {
         var settings = settings();
         settings.putAll(Map.of("group.id", group, "share.acknowledgement.mode", "explicit", "share.acquire.mode", options.get("mode"),
                                "max.poll.records", "50"));
+        boolean wasDenied = false;
         connectedMs = System.currentTimeMillis();
         var consumer = new KafkaShareConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
         try {
             consumer.subscribe(List.of(options.get("topic")));
             for (long end = sessionEndMs(); !stopping && System.currentTimeMillis() < end;) {
-                try {
-                    work(consumer);
-                } catch (AuthorizationException e) { // the rights may come back
-                    noteError(e);
-                    pause(ERROR_PAUSE_MS);
-                }
+                work(consumer);
             }
+        } catch (AuthorizationException e) {
+            // A denied consumer fetches without pause and queues the errors. It would throw them long after the right is back.
+            noteError(e);
+            wasDenied = true;
         } finally {
             consumer.close(Duration.ofSeconds(PATIENCE_S));
         }
+        pause(wasDenied ? DENIED_PAUSE_MS : 0);
     }
 
     private void work(KafkaShareConsumer<String, String> consumer) {
