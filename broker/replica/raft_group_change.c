@@ -114,6 +114,25 @@ static bool wish_pairs_with_full_disk(const struct raft_group *g)
     return false;
 }
 
+/* The Raft core waits for new voters to catch up, but not for old ones that stay. If too many of those are away, the joint
+ * configuration could neither be committed nor elect a leader, and a lost disk among them could never be replaced. */
+static bool wish_lacks_majority(const struct raft_group *g)
+{
+    struct raft_peer_view p;
+    uint32_t voters = 0, absent = 0;
+
+    for (uint32_t k = 0; k < g->wish->count; k++) {
+        const struct raft_member *m = &g->wish->members[k];
+
+        voters += m->roles == RAFT_VOTER;
+        for (uint32_t i = 0; m->roles == RAFT_VOTER && raft_peer_get(g->raft, i, &p); i++) {
+            absent += p.replica_id == m->replica_id && (p.roles & RAFT_VOTER) != 0 &&
+                      !raft_group_peer_keeps_up(g, &p);
+        }
+    }
+    return 2 * absent >= voters;
+}
+
 /* The next change, when the one before has ended. */
 static void change(struct raft_group *g)
 {
@@ -131,7 +150,7 @@ static void change(struct raft_group *g)
         raft_group_tell_moved(g, OK);
         return;
     }
-    if (wish_pairs_with_full_disk(g)) {
+    if (wish_pairs_with_full_disk(g) || wish_lacks_majority(g)) {
         return;
     }
     struct raft_configuration target = *g->wish; /* the wish may go during the step */

@@ -1,12 +1,19 @@
-/* tests/sim/empty_node_scenario.c: a broker with an empty disk cannot reach the others for a long time.
+/* tests/sim/empty_node_scenario.c: a broker loses its disk, and takes long to join again.
  *
- * PROMISE  It has no ACLs, so it neither allows nor denies a request. Clients take a denial as final, and go to another broker only
+ * PROMISE  Meanwhile no reassignment makes a partition depend on it.
+ *          It has no ACLs, so it neither allows nor denies a request. Clients take a denial as final, and go to another broker only
  *          if the connection closes.
  */
 #include "broker/clients/admission.h"
 #include "tests/sim/script_client.h"
 
-enum { BROKERS = 3, EMPTY = 2, TRIES = 15, SETTLED_US = 60 * 1000 * 1000 };
+enum {
+    BROKERS = 3,
+    EMPTY = 2,
+    TRIES = 15,
+    MISSED_US = 3 * 1000 * 1000,
+    SETTLED_US = 60 * 1000 * 1000
+};
 
 static bool is_answered(struct script_client *c)
 {
@@ -37,5 +44,30 @@ SCENARIO(a_node_without_metadata_applies_no_acls, SIM_FEW_SEEDS)
     SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, SETTLED_US),
                    "the node does not join");
     SCENARIO_CHECK(is_answered(c), "the node has joined, and does not answer");
+    script_client_end(c);
+}
+
+/* The two that remain would need the lost replica for a majority, and replacing it needs a leader. */
+SCENARIO(a_reassignment_waits_for_a_lost_replica_that_is_to_stay, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = BROKERS};
+    struct script_client *c = script_client_begin(&s);
+    const int controller = script_controller(c), lost = (controller + 1) % BROKERS;
+
+    sim_node_power_off(s.brokers[lost].machine);
+    cluster_stage_down(&s, lost);
+    sim_run_for(run->sim, MISSED_US);
+    const int32_t staying[] = {script_leader(c, NODE_TOPIC, 0), lost};
+
+    cluster_stage_move_first(&s, staying, (int32_t)COUNT_OF(staying));
+    sim_run_for(run->sim, MISSED_US);
+    SCENARIO_CHECK(script_serving(c, NODE_TOPIC, 0) >= 0,
+                   "two of three replicas run, and none leads");
+    sim_disk_wipe(sim_node_disk(s.brokers[lost].machine));
+    (void)sim_node_restart(s.brokers[lost].machine);
+    (void)cluster_stage_up(&s, lost);
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, SETTLED_US),
+                   "the reassignment does not end");
+    cluster_stage_check(&s);
     script_client_end(c);
 }
