@@ -79,8 +79,17 @@ static bool choose_file(struct world *w, struct bit_flips *f, const char *topic,
     return count > 0;
 }
 
+/* No checksum covers the leader epoch, so compaction would carry a flip there into a new file, where this part cannot follow it. */
+static uint64_t draw_byte(struct world *w, size_t len, bool is_compacted)
+{
+    const uint64_t at = world_below(w, len);
+    bool is_epoch = at >= BATCH_OVERHEAD_BYTES && at < BATCH_OVERHEAD_BYTES + sizeof(int32_t);
+
+    return is_epoch && is_compacted ? at + sizeof(int32_t) : at;
+}
+
 /* Any byte of a batch of records below `end`. */
-static bool choose_byte(struct world *w, struct bit_flips *f, int64_t end)
+static bool choose_byte(struct world *w, struct bit_flips *f, int64_t end, bool is_compacted)
 {
     uint64_t count = 0;
     struct batch b;
@@ -90,7 +99,8 @@ static bool choose_byte(struct world *w, struct bit_flips *f, int64_t end)
     for (struct bytes rest = buf_view(&f->content); batch_next(&rest, &b) == OK;) {
         if (!batch_is_internal(&b.header) && b.header.record_count > 0 &&
             batch_next_offset(&b.header) <= end && world_below(w, ++count) == 0) {
-            f->position = (uint64_t)(b.bytes.at - f->content.at) + world_below(w, b.bytes.len);
+            f->position =
+                (uint64_t)(b.bytes.at - f->content.at) + draw_byte(w, b.bytes.len, is_compacted);
         }
     }
     return count > 0;
@@ -116,7 +126,9 @@ static void flip(struct world *w, struct bit_flips *f)
     const char *topic = world_text(w, "%.*s", BYTES_ARG(t->name));
 
     f->broker = p->replicas[world_chance(w, 50) ? 0 : world_below(w, (uint64_t)p->replica_count)];
-    if (choose_file(w, f, topic, partition) && choose_byte(w, f, safe_end(w, topic, partition)) &&
+    if (choose_file(w, f, topic, partition) &&
+        choose_byte(w, f, safe_end(w, topic, partition),
+                    (t->settings.cleanup & CLEANUP_COMPACT) != 0) &&
         sim_disk_flip(world_disk(w, f->broker), f->path, f->position,
                       (uint8_t)(1U << world_below(w, 8)))) {
         sim_note(w->sim, "a bit flips on broker %d at byte %" PRIu64 " of %s", f->broker,
