@@ -150,10 +150,21 @@ void share_key_free(struct share_state *s, struct share_key *key)
     list_add_last(&s->keys.freed, &key->freed);
 }
 
+/* The key has no further record, and so many of those that it had deferred were not found. */
+static void count_unfound(struct share_state *s, const struct share_key *key, int64_t count)
+{
+    if (key->is_trimmed && !key->is_marked && s->log_start > 0 && count > 0) {
+        s->outcomes[SHARE_REMOVED] += (uint64_t)count;
+    }
+}
+
 static void uncache_first(struct share_state *s, struct share_key *key)
 {
     key->cached--;
     memmove(key->cache, key->cache + 1, (size_t)key->cached * sizeof(*key->cache));
+    if (share_key_first(key) > key->last) {
+        count_unfound(s, key, key->deferred - 1);
+    }
     changed(s, key, -1);
 }
 
@@ -180,8 +191,7 @@ static void proceed(struct share_state *s, struct share_key *key)
         key->is_starved = true;
         ordered_add(&s->keys.starved, &key->starved);
     } else {
-        s->outcomes[SHARE_REMOVED] +=
-            key->is_trimmed && !key->is_marked ? (uint64_t)key->deferred : 0;
+        count_unfound(s, key, key->deferred);
         share_key_set_deferred(s, key, 0);
         if (key->has_entry) {
             share_stored_remove(s, SHARE_ENTRY_KEYS | key->hash);

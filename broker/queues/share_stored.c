@@ -258,6 +258,7 @@ static void load_key(struct share_state *s, struct input *in, uint64_t hash)
 
     if (key != NULL) {
         key->is_marked = is_marked;
+        key->is_trimmed = true; /* not stored; an earlier leader may have passed deleted records */
         key->scan_from = first;
         key->last = last;
         key->has_entry = true;

@@ -111,6 +111,29 @@ TEST(share_removed_records_are_counted_behind_a_blocked_key)
     count_behind_a_key(arena, "2");
 }
 
+TEST(share_removed_records_behind_a_key_are_counted_after_a_restart)
+{
+    struct trio t = {.count = 1, .arena = arena, .settings = PAIRS("weir.feature.level.max", "1")};
+
+    stage_start(&t, PAIRS(QUEUE), PAIRS("weir.share.order", "key"));
+    stage_produce(&t, (struct stage_batch){.count = 100, .key = "k"});
+    struct stage_call *first = stage_fetch(&t, "a", 100, 5000);
+
+    trim(&t, 96);
+    stage_settle(&t, first, SHARE_ACK_ACCEPT);
+    stage_settle(&t, stage_fetch(&t, "a", 100, 5000), SHARE_ACK_ACCEPT);
+    const uint64_t before = (uint64_t)removed(&t);
+
+    stage_restart(&t);
+    for (int i = 0; i < 3; i++) {
+        stage_settle(&t, stage_fetch(&t, "a", 100, 5000), SHARE_ACK_ACCEPT);
+    }
+    stage_run_ms(&t, 3000);
+    CHECK_EQ(stage_describe(&t).lag, 0);
+    CHECK_EQ(before + (uint64_t)removed(&t), 95);
+    trio_free(&t);
+}
+
 TEST(share_records_that_were_removed_before_the_load_are_counted_once)
 {
     struct trio t = {.count = 1, .arena = arena};
