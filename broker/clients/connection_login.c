@@ -235,7 +235,12 @@ const char *connection_node_refusal(struct connection *c, struct caller *caller)
     if (c->login.state != LOGIN_DONE) {
         return "a node has connected without the SASL authentication that this listener requires";
     }
-    return peer_login_admit(c->core, caller)
-               ? NULL
+    if (peer_login_admit(c->core, caller)) {
+        return NULL;
+    }
+    return peer_login_ignores_default(c->core, caller)
+               ? "a node has connected as a principal without ClusterAction; this node ignores "
+                 "allow.everyone.if.no.acl.found until it has metadata, so add the principals of "
+                 "all nodes to super.users"
                : "a node has connected as a principal without ClusterAction; add it to super.users";
 }

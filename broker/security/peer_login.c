@@ -215,12 +215,20 @@ static bool distrusts_default(const struct core *c, struct bytes listener)
     return r->is_super_user && lacks_metadata(c);
 }
 
+bool peer_login_ignores_default(const struct core *c, const struct caller *caller)
+{
+    struct caller classified = *caller;
+
+    access_classify(c->config, &classified);
+    return classified.checks == CALLER_ALLOWED_BY_DEFAULT && distrusts_default(c, caller->listener);
+}
+
 bool peer_login_admit(struct core *c, const struct caller *caller)
 {
     struct caller classified = *caller;
 
     access_classify(c->config, &classified);
-    if (classified.checks == CALLER_ALLOWED_BY_DEFAULT && distrusts_default(c, caller->listener)) {
+    if (peer_login_ignores_default(c, caller)) {
         classified.checks = CALLER_DENIED_BY_DEFAULT;
     }
     if (caller_allowed(&classified, c->image, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)) {

@@ -22,6 +22,8 @@
 
 /* May the caller act as a node? A denial is audited. */
 bool peer_login_admit(struct core *c, const struct caller *caller);
+/* Is the caller denied what allow.everyone.if.no.acl.found would give it? See EMPTY. */
+bool peer_login_ignores_default(const struct core *c, const struct caller *caller);
 /* Is the listener meant for nodes alone? */
 bool peer_login_reserves(const struct core *c, struct bytes listener);
 /* Might another node log in to this listener with this user name? It does if this node uses the name itself, or if super.users or

@@ -88,6 +88,7 @@ def an_empty_node_does_not_take_missing_acls_for_permission():
         until(lambda: "ready in" in first.logged(), "the empty node listens")
         alice = cluster.ca.context(cluster.ca.issue("alice"))
         assert all(is_turned_away(first, listener, alice, "without ClusterAction") for listener in ("CONTROLLER", "INTERNAL"))
+        assert "until it has metadata, so add the principals of all nodes to super.users" in first.logged()
         cluster.start(cluster.members[1:])
         until(first.serving, "the cluster forms")
 
