@@ -30,6 +30,7 @@ enum {
     ARENA_BYTES = 1 << 20,
     SOON_US = 10 * 1000, /* others may be done as well */
     AGAIN_US = 500 * 1000,
+    WARN_US = 60 * 1000 * 1000,
 };
 
 struct reassigning {
@@ -39,7 +40,8 @@ struct reassigning {
     struct reassignment_complete own; /* where this node is the controller */
     struct controller_call call;
     bool under_way;
-    bool has_news; /* since the last request was made */
+    bool has_news;      /* since the last request was made */
+    uint64_t warned_us; /* about a wait for a repair; 0: never */
 };
 
 /* ---- telling ---- */
@@ -173,16 +175,25 @@ static void tell(struct timer *t)
     }
 }
 
-/* False: there is no memory, try with the next thing that happens to the partition. */
-static bool tell_soon(struct core *c)
+/* NULL: out of memory. */
+static struct reassigning *reassigning_of(struct core *c)
 {
     if (c->reassigning == NULL) {
         c->reassigning = mem_zalloc(1, sizeof(*c->reassigning));
         if (c->reassigning == NULL) {
-            return false;
+            return NULL;
         }
         c->reassigning->core = c;
         arena_init(&c->reassigning->arena, ARENA_BYTES);
+    }
+    return c->reassigning;
+}
+
+/* False: there is no memory, try with the next thing that happens to the partition. */
+static bool tell_soon(struct core *c)
+{
+    if (reassigning_of(c) == NULL) {
+        return false;
     }
     if (!c->reassigning->has_news) {
         c->reassigning->has_news = true;
@@ -369,6 +380,21 @@ static void confirm_and_tell(struct partition *p)
     }
 }
 
+/* At most once a minute for all partitions of the core. */
+static void warn_about_wait(const struct partition *p)
+{
+    struct reassigning *r = reassigning_of(p->core);
+
+    if (r != NULL && (r->warned_us == 0 || p->core->now_us - r->warned_us >= WARN_US)) {
+        r->warned_us = p->core->now_us;
+        log_warn("a reassignment waits, because all replicas that would remain are corrupt",
+                 "topic=%.*s partition=%d: it continues when one is repaired, which needs the "
+                 "other replicas to be up; otherwise reassign the partition again, with an "
+                 "intact replica",
+                 BYTES_ARG(p->topic), p->key.partition);
+    }
+}
+
 static void go_on(struct partition *p, const struct image_partition *now)
 {
     struct replica_member wanted[REPLICA_COUNT_MAX] = {0};
@@ -376,6 +402,7 @@ static void go_on(struct partition *p, const struct image_partition *now)
     uint64_t successor = first_eligible(p, wanted, count);
 
     if (successor == 0) {
+        warn_about_wait(p);
         return; /* they need the intact replica for their repair */
     }
     if (!are_members(&p->replica, wanted, count) && !is_up_to_date(p)) {

@@ -3,6 +3,7 @@
  * The corruption cannot be repaired in place, and preferred elections run every second. Once the corrupt replica has given up
  * leadership, it must not get it back while an intact replica can lead. Everything here is about partition 0 of the stage's topic.
  */
+#include "base/log.h"
 #include "broker/core/node.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/metadata_members.h"
@@ -358,6 +359,48 @@ SCENARIO(a_reassignment_keeps_an_intact_replica, SIM_FEW_SEEDS)
     await(&c, is_rebuilt, PATIENCE_US, "the reassignment does not finish");
     cluster_stage_read_again(&c.stage);
     cluster_stage_check(&c.stage);
+    end(&c);
+}
+
+static void count_warning(void *count, const char *text, size_t len)
+{
+    const struct bytes line = {(const uint8_t *)text, len};
+
+    for (size_t at = 0; at < len; at++) {
+        *(int *)count += bytes_starts_with(bytes_slice(line, at, len), BYTES("reassignment waits"));
+    }
+}
+
+static bool has_new_id_and_leads(void *context)
+{
+    const struct corrupt_cluster *c = context;
+    const struct raft_group *g = group_of(c, 0);
+
+    return g != NULL && g->config.replica_id != c->corrupt_id && g->serving;
+}
+
+/* The lost replica keeps the corrupt one from being rebuilt. */
+SCENARIO(a_reassignment_says_that_it_waits_for_a_repair, SIM_FEW_SEEDS)
+{
+    struct corrupt_cluster c = {0};
+    const enum log_level level = log_level();
+    int warnings = 0;
+
+    begin_corrupt(&c, run, REPLICAS);
+
+    const int32_t stay[] = {c.brokers[0], leader(&c)};
+
+    kill_broker(&c, c.brokers[1] + c.brokers[2] - leader(&c));
+    sim_run_for(run->sim, SECOND_US);
+    log_level_set(LOG_WARN);
+    log_sink(count_warning, &warnings);
+    cluster_stage_move_first(&c.stage, stay, 1);
+    sim_run_for(run->sim, WATCH_US);
+    log_sink(NULL, NULL);
+    log_level_set(level);
+    SCENARIO_CHECK(warnings == 1, "%d warnings", warnings);
+    cluster_stage_move_first(&c.stage, stay, COUNT_OF(stay));
+    await(&c, has_new_id_and_leads, PATIENCE_US, "the replica is not rebuilt");
     end(&c);
 }
 
