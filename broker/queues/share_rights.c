@@ -89,7 +89,7 @@ void share_rights_set_consumer(struct share_partition *sp, struct bytes text)
     }
 }
 
-/* ---- groups without an owner ---- */
+/* ---- groups without an owner or a consumer ---- */
 
 static struct access_control_entry_record filter_for(enum acl_resource type, struct bytes name,
                                                      struct bytes principal)
@@ -184,11 +184,15 @@ bool share_rights_lack_owner(const struct share_partition *sp)
            access_is_enabled(sp->partition->core->config);
 }
 
-static bool has_outsider(struct share_partition *sp)
+/* May expired records be copied, as far as that depends on a user who is not known? */
+static enum share_denial check_unknown_users(struct share_partition *sp)
 {
-    if (!sp->settings.dead_letter_copy || sp->settings.dead_letter_topic.len == 0 ||
-        !share_rights_lack_owner(sp)) {
-        return false;
+    const struct share_settings *s = &sp->settings;
+
+    if (!s->dead_letter_copy || s->dead_letter_topic.len == 0 ||
+        (s->owner.len > 0 && sp->rights.consumer.len > 0) ||
+        !access_is_enabled(sp->partition->core->config)) {
+        return SHARE_ALLOWED;
     }
     struct share_rights *r = current(sp);
 
@@ -196,7 +200,10 @@ static bool has_outsider(struct share_partition *sp)
         r->knows_outsider = true;
         r->outsider = find_outsider(sp);
     }
-    return r->outsider.at != NULL;
+    if (r->outsider.at == NULL) {
+        return SHARE_ALLOWED;
+    }
+    return s->owner.len == 0 ? SHARE_OWNER_NEEDED : SHARE_CONSUMER_NEEDED;
 }
 
 /* ---- checks ---- */
@@ -218,16 +225,17 @@ enum share_denial share_rights_of_sweep(struct share_partition *sp)
     if (!r->owner_reads) {
         return SHARE_OWNER_CANNOT_READ;
     }
-    return s->ttl_ms > 0 && has_outsider(sp) ? SHARE_OWNER_NEEDED : SHARE_ALLOWED;
+    return s->ttl_ms > 0 ? check_unknown_users(sp) : SHARE_ALLOWED;
 }
 
 enum share_denial share_rights_of_letter(struct share_partition *sp, enum share_cause cause)
 {
     const struct share_settings *s = &sp->settings;
+    enum share_denial denial =
+        cause == SHARE_CAUSE_EXPIRED ? check_unknown_users(sp) : SHARE_ALLOWED;
 
-    if (s->owner.len == 0) {
-        return cause == SHARE_CAUSE_EXPIRED && has_outsider(sp) ? SHARE_OWNER_NEEDED
-                                                                : SHARE_ALLOWED;
+    if (s->owner.len == 0 || denial != SHARE_ALLOWED) {
+        return denial;
     }
     if (!current(sp)->owner_reads) {
         return SHARE_OWNER_CANNOT_READ;
@@ -284,6 +292,13 @@ void share_rights_explain(struct share_partition *sp, enum share_denial denial, 
                  "expired records wait, because the group has no owner, and %.*s may read its dead "
                  "letters but not the topic. To become the owner and allow that, %s" HOW_TO_OWN,
                  BYTES_ARG(sp->rights.outsider), first);
+    } else if (denial == SHARE_CONSUMER_NEEDED) {
+        snprintf(out, size,
+                 "expired records wait, because it is not known who attached the group to the "
+                 "topic %.*s, and %.*s may read its dead letters but not the topic. To allow that, "
+                 "start a worker on the topic. If the group should not read it, delete the "
+                 "group's offsets there",
+                 BYTES_ARG(sp->partition->topic), BYTES_ARG(sp->rights.outsider));
     } else {
         struct missing_right m = missing_right(sp, denial);
         bool is_consumer = denial == SHARE_CONSUMER_CANNOT_READ;
@@ -300,7 +315,8 @@ void share_rights_explain(struct share_partition *sp, enum share_denial denial, 
 
 void share_rights_audit(const struct share_partition *sp, enum share_denial denial)
 {
-    if (denial == SHARE_ALLOWED || denial == SHARE_OWNER_NEEDED) {
+    if (denial == SHARE_ALLOWED || denial == SHARE_OWNER_NEEDED ||
+        denial == SHARE_CONSUMER_NEEDED) {
         return;
     }
     struct missing_right m = missing_right(sp, denial);

@@ -7,6 +7,7 @@
  *           group of a more powerful owner. Whoever fetches next replaces a consumer that has lost Read.
  * NO OWNER  Settings from before feature level 2. Rejected and exhausted records are copied unchecked, because a worker with Read
  *           has had them. Expired records are not copied while a user of the group could read the copies but not the topic.
+ * NO CONSUMER  State from before feature level 2, which a mere subscription could attach. The same holds until its next fetch.
  *
  * Answers are cached until the next metadata image. The partition's core; the group must be refreshed.
  */
@@ -36,7 +37,8 @@ enum share_denial {
     SHARE_OWNER_CANNOT_WRITE,
     SHARE_OWNER_CANNOT_CREATE,
     SHARE_CONSUMER_CANNOT_READ,
-    SHARE_OWNER_NEEDED, /* see NO OWNER */
+    SHARE_OWNER_NEEDED,    /* see NO OWNER */
+    SHARE_CONSUMER_NEEDED, /* see NO CONSUMER */
 };
 
 void share_rights_deinit(struct share_rights *r);

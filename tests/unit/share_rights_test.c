@@ -311,6 +311,34 @@ TEST(share_groups_without_an_owner_do_not_reveal_records_to_users_that_no_acl_na
     trio_free(&t);
 }
 
+TEST(share_state_without_a_consumer_reveals_no_records_when_the_group_gets_an_owner)
+{
+    for (int by_header = 0; by_header < 2; by_header++) {
+        struct trio t = {
+            .count = 1, .arena = arena, .settings = PAIRS(SECURED, "weir.feature.level.max", "1")};
+        const struct stage_batch expired = {.headers = PAIRS("weir-expires", "1")};
+
+        start(&t, by_header ? PAIRS(COPY, TARGET) : PAIRS(COPY, TARGET, SHORT_TTL));
+        stage_configure(&t, RESOURCE_TOPIC, JOBS,
+                        PAIRS("weir.queue", by_header ? "true" : "false"));
+        CHECK_EQ(stage_admin(&t, (struct share_admin){.start_offset = 0}).error, KAFKA_NONE);
+        trio_set(t.at[0].config, "weir.feature.level.max", "2");
+        restart(&t);
+        CHECK_EQ(set_as(&t, ADMIN, TARGET), KAFKA_NONE);
+        stage_produce(&t, expired);
+        expect(&t, 0, 1, "not known who attached the group to the topic jobs, and User:team may");
+
+        allow(&t, ACL_READ, JOBS);
+        expect(&t, 1, 0, NULL);
+        revoke(&t, ACL_READ, JOBS);
+        stage_produce(&t, expired);
+        expect(&t, 1, 1, "start a worker");
+        CHECK_EQ(fetch_as(&t, ADMIN, 1)->count, 0);
+        expect(&t, 2, 0, NULL);
+        trio_free(&t);
+    }
+}
+
 TEST(share_owners_are_checked_once_the_cluster_has_an_authorizer)
 {
     struct trio t = {.count = 1, .arena = arena};
