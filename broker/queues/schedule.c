@@ -4,6 +4,7 @@
  *          key's entries are released at ascending times. A pass releases in offset order for one fixed time, and incoming entries
  *          are released only at its end. So no entry overtakes an earlier one of its key.
  * COST     A pass reads only the pages that have something for it. The further the group is behind, the more each of them has.
+ * SPACE    A pass also visits neighbours that fit into one page, and merges them. So pages stay about half full or more.
  */
 #include "broker/queues/schedule.h"
 
@@ -197,6 +198,25 @@ static enum err visit(struct schedule_step *step, struct schedule_summary *summa
     return page_put(step, &page, summary);
 }
 
+static bool fit_together(const struct schedule_summary *a, const struct schedule_summary *b)
+{
+    return a->count > 0 && b->count > 0 && a->count + b->count <= SCHEDULE_PAGE_ENTRIES;
+}
+
+/* Moves the entries of the earlier page to the front of the later one. No entry lies between them. */
+static enum err merge(struct schedule_step *step, struct schedule_summary *earlier,
+                      struct schedule_summary *later)
+{
+    struct schedule_page page, rest;
+
+    TRY(page_take(step, earlier, &page));
+    TRY(page_take(step, later, &rest));
+    memcpy(page.entries + page.count, rest.entries, rest.count * sizeof(rest.entries[0]));
+    page.count += rest.count;
+    *earlier = no_entries;
+    return page_put(step, &page, later);
+}
+
 static enum err put_new_page(struct schedule_step *step, struct schedule_page *page)
 {
     struct schedule_summary summary;
@@ -240,13 +260,24 @@ enum err schedule_work(struct schedule_step *step)
 {
     size_t count;
     const struct schedule_entry *entries = entries_of(&step->incoming, &count);
+    struct schedule_summary *previous = NULL; /* the last page with entries, if it was visited */
 
     TRY(schedule_holds_add(&step->holds, &step->file, entries, count, step->now_ms));
     for (; step->visited < step->visit_count && step->released.len / sizeof(int64_t) < RELEASED_MAX;
          step->visited++) {
-        TRY(visit(step, &step->visits[step->visited].page));
-        if (step->visits[step->visited].number + 1 == step->page_count) {
-            step->last_page = step->visits[step->visited].page;
+        struct schedule_summary *page = &step->visits[step->visited].page;
+        size_t number = step->visits[step->visited].number;
+
+        TRY(visit(step, page));
+        if (previous != NULL && step->visits[step->visited - 1].number + 1 != number) {
+            previous = NULL;
+        }
+        if (previous != NULL && fit_together(previous, page)) {
+            TRY(merge(step, previous, page));
+        }
+        previous = page->count > 0 ? page : previous;
+        if (number + 1 == step->page_count) {
+            step->last_page = *page;
         }
     }
     return store_incoming(step);
@@ -274,6 +305,14 @@ static void pass_to(struct schedule *s, size_t end)
     s->is_passing = s->pass_at < page_count(s);
 }
 
+static bool needs_visit(const struct schedule *s, size_t i)
+{
+    const struct schedule_summary *page = page_at(s, i);
+
+    return page->wake_min <= s->now_ms || (i > 0 && fit_together(page - 1, page)) ||
+           (i + 1 < page_count(s) && fit_together(page, page + 1));
+}
+
 bool schedule_plan(struct schedule *s, int64_t now_ms)
 {
     struct schedule_step *step = &s->step;
@@ -297,7 +336,7 @@ bool schedule_plan(struct schedule *s, int64_t now_ms)
          s->is_passing && has_room && step->pass_end < step->page_count &&
          step->visit_count < SCHEDULE_VISITS_MAX;
          step->pass_end++) {
-        if (page_at(s, step->pass_end)->wake_min <= s->now_ms) {
+        if (needs_visit(s, step->pass_end)) {
             step->visits[step->visit_count].number = step->pass_end;
             step->visits[step->visit_count++].page = *page_at(s, step->pass_end);
         }

@@ -26,7 +26,7 @@ struct share_schedule {
     struct schedule schedule;
     int64_t
         read_from; /* the postponed records from here on are not in it yet; INT64_MAX: all are */
-    bool uses_keys, is_running;
+    bool uses_keys, uses_delays, is_running;
     size_t counted_bytes; /* in the memory of the core's groups */
     uint64_t retry_us;    /* not 0: a step has failed */
 };
@@ -128,6 +128,7 @@ static void create(struct share_partition *sp, int64_t read_from)
         x->group = sp;
         x->read_from = read_from;
         x->uses_keys = share_verdict_uses_keys(sp);
+        x->uses_delays = sp->partition->settings.queue.enabled;
         /* Not in the log's directory, which does not exist until the log is first flushed. */
         schedule_init(&x->schedule, c->env, c->node->data_dir,
                       sp->schedule_warned_us == 0 ? MEMORY_PAGES : MEMORY_PAGES_AFTER_FAILURE);
@@ -167,6 +168,7 @@ void share_schedule_close(struct share_partition *sp)
 static bool is_outdated(const struct share_partition *sp, const struct share_schedule *x)
 {
     return sp->state.schedule_is_outdated || x->uses_keys != share_verdict_uses_keys(sp) ||
+           x->uses_delays != sp->partition->settings.queue.enabled ||
            (x->retry_us != 0 && sp->partition->core->now_us >= x->retry_us) ||
            x->schedule.now_ms - lanes_now_ms(sp->partition) > CLOCK_BACK_MS_MAX;
 }
@@ -256,20 +258,22 @@ bool share_schedule_can_rebuild(const struct share_partition *sp)
            schedule_has_room(&x->schedule);
 }
 
-/* An offset without a record has no key and no due time. It is released at once, and then skipped. */
+/* ERR_NOT_FOUND: compaction has removed the record. */
 static enum err read_entry(struct share_partition *sp, struct schedule_entry *entry)
 {
     struct share_record record;
-    struct queue_headers headers;
+    struct queue_headers headers = {0};
     int64_t next = 0;
     enum err e = share_reader_batch(&sp->reader, entry->offset, &next);
 
     e = e == OK ? share_reader_seek(&sp->reader, entry->offset) : e;
     e = e == OK ? share_reader_next(&sp->reader, &record) : e;
     if (e != OK || record.offset != entry->offset) {
-        return e == ERR_NOT_FOUND ? OK : e;
+        return e == OK ? ERR_NOT_FOUND : e;
     }
-    (void)queue_headers_parse(&record.record, record.timestamp_ms, &headers);
+    if (sp->schedule->uses_delays) {
+        (void)queue_headers_parse(&record.record, record.timestamp_ms, &headers);
+    }
     entry->due_ms = headers.due_ms;
     entry->key_hash = record.record.key.at == NULL ? 0 : share_key_hash(record.record.key);
     return OK;
@@ -287,8 +291,16 @@ enum err share_schedule_rebuild(struct share_partition *sp, int64_t work_max)
         struct schedule_entry entry = {.offset = x->read_from};
 
         sp->reader.work++;
-        TRY(read_entry(sp, &entry));
-        if (!share_key_has_deferred(&sp->state, entry.key_hash, entry.offset)) {
+
+        enum err e = read_entry(sp, &entry);
+
+        if (e == ERR_NOT_FOUND) {
+            /* It is finished here. A key may still list its offset, and must not share it with the schedule. */
+            (void)offset_set_remove(&sp->state.postponed, entry.offset, entry.offset + 1);
+            sp->has_skipped = true;
+        } else if (e != OK) {
+            return e;
+        } else if (!share_key_has_deferred(&sp->state, entry.key_hash, entry.offset)) {
             entry.key_hash = x->uses_keys ? entry.key_hash : 0;
             TRY(schedule_add(&x->schedule, entry));
         }

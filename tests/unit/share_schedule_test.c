@@ -3,6 +3,7 @@
  * A model knows each job's key and due time. No job may come early, twice, or ahead of an earlier one of its key, and none may be
  * missing that is free to come.
  */
+#include "broker/queues/schedule.h"
 #include "broker/queues/share_acquire.h"
 #include "broker/queues/share_check.h"
 #include "broker/queues/share_events.h"
@@ -347,6 +348,104 @@ TEST(share_jobs_are_not_held_by_a_scheduled_job_that_was_deleted)
     CHECK_EQ(share_leader_find(share_leader_active(p), GROUP)->state.outcomes[SHARE_REMOVED], 2);
     trio_leave(p->core);
     finish(q, 0);
+}
+
+/* Returns the number of released entries. Those with a key must come in offset order. */
+static int run_steps(struct schedule *s, int64_t now_ms, int64_t *last_offset)
+{
+    int released = 0;
+
+    while (schedule_plan(s, now_ms)) {
+        CHECK_OK(schedule_work(&s->step));
+        CHECK_OK(schedule_finish(s));
+        for (int64_t offset, count; (count = schedule_peek(s, &offset)) > 0;) {
+            CHECK(offset > *last_offset);
+            *last_offset = offset + count - 1;
+            released += (int)count;
+            schedule_take(s, count);
+        }
+    }
+    return released;
+}
+
+TEST(share_schedules_merge_the_pages_that_short_delays_leave_almost_empty)
+{
+    enum { ROUNDS = 400, MEMORY_PAGES = 1000 };
+    struct queue *q = queue_start(arena, 1, true, NULL);
+    struct schedule *s = ARENA_NEW(arena, struct schedule);
+    struct partition *p = enter(q);
+
+    for (int per_round = 100; per_round <= 700; per_round += 300) {
+        int64_t offset = 0, last_offset = -1;
+
+        schedule_init(s, p->core->env, "unused", MEMORY_PAGES);
+        for (int now_ms = 0; now_ms < ROUNDS + 3; now_ms++) {
+            for (int i = 0; now_ms < ROUNDS && i < per_round; i++) {
+                CHECK_OK(schedule_add(
+                    s, (struct schedule_entry){.offset = offset++,
+                                               .due_ms = i == 0 ? HOUR_MS : now_ms + 3}));
+            }
+            CHECK_EQ(run_steps(s, now_ms, &last_offset), now_ms < 3 ? 0 : per_round - 1);
+        }
+        CHECK_SAYS(s->step.file.slot_count < 30, "%u pages", s->step.file.slot_count);
+        last_offset = -1;
+        CHECK_EQ(run_steps(s, HOUR_MS, &last_offset), ROUNDS);
+        schedule_deinit(s);
+    }
+    trio_leave(p->core);
+    trio_free(&q->t);
+}
+
+/* ---- changes of the topic's settings ---- */
+
+TEST(share_delay_headers_do_not_count_on_a_topic_that_is_no_queue)
+{
+    struct trio t = {.count = 1, .arena = arena};
+
+    stage_start(&t, NULL, PAIRS("weir.share.order", "key"));
+    stage_produce(&t, (struct stage_batch){
+                          .count = 3, .key = "k", .headers = PAIRS("weir-delay-ms", "900000")});
+    CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 1000), 0);
+    stage_configure(&t, RESOURCE_GROUP, GROUP, PAIRS("weir.share.order", "none"));
+    CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 1000), 1, 2);
+    trio_free(&t);
+}
+
+TEST(share_jobs_that_wait_for_their_key_may_be_compacted_before_a_rebuild)
+{
+    struct queue *q = queue_start(arena, 1, true, PAIRS("log.cleaner.backoff.ms", "500"));
+    struct trio *t = &q->t;
+
+    for (int i = 0; i < 5; i++) {
+        add(q, i < 3 ? 0 : i, i == 4 ? HOUR_MS : 0);
+    }
+    send_jobs(q);
+    CHECK_ACQUIRED(stage_fetch(t, "a", 9, 1000), 0, 3);
+    CHECK_EQ(stage_ack(t, "a", 3, 3, SHARE_ACK_RELEASE), KAFKA_NONE); /* sweeps stop there */
+    stage_configure(t, RESOURCE_TOPIC, JOBS,
+                    PAIRS("weir.queue", "false", "cleanup.policy", "compact", "segment.ms", "1000",
+                          "min.cleanable.dirty.ratio", "0"));
+    for (int i = 0; i < 3; i++) {
+        stage_produce(t, (struct stage_batch){.key = i == 0 ? "0" : "other"});
+        stage_run_ms(t, 4000);
+    }
+    sim_node_wall_jump(t->at[0].machine, -5000); /* the schedule is built again */
+    (void)stage_describe(t);
+    stage_run_ms(t, 2000);
+    CHECK_EQ(stage_ack(t, "a", 0, 0, SHARE_ACK_ACCEPT), KAFKA_NONE);
+
+    uint32_t delivered = 0;
+
+    for (const struct stage_call *c; (c = stage_fetch(t, "a", 9, 1000))->count > 0;) {
+        for (int i = 0; i < c->count; i++) {
+            delivered |= 1U << c->offsets[i];
+        }
+        check_invariants(q);
+        stage_settle(t, c, SHARE_ACK_ACCEPT);
+    }
+    CHECK_EQ(delivered & 0x3f, 1U << 3 | 1U << 4 | 1U << 5);
+    CHECK_EQ(stage_describe(t).lag, 0);
+    trio_free(t);
 }
 
 /* ---- changes of order ---- */
