@@ -15,6 +15,15 @@ const struct queue_stop_info *queue_stop_info(enum queue_stop stop)
             {"state_corrupt", "the stored state of a group is invalid",
              "stop the group's workers and run 'weir group seek GROUP --topic TOPIC --to start'; "
              "finished jobs are then delivered again"},
+        [QUEUE_STOP_LOG_CORRUPT] =
+            {"log_corrupt", "a job is in a corrupt batch",
+             "another replica repairs it. If there is none, restore a backup, or delete that job "
+             "and all before it with 'weir topic trim TOPIC -p PARTITION --to OFFSET'. OFFSET is "
+             "one more than the offset that 'weir share status' names; repeat this for each job "
+             "of the batch"},
+        [QUEUE_STOP_LOG_UNREADABLE] =
+            {"log_unreadable", "a job cannot be read from disk",
+             "see the node's log, and repair the disk or raise the limit on open files"},
         [QUEUE_STOP_NOT_AUTHORIZED] =
             {"not_authorized", "dead letters or expiry lack an access right",
              "'weir share status' names the user and the right; grant it with 'weir acl add'"},

@@ -12,6 +12,8 @@ enum queue_stop {
     QUEUE_RUNNING,
     QUEUE_STOP_STATE_UNAVAILABLE, /* all groups of the partition */
     QUEUE_STOP_STATE_CORRUPT,
+    QUEUE_STOP_LOG_CORRUPT,
+    QUEUE_STOP_LOG_UNREADABLE,
     QUEUE_STOP_NOT_AUTHORIZED,    /* dead letters or expiry; workers still get records */
     QUEUE_STOP_DEAD_LETTER_TOPIC, /* dead letters; workers still get records */
     QUEUE_STOP_WAITING_LIMIT,

@@ -37,7 +37,8 @@ void handle_delete_share_group_state(struct request *rq,
                                                  .partition = p->partition,
                                                  .group = in->group_id,
                                                  .action = SHARE_ADMIN_DELETE,
-                                                 .state_epoch = in->weir_state_epoch};
+                                                 .state_epoch = in->weir_state_epoch,
+                                                 .begun_ms = in->weir_begun_ms};
 
             share_state_api_run(rq, &question, refusal, write_result, &to->partitions.at[k]);
         }

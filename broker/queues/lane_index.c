@@ -46,6 +46,7 @@ struct lane_index {
     struct list listeners;
     bool has_news; /* for them */
     bool is_loaded, has_load_failed, is_stuck, is_used;
+    enum err scan_err; /* of the last read of the log */
     uint64_t generation, warned_us;
     struct lane_table table;
     int64_t promised; /* lane_index_promised() */
@@ -409,6 +410,7 @@ static void take_read(struct lane_index *x)
     if (e == OK && x->read.next_offset <= x->read.offset) {
         e = fail(ERR_CORRUPT, "no batch at offset %" PRId64, x->read.offset);
     }
+    x->scan_err = e;
     if (e == OK) {
         lane_table_skip_to(&x->table, x->read.next_offset);
         x->is_stuck = false;
@@ -674,6 +676,11 @@ int64_t lane_index_promised(const struct lane_index *x)
 int64_t lane_index_goal(const struct lane_index *x)
 {
     return x->is_stuck ? x->table.end : indexable_end(x->partition);
+}
+
+int64_t lane_index_corrupt_offset(const struct lane_index *x)
+{
+    return x->is_loaded && x->is_stuck && x->scan_err == ERR_CORRUPT ? x->table.end : -1;
 }
 
 bool lane_index_has_failed(const struct lane_index *x)

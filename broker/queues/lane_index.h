@@ -37,6 +37,8 @@ int64_t lane_index_goal(const struct lane_index *x);
 int64_t lane_index_promised(const struct lane_index *x);
 /* The last attempt to load the index or to extend it has failed. */
 bool lane_index_has_failed(const struct lane_index *x);
+/* The offset of the corrupt batch that it cannot get past; -1: none. */
+int64_t lane_index_corrupt_offset(const struct lane_index *x);
 /* The detail of a block of the table, valid until the listener's callback returns. NULL: wake() follows. */
 const struct lane_detail *lane_index_detail(struct lane_index *x, const struct lane_block *b);
 /* wake() follows after a pause: for a listener that has no memory. */

@@ -99,6 +99,8 @@ enum lanes_index_state {
     LANES_INDEX_FAILED, /* it cannot follow the log, and tries again */
 };
 enum lanes_index_state lanes_index_state(struct lanes_reader *r);
+/* Where a corrupt batch of the log has made the index fail; -1: nowhere. */
+int64_t lanes_corrupt_offset(struct lanes_reader *r);
 
 /* What is still to be yielded. Records that the index has not reached count as ready. */
 struct lanes_backlog {

@@ -137,3 +137,8 @@ enum lanes_index_state lanes_index_state(struct lanes_reader *r)
     return t == NULL || t->end < lanes_position_end(&r->position) ? LANES_INDEX_BEHIND
                                                                   : LANES_INDEX_READY;
 }
+
+int64_t lanes_corrupt_offset(struct lanes_reader *r)
+{
+    return lanes_index_state(r) == LANES_INDEX_FAILED ? lane_index_corrupt_offset(r->index) : -1;
+}

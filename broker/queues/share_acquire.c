@@ -27,8 +27,10 @@ struct walk {
     struct share_holder holder;
     int64_t now_ms; /* wall clock */
     bool needs_verdicts, is_strict, is_over;
-    enum err rebuilt; /* the result of share_schedule_rebuild() */
-    int64_t room;     /* records that may still be acquired */
+    enum err rebuilt;                  /* the result of share_schedule_rebuild() */
+    int64_t room;                      /* records that may still be acquired */
+    struct share_read_failure failure; /* the first one */
+    bool is_waiting;                   /* for a read, which may yet fail */
 
     /* The source: a span, or else a run. */
     struct share_span *span;
@@ -410,6 +412,16 @@ static enum err step(struct walk *w)
     return e;
 }
 
+static enum err note_result(struct walk *w, enum err e)
+{
+    if (e == ERR_AGAIN) {
+        w->is_waiting = true;
+    } else if (e != OK && e != ERR_NOT_FOUND && w->failure.err == OK) {
+        w->failure = (struct share_read_failure){e, w->sp->reader.offset};
+    }
+    return e;
+}
+
 /* OK: it stopped at a limit or ran out of work. ERR_AGAIN: it waits for the disk. */
 static enum err walk(struct walk *w)
 {
@@ -421,15 +433,21 @@ static enum err walk(struct walk *w)
     w->now_ms = lanes_now_ms(sp->partition);
     w->last_offset = -1;
 
-    enum err scanned = share_key_scan(sp, WORK_MAX / 2);
+    enum err scanned = note_result(w, share_key_scan(sp, WORK_MAX / 2));
 
     /* A fetch first takes what the schedule has already released. */
     w->rebuilt = w->part != NULL && share_schedule_peek(sp, &w->run) == OK
                      ? OK
-                     : share_schedule_rebuild(sp, WORK_MAX * 3 / 4);
+                     : note_result(w, share_schedule_rebuild(sp, WORK_MAX * 3 / 4));
     while (e == OK && !w->is_over && w->room > 0 && sp->reader.work < WORK_MAX &&
            share_may_work(sp)) {
-        e = step(w);
+        e = note_result(w, step(w));
+    }
+    if (w->failure.err != OK || !w->is_waiting) {
+        sp->read_failure = w->failure;
+    }
+    if (w->failure.err != OK) {
+        share_partition_plan_sweep(sp); /* which notices a repair */
     }
     copy_batch(w);
     share_reader_rest(&sp->reader);
@@ -514,10 +532,11 @@ void share_sweep(struct share_partition *sp)
 
     if ((e == OK && !w.is_over) || (w.rebuilt == OK && share_schedule_can_rebuild(sp))) {
         sp->sweep_us = sp->partition->core->now_us + US_PER_MS;
-    } else if (e != ERR_AGAIN) {
+    } else if (e != ERR_AGAIN && w.failure.err == OK) {
         e = find_oldest(sp);
         share_reader_rest(&sp->reader);
     }
-    sp->sweep_is_interrupted = e == ERR_AGAIN || share_schedule_state(sp) == LANES_INDEX_BEHIND;
+    sp->sweep_is_interrupted =
+        w.failure.err == OK && (e == ERR_AGAIN || share_schedule_state(sp) == LANES_INDEX_BEHIND);
     sp->state.wants_save = sp->state.wants_save || sp->has_skipped;
 }

@@ -73,16 +73,15 @@ static void describe(struct share_partition *sp, struct share_admin *a)
     }
 }
 
-/* The group may have had state, so its lag is what its first fetch will find. */
+/* The group may have had state, so its lag is what its first fetch will find. It gets no start offset, because that would count as
+ * proof that a user with Read has attached it. */
 static void describe_lost(const struct partition *p, struct share_admin *a)
 {
-    int64_t start = plog_start(p->log), lag = partition_high_watermark(p) - start;
+    int64_t lag = partition_high_watermark(p) - plog_start(p->log);
 
     a->summary.exists = true;
-    a->summary.start_offset = start;
     a->summary.lag = a->summary.depth.ready = lag;
     a->summary.depth.oldest_ready_age_ms = -1;
-    snprintf(a->status.consumer, sizeof(a->status.consumer), CONSUMER_UNKNOWN);
 }
 
 static enum kafka_error act(struct share_leader *l, struct share_admin *a)
@@ -90,12 +89,17 @@ static enum kafka_error act(struct share_leader *l, struct share_admin *a)
     struct share_partition *sp = share_leader_find(l, a->group);
     bool initializes = a->action == SHARE_ADMIN_INITIALIZE;
     bool deletes = a->action == SHARE_ADMIN_DELETE;
+    const struct share_fence deletion = {a->state_epoch, a->begun_ms};
 
     a->summary = (struct share_summary){
         .leader_epoch = l->partition->replica.role.epoch, .start_offset = -1, .lag = -1};
     if (sp != NULL && (initializes || (deletes && a->state_epoch != -1)) &&
         a->state_epoch < sp->state_epoch) {
         a->summary.state_epoch = sp->state_epoch;
+        return KAFKA_FENCED_STATE_EPOCH;
+    }
+    if (sp != NULL && deletes && a->state_epoch != -1 && share_fence_refuses(sp->fence, deletion)) {
+        a->summary.state_epoch = sp->fence.epoch + 1;
         return KAFKA_FENCED_STATE_EPOCH;
     }
     if (initializes && (sp == NULL || sp->is_corrupt || a->state_epoch > sp->state_epoch)) {
@@ -111,15 +115,15 @@ static enum kafka_error act(struct share_leader *l, struct share_admin *a)
             share_start_at(sp, start);
         }
     }
-    if (sp != NULL && deletes) {
-        share_leader_delete(l, sp);
+    if (deletes) {
+        share_leader_delete(l, sp, deletion);
     } else if (sp != NULL) {
         describe(sp, a);
         if (a->action == SHARE_ADMIN_LIST) {
             list(sp, a);
         }
         share_partition_changed(sp);
-    } else if (l->has_lost_state && !deletes) {
+    } else if (l->has_lost_state) {
         describe_lost(l->partition, a);
     }
     return KAFKA_NONE;

@@ -4,7 +4,8 @@
  * committed progress. All actions can be repeated safely.
  *
  * ERRORS   NOT_LEADER_OR_FOLLOWER: the partition is not here, another replica leads it, or the state had to be loaded again.
- *          FENCED_STATE_EPOCH: the stored state epoch is higher; `summary` has it. REQUEST_TIMED_OUT: the state was not loaded or committed in time.
+ *          FENCED_STATE_EPOCH: the state is newer than the request; `summary` has the epoch that is needed.
+ *          REQUEST_TIMED_OUT: the state was not loaded or committed in time.
  *          KAFKA_STORAGE_ERROR: the log is offline, or memory is short. UNSUPPORTED_VERSION: not all nodes support share groups yet.
  */
 #pragma once
@@ -44,7 +45,7 @@ struct share_summary {
     bool exists;
     int32_t state_epoch, leader_epoch;
     int64_t start_offset; /* lowest unfinished offset; -1: the first fetch will choose it */
-    int64_t lag;          /* unfinished records that are due; -1 without a start offset */
+    int64_t lag;          /* unfinished records that are due; -1: not known */
     struct share_depth depth;
 };
 
@@ -65,6 +66,7 @@ struct share_admin {
     struct bytes group;
     enum share_admin_action action;
     int32_t state_epoch;
+    int64_t begun_ms; /* DELETE: broker/queues/share_fence.h */
     /* INITIALIZE: where delivery starts; -1: share.auto.offset.reset decides at the first fetch. LIST: the lowest
      * offset to list. */
     int64_t start_offset;

@@ -138,15 +138,23 @@ struct share_partition *share_leader_create(struct share_leader *l, struct bytes
     map_add(&l->groups, bytes_hash(group, l->seed), &sp->link);
     sp->replaces_stored = old != NULL;
     sp->state_epoch = state_epoch;
+    sp->fence = l->newest_deletion;
+    sp->is_fence_unsaved = true;
     sp->state.wants_save = true;
     share_partition_refresh(sp);
     return sp;
 }
 
-void share_leader_delete(struct share_leader *l, struct share_partition *sp)
+void share_leader_delete(struct share_leader *l, struct share_partition *sp,
+                         struct share_fence deletion)
 {
-    queue_state_drop(l->stored, share_partition_group(sp));
-    group_remove(l, sp);
+    if (sp != NULL) {
+        queue_state_drop(l->stored, share_partition_group(sp));
+        group_remove(l, sp);
+    }
+    share_fence_raise(&l->newest_deletion, deletion);
+    share_fence_save(l->newest_deletion, l->partition, l->stored, SHARE_DELETION_GROUP,
+                     SHARE_ENTRY_DELETION);
     l->has_dropped = true;
     share_leader_save_soon(l, NULL);
 }
@@ -239,7 +247,11 @@ static void save_group(struct share_leader *l, struct share_partition *sp)
         put_entry(sp, SHARE_ENTRY_CONSUMER, buf_view(&sp->rights.consumer));
         sp->rights.is_consumer_unsaved = false;
     }
-    sp->has_skipped = false;
+    if (sp->is_fence_unsaved) {
+        share_fence_save(sp->fence, l->partition, l->stored, share_partition_group(sp),
+                         SHARE_ENTRY_FENCE);
+    }
+    sp->has_skipped = sp->is_fence_unsaved = false;
     sp->saving_generation =
         share_stored_save(&sp->state, &head, &(struct share_output){put_entry, remove_entry, sp});
     list_add_last(&l->saving, &sp->saving);
@@ -397,6 +409,10 @@ static enum err load_entry(void *context, struct bytes group, uint64_t key, stru
         l->has_lost_state = true;
         return OK;
     }
+    if (key == SHARE_ENTRY_DELETION) {
+        share_fence_raise(&l->newest_deletion, share_fence_load(value));
+        return OK;
+    }
     if (sp == NULL) {
         sp = share_partition_new(l, group);
         if (sp == NULL) {
@@ -409,6 +425,10 @@ static enum err load_entry(void *context, struct bytes group, uint64_t key, stru
     }
     if (key == SHARE_ENTRY_CONSUMER) {
         share_rights_set_consumer(sp, value);
+        return OK;
+    }
+    if (key == SHARE_ENTRY_FENCE) {
+        sp->fence = share_fence_load(value);
         return OK;
     }
     enum err e = share_stored_load(&sp->state, key, value, &head);

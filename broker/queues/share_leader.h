@@ -42,6 +42,7 @@ struct share_leader {
     struct timer gather_timer;
     struct timer timer;
     uint64_t loaded_us;
+    struct share_fence newest_deletion; /* of any group */
     bool has_lost_state;       /* state_discard.h: a group without state starts at the log start */
     uint64_t load_after_us;    /* after a failure */
     uint64_t waiting_since_us; /* for the load or the commit; 0: it waits for neither */
@@ -59,7 +60,9 @@ struct share_partition *share_leader_find(struct share_leader *l, struct bytes g
 /* New state without a start offset, which replaces the group's old state. NULL: out of memory, or too many groups. */
 struct share_partition *share_leader_create(struct share_leader *l, struct bytes group,
                                             int32_t state_epoch);
-void share_leader_delete(struct share_leader *l, struct share_partition *sp);
+/* `sp` may be NULL: the deletion is remembered all the same. */
+void share_leader_delete(struct share_leader *l, struct share_partition *sp,
+                         struct share_fence deletion);
 
 void share_leader_save_soon(struct share_leader *l, struct share_partition *sp);
 /* w->done() is called in a later step of the core: once the state is loaded or, if it is, once all changes that asked for a save

@@ -10,6 +10,7 @@
 #include "broker/queues/dead_letters.h"
 #include "broker/queues/lanes.h"
 #include "broker/queues/share_admin.h"
+#include "broker/queues/share_fence.h"
 #include "broker/queues/share_reader.h"
 #include "broker/queues/share_removal.h"
 #include "broker/queues/share_rights.h"
@@ -17,6 +18,12 @@
 
 struct share_leader;
 struct share_schedule;
+
+/* A record that the group needs and cannot read. */
+struct share_read_failure {
+    enum err err; /* OK: there is none */
+    int64_t offset;
+};
 
 struct share_partition {
     struct share_leader *leader;
@@ -28,6 +35,8 @@ struct share_partition {
     bool replaces_stored;      /* the next save first removes what is stored */
     bool has_skipped; /* the lanes have passed records since the last save; the sweep saves that */
     int32_t state_epoch;
+    struct share_fence fence; /* the leader's newest deletion when this state was created */
+    bool is_fence_unsaved;
 
     struct share_settings settings;
     uint64_t image_number;        /* for which the settings were resolved */
@@ -44,6 +53,7 @@ struct share_partition {
     struct share_schedule *schedule; /* NULL: none is needed; share_schedule.c */
     uint64_t schedule_warned_us;
     struct share_reader reader;
+    struct share_read_failure read_failure; /* of the last fetch or sweep */
     struct dead_letters dead_letters;
     struct share_rights rights;
     bool is_corrupt;   /* its stored state is invalid: it delivers and saves nothing */

@@ -112,6 +112,7 @@ static bool skip_to(struct share_reader *r, int64_t offset)
 
 enum err share_reader_batch(struct share_reader *r, int64_t offset, int64_t *next)
 {
+    r->offset = offset;
     *next = plog_start(r->partition->log);
     if (offset < *next) {
         return ERR_NOT_FOUND;

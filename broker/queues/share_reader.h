@@ -17,6 +17,7 @@ struct share_reader {
     struct share_core *shared;
     void (*wake)(struct share_reader *r); /* a disk read has ended */
     struct batch batch;                   /* the current one */
+    int64_t offset;                       /* of the last share_reader_batch() */
     int64_t work; /* rises with every batch, record and KiB that is read; the user may reset it */
 
     /* Private. */

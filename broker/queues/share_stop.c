@@ -40,6 +40,30 @@ static enum queue_stop limit_of(struct share_partition *sp)
     }
 }
 
+/* The group's own, or that of the index for which it waits. */
+static struct share_read_failure read_failure_of(struct share_partition *sp)
+{
+    if (sp->read_failure.err != OK && sp->read_failure.offset >= sp->log_start) {
+        return sp->read_failure;
+    }
+    int64_t offset = sp->lanes == NULL ? -1 : lanes_corrupt_offset(sp->lanes);
+    bool is_stopped =
+        offset >= sp->log_start && share_limit_reached(sp) == SHARE_LIMIT_INDEX_FAILED;
+
+    return (struct share_read_failure){is_stopped ? ERR_CORRUPT : OK, offset};
+}
+
+static enum queue_stop stop_for(enum err e)
+{
+    if (e == OK) {
+        return QUEUE_RUNNING;
+    }
+    if (e == ERR_NOMEM) {
+        return QUEUE_STOP_MEMORY;
+    }
+    return e == ERR_CORRUPT ? QUEUE_STOP_LOG_CORRUPT : QUEUE_STOP_LOG_UNREADABLE;
+}
+
 enum queue_stop share_stop_of(struct share_partition *sp)
 {
     share_partition_refresh(sp);
@@ -51,6 +75,11 @@ enum queue_stop share_stop_of(struct share_partition *sp)
     }
     if (sp->is_corrupt) {
         return QUEUE_STOP_STATE_CORRUPT;
+    }
+    enum queue_stop unread = stop_for(read_failure_of(sp).err);
+
+    if (unread != QUEUE_RUNNING) {
+        return unread;
     }
     if (denial_of(sp) != SHARE_ALLOWED) {
         return QUEUE_STOP_NOT_AUTHORIZED;
@@ -65,6 +94,11 @@ void share_stop_explain(struct share_partition *sp, enum queue_stop stop, char *
     } else if (stop == QUEUE_STOP_DEAD_LETTER_TOPIC) {
         snprintf(out, size, "dead letters wait, because they cannot be written to %.*s: %s",
                  BYTES_ARG(sp->settings.dead_letter_topic), dead_letters_problem(sp));
+    } else if (stop == QUEUE_STOP_LOG_CORRUPT || stop == QUEUE_STOP_LOG_UNREADABLE) {
+        struct share_read_failure failure = read_failure_of(sp);
+
+        snprintf(out, size, "the job at offset %" PRId64 " cannot be read (%s): %s", failure.offset,
+                 err_text(failure.err), queue_stop_info(stop)->advice);
     } else if (stop != QUEUE_RUNNING) {
         snprintf(out, size, "%s: %s", queue_stop_info(stop)->what, queue_stop_info(stop)->advice);
     } else if (sp->lanes != NULL && share_verdict_uses_keys(sp) != sp->settings.key_order) {

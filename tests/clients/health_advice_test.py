@@ -76,6 +76,8 @@ def all_jobs_come_again(node):
     node.kill9()
     node.start()
     assert rows(node.at, "share", "status", "mail")[0]["lag"] == len(JOBS)
+    plan = rows(node.at, "share", "delete", "mail", "--dry-run")
+    assert any("only subscribed" in (row["detail"] or "") for row in plan), plan  # any group could claim the lost state
     assert work(node.at, "mail", len(JOBS)) == JOBS
     node.stop()
     node.start()
@@ -118,6 +120,22 @@ def corrupt_records_are_trimmed():
         assert weir(node.at, "consume", "rotten", "-e")[0].split() == ["new"]
         follow(node.at, "topic alter TOPIC -c retention.ms=1d", "--yes", TOPIC="rotten")
         follow(node.at, "topic trim TOPIC --to POSITION", "--yes", TOPIC="rotten", POSITION="end")
+
+
+def a_corrupt_job_is_trimmed_and_the_later_ones_run():
+    with Node("share.coordinator.state.topic.num.partitions=1") as node:
+        weir(node.at, "share", "create", "rotten", "rotten")
+        for job in "first", "x" * 5000, "last":
+            weir(node.at, "produce", "rotten", job)
+        assert work(node.at, "rotten", 1) == ["first"]
+        node.stop()
+        flip(node, "rotten", 0.5)
+        node.start()
+        until(lambda: stopped(node.at, "rotten") == "log_corrupt", "the reason")
+        assert "offset 1 " in rows(node.at, "share", "status", "rotten")[0]["advice"]
+        follow(node.at, "topic trim TOPIC -p PARTITION --to OFFSET", "--yes", reported=finding(node.at, "queue", "log_corrupt"),
+               TOPIC="rotten", PARTITION=0, OFFSET=2)
+        assert work(node.at, "rotten", 1) == ["last"] and stopped(node.at, "rotten") is None
 
 
 def a_missing_dead_letter_topic_is_created(node):
@@ -211,6 +229,7 @@ def main():
     tests.test(corrupt_queue_state_is_discarded_and_no_job_is_lost, 0.7, False)
     tests.test(lost_queue_state_loses_no_job)
     tests.test(corrupt_records_are_trimmed)
+    tests.test(a_corrupt_job_is_trimmed_and_the_later_ones_run)
     with Node() as node:
         tests.test(a_missing_dead_letter_topic_is_created, node)
         tests.test(the_waiting_limit_is_raised, node)

@@ -3,6 +3,7 @@
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_stop.h"
+#include "schema/delete_records.h"
 #include "schema/delete_share_group_offsets.h"
 #include "schema/describe_share_group_offsets.h"
 #include "tests/sim/share_requests.h"
@@ -110,6 +111,42 @@ TEST(share_deletions_leave_the_state_of_a_later_epoch_alone)
     trio_free(&t);
 }
 
+TEST(share_deletions_that_arrive_late_leave_the_state_of_a_later_fetch_alone)
+{
+    struct trio t = {.count = 1, .arena = arena, .settings = PAIRS(FEW)};
+
+    start_at_zero(&t);
+
+    const struct share_admin late = {.action = SHARE_ADMIN_DELETE,
+                                     .state_epoch = stage_describe(&t).state_epoch,
+                                     .begun_ms = stage_now_ms(&t)};
+
+    CHECK_EQ(delete_offsets(&t), KAFKA_NONE);
+    stage_restart(&t);
+    CHECK_EQ(stage_fetch(&t, "a", 1, 1000)->count, 0);
+    for (int restarts = 0; restarts < 2; restarts++) {
+        CHECK_EQ(stage_admin(&t, late).error, KAFKA_FENCED_STATE_EPOCH);
+        CHECK(stage_describe(&t).exists);
+        stage_restart(&t);
+    }
+
+    /* The group was created again, so its epoch is lower. */
+    struct share_admin next = {.action = SHARE_ADMIN_DELETE, .begun_ms = stage_now_ms(&t)};
+
+    CHECK_EQ(stage_admin(&t, next).error, KAFKA_NONE);
+    CHECK(!stage_describe(&t).exists);
+
+    /* A wrong clock costs one retry. */
+    next.state_epoch = 50;
+    next.begun_ms = INT64_MAX;
+    CHECK_EQ(stage_admin(&t, next).error, KAFKA_NONE);
+    CHECK_EQ(stage_seek(&t, NULL, 0), KAFKA_NONE);
+    CHECK_EQ(delete_offsets(&t), KAFKA_COORDINATOR_NOT_AVAILABLE);
+    CHECK_EQ(delete_offsets(&t), KAFKA_NONE);
+    CHECK(!stage_describe(&t).exists);
+    trio_free(&t);
+}
+
 static struct stage_call *other_group(struct stage_call *c)
 {
     c->call.group = BYTES("others");
@@ -193,6 +230,107 @@ TEST(share_groups_report_a_state_that_cannot_be_saved_or_loaded)
     trio_up(&t, store);
     stage_run_ms(&t, 10000);
     CHECK_EQ(stops(&t), 0);
+    trio_free(&t);
+}
+
+static const char *segment_path(struct trio *t)
+{
+    const char *path = NULL;
+    struct buf names;
+
+    buf_init(&names, 1 << 20);
+    CHECK_OK(sim_disk_files(sim_node_disk(t->at[0].machine), &names));
+    for (const char *at = (const char *)names.at; at < (const char *)names.at + names.len;
+         at += strlen(at) + 1) {
+        if (strstr(at, "/jobs/") != NULL && strstr(at, "0000.log") != NULL) {
+            path = (const char *)arena_copy(t->arena,
+                                            (struct bytes){(const uint8_t *)at, strlen(at) + 1})
+                       .at;
+        }
+    }
+    buf_deinit(&names);
+    CHECK(path != NULL);
+    return path;
+}
+
+static void check_stop(struct trio *t, enum queue_stop stop, const char *advice)
+{
+    struct share_admin a = stage_admin(t, (struct share_admin){.action = SHARE_ADMIN_DESCRIBE});
+
+    CHECK_EQ(a.status.stop, stop);
+    CHECK_SAYS(strstr(a.status.advice, advice) != NULL, "%s", a.status.advice);
+    CHECK_EQ(stage_metrics(t, 0).stop, stop);
+    CHECK_EQ(stops(t), stop == QUEUE_RUNNING ? 0 : 1U << stop);
+}
+
+static void trim(struct trio *t, int64_t offset)
+{
+    struct delete_records_request_partition partition = {.offset = offset};
+    struct delete_records_request_topic topic = {.name = JOBS, .partitions = {&partition, 1}};
+    struct delete_records_request in = {.topics = {&topic, 1}, .timeout_ms = 1000};
+    struct delete_records_response out;
+
+    stage_request(t, NULL, API_DELETE_RECORDS, &in, &out);
+    CHECK_EQ(out.topics.at[0].partitions.at[0].error_code, KAFKA_NONE);
+    stage_run_ms(t, 2000);
+}
+
+TEST(share_groups_report_a_corrupt_batch_until_it_is_trimmed)
+{
+    for (int is_scheduled = 0; is_scheduled < 2; is_scheduled++) {
+        struct trio t = {.count = 1, .arena = arena, .settings = PAIRS(FEW)};
+
+        stage_start(&t, PAIRS("weir.queue", is_scheduled ? "true" : "false"),
+                    PAIRS("weir.share.order", is_scheduled ? "key" : "none"));
+        CHECK_EQ(stage_fetch(&t, "a", 1, 1000)->count, 0);
+        stage_produce(&t, (struct stage_batch){.count = 2,
+                                               .key = "k",
+                                               .value_bytes = 1000,
+                                               .headers = PAIRS("weir-delay-ms", "900000")});
+        stage_produce(&t, (struct stage_batch){.key = "other"});
+        stage_run_ms(&t, 3000);
+        stage_restart(&t);
+        trio_stop(&t, 0);
+        CHECK(sim_disk_flip(sim_node_disk(t.at[0].machine), segment_path(&t), 1500, 1));
+        trio_up(&t, 0);
+        stage_run_ms(&t, 1000);
+        (void)stage_describe(&t);
+        stage_run_ms(&t, 3000);
+        check_stop(&t, QUEUE_STOP_LOG_CORRUPT, "offset 0");
+        trim(&t, 1);
+        check_stop(&t, QUEUE_STOP_LOG_CORRUPT, "offset 1");
+        trim(&t, 2);
+        check_stop(&t, QUEUE_RUNNING, "");
+        CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 1000), 2);
+        trio_free(&t);
+    }
+}
+
+TEST(share_groups_report_a_log_that_cannot_be_read_until_it_can)
+{
+    struct trio t = {.count = 1, .arena = arena, .settings = PAIRS(FEW)};
+
+    start_at_zero(&t);
+    stage_configure(&t, RESOURCE_TOPIC, JOBS, PAIRS("segment.ms", "1000"));
+    for (int i = 0; i < 2; i++) {
+        stage_produce(&t, (struct stage_batch){0});
+        stage_run_ms(&t, 3000);
+    }
+    CHECK_EQ(stage_seek(&t, NULL, 2), KAFKA_NONE); /* so that no sweep brings it into the cache */
+    stage_restart(&t);
+    stage_restart(&t);
+    sim_disk_fault_add(sim_node_disk(t.at[0].machine),
+                       &(struct sim_disk_fault){.op = SIM_DISK_OPEN,
+                                                .path_part = segment_path(&t),
+                                                .nth = 1,
+                                                .for_ever = true,
+                                                .err = ERR_LIMIT});
+    CHECK_EQ(stage_seek(&t, NULL, 0), KAFKA_NONE);
+    stage_run_ms(&t, 3000);
+    check_stop(&t, QUEUE_STOP_LOG_UNREADABLE, "offset 0");
+    sim_disk_faults_clear(sim_node_disk(t.at[0].machine));
+    stage_run_ms(&t, 3000);
+    check_stop(&t, QUEUE_RUNNING, "");
     trio_free(&t);
 }
 

@@ -162,7 +162,8 @@ static const void *delete_request(const struct leader_call *c)
     }
     *in = (struct delete_share_group_state_request){.group_id = c->job->work.group,
                                                     .topics = topics,
-                                                    .weir_state_epoch = c->job->work.state_epoch};
+                                                    .weir_state_epoch = c->job->work.state_epoch,
+                                                    .weir_begun_ms = c->job->begun_ms};
     return in;
 }
 
@@ -368,6 +369,7 @@ struct share_job *share_job_new(struct request *rq, struct bytes group,
                                   .retry_us = RETRY_US,
                                   .writes = true,
                                   .rq = rq,
+                                  .begun_ms = env_wall_ms(rq->core->env),
                                   .done = done};
     }
     return job;

@@ -33,6 +33,7 @@ struct share_job {
     int32_t call_count, calls_away;
     bool *is_open; /* per item */
     uint64_t until_us;
+    int64_t begun_ms; /* wall clock */
     struct timer timer;
     struct message message;
 };

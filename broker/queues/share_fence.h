@@ -1,0 +1,33 @@
+/* broker/queues/share_fence.h: keeps a deletion that arrives late from removing state that was created after it.
+ *
+ * A fetch does not know the group's epoch, so the state that it creates has epoch 0. But a group gets a deleted topic back only after
+ * some attempt of the deletion has succeeded here. So the partition remembers the newest deletion, and new state takes that as its fence.
+ *
+ * Epochs start again when a group is deleted and created again, so a deletion also says when it began, by its coordinator's clock. It
+ * is late only if it passes the fence in neither epoch nor time. If a wrong clock makes it look late, the coordinator raises the
+ * group's epoch past the fence and the client's retry succeeds. Fences are stored from FEATURE_LEVEL_2 on. The partition's core.
+ */
+#pragma once
+
+#include "broker/queues/queue_state.h"
+#include "broker/queues/share_stored.h"
+
+/* The keys of a group's fence and of the partition's newest deletion. The latter belongs to no group, whatever its name is. */
+#define SHARE_ENTRY_FENCE    (SHARE_ENTRY_HEAD + 2)
+#define SHARE_ENTRY_DELETION (SHARE_ENTRY_HEAD + 3)
+#define SHARE_DELETION_GROUP BYTES("weir-deletion")
+
+/* A deletion, or the highest values of several. */
+struct share_fence {
+    int32_t epoch;
+    int64_t begun_ms; /* wall clock; 0: there is none */
+};
+
+bool share_fence_refuses(struct share_fence fence, struct share_fence deletion);
+void share_fence_raise(struct share_fence *fence, struct share_fence deletion);
+
+/* Stores nothing if there is no fence, or if the partition's cluster is below FEATURE_LEVEL_2. */
+void share_fence_save(struct share_fence fence, const struct partition *p,
+                      struct queue_state *stored, struct bytes group, uint64_t key);
+/* An invalid value gives no fence. */
+struct share_fence share_fence_load(struct bytes value);
