@@ -349,7 +349,8 @@ static inline struct share_admin stage_admin(struct trio *t, struct share_admin 
     return a.admin;
 }
 
-static inline struct share_summary stage_describe(struct trio *t)
+/* Not inlined, because each copy would add its large structs to the frame of a test. */
+__attribute__((noinline, unused)) static struct share_summary stage_describe(struct trio *t)
 {
     struct share_admin a = stage_admin(t, (struct share_admin){.action = SHARE_ADMIN_DESCRIBE});
 
