@@ -60,7 +60,11 @@ def secure(cluster, ports=None):
 
 
 def unpacked(binary=WEIR):
-    return secure(three_nodes.unpacked(ARCHIVE, *SETTINGS, binary=binary))
+    """With their saved clocks, the nodes would take the archive's age for a clock step, and let no job expire for five minutes."""
+    cluster = secure(three_nodes.unpacked(ARCHIVE, *SETTINGS, binary=binary))
+    for member in cluster.members:
+        pathlib.Path(cluster.folder, str(member.number), "clock").unlink()
+    return cluster
 
 
 def as_user(cluster, *command):
