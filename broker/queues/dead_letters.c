@@ -20,6 +20,7 @@ enum {
     BATCH_BYTES_SOFT = 256 << 10,
     NEW_TOPIC_BYTES_MAX = 1 << 20, /* for a target that does not exist yet */
     RECORD_OVERHEAD_BYTES = 16,    /* the time and offset of a record in the new batch */
+    PACKED_BYTES_MAX = 64 << 20, /* of a letter before it is compressed, which occupies the core */
     WORK_MAX = 16384,
     RETRY_US_FIRST = 100 * US_PER_MS,
     RETRY_DOUBLINGS_MAX = 6,
@@ -37,11 +38,13 @@ struct dead_letter_write {
     struct broker_produce produce;
     struct share_reader reader;
     struct batch_builder letters;
-    struct buf headers, batch;
-    struct buf owner_text; /* empty: the group has no owner */
+    struct buf headers, batch; /* the batch is empty until the letters are complete */
+    struct buf owner_text;     /* empty: the group has no owner */
     struct caller owner;
     bool has_expired; /* one of its records has expired */
     size_t bytes_max;
+    enum codec codec;        /* for a letter that fits only compressed */
+    size_t packed_bytes_max; /* of such a letter before compression; 0: the target takes none */
     int64_t offsets[LETTERS_MAX]; /* of the records that have a letter in the batch */
     uint8_t topic[TOPIC_BYTES_MAX];
 };
@@ -148,7 +151,31 @@ static const char *check_target(const struct share_settings *settings,
     return NULL;
 }
 
+bool dead_letters_are_compacted(const struct share_partition *sp)
+{
+    const struct image_topic *target =
+        image_topic_by_name(sp->partition->core->image, sp->settings.dead_letter_topic);
+
+    return target != NULL && (target->settings.cleanup & CLEANUP_COMPACT) != 0;
+}
+
 /* ---- letters ---- */
+
+/* A target with a codec of its own would convert any other, and might then refuse the batch for ever. */
+static void take_limits(struct dead_letter_write *w, const struct image_topic *target)
+{
+    w->bytes_max = NEW_TOPIC_BYTES_MAX;
+    w->codec = CODEC_ZSTD;
+    w->packed_bytes_max = PACKED_BYTES_MAX;
+    if (target != NULL) {
+        const struct topic_settings *s = &target->settings;
+
+        w->bytes_max = (size_t)s->max_message_bytes;
+        w->codec = s->compression < 0 ? CODEC_ZSTD : (enum codec)s->compression;
+        w->packed_bytes_max =
+            w->codec == CODEC_NONE ? 0 : (size_t)MIN(s->max_decompressed_bytes, PACKED_BYTES_MAX);
+    }
+}
 
 static enum err add_header(struct dead_letter_write *w, struct record *letter, struct bytes key,
                            struct bytes value)
@@ -229,6 +256,33 @@ static bool fits(const struct dead_letter_write *w, const struct record *letter)
     return batch_builder_size(&w->letters) + record_size(letter) + RECORD_OVERHEAD_BYTES <= max;
 }
 
+/* Makes the batch of this one letter, compressed. ERR_LIMIT: it is too large even so. After an error the batch is empty. */
+static enum err pack_alone(struct dead_letter_write *w, const struct record *letter)
+{
+    struct core *c = w->sp->partition->core;
+    struct batch_builder_options options = batch_builder_options_default();
+
+    if (record_size(letter) + RECORD_OVERHEAD_BYTES > w->packed_bytes_max) {
+        return ERR_LIMIT;
+    }
+    if (c->compression == NULL) {
+        TRY(compression_new(&c->compression));
+    }
+    options.codec = w->codec;
+    options.level = codec_level_default(w->codec);
+    options.compression = c->compression;
+    TRY(batch_builder_add_record(&w->letters, c->wall_ms, letter));
+
+    enum err e = batch_builder_finish(&w->letters, &options, &w->batch);
+
+    e = e == OK && w->batch.len > w->bytes_max ? ERR_LIMIT : e;
+    if (e != OK) {
+        batch_builder_reset(&w->letters);
+        buf_reset(&w->batch);
+    }
+    return e;
+}
+
 /* ERR_LIMIT: the batch is full. */
 static enum err add_letter(struct dead_letter_write *w, const struct share_span *span,
                            int64_t offset)
@@ -248,14 +302,18 @@ static enum err add_letter(struct dead_letter_write *w, const struct share_span 
     if (!fits(w, &letter) && w->letters.count > 0) {
         return ERR_LIMIT;
     }
+    w->offsets[w->letters.count] = offset;
     if (!fits(w, &letter) && e == OK) {
+        e = pack_alone(w, &letter);
+        if (e != ERR_LIMIT) {
+            return e == OK ? ERR_LIMIT : e;
+        }
         log_warn("a record is too large for the dead-letter topic; its dead letter has no copy",
                  "group=%.*s topic=%.*s partition=%d offset=%" PRId64 " max.message.bytes=%zu",
                  BYTES_ARG(share_partition_group(sp)), BYTES_ARG(sp->partition->topic),
                  sp->partition->key.partition, offset, w->bytes_max);
         TRY(compose(w, span, offset, NULL, &letter));
     }
-    w->offsets[w->letters.count] = offset;
     return batch_builder_add_record(&w->letters, sp->partition->core->wall_ms, &letter);
 }
 
@@ -319,6 +377,10 @@ static void written(struct broker_produce *p, enum kafka_error error)
         sp->dead_letters.problem = NULL;
         dead_letters_close(sp);
         share_partition_plan_sweep(sp);
+    } else if (error == KAFKA_INVALID_RECORD && dead_letters_are_compacted(sp)) {
+        retry_later(sp,
+                    "the topic is compacted, and refuses a dead letter without a key; set "
+                    "cleanup.policy=delete on it");
     } else {
         retry_later(sp, kafka_error_info(error)->name);
     }
@@ -341,7 +403,12 @@ static enum err produce(struct dead_letter_write *w, bool creates)
     struct bytes topic = w->sp->settings.dead_letter_topic;
 
     ASSERT(share_rights_of_letter(w->sp, cause_to_check(w)) == SHARE_ALLOWED);
-    TRY(batch_builder_finish(&w->letters, &options, &w->batch));
+    if (w->batch.len == 0) {
+        TRY(batch_builder_finish(&w->letters, &options, &w->batch));
+    }
+    /* While the write waits, it needs only the batch and the number of letters. */
+    buf_deinit(&w->letters.records);
+    buf_deinit(&w->headers);
     memcpy(w->topic, topic.at, topic.len);
     if (w->sp->settings.owner.len > 0) {
         TRY(buf_add(&w->owner_text, w->sp->settings.owner));
@@ -465,8 +532,7 @@ void dead_letters_write(struct share_partition *sp)
     }
     struct dead_letter_write *w = d->write;
 
-    w->bytes_max =
-        target == NULL ? NEW_TOPIC_BYTES_MAX : (size_t)target->settings.max_message_bytes;
+    take_limits(w, target);
 
     enum err e = add_letters(w);
 

@@ -31,6 +31,8 @@ void dead_letters_close(struct share_partition *sp);
  * group is refreshed. */
 enum share_denial dead_letters_denial(struct share_partition *sp);
 const char *dead_letters_problem(const struct share_partition *sp);
+/* The group's dead-letter topic is compacted, so it keeps only the last dead letter of each key. */
+bool dead_letters_are_compacted(const struct share_partition *sp);
 
 /* Between two turns of the core: the invariant that does not hold, or NULL. */
 const char *dead_letters_check(const struct share_partition *sp);

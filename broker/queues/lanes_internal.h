@@ -21,7 +21,8 @@ struct lane_state {
 struct lanes_reader {
     struct partition *partition;
     struct lanes_position position;
-    bool is_merging; /* its position has priorities, but it yields in offset order */
+    bool is_merging;   /* its position has priorities, but it yields in offset order */
+    int64_t queue_end; /* the log's end when it first tried to become plain; 0: it has not */
     void (*wake)(void *context);
     void *context;
 

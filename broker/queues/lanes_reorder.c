@@ -3,6 +3,8 @@
  * A position with one lane becomes any other at once. So does a position with priorities, if one offset divides the yielded records
  * from the others. If none does, the reader merges its lanes: it yields what they owe in offset order, whatever the priorities and
  * due times, by raising the floor. The position stays an ordinary one with priorities until the floor has passed every lane.
+ *
+ * A plain reader knows no due times, so one with priorities becomes plain only when no record ahead of it is scheduled either.
  */
 #include "broker/queues/lanes_internal.h"
 
@@ -41,8 +43,27 @@ static int64_t dividing_offset(struct lanes_reader *r)
     return lowest;
 }
 
+/* Any record that is not indexed yet may be scheduled. Records that arrive during the wait for the index do not prolong it. */
+static bool may_have_scheduled(struct lanes_reader *r, int64_t from)
+{
+    const struct lane_table *t = lanes_table(r);
+    int64_t end = plog_end(r->partition->log), now_ms = lanes_now_ms(r->partition);
+
+    r->queue_end = r->queue_end == 0 ? end : MIN(r->queue_end, end);
+    if (t == NULL || MAX(t->end, from) < r->queue_end) {
+        return true;
+    }
+    for (size_t i = lane_table_find(t, from); i < lane_table_count(t); i++) {
+        if (lane_table_at(t, i)->summary.due_max > now_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void lanes_reorder(struct lanes_reader *r, enum lanes_order order)
 {
+    r->queue_end = order == LANES_PLAIN ? r->queue_end : 0;
     if (r->is_merging && order == LANES_IN_ORDER) {
         return;
     }
@@ -55,6 +76,10 @@ void lanes_reorder(struct lanes_reader *r, enum lanes_order order)
     }
     int64_t offset = dividing_offset(r);
 
+    if (offset >= 0 && order == LANES_PLAIN && r->position.order == LANES_PRIORITY &&
+        may_have_scheduled(r, offset)) {
+        return;
+    }
     if (offset >= 0) {
         const struct lanes_position position = lanes_position_at(order, offset);
 

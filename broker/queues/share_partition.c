@@ -70,8 +70,14 @@ static void follow_order(struct share_partition *sp)
 {
     const struct partition *p = sp->partition;
     struct share_state *s = &sp->state;
+    enum lanes_order before = lanes_position(sp->lanes)->order;
 
     lanes_reorder(sp->lanes, share_partition_order(sp));
+    /* If weir.queue is turned off later, the stored order tells the next leader whether delays still apply. */
+    if (lanes_position(sp->lanes)->order != before) {
+        s->wants_save = true;
+        share_partition_wake_later(sp);
+    }
     /* Compaction would remove postponed records and leave their bits. */
     s->may_postpone = s->postponed.count > 0 || ((p->settings.cleanup & CLEANUP_COMPACT) == 0 &&
                                                  p->core->feature_level >= FEATURE_LEVEL_2);

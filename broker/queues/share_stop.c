@@ -101,6 +101,11 @@ void share_stop_explain(struct share_partition *sp, enum queue_stop stop, char *
                  err_text(failure.err), queue_stop_info(stop)->advice);
     } else if (stop != QUEUE_RUNNING) {
         snprintf(out, size, "%s: %s", queue_stop_info(stop)->what, queue_stop_info(stop)->advice);
+    } else if (dead_letters_are_compacted(sp)) {
+        snprintf(out, size,
+                 "the dead-letter topic is compacted, so it loses all but the last dead letter of "
+                 "each key; run: weir topic alter %.*s -c cleanup.policy=delete",
+                 BYTES_ARG(sp->settings.dead_letter_topic));
     } else if (sp->lanes != NULL && share_verdict_uses_keys(sp) != sp->settings.key_order) {
         snprintf(out, size, "--order %s",
                  sp->settings.key_order

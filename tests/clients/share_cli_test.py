@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """`weir share`, `weir dlq`, the queue options of `weir produce`, and share groups in `weir group`."""
+import base64
 import json
 import os
 import pathlib
@@ -213,6 +214,35 @@ def redrive_reads_the_originals_of_dead_letters_without_a_copy(at, _):
     assert work(at, "bare", "-n", "1")[0] == ["kept" * 100]
 
 
+def the_largest_jobs_are_redriven_from_their_copies(at, _):
+    weir(at, "topic", "create", "wide", "-c", "weir.queue=true", "-c", "max.message.bytes=1500000")
+    noise = base64.b64encode(os.urandom(1124800)).decode()
+    for queue, job, codec in ("packed", "a" * 1200000, "zstd"), ("full", noise[:1048400], "none"), ("wide", noise, "none"):
+        create(at, queue)
+        weir(at, "topic", "alter", f"dlq.{queue}", "-c", f"compression.type={'uncompressed' if codec == 'none' else 'producer'}")
+        weir(at, "produce", queue, "-z", codec, stdin=job)
+        work(at, queue, "-n", "1", script="exit 65")
+        until(lambda queue=queue: pending(at, queue) == 1, "the dead letter")
+        weir(at, "topic", "trim", queue, "--to", "end", "--yes")
+        assert rows(at, "dlq", "redrive", queue)[0]["redriven"] == 1
+        assert work(at, queue, "-n", "1", script="wc -c")[0] == [str(len(job))]
+
+
+def a_compacted_dead_letter_topic_is_reported(at, _):
+    remedy = "weir topic alter dlq.lossy -c cleanup.policy=delete"
+    create(at, "lossy")
+    weir(at, "topic", "alter", "dlq.lossy", "-c", "cleanup.policy=compact,delete", "-c", "segment.ms=1", "-c", "min.cleanable.dirty.ratio=0")
+    assert remedy in weir(at, "share", "create", "second", "second", "--dlq", "dlq.lossy", expect=REFUSED)[1]
+    assert remedy in weir(at, "share", "status", "lossy")[1]
+    assert remedy in weir(at, "dlq", "redrive", "lossy")[1]
+    for count in range(1, 4):
+        weir(at, "produce", "lossy", "job", "-k", "k")
+        work(at, "lossy", "-n", "1", script="exit 65")
+        until(lambda: status(at, "lossy", "lag") == 0, f"dead letter {count}")
+    until(lambda: len(rows(at, "dlq", "show", "lossy")) < 3, "compaction")
+    assert "have no record" in weir(at, "dlq", "redrive", "lossy", expect=PARTLY)[1]
+
+
 def group_commands_know_share_groups(at, folder):
     create(at, "moved", jobs="abc")
     work(at, "moved", "-n", "2")
@@ -270,11 +300,12 @@ def a_worker_outlasts_the_death_of_each_node():
 
 
 tests = Tests()
-with Node("group.share.min.record.lock.duration.ms=1000") as node:
+with Node("group.share.min.record.lock.duration.ms=1000", "log.cleaner.backoff.ms=100") as node:
     for test in (create_can_be_repeated, a_new_group_gets_the_jobs_that_wait, the_command_gets_the_record, the_exit_status_decides,
                  a_job_that_takes_too_long_is_stopped, locks_are_renewed_and_a_signal_lets_jobs_finish,
                  a_killed_worker_leaves_no_job_running, mistakes_take_no_job, produce_sets_the_queue_headers,
                  redrive_returns_dead_letters_to_their_group, redrive_reads_the_originals_of_dead_letters_without_a_copy,
+                 the_largest_jobs_are_redriven_from_their_copies, a_compacted_dead_letter_topic_is_reported,
                  group_commands_know_share_groups):
         with tempfile.TemporaryDirectory() as scratch:
             tests.test(test, node.at, pathlib.Path(scratch))

@@ -169,3 +169,65 @@ TEST(share_groups_say_when_their_index_cannot_be_built)
     CHECK_EQ(limit(&t), SHARE_LIMIT_INDEX_FAILED);
     trio_free(&t);
 }
+
+static void turn_queue_off(struct trio *t, bool restarts)
+{
+    stage_configure(t, RESOURCE_TOPIC, JOBS, PAIRS("weir.queue", "false"));
+    if (restarts) {
+        trio_stop(t, 0);
+        trio_up(t, 0);
+        slow_down_reads(t);
+        stage_run_ms(t, 100);
+    }
+}
+
+TEST(share_jobs_stay_scheduled_when_weir_queue_is_turned_off)
+{
+    enum { RESTARTS = 1, WAS_PASSED = 2, WAS_PLAIN = 4, CASES = 8, DELAY_MS = 60000 };
+
+    for (int how = 0; how < CASES; how++) {
+        struct trio t = {.count = 1, .arena = arena};
+
+        stage_start(&t, PAIRS("weir.queue", (how & WAS_PLAIN) != 0 ? "false" : "true"), NULL);
+        finish_history(&t);
+        stage_configure(&t, RESOURCE_TOPIC, JOBS, PAIRS("weir.queue", "true"));
+
+        int64_t sent_ms = stage_now_ms(&t);
+
+        stage_produce(&t, (struct stage_batch){.headers = PAIRS("weir-delay-ms", "60000")});
+        if ((how & WAS_PASSED) != 0) {
+            CHECK_EQ(stage_fetch(&t, "a", 9, 2000)->count, 0);
+        }
+        turn_queue_off(&t, (how & RESTARTS) != 0);
+        CHECK_SAYS(stage_fetch(&t, "a", 9, 20000)->count == 0, "case %d", how);
+        CHECK_EQ(stage_describe(&t).depth.scheduled, 1);
+        stage_run_ms(&t, sent_ms + DELAY_MS - stage_now_ms(&t));
+        CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 5000), HISTORY);
+        CHECK_EQ(stage_ack(&t, "a", HISTORY, HISTORY, SHARE_ACK_ACCEPT), KAFKA_NONE);
+        stage_produce(&t, (struct stage_batch){.headers = PAIRS("weir-delay-ms", "60000")});
+        CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 5000), HISTORY + 1);
+        trio_free(&t);
+    }
+}
+
+TEST(share_key_order_holds_when_turning_weir_queue_off_releases_jobs)
+{
+    for (int restarts = 0; restarts <= 1; restarts++) {
+        struct trio t = {.count = 1, .arena = arena};
+
+        stage_start(&t, PAIRS("weir.queue", "true"), NULL);
+        CHECK_EQ(stage_fetch(&t, "a", 9, 2000)->count, 0);
+        stage_configure(&t, RESOURCE_GROUP, GROUP, PAIRS("weir.share.order", "key"));
+        stage_produce(&t,
+                      (struct stage_batch){.key = "k", .headers = PAIRS("weir-delay-ms", "60000")});
+        stage_produce(&t, (struct stage_batch){.count = 2, .key = "k"});
+        turn_queue_off(&t, restarts != 0);
+        for (int i = 0; i < 3; i++) {
+            struct stage_call *c = stage_fetch(&t, "a", 9, 10000);
+
+            CHECK_ACQUIRED(c, i);
+            stage_settle(&t, c, SHARE_ACK_ACCEPT);
+        }
+        trio_free(&t);
+    }
+}

@@ -30,6 +30,30 @@ static void restart(struct trio *t)
     stage_run_ms(t, 100);
 }
 
+static struct bytes unpack(struct trio *t, const struct batch *batch)
+{
+    struct compression *compression = NULL;
+    struct buf records;
+
+    buf_init(&records, 4 << 20);
+    CHECK_OK(compression_new(&compression));
+    CHECK_OK(compression_unpack(compression, (enum codec)batch_codec(&batch->header),
+                                batch_records(batch->bytes), &records));
+
+    struct bytes copy = arena_copy(t->arena, buf_view(&records));
+
+    compression_free(compression);
+    buf_deinit(&records);
+    return copy;
+}
+
+static const char *advice(struct trio *t)
+{
+    struct share_admin a = stage_admin(t, (struct share_admin){.action = SHARE_ADMIN_DESCRIBE});
+
+    return (const char *)arena_format(t->arena, "%s%c", a.status.advice, 0).at;
+}
+
 /* Returns the number of dead letters, of which `out` gets the first `room`. */
 static int read_letters(struct trio *t, struct record *out, int room)
 {
@@ -44,7 +68,7 @@ static int read_letters(struct trio *t, struct record *out, int room)
          batch_next(&rest, &batch) == OK;) {
         struct record_reader reader;
 
-        record_reader_init(&reader, batch_records(batch.bytes), batch.header.record_count);
+        record_reader_init(&reader, unpack(t, &batch), batch.header.record_count);
         for (int i = count; i < room && reader.left > 0; i++) {
             CHECK_OK(record_next(&reader, &out[i]));
         }
@@ -160,14 +184,52 @@ TEST(share_dead_letters_that_the_target_refuses_are_kept)
     stage_start(&t, NULL, PAIRS(WITH_TARGET));
     stage_create(&t, LETTERS, PAIRS(ENABLE, "true", "cleanup.policy", "compact")); /* needs keys */
     stage_produce(&t, (struct stage_batch){0});
-    stage_settle(&t, stage_fetch(&t, "a", 1, 5000), SHARE_ACK_REJECT);
+    CHECK_ACQUIRED(stage_fetch(&t, "a", 1, 5000), 0);
+    CHECK(strstr(advice(&t), "dlq.jobs -c cleanup.policy=delete") != NULL);
+    CHECK_EQ(stage_ack(&t, "a", 0, 0, SHARE_ACK_REJECT), KAFKA_NONE);
     stage_run_ms(&t, 20000);
     CHECK_EQ(stage_describe(&t).depth.dead_letters_pending, 1);
+    CHECK(strstr(advice(&t), "without a key; set cleanup.policy=delete") != NULL);
     stage_configure(&t, RESOURCE_TOPIC, LETTERS, PAIRS("cleanup.policy", "delete"));
     stage_run_ms(&t, 10000);
     CHECK_EQ(read_letters(&t, NULL, 0), 1);
     CHECK_EQ(stage_describe(&t).lag, 0);
+    CHECK(strstr(advice(&t), "cleanup.policy") == NULL);
     trio_free(&t);
+}
+
+TEST(share_dead_letters_are_compressed_if_their_copy_fits_only_so)
+{
+    static const struct {
+        const char *setting, *value;
+        size_t copied;
+    } targets[] = {{"compression.type", "producer", 5000},
+                   {"compression.type", "gzip", 5000},
+                   {"compression.type", "snappy", 0},
+                   {"compression.type", "uncompressed", 0},
+                   {"max.decompressed.message.bytes", "4500", 0}};
+
+    for (size_t i = 0; i < COUNT_OF(targets); i++) {
+        struct trio t = {.count = 1, .arena = arena};
+        struct record letters[4];
+
+        stage_start(&t, NULL, PAIRS(WITH_TARGET, WITH_COPY));
+        stage_create(&t, LETTERS,
+                     PAIRS(ENABLE, "true", "max.message.bytes", "4000", targets[i].setting,
+                           targets[i].value));
+        stage_produce(&t, (struct stage_batch){.value_bytes = 10});
+        stage_produce(&t,
+                      (struct stage_batch){.count = 2, .value_bytes = 5000, .codec = CODEC_ZSTD});
+        stage_produce(&t, (struct stage_batch){.value_bytes = 10});
+        stage_settle(&t, stage_fetch(&t, "a", 4, 5000), SHARE_ACK_REJECT);
+        stage_run_ms(&t, 3000);
+        CHECK_EQ(read_letters(&t, letters, 4), 4);
+        for (int k = 0; k < 4; k++) {
+            CHECK_EQ(letters[k].value.len, k == 1 || k == 2 ? targets[i].copied : 10);
+        }
+        CHECK_EQ(stage_describe(&t).lag, 0);
+        trio_free(&t);
+    }
 }
 
 TEST(share_dead_letter_topics_are_created_if_the_broker_allows_it)

@@ -6,15 +6,20 @@
 
 #include "base/env_linux.h"
 #include "protocol/queue_headers.h"
+#include "schema/create_topics.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/configs.h"
 #include "tools/admin/share_group.h"
 
 #include <stdarg.h>
+#include <string.h>
 
 #define ERRORS_PREFIX "__dlq.errors."
 
-enum { REASON_BYTES_MAX = 400 };
+enum {
+    REASON_BYTES_MAX = 400,
+    ADDED_BYTES_MAX = 64 << 10, /* the headers of a dead letter, with the longest group name */
+};
 
 static struct bytes header_of(const struct consumed *record, const char *name)
 {
@@ -73,6 +78,66 @@ int dead_letters_topic(struct cli *c, struct bytes group, struct bytes *out)
     return e == OK ? CLI_OK : cli_fail_err(c, e, cli_cstr(c->arena, group));
 }
 
+enum dead_letters_policy dead_letters_check_policy(struct cli *c, struct bytes topic,
+                                                   const char *prefix)
+{
+    struct configs_target target = {CONFIGS_TOPIC, topic, CLIENT_ANY_BROKER};
+    struct describe_configs_response_config policy = {0};
+
+    if (configs_find(c, &target, BYTES("cleanup.policy"), &policy) != OK ||
+        policy.value.at == NULL) {
+        return DEAD_LETTERS_POLICY_UNKNOWN;
+    }
+    if (strstr(cli_cstr(c->arena, policy.value), "compact") == NULL) {
+        return DEAD_LETTERS_KEPT;
+    }
+    (void)cli_fail(c, CLI_OK,
+                   "%s%.*s is compacted, so it loses all but the last dead letter of each key\n"
+                   "  change that with: weir topic alter %.*s -c cleanup.policy=delete",
+                   prefix, BYTES_ARG(topic), BYTES_ARG(topic));
+    return DEAD_LETTERS_COMPACTED;
+}
+
+/* The value that the topic would get if it were created now; null: unknown. Asking so needs no right on the cluster. */
+static struct bytes default_of(struct cli *c, struct bytes topic, struct bytes name)
+{
+    struct create_topics_request_topic wanted = {
+        .name = topic, .num_partitions = 1, .replication_factor = 1};
+    struct create_topics_request rq = {.topics = {&wanted, 1},
+                                       .timeout_ms =
+                                           (int32_t)MIN(client_timeout_ms(c->client), INT32_MAX),
+                                       .validate_only = true};
+    struct create_topics_response rs;
+    struct client_call call = {
+        .broker = CLIENT_ANY_BROKER, .api = API_CREATE_TOPICS, .request = &rq, .response = &rs};
+
+    if (client_do(c->client, &call, c->arena) != OK || rs.topics.len != 1) {
+        return BYTES_NULL;
+    }
+    for (int32_t i = 0; i < rs.topics.at[0].configs.len; i++) {
+        if (bytes_equal(rs.topics.at[0].configs.at[i].name, name)) {
+            return rs.topics.at[0].configs.at[i].value;
+        }
+    }
+    return BYTES_NULL;
+}
+
+struct bytes dead_letters_room_for(struct cli *c, struct bytes queue)
+{
+    const struct bytes name = BYTES("max.message.bytes");
+    struct configs_target target = {CONFIGS_TOPIC, queue, CLIENT_ANY_BROKER};
+    struct describe_configs_response_config limit = {0};
+    struct bytes text =
+        configs_find(c, &target, name, &limit) == OK ? limit.value : default_of(c, queue, name);
+    int64_t bytes = 0;
+
+    if (text.len == 0 || bytes_to_i64(text, &bytes) != OK || bytes < 0) {
+        return BYTES_NULL;
+    }
+    return arena_format(c->arena, "%" PRId64,
+                        MIN(bytes, INT32_MAX - ADDED_BYTES_MAX) + ADDED_BYTES_MAX);
+}
+
 static enum err find_positions(struct cli *c, struct dead_letters *d)
 {
     struct cluster_offset *starts = cluster_offsets_of(c->arena, &d->topic, CLUSTER_OFFSET_START);
@@ -126,8 +191,18 @@ int dead_letters_open(struct cli *c, struct bytes group, struct dead_letters *ou
     return e == OK ? CLI_OK : cli_fail_err(c, e, cli_cstr(c->arena, name));
 }
 
+static int64_t sum_of_positions(const struct dead_letters *d)
+{
+    int64_t sum = 0;
+
+    for (int32_t i = 0; i < d->topic.partitions.len; i++) {
+        sum += d->partitions[i].at;
+    }
+    return sum;
+}
+
 static int read_all(struct cli *c, const struct dead_letters *d, struct consumer *reader,
-                    const struct dead_letter_visitor *v)
+                    const struct dead_letter_visitor *v, int64_t *records)
 {
     int exit = CLI_OK;
 
@@ -135,6 +210,8 @@ static int read_all(struct cli *c, const struct dead_letters *d, struct consumer
         struct consumed record;
         struct dead_letter letter;
         enum err e = topic_reader_next(reader, &record);
+
+        *records += e == OK;
         if (e == ERR_NOT_FOUND) {
             break;
         }
@@ -167,7 +244,10 @@ int dead_letters_read(struct cli *c, struct dead_letters *d, const struct dead_l
     if (e != OK) {
         return cli_fail_err(c, e, "dead letters");
     }
-    int exit = read_all(c, d, reader, v);
+    int64_t before = sum_of_positions(d), records = 0;
+    int exit = read_all(c, d, reader, v, &records);
+
+    d->missing = MAX(sum_of_positions(d) - before - records, 0);
     topic_reader_free(reader);
     return exit;
 }

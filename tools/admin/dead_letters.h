@@ -33,12 +33,21 @@ struct dead_letters {
     struct metadata_response_topic topic;
     /* By partition number. `at` is the first pending offset, and `to` the end of the log when it was opened. */
     struct consumer_partition *partitions;
+    int64_t missing; /* offsets without a record that dead_letters_read() has passed */
 };
 
 /* The name of the group's dead-letter topic; empty if it has none. */
 int dead_letters_topic(struct cli *c, struct bytes group, struct bytes *out);
 /* CLI_NOT_FOUND if the group has no dead-letter topic. */
 int dead_letters_open(struct cli *c, struct bytes group, struct dead_letters *out);
+
+enum dead_letters_policy { DEAD_LETTERS_KEPT, DEAD_LETTERS_COMPACTED, DEAD_LETTERS_POLICY_UNKNOWN };
+/* Reads cleanup.policy of a dead-letter topic. If it is compacted, this prints the consequence and the remedy after `prefix`. */
+enum dead_letters_policy dead_letters_check_policy(struct cli *c, struct bytes topic,
+                                                   const char *prefix);
+/* The max.message.bytes with which a dead-letter topic takes a copy of any record of `queue`. That topic need not exist yet.
+ * Null if its limit cannot be read. */
+struct bytes dead_letters_room_for(struct cli *c, struct bytes queue);
 
 /* Calls `visit` for each of the group's dead letters from `at` to `to`, and moves `at` past it. Other records are skipped.
  * `pause`, which may be NULL, is called between fetches. It stops after `count_max` dead letters (-1: no limit), at the first

@@ -235,6 +235,22 @@ static int print_counts(const struct redrive *r)
     return end;
 }
 
+/* True: dead letters were probably lost. Transaction markers leave such offsets too, so the topic's policy decides. */
+static bool tell_missing(const struct redrive *r)
+{
+    const struct dead_letters *d = &r->letters;
+    enum dead_letters_policy policy = dead_letters_check_policy(r->cli, d->topic.name, "warning: ");
+
+    if (d->missing > 0) {
+        (void)cli_fail(r->cli, CLI_OK,
+                       "%" PRId64
+                       " of the pending offsets of %.*s have no record; unless they "
+                       "were transaction markers, compaction has removed those dead letters",
+                       d->missing, BYTES_ARG(d->topic.name));
+    }
+    return d->missing > 0 && policy != DEAD_LETTERS_KEPT;
+}
+
 static int run(struct redrive *r, int64_t count_max)
 {
     /* Committing first shows that the position can be stored, before anything is copied. */
@@ -252,10 +268,11 @@ static int run(struct redrive *r, int64_t count_max)
         return exit;
     }
     int end = print_counts(r);
+    bool has_lost = !r->discards && tell_missing(r);
 
-    return env_linux_stop_asked()           ? CLI_INTERRUPTED
-           : exit != CLI_OK || left_out > 0 ? CLI_PARTLY
-                                            : end;
+    return env_linux_stop_asked()                       ? CLI_INTERRUPTED
+           : exit != CLI_OK || left_out > 0 || has_lost ? CLI_PARTLY
+                                                        : end;
 }
 
 static int find_topics(struct redrive *r)

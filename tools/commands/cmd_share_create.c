@@ -9,6 +9,7 @@
 #include "schema/create_topics.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/configs.h"
+#include "tools/admin/dead_letters.h"
 #include "tools/admin/share_group.h"
 
 #define ATTEMPTS_LIMIT BYTES("share.delivery.count.limit")
@@ -262,11 +263,16 @@ static int ensure_queue_topic(struct create *k)
 
 static int ensure_dead_letter_topic(struct create *k)
 {
+    struct bytes room = dead_letters_room_for(k->cli, k->cli->arguments[1]);
     struct create_topics_request_config configs[] = {
         {.name = SHARE_DLQ_ENABLE, .value = BYTES("true")},
-        {.name = BYTES("retention.ms"), .value = BYTES("-1")}};
+        {.name = BYTES("retention.ms"), .value = BYTES("-1")},
+        {.name = BYTES("cleanup.policy"), .value = BYTES("delete")},
+        {.name = BYTES("max.message.bytes"), .value = room}};
     struct create_topics_request_topic topic = {
-        .name = k->dead_letters, .num_partitions = 1, .configs = {configs, COUNT_OF(configs)}};
+        .name = k->dead_letters,
+        .num_partitions = 1,
+        .configs = {configs, (int32_t)COUNT_OF(configs) - (room.at == NULL)}};
     struct configs_target target = {CONFIGS_TOPIC, k->dead_letters, CLIENT_ANY_BROKER};
     struct describe_configs_response_config enabled;
     bool created = false;
@@ -283,6 +289,15 @@ static int ensure_dead_letter_topic(struct create *k)
             "%.*s exists, but does not take dead letters\n"
             "  allow that with: weir topic alter %.*s -c errors.deadletterqueue.group.enable=true",
             BYTES_ARG(topic.name), BYTES_ARG(topic.name));
+    }
+    if (!created && dead_letters_check_policy(k->cli, topic.name, "") == DEAD_LETTERS_COMPACTED) {
+        return CLI_REFUSED;
+    }
+    if (created && room.at == NULL) {
+        (void)cli_fail(k->cli, CLI_OK,
+                       "warning: cannot read max.message.bytes of %.*s; set it 64 KiB higher on "
+                       "%.*s, or the largest jobs may get dead letters without a copy",
+                       BYTES_ARG(k->cli->arguments[1]), BYTES_ARG(topic.name));
     }
     add_row(k, "dead-letter topic", topic.name, created ? "created" : "exists");
     return CLI_OK;
