@@ -26,7 +26,9 @@ const struct queue_stop_info *queue_stop_info(enum queue_stop stop)
              "see the node's log, and repair the disk or raise the limit on open files"},
         [QUEUE_STOP_NOT_AUTHORIZED] =
             {"not_authorized", "dead letters or expiry lack an access right",
-             "'weir share status' names the user and the right; grant it with 'weir acl add'"},
+             "'weir share status' names the user and the right; grant it with 'weir acl add'. If "
+             "the group should no longer read the topic, drop its unfinished jobs there with 'weir "
+             "group delete GROUP --topic TOPIC'"},
         [QUEUE_STOP_DEAD_LETTER_TOPIC] =
             {"dead_letter_topic", "a dead-letter topic is missing or refuses records",
              "'weir share status' names the topic and the cause; 'weir share create GROUP TOPIC' "

@@ -258,6 +258,11 @@ bool registration_stands(const struct core *c)
     return registration_is_known(c) && !image_broker_find(c->image, c->node->broker_id)->fenced;
 }
 
+bool registration_is_awaited(const struct core *c)
+{
+    return c->peers != NULL && c->image != NULL && !registration_is_known(c);
+}
+
 static int64_t controller_epoch(const struct image *image)
 {
     const struct image_broker *b = image_broker_find(image, image_controller_id(image));

@@ -30,5 +30,8 @@ void registration_renew_replica(struct metadata *m, const struct image_topic *to
 bool registration_is_known(const struct core *c);
 /* ... and may clients be sent to it? */
 bool registration_stands(const struct core *c);
+/* Any core: true until a node of a cluster has the metadata up to its own registration. It may lack what was changed while it was
+ * down. False on a single node. */
+bool registration_is_awaited(const struct core *c);
 void registration_image_changed(struct core *c, const struct image *old);
 void registration_free(struct core *c);

@@ -5,10 +5,11 @@
 #include "schema/sasl_authenticate.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/controller/registration.h"
 #include "broker/security/sasl_session.h"
 
 void handle_sasl_authenticate(struct request *rq, const struct sasl_authenticate_request *in,
                               struct sasl_authenticate_response *out)
 {
-    sasl_session_authenticate(rq, in, out);
+    sasl_session_authenticate(rq, in, out, registration_is_awaited(rq->core));
 }

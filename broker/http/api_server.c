@@ -8,6 +8,7 @@
 #include "broker/http/api_server.h"
 
 #include "base/base64.h"
+#include "broker/controller/registration.h"
 #include "broker/core/node.h"
 #include "broker/http/http_login.h"
 #include "broker/http/http_origin.h"
@@ -31,6 +32,7 @@ struct api_visit {
     struct api_job *job;
     uint64_t began_us, stamp;
     bool by_password;
+    bool may_lack_user; /* when the login began, the node had not caught up with the metadata */
     struct login_attempt attempt;
     struct timer delay;
 };
@@ -232,8 +234,15 @@ static void serve_identified(struct api_visit *v)
 
 static void refuse_login(struct timer *t)
 {
-    api_respond_error(CONTAINER_OF(t, struct api_visit, delay)->rq, HTTP_UNAUTHORIZED,
-                      "the login failed: invalid credentials");
+    const struct api_visit *v = CONTAINER_OF(t, struct api_visit, delay);
+
+    if (v->may_lack_user) {
+        api_respond_error(v->rq, HTTP_UNAVAILABLE,
+                          "this node has not joined its cluster yet, so it cannot check the login; "
+                          "try another broker");
+    } else {
+        api_respond_error(v->rq, HTTP_UNAUTHORIZED, "the login failed: invalid credentials");
+    }
 }
 
 /* True: the request has its response. */
@@ -318,6 +327,8 @@ static void start_login(struct api_visit *v, const struct sasl_credentials *give
         return;
     }
     v->stamp = v->by_password ? http_login_stamp(v->rq->core, given->username) : 0;
+    v->may_lack_user =
+        v->by_password && v->methods.stored_password && registration_is_awaited(v->rq->core);
     http_login_prepare(v->rq->core, v->job, given, v->is_local);
     api_job_start(v->job);
 }

@@ -142,6 +142,7 @@ struct login_methods http_login_methods(const struct node *n, bool is_local)
 
     for (int i = 0; (o = offer_at(n, i, is_local)) != NULL; i++) {
         m.password = m.password || takes_password(o);
+        m.stored_password = m.stored_password || sasl_is_scram(o->scope.mechanism);
         m.token = m.token || takes_token(o, is_local);
     }
     for (int i = 0; i < n->endpoints.count; i++) {

@@ -16,6 +16,7 @@ enum { HTTP_CREDENTIALS_BYTES_MAX = 32 << 10 };
 struct login_methods {
     bool is_required; /* also if no method below is available, as with Kerberos alone */
     bool password, token;
+    bool stored_password; /* SCRAM, whose users are metadata */
 };
 
 struct login_methods http_login_methods(const struct node *n, bool is_local);

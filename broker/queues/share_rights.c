@@ -309,7 +309,10 @@ void share_rights_explain(struct share_partition *sp, enum share_denial denial, 
                  BYTES_ARG(caller_principal(&m.who)),
                  m.who.peer.host[0] == 0 ? "no address" : m.who.peer.host, BYTES_ARG(m.operation),
                  BYTES_ARG(m.topic),
-                 is_consumer ? "start a worker that has it" : "become the owner: " HOW_TO_OWN);
+                 is_consumer
+                     ? "start a worker that has it. If the group should no longer read the topic, "
+                       "drop its unfinished jobs there with 'weir group delete GROUP --topic TOPIC'"
+                     : "become the owner: " HOW_TO_OWN);
     }
 }
 

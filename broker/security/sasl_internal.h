@@ -56,6 +56,7 @@ struct sasl_session {
     bool is_repeated;   /* this is a re-authentication */
     bool changes_mechanism;
     bool failure_reported;
+    bool began_behind; /* at the first token, when SCRAM looks up the credential */
 
     /* The mechanism sets these. */
     struct bytes user;  /* without "User:"; until the login succeeds, only what the client claims */

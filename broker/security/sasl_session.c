@@ -166,6 +166,11 @@ void sasl_session_reject(struct sasl_session *s, struct bytes message, const cha
     if (login != NULL) {
         login_fail(login);
     }
+    if (s->began_behind && sasl_is_scram(s->offer->scope.mechanism)) {
+        request_close(s->rq,
+                      "the login failed, but this node may not have the current credentials yet; "
+                      "the client should try another broker");
+    }
     step_end(s, true);
 }
 
@@ -422,7 +427,7 @@ void sasl_session_handshake(struct request *rq, const struct sasl_handshake_requ
 }
 
 void sasl_session_authenticate(struct request *rq, const struct sasl_authenticate_request *in,
-                               struct sasl_authenticate_response *out)
+                               struct sasl_authenticate_response *out, bool is_behind)
 {
     if (listener_of(rq) == NULL || rq->login->state != LOGIN_UNDER_WAY) {
         out->error_code = KAFKA_ILLEGAL_SASL_STATE;
@@ -437,6 +442,9 @@ void sasl_session_authenticate(struct request *rq, const struct sasl_authenticat
     s->rq = rq;
     s->out = out;
     s->token = in->auth_bytes;
+    if (s->round == 0) {
+        s->began_behind = is_behind;
+    }
     request_hold(rq);
     list_add_last(waiting_list(s), &s->waiting_link);
     if (s->changes_mechanism) {

@@ -12,6 +12,7 @@ from cli import OK, REFUSED, command, rows, until, weir
 from cluster_test import Cluster
 from health_test import finding, findings
 from node import WAIT_S, Node, Tests
+from sasl import SaslNode, entry, jaas
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SOURCES = [*ROOT.glob("tools/admin/health*.c"), ROOT / "protocol/queue_stop.c"]
@@ -176,6 +177,25 @@ def a_missing_right_is_granted():
         until(lambda: weir(node.at, "consume", "dlq.denied", "-e")[0].split() == ["poison"], "the dead letter")
 
 
+def a_group_whose_consumer_lost_its_right_is_detached():
+    ann = {"sasl.mechanism": "PLAIN", "sasl.jaas.config": entry("PLAIN", 'username="ann" password="secret"')}
+    create = "share", "create", "revoked", "revoked", "--ttl", "1h"
+    with SaslNode("PLAIN", jaas("PLAIN", 'user_ann="secret"'), AUTHORIZER, "allow.everyone.if.no.acl.found=true",
+                  "super.users=User:ANONYMOUS", "share.coordinator.state.topic.num.partitions=1") as node:
+        for _ in range(2):
+            done = node.weir(ann, *create)
+            assert done.returncode == OK and "owner" not in done.stderr, done
+        assert "you are now the owner of revoked (before: User:ann)" in weir(node.at, *create)[1]
+        assert "owner" not in weir(node.at, *create)[1]
+        weir(node.at, "produce", "revoked", "job")
+        weir(node.at, "acl", "add", "ANONYMOUS", "--operation", "Read", "--topic", "revoked")
+        reported, detach = finding(node.at, "queue", "not_authorized"), "group delete GROUP --topic TOPIC"
+        advice = rows(node.at, "share", "status", "revoked")[0]["advice"]
+        assert "consumer User:ann" in advice and f"'weir {detach}'" in advice, advice
+        follow(node.at, detach, "--yes", reported=reported, GROUP="revoked", TOPIC="revoked")
+        wait_until_healthy(node.at)
+
+
 # ---- three nodes ----
 
 def a_drain_is_advised_only_if_it_can_move_every_replica(cluster):
@@ -234,6 +254,7 @@ def main():
         tests.test(a_missing_dead_letter_topic_is_created, node)
         tests.test(the_waiting_limit_is_raised, node)
     tests.test(a_missing_right_is_granted)
+    tests.test(a_group_whose_consumer_lost_its_right_is_detached)
     with Cluster() as cluster:
         tests.test(a_drain_is_advised_only_if_it_can_move_every_replica, cluster)
         tests.test(a_lost_majority_is_recovered, cluster)

@@ -130,6 +130,14 @@ def a_refused_record_is_named_and_stays_pending(at):
     assert counts == (1, 0, 1) and "no longer pending: keeping it needs Write" in errors, errors
 
 
+def the_list_says_that_a_shared_topic_counts_for_both_groups(at):
+    weir(at, "share", "create", "host", "host")
+    weir(at, "share", "create", "guest", "guest", "--dlq", "dlq.host")
+    write_dead_letters(at, "host", ("host", 0, "job"))
+    assert "each other's dead letters" in weir(at, "dlq", "list", "host", "guest", "-o", "table")[1]
+    assert weir(at, "dlq", "list", "host", "-o", "table")[1] == weir(at, "dlq", "list", "guest", "-o", "json")[1] == ""
+
+
 def a_second_redrive_repeats_nothing_after_one_partition_failed(at):
     weir(at, "share", "create", "deep", "deep", "-p", "2")
     weir(at, "topic", "alter", "deep", "-c", "weir.queue.depth.max=1")
@@ -137,6 +145,10 @@ def a_second_redrive_repeats_nothing_after_one_partition_failed(at):
     write_dead_letters(at, "deep", *(("deep", n % 2, f"job{n}") for n in range(6)))
     counts, errors = redrive(at, "deep", "--timeout", "3", expect=PARTLY)
     assert counts == (3, 0, 0) and "NOT_ENOUGH_REPLICAS" in errors and pending(at, "deep") == 3, (counts, errors)
+    refused = subprocess.run(command(at, "produce", "deep", "more", "-p", "1", "--timeout", "1"),
+                             capture_output=True, text=True, timeout=WAIT_S, check=False)
+    for text in errors, refused.stderr:
+        assert "Share group deep has reached weir.queue.depth.max" in text, text
     weir(at, "topic", "alter", "deep", "--unset", "weir.queue.depth.max")
     assert redrive(at, "deep")[0] == (3, 0, 0)
     assert sorted(values(at, "deep")) == ["blocker", *(f"job{n}" for n in range(6))]
@@ -261,6 +273,7 @@ tests = Tests()
 with Node(f"authorizer.class.name={AUTHORIZER}", "allow.everyone.if.no.acl.found=true", "group.initial.rebalance.delay.ms=0") as node:
     for test in (redrive_writes_only_to_the_topics_of_the_group, what_a_topic_accepted_can_be_redriven,
                  a_refused_record_is_named_and_stays_pending, a_second_redrive_repeats_nothing_after_one_partition_failed,
+                 the_list_says_that_a_shared_topic_counts_for_both_groups,
                  attempts_can_be_one_or_unlimited, delete_removes_everything_of_a_queue, a_new_queue_says_what_it_inherits,
                  delete_keeps_the_topics_that_others_may_use):  # the last one gives up the rights on the cluster
         tests.test(test, node.at)

@@ -9,13 +9,16 @@ import signal
 import sys
 
 import certificates
+from ask import Refused
 from certificates import broker_settings
-from node import Tests
-from sasl import SHA_256, entry
+from http_api import Api, basic
+from node import Tests, free_port
+from sasl import SHA_256, SaslClient, entry
 from tls_cluster_test import cluster_of, is_turned_away, protocols, voters
 from tls_node import AUTHORIZER, until
 
 CATCHES_UP = "receiving metadata on a connection to a node that cannot be verified yet"
+FAILURE_BURST = 20
 SMALL = {"offsets.topic.num.partitions": 1, "weir.audit.enable": "false"}
 
 
@@ -113,6 +116,49 @@ def the_password_changed_while_a_node_was_down():
         cluster.check_replication(cluster.members)
 
 
+def login_at(member, user, password, extensions=""):
+    try:
+        with SaslClient(member.at("CLIENT")) as client:
+            client.scram(user, password, extensions=extensions)
+    except Refused:
+        return "refused"
+    except ConnectionError:
+        return "closed"
+    return "accepted"
+
+
+def a_node_that_is_behind_does_not_refuse_users():
+    """The user is created while the node is down. It returns with its old disk, and then with an empty one."""
+    with cluster_of(3) as cluster:
+        first, second, third = cluster.members
+        with_scram(cluster)
+        cluster.set({**voters(cluster.members), **jaas("node", "node"), "weir.sasl.failures.per.minute": 1})
+        port = free_port()
+        third.settings["weir.http.listener"] = f"127.0.0.1:{port}"
+        cluster.start()
+        for starts, user in enumerate(("ann", "bob"), 2):
+            if user == "ann":
+                third.stop()
+            else:
+                replace_disk(third)
+            cluster.weir(first, "user", "create", user, stdin="secret\n")
+            for member in first, second:
+                member.process.send_signal(signal.SIGSTOP)
+            third.start()
+            until(lambda n=starts: third.logged().count("ready in") == n, "the node listens")
+            assert login_at(third, user, "secret") == login_at(third, "token", "hmac", ",tokenauth=true") == "closed"
+            assert Api(port, basic(user, "secret")).raw("GET", "/api/v1/session")[0] == 503
+            if user == "bob":
+                assert all(login_at(third, "eve", "guess") == "closed" for _ in range(FAILURE_BURST))
+                assert Api(port, basic("eve", "guess")).raw("GET", "/api/v1/session")[0] == 429
+            for member in first, second:
+                member.process.send_signal(signal.SIGCONT)
+            until(lambda n=starts: third.serving() == n, "the node rejoins")
+            until(lambda u=user: login_at(third, u, "secret") == "accepted", "the login")
+            until(lambda u=user: login_at(third, u, "wrong") == "refused", "the refusal")
+            assert Api(port, basic(user, "wrong")).raw("GET", "/api/v1/session")[0] == 401
+
+
 def dedicated_controllers_with_one_user_each():
     with cluster_of(4) as cluster:
         controllers, broker = cluster.members[:3], cluster.members[3]
@@ -160,7 +206,8 @@ def a_node_that_lost_its_right_stays_out():
 
 tests = Tests()
 for case in (cluster_action_by_acl_with_mutual_tls, an_empty_node_does_not_take_missing_acls_for_permission,
-             the_password_changed_while_a_node_was_down, dedicated_controllers_with_one_user_each, a_node_that_lost_its_right_stays_out):
+             the_password_changed_while_a_node_was_down, a_node_that_is_behind_does_not_refuse_users,
+             dedicated_controllers_with_one_user_each, a_node_that_lost_its_right_stays_out):
     if not certificates.available():
         tests.skip(case.__name__, "openssl is not installed")
     elif len(sys.argv) == 1 or sys.argv[1] in case.__name__:

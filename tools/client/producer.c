@@ -42,9 +42,10 @@ struct producer {
     struct uuid topic_id;
     struct part *parts;
     int32_t part_count;
-    int32_t sticky;         /* for records without a key */
-    size_t pending_bytes;   /* about */
-    enum kafka_error again; /* why something had to wait last */
+    int32_t sticky;             /* for records without a key */
+    size_t pending_bytes;       /* about */
+    enum kafka_error again;     /* why something had to wait last */
+    struct bytes again_message; /* the broker's text for that; in the arena */
     int64_t producer_id;
     int16_t producer_epoch;
     struct compression *compression;
@@ -161,6 +162,7 @@ static bool take_answer(struct producer *p, struct part *t,
     }
     if (kafka_error_info(rs->error_code)->retriable) {
         p->again = rs->error_code;
+        p->again_message = arena_copy(&p->arena, rs->error_message);
         return true;
     }
     /* What is wrong with a record says more than how many are refused. */
@@ -290,6 +292,7 @@ static enum err send_round(struct producer *p, bool *again)
 
     arena_reset(&p->arena);
     p->again = KAFKA_REQUEST_TIMED_OUT;
+    p->again_message = BYTES_NULL;
     for (int32_t i = 0; i < p->part_count; i++) {
         p->parts[i].asked = 0;
     }
@@ -300,6 +303,7 @@ static enum err send_round(struct producer *p, bool *again)
         }
         if (t->leader < 0) {
             p->again = KAFKA_LEADER_NOT_AVAILABLE;
+            p->again_message = BYTES_NULL;
             *again = true;
             continue;
         }
@@ -343,7 +347,7 @@ enum err producer_flush(struct producer *p)
             retry = (struct client_retry){0};
         }
         if (again && !client_retry(p->client, &retry)) {
-            fail_pending(p, e == OK ? BYTES_NULL : bytes_of(err_reason()));
+            fail_pending(p, e == OK ? p->again_message : bytes_of(err_reason()));
             return e == OK ? fail(ERR_CLOSED, "not acknowledged before the timeout") : e;
         }
         if (again) {

@@ -39,7 +39,7 @@ struct producer_outcome {
     int64_t sent, failed;
     enum kafka_error error; /* of the first that failed */
     int32_t partition;      /* and its partition */
-    char message[256];      /* and what was said of it; "" */
+    char message[512];      /* and what was said of it; "" */
 };
 
 struct producer;

@@ -16,7 +16,9 @@ enum { TABLE_ROWS = 100, TABLE_TEXT_BYTES = 60, RECORD_BYTES_MAX = 1 << 30 };
 
 /* ---- list ---- */
 
-static int add_group(struct cli *c, struct cli_table *t, struct bytes group)
+/* Sets *may_share if the topic has records and is not named after the group. Counting only the group's own dead letters would
+ * take reading them all, and Read on the topic. */
+static int add_group(struct cli *c, struct cli_table *t, struct bytes group, bool *may_share)
 {
     struct dead_letters d;
     int64_t pending = 0, records = 0;
@@ -28,6 +30,10 @@ static int add_group(struct cli *c, struct cli_table *t, struct bytes group)
     for (int32_t i = 0; i < d.topic.partitions.len; i++) {
         pending += d.partitions[i].end - d.partitions[i].at;
         records += d.partitions[i].end - d.partitions[i].start;
+    }
+    if (records > 0 &&
+        !bytes_equal(d.topic.name, arena_format(c->arena, "dlq.%.*s", BYTES_ARG(group)))) {
+        *may_share = true;
     }
     cli_cell(t, group);
     cli_cell(t, d.topic.name);
@@ -43,6 +49,7 @@ int command_dlq_list(struct cli *c)
                                                 {"PENDING", "pending", CLI_NUMBER},
                                                 {"RECORDS", "records", CLI_NUMBER}};
     struct group_view v;
+    bool may_share = false;
     int exit = share_group_connect(c), done = 0;
 
     exit = exit == CLI_OK ? group_view_load(c, 0, &v) : exit;
@@ -58,12 +65,19 @@ int command_dlq_list(struct cli *c)
             continue;
         }
         int result = dead_letters_topic(c, group, &topic);
-        result = result == CLI_OK && topic.len > 0 ? add_group(c, t, group) : result;
+        result = result == CLI_OK && topic.len > 0 ? add_group(c, t, group, &may_share) : result;
         done += result == CLI_OK && topic.len > 0;
         failed += result != CLI_OK;
         exit = result != CLI_OK ? result : exit;
     }
-    return cli_table_end_partly(t, done, failed, exit);
+    exit = cli_table_end_partly(t, done, failed, exit);
+    if (may_share && c->format == CLI_TABLE) {
+        (void)cli_fail(
+            c, CLI_OK,
+            "if groups share a topic, PENDING and RECORDS include each other's dead letters\n"
+            "  see a group's own with: weir dlq show GROUP");
+    }
+    return exit;
 }
 
 /* ---- show ---- */

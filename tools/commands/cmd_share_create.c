@@ -24,6 +24,7 @@ struct create {
     struct bytes dead_letters; /* the topic; empty: none */
     bool from_end;
     bool is_new;                  /* the group has no topic yet */
+    struct bytes owner;           /* before the command; null: none is known */
     int64_t partitions, replicas; /* -1: the broker's default */
     struct incremental_alter_configs_request_configs settings;
     struct cli_table *table;
@@ -303,6 +304,53 @@ static int ensure_dead_letter_topic(struct create *k)
     return CLI_OK;
 }
 
+/* ---- the owner ---- */
+
+static struct bytes owner_in(const struct describe_share_group_offsets_response_topics *topics)
+{
+    for (int32_t i = 0; i < topics->len; i++) {
+        for (int32_t p = 0; p < topics->at[i].partitions.len; p++) {
+            if (topics->at[i].partitions.at[p].weir_owner.len > 0) {
+                return topics->at[i].partitions.at[p].weir_owner;
+            }
+        }
+    }
+    return BYTES_NULL;
+}
+
+/* Null if only the broker knows it, as with certificates and tokens. */
+static struct bytes own_principal(struct cli *c)
+{
+    const struct sasl_credentials *sasl = c->security.sasl;
+
+    if (sasl == NULL) {
+        return c->security.tls == NULL ? BYTES("User:ANONYMOUS") : BYTES_NULL;
+    }
+    return sasl->username.len == 0 || sasl->delegation_token
+               ? BYTES_NULL
+               : arena_format(c->arena, "User:%.*s", BYTES_ARG(sasl->username));
+}
+
+/* After a change of an existing group's settings. Kafka and feature level 1 have no owners. */
+static void tell_new_owner(struct create *k)
+{
+    struct cli *c = k->cli;
+    struct describe_share_group_offsets_response_topics now;
+    bool is_news = k->owner.len > 0 ? !bytes_equal(k->owner, own_principal(c))
+                                    : share_group_describe(c, k->group.name, 0, &now) == OK &&
+                                          owner_in(&now).len > 0;
+
+    if (is_news) {
+        (void)cli_fail(c, CLI_OK,
+                       "warning: you are now the owner of %.*s (before: %.*s), so its dead letters "
+                       "and expiry use your rights\n"
+                       "  review its settings with: weir config get --group %.*s",
+                       BYTES_ARG(k->group.name),
+                       BYTES_ARG(k->owner.len > 0 ? k->owner : BYTES("none")),
+                       BYTES_ARG(cli_quoted(c->arena, k->group.name)));
+    }
+}
+
 /* ---- start offsets ---- */
 
 /* Plans a start for each partition that has none. */
@@ -319,7 +367,8 @@ static int plan_offsets(struct create *k, struct group_plan *plan)
     struct cluster_offset *at = cluster_offsets_of(
         c->arena, &topic, k->from_end ? CLUSTER_OFFSET_END : CLUSTER_OFFSET_START);
     enum err e = at == NULL ? fail(ERR_NOMEM, "out of memory")
-                            : share_group_describe(c, plan->group, -1, &known);
+                            : share_group_describe(c, plan->group, 0, &known);
+    k->owner = e == OK ? owner_in(&known) : BYTES_NULL;
     k->is_new = e == OK && known.len == 0;
     if (e == OK && share_group_has_topic(&known, topic.name)) {
         return CLI_OK;
@@ -371,6 +420,9 @@ static int ensure_group(struct create *k)
     }
     if (exit == CLI_OK && k->settings.len > 0) {
         exit = configs_alter(c, &k->group, k->settings);
+        if (exit == CLI_OK && !k->is_new) {
+            tell_new_owner(k);
+        }
     }
     if (exit == CLI_OK && plan.count > 0) {
         exit = share_plan_apply(c, &plan);
