@@ -124,7 +124,7 @@ static enum err peek_detail(const struct look *k, const struct lane_detail *d, i
             k->out->next_due_ms = MIN(k->out->next_due_ms, key.due_ms);
             break;
         }
-        TRY(skipped_add(k->state, (struct skipped){d->first, key, 1}));
+        TRY(skipped_add(k->state, (struct skipped){d->first, key, 1, NULL}));
     }
     return ERR_NOT_FOUND;
 }
@@ -146,7 +146,7 @@ static enum err peek_block(const struct look *k, const struct lane_block *b, int
     }
     if (timed == records && k->at->offset == s->first && end == s->end &&
         s->due_min > MAX(k->now_ms, k->at->due_ms)) {
-        TRY(skipped_add(k->state, (struct skipped){s->first, {s->due_min, 0}, timed}));
+        TRY(skipped_add(k->state, (struct skipped){s->first, {s->due_min, 0}, timed, NULL}));
         k->at->offset = end;
         return ERR_NOT_FOUND;
     }
@@ -330,6 +330,7 @@ void lanes_close(struct lanes_reader *r)
     }
     lane_index_leave(r->index, &r->listener);
     for (int i = 0; i < LANES_MAX; i++) {
+        skipped_clear(&r->lanes[i]);
         buf_deinit(&r->lanes[i].skipped);
     }
     mem_free(r);

@@ -6,11 +6,22 @@
 
 enum { LANES_DUE_RUN_MAX = 128, LANES_RUN_MAX = 512, LANES_SKEW_MS_MAX = 60 * 1000 };
 
+enum { PREVIEW_KEYS_MAX = 24 };
+
+/* The earliest skipped records of a block when the lane last looked into it. Some may have been yielded since. */
+struct preview {
+    int count;
+    bool has_more;
+    int64_t due_ms[PREVIEW_KEYS_MAX];
+    uint16_t at[PREVIEW_KEYS_MAX]; /* offset in the block */
+};
+
 /* The records of one block that a lane has skipped and not yet yielded. */
 struct skipped {
-    int64_t block;        /* its first offset */
-    struct lane_key next; /* none of them is before it */
-    int32_t count;        /* too high while next.due_ms is 0: the position divides the block */
+    int64_t block;           /* its first offset */
+    struct lane_key next;    /* none of them is before it */
+    int32_t count;           /* too high while next.due_ms is 0: the position divides the block */
+    struct preview *preview; /* owned; may be NULL */
 };
 
 struct lane_state {
@@ -96,6 +107,8 @@ enum err lanes_adopt(struct lanes_reader *r, const struct lanes_position *positi
 
 /* Blocks are added in ascending order. ERR_NOMEM. */
 enum err skipped_add(struct lane_state *l, struct skipped more);
+/* Removes all blocks and frees their previews. */
+void skipped_clear(struct lane_state *l);
 /* Derives r->lanes[lane] from the position and the summaries. ERR_NOMEM. */
 enum err skipped_build(struct lanes_reader *r, const struct lane_table *t, int lane);
 /* The next skipped records that are due. The errors of lanes_peek(). After ERR_NOT_FOUND a pass may be waiting for the clock. */

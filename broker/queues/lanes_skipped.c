@@ -1,12 +1,16 @@
 /* broker/queues/lanes_skipped.c: the delayed records that a lane has skipped, and the order in which they are yielded.
  *
  * BOUNDS   For each block with skipped records the lane knows a lower bound of their keys. It looks into a block only when that
- *          bound is due, so records that are due next week cost 32 bytes per block and no I/O.
+ *          bound is due, so records that are due next week cost 40 bytes per block and no I/O.
  * PASSES   Records are yielded by due time while the due ones lie in a few blocks. With more, that order would read a block of the
  *          index and a batch of the log for every record. The lane then makes a pass: it yields all that are due at that moment in
  *          offset order, which reads each block and batch once. The further a group falls behind, the less a record costs.
+ * PREVIEWS A group that keeps up finds only one due record in a block. So a look into a block also notes the next few records, in
+ *          about 250 bytes, and the block is not read again until the last of these is due.
  */
 #include "broker/queues/lanes_internal.h"
+
+#include "base/mem.h"
 
 enum { DUE_BLOCKS_MAX = 4 }; /* without a pass; half of the details that the index caches */
 
@@ -19,6 +23,20 @@ const struct lane_block *lanes_block_of(const struct lane_table *t, const struct
                : NULL;
 }
 
+static void preview_drop(struct skipped *s)
+{
+    mem_free(s->preview);
+    s->preview = NULL;
+}
+
+void skipped_clear(struct lane_state *l)
+{
+    for (size_t i = 0; i < skipped_count(l); i++) {
+        preview_drop(skipped_at(l, i));
+    }
+    buf_reset(&l->skipped);
+}
+
 enum err skipped_add(struct lane_state *l, struct skipped more)
 {
     struct skipped *last = skipped_count(l) == 0 ? NULL : skipped_at(l, skipped_count(l) - 1);
@@ -26,6 +44,7 @@ enum err skipped_add(struct lane_state *l, struct skipped more)
     if (last != NULL && last->block == more.block) {
         last->next = lane_key_less(more.next, last->next) ? more.next : last->next;
         last->count += more.count;
+        preview_drop(last);
     } else {
         TRY(buf_add(&l->skipped, (struct bytes){(const uint8_t *)&more, sizeof(more)}));
     }
@@ -35,6 +54,7 @@ enum err skipped_add(struct lane_state *l, struct skipped more)
 
 static void skipped_remove(struct lane_state *l, size_t i)
 {
+    preview_drop(skipped_at(l, i));
     l->skipped.len -= sizeof(struct skipped);
     memmove(skipped_at(l, i), skipped_at(l, i + 1), l->skipped.len - i * sizeof(struct skipped));
 }
@@ -62,7 +82,7 @@ enum err skipped_build(struct lanes_reader *r, const struct lane_table *t, int l
     const int64_t floor = lanes_floor(r);
     struct lane_state *l = &r->lanes[lane];
 
-    buf_reset(&l->skipped);
+    skipped_clear(l);
     l->next_due_ms = INT64_MAX;
     for (size_t i = lane_table_find(t, floor); i < lane_table_count(t); i++) {
         const struct lane_summary *s = &lane_table_at(t, i)->summary;
@@ -74,7 +94,8 @@ enum err skipped_build(struct lanes_reader *r, const struct lane_table *t, int l
             !lane_key_less((struct lane_key){s->due_max, s->end - 1}, lane_point(at))) {
             bool whole = s->first >= floor && s->end <= at->offset && s->due_min > at->due_ms &&
                          (s->first >= at->pass_offset || s->due_min >= at->pass_ms);
-            const struct skipped all = {s->first, {whole ? s->due_min : 0, 0}, s->timed[lane]};
+            const struct skipped all = {
+                s->first, {whole ? s->due_min : 0, 0}, s->timed[lane], NULL};
 
             TRY(skipped_add(l, all));
             r->has_uncounted = r->has_uncounted || !whole;
@@ -91,6 +112,57 @@ static bool is_skipped(const struct look *k, const struct lane_detail *d, int64_
     int64_t offset = lane_ordered(d, place);
 
     return offset >= floor && offset < k->at->offset && lane_owes(k->at, lane_key_at(d, offset));
+}
+
+/* Of the places from `first` to `end`. Without memory there is no preview, and the block is read when it is needed. */
+static void preview_make(const struct look *k, const struct lane_detail *d, struct skipped *s,
+                         uint32_t first, uint32_t end)
+{
+    const int64_t floor = lanes_floor(k->reader);
+    struct preview *p = s->preview != NULL ? s->preview : mem_alloc(sizeof(*p));
+
+    s->preview = p;
+    if (p == NULL) {
+        return;
+    }
+    p->count = 0;
+    for (uint32_t i = first; i < end && p->count < PREVIEW_KEYS_MAX; i++) {
+        if (is_skipped(k, d, floor, i)) {
+            p->due_ms[p->count] = lane_key_at(d, lane_ordered(d, i)).due_ms;
+            p->at[p->count++] = d->order[i];
+        }
+    }
+    p->has_more = s->count > p->count;
+}
+
+static struct lane_key preview_key(const struct skipped *s, int i)
+{
+    return (struct lane_key){s->preview->due_ms[i], s->block + s->preview->at[i]};
+}
+
+/* True: the block is on disk, and the preview has all of its skipped records that are due before `end_ms`. */
+static bool preview_suffices(const struct look *k, const struct lane_block *b,
+                             const struct skipped *s, int64_t end_ms)
+{
+    const struct preview *p = s->preview;
+
+    if (b == NULL || b->detail != NULL || p == NULL || s->block < lanes_floor(k->reader)) {
+        return false;
+    }
+    return !p->has_more ||
+           (p->due_ms[p->count - 1] >= end_ms && lane_owes(k->at, preview_key(s, p->count - 1)));
+}
+
+/* Makes `s` exact, from a preview that suffices. */
+static void look_into_preview(const struct look *k, struct skipped *s)
+{
+    for (int i = 0; i < s->preview->count; i++) {
+        if (lane_owes(k->at, preview_key(s, i))) {
+            s->next = preview_key(s, i);
+            return;
+        }
+    }
+    s->count = 0;
 }
 
 /* Makes `s` exact, and returns the place of its first record in the block's order. */
@@ -111,6 +183,7 @@ static uint32_t look_into(const struct look *k, const struct lane_detail *d, str
     }
     if (s->count > 0) {
         s->next = lane_key_at(d, lane_ordered(d, first));
+        preview_make(k, d, s, first, end);
     }
     return first;
 }
@@ -158,6 +231,15 @@ static void due_run(const struct look *k, const struct lane_detail *d, uint32_t 
     }
 }
 
+/* The block's next record alone. */
+static void due_record(const struct look *k, const struct skipped *s)
+{
+    *k->out = (struct lanes_run){
+        .offset = s->next.offset, .count = 1, .priority = k->lane, .became_due = true};
+    k->reader->run_block = s->block;
+    k->reader->run_due_ms[0] = s->next.due_ms;
+}
+
 static bool needs_pass(const struct look *k)
 {
     int due_blocks = 0;
@@ -197,6 +279,16 @@ static enum err peek_earliest(const struct look *k)
             break;
         }
         const struct lane_block *b = lanes_block_of(k->table, s);
+        if (preview_suffices(k, b, s, k->now_ms + 1)) {
+            look_into_preview(k, s);
+            if (s->count == 0) {
+                skipped_remove(l, i);
+            } else if (s->next.due_ms <= k->now_ms && !lane_key_less(rival, s->next)) {
+                due_record(k, s);
+                return OK;
+            }
+            continue;
+        }
         const struct lane_detail *d = b == NULL ? NULL : lane_index_detail(k->reader->index, b);
         if (b != NULL && d == NULL) {
             return ERR_AGAIN;
@@ -221,6 +313,21 @@ static bool is_in_pass(const struct look *k, const struct lane_detail *d, int64_
     return key.due_ms < k->at->pass_ms && lane_at(d, offset) == k->lane && lane_owes(k->at, key);
 }
 
+/* Moves the pass to `first`. False: the run is empty. */
+static bool pass_yield(const struct look *k, int64_t block, int64_t first, int64_t count)
+{
+    k->at->pass_offset = MAX(k->at->pass_offset, first);
+    if (count > 0) {
+        *k->out = (struct lanes_run){.offset = first,
+                                     .count = count,
+                                     .priority = k->lane,
+                                     .became_due = true,
+                                     .ascends = true};
+        k->reader->run_block = block;
+    }
+    return count > 0;
+}
+
 /* False: the pass has nothing more in this block, and has moved past it. */
 static bool pass_run(const struct look *k, const struct lane_detail *d)
 {
@@ -233,16 +340,47 @@ static bool pass_run(const struct look *k, const struct lane_detail *d)
     while (first + count < end && count < LANES_RUN_MAX && is_in_pass(k, d, first + count)) {
         count++;
     }
-    k->at->pass_offset = MAX(k->at->pass_offset, MIN(first, end));
-    if (count > 0) {
-        *k->out = (struct lanes_run){.offset = first,
-                                     .count = count,
-                                     .priority = k->lane,
-                                     .became_due = true,
-                                     .ascends = true};
-        k->reader->run_block = d->first;
+    return pass_yield(k, d->first, MIN(first, end), count);
+}
+
+/* The same for one record, from a preview that suffices. */
+static bool pass_record(const struct look *k, const struct lane_block *b, const struct skipped *s)
+{
+    int64_t end = MIN(b->summary.end, k->at->offset), first = end;
+
+    for (int i = 0; i < s->preview->count && s->preview->due_ms[i] < k->at->pass_ms; i++) {
+        struct lane_key key = preview_key(s, i);
+
+        first = lane_owes(k->at, key) ? MIN(first, key.offset) : first;
     }
-    return count > 0;
+    return pass_yield(k, s->block, first, first < end ? 1 : 0);
+}
+
+/* ERR_NOT_FOUND: the pass has moved past the block, and `s` is exact. */
+static enum err pass_block(const struct look *k, struct skipped *s)
+{
+    const struct lane_block *b = lanes_block_of(k->table, s);
+
+    if (b == NULL) {
+        s->count = 0;
+        return ERR_NOT_FOUND;
+    }
+    if (preview_suffices(k, b, s, k->at->pass_ms)) {
+        if (pass_record(k, b, s)) {
+            return OK;
+        }
+        look_into_preview(k, s);
+        return ERR_NOT_FOUND;
+    }
+    const struct lane_detail *d = lane_index_detail(k->reader->index, b);
+    if (d == NULL) {
+        return ERR_AGAIN;
+    }
+    if (pass_run(k, d)) {
+        return OK;
+    }
+    (void)look_into(k, d, s);
+    return ERR_NOT_FOUND;
 }
 
 /* ERR_NOT_FOUND: the pass has ended. */
@@ -262,18 +400,11 @@ static enum err peek_pass(const struct look *k)
             i++;
             continue;
         }
-        const struct lane_block *b = lanes_block_of(k->table, s);
-        const struct lane_detail *d = b == NULL ? NULL : lane_index_detail(k->reader->index, b);
-        if (b != NULL && d == NULL) {
-            return ERR_AGAIN;
+        enum err e = pass_block(k, s);
+        if (e != ERR_NOT_FOUND) {
+            return e;
         }
-        if (d != NULL && pass_run(k, d)) {
-            return OK;
-        }
-        if (d != NULL) {
-            (void)look_into(k, d, s);
-        }
-        if (d == NULL || s->count == 0) {
+        if (s->count == 0) {
             skipped_remove(l, i);
         } else {
             i++;

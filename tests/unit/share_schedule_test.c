@@ -238,6 +238,35 @@ TEST(share_scattered_due_times_fill_the_fetches)
     }
 }
 
+/* The index has more blocks than it caches. With pauses the due jobs lie in many of them, and come in passes. */
+TEST(share_jobs_that_are_taken_on_time_do_not_each_read_the_index)
+{
+    enum { READS_MAX = 60 };
+
+    for (int pause_ms = 0; pause_ms <= 2000; pause_ms += 2000) {
+        struct queue *q = queue_start(arena, 1, false, NULL);
+        struct sim_disk *disk = sim_node_disk(q->t.at[0].machine);
+        int taken = 0;
+
+        for (int i = 0; i < JOBS_MAX; i++) {
+            add(q, NO_KEY, i % 100 == 0 ? 10000 + below(q, 60000) : 100000);
+        }
+        send_jobs(q);
+        sim_disk_fault_add(disk, &(struct sim_disk_fault){.op = SIM_DISK_READ,
+                                                          .path_part = ".lanes",
+                                                          .nth = READS_MAX + 1,
+                                                          .for_ever = true,
+                                                          .err = ERR_IO});
+        for (int64_t end_ms = q->jobs[1].due_ms - 25000; stage_now_ms(&q->t) < end_ms;) {
+            stage_run_ms(&q->t, pause_ms);
+            taken += pause_ms == 0 ? work(q, 500, SHARE_ACK_ACCEPT) : drain(q);
+        }
+        CHECK_EQ(taken, JOBS_MAX / 100);
+        CHECK_EQ(sim_disk_fault_count(disk), 0);
+        finish(q, 30000);
+    }
+}
+
 TEST(share_key_order_lets_other_keys_pass_any_number_of_scheduled_jobs)
 {
     enum { KEYS = 12000 };
