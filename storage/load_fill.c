@@ -4,6 +4,7 @@
  *           are sent this copy, never the file, whose pages the kernel may drop and read again.
  * PIECES    A piece is verified right after it was read, while it is in the processor's cache. Pieces also bound the kernel's
  *           read-ahead, which grows with the size of a read.
+ * JUMPS     A jump reads small pieces, and only the headers of larger batches between the index's sample and the wanted batch.
  * DIRECT    A journal write waits for all reads that the disk has already been given. A direct read gives it one piece and no
  *           read-ahead, and needs no fresh pages of the page cache. It goes through a staging buffer, because chunks are not aligned.
  */
@@ -13,7 +14,8 @@
 
 enum {
     BLOCK_BYTES = 4096,
-    PIECES_MAX = 4096, /* read from a sample to the batch */
+    PIECES_MAX = 4096,    /* read from a sample to the batch */
+    JUMP_PIECES_MAX = 48, /* after so many, a jump reads pieces of the usual size */
 };
 
 /* -- reading -- */
@@ -79,7 +81,7 @@ static enum err read_piece(struct env *env, struct load *d, size_t len, size_t *
 static enum err read_up_to(struct env *env, struct load *d, size_t len)
 {
     for (len = MIN(len, room_of(d)); d->have < len;) {
-        size_t piece = MIN(len - d->have, d->piece_bytes), got;
+        size_t piece = MIN(len - d->have, MAX(d->piece_bytes, (size_t)LOAD_PIECE_BYTES)), got;
 
         TRY(read_piece(env, d, piece, &got));
         d->have += got;
@@ -164,12 +166,32 @@ static enum err measure_first(struct load *d)
     return d->need > d->chunk->bytes ? ERR_LIMIT : OK;
 }
 
+/* The chunk begins with an incomplete batch. True: it comes before the wanted one, and the load now begins after it. */
+static bool step_over_first(struct load *d)
+{
+    struct batch_header h;
+
+    if (d->have < BATCH_HEADER_BYTES ||
+        batch_header_read((struct bytes){d->chunk->at, d->have}, &h) != OK ||
+        h.base_offset != d->expect || is_wanted(d, &h) ||
+        batch_size(&h) >= d->limit - d->position) {
+        return false;
+    }
+    d->position += batch_size(&h);
+    d->expect = batch_next_offset(&h);
+    d->have = d->need = 0;
+    return true;
+}
+
 /* Reads until the chunk begins with the wanted batch. */
 static enum err seek(struct env *env, struct load *d)
 {
     for (int i = 0; i < PIECES_MAX; i++) {
         size_t found;
 
+        if (i == JUMP_PIECES_MAX) {
+            d->piece_bytes = MAX(d->piece_bytes, (size_t)LOAD_PIECE_BYTES);
+        }
         TRY(read_up_to(env, d, MAX(d->need, d->piece_bytes)));
         enum err e = find_target(d, &found);
         if (e != OK && e != ERR_AGAIN && e != ERR_NOT_FOUND) {
@@ -184,7 +206,7 @@ static enum err seek(struct env *env, struct load *d)
         if (e == OK) {
             return OK;
         }
-        if (found == 0) {
+        if (found == 0 && !(d->piece_bytes < LOAD_PIECE_BYTES && step_over_first(d))) {
             TRY(measure_first(d));
         }
     }
@@ -222,7 +244,8 @@ static enum err fill(struct env *env, struct load *d)
     TRY(seek(env, d));
     d->next_offset = d->expect;
     for (size_t need = verify(d); need <= room_of(d); need = verify(d)) {
-        if (read_up_to(env, d, MAX(need, d->have + d->piece_bytes)) != OK) {
+        if ((d->is_jump && load_has_wanted(d)) ||
+            read_up_to(env, d, MAX(need, d->have + d->piece_bytes)) != OK) {
             break;
         }
     }

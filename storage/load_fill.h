@@ -5,7 +5,7 @@
 
 #include "storage/storage_internal.h"
 
-enum { LOAD_PIECE_BYTES = 256 << 10 };
+enum { LOAD_PIECE_BYTES = 256 << 10, LOAD_JUMP_PIECE_BYTES = 4 << 10 };
 
 struct load {
     struct store_job job;
@@ -31,6 +31,7 @@ struct load {
     struct damage_place from; /* where it began to look */
     uint32_t cut_count;
     bool is_only_reader; /* it continues the last load of the log, and no other reader follows */
+    bool is_jump;        /* it reads no more pieces once it has the wanted batch */
     char path[ENV_PATH_BYTES];
 };
 

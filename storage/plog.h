@@ -204,7 +204,8 @@ struct plog_read {
      * end (storage/plog_raft.h). ERR_NOT_FOUND: outside of the log. */
     bool entries;
     uint64_t after;
-    bool at_once;                      /* start nothing: ERR_AGAIN when it is not in memory */
+    bool at_once;  /* start nothing: ERR_AGAIN when it is not in memory */
+    bool may_jump; /* a hint, not for entries: the next read may begin anywhere */
     void (*done)(struct plog_read *r); /* later, on this core, when plog_read_start() said false */
     void *context;
 

@@ -9,6 +9,8 @@
  *           at most. Several readers of a log use the page cache, which saves reads.
  * MEMORY    A log's only sequential reader loads into its previous chunk. That memory is likely in the processor's cache, and the
  *           backlog does not evict the chunks that readers at the tail need.
+ * JUMPS     A reader of scattered records would not use what follows its batch. In a log that is larger than the cache, such a load
+ *           reads little more than that batch, unless a cached chunk ends shortly before it.
  * CUTS      The log may be truncated, and segments may be removed, while a job reads. The chunk is then discarded and the read
  *           starts again.
  */
@@ -25,6 +27,7 @@ enum {
     FOLLOWER_PART = 4,
     KEPT_LOADS = 64,
     COLD_LOADS = 16,
+    JUMP_BYTES_MIN = 16 << 10,
     HUGE_STAGE_PART =
         16, /* a huge page for direct reads may be as large as this part of the cache */
 };
@@ -97,7 +100,9 @@ static void cache(struct load *d)
     chunk_cache(c, &l->chunks);
     l->loads.end_at = c->log_at + c->used;
     l->loads.end_offset = c->next_offset;
-    l->loads.cold_count = d->has_missed ? COLD_LOADS : MAX(l->loads.cold_count, 1u) - 1;
+    if (!d->is_jump) {
+        l->loads.cold_count = d->has_missed ? COLD_LOADS : MAX(l->loads.cold_count, 1u) - 1;
+    }
     /* Writing through the page cache costs producers. It does not help a reader that is far behind and reads from the disk. */
     if (!d->has_missed || is_near_tail(d)) {
         l->files_read_us = l->store->now_us;
@@ -203,6 +208,39 @@ static struct chunk *chunk_before(const struct plog *l, const struct segment *g,
     return NULL;
 }
 
+/* The last chunk of this segment that ends at or before the offset; or NULL. */
+static const struct chunk *chunk_nearest(const struct plog *l, const struct segment *g,
+                                         int64_t offset)
+{
+    const struct chunk *last = NULL;
+
+    list_for_each (&l->chunks, link) {
+        const struct chunk *c = CONTAINER_OF(link, struct chunk, in_log);
+
+        if (c->next_offset > offset) {
+            break;
+        }
+        last = c;
+    }
+    return last != NULL && last->log_at >= g->at && last->log_at + last->used < segment_end(g)
+               ? last
+               : NULL;
+}
+
+/* The distance from the nearest chunk is estimated from the size of its records. */
+static bool is_jump(const struct plog_read_work *w, const struct segment *g)
+{
+    const struct plog *l = w->log;
+
+    if (!w->read->may_jump || plog_bytes(l) <= l->store->chunks->bytes_max) {
+        return false;
+    }
+    const struct chunk *c = chunk_nearest(l, g, w->read->next_offset);
+
+    return c == NULL || (double)(w->read->next_offset - c->next_offset) * (double)c->used >
+                            (double)(c->next_offset - c->base_offset) * JUMP_BYTES_MIN;
+}
+
 static void aim(const struct plog_read *r, const struct chunk *before, struct load *d)
 {
     const struct segment *g = d->segment;
@@ -217,6 +255,11 @@ static void aim(const struct plog_read *r, const struct chunk *before, struct lo
     } else if (sample != NULL && sample->offset > d->expect) { /* else with the segment's header */
         d->position = sample->position;
         d->expect = sample->offset;
+    }
+    const struct chunk *nearest = d->is_jump ? chunk_nearest(d->log, g, r->next_offset) : NULL;
+    if (nearest != NULL && nearest->next_offset > d->expect) {
+        d->position = nearest->log_at + nearest->used - g->at;
+        d->expect = nearest->next_offset;
     }
 }
 
@@ -265,12 +308,12 @@ static struct chunk *memory_for(const struct load *d, struct chunk *before, size
     return before;
 }
 
-static struct load *load_new(struct plog_read_work *w, struct segment *g)
+static struct load *load_new(struct plog_read_work *w, struct segment *g, bool jumps)
 {
     struct plog *l = w->log;
     struct plog_read *r = w->read;
     /* Not for entries: a chunk that ends at the offset may go past internal ones that are wanted. */
-    struct chunk *before = r->entries ? NULL : chunk_before(l, g, r->next_offset);
+    struct chunk *before = r->entries || jumps ? NULL : chunk_before(l, g, r->next_offset);
     struct load *d = mem_zalloc(1, sizeof(*d));
 
     if (d == NULL) {
@@ -282,7 +325,8 @@ static struct load *load_new(struct plog_read_work *w, struct segment *g)
     d->log = l;
     d->segment = g;
     d->file = g->file;
-    d->piece_bytes = LOAD_PIECE_BYTES;
+    d->is_jump = jumps;
+    d->piece_bytes = jumps ? LOAD_JUMP_PIECE_BYTES : LOAD_PIECE_BYTES;
     d->target = r->next_offset;
     d->entries = r->entries;
     d->after = r->next_index;
@@ -310,13 +354,13 @@ static struct load *load_new(struct plog_read_work *w, struct segment *g)
 /* -- on the core or as a job -- */
 
 /* A read that misses the page cache starts the kernel's read-ahead, which the backlog lane does not limit. So after a miss a log is
- * left to the jobs. One hit does not end that: it may be the work of read-ahead. */
-static bool may_load_on_core(const struct plog_read_work *w, const struct segment *g)
+ * left to the jobs. One hit does not end that: it may be the work of read-ahead. A jump reads too little for that. */
+static bool may_load_on_core(const struct plog_read_work *w, const struct segment *g, bool jumps)
 {
     if (w->read->at_once) {
         return g->file >= 0;
     }
-    return g->file >= 0 && w->log->loads.cold_count == 0 && w->need <= LOAD_BYTES_MAX;
+    return g->file >= 0 && (jumps || w->log->loads.cold_count == 0) && w->need <= LOAD_BYTES_MAX;
 }
 
 /* True: the read can continue. False: `d` is unchanged, and a job finds out what is missing or wrong. */
@@ -340,7 +384,7 @@ static bool load_on_core(struct store *s, struct load *d)
         return true;
     }
     before.has_missed = d->has_missed;
-    if (d->has_missed) {
+    if (d->has_missed && !d->is_jump) {
         d->log->loads.cold_count = COLD_LOADS;
     }
     *d = before;
@@ -350,7 +394,7 @@ static bool load_on_core(struct store *s, struct load *d)
 /* Replicas, state machines and small reads do not wait behind a backlog. */
 static bool takes_backlog_lane(const struct store *s, const struct load *d)
 {
-    return !d->entries && d->log->role == PLOG_RECORDS &&
+    return !d->entries && !d->is_jump && d->log->role == PLOG_RECORDS &&
            d->limit - d->position > LOAD_PIECE_BYTES && !s->loads.is_disk_idle &&
            s->config.backlog_lane != NULL;
 }
@@ -364,7 +408,8 @@ static void submit(struct store *s, struct load *d)
         d->stage = &s->loads.stage;
         d->wants_huge_stage = s->chunks->bytes_max / HUGE_STAGE_PART >= MEM_HUGE_PAGE_BYTES;
     }
-    if (s->loads.is_disk_idle && d->log->loads.cold_count > 0) {
+    d->piece_bytes = LOAD_PIECE_BYTES; /* also for a jump: one disk read, not one per header */
+    if (s->loads.is_disk_idle && d->log->loads.cold_count > 0 && !d->is_jump) {
         d->piece_bytes = LOAD_BYTES_MAX; /* the kernel reads further ahead */
     }
     d->may_block = true;
@@ -387,7 +432,8 @@ static struct list *queue_for(struct store *s, const struct plog_read_work *w, b
 enum err load_start(struct plog_read_work *w, struct segment *g, bool *is_done)
 {
     struct store *s = w->log->store;
-    bool is_on_core = may_load_on_core(w, g);
+    bool jumps = is_jump(w, g);
+    bool is_on_core = may_load_on_core(w, g, jumps);
     struct list *queue = queue_for(s, w, is_on_core);
 
     *is_done = false;
@@ -399,7 +445,7 @@ enum err load_start(struct plog_read_work *w, struct segment *g, bool *is_done)
         return fail(ERR_CORRUPT, "offset %" PRId64 " is not in any segment file",
                     w->read->next_offset);
     }
-    struct load *d = load_new(w, g);
+    struct load *d = load_new(w, g, jumps);
     if (d == NULL) { /* what a failed log never flushed is in no file */
         return w->log->failure != OK ? w->log->failure
                                      : fail(ERR_NOMEM, "out of memory for reading a log");

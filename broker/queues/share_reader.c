@@ -82,6 +82,7 @@ static enum err read_from(struct share_reader *r, int64_t offset)
                                  .offset_end = partition_high_watermark(r->partition),
                                  .bytes_max = r->bytes_max,
                                  .first_whole = true,
+                                 .may_jump = !continues,
                                  .done = read_done};
     r->work += BATCH_WORK;
     if (!plog_read_start(&r->read)) {

@@ -379,3 +379,90 @@ TEST(a_backlog_is_served_up_to_a_flipped_bit_whatever_the_sizes_and_the_page_cac
         backlog_end(&b);
     }
 }
+
+/* Reads one batch as a reader of scattered records does. *loaded: the bytes of the chunk that has it. */
+static enum err jump_to(struct backlog *b, const struct model_batch *batch, size_t *loaded)
+{
+    const struct model *m = &b->host->logs[FIRST].model;
+    int done = 0;
+    struct plog_read r = read_of(b, FIRST, batch->base_offset, &done);
+
+    r.bytes_max = 1;
+    r.may_jump = true;
+    done = plog_read_start(&r);
+    for (int turns = 0; done == 0; turns++) {
+        CHECK(turns < TURNS_MAX);
+        (void)storage_turn(b->host);
+        sim_run_for(b->sim, 1000);
+    }
+    if (r.err == OK) {
+        CHECK(bytes_equal(r.ranges[0].at, (struct bytes){m->bytes.at + batch->at, batch->len}));
+        *loaded = r.ranges[0].hold->used;
+    }
+    plog_read_release(&r);
+    return r.err;
+}
+
+TEST(plog_loads_one_batch_for_a_jump_unless_reads_are_sequential_or_the_log_fits_the_cache)
+{
+    struct backlog b = backlog_of(4);
+    const struct model_batch *batches = b.host->logs[FIRST].model.batches;
+    size_t loaded = 0;
+
+    CHECK_OK(jump_to(&b, &batches[0], &loaded));
+    CHECK(loaded > PIECE_BYTES / 2);
+    store_memory_set(b.host->stores[0], 2 * (size_t)MIB, SIZE_MAX);
+    CHECK_OK(jump_to(&b, &batches[100], &loaded));
+    CHECK_EQ(loaded, batches[100].len);
+    CHECK_OK(jump_to(&b, &batches[103], &loaded));
+    CHECK_EQ(loaded, batches[103].len);
+    CHECK_OK(jump_to(&b, &batches[104], &loaded));
+    CHECK(loaded > PIECE_BYTES / 2);
+
+    uint64_t jobs = stats_of(&b).cold_reads;
+
+    cache_miss_set(&b, 1000000);
+    CHECK_OK(jump_to(&b, &batches[200], &loaded));
+    cache_miss_set(&b, 0);
+    CHECK_OK(jump_to(&b, &batches[50], &loaded));
+    CHECK_EQ(stats_of(&b).cold_reads, jobs + 1); /* the miss does not make later loads jobs */
+    backlog_end(&b);
+}
+
+/* A flip in an earlier batch may fail the jump too: its header leads to the wanted one. */
+static void check_jumps_after_flip(struct backlog *b)
+{
+    const struct model *m = &b->host->logs[FIRST].model;
+    const struct model_batch *bad = &m->batches[test_random_below(m->count)];
+    const struct model_batch *other = &m->batches[test_random_below(m->count)];
+    uint64_t position =
+        position_of(b, bad) + test_random_below(test_random_below(2) == 0 ? 21 : bad->len);
+    uint8_t mask = (uint8_t)(1 << test_random_below(8));
+    size_t loaded = 0;
+
+    cache_miss_set(b, (uint32_t)test_random_below(2) * 100000);
+    CHECK(sim_disk_flip(sim_node_disk(b->host->node), b->path, position, mask));
+    forget_chunks(b);
+    CHECK_EQ(jump_to(b, bad, &loaded), ERR_CORRUPT);
+    enum err e = jump_to(b, other, &loaded);
+    CHECK(e == OK || (e == ERR_CORRUPT && other >= bad));
+    CHECK(sim_disk_flip(sim_node_disk(b->host->node), b->path, position, mask));
+    forget_chunks(b);
+    CHECK_OK(jump_to(b, bad, &loaded));
+}
+
+TEST(plog_verifies_the_batch_of_a_jump_however_far_it_is_from_a_sample)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct backlog b = backlog_of_mixed_sizes(seed);
+
+        b.host->memory_bytes = MIB;
+        for (int i = 0; i < 40; i++) {
+            check_jumps_after_flip(&b);
+            if (i == 10) {
+                index_cut(&plog_segment_of(b.host->logs[FIRST].log, 0)->index, 0);
+            }
+        }
+        backlog_end(&b);
+    }
+}
