@@ -117,6 +117,11 @@ void share_schedule_run(struct share_partition *sp)
 
 /* ---- life ---- */
 
+static bool needs_delays(const struct share_partition *sp)
+{
+    return sp->partition->settings.queue.enabled || sp->state.has_delayed;
+}
+
 static void create(struct share_partition *sp, int64_t read_from)
 {
     const struct core *c = sp->partition->core;
@@ -128,7 +133,7 @@ static void create(struct share_partition *sp, int64_t read_from)
         x->group = sp;
         x->read_from = read_from;
         x->uses_keys = share_verdict_uses_keys(sp);
-        x->uses_delays = sp->partition->settings.queue.enabled;
+        x->uses_delays = needs_delays(sp);
         /* Not in the log's directory, which does not exist until the log is first flushed. */
         schedule_init(&x->schedule, c->env, c->node->data_dir,
                       sp->schedule_warned_us == 0 ? MEMORY_PAGES : MEMORY_PAGES_AFTER_FAILURE);
@@ -168,7 +173,7 @@ void share_schedule_close(struct share_partition *sp)
 static bool is_outdated(const struct share_partition *sp, const struct share_schedule *x)
 {
     return sp->state.schedule_is_outdated || x->uses_keys != share_verdict_uses_keys(sp) ||
-           x->uses_delays != sp->partition->settings.queue.enabled ||
+           x->uses_delays != needs_delays(sp) ||
            (x->retry_us != 0 && sp->partition->core->now_us >= x->retry_us) ||
            x->schedule.now_ms - lanes_now_ms(sp->partition) > CLOCK_BACK_MS_MAX;
 }
@@ -187,6 +192,7 @@ void share_schedule_refresh(struct share_partition *sp)
     s->schedule_is_outdated = false;
     /* A key's search misses a record that the group would now skip. The schedule then finishes it. */
     s->has_scheduled = s->postponed.count > 0 && (s->has_scheduled || s->keys.blocked == 0);
+    s->has_delayed = s->has_delayed && s->has_scheduled;
     if (s->has_scheduled && sp->schedule == NULL) {
         create(sp, 0);
     }
@@ -214,6 +220,7 @@ void share_schedule_add(struct share_partition *sp, int64_t offset, const struct
     }
     ASSERT(s->failed || (is_built(sp->schedule) && sp->schedule->uses_keys));
     s->has_scheduled = true;
+    s->has_delayed = s->has_delayed || v->due_ms > 0;
     s->failed = s->failed || !offset_set_add(&s->postponed, offset) ||
                 schedule_add(&sp->schedule->schedule,
                              (struct schedule_entry){v->key_hash, offset, v->due_ms}) != OK;

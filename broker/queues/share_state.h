@@ -129,9 +129,10 @@ struct share_state {
     struct map members;
     struct share_keys keys;
     struct offset_set postponed;
-    bool may_postpone;         /* set by the owner; needs FEATURE_LEVEL_2 */
-    bool has_scheduled;        /* some postponed records may not be deferred by their key */
-    bool is_scheduled_stored;  /* as last saved */
+    bool may_postpone;  /* set by the owner; needs FEATURE_LEVEL_2 */
+    bool has_scheduled; /* some postponed records may not be deferred by their key */
+    bool has_delayed; /* some of those were delayed, which holds even if weir.queue is turned off */
+    int8_t stored_scheduled;   /* those two, as share_stored.c has saved them */
     bool schedule_is_outdated; /* which those are has changed; the owner resets it */
     uint64_t outcomes[SHARE_OUTCOME_COUNT];
 

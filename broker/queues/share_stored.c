@@ -6,8 +6,8 @@
  *            length and bytes of the history
  *     key    lowest deferred offset, highest minus lowest, number of deferred records, [1 if it is marked]
  *
- * The pages of postponed records are those of offset_set.c. The entry SHARE_ENTRY_SCHEDULED holds a 1, and exists while
- * has_scheduled is set. Without it, a new leader need not read the postponed records.
+ * The pages of postponed records are those of offset_set.c. The entry SHARE_ENTRY_SCHEDULED exists while has_scheduled
+ * is set, and holds 2 with has_delayed, otherwise 1. Without it, a new leader need not read the postponed records.
  *
  * Most spans are acknowledged within a save or two. The newest ones are therefore part of the head, so that a busy group rewrites
  * one entry instead of adding and removing one for each fetch.
@@ -117,16 +117,17 @@ static void store_page(const void *context, int64_t page, struct bytes value)
 
 static void save_postponed(struct share_state *s, const struct share_output *out)
 {
-    uint8_t one[NUMBER_BYTES_MAX];
+    const int8_t scheduled = (int8_t)(s->has_scheduled ? 1 + s->has_delayed : 0);
+    uint8_t value[NUMBER_BYTES_MAX];
 
     offset_set_save(&s->postponed, store_page, out);
-    if (s->has_scheduled && !s->is_scheduled_stored) {
+    if (scheduled != s->stored_scheduled && scheduled != 0) {
         out->put(out->context, SHARE_ENTRY_SCHEDULED,
-                 (struct bytes){one, (size_t)(varlong_put(one, 1) - one)});
-    } else if (!s->has_scheduled && s->is_scheduled_stored) {
+                 (struct bytes){value, (size_t)(varlong_put(value, scheduled) - value)});
+    } else if (scheduled != s->stored_scheduled) {
         out->remove(out->context, SHARE_ENTRY_SCHEDULED);
     }
-    s->is_scheduled_stored = s->has_scheduled;
+    s->stored_scheduled = scheduled;
 }
 
 int64_t share_stored_save(struct share_state *s, const struct share_head *head,
@@ -276,7 +277,9 @@ enum err share_stored_load(struct share_state *s, uint64_t key, struct bytes val
     } else if (key > SHARE_ENTRY_KEYS && key < SHARE_ENTRY_HEAD) {
         load_key(s, &in, key - SHARE_ENTRY_KEYS);
     } else if (key == SHARE_ENTRY_SCHEDULED) {
-        s->has_scheduled = s->is_scheduled_stored = take(&in, 1, 1) == 1;
+        s->stored_scheduled = (int8_t)take(&in, 1, 2);
+        s->has_scheduled = true;
+        s->has_delayed = s->stored_scheduled == 2;
     } else if (key >= SHARE_ENTRY_POSTPONED && key < SHARE_ENTRY_KEYS) {
         enum err e = offset_set_load(&s->postponed, (int64_t)(key - SHARE_ENTRY_POSTPONED), value);
 

@@ -210,7 +210,7 @@ TEST(share_jobs_stay_scheduled_when_weir_queue_is_turned_off)
     }
 }
 
-TEST(share_key_order_holds_when_turning_weir_queue_off_releases_jobs)
+TEST(share_jobs_with_key_order_stay_scheduled_when_weir_queue_is_turned_off)
 {
     for (int restarts = 0; restarts <= 1; restarts++) {
         struct trio t = {.count = 1, .arena = arena};
@@ -221,7 +221,11 @@ TEST(share_key_order_holds_when_turning_weir_queue_off_releases_jobs)
         stage_produce(&t,
                       (struct stage_batch){.key = "k", .headers = PAIRS("weir-delay-ms", "60000")});
         stage_produce(&t, (struct stage_batch){.count = 2, .key = "k"});
+        CHECK_EQ(stage_fetch(&t, "a", 9, 2000)->count, 0);
         turn_queue_off(&t, restarts != 0);
+        CHECK_EQ(stage_fetch(&t, "a", 9, 20000)->count, 0);
+        CHECK_EQ(stage_describe(&t).depth.scheduled, 1);
+        stage_run_ms(&t, 40000);
         for (int i = 0; i < 3; i++) {
             struct stage_call *c = stage_fetch(&t, "a", 9, 10000);
 

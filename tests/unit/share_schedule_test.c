@@ -472,7 +472,7 @@ TEST(share_jobs_that_wait_for_their_key_may_be_compacted_before_a_rebuild)
         check_invariants(q);
         stage_settle(t, c, SHARE_ACK_ACCEPT);
     }
-    CHECK_EQ(delivered & 0x3f, 1U << 3 | 1U << 4 | 1U << 5);
+    CHECK_EQ(delivered & 0x3f, 1U << 3 | 1U << 5);
     CHECK_EQ(stage_describe(t).lag, 0);
     trio_free(t);
 }
