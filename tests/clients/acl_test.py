@@ -82,7 +82,8 @@ def one_request_changes_a_bounded_number(cluster, _):
     cluster.add(acl("b", "Read Topic", "t"))
     assert errors(cluster.admin.call("delete_acls", 3, filters=[EVERYTHING])) == {"INVALID_REQUEST"}
     answer = cluster.admins[1].call("delete_acls", 3, filters=[{**EVERYTHING, "principal_filter": "User:a"}])
-    assert len(answer["filter_results"][0]["matching_acls"]) == 10000 and len(listed(cluster.admin)) == 1
+    [result] = answer["filter_results"]
+    assert (result["error_code"], len(result["matching_acls"]), len(listed(cluster.admin))) == ("NONE", 10000, 1), str(result)[:300]
 
 
 def a_cluster_has_a_bounded_number():

@@ -138,7 +138,7 @@ def errors_say_what_to_do(node, folder):
             (node.sasl, {"security.protocol": "TLS"}, USAGE, "must be PLAINTEXT, SSL"),
             (node.sasl, {"security.protocol": '"SSL"'}, USAGE, "remove the quotes"),
             (node.sasl, {"sasl.mechanism": None}, USAGE, "sasl.mechanism is not set"),
-            (node.sasl, {"ssl.crl.location": "x"}, USAGE, "line 6: ssl.crl.location is not supported"),
+            (node.sasl, {"ssl.curves.list": "x"}, USAGE, "line 6: ssl.curves.list is not supported"),
             (node.sasl, {"ssl.key.password": "${file:hunter2:x}"}, USAGE, "config provider"),
             (node.sasl, {"sasl.jaas.config": 'x required password="hunter2'}, USAGE, "sasl.jaas.config"),
             (node.at, {"security.protocol": None}, 0, "has no effect")]:
