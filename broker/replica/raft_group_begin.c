@@ -31,6 +31,7 @@ enum {
     FIRST_TERM = 1,
     ASK_AGAIN_MS = 5, /* then twice as long each time */
     LIVES_BITS = 12,  /* of a boot number; the rest are starts of the node */
+    LOG_EVERY_US = 60 * 1000 * 1000,
 };
 
 #define OPTIONS(at_once)                                                           \
@@ -297,6 +298,16 @@ static enum err give_up_unknown_term(struct raft_group *g)
 
 /* ---- beginning ---- */
 
+/* A failure that is retried can last until the broker restarts. A fatal one is not retried, so it is always logged. */
+static void log_failure(struct raft_group *g, enum err e)
+{
+    if (g->fatal || g->core->now_us >= g->log_failure_us) {
+        g->log_failure_us = g->core->now_us + LOG_EVERY_US;
+        log_error("a replica cannot start", "topic=%s partition=%d error=%s: %s",
+                  plog_topic(g->log), g->config.key.partition, err_name(e), err_cause(e));
+    }
+}
+
 void raft_group_begin(struct raft_group *g)
 {
     enum err e = OK;
@@ -341,8 +352,7 @@ void raft_group_begin(struct raft_group *g)
         }
     }
     if (e != OK) {
-        log_error("a replica cannot start", "topic=%s partition=%d error=%s: %s",
-                  plog_topic(g->log), g->config.key.partition, err_name(e), err_cause(e));
+        log_failure(g, e);
     }
     if (g->raft == NULL) {
         raft_group_begin_later(g);

@@ -65,6 +65,7 @@ struct raft_group {
     struct timer
         timer;      /* of the core's deadline; while there is no raft: of the next try to begin */
     uint32_t lives; /* how often it has begun in this process */
+    uint64_t log_failure_us; /* a failed start is not logged again before then */
     struct raft_group_clock clock;
 
     struct raft_configuration

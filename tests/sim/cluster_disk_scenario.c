@@ -4,6 +4,8 @@
  */
 #include "tests/sim/cluster_stage.h"
 
+#include "base/log.h"
+
 enum {
     ROUNDS = 6,
     ROOM_BYTES_MAX = 256 << 10,
@@ -14,6 +16,7 @@ enum {
     PROGRESS_US = 20 * 1000 * 1000,
     LAST_US_MAX = 3 * 1000 * 1000,
     VALUE_BYTES_MAX = 8000,
+    WATCH_US = 90 * 1000 * 1000,
 };
 
 struct progress {
@@ -94,6 +97,44 @@ SCENARIO(clusters_go_on_without_one_disk, SIM_FEW_SEEDS)
         cluster_stage_power_cut(&s, broker);
         sim_run_for(run->sim, sim_random_below(s.random, LAST_US_MAX));
     }
+    cluster_stage_check(&s);
+    cluster_stage_strike(&s);
+}
+
+static void count_cannot_start(void *count, const char *text, size_t len)
+{
+    const struct bytes line = {(const uint8_t *)text, len};
+
+    for (size_t at = 0; at < len; at++) {
+        *(int *)count +=
+            bytes_starts_with(bytes_slice(line, at, len), BYTES("a replica cannot start"));
+    }
+}
+
+SCENARIO(a_replica_that_cannot_start_says_so_once_a_minute, SIM_FEW_SEEDS)
+{
+    static const char *const direct_writes[] = {"weir.stream.bytes", "1", NULL};
+    struct cluster_stage s = {
+        .run = run, .count = 3, .pause_us_max = PAUSE_US_MAX, .settings = direct_writes};
+    const struct sim_profile calm = sim_profile_calm();
+    const enum log_level level = log_level();
+    int lines = 0;
+
+    sim_profile_set(run->sim, &calm);
+    cluster_stage_set(&s);
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, PROGRESS_US),
+                   "there is no topic");
+    log_level_set(LOG_ERROR);
+    log_sink(count_cannot_start, &lines);
+    sim_disk_fault_add(
+        sim_node_disk(s.brokers[0].machine),
+        &(struct sim_disk_fault){
+            .op = SIM_DISK_SYNC, .path_part = "/topics/" NODE_TOPIC "/", .nth = 1, .err = ERR_IO});
+    sim_run_for(run->sim, WATCH_US);
+    log_sink(NULL, NULL);
+    log_level_set(level);
+    SCENARIO_CHECK(lines == 2, "%d lines in a minute and a half", lines);
+    cluster_stage_power_cut(&s, 0);
     cluster_stage_check(&s);
     cluster_stage_strike(&s);
 }
