@@ -10,8 +10,23 @@ enum {
     LOSS_PERCENT = 60,
     SLOW_PERCENT = 75,
     CHANGE_PERCENT = 10,
-    READ_US_MAX = 300 * MS_US
+    READ_US_MAX = 300 * MS_US,
+    HISTORY_READ_US_MAX = 3 * SECOND_US,
 };
+
+#define QUEUE_FOLDER  "/topics/" QUEUE_TOPIC "/"
+#define FIRST_SEGMENT "/00000000000000000000.log"
+
+struct derived_files {
+    bool has_slow_history;
+};
+
+static void draw(struct world *w, void *state)
+{
+    struct derived_files *d = state;
+
+    d->has_slow_history = world_has(w, "queue") && world_option(w, "slow_history", 20);
+}
 
 static bool is_derived(const char *path)
 {
@@ -43,9 +58,34 @@ static void lose_files(struct world *w, int broker)
     buf_deinit(&files);
 }
 
+/* The queue's first segments take as long to read as a log of gigabytes would, while its newest jobs can be delivered. */
+static void slow_down_history(struct world *w, struct sim_disk *disk)
+{
+    struct buf files;
+    int left = QUEUE_PARTITIONS;
+
+    buf_init(&files, LIST_BYTES_MAX);
+    ASSERT(sim_disk_files(disk, &files) == OK);
+    for (size_t at = 0; left > 0 && at < files.len; at += strlen((const char *)files.at + at) + 1) {
+        const char *path = (const char *)files.at + at;
+
+        if (strstr(path, QUEUE_FOLDER) != NULL && strstr(path, FIRST_SEGMENT) != NULL) {
+            sim_disk_fault_add(
+                disk, &(struct sim_disk_fault){
+                          .op = SIM_DISK_READ,
+                          .path_part = (const char *)arena_format(w->run->arena, "%s", path).at,
+                          .nth = 1,
+                          .for_ever = true,
+                          .slow_us = sim_random_range(w->random, SECOND_US, HISTORY_READ_US_MAX)});
+            left--;
+        }
+    }
+    buf_deinit(&files);
+}
+
 /* An index is built by reading the log, and lags while reads are slow. Queues are singled out at times, or whatever needs their
  * index would be just as slow. */
-static void slow_down(struct world *w, int broker)
+static void slow_down(struct world *w, const struct derived_files *d, int broker)
 {
     struct sim_disk *disk = world_disk(w, broker);
     struct sim_profile profile = *sim_profile_of(w->sim);
@@ -54,13 +94,15 @@ static void slow_down(struct world *w, int broker)
     sim_profile_set(w->sim, &profile);
     sim_disk_faults_clear(disk);
     if (world_chance(w, SLOW_PERCENT)) {
-        sim_disk_fault_add(
-            disk, &(struct sim_disk_fault){
-                      .op = SIM_DISK_READ,
-                      .path_part = world_chance(w, 25) ? "/topics/" : "/topics/" QUEUE_TOPIC "/",
-                      .nth = 1,
-                      .for_ever = true,
-                      .slow_us = world_below(w, READ_US_MAX)});
+        sim_disk_fault_add(disk, &(struct sim_disk_fault){
+                                     .op = SIM_DISK_READ,
+                                     .path_part = world_chance(w, 25) ? "/topics/" : QUEUE_FOLDER,
+                                     .nth = 1,
+                                     .for_ever = true,
+                                     .slow_us = world_below(w, READ_US_MAX)});
+    }
+    if (d->has_slow_history) {
+        slow_down_history(w, disk);
     }
     if (world_chance(w, 25)) {
         sim_disk_fault_add(disk, &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
@@ -73,20 +115,18 @@ static void slow_down(struct world *w, int broker)
 
 static void starting(struct world *w, void *state, int broker)
 {
-    (void)state;
     if (w->cluster.brokers[broker].starts > 0) {
         lose_files(w, broker);
     }
     if (w->nemesis != NULL) {
-        slow_down(w, broker);
+        slow_down(w, state, broker);
     }
 }
 
 static void act(struct world *w, void *state)
 {
-    (void)state;
     if (world_chance(w, CHANGE_PERCENT)) {
-        slow_down(w, world_any_broker(w));
+        slow_down(w, state, world_any_broker(w));
     }
 }
 
@@ -98,4 +138,8 @@ static void calm(struct world *w, void *state)
     }
 }
 
-const struct part derived_files_part = {.starting = starting, .act = act, .calm = calm};
+const struct part derived_files_part = {.state_bytes = sizeof(struct derived_files),
+                                        .draw = draw,
+                                        .starting = starting,
+                                        .act = act,
+                                        .calm = calm};

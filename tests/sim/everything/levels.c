@@ -17,10 +17,12 @@ struct levels {
 static void draw(struct world *w, void *state)
 {
     struct levels *l = state;
+    /* At level 1 only the search of the log finds a key's waiting jobs. At level 2 the schedule has them too. */
+    const uint32_t level_1_percent = world_has(w, "cold_backlog") ? 60 : 25;
 
-    l->next_limit = world_has(w, "level_0")          ? FEATURE_LEVEL_0
-                    : world_option(w, "level_1", 25) ? FEATURE_LEVEL_1
-                                                     : FEATURE_LEVEL_LATEST;
+    l->next_limit = world_has(w, "level_0")                       ? FEATURE_LEVEL_0
+                    : world_option(w, "level_1", level_1_percent) ? FEATURE_LEVEL_1
+                                                                  : FEATURE_LEVEL_LATEST;
     l->is_raised = l->next_limit < FEATURE_LEVEL_LATEST && world_option(w, "level_raised", 75);
     l->holder = world_any_broker(w);
 }

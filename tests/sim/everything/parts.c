@@ -17,6 +17,11 @@ const struct part_row part_rows[] = {
     {.name = "level_0",        .percent = 4},
     {.name = "clock_jumps",    .percent = 6,   NEMESIS(WALL_JUMP)},
 
+    /* Keys with many waiting jobs, at a new leader whose index is still far behind. */
+    {.name = "cold_backlog",   .percent = 20,  .excludes = "level_0,clock_jumps",
+     .favours = "queue,key_order,queue_topic,long_log,old_history,jobs=160,job_pause_ms=100,"
+                "log.roll.ms=1500,outages,derived_files,slow_history"},
+
     /* Features */
     {.name = "four_nodes",     .percent = 20},
     {.name = "two_replicas",   .percent = 30,  .excludes = "level_0"},

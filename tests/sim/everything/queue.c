@@ -13,6 +13,7 @@ enum {
     TRIM_PERCENT = 6,
     KEPT_MAX = 40,
     REST_PPM = 150 * 1000,
+    HISTORY_AGE_US = 2 * SECOND_US, /* after a shorter log.roll.ms, jobs begin a new segment */
     DRAIN_SECONDS = 300
 };
 
@@ -91,6 +92,9 @@ static void set_up(struct world *w, void *state)
     queue_stage_set(q);
     script_client_free(q->owner);
     q->owner = NULL;
+    if (q->history > 0 && world_option(w, "old_history", 50)) {
+        sim_run_for(w->sim, HISTORY_AGE_US);
+    }
 }
 
 static void start(struct world *w, void *state)

@@ -7,7 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { PERCENT = 100, STOP_US_MAX = 60 * SECOND_US };
+enum { PERCENT = 100, FAVOURED_PERCENT = 95, STOP_US_MAX = 60 * SECOND_US };
 
 /* ---- drawing ---- */
 
@@ -45,11 +45,26 @@ static void note_drawn(struct world *w, const char *text)
     (void)snprintf(w->run->drawn + len, SCENARIO_DRAWN_BYTES - len, " %s", text);
 }
 
+/* The list of what a drawn row favours. For a few names of each seed it is empty, so that they are drawn as usual. */
+static const char *favoured_by(struct world *w, int row, const char *name)
+{
+    const char *list = w->drawn[row].row->favours;
+
+    return list != NULL &&
+                   draw_named(w, world_text(w, "favoured %s", name), PERCENT) < FAVOURED_PERCENT
+               ? list
+               : "";
+}
+
 bool world_option(struct world *w, const char *name, uint32_t percent)
 {
     bool is_off = list_has(w->run->without, name) || list_has(w->run->without, "all");
-    bool is_on =
-        list_has(w->run->with, name) || (!is_off && draw_named(w, name, PERCENT) < percent);
+    bool is_drawn = draw_named(w, name, PERCENT) < percent;
+
+    for (int i = 0; i < w->drawn_count; i++) {
+        is_drawn = is_drawn || list_has(favoured_by(w, i, name), name);
+    }
+    bool is_on = list_has(w->run->with, name) || (!is_off && is_drawn);
 
     if (is_on) {
         note_drawn(w, name);
@@ -57,18 +72,28 @@ bool world_option(struct world *w, const char *name, uint32_t percent)
     return is_on;
 }
 
-int64_t world_pick_from(struct world *w, const char *name, const int64_t *values, size_t count)
+/* Changes *value if the list has NAME=VALUE. */
+static void take_value(struct world *w, const char *list, const char *name, int64_t *value)
 {
     const struct bytes prefix = bytes_of(world_text(w, "%s=", name));
-    int64_t value = values[draw_named(w, name, count)];
 
-    for (struct bytes rest = bytes_of(w->run->with); rest.len > 0;) {
+    for (struct bytes rest = bytes_of(list); rest.len > 0;) {
         struct bytes forced = next_name(&rest);
 
         SCENARIO_CHECK(!bytes_starts_with(forced, prefix) ||
-                           bytes_to_i64(bytes_slice(forced, prefix.len, forced.len), &value) == OK,
+                           bytes_to_i64(bytes_slice(forced, prefix.len, forced.len), value) == OK,
                        "%s needs a number", name);
     }
+}
+
+int64_t world_pick_from(struct world *w, const char *name, const int64_t *values, size_t count)
+{
+    int64_t value = values[draw_named(w, name, count)];
+
+    for (int i = 0; i < w->drawn_count; i++) {
+        take_value(w, favoured_by(w, i, name), name, &value);
+    }
+    take_value(w, w->run->with, name, &value);
     note_drawn(w, world_text(w, "%s=%" PRId64, name, value));
     return value;
 }

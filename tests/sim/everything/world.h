@@ -62,6 +62,8 @@ struct part_row {
     uint32_t percent;             /* of the seeds; 100: it cannot be turned off */
     const struct part *part;      /* NULL: others ask world_has() */
     const char *needs, *excludes; /* earlier rows, separated by commas; may be NULL */
+    /* Later draws that become likely, written as for `weir_sim --with`; may be NULL. It is for states that need many draws at once. */
+    const char *favours;
     uint32_t
         nemesis; /* kinds of faults that the nemesis injects for it: bits 1 << enum nemesis_kind */
 };
@@ -108,7 +110,8 @@ struct world {
     }
 
 /* ---- drawing ----
- * Named draws are printed when a seed fails. Each depends only on the seed and its name, so forcing one leaves the others alone. */
+ * Named draws are printed when a seed fails. Each depends only on the seed and its name, so forcing one leaves the others alone,
+ * except for those that it favours. */
 
 /* Draws the rows of the table. */
 void world_draw_parts(struct world *w);
