@@ -12,6 +12,7 @@ enum {
     PROBLEMS_EVERY_US = 100 * MS_US,
     PENDING_EVERY_US = SECOND_US,
     CONVERGE_SECONDS = 60,
+    WRITE_US_MAX = 5 * SECOND_US, /* until a write is on all replicas */
 };
 
 static void starting(struct cluster_stage *s, int broker)
@@ -88,8 +89,21 @@ static void end_trouble(struct world *w)
     WORLD_CALL(w, quiet);
 }
 
+struct convergence {
+    uint64_t since_us;
+    uint64_t done_us[WORLD_PARTS_MAX]; /* when each part last had nothing pending; 0: never */
+    uint64_t working_us; /* when a part with a longer limit last had something pending */
+};
+
+/* While a queue drains, a part that has converged may be asked in the middle of one of the queue's writes. */
+static bool is_disturbed(const struct world *w, const struct convergence *c, int part)
+{
+    return w->drawn[part].row->part->pending_seconds == 0 &&
+           sim_now(w->sim) < MIN(c->done_us[part], c->working_us) + WRITE_US_MAX;
+}
+
 /* True: nothing is pending. */
-static bool ask_parts(struct world *w, uint64_t since_us)
+static bool ask_parts(struct world *w, struct convergence *c)
 {
     bool all_done = true;
 
@@ -97,15 +111,17 @@ static bool ask_parts(struct world *w, uint64_t since_us)
         const struct part *p = w->drawn[i].row->part;
         const char *pending =
             p == NULL || p->pending == NULL ? NULL : p->pending(w, w->drawn[i].state);
-        uint64_t seconds = (sim_now(w->sim) - since_us) / SECOND_US;
+        uint64_t seconds = (sim_now(w->sim) - c->since_us) / SECOND_US;
 
         if (pending == NULL) {
+            c->done_us[i] = sim_now(w->sim);
             continue;
         }
+        c->working_us = p->pending_seconds > 0 ? sim_now(w->sim) : c->working_us;
         sim_note(w->sim, "pending: %s", pending);
-        SCENARIO_CHECK(seconds < MAX(p->pending_seconds, (uint32_t)CONVERGE_SECONDS),
-                       "%s: no convergence after %" PRIu64 " s: %s", w->drawn[i].row->name, seconds,
-                       pending);
+        SCENARIO_CHECK(
+            seconds < MAX(p->pending_seconds, (uint32_t)CONVERGE_SECONDS) || is_disturbed(w, c, i),
+            "%s: no convergence after %" PRIu64 " s: %s", w->drawn[i].row->name, seconds, pending);
         all_done = false;
     }
     return all_done;
@@ -113,9 +129,9 @@ static bool ask_parts(struct world *w, uint64_t since_us)
 
 static void converge(struct world *w)
 {
-    const uint64_t since_us = sim_now(w->sim);
+    struct convergence c = {.since_us = sim_now(w->sim)};
 
-    while (!ask_parts(w, since_us)) {
+    while (!ask_parts(w, &c)) {
         sim_run_for(w->sim, PENDING_EVERY_US);
         arena_reset(&w->scratch);
     }
