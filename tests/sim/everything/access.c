@@ -216,6 +216,13 @@ static void quiet(struct world *w, void *state)
     acl_set(w, a->uses_deny ? &denial : &permission, !a->uses_deny);
 }
 
+static const char *pending(struct world *w, void *state)
+{
+    const struct access *a = state;
+
+    return acl_pending(w, a->uses_deny ? &denial : &permission, !a->uses_deny);
+}
+
 static void release(struct world *w, void *state)
 {
     (void)w;
@@ -227,5 +234,6 @@ const struct part access_part = {.state_bytes = sizeof(struct access),
                                  .set_up = set_up,
                                  .act = act,
                                  .quiet = quiet,
+                                 .pending = pending,
                                  .verify = verify,
                                  .free = release};

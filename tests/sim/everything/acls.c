@@ -4,6 +4,7 @@
  */
 #include "tests/sim/everything/acls.h"
 
+#include "broker/security/acl_index.h"
 #include "schema/create_acls.h"
 #include "schema/delete_acls.h"
 #include "tests/sim/everything/replicas.h"
@@ -58,6 +59,7 @@ bool acl_try_set(struct world *w, const struct acl *acl, bool is_present)
     sim_note(w->sim, "%s %s %s on %s for %s: %s", is_present ? "add" : "remove",
              acl_permission_name(acl->permission), acl_operation_name(acl->operation), acl->name,
              acl->user, is_confirmed ? "done" : "unknown");
+    w->unanswered_acl_changes += !is_confirmed;
     return is_confirmed;
 }
 
@@ -73,4 +75,33 @@ void acl_set(struct world *w, const struct acl *acl, bool is_present)
         SCENARIO_CHECK(i < SPREAD_TRIES_MAX, "a change of ACLs does not reach every broker");
         sim_run_for(w->sim, SPREAD_US);
     }
+}
+
+static bool exists(struct world *w, const struct acl *acl)
+{
+    const struct acl_index *index = acl_index_of(replicas_image(w));
+    const struct access_control_entry_record filter = {
+        .resource_type = (int8_t)acl->resource,
+        .resource_name = bytes_of(acl->name),
+        .pattern_type = ACL_LITERAL,
+        .principal = bytes_of(world_text(w, "User:%s", acl->user)),
+        .host = ACL_WILDCARD,
+        .operation = (int8_t)acl->operation,
+        .permission_type = (int8_t)acl->permission};
+
+    ASSERT(index != NULL);
+    struct acl_cursor cursor = acl_cursor_of(index, &filter);
+
+    return acl_cursor_next(&cursor) >= 0;
+}
+
+const char *acl_pending(struct world *w, const struct acl *acl, bool is_present)
+{
+    if (exists(w, acl) == is_present) {
+        return NULL;
+    }
+    SCENARIO_CHECK(w->unanswered_acl_changes > 0, "an ACL on %s has changed by itself", acl->name);
+    w->unanswered_acl_changes--;
+    acl_set(w, acl, is_present);
+    return "a change of an ACL has arrived late";
 }

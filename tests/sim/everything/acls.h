@@ -17,3 +17,6 @@ struct acl {
 bool acl_try_set(struct world *w, const struct acl *acl, bool is_present);
 /* Without faults: repeats it until it is confirmed, and waits until every broker has the change. */
 void acl_set(struct world *w, const struct acl *acl, bool is_present);
+/* In pending(), after acl_set(). An earlier change that got no answer may take effect later, and is then undone. NULL: the ACL is
+ * as it was set. */
+const char *acl_pending(struct world *w, const struct acl *acl, bool is_present);

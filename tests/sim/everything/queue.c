@@ -158,8 +158,16 @@ static void quiet(struct world *w, void *state)
 
 static const char *pending(struct world *w, void *state)
 {
-    (void)w;
-    return queue_stage_pending(state);
+    struct queue_stage *q = state;
+
+    for (size_t i = 0; q->ledger.may_be_denied && i < COUNT_OF(denials); i++) {
+        const char *late = acl_pending(w, &denials[i], false);
+
+        if (late != NULL) {
+            return late;
+        }
+    }
+    return queue_stage_pending(q);
 }
 
 static void verify(struct world *w, void *state)

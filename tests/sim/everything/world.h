@@ -87,6 +87,7 @@ struct world {
     struct nemesis *nemesis;     /* from the first act() on; it restarts the brokers */
     struct arena scratch; /* of requests, responses and texts; reset between the calls of parts */
     bool has_damage;      /* a disk has lost data that may not be restored yet: no other one may */
+    int unanswered_acl_changes; /* each may still take effect */
 
     /* Private to the scenario. */
     struct drawn_part {
