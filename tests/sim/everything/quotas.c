@@ -2,8 +2,9 @@
  *
  * The quotas are defaults for all users, so they also apply to the admin.
  */
+#include "broker/security/quota_rules.h"
 #include "schema/alter_client_quotas.h"
-#include "tests/sim/everything/world.h"
+#include "tests/sim/everything/replicas.h"
 
 enum {
     CHANGE_PERCENT = 10,
@@ -70,4 +71,14 @@ static void calm(struct world *w, void *state)
     }
 }
 
-const struct part quotas_part = {.draw = draw, .act = act, .calm = calm};
+/* A change that got no answer may take effect after the removal. */
+static const char *pending(struct world *w, void *state)
+{
+    if (!quotas_exist(replicas_image(w))) {
+        return NULL;
+    }
+    calm(w, state);
+    return "a quota is still set";
+}
+
+const struct part quotas_part = {.draw = draw, .act = act, .calm = calm, .pending = pending};
