@@ -98,7 +98,7 @@ struct convergence {
 /* While a queue drains, a part that has converged may be asked in the middle of one of the queue's writes. */
 static bool is_disturbed(const struct world *w, const struct convergence *c, int part)
 {
-    return w->drawn[part].row->part->pending_seconds == 0 &&
+    return w->drawn[part].row->part->pending_seconds == NULL &&
            sim_now(w->sim) < MIN(c->done_us[part], c->working_us) + WRITE_US_MAX;
 }
 
@@ -117,11 +117,14 @@ static bool ask_parts(struct world *w, struct convergence *c)
             c->done_us[i] = sim_now(w->sim);
             continue;
         }
-        c->working_us = p->pending_seconds > 0 ? sim_now(w->sim) : c->working_us;
+        const uint32_t seconds_max =
+            p->pending_seconds == NULL ? CONVERGE_SECONDS : p->pending_seconds(w->drawn[i].state);
+
+        c->working_us = p->pending_seconds != NULL ? sim_now(w->sim) : c->working_us;
         sim_note(w->sim, "pending: %s", pending);
-        SCENARIO_CHECK(
-            seconds < MAX(p->pending_seconds, (uint32_t)CONVERGE_SECONDS) || is_disturbed(w, c, i),
-            "%s: no convergence after %" PRIu64 " s: %s", w->drawn[i].row->name, seconds, pending);
+        SCENARIO_CHECK(seconds < seconds_max || is_disturbed(w, c, i),
+                       "%s: no convergence after %" PRIu64 " s: %s", w->drawn[i].row->name, seconds,
+                       pending);
         all_done = false;
     }
     return all_done;

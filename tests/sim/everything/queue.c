@@ -170,6 +170,12 @@ static const char *pending(struct world *w, void *state)
     return queue_stage_pending(q);
 }
 
+/* With room for one job, no two batches overlap, and their delays and back-offs alone can add up to five minutes. */
+static uint32_t drain_seconds(const void *state)
+{
+    return ((const struct queue_stage *)state)->depth_max == 1 ? 2 * DRAIN_SECONDS : DRAIN_SECONDS;
+}
+
 static void verify(struct world *w, void *state)
 {
     (void)w;
@@ -190,6 +196,6 @@ const struct part queue_part = {.state_bytes = sizeof(struct queue_stage),
                                 .watch = watch,
                                 .quiet = quiet,
                                 .pending = pending,
-                                .pending_seconds = DRAIN_SECONDS,
+                                .pending_seconds = drain_seconds,
                                 .verify = verify,
                                 .free = release};

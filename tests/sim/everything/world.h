@@ -50,8 +50,8 @@ struct part {
     void (*quiet)(struct world *w, void *state);
     /* NULL when it has converged; otherwise what is missing. It must not write, nor wake idle partitions. */
     const char *(*pending)(struct world *w, void *state);
-    uint32_t
-        pending_seconds; /* how long that may take; 0: as long as the cluster's own convergence */
+    /* How long that may take, if longer than the cluster's own convergence. */
+    uint32_t (*pending_seconds)(const void *state);
     /* Compares everything with its model, once all parts have converged. It may be called again after a blackout. */
     void (*verify)(struct world *w, void *state);
     void (*free)(struct world *w, void *state);
