@@ -3,7 +3,7 @@
  * WHY      Kafka's brokers do not listen before they are registered. Ours listen at once, since other nodes come by the same
  *          door.
  * ENDS     The wait ends with the image that has this process and all voters that are alive; with the time; when the node
- *          stops. After that no request waits here again.
+ *          stops, which closes the connections that wait. After that no request waits here again.
  * CUT OFF  Judged anew for each question about leaders, by the brokers that this core hears: nothing is kept.
  * OWNER    Each core has its own list. Entries live in the arenas of their requests.
  */
@@ -96,6 +96,22 @@ static bool cannot_authorize(const struct exchange *e)
     return caller.checks != CALLER_UNCHECKED;
 }
 
+/* Its metadata may be too old for the cluster's feature level, and UNSUPPORTED_VERSION is fatal for share consumers. */
+static bool would_refuse_share_groups(const struct exchange *e)
+{
+    const struct core *c = e->rq.core;
+    const int16_t api = e->rq.api_key;
+
+    return (api == API_SHARE_FETCH || api == API_SHARE_ACKNOWLEDGE ||
+            api == API_SHARE_GROUP_HEARTBEAT) &&
+           registration_is_awaited(c) && !image_allows(c->image, FEATURE_LEVEL_1);
+}
+
+static bool cannot_answer(const struct exchange *e)
+{
+    return cannot_authorize(e) || would_refuse_share_groups(e);
+}
+
 static void send_away(struct exchange *e, const char *why)
 {
     e->rq.holds = 1;
@@ -112,7 +128,7 @@ static void let_in(struct core *c)
     while ((link = list_take_first(&c->admission.waiting)) != NULL) {
         struct waiting *w = CONTAINER_OF(link, struct waiting, link);
 
-        if (cannot_authorize(w->e)) {
+        if (cannot_answer(w->e)) {
             send_away(w->e, not_in_yet);
             continue;
         }
@@ -127,16 +143,21 @@ static void time_is_up(struct timer *t)
     let_in(CONTAINER_OF(t, struct core, admission.timer));
 }
 
-void admission_stand_outside(struct core *c, bool outside)
+static void send_all_away(struct core *c)
 {
     struct list_link *link;
 
+    while ((link = list_take_first(&c->admission.waiting)) != NULL) {
+        send_away(CONTAINER_OF(link, struct waiting, link)->e, not_in_yet);
+    }
+}
+
+void admission_stand_outside(struct core *c, bool outside)
+{
     c->admission.outside = outside;
     if (outside) { /* its time counts for those that wait; this node has nothing to say yet */
         timer_wheel_cancel(&c->timers, &c->admission.timer);
-    }
-    while (outside && (link = list_take_first(&c->admission.waiting)) != NULL) {
-        send_away(CONTAINER_OF(link, struct waiting, link)->e, not_in_yet);
+        send_all_away(c);
     }
 }
 
@@ -151,7 +172,7 @@ bool admission_wait(struct exchange *e, struct bytes frame)
                   "broker");
         return true;
     }
-    if (!c->admission.closed && cannot_authorize(e)) {
+    if (!c->admission.closed && cannot_answer(e)) {
         send_away(e, not_in_yet);
         return true;
     }
@@ -188,5 +209,6 @@ void admission_image_changed(struct core *c, const struct image *old)
 
 void admission_stop(struct core *c)
 {
+    send_all_away(c);
     let_in(c);
 }

@@ -6,7 +6,8 @@
  *
  * Where others serve while this node has a new or an emptied disk, the connection ends instead: being taken in lasts seconds,
  * and clients that are sent away go to the others at once, as they do when a broker does not listen. With an
- * authorizer, that also holds after ADMISSION_US for a node without metadata that reaches no other, except for super users.
+ * authorizer, that also holds after ADMISSION_US for a node without metadata that reaches no other, except for super users. It
+ * always holds for share consumers, whom such a node would tell that the cluster has no share groups.
  *
  * A node that is cut off from most brokers hears of no new leader. A client with no other connection would ask it again and
  * again, for as long as the cut lasts. So Metadata and FindCoordinator end the connection there, and the client tries another

@@ -2,9 +2,10 @@
  *
  * PROMISE  Meanwhile no reassignment makes a partition depend on it.
  *          It has no ACLs, so it neither allows nor denies a request. Clients take a denial as final, and go to another broker only
- *          if the connection closes.
+ *          if the connection closes. Likewise it does not say that share groups are unsupported, and answers nothing when it stops.
  */
 #include "broker/clients/admission.h"
+#include "schema/share_fetch.h"
 #include "tests/sim/script_client.h"
 
 enum {
@@ -24,18 +25,25 @@ static bool is_answered(struct script_client *c)
     return script_try(c, EMPTY, API_METADATA, &rq, &rs);
 }
 
+static struct script_client *begin_cut_off(struct cluster_stage *s)
+{
+    struct script_client *c = script_client_begin(s);
+
+    for (int i = 0; i < EMPTY; i++) {
+        sim_net_cut_both(s->brokers[EMPTY].machine, s->brokers[i].machine);
+    }
+    cluster_stage_empty(s, EMPTY);
+    return c;
+}
+
 SCENARIO(a_node_without_metadata_applies_no_acls, SIM_FEW_SEEDS)
 {
     static const char *const settings[] = {
         "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "allow.everyone.if.no.acl.found", "true", NULL};
     struct cluster_stage s = {.run = run, .count = BROKERS, .settings = settings};
-    struct script_client *c = script_client_begin(&s);
+    struct script_client *c = begin_cut_off(&s);
 
-    for (int i = 0; i < EMPTY; i++) {
-        sim_net_cut_both(s.brokers[EMPTY].machine, s.brokers[i].machine);
-    }
-    cluster_stage_empty(&s, EMPTY);
     for (int i = 0; i < TRIES; i++) {
         SCENARIO_CHECK(!is_answered(c), "a node without ACLs answers request %d", i);
         sim_run_for(run->sim, ADMISSION_US / TRIES);
@@ -44,6 +52,46 @@ SCENARIO(a_node_without_metadata_applies_no_acls, SIM_FEW_SEEDS)
     SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, SETTLED_US),
                    "the node does not join");
     SCENARIO_CHECK(is_answered(c), "the node has joined, and does not answer");
+    script_client_end(c);
+}
+
+SCENARIO(a_node_without_metadata_does_not_refuse_share_groups, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = BROKERS};
+    struct script_client *c = begin_cut_off(&s);
+    struct share_fetch_request rq;
+    struct share_fetch_response rs;
+
+    share_fetch_request_init(&rq);
+    rq.group_id = BYTES("workers");
+    rq.member_id = BYTES("worker");
+    for (int i = 0; i < TRIES; i++) {
+        SCENARIO_CHECK(!script_try(c, EMPTY, API_SHARE_FETCH, &rq, &rs),
+                       "request %d is answered with error %d", i, rs.error_code);
+        sim_run_for(run->sim, ADMISSION_US / TRIES);
+    }
+    sim_net_heal_all(run->sim);
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, SETTLED_US),
+                   "the node does not join");
+    SCENARIO_CHECK(script_try(c, EMPTY, API_SHARE_FETCH, &rq, &rs) && rs.error_code == KAFKA_NONE,
+                   "the node has joined, and does not serve share groups");
+    script_client_end(c);
+}
+
+static void stop_empty(void *stage)
+{
+    node_stop_begin(((struct cluster_stage *)stage)->brokers[EMPTY].node);
+}
+
+SCENARIO(a_node_without_metadata_answers_nothing_when_it_stops, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = BROKERS};
+    struct script_client *c = begin_cut_off(&s);
+
+    (void)sim_after(run->sim, SCRIPT_TRY_US / 2, stop_empty, &s);
+    SCENARIO_CHECK(!is_answered(c), "a request that has waited is answered without metadata");
+    sim_run_for(run->sim, SCRIPT_TRY_US);
+    cluster_stage_stop_end(&s, EMPTY);
     script_client_end(c);
 }
 
