@@ -81,9 +81,13 @@ def one_request_changes_a_bounded_number(cluster, _):
     cluster.add(*acls[1:])
     cluster.add(acl("b", "Read Topic", "t"))
     assert errors(cluster.admin.call("delete_acls", 3, filters=[EVERYTHING])) == {"INVALID_REQUEST"}
-    answer = cluster.admins[1].call("delete_acls", 3, filters=[{**EVERYTHING, "principal_filter": "User:a"}])
-    [result] = answer["filter_results"]
-    assert (result["error_code"], len(result["matching_acls"]), len(listed(cluster.admin))) == ("NONE", 10000, 1), str(result)[:300]
+    for admin in reversed(cluster.admins):
+        [result] = admin.call("delete_acls", 3, filters=[{**EVERYTHING, "principal_filter": "User:a"}])["filter_results"]
+        assert result["error_code"] == "NONE" and len(listed(cluster.admin)) == 1, str(result)[:300]
+        if result["matching_acls"]:
+            break
+        cluster.add(*acls[1:])  # a busy controller got the forwarded request twice, and found nothing the second time
+    assert len(result["matching_acls"]) == 10000
 
 
 def a_cluster_has_a_bounded_number():

@@ -88,12 +88,12 @@ def profiles_choose_the_cluster(at, folder):
 def profiles_can_be_edited_by_hand(at, folder):
     env, file = {"XDG_CONFIG_HOME": str(folder)}, folder / "weir/profiles"
     file.parent.mkdir()
-    file.write_bytes(f"\ufeffcurrent=a\r\n[a]\r\n# note\r\n bootstrap.servers={at} \r\n[tls]\r\nssl.crl.location=x\r\n".encode())
+    file.write_bytes(f"\ufeffcurrent=a\r\n[a]\r\n# note\r\n bootstrap.servers={at} \r\n[tls]\r\nssl.curves.list=x\r\n".encode())
     weir(None, "cluster", "id", env=env)
     weir(at, "profile", "set", "tls", env=env)
-    assert "ssl.crl.location is not supported" in weir(None, "cluster", "id", "--profile", "tls", env=env, expect=USAGE)[1]
+    assert "ssl.curves.list is not supported" in weir(None, "cluster", "id", "--profile", "tls", env=env, expect=USAGE)[1]
     weir(None, "profile", "clear", env=env)
-    assert file.read_text() == f"[a]\n# note\n bootstrap.servers={at} \n[tls]\nssl.crl.location=x\nbootstrap.servers = {at}\n"
+    assert file.read_text() == f"[a]\n# note\n bootstrap.servers={at} \n[tls]\nssl.curves.list=x\nbootstrap.servers = {at}\n"
     file.write_text("current = b\n[a]\n")
     assert "current profile 'b' does not exist" in weir(None, "profile", "list", env=env)[1]
     weir(None, "cluster", "id", env=env, expect=NOT_FOUND)
