@@ -21,6 +21,7 @@ import format_3
 import format_3_cluster
 import format_4
 import format_4_secured
+import format_5
 import three_nodes
 
 # What ages by the calendar must not age here: the archive gets older every day.
@@ -243,11 +244,13 @@ def a_cluster_opens_whole_and_goes_on(archive, settings=(), check_more=None):
         three_nodes.check(cluster, values)
 
 
-def a_secured_cluster_with_queues_opens_whole():
-    with format_4_secured.unpacked() as cluster:
+def a_secured_cluster_with_queues_opens_whole(archive, finish_more=None):
+    with format_4_secured.unpacked(archive=archive) as cluster:
         three_nodes.check(cluster)
         format_4_secured.check(cluster)
         format_4_secured.finish_jobs(cluster)
+        if finish_more is not None:
+            finish_more(cluster)
 
 
 def format_1_opens_whole(tests):
@@ -273,7 +276,8 @@ def main():
     # With default settings: however old the archive is, its data keeps the time that it had left.
     tests.test(a_cluster_opens_whole_and_goes_on, format_3_cluster.ARCHIVE)
     tests.test(a_cluster_opens_whole_and_goes_on, format_4.ARCHIVE, format_4.SETTINGS, format_4.check)
-    tests.test(a_secured_cluster_with_queues_opens_whole)
+    tests.test(a_secured_cluster_with_queues_opens_whole, format_4_secured.ARCHIVE)
+    tests.test(a_secured_cluster_with_queues_opens_whole, format_5.ARCHIVE, format_5.finish_jobs)
     tests.end()
 
 

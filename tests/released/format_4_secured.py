@@ -59,9 +59,9 @@ def secure(cluster, ports=None):
     return cluster
 
 
-def unpacked(binary=WEIR):
+def unpacked(binary=WEIR, archive=ARCHIVE):
     """With their saved clocks, the nodes would take the archive's age for a clock step, and let no job expire for five minutes."""
-    cluster = secure(three_nodes.unpacked(ARCHIVE, *SETTINGS, binary=binary))
+    cluster = secure(three_nodes.unpacked(archive, *SETTINGS, binary=binary))
     for member in cluster.members:
         pathlib.Path(cluster.folder, str(member.number), "clock").unlink()
     return cluster
@@ -140,5 +140,9 @@ def finish_jobs(cluster):
         wait_until(lambda queue=queue: json.loads(as_user(cluster, "share", "status", queue, "-o", "json"))[0]["scheduled"] >= 1)
 
 
+def write(archive, more):
+    three_nodes.write(archive, more, (*SETTINGS, "default.replication.factor=3"), lambda c: secure(c, RECORDED_PORTS))
+
+
 if __name__ == "__main__":
-    three_nodes.write(sys.argv[2], write_more, (*SETTINGS, "default.replication.factor=3"), lambda c: secure(c, RECORDED_PORTS))
+    write(sys.argv[2], write_more)
