@@ -60,7 +60,11 @@ class Member:
             self.process = subprocess.Popen([*self.before, self.binary, "broker", "-c", f"{self.folder}/{self.number}.properties"],
                                             stdout=subprocess.PIPE, stderr=log, text=True)
         line = self.process.stdout.readline()
-        assert READY.match(line), f"node {self.number} does not start: {line!r}"
+        assert READY.match(line), f"node {self.number} does not start: {line!r} {self.log_end()}"
+
+    def log_end(self):
+        with open(f"{self.folder}/log-{self.number}", encoding="utf-8", errors="replace") as log:
+            return log.read()[-1500:]
 
     def end(self, how):
         self.process.send_signal(how)
