@@ -390,11 +390,11 @@ static enum err jump_to(struct backlog *b, const struct model_batch *batch, size
     r.bytes_max = 1;
     r.may_jump = true;
     done = plog_read_start(&r);
-    for (int turns = 0; done == 0; turns++) {
-        CHECK(turns < TURNS_MAX);
+    for (int turns = 0; turns < TURNS_MAX && done == 0; turns++) {
         (void)storage_turn(b->host);
         sim_run_for(b->sim, 1000);
     }
+    CHECK(done != 0);
     if (r.err == OK) {
         CHECK(bytes_equal(r.ranges[0].at, (struct bytes){m->bytes.at + batch->at, batch->len}));
         *loaded = r.ranges[0].hold->used;

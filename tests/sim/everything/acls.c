@@ -57,8 +57,8 @@ bool acl_try_set(struct world *w, const struct acl *acl, bool is_present)
     bool is_confirmed = (is_present ? try_create : try_delete)(w, acl, principal);
 
     sim_note(w->sim, "%s %s %s on %s for %s: %s", is_present ? "add" : "remove",
-             acl_permission_name(acl->permission), acl_operation_name(acl->operation), acl->name,
-             acl->user, is_confirmed ? "done" : "unknown");
+             acl_permission_name((int)acl->permission), acl_operation_name((int)acl->operation),
+             acl->name, acl->user, is_confirmed ? "done" : "unknown");
     w->unanswered_acl_changes += !is_confirmed;
     return is_confirmed;
 }
