@@ -36,7 +36,7 @@ struct env_thread {
     void *context;
     pthread_t first, second;
     struct env_job *deferred; /* to run before the next sleep */
-    struct env_lane *lane;    /* of that job */
+    struct env_pool *pool;    /* of that job */
 
     struct env_poller *poller; /* NULL: there is no second thread, and the rest is unused */
     int standby;               /* an epoll that watches the poller's while the actor is released */
@@ -85,7 +85,7 @@ static bool stand_by(struct env_thread *t)
 static void submit_deferred(struct env_thread *t)
 {
     if (t->deferred != NULL) {
-        env_linux_lane_resume(t->lane, t->deferred);
+        env_linux_pool_resume(t->pool, t->deferred);
         t->deferred = NULL;
     }
 }
@@ -143,7 +143,7 @@ static bool standby_start(struct env_thread *t, struct env_poller *p)
 
 /* ---- jobs in place ---- */
 
-bool env_linux_actor_defer(struct env_lane *l, struct env_job *job)
+bool env_linux_actor_defer(struct env_pool *l, struct env_job *job)
 {
     struct env_thread *t = current;
 
@@ -153,7 +153,7 @@ bool env_linux_actor_defer(struct env_lane *l, struct env_job *job)
     }
     ASSERT(job->home == t->poller);
     t->deferred = job;
-    t->lane = l;
+    t->pool = l;
     return true;
 }
 
@@ -175,7 +175,7 @@ static void alarm_set(struct env_thread *t, int64_t timeout_us)
 static enum env_linux_wait run_deferred(struct env_thread *t)
 {
     struct env_job *job = t->deferred;
-    struct env_lane *lane = t->lane;
+    struct env_pool *pool = t->pool;
 
     t->deferred = NULL;
     atomic_store(&t->runs_job, true);
@@ -190,7 +190,7 @@ static enum env_linux_wait run_deferred(struct env_thread *t)
         env_linux_poller_awake(t->poller);
     }
     env_linux_job_done(job);
-    env_linux_lane_resume(lane, NULL);
+    env_linux_pool_resume(pool, NULL);
     if (holds) {
         return ENV_LINUX_JOB_RAN;
     }

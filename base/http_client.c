@@ -16,7 +16,7 @@ static bool is_token_character(uint8_t c)
     return letter || (c >= '0' && c <= '9') || (c != 0 && strchr("!#$%&'*+-.^_`|~", c) != NULL);
 }
 
-bool http_header_is_valid(struct http_header header)
+bool http_header_is_valid(struct http_client_header header)
 {
     for (size_t i = 0; i < header.name.len; i++) {
         if (!is_token_character(header.name.at[i])) {
@@ -32,10 +32,10 @@ bool http_header_is_valid(struct http_header header)
     return header.name.len > 0;
 }
 
-enum err http_send(const struct http_call *call, struct http_response *response)
+enum err http_send(const struct http_call *call, struct http_client_response *response)
 {
     struct http_client *client = NULL;
-    *response = (struct http_response){.body = response->body};
+    *response = (struct http_client_response){.body = response->body};
     TRY(http_client_open(&client));
     enum err e = http_client_send(client, call, response);
     http_client_close(client);
@@ -164,7 +164,8 @@ static enum err add_header_line(struct http_client *client, const char *line)
     return OK;
 }
 
-static enum err add_header(struct http_client *client, struct http_header header, struct buf *line)
+static enum err add_header(struct http_client *client, struct http_client_header header,
+                           struct buf *line)
 {
     if (!http_header_is_valid(header)) {
         return fail(ERR_USAGE,
@@ -256,7 +257,7 @@ static enum err explain(const struct http_client *client, CURLcode code)
     return fail(code == CURLE_OPERATION_TIMEDOUT ? ERR_AGAIN : ERR_IO, "%s", text);
 }
 
-static enum err perform(struct http_client *client, struct http_response *response)
+static enum err perform(struct http_client *client, struct http_client_response *response)
 {
     CURLcode code = client->curl_easy_perform(client->handle);
     long status = 0;
@@ -357,7 +358,7 @@ static enum err follow(struct http_client *client, struct step *step, int status
 /* ---- requests ---- */
 
 static enum err take_step(struct http_client *client, struct step *step,
-                          struct http_response *response)
+                          struct http_client_response *response)
 {
     client->body = response->body;
     client->body_error = OK;
@@ -373,7 +374,7 @@ static enum err take_step(struct http_client *client, struct step *step,
 }
 
 static enum err take_steps(struct http_client *client, struct step *step,
-                           struct http_response *response)
+                           struct http_client_response *response)
 {
     size_t body_start = response->body == NULL ? 0 : response->body->len;
     for (int redirects = 0; redirects <= HTTP_REDIRECTS_MAX; redirects++) {
@@ -390,11 +391,11 @@ static enum err take_steps(struct http_client *client, struct step *step,
 }
 
 enum err http_client_send(struct http_client *client, const struct http_call *call,
-                          struct http_response *response)
+                          struct http_client_response *response)
 {
     struct step step = {.call = *call};
     ASSERT(call->timeout_ms > 0);
-    *response = (struct http_response){.body = response->body};
+    *response = (struct http_client_response){.body = response->body};
     TRY(read_origin(client, call->url, &step.origin));
     buf_init(&step.location, URL_BYTES_MAX);
     enum err e = take_steps(client, &step, response);
@@ -424,7 +425,7 @@ enum err http_client_check_url(struct http_client *client, const char *url)
 }
 
 enum err http_client_send(struct http_client *client, const struct http_call *call,
-                          struct http_response *response)
+                          struct http_client_response *response)
 {
     (void)client;
     (void)call;

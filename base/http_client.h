@@ -4,7 +4,7 @@
  * https URLs are accepted. Redirects and proxies are used only if the call asks for them. The server's certificate and host name
  * are always verified.
  *
- * Every call blocks: make it from a job on a helper lane, or from the command line. A client serves one thread at a time and
+ * Every call blocks: make it from a job on a helper pool, or from the command line. A client serves one thread at a time and
  * keeps its connection open between requests. To send several requests at once, use one client for each job.
  * The simulator cannot play HTTP, because libcurl opens its own sockets.
  */
@@ -16,7 +16,7 @@ enum { HTTP_REDIRECTS_MAX = 20 }; /* as in Java */
 
 struct http_client;
 
-struct http_header {
+struct http_client_header {
     struct bytes name, value;
 };
 
@@ -24,7 +24,7 @@ struct http_call {
     const char *url;
     struct bytes
         body; /* BYTES_NULL: GET. Anything else: POST, with no Content-Type unless a header gives one. */
-    const struct http_header *headers;
+    const struct http_client_header *headers;
     uint32_t header_count;
     uint32_t connect_timeout_ms; /* 0: only timeout_ms applies */
     uint32_t timeout_ms;         /* for the whole request with its redirects; above 0 */
@@ -39,7 +39,7 @@ struct http_call {
     struct bytes java_options;
 };
 
-struct http_response {
+struct http_client_response {
     int status; /* 0 unless a status line arrived */
     bool
         sent; /* the request was written, so the server may have acted on it even if the call failed */
@@ -64,10 +64,10 @@ enum err http_client_check_url(struct http_client *client, const char *url);
  *   ERR_IO      the name did not resolve, the connection or the TLS handshake failed, the response was malformed, or a
  *               redirect was refused */
 enum err http_client_send(struct http_client *client, const struct http_call *call,
-                          struct http_response *response);
+                          struct http_client_response *response);
 
 /* The same with a client that lives for this one request. */
-enum err http_send(const struct http_call *call, struct http_response *response);
+enum err http_send(const struct http_call *call, struct http_client_response *response);
 
 /* Whether `name` is a token and `value` has no control characters other than tab (RFC 9110, section 5). */
-bool http_header_is_valid(struct http_header header);
+bool http_header_is_valid(struct http_client_header header);

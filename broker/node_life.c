@@ -74,8 +74,8 @@
 #include <stdio.h>
 
 enum {
-    READ_LANE_WIDTH = 4,
-    SLOW_LANE_WIDTH = 1,
+    READ_POOL_WIDTH = 4,
+    SLOW_POOL_WIDTH = 1,
 };
 
 /* ---- what there is ---- */
@@ -312,9 +312,9 @@ static enum err store_start(struct node *n, struct core *c)
         .scrub_bytes_per_second = (scrub_rate + cores - 1) / cores,
         .scrub_interval_us = us_of_ms(config_i64(n->config, CONFIG_WEIR_SCRUB_INTERVAL_MS)),
         .recovery = n->recovery,
-        .read_lane = n->read_lane,
-        .backlog_lane = n->backlog_lane,
-        .slow_lane = n->slow_lane,
+        .read_pool = n->read_pool,
+        .backlog_pool = n->backlog_pool,
+        .slow_pool = n->slow_pool,
         .on_state = store_state,
         .context = c,
     };
@@ -428,10 +428,10 @@ static enum err data_open(struct node *n)
 {
     TRY(identity_check(n->env, n->data_dir, n->broker_id,
                        config_text(n->config, CONFIG_CLUSTER_ID)));
-    TRY(env_lane_new(n->env, "read", READ_LANE_WIDTH, &n->read_lane));
-    TRY(env_lane_new(n->env, "backlog", 1, &n->backlog_lane));
-    env_lane_lower_priority(n->env, n->backlog_lane);
-    TRY(env_lane_new(n->env, "slow", SLOW_LANE_WIDTH, &n->slow_lane));
+    TRY(env_pool_new(n->env, "read", READ_POOL_WIDTH, &n->read_pool));
+    TRY(env_pool_new(n->env, "backlog", 1, &n->backlog_pool));
+    env_pool_lower_priority(n->env, n->backlog_pool);
+    TRY(env_pool_new(n->env, "slow", SLOW_POOL_WIDTH, &n->slow_pool));
     enum err e = store_recover(n->env, n->data_dir, &n->recovery);
     if (e == ERR_EXISTS) {
         return fail(e,
@@ -630,14 +630,14 @@ void node_free(struct node *n)
     }
     parts_free(n);
     sasl_stop(n);
-    if (n->read_lane != NULL) {
-        env_lane_free(n->env, n->read_lane);
+    if (n->read_pool != NULL) {
+        env_pool_free(n->env, n->read_pool);
     }
-    if (n->backlog_lane != NULL) {
-        env_lane_free(n->env, n->backlog_lane);
+    if (n->backlog_pool != NULL) {
+        env_pool_free(n->env, n->backlog_pool);
     }
-    if (n->slow_lane != NULL) {
-        env_lane_free(n->env, n->slow_lane);
+    if (n->slow_pool != NULL) {
+        env_pool_free(n->env, n->slow_pool);
     }
     for (int i = 0; i < n->core_count; i++) {
         if (n->cores[i] != NULL && n->cores[i]->store != NULL) {

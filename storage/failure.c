@@ -216,5 +216,5 @@ void quarantine_run(struct store *s)
         return;
     }
     s->quarantine_busy = true;
-    store_submit(s, s->flush_lane, &x->job);
+    store_submit(s, s->flush_pool, &x->job);
 }

@@ -5,7 +5,7 @@
  * JOB      One at a time per log: finish cuts that are durable in the journal, write bytes up to the stable mark into one
  *          segment, write that segment's index when it is complete, write a checkpoint whose position is reached. A log that
  *          streams is written up to its end, and synced. For other logs only the checkpoint is synced.
- * BATCH    The jobs of a turn go to the core's flush lane together, so that they share the waits for the disk (flush_write.c).
+ * BATCH    The jobs of a turn go to the core's flush pool together, so that they share the waits for the disk (flush_write.c).
  * WHEN     A log has flush_bytes() waiting; too much memory is dirty; a journal file is to be recycled;
  *          the store is closed.
  * COUNTS   unflushed_from is the oldest journal generation with an entry that files do not show yet. A job
@@ -574,7 +574,7 @@ void flush_submit(struct store *s, bool is_round)
     b->width = store_direct_files(s);
     s->rounds.count += is_round;
     s->flushes += is_round ? 0 : (uint32_t)b->jobs.len;
-    store_submit(s, s->flush_lane, &b->job);
+    store_submit(s, s->flush_pool, &b->job);
 }
 
 static void want_all_dirty(struct store *s)

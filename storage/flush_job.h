@@ -1,4 +1,4 @@
-/* storage/flush_job.h: what flush.c hands to the flush lane, where flush_write.c carries it out.
+/* storage/flush_job.h: what flush.c hands to the flush pool, where flush_write.c carries it out.
  * Storage's own. The helper touches only these structs and the bytes that they point to.
  */
 #pragma once

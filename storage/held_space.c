@@ -68,14 +68,14 @@ static void carry_request(struct env_job *job)
     (void)job; /* only its event matters */
 }
 
-/* A store that is being closed has no lanes, and nothing waits for the request any more. */
+/* A store that is being closed has no pools, and nothing waits for the request any more. */
 static void pass_on(struct store *s, struct space_request *r)
 {
-    if (s->flush_lane != NULL) {
+    if (s->flush_pool != NULL) {
         r->job =
             (struct env_job){.run = carry_request,
                              .home = s->group->members[(s->member + 1) % s->group->count].home};
-        env_job_submit(s->env, s->flush_lane, &r->job);
+        env_job_submit(s->env, s->flush_pool, &r->job);
     }
 }
 

@@ -167,7 +167,7 @@ struct plog_compaction {
      * are more passes. */
     size_t map_bytes;
     /* One compaction of all stores may have a larger map, also beyond that half: the first that may need it. The stores
-     * share the flag, and a slow lane of width 1: only jobs of that lane touch it. */
+     * share the flag, and a slow pool of width 1: only jobs of that pool touch it. */
     size_t large_map_bytes; /* 0: none */
     bool *large_map_taken;
     double io_bytes_per_second; /* read and written; 0: only as the rests between steps have it */

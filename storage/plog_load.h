@@ -38,7 +38,7 @@ struct store_loads {
     struct list turn_queue; /* struct read_wait: wait for the next turn */
     bool has_resumed;       /* in this turn; their callbacks may have left work for the next one */
     bool is_disk_idle, is_disk_busy; /* store_disk_use_set() */
-    uint8_t *stage; /* for direct reads; only jobs of the backlog lane touch it; NULL: none yet */
+    uint8_t *stage; /* for direct reads; only jobs of the backlog pool touch it; NULL: none yet */
 };
 
 /* Loads the next batches of w->read from `g`, whose index is loaded. With OK, either *is_done: collect again; or w->wait is

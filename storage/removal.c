@@ -157,7 +157,7 @@ void removal_run(struct store *s)
         s->removal_appended = s->stats.append_bytes;
     }
     s->removing = true;
-    store_submit(s, s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane, &x->job);
+    store_submit(s, s->config.slow_pool != NULL ? s->config.slow_pool : s->flush_pool, &x->job);
 }
 
 uint64_t removal_deadline_us(const struct store *s)

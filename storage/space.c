@@ -49,6 +49,6 @@ enum err store_space_ask(struct store *s, struct store_space *asked)
     x->asked = asked;
     x->job =
         (struct store_job){.work = space_work, .done = space_done, .drop = space_drop, .store = s};
-    store_submit(s, s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane, &x->job);
+    store_submit(s, s->config.slow_pool != NULL ? s->config.slow_pool : s->flush_pool, &x->job);
     return OK;
 }

@@ -267,7 +267,7 @@ struct store {
     struct env *env;
     char data_dir[ENV_PATH_BYTES], journal_dir[ENV_PATH_BYTES];
     struct journal journal;
-    struct env_lane *journal_lane, *flush_lane;
+    struct env_pool *journal_pool, *flush_pool;
     struct store_job write_job, journal_job; /* one group at a time */
     struct chunk_pool *chunks;
     struct list logs, jobs;
@@ -339,15 +339,15 @@ enum {
 };
 
 /* store.c */
-/* A store in which a helper opens logs for `of`, with the group's recovery. It has no journal and no lanes, and needs no deinit. */
+/* A store in which a helper opens logs for `of`, with the group's recovery. It has no journal and no pools, and needs no deinit. */
 void store_init_scratch(struct store *scratch, const struct store *of);
-void store_submit(struct store *s, struct env_lane *lane, struct store_job *j);
+void store_submit(struct store *s, struct env_pool *pool, struct store_job *j);
 enum err store_refusal(const struct store *s);
 /* Keeps why a helper failed, for the log lines that follow. */
 void store_note_cause(struct store *s, enum err e, const char *why);
-/* Scratch memory of the flush lane for direct writes. It is freed when the store is idle. Empty: no memory. */
+/* Scratch memory of the flush pool for direct writes. It is freed when the store is idle. Empty: no memory. */
 struct env_slice store_stage(struct store *s);
-/* How many descriptors the flush lane may open for direct writes. All but one count towards files_max. */
+/* How many descriptors the flush pool may open for direct writes. All but one count towards files_max. */
 static inline int store_direct_files(const struct store *s)
 {
     return (int)MIN(s->files_max / STORE_FILES_MIN, (size_t)ENV_WRITES_MAX);

@@ -48,9 +48,9 @@ struct store_config {
     struct expiry_clock clock;       /* the store goes on with its own copy: store_now() */
     struct expiry_upgrade upgrade;   /* converts the segment ages of formats 2 and 3 */
     struct store_recovery *recovery; /* of this start; needed */
-    struct env_lane *read_lane;      /* shared by all cores: cold reads */
-    struct env_lane *backlog_lane;   /* shared, width 1: store_disk_use_set(); NULL: read_lane */
-    struct env_lane *slow_lane;      /* shared, width 1: unlink, rename, deferred logs */
+    struct env_pool *read_pool;      /* shared by all cores: cold reads */
+    struct env_pool *backlog_pool;   /* shared, width 1: store_disk_use_set(); NULL: read_pool */
+    struct env_pool *slow_pool;      /* shared, width 1: unlink, rename, deferred logs */
     /* Something of the disk changed for the worse or the better; for the log line and metrics. */
     void (*on_state)(void *context, enum err e);
     void *context;
@@ -82,8 +82,8 @@ enum err store_new(const struct store_config *config, struct store **out);
  * plog_free() may be called with them; chunks that readers hold stay valid. No core runs, no read is in
  * flight. */
 enum err store_close(struct store *s);
-/* Without writing anything, as after a crash (tests, failed start). Logs become shells. The read lane and
- * the slow lane have no job of it (any more). */
+/* Without writing anything, as after a crash (tests, failed start). Logs become shells. The read pool and
+ * the slow pool have no job of it (any more). */
 void store_free(struct store *s);
 
 /* Other bounds than in the config from now on: for chunks, and for what the logs keep beside them (samples of
@@ -114,7 +114,7 @@ bool store_is_compacting(const struct store *s);
 /* The compaction under way may take the whole disk, or no longer. Each begins gently. */
 void store_compaction_hurry(struct store *s, bool hurry);
 
-/* Does any core append? Unless the disk is idle, consumers that read a backlog take turns on the backlog lane. While it is
+/* Does any core append? Unless the disk is idle, consumers that read a backlog take turns on the backlog pool. While it is
  * busy, they may also bypass the page cache. */
 enum store_disk_use { STORE_DISK_UNKNOWN, STORE_DISK_IDLE, STORE_DISK_BUSY };
 void store_disk_use_set(struct store *s, enum store_disk_use use);

@@ -23,7 +23,7 @@
 
 struct first_peer {
     struct core *core;
-    struct env_lane *lane;
+    struct env_pool *pool;
     struct core_job job;
     struct identity id;
     enum err err;
@@ -91,13 +91,13 @@ static void begin(struct core *zero)
     if (f == NULL) {
         f = zero->first_peer = mem_zalloc(1, sizeof(*f));
     }
-    if (f == NULL || (f->lane == NULL && env_lane_new(zero->env, "neighbour", 1, &f->lane) != OK)) {
+    if (f == NULL || (f->pool == NULL && env_pool_new(zero->env, "neighbour", 1, &f->pool) != OK)) {
         return;
     }
     f->core = zero;
     f->under_way = true;
     f->job = (struct core_job){.job = {.run = note, .home = zero->poller}, .done = noted};
-    env_job_submit(zero->env, f->lane, &f->job.job);
+    env_job_submit(zero->env, f->pool, &f->job.job);
 }
 
 /* The knock is at home again, for the next one. */
@@ -139,8 +139,8 @@ void first_peer_free(struct core *c)
     if (f == NULL) {
         return;
     }
-    if (f->lane != NULL) {
-        env_lane_free(c->env, f->lane);
+    if (f->pool != NULL) {
+        env_pool_free(c->env, f->pool);
         core_jobs_drop(c);
     }
     mem_free(f);

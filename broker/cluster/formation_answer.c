@@ -38,7 +38,7 @@ enum {
 struct formation_state {
     struct core *core;
     /* A word that is being given. */
-    struct env_lane *lane; /* NULL until needed */
+    struct env_pool *pool; /* NULL until needed */
     struct core_job job;
     struct uuid founder;
     enum err agreed;
@@ -180,14 +180,14 @@ static void agree(struct core *c, struct uuid founder, struct peer_request *q)
     struct formation_state *d = desk_of(c);
 
     if (d == NULL || d->question != NULL ||
-        (d->lane == NULL && env_lane_new(c->env, "formation", 1, &d->lane) != OK)) {
+        (d->pool == NULL && env_pool_new(c->env, "formation", 1, &d->pool) != OK)) {
         answer(c, q, FORMATION_FRESH); /* it asks again */
         return;
     }
     d->question = q;
     d->founder = founder;
     d->job = (struct core_job){.job = {.run = write_word, .home = c->poller}, .done = word_written};
-    env_job_submit(c->env, d->lane, &d->job.job);
+    env_job_submit(c->env, d->pool, &d->job.job);
 }
 
 /* ---- a number ---- */
@@ -392,8 +392,8 @@ void formation_state_free(struct core *c)
         return;
     }
     timer_wheel_cancel(&c->timers, &d->tries);
-    if (d->lane != NULL) {
-        env_lane_free(c->env, d->lane);
+    if (d->pool != NULL) {
+        env_pool_free(c->env, d->pool);
         core_jobs_drop(c);
     }
     mem_free(d);

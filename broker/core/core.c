@@ -343,7 +343,7 @@ static int64_t poll_timeout_us(const struct core *c)
 }
 
 /* Waits if there is nothing to do; returns the number of events, or ENV_POLL_ENDED. Other turns may run during the wait,
- * on the core's other thread (env_lane_run_in_place()). */
+ * on the core's other thread (env_pool_run_in_place()). */
 static int poll_events(struct core *c, struct env_event *events)
 {
     bool busy =

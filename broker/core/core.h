@@ -42,7 +42,7 @@ struct core_socket {
     int socket;
 };
 
-/* A job for a helper lane; done() runs on the core whose poller is job.home. */
+/* A job for a helper pool; done() runs on the core whose poller is job.home. */
 struct core_job {
     struct env_job job;
     void (*done)(struct core *c, struct core_job *job);
@@ -234,7 +234,7 @@ void core_chore_cancel(struct core_chore *chore);
 /* Mailbox, clock and poller; node, index, env and config are set. Half-built after an error:
  * core_deinit() is right in any case. */
 enum err core_init(struct core *c, struct core *const *peers, int count);
-/* No core of the node runs any more, and the lanes with jobs of this one have ended. */
+/* No core of the node runs any more, and the pools with jobs of this one have ended. */
 void core_deinit(struct core *c);
 /* The same, for a module that is about to free its jobs: those that ended after the core's last turn are forgotten. */
 void core_jobs_drop(struct core *c);

@@ -1,7 +1,7 @@
 /* broker/http/api_job.c: questions from a helper thread to core 0, and the answers.
  *
  * MESSAGES A finished job is the one thing that env delivers from any thread to a poller. So a message is a job that does nothing:
- *          it passes through the messenger lane and arrives at the receiver's poller. No state is shared, and nothing needs a lock.
+ *          it passes through the messenger pool and arrives at the receiver's poller. No state is shared, and nothing needs a lock.
  * ORDER    The helper waits for the answer to each question, so a job never ends while one is under way. Only when no core runs
  *          any more does an abandonment take the answer's place.
  */
@@ -263,7 +263,7 @@ struct api_job *api_job_new(struct api_jobs *jobs, enum api_job_kind kind)
 
 void api_job_start(struct api_job *job)
 {
-    env_job_submit(job->exchange.env, job->jobs->lanes[job->kind], &job->work.job);
+    env_job_submit(job->exchange.env, job->jobs->pools[job->kind], &job->work.job);
 }
 
 void api_job_cancel(struct api_job *job)
@@ -279,9 +279,9 @@ void api_job_cancel(struct api_job *job)
 enum err api_jobs_open(struct core *zero, struct api_jobs *jobs)
 {
     jobs->core = zero;
-    TRY(env_lane_new(zero->env, "http messages", 1, &jobs->messenger));
-    TRY(env_lane_new(zero->env, "http api", API_THREADS, &jobs->lanes[API_JOB_REQUEST]));
-    return env_lane_new(zero->env, "http login", API_LOGIN_THREADS, &jobs->lanes[API_JOB_LOGIN]);
+    TRY(env_pool_new(zero->env, "http messages", 1, &jobs->messenger));
+    TRY(env_pool_new(zero->env, "http api", API_THREADS, &jobs->pools[API_JOB_REQUEST]));
+    return env_pool_new(zero->env, "http login", API_LOGIN_THREADS, &jobs->pools[API_JOB_LOGIN]);
 }
 
 void api_jobs_free(struct api_jobs *jobs)
@@ -296,11 +296,11 @@ void api_jobs_free(struct api_jobs *jobs)
 
             post(job, &job->abandonment, job->poller);
         }
-        if (jobs->lanes[kind] != NULL) {
-            env_lane_free(jobs->core->env, jobs->lanes[kind]);
+        if (jobs->pools[kind] != NULL) {
+            env_pool_free(jobs->core->env, jobs->pools[kind]);
         }
     }
-    env_lane_free(jobs->core->env, jobs->messenger);
+    env_pool_free(jobs->core->env, jobs->messenger);
     core_jobs_drop(jobs->core);
     for (int kind = 0; kind < API_JOB_KINDS; kind++) {
         list_for_each (&jobs->all[kind], link) {

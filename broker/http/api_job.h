@@ -1,6 +1,6 @@
 /* broker/http/api_job.h: runs a blocking function on a helper thread, and serves its Kafka requests on core 0.
  *
- * API requests and logins are such jobs. Each kind has a lane of its own, so failed logins cannot starve those who are logged in.
+ * API requests and logins are such jobs. Each kind has a pool of its own, so failed logins cannot starve those who are logged in.
  *
  * OWNER  Core 0. Between api_job_start() and done(), the exchange belongs to the helper thread.
  */
@@ -24,7 +24,7 @@ enum api_job_kind { API_JOB_REQUEST, API_JOB_LOGIN, API_JOB_KINDS };
 
 struct api_jobs {
     struct core *core;
-    struct env_lane *lanes[API_JOB_KINDS], *messenger;
+    struct env_pool *pools[API_JOB_KINDS], *messenger;
     struct list all[API_JOB_KINDS];
     struct list stats_summaries; /* broker/http/node_stats.h */
     /* Users that are over a quota. It takes the place of a Kafka connection that is not read for a while. */

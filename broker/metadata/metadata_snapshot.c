@@ -25,7 +25,7 @@ enum { SNAPSHOT_GROWTH_BYTES = 1 << 20, WHY_BYTES = 256 };
 struct metadata_snapshots {
     struct core *core;
     struct plog *log;
-    struct env_lane *lane;
+    struct env_pool *pool;
     int64_t last;         /* end offset of the newest good snapshot; 0: none */
     uint64_t last_bytes;  /* its size */
     uint64_t grown_bytes; /* the log since then, or since the last attempt */
@@ -96,7 +96,7 @@ void metadata_snapshots_grown(struct metadata_snapshots *s, uint64_t bytes,
         MIN(MAX(s->last_bytes, (uint64_t)SNAPSHOT_GROWTH_BYTES), growth_max(s->core->config));
 
     s->grown_bytes += bytes;
-    if (s->grown_bytes < due || s->now.image != NULL || s->lane == NULL || s->held || s->lacks ||
+    if (s->grown_bytes < due || s->now.image != NULL || s->pool == NULL || s->held || s->lacks ||
         image_version(durable) == s->last) {
         return;
     }
@@ -109,7 +109,7 @@ void metadata_snapshots_grown(struct metadata_snapshots *s, uint64_t bytes,
         .now_ms = s->core->wall_ms,
     };
     s->job = (struct core_job){.job = {.run = write_one, .home = s->core->poller}, .done = written};
-    env_job_submit(s->core->env, s->lane, &s->job.job);
+    env_job_submit(s->core->env, s->pool, &s->job.job);
 }
 
 /* ---- those of other nodes ---- */
@@ -138,10 +138,10 @@ void metadata_snapshots_fetched(struct metadata_snapshots *s, struct metadata_sn
 
 bool metadata_snapshots_submit(struct metadata_snapshots *s, struct core_job *job)
 {
-    if (s->lane == NULL) {
+    if (s->pool == NULL) {
         return false;
     }
-    env_job_submit(s->core->env, s->lane, &job->job);
+    env_job_submit(s->core->env, s->pool, &job->job);
     return true;
 }
 
@@ -220,7 +220,7 @@ enum err metadata_snapshots_open(struct core *core_0, const struct metadata_log 
     }
     s->core = core_0;
     s->log = from->log;
-    enum err e = env_lane_new(core_0->env, "metadata", 1, &s->lane);
+    enum err e = env_pool_new(core_0->env, "metadata", 1, &s->pool);
     e = e == OK ? load_snapshot(s, w, from->alone) : e;
     e = e == OK ? plog_scan(s->log, s->last, replay_log, &(struct replay){s, w, from->end}) : e;
     s->lacks = s->lacks || (!from->alone && plog_scan_met_damage(s->log));
@@ -242,9 +242,9 @@ bool metadata_snapshots_lack(const struct metadata_snapshots *s)
 
 void metadata_snapshots_stop(struct metadata_snapshots *s)
 {
-    if (s->lane != NULL) {
-        env_lane_free(s->core->env, s->lane);
-        s->lane = NULL;
+    if (s->pool != NULL) {
+        env_pool_free(s->core->env, s->pool);
+        s->pool = NULL;
     }
 }
 

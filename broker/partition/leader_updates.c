@@ -109,7 +109,7 @@ static void refresh(struct timer *t)
 {
     struct leader_updates *n = CONTAINER_OF(t, struct leader_updates, refresh);
 
-    if (n->changed.len == 0) { /* else a full lane has not taken the last rows yet */
+    if (n->changed.len == 0) { /* else a full channel has not taken the last rows yet */
         add_all(&n->changed, n->core);
     }
     core_timer(n->core, t, REFRESH_US);
@@ -171,7 +171,7 @@ void leader_updates_role_changed(struct partition *p)
     }
 }
 
-/* False: the lane is full, try again soon. A node that is away hears all when it is back. */
+/* False: the channel is full, try again soon. A node that is away hears all when it is back. */
 static bool send_rows(struct core *c, int32_t node, struct bytes rows)
 {
     while (rows.len > 0) {

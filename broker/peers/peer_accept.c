@@ -151,7 +151,7 @@ static void sign(struct peer_link *l, enum peer_frame_kind kind)
     int cores = node_core_count(l->core->node);
     int step = common_divisor(g->core_count, cores);
 
-    if (kind != PEER_FRAME_BEAT || g->beating || l->lane == PEER_BULK) {
+    if (kind != PEER_FRAME_BEAT || g->beating || l->channel == PEER_BULK) {
         return;
     }
     if (step == cores) {
@@ -186,7 +186,7 @@ static void end_earlier(const struct peers *p, const struct peer_inbound *g)
     list_for_each (&p->guests, link) {
         struct peer_inbound *o = CONTAINER_OF(link, struct peer_inbound, here_link);
         bool same = !o->by_address && !g->by_address && o->core == g->core &&
-                    o->link.lane == g->link.lane &&
+                    o->link.channel == g->link.channel &&
                     bytes_equal(o->caller.listener, g->caller.listener);
         if (o->node == g->node && !o->joining && (same || o->incarnation != g->incarnation)) {
             peer_link_end(&o->link, "the node has connected again");
@@ -207,7 +207,7 @@ static void moves_in(struct core *on, struct message *m)
         end_earlier(p, g);
     }
     list_add_last(&p->guests, &g->here_link);
-    g->link.out = (struct peer_output){.lane = (uint8_t)g->link.lane,
+    g->link.out = (struct peer_output){.channel = (uint8_t)g->link.channel,
                                        .bytes_max = p->bulk_bytes_max,
                                        .sheet_bytes = PEER_CONTROL_SHEET_BYTES};
     peer_link_open(on, &g->link);
@@ -242,7 +242,7 @@ void peer_inbound_tick(struct peer_inbound *g)
     } else if (g->catches_up && g->link.state == PEER_LINK_OPEN &&
                !peer_catch_up_continues(g->link.core->peers, g)) {
         peer_link_end(&g->link, "this node has the metadata to verify it now");
-    } else if (silent == 0 && g->link.lane == PEER_BULK) {
+    } else if (silent == 0 && g->link.channel == PEER_BULK) {
         peer_link_sign(&g->link, PEER_FRAME_ECHO);
     }
 }
@@ -268,12 +268,12 @@ static void offer_arrives(struct core *on, struct message *m)
     struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
     struct peer_node *n = on->peers == NULL ? NULL : peers_find(on->peers, g->node);
 
-    if (n == NULL || (g->catches_up && !peer_catch_up_takes(&n->lines[g->lane], g))) {
+    if (n == NULL || (g->catches_up && !peer_catch_up_takes(&n->lines[g->channel], g))) {
         turn_away(on, g, g->home, home_again);
         return;
     }
     g->link.state = PEER_LINK_CLOSED;
-    peer_line_take_offer(&n->lines[g->link.lane], &g->link.transport);
+    peer_line_take_offer(&n->lines[g->link.channel], &g->link.transport);
     go(g, on, g->home, home_again);
 }
 
@@ -307,7 +307,7 @@ static enum err check_greeting(const struct peers *p, const struct peer_inbound 
 {
     TRY(peer_hello_check(mine, theirs, false));
     TRY(theirs->cluster_id.len > 0 ? check_twin(p, theirs) : OK);
-    if (theirs->lane >= PEER_LANES) {
+    if (theirs->channel >= PEER_CHANNELS) {
         return fail(ERR_USAGE, "it requests a connection type that this version does not support");
     }
     TRY(g->catches_up ? check_catch_up(p, g, theirs) : OK);
@@ -337,7 +337,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     if (!is_offer && peer_link_say(l, &h) != OK) {
         return;
     }
-    if (g->catches_up && theirs->lane == PEER_CONTROL) {
+    if (g->catches_up && theirs->channel == PEER_CONTROL) {
         log_info("receiving metadata on a connection to a node that cannot be verified yet",
                  "node=%d offset=%" PRId64 " own_offset=%" PRId64, theirs->node,
                  theirs->metadata_version, h.metadata_version);
@@ -352,7 +352,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     g->flags = theirs->flags;
     g->joining = theirs->cluster_id.len == 0;
     g->by_address = theirs->wanted == PEER_ANY_NODE;
-    g->lane = l->lane = (enum peer_lane)theirs->lane;
+    g->channel = l->channel = (enum peer_channel)theirs->channel;
     l->frame_bytes_max = theirs->frame_bytes_max;
     l->feature_level = theirs->feature_level;
     peer_link_leave(l);

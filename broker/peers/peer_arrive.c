@@ -3,7 +3,7 @@
  * WHY      A frame holds messages for many partitions. With as many cores on both sides all of them belong to the core
  *          that receives it, and are taken where they lie. For others the frame is lent, not copied: each of its cores
  *          looks through it and takes its own, and the last one back frees it.
- * ORDER    A connection stays on one core, and rings between cores keep order: so does each lane, for each partition.
+ * ORDER    A connection stays on one core, and rings between cores keep order: so does each channel, for each partition.
  * OWNER    The memory of a frame: the core that received it.
  * FAILURE  No memory to lend a frame: what is for other cores is lost, as the network may lose it.
  */

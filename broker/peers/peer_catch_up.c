@@ -13,7 +13,7 @@ static int64_t own_version(const struct peers *p)
 
 static bool is_control_of(const struct peer_inbound *g, int32_t node)
 {
-    return g->node == node && g->core == 0 && g->lane == PEER_CONTROL && !g->joining &&
+    return g->node == node && g->core == 0 && g->channel == PEER_CONTROL && !g->joining &&
            !g->by_address;
 }
 
@@ -48,12 +48,12 @@ static bool has_control_from(const struct peers *p, int32_t node)
     return false;
 }
 
-bool peer_catch_up_wants(const struct peer_node *n, enum peer_lane lane)
+bool peer_catch_up_wants(const struct peer_node *n, enum peer_channel channel)
 {
     const struct peers *p = n->peers;
 
-    /* The bulk lane comes second, because it ends whenever the control lane is replaced. */
-    return has_control_from(p, n->id) == (lane == PEER_BULK) &&
+    /* The bulk channel comes second, because it ends whenever the control channel is replaced. */
+    return has_control_from(p, n->id) == (channel == PEER_BULK) &&
            p->core->node->peer_guard->may_control(p->core, n->id) && is_behind(p);
 }
 

@@ -29,8 +29,8 @@
 
 #include "broker/peers/peers_internal.h"
 
-/* Should this node offer a connection of this lane to `n`? */
-bool peer_catch_up_wants(const struct peer_node *n, enum peer_lane lane);
+/* Should this node offer a connection of this channel to `n`? */
+bool peer_catch_up_wants(const struct peer_node *n, enum peer_channel channel);
 /* Should this node take the offer `g` for this line? */
 bool peer_catch_up_takes(const struct peer_line *line, const struct peer_inbound *g);
 /* `g` came from an offer of this node. False: it has served its purpose, or never had one, and must be closed. */

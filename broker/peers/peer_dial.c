@@ -45,7 +45,7 @@ static void secured(struct peer_link *l)
 {
     struct peer_hello h = hello_for(line_of(l)->node);
 
-    h.lane = (uint8_t)l->lane;
+    h.channel = (uint8_t)l->channel;
     if (peer_link_say(l, &h) == OK) {
         peer_link_greet(l->core, l);
     }
@@ -103,7 +103,7 @@ static void sign(struct peer_link *l, enum peer_frame_kind kind)
         return;
     }
     line->failures = 0;
-    if (l->lane == PEER_CONTROL && !n->alive) {
+    if (l->channel == PEER_CONTROL && !n->alive) {
         n->alive = true;
         line->tale = (struct peer_tale){0};
         log_info("connected to a node", "node=%d address=%s:%u core=%d", n->id, n->at.host,
@@ -134,7 +134,7 @@ static void ended(struct peer_link *l, const char *why)
         line->failures++;
         line->wait = (most + 1) / 2 + (int)(env_random(l->core->env) % (uint64_t)(most / 2 + 1));
     }
-    if (l->lane == PEER_BULK) {
+    if (l->channel == PEER_BULK) {
         line->wanted = false; /* until there is something to send */
         peer_calls_fail(n);
     } else {
@@ -162,15 +162,15 @@ void peer_node_init(struct peers *p, struct peer_node *n, int32_t id, const stru
     n->peers = p;
     n->id = id;
     n->at = *at;
-    for (int i = 0; i < PEER_LANES; i++) {
+    for (int i = 0; i < PEER_CHANNELS; i++) {
         struct peer_line *line = &n->lines[i];
         bool bulk = i == PEER_BULK;
         line->node = n;
         line->link.user = &dialled;
         line->link.core = p->core;
-        line->link.lane = (enum peer_lane)i;
+        line->link.channel = (enum peer_channel)i;
         line->link.out = (struct peer_output){
-            .lane = (uint8_t)i,
+            .channel = (uint8_t)i,
             .bytes_max = bulk ? p->bulk_bytes_max : (size_t)CONTROL_BYTES_MAX,
             .sheet_bytes = bulk ? (size_t)BULK_SHEET_BYTES : (size_t)PEER_CONTROL_SHEET_BYTES};
     }
@@ -180,7 +180,7 @@ void peer_node_init(struct peers *p, struct peer_node *n, int32_t id, const stru
 static void forget_messages(struct peer_line *line)
 {
     peer_output_drop(&line->link.out);
-    if (line->link.lane == PEER_BULK) {
+    if (line->link.channel == PEER_BULK) {
         peer_calls_fail(line->node);
     }
 }
@@ -201,7 +201,8 @@ static enum err line_dial_resolved(struct peer_line *line)
     struct peer_node *n = line->node;
     struct env_endpoint at = {.port = n->at.port};
 
-    if (line->link.lane == PEER_CONTROL || n->lines[PEER_CONTROL].link.state == PEER_LINK_CLOSED) {
+    if (line->link.channel == PEER_CONTROL ||
+        n->lines[PEER_CONTROL].link.state == PEER_LINK_CLOSED) {
         n->dialled = n->resolved;
     }
     memcpy(at.host, n->dialled.host, sizeof(n->dialled.host));
@@ -226,7 +227,7 @@ enum err peer_line_want(struct peer_line *line)
     if (n->resolved.host[0] == '\0') {
         return n->naming.busy ? OK : peer_name_look_up(n);
     }
-    if (line->link.lane == PEER_CONTROL && !n->naming.busy) {
+    if (line->link.channel == PEER_CONTROL && !n->naming.busy) {
         (void)peer_name_look_up(n); /* else with the next attempt */
     }
     return line_dial_resolved(line);
@@ -267,7 +268,7 @@ void peer_node_named(struct peer_node *n)
             peer_node_end(n, "its host name has a new address");
         }
     }
-    for (int i = 0; i < PEER_LANES; i++) {
+    for (int i = 0; i < PEER_CHANNELS; i++) {
         struct peer_line *line = &n->lines[i];
         if (line->wanted && line->wait == 0 && line->link.state == PEER_LINK_CLOSED) {
             (void)(is_current ? line_dial_resolved(line) : peer_line_want(line));
@@ -277,7 +278,7 @@ void peer_node_named(struct peer_node *n)
 
 void peer_node_end(struct peer_node *n, const char *why)
 {
-    for (int i = 0; i < PEER_LANES; i++) {
+    for (int i = 0; i < PEER_CHANNELS; i++) {
         n->lines[i].wanted = false;
         peer_link_end(&n->lines[i].link, why);
         n->lines[i].wanted = i == PEER_CONTROL;
@@ -288,7 +289,7 @@ void peer_node_end(struct peer_node *n, const char *why)
 
 void peer_node_seen(struct peer_node *n)
 {
-    for (int i = 0; i < PEER_LANES; i++) {
+    for (int i = 0; i < PEER_CHANNELS; i++) {
         n->lines[i].wait = 0;
     }
     if (n->data != NULL) {
@@ -299,7 +300,7 @@ void peer_node_seen(struct peer_node *n)
 static void line_tick(struct peer_line *line)
 {
     struct peer_link *l = &line->link;
-    bool bulk = l->lane == PEER_BULK;
+    bool bulk = l->channel == PEER_BULK;
 
     if (l->state == PEER_LINK_CLOSED) {
         line->wait -= line->wait > 0;
@@ -324,7 +325,7 @@ static void line_tick(struct peer_line *line)
 
 void peer_node_tick(struct peer_node *n)
 {
-    for (int i = 0; i < PEER_LANES; i++) {
+    for (int i = 0; i < PEER_CHANNELS; i++) {
         line_tick(&n->lines[i]);
     }
     peer_offers_make(n);

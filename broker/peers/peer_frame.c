@@ -15,7 +15,7 @@ enum { CRC_AT = 12 };
 struct peer_frame peer_frame_read(const uint8_t at[PEER_FRAME_HEAD_BYTES])
 {
     return (struct peer_frame){.version = at[0],
-                               .lane = at[1],
+                               .channel = at[1],
                                .kind = at[2],
                                .sequence = wire_load_u32(at + 4),
                                .length = wire_load_u32(at + 8),
@@ -25,7 +25,7 @@ struct peer_frame peer_frame_read(const uint8_t at[PEER_FRAME_HEAD_BYTES])
 void peer_frame_write(uint8_t at[PEER_FRAME_HEAD_BYTES], const struct peer_frame *f)
 {
     at[0] = f->version;
-    at[1] = f->lane;
+    at[1] = f->channel;
     at[2] = f->kind;
     at[3] = 0;
     wire_store_u32(at + 4, f->sequence);

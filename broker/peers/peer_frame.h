@@ -1,6 +1,6 @@
 /* broker/peers/peer_frame.h: frames between nodes, and the messages in them. Bytes only, no I/O.
  *
- *     frame     u8 version, u8 lane, u8 kind, u8 0, u32 sequence, u32 length, u32 crc | content
+ *     frame     u8 version, u8 channel, u8 kind, u8 0, u32 sequence, u32 length, u32 crc | content
  *     content   of PEER_FRAME_MESSAGES: items, one after the other; of the others: nothing
  *     item      u8 kind, u8 form, u8 status, u8 0, i32 partition, uuid group, u64 call, u32 head, u32 body | head | body
  *
@@ -25,7 +25,7 @@ enum peer_frame_kind {
 };
 
 struct peer_frame {
-    uint8_t version, lane, kind;
+    uint8_t version, channel, kind;
     uint32_t sequence, length, crc;
 };
 

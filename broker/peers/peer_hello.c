@@ -48,7 +48,7 @@ size_t peer_hello_write(uint8_t at[PEER_HELLO_BYTES_MAX], const struct peer_hell
     uint8_t *length = wire_room(&w, sizeof(uint16_t));
     wire_put_i32(&w, h->node);
     wire_put_i32(&w, h->wanted);
-    wire_put_u8(&w, h->lane);
+    wire_put_u8(&w, h->channel);
     wire_put_u16(&w, h->core);
     wire_put_u16(&w, h->core_count);
     wire_put_u64(&w, h->incarnation);
@@ -75,7 +75,7 @@ static enum err read_fields(struct wire_reader *r, struct peer_hello *out)
 {
     out->node = wire_i32(r);
     out->wanted = wire_i32(r);
-    out->lane = wire_u8(r);
+    out->channel = wire_u8(r);
     out->core = wire_u16(r);
     out->core_count = wire_u16(r);
     out->incarnation = wire_u64(r);

@@ -27,7 +27,7 @@ enum {
 enum peer_hello_flag {
     PEER_WANTS_OFFERS = 1, /* a dedicated controller */
     PEER_MAKES_OFFERS = 2, /* a dedicated broker with a secured inter-broker listener */
-    PEER_IS_OFFER = 4,     /* this connection is one; lane and core are those that it is for */
+    PEER_IS_OFFER = 4,     /* this connection is one; channel and core are those that it is for */
     PEER_HAS_VERSION = 8,  /* metadata_version is sent, and offers with the next flag are taken */
     PEER_CATCHES_UP = 16,  /* this offer is one of peer_catch_up.h */
 };
@@ -36,7 +36,7 @@ struct peer_hello {
     uint16_t version, version_least; /* the newest and the oldest that it speaks */
     int32_t node;
     int32_t wanted; /* the node that it wants to reach, or PEER_ANY_NODE */
-    uint8_t lane;
+    uint8_t channel;
     uint16_t core, core_count; /* the core that dials, and how many there are */
     uint64_t incarnation;
     struct uuid directory_id;

@@ -241,10 +241,10 @@ static void receive_hello(struct peer_link *l)
 
 static const char *why_not(const struct peer_link *l, const struct peer_frame *f)
 {
-    size_t max = l->lane == PEER_CONTROL ? (size_t)PEER_CONTROL_FRAME_BYTES_MAX
-                                         : l->core->peers->frame_bytes_max;
+    size_t max = l->channel == PEER_CONTROL ? (size_t)PEER_CONTROL_FRAME_BYTES_MAX
+                                            : l->core->peers->frame_bytes_max;
 
-    if (f->version != PEER_FRAME_VERSION || f->lane != l->lane || f->kind == 0 ||
+    if (f->version != PEER_FRAME_VERSION || f->channel != l->channel || f->kind == 0 ||
         f->kind > PEER_FRAME_ECHO || (f->kind != PEER_FRAME_MESSAGES && f->length > 0)) {
         return "received a frame of a type that this version does not support";
     }
@@ -356,7 +356,7 @@ static bool has_room(const struct peer_link *l)
 {
     const struct peers *p = l->core->peers;
 
-    return p->load_bytes <= p->load_bytes_max * (l->lane == PEER_CONTROL ? 2 : 1);
+    return p->load_bytes <= p->load_bytes_max * (l->channel == PEER_CONTROL ? 2 : 1);
 }
 
 static void receive_frames(struct peer_link *l)

@@ -63,7 +63,7 @@ struct peer_link {
     const struct peer_link_user *user;
     struct core *core;
     enum peer_link_state state;
-    enum peer_lane lane;
+    enum peer_channel channel;
     uint32_t interest;
     struct list_link dirty_link;    /* peers->dirty: something to send */
     struct list_link rest_link;     /* peers->resting: not read, for want of memory */
@@ -84,7 +84,7 @@ struct peer_link {
     uint8_t hello[PEER_HELLO_BYTES_MAX];
 };
 
-/* Connects to that address; user and lane are set. ERR_* of env. */
+/* Connects to that address; user and channel are set. ERR_* of env. */
 enum err peer_link_dial(struct core *c, struct peer_link *l, const struct env_endpoint *to);
 /* The same for a connection that is there already; the caller goes on with its greeting. */
 void peer_link_take(struct core *c, struct peer_link *l, const struct transport *t);

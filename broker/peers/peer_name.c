@@ -4,7 +4,7 @@
  *          because a node that was restarted elsewhere keeps its name and not its address.
  * OUTAGE   Only the first connection waits for its lookup. Later ones dial the last good address meanwhile, and a lookup that fails
  *          closes nothing (peer_dial.c). Several run at once, so a slow one does not delay the others.
- * OWNER    The core's own lane, made when the first name is looked up. The node is not freed before its job is back.
+ * OWNER    The core's own pool, made when the first name is looked up. The node is not freed before its job is back.
  */
 #include "base/env.h"
 #include "broker/peers/peers_internal.h"
@@ -42,7 +42,7 @@ enum err peer_name_look_up(struct peer_node *n)
 
     ASSERT(!naming->busy);
     if (p->names == NULL) {
-        TRY(env_lane_new(p->core->env, "names", LOOKUPS_AT_ONCE, &p->names));
+        TRY(env_pool_new(p->core->env, "names", LOOKUPS_AT_ONCE, &p->names));
     }
     naming->job =
         (struct core_job){.job = {.run = look_up, .home = p->core->poller}, .done = looked_up};
@@ -56,7 +56,7 @@ enum err peer_name_look_up(struct peer_node *n)
 void peer_names_free(struct peers *p)
 {
     if (p->names != NULL) {
-        env_lane_free(p->core->env, p->names);
+        env_pool_free(p->core->env, p->names);
         core_jobs_drop(p->core);
         p->names = NULL;
     }

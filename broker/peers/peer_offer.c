@@ -4,7 +4,7 @@
  *        certificate or password for a secured inter-broker listener.
  * FLOW   The broker dials the controller's listener, authenticates, and sends a greeting with PEER_IS_OFFER. Then the roles swap: the
  *        controller takes the connection as if it had dialed, and the broker treats it as an incoming one.
- * COUNT  One for each lane and core of the controller. Core k of the broker serves the controller's cores k, k + its core count, ...
+ * COUNT  One for each channel and core of the controller. Core k of the broker serves the controller's cores k, k + its core count, ...
  *        An offer is made again when its connection has ended.
  * ALSO   A node that lacks the metadata to verify the others makes offers too, for core 0 and for a short time: peer_catch_up.h.
  * OWNER  The core that dials. Offers are freed only with the core, so an incoming connection may point to one.
@@ -57,7 +57,7 @@ static void secured(struct peer_link *l)
 
     h.flags |= PEER_IS_OFFER | (o->catches_up ? PEER_CATCHES_UP : 0);
     h.wanted = o->node;
-    h.lane = (uint8_t)l->lane;
+    h.channel = (uint8_t)l->channel;
     h.core = o->core;
     h.core_count = o->core_count;
     if (peer_link_say(l, &h) != OK) {
@@ -96,12 +96,13 @@ void peer_offer_returned(struct peer_offer *o)
     back_off(o);
 }
 
-static struct peer_offer *find_or_add(struct peers *p, int32_t node, int core, enum peer_lane lane)
+static struct peer_offer *find_or_add(struct peers *p, int32_t node, int core,
+                                      enum peer_channel channel)
 {
     list_for_each (&p->offers, link) {
         struct peer_offer *o = CONTAINER_OF(link, struct peer_offer, link);
 
-        if (o->node == node && o->core == core && o->dial.lane == lane) {
+        if (o->node == node && o->core == core && o->dial.channel == channel) {
             return o;
         }
     }
@@ -112,7 +113,7 @@ static struct peer_offer *find_or_add(struct peers *p, int32_t node, int core, e
         o->core = (uint16_t)core;
         o->dial.user = &offering;
         o->dial.core = p->core;
-        o->dial.lane = lane;
+        o->dial.channel = channel;
         list_add_last(&p->offers, &o->link);
     }
     return o;
@@ -142,10 +143,10 @@ static void offer_to_catch_up(const struct peer_node *n)
     const struct core *c = n->peers->core;
     uint32_t refusals = c->node->peer_guard->refusals(c);
 
-    for (enum peer_lane lane = 0; refusals > 0 && lane < PEER_LANES; lane++) {
-        struct peer_offer *o = find_or_add(n->peers, n->id, 0, lane);
+    for (enum peer_channel channel = 0; refusals > 0 && channel < PEER_CHANNELS; channel++) {
+        struct peer_offer *o = find_or_add(n->peers, n->id, 0, channel);
 
-        if (is_due(o) && o->refusals != refusals && peer_catch_up_wants(n, lane)) {
+        if (is_due(o) && o->refusals != refusals && peer_catch_up_wants(n, channel)) {
             o->refusals = refusals;
             make_offer(o, n);
         }
@@ -163,8 +164,8 @@ void peer_offers_make(const struct peer_node *n)
         offer_to_catch_up(n);
     }
     for (int core = c->index; core < n->offer_cores; core += node_core_count(c->node)) {
-        for (enum peer_lane lane = 0; lane < PEER_LANES; lane++) {
-            struct peer_offer *o = find_or_add(n->peers, n->id, core, lane);
+        for (enum peer_channel channel = 0; channel < PEER_CHANNELS; channel++) {
+            struct peer_offer *o = find_or_add(n->peers, n->id, core, channel);
 
             if (is_due(o)) {
                 make_offer(o, n);

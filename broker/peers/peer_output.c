@@ -3,7 +3,7 @@
  * WHY      Thousands of groups say something in one turn: all of it goes out as a few frames with one send.
  * MEMORY   A frame is one piece of memory that never grows: a message that does not fit into the open one begins the
  *          next, of its own size if it is large. So nothing is copied twice. With nothing to send there is none.
- * LIMITS   bytes_max, past which there is at most one message, signs of life, what is forced, and on the bulk lane an
+ * LIMITS   bytes_max, past which there is at most one message, signs of life, what is forced, and on the bulk channel an
  *          eighth more of messages without a body.
  */
 #include "broker/peers/peer_output.h"
@@ -59,7 +59,7 @@ static void add(struct peer_sheet *s, struct bytes b)
     }
 }
 
-/* A group that sends large appends also sends its heartbeats on the bulk lane. If an overloaded leader lost them there, its
+/* A group that sends large appends also sends its heartbeats on the bulk channel. If an overloaded leader lost them there, its
  * followers would start elections. So messages without a body have some room beyond the limit. */
 static bool admit(struct peer_output *o, const struct peer_draft *d, size_t bytes)
 {
@@ -69,7 +69,7 @@ static bool admit(struct peer_output *o, const struct peer_draft *d, size_t byte
         o->excess = 0;
         return true;
     }
-    if (o->lane != PEER_BULK || d->body_count > 0 ||
+    if (o->channel != PEER_BULK || d->body_count > 0 ||
         o->excess + bytes > o->bytes_max / EXCESS_PART) {
         return d->forced;
     }
@@ -111,7 +111,7 @@ enum err peer_output_sign(struct peer_output *o, enum peer_frame_kind kind)
 static void sheet_close(struct peer_output *o, struct peer_sheet *s)
 {
     struct peer_frame head = {.version = PEER_FRAME_VERSION,
-                              .lane = o->lane,
+                              .channel = o->channel,
                               .kind = (uint8_t)s->kind,
                               .sequence = o->sequence++,
                               .length = (uint32_t)(s->len - PEER_FRAME_HEAD_BYTES),

@@ -20,7 +20,7 @@ struct peer_sheet {
 
 /* Zeroed, with the first three set, it is empty. */
 struct peer_output {
-    uint8_t lane;
+    uint8_t channel;
     size_t bytes_max;   /* when it holds more, it is full */
     size_t sheet_bytes; /* memory of an ordinary frame */
     struct list sheets;

@@ -2,7 +2,7 @@
  *
  * WHY      Each core has connections of its own, so that nothing between nodes crosses cores where both have as many:
  *          core 3 dials, core 3 takes in, and the partitions that the two share are those of core 3.
- * FLOW     peers_send -> the lane's open frame -> one send per connection at the end of the turn -> peer_accept.c and
+ * FLOW     peers_send -> the channel's open frame -> one send per connection at the end of the turn -> peer_accept.c and
  *          peer_arrive.c there. A message to this node itself waits in a frame as well, until the next turn.
  * TIME     One timer per core, PEER_BEAT_US, while it has others to talk to. Silence is counted in ticks of it and not by
  *          the clock: a process that was stopped for a while finds what came meanwhile before it takes the others
@@ -100,7 +100,7 @@ static struct peers *peers_new(struct core *c)
         p->core = c;
         p->tick.fire = tick;
         bounds_set(p);
-        p->self = (struct peer_output){.lane = PEER_BULK,
+        p->self = (struct peer_output){.channel = PEER_BULK,
                                        .bytes_max = p->bulk_bytes_max,
                                        .sheet_bytes = PEER_CONTROL_SHEET_BYTES};
     }
@@ -351,7 +351,7 @@ uint64_t peers_lost_us(const struct core *c)
 
 /* ---- messages ---- */
 
-enum err peers_send(struct core *c, enum peer_lane lane, const struct peer_message *m)
+enum err peers_send(struct core *c, enum peer_channel channel, const struct peer_message *m)
 {
     struct peers *p = c->peers;
     struct peer_draft d = {.item = {.kind = (uint8_t)m->kind,
@@ -362,12 +362,12 @@ enum err peers_send(struct core *c, enum peer_lane lane, const struct peer_messa
                            .body_count = m->body_count};
 
     ASSERT_ON_CORE(c);
-    ASSERT(lane < PEER_LANES && m->kind >= 1 && m->kind <= PEER_KIND_MAX);
+    ASSERT(channel < PEER_CHANNELS && m->kind >= 1 && m->kind <= PEER_KIND_MAX);
     if (p == NULL) {
         return ERR_NOT_FOUND;
     }
     size_t bytes = peer_draft_bytes(&d);
-    if (bytes > (lane == PEER_CONTROL
+    if (bytes > (channel == PEER_CONTROL
                      ? PEER_CONTROL_MESSAGE_BYTES_MAX + (size_t)PEER_ITEM_HEAD_BYTES
                      : p->frame_bytes_max)) {
         return fail(ERR_LIMIT, "a message of %zu bytes is too large for its inter-node connection",
@@ -380,8 +380,8 @@ enum err peers_send(struct core *c, enum peer_lane lane, const struct peer_messa
     if (n == NULL || n->id < 0) {
         return ERR_NOT_FOUND;
     }
-    TRY(peer_line_want(&n->lines[lane]));
-    return peer_link_put(&n->lines[lane].link, &d);
+    TRY(peer_line_want(&n->lines[channel]));
+    return peer_link_put(&n->lines[channel].link, &d);
 }
 
 /* Those that were there when the turn began. */

@@ -6,10 +6,10 @@
  *     peers_know(c, 2, &(struct env_endpoint){"10.0.0.2", 9092});
  *     ... peers_send(c, PEER_CONTROL, &(struct peer_message){.node = 2, .kind = PEER_RAFT, ...});
  *
- * LANES     Each core dials the nodes it knows and sends on connections of its own: one for what is small and urgent,
- *           and one, made when it is first needed, for what is large. A lane overtakes the other.
- * PROMISED  What arrives was sent, unchanged, at most once, and in order within a lane as long as its connection
- *           lasts. Nothing else: messages are lost when the connection breaks or the lane is full. Raft sends again.
+ * CHANNELS     Each core dials the nodes it knows and sends on connections of its own: one for what is small and urgent,
+ *           and one, made when it is first needed, for what is large. A channel overtakes the other.
+ * PROMISED  What arrives was sent, unchanged, at most once, and in order within a channel as long as its connection
+ *           lasts. Nothing else: messages are lost when the connection breaks or the channel is full. Raft sends again.
  * ALIVE     A core sends beats to every node it knows. They are answered only after every core there that may have a
  *           partition in common with this one has had a turn; so a node with a hung core is not alive for those that
  *           need that core.
@@ -33,7 +33,7 @@
 struct core;
 struct core_handoff; /* broker/core/part.h */
 
-enum peer_lane { PEER_CONTROL, PEER_BULK, PEER_LANES };
+enum peer_channel { PEER_CONTROL, PEER_BULK, PEER_CHANNELS };
 
 /* Which module a message is for. A number keeps its meaning for ever: nodes of several versions talk to each other. */
 enum peer_kind {
@@ -62,7 +62,7 @@ enum {
     PEER_NODE_COUNT_MAX = 128,              /* that a core knows */
     PEER_CONTROL_MESSAGE_BYTES_MAX = 60000, /* head and body of one message on PEER_CONTROL */
     PEER_CALL_COUNT_MAX = 1024,             /* questions of a core without an answer */
-    PEER_SOCKETS = 32, /* that a core is given: two lanes both ways, to and from eight nodes */
+    PEER_SOCKETS = 32, /* that a core is given: two channels both ways, to and from eight nodes */
 
     /* For peers_know(): an address at which this node does not name its cluster. A node of any cluster answers requests there. */
     PEER_WITHOUT_CLUSTER = -1000,
@@ -141,10 +141,10 @@ uint64_t peers_lost_us(const struct core *c);
 
 /* ---- messages ---- */
 
-/* Copies it into the lane's open frame, which is sent at the end of the turn. A message to this node itself is delivered
- * too, never inside this call. ERR_LIMIT: the lane is full, or the message too large for it; ERR_NOT_FOUND: the node's
+/* Copies it into the channel's open frame, which is sent at the end of the turn. A message to this node itself is delivered
+ * too, never inside this call. ERR_LIMIT: the channel is full, or the message too large for it; ERR_NOT_FOUND: the node's
  * address is not known; ERR_CLOSED: it cannot be reached now; ERR_NOMEM. In each case the message is lost. */
-enum err peers_send(struct core *c, enum peer_lane lane, const struct peer_message *m);
+enum err peers_send(struct core *c, enum peer_channel channel, const struct peer_message *m);
 
 struct peer_request;
 

@@ -1,7 +1,7 @@
 /* broker/peers/peers_internal.h: what a core knows of other nodes; for the files of this folder.
  *
  *     peers.c        who is known, what is sent, parts of a turn
- *     peer_dial.c    connections that this core makes: one per node and lane
+ *     peer_dial.c    connections that this core makes: one per node and channel
  *     peer_name.c    where a host name leads
  *     peer_accept.c    connections that other nodes make: their way from the listener to a core
  *     peer_offer.c   connections that this node makes on behalf of another; peer_catch_up.c: for want of metadata
@@ -65,7 +65,7 @@ struct peer_node {
     struct peers *peers;
     int32_t id;
     struct env_endpoint at;
-    struct peer_line lines[PEER_LANES];
+    struct peer_line lines[PEER_CHANNELS];
     struct peer_node
         *data; /* the same node at its address for records: peers_know_data(); or NULL */
     bool is_data;
@@ -92,7 +92,7 @@ struct peer_inbound {
     uint64_t id;
     int32_t node;
     uint16_t core, core_count; /* of the other node: the core that dialled */
-    enum peer_lane lane;
+    enum peer_channel channel;
     int64_t metadata_version; /* of its greeting */
     bool catches_up;          /* it is an offer of peer_catch_up.h, made or received */
     uint64_t incarnation;
@@ -111,7 +111,7 @@ struct peer_inbound {
 
 struct peers {
     struct core *core;
-    struct peer_hello hello; /* what this node says; wanted, lane and core differ */
+    struct peer_hello hello; /* what this node says; wanted, channel and core differ */
     char cluster_id[PEER_CLUSTER_ID_BYTES_MAX];
     void (*refused)(struct core *c, const struct peer_refusal *r);
     struct list nodes, gone;
@@ -123,7 +123,7 @@ struct peers {
     struct list dirty;       /* links with something to send */
     struct list buffered;    /* links with input that the poller will not report */
     struct peer_output self; /* messages to this node */
-    struct env_lane *names;  /* NULL until a name is looked up */
+    struct env_pool *names;  /* NULL until a name is looked up */
     uint8_t *scratch;        /* NULL until the first read */
     size_t load_bytes, load_bytes_max;
     struct list resting; /* links that are not read before load_bytes sinks */

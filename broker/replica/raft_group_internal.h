@@ -135,7 +135,7 @@ struct raft_group {
     bool repairing;        /* one is being asked */
     struct list giving;    /* struct giving: what others have lost, and is being read here */
     uint32_t choked;       /* bits of nodes to which entries were lost for lack of room */
-    uint64_t heavy_ms;     /* until then appends go by the lane of large messages */
+    uint64_t heavy_ms;     /* until then appends go by the channel of large messages */
     bool awaits_copies;    /* raft_group_copied_end() was below the committed end */
 
     /* struct replica_confirmation: for Raft to answer; answered, to be told */

@@ -21,9 +21,9 @@ enum {
     NOTE_BYTES_MAX = 37, /* with the offset of a corrupt segment, which older versions ignore */
     HEAVY_BYTES =
         32
-        << 10, /* a message with so much makes its group's appends go by the lane of large ones ... */
+        << 10, /* a message with so much makes its group's appends go by the channel of large ones ... */
     CHOKES = 32,
-    HEAVY_MS = 1000, /* ... for so long: one lane would overtake the other */
+    HEAVY_MS = 1000, /* ... for so long: one channel would overtake the other */
 };
 
 /* ---- what must be durable ---- */
@@ -283,7 +283,8 @@ static int entries_of(struct raft_group *g, const struct raft_message_append *a,
     return count;
 }
 
-static enum peer_lane lane_of(struct raft_group *g, const struct raft_message *m, size_t bytes)
+static enum peer_channel channel_of(struct raft_group *g, const struct raft_message *m,
+                                    size_t bytes)
 {
     uint64_t now_ms = g->core->now_us / 1000;
 
@@ -303,15 +304,15 @@ static uint32_t choke_of(const struct raft_message *m)
 
 /* Entries whose predecessors found no room on the way would be refused one by one, each with a new beginning: none is sent
  * until the core asks that follower again where it is. */
-static void send_now(struct raft_group *g, const struct raft_message *message, enum peer_lane lane,
-                     const struct peer_message *m)
+static void send_now(struct raft_group *g, const struct raft_message *message,
+                     enum peer_channel channel, const struct peer_message *m)
 {
     if (m->body_count == 0) {
         g->choked &= ~choke_of(message);
     } else if ((g->choked & choke_of(message)) != 0) {
         return;
     }
-    if (peers_send(g->core, lane, m) != OK && m->body_count > 0) {
+    if (peers_send(g->core, channel, m) != OK && m->body_count > 0) {
         g->choked |= choke_of(message);
     }
 }
@@ -342,7 +343,7 @@ static void deliver(struct raft_group *g, const struct raft_out *out)
     if (out->send.after_ticket != 0) {
         keep(g, &m, out->send.after_ticket);
     } else {
-        send_now(g, message, lane_of(g, message, bytes), &m);
+        send_now(g, message, channel_of(g, message, bytes), &m);
     }
 }
 

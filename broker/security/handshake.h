@@ -3,7 +3,7 @@
  * For an accepted connection this is the TLS handshake. For one to another node it is the TLS handshake, the SASL login, or both.
  * The handshake owns the socket meanwhile. The core waits for the socket, and each step runs as a job.
  *
- * BOUNDS  Each core has at most HANDSHAKE_STEPS_MAX steps for accepted connections on the lane. It keeps TLS state for a limited
+ * BOUNDS  Each core has at most HANDSHAKE_STEPS_MAX steps for accepted connections on the pool. It keeps TLS state for a limited
  *         number of them, by its memory budget; the others wait their turn. While some wait, one that has been silent for
  *         HANDSHAKE_SILENT_US in the middle of its handshake is closed. The caller sets the overall time limit.
  * OWNER   The core that started it.

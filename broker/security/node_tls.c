@@ -23,7 +23,7 @@
 
 enum {
     ENTRIES_MAX = LISTENER_COUNT_MAX + 2, /* and the two that are only dialed */
-    WAITING_LANE_WIDTH = 4,
+    WAITING_POOL_WIDTH = 4,
     RETRY_CHECKS = 5,
     PROBLEM_BYTES = 512,
     MS_PER_DAY = 24 * 60 * 60 * 1000,
@@ -54,7 +54,7 @@ struct node_tls {
     struct core *zero;
     struct entry entries[ENTRIES_MAX];
     int count;
-    struct env_lane *handshake_lane, *waiting_lane;
+    struct env_pool *handshake_pool, *waiting_pool;
     struct list validations[CORE_COUNT_MAX];
 
     struct timer timer; /* not pending while a job or a round is under way */
@@ -104,14 +104,14 @@ const struct principal_rules *node_tls_rules(const struct node *n, struct bytes 
     return i < 0 ? NULL : n->tls->entries[i].rules;
 }
 
-struct env_lane *node_tls_handshake_lane(const struct node *n)
+struct env_pool *node_tls_handshake_pool(const struct node *n)
 {
-    return n->tls->handshake_lane;
+    return n->tls->handshake_pool;
 }
 
-struct env_lane *node_tls_waiting_lane(const struct node *n)
+struct env_pool *node_tls_waiting_pool(const struct node *n)
 {
-    return n->tls->waiting_lane;
+    return n->tls->waiting_pool;
 }
 
 struct list *node_tls_validations(const struct core *c)
@@ -377,7 +377,7 @@ static void start_check(struct timer *timer)
     t->is_clustered = zero->node->options.clustered;
     t->job = (struct core_job){.job = {.run = check_entries, .home = zero->poller},
                                .done = entries_checked};
-    env_job_submit(zero->env, t->waiting_lane, &t->job.job);
+    env_job_submit(zero->env, t->waiting_pool, &t->job.job);
 }
 
 void node_tls_image_changed(struct core *c, const struct image *old)
@@ -470,9 +470,9 @@ enum err node_tls_open(struct core *c)
     }
     t->zero = c;
     t->timer.fire = start_check;
-    TRY(env_lane_new(n->env, "handshake", MAX(n->core_count / 2, 1), &t->handshake_lane));
-    env_lane_lower_priority(n->env, t->handshake_lane);
-    TRY(env_lane_new(n->env, "login", WAITING_LANE_WIDTH, &t->waiting_lane));
+    TRY(env_pool_new(n->env, "handshake", MAX(n->core_count / 2, 1), &t->handshake_pool));
+    env_pool_lower_priority(n->env, t->handshake_pool);
+    TRY(env_pool_new(n->env, "login", WAITING_POOL_WIDTH, &t->waiting_pool));
     for (int i = 0; i < n->endpoints.count + n->endpoints.count_controllers; i++) {
         add_entry(t, n->endpoints.listeners[i].name, false);
     }
@@ -493,17 +493,17 @@ enum err node_tls_open(struct core *c)
     return OK;
 }
 
-void node_tls_end_lanes(struct node *n)
+void node_tls_end_pools(struct node *n)
 {
     struct node_tls *t = n->tls;
 
-    if (t != NULL && t->handshake_lane != NULL) {
-        env_lane_free(n->env, t->handshake_lane);
-        t->handshake_lane = NULL;
+    if (t != NULL && t->handshake_pool != NULL) {
+        env_pool_free(n->env, t->handshake_pool);
+        t->handshake_pool = NULL;
     }
-    if (t != NULL && t->waiting_lane != NULL) {
-        env_lane_free(n->env, t->waiting_lane);
-        t->waiting_lane = NULL;
+    if (t != NULL && t->waiting_pool != NULL) {
+        env_pool_free(n->env, t->waiting_pool);
+        t->waiting_pool = NULL;
     }
 }
 
@@ -514,7 +514,7 @@ void node_tls_free(struct core *c)
     if (t == NULL) {
         return;
     }
-    node_tls_end_lanes(c->node);
+    node_tls_end_pools(c->node);
     core_jobs_drop(c);
     tls_validations_free(c);
     if (c->index < c->node->core_count - 1) {

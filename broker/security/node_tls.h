@@ -31,11 +31,11 @@ struct bytes node_tls_problem(const struct core *c, int at);
 /* NULL unless it is an SSL listener of this node. */
 const struct principal_rules *node_tls_rules(const struct node *n, struct bytes listener);
 
-/* The lane for handshakes with clients, which only compute, and the one for work that may wait for a file or a server. */
-struct env_lane *node_tls_handshake_lane(const struct node *n);
-struct env_lane *node_tls_waiting_lane(const struct node *n);
-/* B. Waits for the jobs on both lanes, and frees the lanes. No core runs any more. */
-void node_tls_end_lanes(struct node *n);
+/* The pool for handshakes with clients, which only compute, and the one for work that may wait for a file or a server. */
+struct env_pool *node_tls_handshake_pool(const struct node *n);
+struct env_pool *node_tls_waiting_pool(const struct node *n);
+/* B. Waits for the jobs on both pools, and frees the pools. No core runs any more. */
+void node_tls_end_pools(struct node *n);
 
 /* B. Any thread. Would a reload accept these settings for the listener, and do they keep the subject and the names of the `current`
  * certificate, as ssl.allow.dn.changes and ssl.allow.san.changes demand? ERR_USAGE: no, and the reason says why. */

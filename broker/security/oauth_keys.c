@@ -1,6 +1,6 @@
-/* broker/security/oauth_keys.c: a shared source on the keys lane, and a cache on each core.
+/* broker/security/oauth_keys.c: a shared source on the keys pool, and a cache on each core.
  *
- * The lane has width 1, so its jobs can share `struct source` without a lock. A job that reads a new key set parses a copy for
+ * The pool has width 1, so its jobs can share `struct source` without a lock. A job that reads a new key set parses a copy for
  * every core, and leaves it in that core's `offered`. A core looks there before each use of its keys.
  */
 #include "broker/security/oauth_keys.h"
@@ -45,11 +45,11 @@ struct oauth_keys {
     struct cache caches[];
 };
 
-/* ---- on the lane ---- */
+/* ---- on the pool ---- */
 
 static enum err fetch(const struct oauth_keys *k, struct buf *text)
 {
-    struct http_response response = {.body = text};
+    struct http_client_response response = {.body = text};
 
     if (sasl_url_is_file(k->url)) {
         return sasl_url_read_file(k->node->env, k->url, text);
@@ -142,7 +142,7 @@ static void begin_read(struct oauth_keys *k, struct core *c)
         cache->read.read_failed = false;
         cache->job =
             (struct core_job){.job = {.run = job_run, .home = c->poller}, .done = job_done};
-        env_job_submit(c->env, k->node->sasl->keys_lane, &cache->job.job);
+        env_job_submit(c->env, k->node->sasl->keys_pool, &cache->job.job);
     }
 }
 

@@ -8,7 +8,7 @@
 
 /* B. Reads and checks the settings of all SASL listeners, before any core runs. ERR_USAGE says what to change. */
 enum err sasl_start(struct node *n);
-/* No core runs any more. Waits for the jobs on its helper lanes. */
+/* No core runs any more. Waits for the jobs on its helper pools. */
 void sasl_stop(struct node *n);
 /* After sasl_stop() and core_deinit(). */
 void sasl_free(struct node *n);

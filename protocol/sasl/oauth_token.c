@@ -82,7 +82,7 @@ static enum err ask_endpoint(const struct sasl_credentials *c, struct arena *a, 
     struct bytes pair =
         base64_encode(a, arena_format(a, "%.*s:%.*s", BYTES_ARG(id), BYTES_ARG(secret)));
     TRY(enough_memory(a));
-    struct http_header headers[] = {
+    struct http_client_header headers[] = {
         {BYTES("Authorization"), arena_format(a, "Basic %.*s", BYTES_ARG(pair))},
         {BYTES("Accept"), BYTES("application/json")},
         {BYTES("Content-Type"), BYTES("application/x-www-form-urlencoded")},
@@ -100,7 +100,7 @@ static enum err ask_endpoint(const struct sasl_credentials *c, struct arena *a, 
             connect_ms + (c->read_timeout_ms > 0 ? c->read_timeout_ms : SASL_READ_TIMEOUT_MS),
         .ca_file = terminated(a, c->ca_file),
     };
-    struct http_response response = {.body = body};
+    struct http_client_response response = {.body = body};
     TRY(enough_memory(a));
     enum err e = sasl_http_send(call, &response);
     if (e != OK) {

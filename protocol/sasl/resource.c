@@ -44,7 +44,7 @@ bool sasl_url_is_http(struct bytes url)
     return has_scheme(url, BYTES("http://")) || has_scheme(url, BYTES("https://"));
 }
 
-enum err sasl_http_send(struct http_call call, struct http_response *response)
+enum err sasl_http_send(struct http_call call, struct http_client_response *response)
 {
     call.follows_redirects = call.uses_proxy = true;
     call.java_options = bytes_of(getenv("KAFKA_OPTS"));

@@ -15,4 +15,4 @@ bool sasl_url_is_http(struct bytes url);
 /* B. The same as sasl_file_read(), for file:/path or file:///path. */
 enum err sasl_url_read_file(struct env *env, struct bytes url, struct buf *out);
 /* B. http_send() for an OAuth endpoint: it follows redirects, and uses the proxy of $KAFKA_OPTS or of the environment. */
-enum err sasl_http_send(struct http_call call, struct http_response *response);
+enum err sasl_http_send(struct http_call call, struct http_client_response *response);

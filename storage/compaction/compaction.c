@@ -165,9 +165,9 @@ static void end_done(struct store *s, struct store_job *j)
     release(CONTAINER_OF(j, struct compaction, job));
 }
 
-static struct env_lane *lane_of(const struct store *s)
+static struct env_pool *pool_of(const struct store *s)
 {
-    return s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane;
+    return s->config.slow_pool != NULL ? s->config.slow_pool : s->flush_pool;
 }
 
 /* Files are closed and memory is given back by a helper. */
@@ -177,11 +177,11 @@ static void finish(struct compaction *x)
 
     x->running = true;
     x->job = (struct store_job){.work = end_work, .done = end_done, .drop = drop, .store = s};
-    if (s->flush_lane == NULL) { /* the store is being closed */
+    if (s->flush_pool == NULL) { /* the store is being closed */
         drop(&x->job);
         return;
     }
-    store_submit(s, lane_of(s), &x->job);
+    store_submit(s, pool_of(s), &x->job);
 }
 
 /* -- the swap -- */
@@ -261,7 +261,7 @@ void store_compaction_hurry(struct store *s, bool hurry)
     }
 }
 
-/* On the lane, before the first step. */
+/* On the pool, before the first step. */
 static void ask_for_large_map(struct compaction *x)
 {
     if (x->large_map_bytes > x->cleaning.map_bytes_max && !*x->large_map_taken) {
@@ -368,7 +368,7 @@ void compaction_run(struct store *s)
     x->running = true;
     x->cleaning.piece_bytes = x->hurries ? PIECE_BYTES : GENTLE_PIECE_BYTES;
     x->job = (struct store_job){.work = step_work, .done = step_done, .drop = drop, .store = s};
-    store_submit(s, lane_of(s), &x->job);
+    store_submit(s, pool_of(s), &x->job);
 }
 
 uint64_t compaction_deadline_us(const struct store *s)

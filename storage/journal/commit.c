@@ -255,9 +255,9 @@ void commit_start(struct store *s)
                                         .done = journal_done,
                                         .drop = journal_drop};
     if (wanted) {
-        store_submit(s, s->journal_lane, &s->write_job);
+        store_submit(s, s->journal_pool, &s->write_job);
     }
-    store_submit(s, s->journal_lane, &s->journal_job);
+    store_submit(s, s->journal_pool, &s->journal_job);
 }
 
 static enum err restate_failed_logs(struct store *s)

@@ -8,7 +8,7 @@
  * ROUND    1 want a flush of every log with an unflushed entry in a file to be freed; wait until none is left.
  *          2 one sync job for all segments that were written. 3 recycle what is not needed any more.
  *          Descriptors run out before the journal when very many logs are written to: then step 2 comes alone.
- * ORDER    Flush jobs and sync jobs share one lane of width 1, so a sync covers every flush job submitted before
+ * ORDER    Flush jobs and sync jobs share one pool of width 1, so a sync covers every flush job submitted before
  *          it, and events come back in that order.
  * FAILURE  A failed sync is never repeated: the log of that file takes nothing until the next start, which redoes from
  *          the journal what may be missing (failure.c). Other logs go on.
@@ -107,7 +107,7 @@ static void start(struct store *s, bool streams)
         return;
     }
     s->sync_busy = true;
-    store_submit(s, s->flush_lane, &y->job);
+    store_submit(s, s->flush_pool, &y->job);
 }
 
 void sync_start(struct store *s)

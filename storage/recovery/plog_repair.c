@@ -259,7 +259,7 @@ static uint64_t index_behind(const struct plog *l, const struct segment *g)
 static enum err repair_start(struct plog *l, struct segment *g, const struct damage_place *place,
                              int64_t target, struct bytes entries)
 {
-    if (l->store->flush_lane == NULL) {
+    if (l->store->flush_pool == NULL) {
         return fail(ERR_CLOSED, "the store is closing");
     }
     struct repairing *m = mem_zalloc(1, sizeof(*m));
@@ -289,7 +289,7 @@ static enum err repair_start(struct plog *l, struct segment *g, const struct dam
     l->users++;
     segment_use(g);
     l->met.busy = true;
-    store_submit(l->store, l->store->flush_lane, &m->job);
+    store_submit(l->store, l->store->flush_pool, &m->job);
     return OK;
 }
 

@@ -26,7 +26,7 @@ struct portion {
     size_t checkpoint_bytes;
     size_t descriptors; /* that the files and checkpoints need */
     struct env_job job;
-    struct env_lane *lane; /* while the job runs */
+    struct env_pool *pool; /* while the job runs */
 };
 
 enum { PORTION_DESCRIPTORS_BESIDE = 2 }; /* of a running job's poller */

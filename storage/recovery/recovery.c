@@ -553,7 +553,7 @@ static enum err strays_go(const struct store_recovery *r, struct store *home)
         strays_drop(&x->job);
         return e;
     }
-    store_submit(home, home->flush_lane, &x->job);
+    store_submit(home, home->flush_pool, &x->job);
     return OK;
 }
 

@@ -43,7 +43,7 @@ static void greet(struct env *env, int socket, uint8_t how)
                            .version_least = PEER_VERSION,
                            .node = 3,
                            .wanted = PEER_ANY_NODE,
-                           .lane = how & 1,
+                           .channel = how & 1,
                            .core = 1,
                            .core_count = 3,
                            .frame_bytes_max = 1 << 20,
@@ -57,7 +57,7 @@ static void send_frame(struct env *env, int socket, struct bytes items, uint32_t
 {
     uint8_t head[PEER_FRAME_HEAD_BYTES];
     struct peer_frame f = {.version = PEER_FRAME_VERSION,
-                           .lane = how & 1,
+                           .channel = how & 1,
                            .kind = items.len == 0 ? PEER_FRAME_BEAT : PEER_FRAME_MESSAGES,
                            .sequence = sequence,
                            .length = (uint32_t)items.len,

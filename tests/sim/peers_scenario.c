@@ -3,7 +3,7 @@
  * HOW      Every core of three nodes has a chore that tells and asks others at random. Each message has a number, and
  *          content that follows from it. When the trouble is over all must be well within PEER_HEAL_US.
  * CHECKED  What arrives is what was sent, on the right core, in order and once; a question is answered or fails, once;
- *          memory stays within its bounds; all are alive in the end and every lane works; nothing is left.
+ *          memory stays within its bounds; all are alive in the end and every channel works; nothing is left.
  */
 #include "broker/peers/peers_internal.h"
 #include "tests/sim/nemesis.h"
@@ -27,7 +27,7 @@ enum {
 
 /* The head of every message. */
 struct letter {
-    int32_t node, core, lane, partition;
+    int32_t node, core, channel, partition;
     uint32_t life, number;
 };
 
@@ -36,7 +36,7 @@ struct talk;
 struct speaker {
     struct core_chore chore;
     struct talk *talk;
-    uint32_t numbers[NODES][PEER_LANES];
+    uint32_t numbers[NODES][PEER_CHANNELS];
     struct ask {
         struct peer_call call;
         struct speaker *of;
@@ -51,9 +51,9 @@ struct talk {
     uint8_t pattern[BODY_BYTES_MAX + PATTERN_SPAN];
     uint32_t lives[NODES];
     struct speaker speakers[NODES][CORES_MAX];
-    /* Newest number that came, by: to, core there, life of the sender, from, core there, lane. */
-    uint32_t newest[NODES][CORES_MAX][LIVES_MAX][NODES][CORES_MAX][PEER_LANES];
-    uint32_t heard[NODES][NODES][CORES_MAX][PEER_LANES];
+    /* Newest number that came, by: to, core there, life of the sender, from, core there, channel. */
+    uint32_t newest[NODES][CORES_MAX][LIVES_MAX][NODES][CORES_MAX][PEER_CHANNELS];
+    uint32_t heard[NODES][NODES][CORES_MAX][PEER_CHANNELS];
     uint64_t answers;
     bool calm;
 };
@@ -90,7 +90,7 @@ static void take(struct core *on, const struct peer_message *m)
 {
     struct letter l = letter_of(on, m);
     int32_t here = on->node->broker_id;
-    uint32_t *newest = &talk->newest[here][on->index][l.life][l.node][l.core][l.lane];
+    uint32_t *newest = &talk->newest[here][on->index][l.life][l.node][l.core][l.channel];
 
     SCENARIO_CHECK(l.number > *newest, "number %u after %u from core %d of node %d", l.number,
                    *newest, l.core, l.node);
@@ -99,7 +99,7 @@ static void take(struct core *on, const struct peer_message *m)
                        "a damaged body of %zu bytes", m->body[0].len);
     }
     *newest = l.number;
-    talk->heard[here][l.node][l.core][l.lane]++;
+    talk->heard[here][l.node][l.core][l.channel]++;
 }
 
 static void asked(struct core *on, const struct peer_message *m, struct peer_request *q)
@@ -157,10 +157,10 @@ static void speak(struct core *c, struct speaker *s)
     int32_t to = (int32_t)below(NODES), here = c->node->broker_id;
     struct letter l = {.node = here,
                        .core = c->index,
-                       .lane = (int32_t)below(PEER_LANES),
+                       .channel = (int32_t)below(PEER_CHANNELS),
                        .partition = (int32_t)below(PARTITIONS),
                        .life = talk->lives[here]};
-    bool large = l.lane == PEER_BULK && below(10) == 0;
+    bool large = l.channel == PEER_BULK && below(10) == 0;
     struct peer_message m = {.node = to,
                              .kind = PEER_RAFT,
                              .group = {{1}},
@@ -173,11 +173,11 @@ static void speak(struct core *c, struct speaker *s)
         peers_call(c, &a->call, &m, CALL_US);
         return;
     }
-    l.number = ++s->numbers[to][l.lane];
+    l.number = ++s->numbers[to][l.channel];
     struct bytes body = body_of(l.number, below(large ? BODY_BYTES_MAX : 200));
     m.body = &body;
     m.body_count = 1;
-    enum err e = peers_send(c, (enum peer_lane)l.lane, &m);
+    enum err e = peers_send(c, (enum peer_channel)l.channel, &m);
     SCENARIO_CHECK(e == OK || e == ERR_LIMIT || e == ERR_CLOSED, "%s", err_name(e));
 }
 
@@ -251,7 +251,7 @@ static void calm(struct sim *sim)
     }
 }
 
-static void check_all_lanes(struct peers_stage *s)
+static void check_all_channels(struct peers_stage *s)
 {
     for (int to = 0; to < NODES; to++) {
         for (int from = 0; from < NODES; from++) {
@@ -309,7 +309,7 @@ SCENARIO(nodes_hear_each_other_whole_and_in_order,
     uint64_t answers = talk->answers;
     sim_run_for(run->sim, 3 * SECOND_US);
     SCENARIO_CHECK(stage_all_alive(&talk->stage), "somebody is not alive any more");
-    check_all_lanes(&talk->stage);
+    check_all_channels(&talk->stage);
     SCENARIO_CHECK(talk->answers > answers, "nobody answers");
     nemesis_free(m);
     stage_free(&talk->stage);

@@ -75,7 +75,7 @@ struct storage_host {
     int64_t wall_error_ms;         /* storage_wall_error_set() */
     struct expiry_upgrade upgrade; /* that the next start is told */
     struct env_poller *pollers[STORAGE_CORES_MAX];
-    struct env_lane *read_lane;
+    struct env_pool *read_pool;
     struct store *stores[STORAGE_CORES_MAX];
     struct storage_log logs[STORAGE_LOGS];
     bool up, killed;    /* killed: the last one ended so, and its disk had worked */

@@ -59,7 +59,7 @@ TEST(every_flipped_bit_of_a_frame_is_noticed)
     uint8_t *at = arena_alloc(arena, PEER_FRAME_HEAD_BYTES + items.len);
     struct bytes content = {at + PEER_FRAME_HEAD_BYTES, items.len};
     struct peer_frame f = {.version = PEER_FRAME_VERSION,
-                           .lane = 1,
+                           .channel = 1,
                            .kind = PEER_FRAME_MESSAGES,
                            .sequence = 77,
                            .length = (uint32_t)items.len,
@@ -69,7 +69,7 @@ TEST(every_flipped_bit_of_a_frame_is_noticed)
     peer_frame_write(at, &f);
     struct peer_frame got = peer_frame_read(at);
     CHECK_EQ(got.version, f.version);
-    CHECK_EQ(got.lane, f.lane);
+    CHECK_EQ(got.channel, f.channel);
     CHECK_EQ(got.kind, f.kind);
     CHECK_EQ(got.sequence, f.sequence);
     CHECK_EQ(got.length, f.length);

@@ -12,7 +12,7 @@ static struct peer_hello hello_of(int32_t node, int32_t wanted)
                                .version_least = PEER_VERSION,
                                .node = node,
                                .wanted = wanted,
-                               .lane = 1,
+                               .channel = 1,
                                .core = 2,
                                .core_count = 3,
                                .incarnation = 4,
@@ -38,7 +38,7 @@ TEST(a_greeting_is_read_as_it_was_written)
     CHECK_EQ(got.version_least, h.version_least);
     CHECK_EQ(got.node, h.node);
     CHECK_EQ(got.wanted, h.wanted);
-    CHECK_EQ(got.lane, h.lane);
+    CHECK_EQ(got.channel, h.channel);
     CHECK_EQ(got.core, h.core);
     CHECK_EQ(got.core_count, h.core_count);
     CHECK_EQ(got.incarnation, h.incarnation);

@@ -1,11 +1,11 @@
-/* tests/unit/peer_output_test.c: what a full lane still accepts. */
+/* tests/unit/peer_output_test.c: what a full channel still accepts. */
 #include "broker/peers/peer_output.h"
 #include "broker/peers/peers.h"
 #include "tests/harness/test.h"
 
-enum { LANE_BYTES = 64 << 10, SHEET_BYTES = 1 << 10, TRIES_MAX = 10000 };
+enum { CHANNEL_BYTES = 64 << 10, SHEET_BYTES = 1 << 10, TRIES_MAX = 10000 };
 
-static const uint8_t entries[2 * LANE_BYTES];
+static const uint8_t entries[2 * CHANNEL_BYTES];
 static const struct bytes body = {entries, sizeof(entries)};
 static const struct peer_draft append = {
     .item = {.kind = PEER_RAFT}, .body = &body, .body_count = 1};
@@ -28,14 +28,15 @@ static void drain(struct peer_output *o)
     }
 }
 
-TEST(a_bulk_lane_that_is_full_of_entries_still_takes_a_bounded_number_of_heartbeats)
+TEST(a_bulk_channel_that_is_full_of_entries_still_takes_a_bounded_number_of_heartbeats)
 {
-    struct peer_output o = {.lane = PEER_BULK, .bytes_max = LANE_BYTES, .sheet_bytes = SHEET_BYTES};
+    struct peer_output o = {
+        .channel = PEER_BULK, .bytes_max = CHANNEL_BYTES, .sheet_bytes = SHEET_BYTES};
 
     for (int round = 0; round < 2; round++) {
         CHECK_OK(peer_output_put(&o, &append));
         CHECK_ERR(peer_output_put(&o, &append), ERR_LIMIT);
-        CHECK_EQ(heartbeats_taken(&o), LANE_BYTES / 8 / PEER_ITEM_HEAD_BYTES);
+        CHECK_EQ(heartbeats_taken(&o), CHANNEL_BYTES / 8 / PEER_ITEM_HEAD_BYTES);
         drain(&o);
     }
 }

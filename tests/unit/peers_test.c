@@ -114,7 +114,7 @@ TEST(a_message_arrives_on_the_core_that_owns_its_partition)
         for (int32_t p = 0; p < PARTITIONS; p++) {
             struct uuid topic = {{1}};
             struct core *c = stage_enter(&s, 0, core_of_partition(s.nodes[0].node, &topic, p));
-            CHECK_OK(peers_send(c, (enum peer_lane)(p % PEER_LANES),
+            CHECK_OK(peers_send(c, (enum peer_channel)(p % PEER_CHANNELS),
                                 &(struct peer_message){
                                     .node = 1, .kind = PEER_RAFT, .group = topic, .partition = p}));
             stage_leave(c);
@@ -172,7 +172,7 @@ TEST(large_messages_arrive_whole_and_in_order)
     stage_end(&s);
 }
 
-TEST(a_lane_that_is_full_refuses_messages)
+TEST(a_channel_that_is_full_refuses_messages)
 {
     struct peers_stage s = stage_of(2, 1);
     uint8_t *payload = arena_alloc(arena, PEER_CONTROL_MESSAGE_BYTES_MAX + 1);
@@ -661,13 +661,13 @@ TEST(an_allocation_that_fails_costs_messages_and_nothing_else)
         struct core *c = stage_enter(&s, 0, 0);
         enum err e = peers_know(c, 1, &to);
         for (int32_t p = 0; p < 6 && e == OK; p++) {
-            (void)peers_send(c, (enum peer_lane)(p % PEER_LANES),
+            (void)peers_send(c, (enum peer_channel)(p % PEER_CHANNELS),
                              &(struct peer_message){.node = 1,
                                                     .kind = PEER_RAFT,
                                                     .group = {{1}},
                                                     .partition = p,
                                                     .body = &body,
-                                                    .body_count = p % PEER_LANES});
+                                                    .body_count = p % PEER_CHANNELS});
         }
         stage_leave(c);
         ask(&s, &call, 1, PEER_RAFT, "well?");

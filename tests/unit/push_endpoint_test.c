@@ -8,7 +8,7 @@ enum { CONCURRENCY = 16, NOT_SENT = -1 };
 static enum share_outcome judge(struct push_endpoint *p, int64_t offset, int status,
                                 uint64_t now_us)
 {
-    struct http_response response = {.status = MAX(status, 0), .sent = status != NOT_SENT};
+    struct http_client_response response = {.status = MAX(status, 0), .sent = status != NOT_SENT};
 
     return push_endpoint_judge(p, &(struct consumed){.offset = offset}, &response, now_us);
 }

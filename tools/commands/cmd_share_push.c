@@ -27,14 +27,14 @@ struct push_slot {
     struct http_client *client;
     struct arena arena;
     struct http_call call;
-    struct http_response response;
+    struct http_client_response response;
     enum err error;
 };
 
 struct push {
     struct cli *cli;
     struct http_call call; /* what all requests have in common */
-    struct http_header fixed[FIXED_HEADERS_MAX];
+    struct http_client_header fixed[FIXED_HEADERS_MAX];
     uint32_t fixed_count;
     struct bytes secret;
     struct push_endpoint endpoint;
@@ -136,8 +136,8 @@ static int take_header(struct push *p, struct bytes text)
     while (len < text.len && text.at[len] != ':' && text.at[len] != '=') {
         len++;
     }
-    struct http_header h = {bytes_trim(bytes_slice(text, 0, len)),
-                            bytes_trim(bytes_slice(text, len + 1, text.len))};
+    struct http_client_header h = {bytes_trim(bytes_slice(text, 0, len)),
+                                   bytes_trim(bytes_slice(text, len + 1, text.len))};
     if (len == text.len || !http_header_is_valid(h)) {
         return cli_fail(
             p->cli, CLI_USAGE,

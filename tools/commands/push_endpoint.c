@@ -40,7 +40,7 @@ static void note_failed(struct push_endpoint *p, const struct consumed *record)
     }
 }
 
-static void pause_requests(struct push_endpoint *p, const struct http_response *response,
+static void pause_requests(struct push_endpoint *p, const struct http_client_response *response,
                            uint64_t now_us)
 {
     uint64_t asked_us =
@@ -55,7 +55,7 @@ static void pause_requests(struct push_endpoint *p, const struct http_response *
 }
 
 enum share_outcome push_endpoint_judge(struct push_endpoint *p, const struct consumed *record,
-                                       const struct http_response *response, uint64_t now_us)
+                                       const struct http_client_response *response, uint64_t now_us)
 {
     if (!is_retriable(response->status)) {
         /* A request from before the pause does not cancel a Retry-After. */

@@ -20,7 +20,7 @@ struct builder {
 
 static void add(struct builder *b, const char *name, struct bytes value)
 {
-    b->headers.at[b->headers.len++] = (struct http_header){bytes_of(name), value};
+    b->headers.at[b->headers.len++] = (struct http_client_header){bytes_of(name), value};
 }
 
 static void add_number(struct builder *b, const char *name, int64_t n)
@@ -71,7 +71,7 @@ static void add_from_record(struct builder *b, const char *prefix, struct bytes 
         b->omitted++;
         return;
     }
-    b->headers.at[b->headers.len++] = (struct http_header){name, value};
+    b->headers.at[b->headers.len++] = (struct http_client_header){name, value};
     b->record_bytes += name.len + value.len;
     b->record_headers++;
 }
@@ -151,7 +151,7 @@ enum err push_headers_make(struct arena *arena, const struct push_message *m,
     const struct consumed *r = m->record;
     struct builder b = {.arena = arena,
                         .headers.at =
-                            ARENA_ARRAY(arena, struct http_header,
+                            ARENA_ARRAY(arena, struct http_client_header,
                                         m->fixed.len + OWN_HEADERS_MAX + PUSH_RECORD_HEADERS_MAX)};
     struct bytes id =
         arena_format(arena, "%.*s:%d:%" PRId64, BYTES_ARG(m->topic), r->partition, r->offset);

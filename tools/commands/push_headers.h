@@ -15,7 +15,7 @@
 enum { PUSH_RECORD_HEADERS_MAX = 50, PUSH_RECORD_HEADER_BYTES_MAX = 6 << 10 };
 
 struct push_headers {
-    struct http_header *at;
+    struct http_client_header *at;
     uint32_t len;
 };
 

@@ -34,7 +34,7 @@ struct worker {
     int64_t concurrency, count_max, idle_ms; /* -1: no limit */
     struct share_consumer *consumer;
     struct env_poller *poller;
-    struct env_lane *lane;
+    struct env_pool *pool;
     struct list fresh, postponed; /* struct task */
     struct task *running[SHARE_SLOTS_MAX];
     int32_t running_count;
@@ -163,7 +163,7 @@ static void start_task(struct worker *w, struct task *t)
     w->running[t->job.slot] = t;
     w->running_count++;
     w->started_us = now_us(w);
-    env_job_submit(w->cli->env, w->lane, &t->on_helper);
+    env_job_submit(w->cli->env, w->pool, &t->on_helper);
 }
 
 static void finish_task(struct worker *w, struct task *t)
@@ -318,7 +318,7 @@ static enum err open_worker(struct worker *w)
         c->client); /* an interrupted request would lose the locks of the running jobs */
     TRY(env_poller_new(c->env, &w->poller));
     TRY(env_linux_on_stop(c->env, w->poller));
-    TRY(env_lane_new(c->env, "job", (int)w->concurrency, &w->lane));
+    TRY(env_pool_new(c->env, "job", (int)w->concurrency, &w->pool));
     TRY(share_consumer_new(&options, &w->consumer));
     w->active_us = now_us(w);
     check(w, share_consumer_maintain(w->consumer));
@@ -333,8 +333,8 @@ static void close_worker(struct worker *w)
     if (w->consumer != NULL) {
         share_consumer_free(w->consumer);
     }
-    if (w->lane != NULL) {
-        env_lane_free(w->cli->env, w->lane);
+    if (w->pool != NULL) {
+        env_pool_free(w->cli->env, w->pool);
     }
     if (w->poller != NULL) {
         (void)env_linux_on_stop(w->cli->env, NULL);
