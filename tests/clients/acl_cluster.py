@@ -8,9 +8,8 @@ import signal
 import tempfile
 
 from ask import Client, accept, patiently
-from cli import until
-from cluster_test import Member
-from node import free_port
+from cluster import Member
+from node import free_port, until
 
 TYPES = {"Topic": 2, "Group": 3, "Cluster": 4, "TransactionalId": 5, "DelegationToken": 6, "User": 7}
 OPERATIONS = {name: number for number, name in enumerate(

@@ -22,9 +22,8 @@ from acl_cluster import (
 )
 from acl_probes import ELSEWHERE, MEMBER, PROBES, UNREACHABLE, Names
 from ask import Client, accept, api, patiently
-from cli import until
 from codec import SCHEMA
-from node import Tests
+from node import Tests, until
 
 CASES_MIN = 2000
 ERRORS = {"Topic": "TOPIC_AUTHORIZATION_FAILED", "Group": "GROUP_AUTHORIZATION_FAILED", "Cluster": "CLUSTER_AUTHORIZATION_FAILED",

@@ -32,11 +32,10 @@ from acl_cluster import (
 from acl_probes import MEMBER
 from ask import GROUP, Client, accept, patiently
 from batch import batch
-from cli import until
-from cluster_test import Member
-from node import WEIR, Node, Tests, free_port
+from cluster import Member
+from node import WEIR, Node, Tests, free_port, until
 from releases import LEVEL_0
-from share_protocol_test import ACCEPT, ack, acquired, heartbeat, offsets, reset
+from share_client import ACCEPT, ack, acquired, heartbeat, offsets, reset
 
 DENIED = "TOPIC_AUTHORIZATION_FAILED"
 

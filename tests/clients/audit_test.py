@@ -9,13 +9,13 @@ import shutil
 import signal
 import tempfile
 
-import tls_cluster_test
+import tls_cluster
 from ask import BROKER, TOPIC, Client, Refused, accept
 from batch import batch
-from cli import rows, until, weir
-from cluster_test import Cluster, Member
-from cluster_test import weir as weir_with_retries
-from node import Tests, free_port
+from cli import rows, weir
+from cluster import Cluster, Member
+from cluster import weir as weir_with_retries
+from node import Tests, free_port, until
 from sasl import TOKENS, SaslNode, jaas, upsertion
 from tls_node import AUTHORIZER
 
@@ -180,8 +180,8 @@ def acknowledged_changes_outlast_kill_9():
 
 def a_controller_without_security_settings_records_the_first_change():
     with tempfile.TemporaryDirectory(prefix="weir-test-") as folder, contextlib.ExitStack() as stack:
-        controller = tls_cluster_test.Member(folder, 9)
-        common = {**tls_cluster_test.voters([controller]),
+        controller = tls_cluster.Member(folder, 9)
+        common = {**tls_cluster.voters([controller]),
                   "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURED:SASL_PLAINTEXT"}
         controller.settings.update({**common, "process.roles": "controller"})
         controller.listen("CONTROLLER")

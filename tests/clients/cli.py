@@ -3,7 +3,6 @@ import json
 import os
 import subprocess
 import tempfile
-import time
 
 from node import WAIT_S, WEIR
 
@@ -25,13 +24,6 @@ def weir(at, *arguments, stdin="", expect=OK, env=None, folder=None):
 
 def rows(at, *arguments, **how):
     return json.loads(weir(at, *arguments, "-o", "json", **how)[0])
-
-
-def until(condition, what):
-    end = time.monotonic() + WAIT_S
-    while not condition():
-        assert time.monotonic() < end, f"timed out waiting for {what}"
-        time.sleep(0.05)
 
 
 class Running:

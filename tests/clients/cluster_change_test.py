@@ -16,10 +16,9 @@ import time
 
 from ask import BROKER, TOPIC, Client, Refused, accept, patiently
 from batch import batch, record
-from cluster_test import NODES, PATIENCE_S, Cluster, create, wait_for_replicas, weir
-from join_test import wait_until
-from kill_test import PARTITIONS, RDKAFKA, Writer, check_all_is_there
-from node import WEIR, Tests
+from cluster import NODES, PATIENCE_S, Cluster, create, wait_for_replicas, weir
+from node import WEIR, Tests, until
+from writer import PARTITIONS, RDKAFKA, Writer, check_all_is_there
 
 HOMES = ([1], [2, 3], [3, 1, 2], [2], [1, 2, 3])
 THROTTLED_BATCHES, BATCH_BYTES = 30, 900000
@@ -121,9 +120,9 @@ def a_preferred_replica_that_is_behind_leads_when_it_has_caught_up(cluster):
 
         late.process.send_signal(signal.SIGSTOP)
         try:
-            wait_until(lambda: all(p["leader_id"] not in (-1, late.number) and late.number not in p["isr_nodes"] for p in states()),
+            until(lambda: all(p["leader_id"] not in (-1, late.number) and late.number not in p["isr_nodes"] for p in states()),
                        "other nodes do not take over")
-            wait_until(lambda: brokers_seen_by(other)["controller_id"] != late.number, "no other controller")
+            until(lambda: brokers_seen_by(other)["controller_id"] != late.number, "no other controller")
             answer = pool.submit(asker.call, "elect_leaders", 2, election_type=0, timeout_ms=PATIENCE_S * 1000, topic_partitions=[
                 {"topic": "late", "partitions": [p["partition_index"] for p in states()]}])
             concurrent.futures.wait([answer], timeout=0.5)  # so that the first offer is in vain
@@ -140,7 +139,7 @@ def clients_are_not_sent_to_a_node_that_has_stopped(cluster):
         return sorted(b["node_id"] for b in brokers_seen_by(member)["brokers"])
 
     def wait_for_list(members):
-        wait_until(lambda: all(listed(m) == [one.number for one in members] for m in members), "other brokers are listed")
+        until(lambda: all(listed(m) == [one.number for one in members] for m in members), "other brokers are listed")
 
     create(cluster, "stops")
     for member in cluster.members:
@@ -191,7 +190,7 @@ def new_replicas_are_filled_no_faster_than_told(cluster):
             client.produce("slow", 0, batch(records=record(value=bytes(BATCH_BYTES))))
         assert not client.settings(BROKER, "1").keys() & rates, "a throttle is listed that is not set"
         alter(client, [(BROKER, str(m.number), dict.fromkeys(rates, str(BATCH_BYTES * 10))) for m in cluster.members])
-        wait_until(lambda: client.settings(BROKER, "1").keys() >= set(rates), "the throttles are not listed")
+        until(lambda: client.settings(BROKER, "1").keys() >= set(rates), "the throttles are not listed")
         alter(client, [(TOPIC, "slow", {"leader.replication.throttled.replicas": "0:1",
                                         "follower.replication.throttled.replicas": "0:2"})])
         began = time.monotonic()
@@ -288,7 +287,7 @@ def emptied_disks_are_filled_again(cluster, count):
             member.start()
             wait_until_it_has(member, "disks")
             wait_for_replicas(cluster, "disks", NODES)
-            wait_until(lambda: all_vote(cluster), f"node {member.number} does not vote again")
+            until(lambda: all_vote(cluster), f"node {member.number} does not vote again")
 
     create(cluster, "disks")
     write_meanwhile(cluster, "disks", count, empty)

@@ -7,12 +7,12 @@ import json
 import re
 import signal
 import subprocess
-import time
+from functools import partial
 
 from ask import Client
-from cluster_test import NODES, Cluster, create
-from kill_test import PARTITIONS
-from node import WAIT_S, WEIR, Tests
+from cluster import NODES, Cluster, create
+from node import WAIT_S, WEIR, Tests, until
+from writer import PARTITIONS
 
 OK, REFUSED, USAGE, NO_SERVER, NOT_FOUND, PARTLY, CHECK = 0, 1, 2, 3, 4, 6, 7
 RECORDS, GROUPS = 60, 8
@@ -53,16 +53,6 @@ def commit(cluster, group):
                    capture_output=True, check=True, timeout=WAIT_S)
 
 
-def until(what, *arguments):
-    """Waits for something to be true."""
-    end = time.monotonic() + WAIT_S
-    while time.monotonic() < end:
-        if what(*arguments):
-            return
-        time.sleep(0.1)
-    raise AssertionError(f"{what.__name__} never came true")
-
-
 def nobody_leads(at):
     """A leader that is alone notices it after a while."""
     return all(p["state"] == "offline" for p in rows(at, "partition", "list", "orders"))
@@ -98,7 +88,7 @@ def is_healthy(at):
 
 
 def the_nodes_are_shown_with_what_they_have(cluster):
-    until(is_healthy, cluster.at)
+    until(partial(is_healthy, cluster.at))
     nodes = rows(cluster.at, "cluster", "status")
     assert [(n["node"], n["address"], n["state"]) for n in nodes] == [
         (m.number, m.at.replace("127.0.0.1", "localhost"), "up") for m in cluster.members], nodes
@@ -126,7 +116,7 @@ def health_names_the_node_that_is_missing_and_what_lacks_it(cluster):
     unhealthy = rows(at, "partition", "list", "orders", "--unhealthy")
     assert [(p["state"], sorted(p["isr"])) for p in unhealthy] == [("behind", [1, 3])] * PARTITIONS, unhealthy
     start(cluster, 2)
-    until(is_healthy, at)
+    until(partial(is_healthy, at))
 
 
 def values(at, topic):
@@ -157,7 +147,7 @@ def a_node_is_drained_and_gets_its_part_again(cluster):
     at = cluster.at
     weir(at, "topic", "delete", "orders", "--yes")  # it has a replica on each node
     weir(at, "topic", "delete", "__consumer_offsets", "--yes")
-    until(is_healthy, at)
+    until(partial(is_healthy, at))
     weir(at, "cluster", "drain", "1", expect=USAGE)
     assert rows(at, "cluster", "drain", "1", "--yes")
     until(lambda: rows(at, "cluster", "status")[0]["replicas"] == 0)
@@ -167,23 +157,23 @@ def a_node_is_drained_and_gets_its_part_again(cluster):
     assert rows(at, "cluster", "add", "1", "--yes")
     until(lambda: rows(at, "cluster", "status")[0]["replicas"] > 0)
     weir(at, "cluster", "balance", "--yes")
-    until(is_even, at, "replicas")
-    until(is_even, at, "leads")
+    until(partial(is_even, at, "replicas"))
+    until(partial(is_even, at, "leads"))
     assert values(at, "moved") == sorted(list(range(1000)) * 2)
 
 
 def a_node_is_removed_and_comes_back(cluster):
     at = cluster.members[0].at
-    until(is_healthy, at)
+    until(partial(is_healthy, at))
     rows(at, "cluster", "drain", "3", "--yes")
     kill(cluster, 3)
     until(lambda: rows(at, "cluster", "status")[2]["state"] == "away")
     weir(at, "cluster", "remove", "3")
     until(lambda: len(rows(at, "cluster", "status")) == NODES - 1)
-    until(is_healthy, at)
+    until(partial(is_healthy, at))
     start(cluster, 3)
     until(lambda: len(rows(at, "cluster", "status")) == NODES)
-    until(is_healthy, at)
+    until(partial(is_healthy, at))
     assert values(at, "moved") == sorted(list(range(1000)) * 2)
 
 
@@ -204,18 +194,18 @@ def a_node_without_most_others_sends_clients_elsewhere(cluster):
         until(lambda: rows(at, "cluster", "status")[1]["state"] == "away")
         assert not any(is_sent_away(first, question) for question in questions)
         start(cluster, 2)
-        until(is_healthy, at)
+        until(partial(is_healthy, at))
         kill(cluster, 2, 3)
         for client, question in zip((first, second), questions):
-            until(is_sent_away, client, question)
+            until(partial(is_sent_away, client, question))
     start(cluster, 2, 3)
-    until(is_healthy, at)
+    until(partial(is_healthy, at))
 
 
 def without_a_majority_commands_say_what_is_missing(cluster):
     kill(cluster, 2, 3)
     at = cluster.members[0].at
-    until(nobody_leads, at)
+    until(partial(nobody_leads, at))
     for arguments, status in ((("offsets", "orders"), PARTLY), (("consume", "orders", "-e"), REFUSED)):
         err = weir(at, *arguments, expect=status)[1]
         assert re.search(r"orders: no leader for partitions 0, 1, 2, 3", err), err

@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from ask import Client, Refused, accept
 from batch import base_offsets, batch, record
-from cluster_test import NODES, PATIENCE_S, Cluster, kill, weir
+from cluster import NODES, PATIENCE_S, Cluster, kill, weir
 from disk.mounted import inside
 from node import Tests, run
 from rebuild_test import configure, on_leader

@@ -3,11 +3,11 @@
 import signal
 
 from ask import Client
-from cluster_cli_test import until, weir
-from cluster_test import NODES, Cluster, create
-from kill_test import PARTITIONS
+from cluster import NODES, Cluster, create
+from cluster_cli_test import weir
 from metrics_test import numbers
-from node import Tests, free_port
+from node import Tests, free_port, until
+from writer import PARTITIONS
 
 CONTROLLER, SERVER = "kafka_controller_kafkacontroller_", "kafka_server_replicamanager_"
 RECORDS = 50

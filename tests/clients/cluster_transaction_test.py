@@ -14,10 +14,10 @@ import threading
 import time
 
 from ask import Client, accept, patiently
-from cluster_test import NODES, PATIENCE_S, Cluster, create, kill, wait_for_replicas
-from kill_test import PARTITIONS, RDKAFKA
+from cluster import NODES, PATIENCE_S, Cluster, create, kill, wait_for_replicas
 from node import Tests, run
-from transaction_test import Producer, described, refused, repeat
+from transaction_client import Producer, described, refused, repeat
+from writer import PARTITIONS, RDKAFKA
 
 GROUP = "readers"
 

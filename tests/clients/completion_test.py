@@ -5,7 +5,7 @@ import subprocess
 
 from ask import Client
 from node import WEIR, Node, Tests, free_port, run
-from transaction_test import Producer
+from transaction_client import Producer
 
 BASH = """source <("$WEIR_PROGRAM" completion bash)
 weir() { "$WEIR_PROGRAM" "$@"; }

@@ -15,9 +15,9 @@ import sys
 import threading
 import time
 
-from cluster_test import NODES, PATIENCE_S, Cluster, create, kill
-from kill_test import PARTITIONS, RDKAFKA
+from cluster import NODES, PATIENCE_S, Cluster, create, kill
 from node import Tests, free_port, run
+from writer import PARTITIONS, RDKAFKA
 
 KAFKA = str(pathlib.Path(__file__).resolve().parent.parent / "oracle" / "kafka")
 WORKERS = 2

@@ -16,9 +16,9 @@ import urllib.parse
 from acl_cluster import AUTHORIZER, PASSWORD, jaas, login
 from ask import accept, patiently
 from browser import ENTER, ESCAPE, TAB, Browser, axe_source
-from cli import Running, command, rows, until, weir
-from cluster_test import Cluster
-from node import Tests, free_port, missing
+from cli import Running, command, rows, weir
+from cluster import Cluster
+from node import Tests, free_port, missing, until
 
 MARKUP = '<img src=x onerror="window.injected=1"><script>window.injected=1</script>'
 ODD_GROUP = "<b>a/b</b> ?#%&"

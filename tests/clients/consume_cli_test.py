@@ -6,19 +6,9 @@ import pty
 import subprocess
 
 from ask import Client
-from cli import (
-    INTERRUPTED,
-    NOT_FOUND,
-    REFUSED,
-    USAGE,
-    Running,
-    command,
-    rows,
-    until,
-    weir,
-)
-from node import WAIT_S, Node, Tests, missing
-from transaction_test import Producer, repeat, stable_end
+from cli import INTERRUPTED, NOT_FOUND, REFUSED, USAGE, Running, command, rows, weir
+from node import WAIT_S, Node, Tests, missing, until
+from transaction_client import Producer, repeat, stable_end
 
 
 def values(at, *arguments):

@@ -10,8 +10,7 @@ import subprocess
 import tempfile
 
 from ask import Client
-from join_test import wait_until
-from node import WAIT_S, WEIR, Tests, free_port, missing, run
+from node import WAIT_S, WEIR, Tests, free_port, missing, run, until
 
 KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
 NAMES = "controller.listener.names=CONTROLLER\nlistener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n"
@@ -82,13 +81,13 @@ def wait_for_voters(at, *voters):
         return sorted(row["node"] for row in rows) == list(voters) and all(
             row["lag"] == 0 and row["silent_ms"] is not None and row["silent_ms"] < 1000 for row in rows)
 
-    wait_until(they_vote, f"not {voters} vote")
+    until(they_vote, f"not {voters} vote")
 
 
 def records_go_through(cluster, topic):
     at = cluster.brokers[0].at
     create = [WEIR, "topic", "create", topic, "-p", "6", "-r", str(len(cluster.brokers)), "-b", at]
-    wait_until(lambda: subprocess.run(create, capture_output=True, check=False, timeout=WAIT_S).returncode == 0,
+    until(lambda: subprocess.run(create, capture_output=True, check=False, timeout=WAIT_S).returncode == 0,
                f"{topic} is not created")
     run(WEIR, "produce", topic, "one", "-b", cluster.brokers[-1].at)
     assert run(WEIR, "consume", topic, "-e", "-b", at) == b"one\n"
@@ -117,7 +116,7 @@ def three_controllers_and_three_brokers(by):
         brokers = [Process(folder, i, "broker", quorum_of(ports, by)) for i in (4, 5, 6)]
         with Cluster(folder, *controllers, *brokers) as cluster:
             wait_for_voters(brokers[0].at, 1, 2, 3)
-            wait_until(lambda: len(quorum_at(brokers[0].at)) == 6, "not all follow the metadata")
+            until(lambda: len(quorum_at(brokers[0].at)) == 6, "not all follow the metadata")
             records_go_through(cluster, "first")
             controllers[0].end(signal.SIGKILL)
             records_go_through(cluster, "second")
@@ -150,7 +149,7 @@ def kafka_s_tools_ask_the_controllers():
         nodes = [Process(folder, i + 1, "controller", quorum_of(ports, "address"), port) for i, port in enumerate(ports)]
         with Cluster(folder, *nodes, Process(folder, 4, "broker", quorum_of(ports, "address"))) as cluster:
             wait_for_voters(cluster.brokers[0].at, 1, 2, 3)
-            wait_until(lambda: len(quorum_at(cluster.brokers[0].at)) == 4, "the broker does not follow the metadata")
+            until(lambda: len(quorum_at(cluster.brokers[0].at)) == 4, "the broker does not follow the metadata")
 
             def ask(tool, *words):
                 at = ("--bootstrap-controller", f"localhost:{ports[1]}")

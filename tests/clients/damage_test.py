@@ -9,7 +9,7 @@ import signal
 import subprocess
 import time
 
-from cluster_test import NODES, PATIENCE_S, Cluster, create, wait_for_replicas, weir
+from cluster import NODES, PATIENCE_S, Cluster, create, wait_for_replicas, weir
 from node import WEIR, Tests, missing
 
 BATCHES = 12

@@ -4,9 +4,8 @@ import json
 import signal
 import subprocess
 
-from join_test import wait_until
 from membership_test import Nodes, listed_cluster
-from node import WAIT_S, WEIR, Tests
+from node import WAIT_S, WEIR, Tests, until
 
 EVERYONE = [1, 2, 3]
 ELECTIONS_MAX = 20
@@ -20,7 +19,7 @@ def members(nodes, asked):
 
 def controller(nodes, asked, other_than=None):
     found = []
-    wait_until(lambda: found.extend(m["node"] for m in members(nodes, asked) if m["role"] == "leader" and m["node"] != other_than) or found,
+    until(lambda: found.extend(m["node"] for m in members(nodes, asked) if m["role"] == "leader" and m["node"] != other_than) or found,
                "no controller")
     return found[0]
 
@@ -28,7 +27,7 @@ def controller(nodes, asked, other_than=None):
 def wait_until_settled(nodes):
     nodes.wait_for(*EVERYONE)
     nodes.weir(1, "cluster", "health")
-    wait_until(lambda: sorted(m["node"] for m in members(nodes, 1)) == EVERYONE, "a lost disk stays a member")
+    until(lambda: sorted(m["node"] for m in members(nodes, 1)) == EVERYONE, "a lost disk stays a member")
 
 
 def replace_disk(nodes, number):

@@ -10,8 +10,8 @@ import subprocess
 import tempfile
 
 from ask import Client
-from join_test import Joining, nodes_of, refusal, voters, wait_until
-from node import WAIT_S, WEIR, Tests, run
+from join_test import Joining, nodes_of, refusal, voters
+from node import WAIT_S, WEIR, Tests, run, until
 from releases import LAST, LAST_LEVEL, LATEST_LEVEL, LEVEL_0
 
 HOLD = ["--set", "weir.feature.level.max=0"]
@@ -30,7 +30,7 @@ def log_of(node):
 def level_after_a_change(node, topic):
     """The controller would have raised the level before it has created two topics in a row."""
     for name in (topic, f"{topic}-2"):
-        wait_until(lambda name=name: subprocess.run([WEIR, "topic", "create", name, "-r", "1", "-b", node.at], capture_output=True,
+        until(lambda name=name: subprocess.run([WEIR, "topic", "create", name, "-r", "1", "-b", node.at], capture_output=True,
                                                     check=False, timeout=WAIT_S).returncode == 0, "no topic can be created")
     return level(node)
 
@@ -39,7 +39,7 @@ def restart(node, binary, *options):
     assert node.end() == 0
     node.command = [binary, *node.command[1:6], *options]
     node.begin().wait()
-    wait_until(lambda: node.at in run(WEIR, "cluster", "status", "-b", node.at).decode(), "it does not come back")
+    until(lambda: node.at in run(WEIR, "cluster", "status", "-b", node.at).decode(), "it does not come back")
 
 
 def three_nodes(folder, binary, *options_of_first):
@@ -68,18 +68,18 @@ def a_node_that_is_down_holds_the_level(folder):
     nodes = three_nodes(f"{folder}/held", WEIR, *HOLD)
     first, second, third = nodes
     try:
-        wait_until(lambda: voters(first.at) == nodes_of(first.at) == [1, 2, 3], "not all nodes vote")
+        until(lambda: voters(first.at) == nodes_of(first.at) == [1, 2, 3], "not all nodes vote")
         restart(third, WEIR, *HOLD)
-        wait_until(lambda: nodes_of(first.at) == [1, 2, 3], "node 3 does not come back")
+        until(lambda: nodes_of(first.at) == [1, 2, 3], "node 3 does not come back")
         third.end(signal.SIGKILL)
         restart(first, WEIR)
         assert level_after_a_change(first, "held") == 0
-        wait_until(lambda: any("level=0 node=3" in log_of(node) for node in nodes), "no log says which node holds the level")
+        until(lambda: any("level=0 node=3" in log_of(node) for node in nodes), "no log says which node holds the level")
         third.command = third.command[:6]
         third.begin().wait()
-        wait_until(lambda: [level(node) for node in nodes] == [LATEST_LEVEL] * 3, "the level does not rise")
+        until(lambda: [level(node) for node in nodes] == [LATEST_LEVEL] * 3, "the level does not rise")
         nodes.append(Joining(f"{folder}/late", "--seed", second.at, *HOLD).begin())
-        wait_until(lambda: f"supports feature level 0, but the cluster is at level {LATEST_LEVEL}" in log_of(nodes[3]),
+        until(lambda: f"supports feature level 0, but the cluster is at level {LATEST_LEVEL}" in log_of(nodes[3]),
                    "it is not told why")
     finally:
         for node in nodes:
@@ -90,18 +90,18 @@ def an_upgrade_can_be_rolled_back_until_the_level_rises(folder, old, old_level):
     nodes = three_nodes(f"{folder}/old-{old_level}", old)
     hold = ["--set", f"weir.feature.level.max={old_level}"]
     try:
-        wait_until(lambda: voters(nodes[0].at) == nodes_of(nodes[0].at) == [1, 2, 3], "not all nodes vote")
+        until(lambda: voters(nodes[0].at) == nodes_of(nodes[0].at) == [1, 2, 3], "not all nodes vote")
         run(WEIR, "topic", "create", "kept", "-r", "3", "-b", nodes[0].at)
         run(WEIR, "produce", "kept", "one", "-b", nodes[0].at)
         for step, (node, binary, options) in enumerate(((2, WEIR, hold), (1, WEIR, []), (0, WEIR, []), (1, old, []), (2, WEIR, []))):
             restart(nodes[node], binary, *options)
             assert level_after_a_change(nodes[2], f"step-{step}") == old_level, step
         restart(nodes[1], WEIR)
-        wait_until(lambda: [level(node) for node in nodes] == [LATEST_LEVEL] * 3, "the level does not rise")
+        until(lambda: [level(node) for node in nodes] == [LATEST_LEVEL] * 3, "the level does not rise")
         assert nodes[1].end() == 0
         nodes[1].command[0] = old
         nodes[1].begin()
-        wait_until(lambda: re.search("run (a later|that) version", log_of(nodes[1])), "the old build is not told why")
+        until(lambda: re.search("run (a later|that) version", log_of(nodes[1])), "the old build is not told why")
         nodes[1].end()  # from level 1 on, it has exited by itself
         nodes[1].command[0] = WEIR
         nodes[1].begin().wait()

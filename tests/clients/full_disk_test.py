@@ -13,10 +13,9 @@ import time
 
 from ask import TOPIC, Client, Refused, patiently
 from batch import batch, record, records
-from cli import until
 from disk.mounted import inside
 from metrics_test import numbers
-from node import Node, Tests, free_port, run
+from node import Node, Tests, free_port, run, until
 
 MEBIBYTES, BATCHES_MAX, WAIT_S = 96, 1000, 20
 PARTITIONS = 2

@@ -14,7 +14,7 @@ import subprocess
 import tempfile
 import time
 
-from node import Node, Tests, WAIT_S, WEIR, missing
+from node import WAIT_S, WEIR, Node, Tests, missing, until
 
 OK, REFUSED, USAGE, NOT_FOUND, PARTLY, CHECK, INTERRUPTED = 0, 1, 2, 4, 6, 7, 130
 KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
@@ -37,16 +37,6 @@ def out(node, *arguments, **how):
 
 def rows(node, *arguments, **how):
     return json.loads(out(node, *arguments, "-o", "json", **how))
-
-
-def until(what, *arguments):
-    """Waits for something to be true, and gives it."""
-    end = time.monotonic() + WAIT_S
-    while time.monotonic() < end:
-        if found := what(*arguments):
-            return found
-        time.sleep(0.1)
-    raise AssertionError(f"{what.__name__} never came true")
 
 
 def fill(node, topic, partitions, count, age_ms=0):

@@ -9,11 +9,11 @@ import time
 
 from ask import Client, accept, patiently
 from batch import batch, record
-from cli import rows, until
-from cluster_test import Cluster
+from cli import rows
+from cluster import Cluster
 from http_api import SPEC, Api, with_console
-from node import Node, Tests
-from transaction_test import Producer, stable_end
+from node import Node, Tests, until
+from transaction_client import Producer, stable_end
 
 TOPICS, PARTITIONS, BATCHES, RECORDS, GROUPS = 12, 3, 4, 3, 90
 HOUR_MS = 3_600_000

@@ -4,9 +4,8 @@ where they stopped, also after kill -9."""
 import importlib.util
 import subprocess
 import threading
-import time
 
-from node import Node, Tests, missing, run
+from node import Node, Tests, missing, run, until
 
 try:
     from kafka import KafkaAdminClient, KafkaConsumer, TopicPartition
@@ -69,29 +68,22 @@ class Reader(threading.Thread):
         self.join(WAIT_S)
 
 
-def wait_until(condition, what):
-    deadline = time.monotonic() + WAIT_S
-    while not condition():
-        assert time.monotonic() < deadline, what
-        time.sleep(0.02)
-
-
 def members_of_kafka_python_share_partitions(node, admin):
     admin.create_topics([NewTopic("shared", PARTITIONS, 1)])
     first = Reader(node, "sharers", "shared")
-    wait_until(lambda: len(first.assigned) == PARTITIONS, "one member has all")
+    until(lambda: len(first.assigned) == PARTITIONS, "one member has all")
     second = Reader(node, "sharers", "shared")
-    wait_until(lambda: len(first.assigned) == len(second.assigned) == PARTITIONS // 2, "two members have half each")
+    until(lambda: len(first.assigned) == len(second.assigned) == PARTITIONS // 2, "two members have half each")
     assert not first.assigned & second.assigned
     fill(node, "shared")
-    wait_until(lambda: len(first.got) + len(second.got) == COUNT, "all is read once")
+    until(lambda: len(first.got) + len(second.got) == COUNT, "all is read once")
     first.end()
-    wait_until(lambda: len(second.assigned) == PARTITIONS, "the one that stays gets all")
+    until(lambda: len(second.assigned) == PARTITIONS, "the one that stays gets all")
     second.end()
     third = Reader(node, "sharers", "shared")
-    wait_until(lambda: len(third.assigned) == PARTITIONS, "a new member")
+    until(lambda: len(third.assigned) == PARTITIONS, "a new member")
     fill(node, "shared", 3, COUNT)
-    wait_until(lambda: len(third.got) == 3, "it goes on where the others stopped")
+    until(lambda: len(third.got) == 3, "it goes on where the others stopped")
     third.end()
 
 
@@ -109,7 +101,7 @@ def offsets_are_committed_by_hand_with_metadata(node, admin):
 def groups_are_listed_described_and_deleted(node, admin):
     assert ("by-hand", "") in admin.list_consumer_groups() and ("sharers", "consumer") in admin.list_consumer_groups()
     reader = Reader(node, "sharers", "shared", client_id="shown")
-    wait_until(lambda: len(reader.assigned) == PARTITIONS, "assigned")
+    until(lambda: len(reader.assigned) == PARTITIONS, "assigned")
     group = admin.describe_consumer_groups(["sharers"])[0]
     assert (group.state, group.protocol_type) == ("Stable", "consumer"), group
     assert [m.client_id for m in group.members] == ["shown"], group
@@ -129,7 +121,7 @@ def a_member_that_dies_is_replaced(node):
                 break
         dies.kill()
     heir = Reader(node, "mortals", "shared")
-    wait_until(lambda: len(heir.assigned) == PARTITIONS, "the heir has all")
+    until(lambda: len(heir.assigned) == PARTITIONS, "the heir has all")
     heir.end()
 
 

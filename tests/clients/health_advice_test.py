@@ -8,10 +8,10 @@ import signal
 import subprocess
 
 from acl_cluster import AUTHORIZER
-from cli import OK, REFUSED, command, rows, until, weir
-from cluster_test import Cluster
+from cli import OK, REFUSED, command, rows, weir
+from cluster import Cluster
 from health_test import finding, findings
-from node import WAIT_S, Node, Tests
+from node import WAIT_S, Node, Tests, until
 from sasl import SaslNode, entry, jaas
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]

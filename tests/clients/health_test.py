@@ -5,11 +5,12 @@ import json
 import shutil
 import signal
 import subprocess
+from functools import partial
 
-from cluster_cli_test import CHECK, OK, is_healthy, kill, rows, start, until, weir
-from cluster_test import Cluster
+from cluster import Cluster
+from cluster_cli_test import CHECK, OK, is_healthy, kill, rows, start, weir
 from damage_test import turn_bit
-from node import WAIT_S, WEIR, Node, Tests
+from node import WAIT_S, WEIR, Node, Tests, until
 
 VALUE = "a-value-that-must-survive"
 
@@ -43,12 +44,12 @@ def has_value(member):
 def every_disk_can_be_replaced_as_soon_as_the_cluster_is_healthy(cluster):
     weir(cluster.at, "topic", "create", "kept", "-p", "1", "-r", "3")
     weir(cluster.at, "produce", "kept", VALUE)
-    until(is_healthy, cluster.at)
+    until(partial(is_healthy, cluster.at))
     for member in cluster.members:
         member.end(signal.SIGKILL)
         shutil.rmtree(f"{member.folder}/{member.number}")
         member.start()
-        until(is_healthy, ",".join(other.at for other in cluster.members if other is not member))
+        until(partial(is_healthy, ",".join(other.at for other in cluster.members if other is not member)))
         assert has_value(member), f"healthy, but node {member.number} lacks the record"
     assert weir(cluster.at, "consume", "kept", "-e")[0].split() == [VALUE]
 
@@ -63,7 +64,7 @@ def a_lost_majority_is_offline_and_the_advice_names_the_recovery(cluster):
         assert not [one for one in findings(at) if one["check"] == "replica"]
     finally:
         start(cluster, 2, 3)
-    until(is_healthy, at)
+    until(partial(is_healthy, at))
 
 
 def replicas_in_one_rack_are_reported_until_they_are_spread(cluster):
@@ -72,13 +73,13 @@ def replicas_in_one_rack_are_reported_until_they_are_spread(cluster):
         file.write("broker.rack=rack1\n")
     weir(cluster.at, "topic", "create", "crowded", "-p", "1", "-r", "2")
     weir(cluster.at, "partition", "move", "crowded", "--onto", "1,2")
-    until(is_healthy, cluster.at)
+    until(partial(is_healthy, cluster.at))
     member.end(signal.SIGTERM)
     member.start()
     reported = finding(cluster.at, "rack")
     assert "1 partition (crowded[0])" in reported["what"] and "weir cluster balance" in reported["advice"], reported
     weir(cluster.at, "cluster", "balance", "--yes")
-    until(is_healthy, cluster.at)
+    until(partial(is_healthy, cluster.at))
 
 
 def an_internal_topic_is_reported_only_if_its_factor_was_asked_for():

@@ -9,10 +9,9 @@ import signal
 import time
 
 from ask import Client, accept, patiently
-from cluster_test import Cluster
+from cluster import Cluster
 from http_api import ROOT, SEEN, SPEC, Api, operations, quote, with_console
-from node import WEIR, Node, Tests, free_port, run
-from sasl import until
+from node import WEIR, Node, Tests, free_port, run, until
 from txn_cli_test import Producer
 
 AUTHORIZER = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"

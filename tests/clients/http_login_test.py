@@ -8,8 +8,8 @@ import time
 import certificates
 from http_api import REMOTE, SPEC, Api, basic, with_console
 from identity_servers import NO_PROVIDER, Key, Provider, claims, encode
-from node import Node, Tests
-from sasl import SaslNode, jaas, start_error, until
+from node import Node, Tests, until
+from sasl import SaslNode, jaas, start_error
 from tls_node import AUTHORIZER, TlsNode
 
 SCRAM_ADMIN = "weir.sasl.scram.initial.users=SCRAM-SHA-512=[name=admin,password=secret]"

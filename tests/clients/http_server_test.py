@@ -11,8 +11,8 @@ import subprocess
 import tempfile
 
 from http_api import ROOT, Api, with_console
-from node import WAIT_S, WEIR, Node, Tests, free_port, run
-from tls_node import read_to_end, until
+from node import WAIT_S, WEIR, Node, Tests, free_port, run, until
+from tls_node import read_to_end
 
 CONNECTIONS_MAX = 64
 

@@ -13,8 +13,7 @@ import threading
 import time
 import urllib.parse
 
-from node import WAIT_S, free_port, missing, run
-from sasl import until
+from node import WAIT_S, free_port, missing, run, until
 
 try:
     from cryptography.hazmat.primitives import hashes, serialization

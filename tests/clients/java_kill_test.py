@@ -7,7 +7,7 @@ other, and every fourth time all at once. No client sees an error, and every rec
 import random
 import sys
 
-from cluster_test import NODES, Cluster, create, kill, wait_for_replicas
+from cluster import NODES, Cluster, create, kill, wait_for_replicas
 from java_workload import NO_JAVA, JavaWorkload, has_java
 from node import Tests
 

@@ -8,7 +8,7 @@ import re
 import sys
 
 from ask import GROUP, Client, accept, patiently
-from cluster_test import NODES, Cluster, create, kill, wait_for_replicas
+from cluster import NODES, Cluster, create, kill, wait_for_replicas
 from java_workload import HERE, KAFKA, NO_JAVA, JavaWorkload, has_java
 from node import Tests, run
 

@@ -7,9 +7,8 @@ import shutil
 import signal
 import subprocess
 import tempfile
-import time
 
-from node import READY, WAIT_S, WEIR, Tests, free_port, run
+from node import READY, WAIT_S, WEIR, Tests, free_port, run, until
 
 
 class Joining:
@@ -37,13 +36,6 @@ class Joining:
         return self.process.wait(timeout=WAIT_S)
 
 
-def wait_until(true, why):
-    deadline = time.monotonic() + WAIT_S
-    while not true():
-        assert time.monotonic() < deadline, why
-        time.sleep(0.1)
-
-
 def voters(at):
     done = subprocess.run([WEIR, "raft", "status", "-b", at, "-o", "json"], capture_output=True, text=True, check=False,
                           timeout=WAIT_S)
@@ -58,7 +50,7 @@ def a_node_alone_becomes_a_cluster(folder):
         nodes += [Joining(f"{folder}/{i}", "--seed", first.at).begin() for i in (2, 3)]
         for node in nodes[1:]:
             node.wait()
-        wait_until(lambda: voters(first.at) == [1, 2, 3], "not all nodes vote")
+        until(lambda: voters(first.at) == [1, 2, 3], "not all nodes vote")
         assert run(WEIR, "consume", "old", "-e", "-b", nodes[2].at) == b"before\n"
         run(WEIR, "topic", "create", "new", "-r", "3", "-b", nodes[1].at)
         run(WEIR, "produce", "new", "one", "-b", nodes[1].at)
@@ -70,7 +62,7 @@ def a_node_alone_becomes_a_cluster(folder):
         assert nodes[2].end() == 0 # it needs its seed no more
         nodes[2].command = nodes[2].command[:-2]
         nodes[2].begin().wait()
-        wait_until(lambda: voters(nodes[2].at) == [1, 2, 3], "a node does not come back without its seed")
+        until(lambda: voters(nodes[2].at) == [1, 2, 3], "a node does not come back without its seed")
     finally:
         ends = [node.end() for node in nodes]
     assert ends == [0] * 3, ends
@@ -88,17 +80,17 @@ def a_node_that_was_removed_comes_back(folder):
     try:
         for i in (2, 3, 4):
             nodes.append(Joining(f"{folder}/{'abcd'[i - 1]}", "--seed", first.at).begin().wait())
-            wait_until(lambda i=i: nodes_of(first.at) == list(range(1, i + 1)), "a node does not join")
+            until(lambda i=i: nodes_of(first.at) == list(range(1, i + 1)), "a node does not join")
         for node in (nodes[2], nodes[3]):  # one votes about the metadata, the other does not
             number = str(nodes.index(node) + 1)
             assert node.end() == 0
-            wait_until(lambda number=number: subprocess.run([WEIR, "cluster", "remove", number, "-b", first.at], capture_output=True,
+            until(lambda number=number: subprocess.run([WEIR, "cluster", "remove", number, "-b", first.at], capture_output=True,
                                                             check=False, timeout=WAIT_S).returncode == 0, "it is not removed")
             run(WEIR, "topic", "create", f"without-{number}", "-b", first.at)
             node.command = node.command[:6]  # it needs no seed
             node.begin().wait()
-            wait_until(lambda: nodes_of(first.at) == [1, 2, 3, 4], "a removed node does not come back")
-            wait_until(lambda node=node: nodes_of(node.at) == [1, 2, 3, 4], "it does not know the cluster")
+            until(lambda: nodes_of(first.at) == [1, 2, 3, 4], "a removed node does not come back")
+            until(lambda node=node: nodes_of(node.at) == [1, 2, 3, 4], "it does not know the cluster")
     finally:
         ends = [node.end() for node in nodes]
     assert ends == [0] * 4, ends
@@ -109,7 +101,7 @@ def a_node_with_damaged_metadata_says_what_to_do(folder):
     first = Joining(f"{folder}/damaged").begin().wait()
     nodes = [first] + [Joining(f"{folder}/sound-{i}", "--seed", first.at).begin().wait() for i in (2, 3)]
     try:
-        wait_until(lambda: voters(first.at) == [1, 2, 3], "not all nodes vote")
+        until(lambda: voters(first.at) == [1, 2, 3], "not all nodes vote")
         run(WEIR, "topic", "create", "kept", "-r", "3", "-b", first.at)
         run(WEIR, "produce", "kept", "one", "-b", first.at)
         assert first.end() == 0
@@ -118,7 +110,7 @@ def a_node_with_damaged_metadata_says_what_to_do(folder):
         for _ in range(2):  # the first start writes another checkpoint
             assert "an empty data directory" in refusal(first)
         nodes[0] = Joining(f"{folder}/anew", "--seed", nodes[1].at, "--set", "node.id=1").begin().wait()  # on another port
-        wait_until(lambda: nodes_of(nodes[0].at) == [1, 2, 3], "it is not taken in")
+        until(lambda: nodes_of(nodes[0].at) == [1, 2, 3], "it is not taken in")
         assert run(WEIR, "consume", "kept", "-e", "-b", nodes[0].at) == b"one\n"
     finally:
         ends = [node.end() for node in nodes]
@@ -144,7 +136,7 @@ def damaged_metadata_come_from_another_node(folder):
     run(WEIR, "produce", "early", "one", "-b", first.at)
     nodes = [first] + [Joining(f"{folder}/helps-{i}", "--seed", first.at).begin().wait() for i in (2, 3)]
     try:
-        wait_until(lambda: voters(first.at) == nodes_of(first.at) == [1, 2, 3], "not all nodes vote")
+        until(lambda: voters(first.at) == nodes_of(first.at) == [1, 2, 3], "not all nodes vote")
         run(WEIR, "topic", "create", "later", "-r", "3", "-b", first.at)
         assert first.end() == 0
         segment = damage_metadata(first, b"later")
@@ -155,7 +147,7 @@ def damaged_metadata_come_from_another_node(folder):
         assert "start with --seed" in refusal(first)
         first.command += ["--seed", f"127.0.0.1:{free_port()}"]
         first.begin()
-        wait_until(lambda: "still damaged" in pathlib.Path(f"{first.folder}.log").read_text(), "it does not say that it waits")
+        until(lambda: "still damaged" in pathlib.Path(f"{first.folder}.log").read_text(), "it does not say that it waits")
         assert first.end() == 0
         first.command[-1] = nodes[1].at
         first.begin().wait()
@@ -182,7 +174,7 @@ def what_cannot_join_says_why(folder):
                                   capture_output=True, text=True, check=False, timeout=WAIT_S)
             assert done.returncode == 2 and said in done.stderr, done
         waiting = Joining(f"{folder}/waiting", "--seed", f"127.0.0.1:{free_port()}").begin()
-        wait_until(lambda: os.path.getsize(f"{folder}/waiting.log") > 0, "it does not say that it waits")
+        until(lambda: os.path.getsize(f"{folder}/waiting.log") > 0, "it does not say that it waits")
         assert waiting.end() == 0
     finally:
         first.end()

@@ -4,10 +4,10 @@ import pathlib
 import re
 import tempfile
 
-from ask import Client
-from cli import CHECK, NOT_FOUND, REFUSED, rows, until, weir
-from node import Node, Tests
-from transaction_test import Producer, patiently, repeat, stable_end
+from ask import Client, patiently
+from cli import CHECK, NOT_FOUND, REFUSED, rows, weir
+from node import Node, Tests, until
+from transaction_client import Producer, repeat, stable_end
 
 
 def commit(at, group, topic, offsets, **how):

@@ -11,9 +11,9 @@ import time
 
 from ask import GROUP, PATIENCE_S, TOPIC, Client, Refused, patiently
 from batch import batch, record
-from cli import rows, until, weir
-from node import Node, Tests
-from share_protocol_test import ACCEPT, Member, ack, acquired, eventually, parts
+from cli import rows, weir
+from node import Node, Tests, until
+from share_client import ACCEPT, Member, ack, acquired, parts
 
 MEASURES = len(sys.argv) > 1
 BACKLOG = int(sys.argv[1]) if MEASURES else 30000
@@ -53,7 +53,7 @@ def take(member, wait_ms=PATIENCE_S * 1000):
 
 
 def next_offsets(member):
-    return eventually(lambda: take(member)[0], "records")
+    return until(lambda: take(member)[0], "records")
 
 
 def memory_kib(node):
@@ -141,7 +141,7 @@ def duplicates_are_skipped_after_a_crash_too(node):
     with Client(node.at) as client:
         topic_id = create(client, "once", **{"weir.queue.dedup.ms": "3600000"})
         send(client, "once", jobs([{"weir-id": "a"}] * BATCH_RECORDS), 4)
-        eventually(index_files, "the index on disk")
+        until(index_files, "the index on disk")
     node.kill9()
     node.start()
     with Client(node.at) as client, Member(node.at, "once", topic_id) as member:

@@ -2,8 +2,8 @@
 """A log level belongs to one process: changing it needs neither the controller nor a quorum."""
 import json
 
-from join_test import nodes_of, wait_until
-from node import WEIR, Node, Tests, run
+from join_test import nodes_of
+from node import WEIR, Node, Tests, run, until
 
 
 def levels(node, *options):
@@ -16,7 +16,7 @@ def a_broker_that_is_not_the_controller_changes_its_level():
     for node in first, second:
         node.set(f"controller.quorum.voters=1@{first.at}")
     with first, second:
-        wait_until(lambda: nodes_of(first.at) == nodes_of(second.at) == [1, 2], "the brokers do not join")
+        until(lambda: nodes_of(first.at) == nodes_of(second.at) == [1, 2], "the brokers do not join")
         run(WEIR, "config", "set", "root=warn", "--loggers", "-b", first.at)
         assert levels(first) == {1: "WARN", 2: "WARN"}
         first.kill9()

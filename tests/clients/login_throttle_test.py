@@ -12,8 +12,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from ask import Refused
-from node import WAIT_S, Tests, free_port
-from sasl import SHA_256, SaslClient, SaslNode, entry, jaas, until
+from node import WAIT_S, Tests, free_port, until
+from sasl import SHA_256, SaslClient, SaslNode, entry, jaas
 
 BURST, ADDRESS_FACTOR, PER_SECOND, CORES = 20, 4, 5, 2
 PASSWORDS = 'user_ann="secret" user_bob="secret" user_node="secret"'

@@ -12,8 +12,8 @@ import sys
 import tempfile
 
 from ask import TOPIC, Client, patiently
-from join_test import Joining, nodes_of, voters, wait_until
-from node import WAIT_S, WEIR, Tests, free_port, run
+from join_test import Joining, nodes_of, voters
+from node import WAIT_S, WEIR, Tests, free_port, run, until
 
 SMALL = ("--cores", "1", "--set", "offsets.topic.num.partitions=3", "--set", "transaction.state.log.num.partitions=3")
 
@@ -61,11 +61,11 @@ class Nodes:
 
     def weir(self, number, *command):
         """Until it succeeds."""
-        wait_until(lambda: status(*command, "-b", self.at(number)) == 0, f"weir {' '.join(command)} does not succeed")
+        until(lambda: status(*command, "-b", self.at(number)) == 0, f"weir {' '.join(command)} does not succeed")
 
     def wait_for(self, *numbers):
         at = self.at(numbers[0])
-        wait_until(lambda: voters(at) == nodes_of(at) == list(numbers), f"nodes {numbers} are not the voters")
+        until(lambda: voters(at) == nodes_of(at) == list(numbers), f"nodes {numbers} are not the voters")
 
     def replicas(self, number, topic):
         """Of each partition, if all of them are in sync."""
@@ -106,17 +106,17 @@ def the_settings_of_brokers_count_where_the_controller_is_separate(nodes):
     settings = ("num.partitions=5", "default.replication.factor=3", "offsets.topic.replication.factor=2")
     start_controller(nodes, 9, 9)
     start_broker(nodes, 1, [9], *settings)
-    wait_until(lambda: nodes_of(nodes.at(1)) == [1], "the broker does not join")
+    until(lambda: nodes_of(nodes.at(1)) == [1], "the broker does not join")
     with Client(nodes.at(1)) as client:
         patiently(client.coordinator, "g")
     for number in (2, 3):
         start_broker(nodes, number, [9], *settings)
-    wait_until(lambda: nodes_of(nodes.at(1)) == [1, 2, 3], "the brokers do not join")
+    until(lambda: nodes_of(nodes.at(1)) == [1, 2, 3], "the brokers do not join")
     nodes.weir(1, "produce", "auto", "x")
-    wait_until(lambda: len(nodes.replicas(1, "auto")) > 0, "the topic is not created")
+    until(lambda: len(nodes.replicas(1, "auto")) > 0, "the topic is not created")
     assert nodes.replicas(1, "auto")[0] == [1, 2, 3]
-    wait_until(lambda: len(nodes.replicas(1, "auto")) == 5, "it has not five partitions")
-    wait_until(lambda: [len(r) for r in nodes.replicas(1, "__consumer_offsets")] == [2] * 3, "the offsets do not have two replicas")
+    until(lambda: len(nodes.replicas(1, "auto")) == 5, "it has not five partitions")
+    until(lambda: [len(r) for r in nodes.replicas(1, "__consumer_offsets")] == [2] * 3, "the offsets do not have two replicas")
 
 
 def internal_topics_grow_and_shrink_with_the_cluster(nodes):
@@ -126,12 +126,12 @@ def internal_topics_grow_and_shrink_with_the_cluster(nodes):
         patiently(client.coordinator, "g")
         patiently(client.commit, "g", "t", {0: 7})
         client.call("find_coordinator", 4, key_type=1, coordinator_keys=["x"])
-        wait_until(lambda: "__transaction_state" in client.topics(), "no topic for transactions")
+        until(lambda: "__transaction_state" in client.topics(), "no topic for transactions")
         for number in (2, 3):
             nodes.start(number, "--seed", nodes.at(1)).wait()
         for topic in ("__consumer_offsets", "__transaction_state"):
-            wait_until(lambda topic=topic: nodes.replicas(1, topic) == [[1, 2, 3]] * 3, f"{topic} does not grow")
-        wait_until(lambda: client.settings(TOPIC, "__transaction_state")["min.insync.replicas"][0] == "2", "min.insync.replicas stays 1")
+            until(lambda topic=topic: nodes.replicas(1, topic) == [[1, 2, 3]] * 3, f"{topic} does not grow")
+        until(lambda: client.settings(TOPIC, "__transaction_state")["min.insync.replicas"][0] == "2", "min.insync.replicas stays 1")
     for leaving, staying in ((1, [2, 3]), (2, [3])):
         decommission(nodes, leaving, 3, voters_before=lambda now, leaving=leaving: len(now) == 3 or leaving not in now)
         assert nodes.replicas(3, "__consumer_offsets") == [staying] * 3
@@ -142,12 +142,12 @@ def internal_topics_grow_and_shrink_with_the_cluster(nodes):
 def decommission(nodes, leaving, asked, voters_before):
     nodes.weir(asked, "cluster", "drain", str(leaving), "--yes")
     nodes.weir(asked, "topic", "create", f"after-{leaving}", "-p", "6")
-    wait_until(lambda: len(nodes.replicas(asked, f"after-{leaving}")) == 6, "the new topic has no leaders")
+    until(lambda: len(nodes.replicas(asked, f"after-{leaving}")) == 6, "the new topic has no leaders")
     assert [leaving] not in nodes.replicas(asked, f"after-{leaving}"), "a drained node gets new replicas"
-    wait_until(lambda: (now := voters(nodes.at(asked))) and voters_before(now), "the quorum would not survive the stop")
+    until(lambda: (now := voters(nodes.at(asked))) and voters_before(now), "the quorum would not survive the stop")
     assert nodes[leaving].end() == 0
     nodes.weir(asked, "cluster", "remove", str(leaving))
-    wait_until(lambda: (now := voters(nodes.at(asked))) and leaving not in now, "a removed node stays a voter")
+    until(lambda: (now := voters(nodes.at(asked))) and leaving not in now, "a removed node stays a voter")
 
 
 def listed_voters_are_decommissioned_one_by_one(nodes):
@@ -155,7 +155,7 @@ def listed_voters_are_decommissioned_one_by_one(nodes):
     nodes.weir(1, "topic", "create", "t", "-p", "3")
     nodes.weir(1, "cluster", "drain", "1", "--yes")
     nodes.weir(1, "cluster", "add", "1", "--yes")
-    wait_until(lambda: sorted(nodes.replicas(1, "t")) == [[1], [2], [3]], "a node that is added again gets nothing")
+    until(lambda: sorted(nodes.replicas(1, "t")) == [[1], [2], [3]], "a node that is added again gets nothing")
     for leaving in (3, 1):
         decommission(nodes, leaving, 2, voters_before=lambda now, leaving=leaving: len(now) == 3 or leaving not in now)
         nodes.weir(2, "cluster", "health")
@@ -165,11 +165,11 @@ def a_separate_controller_is_removed(nodes):
     for number in (7, 8, 9):
         start_controller(nodes, number, 7, 8, 9)
     start_broker(nodes, 1, [7, 8, 9])
-    wait_until(lambda: voters(nodes.at(1)) == [7, 8, 9], "no quorum")
+    until(lambda: voters(nodes.at(1)) == [7, 8, 9], "no quorum")
     assert status("cluster", "remove", "9", "-b", nodes.at(1)) == 1
     assert nodes[9].end() == 0
     nodes.weir(1, "cluster", "remove", "9")
-    wait_until(lambda: voters(nodes.at(1)) == [7, 8], "a removed controller stays a voter")
+    until(lambda: voters(nodes.at(1)) == [7, 8], "a removed controller stays a voter")
 
 
 def a_node_finds_the_others_at_their_new_addresses(nodes):
@@ -183,13 +183,13 @@ def a_node_finds_the_others_at_their_new_addresses(nodes):
         nodes.start(2, "--seed", nodes.at(1)).wait()
         nodes.weir(1, "topic", "create", f"without-{third_moves}")
         nodes.start(3, "--seed", nodes.at(1) if third_moves else old_seed).wait()
-        wait_until(lambda: nodes_of(nodes.at(3)) == [1, 2, 3], "node 3 does not rejoin")
+        until(lambda: nodes_of(nodes.at(3)) == [1, 2, 3], "node 3 does not rejoin")
 
 
 def a_node_that_has_just_joined_may_lose_its_disk(nodes):
     seeded_cluster(nodes)
     nodes.wipe(3)
-    wait_until(lambda: "cannot connect to a node" in nodes.log(1), "node 3 is not missed")
+    until(lambda: "cannot connect to a node" in nodes.log(1), "node 3 is not missed")
     nodes.start(3, "--seed", nodes.at(1)).wait()
     nodes.wait_for(1, 2, 3)
 
@@ -204,7 +204,7 @@ def empty_nodes_join_after_the_list_of_voters_was_edited(nodes):
     for number in (1, 4, 2, 3):  # the empty ones first: they find no cluster yet
         nodes.start(number, *nodes.listed(1, 2, 3, 4)).wait()
     nodes.wait_for(1, 2, 3, 4)
-    wait_until(lambda: nodes.replicas(1, "t") == [[1, 2, 3]], "the empty disk is not filled")
+    until(lambda: nodes.replicas(1, "t") == [[1, 2, 3]], "the empty disk is not filled")
     assert run(WEIR, "consume", "t", "-e", "-b", nodes.at(4)) == b"one\n"
 
 
@@ -243,13 +243,13 @@ def old_voters_are_fenced_even_as_a_majority(nodes):
     nodes.weir(1, "topic", "create", "t", "-p", "3")
     for partition in "012":
         nodes.weir(1, "produce", "t", partition, "-p", partition)
-    wait_until(lambda: len(nodes.replicas(3, "t")) == 3, "node 3 does not know the topic")
+    until(lambda: len(nodes.replicas(3, "t")) == 3, "node 3 does not know the topic")
     nodes[3].end(signal.SIGKILL)
     nodes.weir(1, "topic", "create", "lost")
     recover(nodes, 3, "--yes")
     nodes[3].begin().wait()
     nodes.weir(3, "topic", "create", "new")
-    wait_until(lambda: all("fenced: the metadata quorum was rebuilt" in nodes.log(n) for n in (1, 2)), "the old voters go on")
+    until(lambda: all("fenced: the metadata quorum was rebuilt" in nodes.log(n) for n in (1, 2)), "the old voters go on")
     nodes.weir(3, "cluster", "health")
     nodes.wait_for(1, 2, 3)
     for number in (1, 2, 3):

@@ -10,8 +10,8 @@ import urllib.error
 import urllib.request
 
 from ask import Client
-from node import WAIT_S, WEIR, Node, Tests, free_port, missing, run
-from transaction_test import Producer, repeat, wait_until
+from node import WAIT_S, WEIR, Node, Tests, free_port, missing, run, until
+from transaction_client import Producer, repeat
 
 LINE = re.compile(r'([a-zA-Z_:][a-zA-Z0-9_:]*)(?:\{((?:[a-z_]+="(?:\\[\\"n]|[^"\\\n])*",?)*)\})? (-?\d+(?:\.\d+)?)')
 
@@ -159,7 +159,7 @@ def transactions_are_counted(node):
         repeat(good.end, True)
         repeat(bad.end, False)
         slow.send("paid", 0, b"x")
-        wait_until(lambda: told() == (0, 1, 2, 1))
+        until(lambda: told() == (0, 1, 2, 1))
         assert numbers(node)[("weir_txn_oldest_open_seconds", "")] == 0
         assert numbers(node)[("kafka_server_replicamanager_partitionswithlatetransactionscount", "")] == 0
 

@@ -11,10 +11,9 @@ import time
 
 from ask import Client, patiently
 from batch import batch, record
-from cli import until
 from metrics_test import get, numbers
-from node import WEIR, Node, Tests, free_port, run
-from transaction_test import Producer, repeat
+from node import WEIR, Node, Tests, free_port, run, until
+from transaction_client import Producer, repeat
 
 HOUR_S, SLACK_S = 3600, 120
 LAG_READS_MAX = 256

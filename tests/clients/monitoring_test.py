@@ -15,11 +15,11 @@ import certificates
 import cli
 from ask import Client, Refused
 from batch import batch
-from cli import Running, until
+from cli import Running
+from cluster import NODES, Cluster, create, weir
 from cluster_metrics_test import listen
-from cluster_test import NODES, Cluster, create, weir
 from metrics_test import numbers
-from node import WAIT_S, Tests, free_port, missing, run
+from node import WAIT_S, Tests, free_port, missing, run, until
 from tls_node import connect, read_to_end
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]

@@ -8,6 +8,7 @@ The binary is $WEIR; the settings in $WEIR_TEST_SETTINGS ("weir.cores=4 ...") go
 processes started here are ended, by their id.
 """
 import os
+import random
 import re
 import shutil
 import signal
@@ -15,6 +16,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import traceback
 
@@ -24,19 +26,49 @@ RELEASE = os.path.abspath(os.path.join(os.environ.get("WEIR_BUILD", "build"), "r
 SETTINGS = tuple(os.environ.get("WEIR_TEST_SETTINGS", "").split())
 READY = re.compile(r"ready in (\d+) ms  kafka (\S+):(\d+)  data (.*)")
 WAIT_S = 60
-PORTS_GIVEN = set()
+POLL_S = 0.03
+# Below Linux's ephemeral ports, so that no outgoing connection takes a port before its broker starts or while it is down.
+PORTS, PORT_BLOCK = range(20000, 32768), 16
+
+
+def reserved_ports():
+    """Ports that nothing listens on, each once. An abstract socket reserves their block against other tests until this process exits."""
+    blocks, reservations = PORTS[::PORT_BLOCK], []
+    for first in random.SystemRandom().sample(blocks, len(blocks)):
+        reservation = socket.socket(socket.AF_UNIX)
+        if can_bind(reservation, f"\0weir-test-ports-{first}"):
+            reservations.append(reservation)
+            for port in range(first, first + PORT_BLOCK):
+                with socket.socket() as probe:
+                    is_free = can_bind(probe, ("127.0.0.1", port))
+                if is_free:
+                    yield port
+    raise AssertionError("no free port")
+
+
+def can_bind(probe, address):
+    try:
+        probe.bind(address)
+    except OSError:
+        return False
+    return True
+
+
+FREE_PORTS, FREE_PORTS_LOCK = reserved_ports(), threading.Lock()
 
 
 def free_port():
-    """Never the same twice: the kernel offers a port again as long as no broker has taken it."""
-    for _ in range(100):
-        with socket.socket() as s:
-            s.bind(("127.0.0.1", 0))
-            port = s.getsockname()[1]
-        if port not in PORTS_GIVEN:
-            PORTS_GIVEN.add(port)
-            return port
-    raise AssertionError("no free port")
+    with FREE_PORTS_LOCK:
+        return next(FREE_PORTS)
+
+
+def until(condition, what=None, seconds=WAIT_S):
+    """Calls `condition` until its result is true, and returns that result. `what` names the condition if time runs out."""
+    end = time.monotonic() + seconds
+    while not (result := condition()):
+        assert time.monotonic() < end, f"timed out after {seconds} s: {what or condition}"
+        time.sleep(POLL_S)
+    return result
 
 
 class Node:

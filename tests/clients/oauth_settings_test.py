@@ -18,8 +18,8 @@ from identity_servers import (
     claims,
     encode,
 )
-from node import Tests, free_port
-from sasl import TOKENS, SaslNode, entry, jaas, start_error, until
+from node import Tests, free_port, until
+from sasl import TOKENS, SaslNode, entry, jaas, start_error
 
 OAUTH = "OAUTHBEARER"
 URL = "sasl.oauthbearer.jwks.endpoint.url="

@@ -12,10 +12,9 @@ import subprocess
 import sys
 import time
 
-from join_test import wait_until
-from kill_test import PARTITIONS, RDKAFKA, Writer, read_all
 from membership_test import Nodes, status
-from node import WAIT_S, WEIR, Tests
+from node import WAIT_S, WEIR, Tests, until
+from writer import PARTITIONS, RDKAFKA, Writer, read_all
 
 EVERYONE = (1, 2, 3, 4, 5)
 TOPICS = {"two": 2, "three": 3, "moved": 2}
@@ -70,7 +69,7 @@ class Trial:
 
     def wait_until_healthy(self, writers):
         try:
-            wait_until(lambda: status("cluster", "health", "-b", self.at) == 0, "the cluster does not become healthy")
+            until(lambda: status("cluster", "health", "-b", self.at) == 0, "the cluster does not become healthy")
         except AssertionError:
             for command in (("cluster", "health"), ("partition", "list"), ("raft", "status")):
                 subprocess.run([WEIR, *command, "-b", self.at], check=False, timeout=WAIT_S)

@@ -9,10 +9,10 @@ import random
 import signal
 import sys
 
-from cluster_test import NODES, Cluster, Member, create, wait_for_replicas
+from cluster import NODES, Cluster, Member, create, wait_for_replicas
 from disk.mounted import EXT4, Disk, inside
-from kill_test import RDKAFKA, Writer, check_all_is_there
 from node import Tests, free_port
+from writer import RDKAFKA, Writer, check_all_is_there
 
 SETTINGS = "weir.cores=2\nweir.journal.bytes=16777216\nlog.segment.bytes=4000000\n"
 END_S = 180

@@ -12,8 +12,8 @@ import time
 import urllib.parse
 
 import certificates
-from cli import NOT_FOUND, USAGE, Running, command, rows, until, weir
-from node import WAIT_S, Node, Tests, free_port
+from cli import NOT_FOUND, USAGE, Running, command, rows, weir
+from node import WAIT_S, Node, Tests, free_port, until
 
 
 class Handler(http.server.BaseHTTPRequestHandler):

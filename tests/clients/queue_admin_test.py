@@ -17,11 +17,10 @@ from cli import (
     Running,
     command,
     rows,
-    until,
     weir,
 )
-from cluster_test import Cluster
-from node import Node, Tests
+from cluster import Cluster
+from node import Node, Tests, until
 from tls_node import AUTHORIZER
 
 BATCH_OVERHEAD = 70  # of a batch with one record of 64 to 8,000 bytes, without key and headers

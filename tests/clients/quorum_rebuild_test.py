@@ -5,7 +5,7 @@ import pathlib
 import signal
 
 from ask import Client
-from join_test import nodes_of, voters, wait_until
+from join_test import nodes_of, voters
 from membership_test import (
     Nodes,
     listed_cluster,
@@ -14,7 +14,7 @@ from membership_test import (
     start_controller,
     status,
 )
-from node import WEIR, Tests, run
+from node import WEIR, Tests, run, until
 from takeover_test import create
 
 
@@ -25,7 +25,7 @@ def create_on(nodes, topic, homes, value):
 
 
 def wait_until_known(nodes, number, topic):
-    wait_until(lambda: len(nodes.replicas(number, topic)) == 1, f"node {number} does not know {topic}")
+    until(lambda: len(nodes.replicas(number, topic)) == 1, f"node {number} does not know {topic}")
 
 
 def consume(nodes, number, topic):
@@ -60,12 +60,12 @@ def replicas_that_the_recovered_metadata_lacks_are_set_aside(nodes):
     assert nodes[1].end() == 0
     nodes.weir(3, "topic", "delete", "deleted", "--yes")
     nodes[1].begin().wait()
-    wait_until(lambda: not pathlib.Path(nodes[1].folder, "topics", "deleted").exists(), "a deleted topic stays")
+    until(lambda: not pathlib.Path(nodes[1].folder, "topics", "deleted").exists(), "a deleted topic stays")
     assert list(set_aside(nodes, 1)) == ["unknown"]
 
 
 def force(nodes, asked, topic, survivor):
-    wait_until(lambda: status("partition", "recover", topic, "--yes", "-b", nodes.at(asked)) == 0 and
+    until(lambda: status("partition", "recover", topic, "--yes", "-b", nodes.at(asked)) == 0 and
                leader(nodes, asked, topic) == survivor, f"{topic} is not recovered")
 
 
@@ -93,7 +93,7 @@ def a_takeover_that_the_recovered_metadata_lacks_is_not_repeated(nodes):
     for away, stays in ((1, 3), (3, 1)):
         nodes[away].end(signal.SIGKILL)
         for topic, values in (("waits", b"both\nalone\n"), ("forced", b"both\nlater\n")):
-            wait_until(lambda topic=topic, stays=stays: leader(nodes, 2, topic) == stays, "no takeover")
+            until(lambda topic=topic, stays=stays: leader(nodes, 2, topic) == stays, "no takeover")
             assert consume(nodes, stays, topic) == values
         nodes[away].begin().wait()
         nodes.weir(stays, "cluster", "health")
@@ -128,7 +128,7 @@ def four_of_five_voters_return_with_empty_disks(nodes):
     for number in everyone:
         nodes.start(number, *nodes.listed(*everyone)).wait()
     nodes.wait_for(*everyone)
-    wait_until(lambda: nodes_of(nodes.at(5)) == list(everyone), "node 5 does not know the others")
+    until(lambda: nodes_of(nodes.at(5)) == list(everyone), "node 5 does not know the others")
     nodes[5].end(signal.SIGKILL)
     for number in everyone[:-1]:
         nodes.wipe(number)
@@ -148,7 +148,7 @@ def a_quorum_is_rebuilt_from_a_broker(nodes):
     start_controller(nodes, 9, 9)
     for number in (1, 2):
         start_broker(nodes, number, [9])
-    wait_until(lambda: nodes_of(nodes.at(1)) == [1, 2], "the brokers do not join")
+    until(lambda: nodes_of(nodes.at(1)) == [1, 2], "the brokers do not join")
     create_on(nodes, "t", [1, 2], "a")
     wait_until_known(nodes, 1, "t")
     nodes.wipe(9)
@@ -156,7 +156,7 @@ def a_quorum_is_rebuilt_from_a_broker(nodes):
     recover(nodes, 1, "--yes")
     nodes.start(1, *nodes.listed(1)).wait()
     start_broker(nodes, 2, [1])
-    wait_until(lambda: voters(nodes.at(1)) == [1], "the broker does not become the voter")
+    until(lambda: voters(nodes.at(1)) == [1], "the broker does not become the voter")
     nodes.weir(1, "cluster", "remove", "9")
     nodes.weir(2, "topic", "create", "new")
     nodes.weir(2, "cluster", "health")

@@ -10,10 +10,10 @@ import time
 
 from ask import Client, accept, patiently
 from batch import batch, record
-from cli import REFUSED, USAGE, rows, until, weir
-from cluster_test import Cluster
-from cluster_test import weir as weir_with_retries
-from node import Tests, missing, run
+from cli import REFUSED, USAGE, rows, weir
+from cluster import Cluster
+from cluster import weir as weir_with_retries
+from node import Tests, missing, run, until
 
 KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
 RATE = 100_000  # bytes per second; the burst is one second's worth

@@ -2,19 +2,9 @@
 """Replication factor, throttled and cancelled reassignments and preferred leader election, on three nodes."""
 import signal
 
-from cli import (
-    INTERRUPTED,
-    NOT_FOUND,
-    REFUSED,
-    USAGE,
-    Running,
-    command,
-    rows,
-    until,
-    weir,
-)
-from cluster_test import Cluster, create
-from node import WAIT_S, Tests
+from cli import INTERRUPTED, NOT_FOUND, REFUSED, USAGE, Running, command, rows, weir
+from cluster import Cluster, create
+from node import WAIT_S, Tests, until
 
 
 def partitions(at, topic):

@@ -6,14 +6,13 @@ import json
 import os
 import signal
 import subprocess
-import time
 import urllib.request
 
 from ask import Client, Refused, patiently
 from batch import batch, record, records
-from cluster_test import NODES, PATIENCE_S, Cluster, weir
+from cluster import NODES, PATIENCE_S, Cluster, weir
 from damage_test import turn_bit, verifies
-from node import WEIR, Node, Tests, free_port
+from node import WEIR, Node, Tests, free_port, until
 
 KEYS, GROUP, OFFSETS = 60, "g", "__consumer_offsets"
 SETTINGS = """log.cleaner.backoff.ms=100
@@ -27,14 +26,6 @@ def configure(member, text):
         file.write(text)
 
 
-def wait_for(what, condition):
-    end = time.monotonic() + PATIENCE_S
-    while not (result := condition()):
-        assert time.monotonic() < end, f"timed out: {what}"
-        time.sleep(0.1)
-    return result
-
-
 def on_leader(cluster, action):
     """Tries all running nodes until one is the leader or coordinator for it."""
     def try_all():
@@ -46,7 +37,7 @@ def on_leader(cluster, action):
                 except Refused:
                     pass
         return None
-    return wait_for("a leader that serves the request", try_all)[0]
+    return until(try_all, "a leader that serves the request")[0]
 
 
 def write(cluster, keys, version):
@@ -96,12 +87,12 @@ def corrupt_first_node(cluster):
         patiently(client.coordinator, GROUP)
     write(cluster, range(KEYS), 1)
     for topic in "t", OFFSETS:
-        wait_for("compaction", lambda t=topic: compacted_file_with(victim, t, f"value-1-{last}."))
+        until(lambda t=topic: compacted_file_with(victim, t, f"value-1-{last}."), "compaction")
     assert victim.end(signal.SIGTERM) == 0
     write(cluster, range(5, KEYS), 2)
     for topic in "t", OFFSETS:
         for member in cluster.members[1:]:
-            wait_for("more compaction", lambda m=member, t=topic: compacted_file_with(m, t, f"value-2-{last}."))
+            until(lambda m=member, t=topic: compacted_file_with(m, t, f"value-2-{last}."), "more compaction")
         paths.append(compacted_file_with(victim, topic, "value-1-10."))
         assert turn_bit(paths[-1], "value-1-10.")
     return paths
@@ -124,12 +115,12 @@ def corrupt_replicas_are_rebuilt(found_by):
                 make_leader(cluster, victim)
                 assert on_leader(cluster, read_topic) == expected
                 return metric(port, "weir_replicas_corrupt") + metric(port, "weir_replica_rebuilds") >= len(paths)
-            wait_for("the corruption is found", read_as_leader)
-        wait_for("the corrupt files are removed", lambda: not any(map(os.path.exists, paths)))
-        wait_for("the replicas are in sync", lambda: all(len(partition_of(cluster, t)["isr"]) == NODES for t in ("t", OFFSETS)))
+            until(read_as_leader, "the corruption is found")
+        until(lambda: not any(map(os.path.exists, paths)), "the corrupt files are removed")
+        until(lambda: all(len(partition_of(cluster, t)["isr"]) == NODES for t in ("t", OFFSETS)), "the replicas are in sync")
         assert (metric(port, "weir_replica_rebuilds"), metric(port, "weir_replicas_corrupt")) == (len(paths), 0)
         assert (metric(port, "weir_scrub_passes") > 0) == (found_by == "the scrubber")
-        wait_for("the node leads", lambda: make_leader(cluster, victim))
+        until(lambda: make_leader(cluster, victim), "the node leads")
         with Client(victim.at) as client:
             assert patiently(read_topic, client) == expected
             for key, version in versions.items():
@@ -152,7 +143,7 @@ def corruption_that_cannot_be_repaired_shows_in_health():
                                   timeout=PATIENCE_S)
             return done.returncode != 0 and "corrupt" in done.stdout
 
-        wait_for("health reports the corruption", health_names_it)
+        until(health_names_it, "health reports the corruption")
 
 
 def partition_of(cluster, topic):

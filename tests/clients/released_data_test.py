@@ -10,9 +10,9 @@ import sys
 from base64 import b64decode
 
 from ask import BROKER, GROUP, TOPIC, Client, Refused, accept, patiently
-from node import WEIR, Node, Tests, run
-from transaction_test import Producer, repeat, stable_end, wait_until
-from transaction_test import committed as committed_records
+from node import WEIR, Node, Tests, run, until
+from transaction_client import Producer, repeat, stable_end
+from transaction_client import committed as committed_records
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "released"))
 import format_1 as made
@@ -202,9 +202,9 @@ def format_2_opens_whole(tests):
 
 def what_was_decided_stays_and_the_rest_is_aborted(client, more):
     """The open transaction has long timed out."""
-    wait_until(lambda: client.end_of(format_3.TOPIC, 0) == stable_end(client, format_3.TOPIC, 0))
+    until(lambda: client.end_of(format_3.TOPIC, 0) == stable_end(client, format_3.TOPIC, 0))
     assert committed_records(client, format_3.TOPIC, 0) == format_3.COMMITTED + more
-    wait_until(lambda: patiently(client.committed, format_3.GROUP) == {(format_3.TOPIC, 0): (format_3.OFFSET, "")})
+    until(lambda: patiently(client.committed, format_3.GROUP) == {(format_3.TOPIC, 0): (format_3.OFFSET, "")})
 
 
 def transactions_go_on(client, more):

@@ -7,11 +7,10 @@ import signal
 import subprocess
 
 import runbook
-from cluster_test import NODES, Cluster, create, wait_for_replicas
-from node import WAIT_S, WEIR, Tests
+from cluster import NODES, Cluster, create, wait_for_replicas
+from node import WAIT_S, WEIR, Tests, until
 from releases import LAST, LAST_LEVEL, LATEST_LEVEL, LEVEL_0
 from runbooks_test import Machines
-from transaction_test import wait_until
 
 PAGE = runbook.PAGE.with_name("upgrades.md")
 PACKAGES = """
@@ -53,7 +52,7 @@ def an_upgrade_is_rolled_back(old, level):
         if old == LAST:
             machines.follow_and_check("Rolling upgrade")
             machines.follow_and_check("Finish the upgrade")
-            wait_until(lambda: machines.has_level(LATEST_LEVEL))
+            until(lambda: machines.has_level(LATEST_LEVEL))
 
 
 def readiness_of_an_old_node_follows_the_replicas():
@@ -64,11 +63,11 @@ def readiness_of_an_old_node_follows_the_replicas():
     with Cluster(LEVEL_0) as cluster:
         create(cluster, "t")
         wait_for_replicas(cluster, "t", NODES)
-        wait_until(lambda: status() == 0)
+        until(lambda: status() == 0)
         cluster.members[1].end(signal.SIGTERM)
-        wait_until(lambda: status() == NOT_READY)
+        until(lambda: status() == NOT_READY)
         cluster.members[1].start()
-        wait_until(lambda: status() == 0)
+        until(lambda: status() == 0)
 
 
 tests = Tests()

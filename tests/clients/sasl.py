@@ -11,7 +11,6 @@ import hmac
 import os
 import pathlib
 import subprocess
-import time
 
 from ask import Client, Refused, accept
 from node import WAIT_S, WEIR, Node, free_port
@@ -39,14 +38,6 @@ def upsertion(name, password, mechanism=SHA_256, iterations=4096):
     salt = os.urandom(16)
     return {"name": name, "mechanism": TYPES[mechanism], "iterations": iterations, "salt": salt,
             "salted_password": hashlib.pbkdf2_hmac(HASHES[mechanism], password.encode(), salt, iterations)}
-
-
-def until(condition, what):
-    end = time.monotonic() + WAIT_S
-    while not (result := condition()):
-        assert time.monotonic() < end, f"still waiting for this: {what}"
-        time.sleep(0.02)
-    return result
 
 
 def refusal(function, *arguments, **named):

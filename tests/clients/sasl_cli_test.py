@@ -2,8 +2,8 @@
 """`weir user` and `weir token`, and the access rules of delegation tokens."""
 import json
 
-from node import Tests
-from sasl import SHA_256, SHA_512, TOKENS, SaslNode, entry, until
+from node import Tests, until
+from sasl import SHA_256, SHA_512, TOKENS, SaslNode, entry
 
 ADMIN = "admin", "first"
 USAGE, NOT_FOUND, DENIED = 2, 4, 5

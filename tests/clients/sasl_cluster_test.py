@@ -12,8 +12,8 @@ from identity_servers import (
     Key,
     Provider,
 )
-from node import Node, Tests, free_port
-from sasl import SHA_256, TOKENS, SaslNode, entry, until, upsertion
+from node import Node, Tests, free_port, until
+from sasl import SHA_256, TOKENS, SaslNode, entry, upsertion
 
 
 @contextlib.contextmanager

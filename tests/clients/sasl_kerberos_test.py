@@ -4,8 +4,8 @@ import glob
 import json
 
 from identity_servers import NO_KDC, REALM, Kdc
-from node import Tests, missing, run
-from sasl import TOKENS, SaslNode, entry, jaas, refusal, start_error, until
+from node import Tests, missing, run, until
+from sasl import TOKENS, SaslNode, entry, jaas, refusal, start_error
 
 SERVICE = "kafka/localhost"
 RULES = f"sasl.kerberos.principal.to.local.rules=RULE:[2:$1-$2@$0](job-.*@{REALM})s/@.*///U,RULE:[1:$1@$0](banned@.*),DEFAULT"

@@ -20,8 +20,8 @@ from identity_servers import (
     encode,
     key_set,
 )
-from node import Tests, missing
-from sasl import TOKENS, SaslNode, entry, jaas, refusal, start_error, until
+from node import Tests, missing, until
+from sasl import TOKENS, SaslNode, entry, jaas, refusal, start_error
 
 OAUTH = "OAUTHBEARER"
 HANDLER = "listener.name.secured.oauthbearer.sasl.server.callback.handler.class="

@@ -6,7 +6,7 @@ import tempfile
 import time
 
 from ask import BROKER, accept
-from node import Tests, missing
+from node import Tests, missing, until
 from sasl import (
     SHA_256,
     SHA_512,
@@ -16,7 +16,6 @@ from sasl import (
     jaas,
     refusal,
     start_error,
-    until,
     upsertion,
 )
 

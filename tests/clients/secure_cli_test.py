@@ -19,10 +19,9 @@ from cli import (
     Running,
     command,
     rows,
-    until,
     weir,
 )
-from node import WAIT_S, WEIR, Node, Tests, free_port
+from node import WAIT_S, WEIR, Node, Tests, free_port, until
 from sasl import entry, jaas
 
 PASSWORD = "pass=wörd #1"

@@ -7,10 +7,10 @@ import subprocess
 import certificates
 from certificates import broker_settings, write
 from java_workload import KAFKA, NO_JAVA, PATIENCE_S, has_java
-from node import WAIT_S, WEIR, Tests, missing, run
+from node import WAIT_S, WEIR, Tests, missing, run, until
 from sasl import SHA_512, entry
-from tls_cluster_test import cluster_of, protocols, voters
-from tls_node import AUTHORIZER, until
+from tls_cluster import cluster_of, protocols, voters
+from tls_node import AUTHORIZER
 
 USERS = "admin", "ann", "worker"
 SHARE_CONSUMER = "org.apache.kafka.tools.consumer.ConsoleShareConsumer"

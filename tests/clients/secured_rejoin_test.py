@@ -12,10 +12,10 @@ import certificates
 from ask import Refused
 from certificates import broker_settings
 from http_api import Api, basic
-from node import Tests, free_port
+from node import Tests, free_port, until
 from sasl import SHA_256, SaslClient, entry
-from tls_cluster_test import cluster_of, is_turned_away, protocols, voters
-from tls_node import AUTHORIZER, until
+from tls_cluster import cluster_of, is_turned_away, protocols, voters
+from tls_node import AUTHORIZER
 
 CATCHES_UP = "receiving metadata on a connection to a node that cannot be verified yet"
 FAILURE_BURST = 20

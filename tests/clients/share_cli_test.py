@@ -17,11 +17,10 @@ from cli import (
     Running,
     command,
     rows,
-    until,
     weir,
 )
-from cluster_test import Cluster
-from node import WAIT_S, Node, Tests, missing, run
+from cluster import Cluster
+from node import WAIT_S, Node, Tests, missing, run, until
 
 # Prints its record, and waits until the file $1 exists.
 HOLD = 'echo "$(cat) $WEIR_DELIVERY_COUNT $$"; until [ -e "$1" ]; do sleep 0.05; done'

@@ -2,10 +2,10 @@
 """What the metrics page says of share groups, and that their fetches count against the fetch quota."""
 from ask import Client
 from batch import batch, record
-from cli import until, weir
+from cli import weir
 from metrics_test import numbers, promtool_finds_nothing_wrong
-from node import Node, Tests, free_port, missing
-from share_protocol_test import ACCEPT, Member, ack, acquired, heartbeat, queue
+from node import Node, Tests, free_port, missing, until
+from share_client import ACCEPT, Member, ack, acquired, heartbeat, queue
 
 
 def share_numbers(node, name, label=""):

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Whoever changes a share group's settings becomes its owner, on every route. tests/unit/share_rights_test.c has the rules."""
 from acl_cluster import AclCluster, acl, failures, login
-from cli import rows, until, weir
+from cli import rows, weir
 from http_api import SPEC, Api, basic, with_console
 from http_login_test import PLAIN_USERS, SCRAM_ADMIN, audited
-from node import Tests
+from node import Tests, until
 from sasl import SaslNode
 from tls_node import AUTHORIZER
 

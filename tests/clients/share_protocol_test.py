@@ -3,112 +3,33 @@
 three nodes."""
 import base64
 import signal
-import time
 import uuid
 
-from ask import GROUP, PATIENCE_S, Client, Refused, accept, api, patiently
+from ask import GROUP, Client, Refused, accept, patiently
 from batch import batch
-from cluster_test import NODES, PARTITIONS, Cluster, create, wait_for_replicas, weir
-from node import Node, Tests
+from cluster import NODES, PARTITIONS, Cluster, create, wait_for_replicas, weir
+from node import Node, Tests, until
+from share_client import (
+    ACCEPT,
+    LONG_WAIT_MS,
+    RELEASE,
+    RENEW,
+    Member,
+    ack,
+    acquired,
+    heartbeat,
+    offsets,
+    parts,
+    queue,
+    reset,
+)
 
-ACCEPT, RELEASE, RENEW = 1, 2, 4
 CLOSE, SESSIONS_MAX, CORES = -1, 6, 3
-LONG_WAIT_MS = 15000
-
-
-def eventually(function, what):
-    end = time.monotonic() + PATIENCE_S
-    while not (result := function()):
-        assert time.monotonic() < end, f"timed out: {what}"
-        time.sleep(0.02)
-    return result
-
-
-def ack(first, last, *types):
-    return {"first_offset": first, "last_offset": last, "acknowledge_types": list(types)}
-
-
-def parts(answer):
-    return {p["partition_index"]: p for topic in accept(answer, "share request")["responses"] for p in topic["partitions"]}
-
-
-def acquired(answer):
-    """[(partition, offset, delivery count)]"""
-    return [(index, offset, r["delivery_count"]) for index, p in parts(answer).items() for r in p["acquired_records"]
-            for offset in range(r["first_offset"], r["last_offset"] + 1)]
-
-
-class Member(Client):
-    """A connection with one share session for one topic."""
-
-    def __init__(self, at, group, topic_id, member="m"):
-        super().__init__(at)
-        self.group, self.topic_id, self.member, self.epoch = group, topic_id, member, 0
-
-    def fields(self, partitions, epoch):
-        """partitions: {partition: acknowledgements}"""
-        if epoch is None:
-            epoch, self.epoch = self.epoch, self.epoch + 1
-        named = [{"partition_index": p, "acknowledgement_batches": acks} for p, acks in (partitions or {}).items()]
-        return {"group_id": self.group, "member_id": self.member, "share_session_epoch": epoch,
-                "topics": [{"topic_id": self.topic_id, "partitions": named}] if named else []}
-
-    def send_fetch(self, partitions=None, epoch=None, **more):
-        request = {**self.fields(partitions, epoch), "max_records": 100, **more}
-        assert self.send_bytes(api("share_fetch"), 2, api("share_fetch").request.write(request, 2))
-
-    def take_fetch(self):
-        return self.receive(api("share_fetch"), 2)
-
-    def share_fetch(self, partitions=None, epoch=None, **more):
-        self.send_fetch(partitions, epoch, **more)
-        return self.take_fetch()
-
-    def acquire(self, partitions=None, **more):
-        """Fetches until there are records."""
-        return acquired(self.share_fetch(partitions, max_wait_ms=LONG_WAIT_MS, **more)) or \
-            eventually(lambda: acquired(self.share_fetch(max_wait_ms=100, **more)), "records")
-
-    def acknowledge(self, partitions=None, epoch=None, **more):
-        return self.call("share_acknowledge", 2, **self.fields(partitions, epoch), **more)
-
-
-def queue(client, name, partitions=1, records=3):
-    """A topic with records in each partition, and a group of the same name that starts at the first."""
-    topic_id = client.create(name, partitions)
-    client.alter(GROUP, name, {"share.auto.offset.reset": "earliest", "share.assignment.interval.ms": "0"})
-    for partition in range(partitions):
-        for _ in range(records):
-            patiently(client.produce, name, partition, batch())
-    return topic_id
-
-
-def heartbeat(client, group, topic, epoch=0):
-    """The assigned partitions."""
-    def once():
-        return accept(client.call("share_group_heartbeat", 1, group_id=group, member_id="m", member_epoch=epoch,
-                                  subscribed_topic_names=[topic]), "heartbeat")
-
-    patiently(client.coordinator, group)
-    assignment = patiently(once)["assignment"]
-    return [p for t in assignment["topic_partitions"] for p in t["partitions"]] if assignment else []
-
-
-def offsets(client, group, topics=None, **more):
-    answer = client.call("describe_share_group_offsets", 1, groups=[{"group_id": group, "topics": topics}], **more)
-    return {p["partition_index"]: p for t in accept(answer["groups"][0], "offsets")["topics"] for p in t["partitions"]}
 
 
 def starts(client, group, topic, count):
     found = offsets(client, group, [{"topic_name": topic, "partitions": list(range(count))}])
     return [accept(found[p], "start offset")["start_offset"] for p in range(count)]
-
-
-def reset(client, group, topic, wanted):
-    """The error of each partition."""
-    answer = client.call("alter_share_group_offsets", 0, group_id=group, topics=[{
-        "topic_name": topic, "partitions": [{"partition_index": p, "start_offset": o} for p, o in wanted.items()]}])
-    return [p["error_code"] for p in accept(answer, "reset")["responses"][0]["partitions"]]
 
 
 def delete_group(client, group):
@@ -139,7 +60,7 @@ def session_epochs_are_checked(node, admin):
         answer = m.share_fetch()
         assert parts(answer) == {} and answer["acquisition_lock_timeout_ms"] == 30000, answer
         admin.alter(GROUP, "epochs", {"share.record.lock.duration.ms": "50000"})
-        eventually(lambda: m.acknowledge()["acquisition_lock_timeout_ms"] == 50000, "the new lock duration")
+        until(lambda: m.acknowledge()["acquisition_lock_timeout_ms"] == 50000, "the new lock duration")
         assert parts(m.acknowledge({0: [ack(0, 0, ACCEPT)]}, epoch=CLOSE))[0]["error_code"] == "NONE"
         assert m.share_fetch()["error_code"] == "SHARE_SESSION_NOT_FOUND"
         m.epoch = 0
@@ -179,7 +100,7 @@ def no_partition_starves_the_others(node, admin):
     with Member(node.at, "fair", queue(admin, "fair", 3, records=20)) as m:
         patiently(admin.coordinator, "fair")
         # A partition is passed over while its state is being loaded, and a reset waits for that.
-        eventually(lambda: patiently(reset, admin, "fair", "fair", {0: 0, 1: 0, 2: 0}) == ["NONE"] * 3, "the reset")
+        until(lambda: patiently(reset, admin, "fair", "fair", {0: 0, 1: 0, 2: 0}) == ["NONE"] * 3, "the reset")
         seen = m.acquire({0: [], 1: [], 2: []}, max_records=1, share_acquire_mode=1)
         for _ in range(11):
             seen += m.acquire(max_records=1, share_acquire_mode=1)
@@ -216,10 +137,10 @@ def sessions_are_limited_over_all_cores(node, admin):
         return m.share_fetch({0: []}, epoch=0)["error_code"] == "NONE"
 
     for m in members[:-1]:
-        eventually(lambda m=m: opens(m), "a place")
+        until(lambda m=m: opens(m), "a place")
     assert members[-1].share_fetch({0: []}, epoch=0)["error_code"] == "SHARE_SESSION_LIMIT_REACHED"
     members[0].socket.close()
-    eventually(lambda: opens(members[-1]), "the place of a closed session")
+    until(lambda: opens(members[-1]), "the place of a closed session")
     for m in members:
         m.socket.close()
 
@@ -232,7 +153,7 @@ def added_partitions_start_at_zero(node, admin):
     assert heartbeat(admin, "growing", "growing") == [0]
     admin.grow("growing", 2)
     patiently(admin.produce, "growing", 1, batch())
-    eventually(lambda: heartbeat(admin, "growing", "growing") == [0, 1], "the new partition")
+    until(lambda: heartbeat(admin, "growing", "growing") == [0, 1], "the new partition")
     with Member(node.at, "growing", topic_id) as m:
         assert m.acquire({0: [], 1: []}) == [(1, 0, 1)]
         assert starts(admin, "growing", "growing", 2) == [-1, 0]  # the first has never had a record
@@ -288,7 +209,7 @@ def a_partition_without_a_leader_is_reported(cluster):
         ids = {p["leader_id"]: p["partition_index"] for p in found}
         return ids if sorted(ids) == [m.number for m in cluster.members] else None
 
-    led = eventually(leaders, "leaders")
+    led = until(leaders, "leaders")
     cluster.members[2].end(signal.SIGKILL)
     try:
         with Client(cluster.members[0].at) as client:
@@ -296,7 +217,7 @@ def a_partition_without_a_leader_is_reported(cluster):
                 found = offsets(client, "g", [{"topic_name": "single", "partitions": [led[2], led[3]]}])
                 return [found[led[n]]["error_code"] for n in (2, 3)] == ["NONE", "COORDINATOR_NOT_AVAILABLE"]
 
-            eventually(is_reported, "the error")
+            until(is_reported, "the error")
     finally:
         cluster.members[2].start()
 
@@ -315,7 +236,7 @@ def the_coordinator_reaches_every_leader(cluster):
             return function(client, *arguments)
 
     zeros = dict.fromkeys(range(PARTITIONS), 0)
-    eventually(lambda: refusal(at_coordinator, reset, "g", "spread", zeros) == "NONE" and
+    until(lambda: refusal(at_coordinator, reset, "g", "spread", zeros) == "NONE" and
                refusal(at_coordinator, starts, "g", "spread", PARTITIONS) == "NONE" and
                at_coordinator(starts, "g", "spread", PARTITIONS) == [0] * PARTITIONS, "the reset")
     key = f"g:{base64.urlsafe_b64encode(uuid.UUID(topic_id).bytes).decode().rstrip('=')}:0"
@@ -329,10 +250,10 @@ def the_coordinator_reaches_every_leader(cluster):
         return (part["error_code"], part["current_leader"]["leader_id"], [n["node_id"] for n in answer["node_endpoints"]]) == \
             ("NOT_LEADER_OR_FOLLOWER", leader, [leader])
 
-    eventually(hint_names_the_leader, "a leader hint")
+    until(hint_names_the_leader, "a leader hint")
     cluster.members[0].end(signal.SIGKILL)
     cluster.members[0].start()
-    eventually(lambda: patiently(at_coordinator, delete_group, "g") in ("NONE", "GROUP_ID_NOT_FOUND"), "the deletion")
+    until(lambda: patiently(at_coordinator, delete_group, "g") in ("NONE", "GROUP_ID_NOT_FOUND"), "the deletion")
     assert patiently(at_coordinator, starts, "g", "spread", PARTITIONS) == [-1] * PARTITIONS
 
 

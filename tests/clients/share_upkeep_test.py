@@ -5,8 +5,8 @@ import pathlib
 import signal
 import tempfile
 
-from cli import CHECK, REFUSED, Running, command, rows, until, weir
-from node import Node, Tests, missing, run
+from cli import CHECK, REFUSED, Running, command, rows, weir
+from node import Node, Tests, missing, run, until
 
 STATE = "__share_group_state"
 # Prints its record. A job named "hold..." then waits until the file $1 exists.

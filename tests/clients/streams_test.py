@@ -12,9 +12,9 @@ import subprocess
 import sys
 import time
 
-from cluster_test import NODES, PATIENCE_S, Cluster, create, kill
-from kill_test import PARTITIONS, RDKAFKA, Writer
+from cluster import NODES, PATIENCE_S, Cluster, create, kill
 from node import Tests, run
+from writer import PARTITIONS, RDKAFKA, Writer
 
 HERE = pathlib.Path(__file__).resolve().parent
 KAFKA = str(HERE.parent / "oracle" / "kafka")

@@ -13,12 +13,11 @@ import time
 
 from ask import Client, Refused, accept, patiently
 from batch import batch, record, records
+from cluster import PATIENCE_S, Cluster, wait_for_replicas, weir
 from cluster_change_test import partitions_of
-from cluster_test import PATIENCE_S, Cluster, wait_for_replicas, weir
-from join_test import wait_until
-from kill_test import PARTITIONS, RDKAFKA, Writer, check_all_is_there
-from node import WEIR, Tests
+from node import WEIR, Tests, until
 from trouble_test import KAFKA, JavaWriter
+from writer import PARTITIONS, RDKAFKA, Writer, check_all_is_there
 
 FAILOVER_S = 20  # far more than it takes, on a busy machine
 
@@ -35,7 +34,7 @@ def wait_for_isr(member, topic, isr):
     def has_it():
         with Client(member.at) as client:
             return any(p["leader_id"] in isr and sorted(p["isr_nodes"]) == isr for p in partitions_of(client, topic)[:1])
-    wait_until(has_it, f"the in-sync replicas of {topic} are not {isr}")
+    until(has_it, f"the in-sync replicas of {topic} are not {isr}")
 
 
 def produce(cluster, topic, value, acks=-1):
@@ -68,10 +67,10 @@ def either_replica_continues_alone(cluster, writer_class, count):
             began = time.monotonic()
             member.end(how) if how == signal.SIGKILL else member.process.send_signal(how)
             with Client(other.at) as client:
-                wait_until(lambda c=client, gone=member.number: all(
+                until(lambda c=client, gone=member.number: all(
                     p["leader_id"] not in (-1, gone) and gone not in p["isr_nodes"] for p in partitions_of(c, topic)), "no takeover")
                 for p in partitions_of(client, topic):
-                    wait_until(lambda p=p, other=other: confirms(cluster, other, topic, p["partition_index"]), "a leader does not serve")
+                    until(lambda p=p, other=other: confirms(cluster, other, topic, p["partition_index"]), "a leader does not serve")
             took = time.monotonic() - began
             print(f"        {how.name} of node {member.number}: all partitions serve after {took:.1f} s")
             assert took < FAILOVER_S
@@ -166,7 +165,7 @@ def a_stale_replica_leads_only_when_forced(cluster, force):
     one.end(signal.SIGKILL)
     two.start()
     try:
-        wait_until(lambda: planned(cluster, topic, "planned"), "there is no plan")
+        until(lambda: planned(cluster, topic, "planned"), "there is no plan")
         force(cluster, topic)
         assert produce(cluster, topic, b"new")["base_offset"] == 1
         with Client(two.at) as client:  # a consumer that has read "lost" is told where to truncate
@@ -196,7 +195,7 @@ def recovery_says_what_it_cannot_do(cluster):
     assert recover(cluster, "single", "-p", "x").returncode == 2
     one.end(signal.SIGKILL)
     try:
-        wait_until(lambda: planned(cluster, "single", "no survivor"), "the partition is not shown")
+        until(lambda: planned(cluster, "single", "no survivor"), "the partition is not shown")
         done = recover(cluster, "single", "--yes")
         assert done.returncode == 1 and "no usable replica" in done.stderr, done
     finally:

@@ -8,7 +8,6 @@ node.at is a plaintext listener, and node.secured the one named SSL.
 import pathlib
 import socket
 import ssl
-import time
 
 from ask import Client
 from node import WAIT_S, Node, free_port
@@ -39,14 +38,6 @@ class TlsNode(Node):
 
     def logged(self):
         return pathlib.Path(self.data, "log").read_text(encoding="utf-8", errors="replace")
-
-
-def until(condition, what):
-    end = time.monotonic() + WAIT_S
-    while not (result := condition()):
-        assert time.monotonic() < end, f"still waiting for this: {what}"
-        time.sleep(0.02)
-    return result
 
 
 def connect(address):

@@ -12,9 +12,9 @@ import tempfile
 import certificates
 from ask import BROKER, Client
 from certificates import PASSWORD, Authority, broker_settings, openssl, read, write
-from node import WAIT_S, WEIR, Tests
-from tls_cluster_test import cluster_of, protocols, voters
-from tls_node import AUTHORIZER, TlsClient, TlsNode, is_served, until
+from node import WAIT_S, WEIR, Tests, until
+from tls_cluster import cluster_of, protocols, voters
+from tls_node import AUTHORIZER, TlsClient, TlsNode, is_served
 from tls_test import refusal, refusal_to_start
 
 try:

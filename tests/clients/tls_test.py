@@ -16,17 +16,9 @@ import certificates
 from ask import BROKER, Client, Refused, api
 from batch import batch, record
 from certificates import PASSWORD, Authority, broker_settings, read, write
-from node import WAIT_S, Tests, missing, run
+from node import WAIT_S, Tests, missing, run, until
 from sasl import entry
-from tls_node import (
-    AUTHORIZER,
-    TlsClient,
-    TlsNode,
-    connect,
-    is_served,
-    read_to_end,
-    until,
-)
+from tls_node import AUTHORIZER, TlsClient, TlsNode, connect, is_served, read_to_end
 
 
 def refusal_to_start(settings):

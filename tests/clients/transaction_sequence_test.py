@@ -6,9 +6,9 @@ import time
 
 from ask import TOPIC, Client, accept, api, patiently
 from batch import batch, record
-from cluster_test import NODES, Cluster, create, wait_for_replicas
-from node import Node, Tests
-from transaction_test import (
+from cluster import NODES, Cluster, create, wait_for_replicas
+from node import Node, Tests, until
+from transaction_client import (
     NewProducer,
     Producer,
     committed,
@@ -16,7 +16,6 @@ from transaction_test import (
     refused,
     repeat,
     stable_end,
-    wait_until,
 )
 
 BACK_TO_BACK, IN_FLIGHT, TRANSACTIONAL, MAX_TIMESTAMP = 60, 5, 16, -3
@@ -50,7 +49,7 @@ def a_refused_first_batch_is_not_overtaken_in_an_old_transaction(client):
     guess = type("Guess", (), {"name": "overtaken", "id": client.producer_id()[0] + 1, "epoch": 0})
     assert produce(client, 9, request(guess, "overtaken", 0, 0)) == "NOT_ENOUGH_REPLICAS"
     client.call("find_coordinator", 4, key_type=1, coordinator_keys=["overtaken"])
-    wait_until(lambda: described(client, "overtaken")["error_code"] == "TRANSACTIONAL_ID_NOT_FOUND")
+    until(lambda: described(client, "overtaken")["error_code"] == "TRANSACTIONAL_ID_NOT_FOUND")
     producer = Producer(client, "overtaken")
     assert producer.id == guess.id, (producer.id, guess.id)
     repeat(producer.add, "overtaken", 0)
@@ -72,7 +71,7 @@ def a_refused_first_batch_of_an_idempotent_producer_is_not_overtaken(cluster):
             wait_for_replicas(cluster, "idempotent", NODES - 1)
             assert refused(client.produce, "idempotent", 0, batch(sequence=0, **who)) == "NOT_ENOUGH_REPLICAS"
             patiently(client.alter, TOPIC, "idempotent", {"min.insync.replicas": "1"})
-            wait_until(lambda: refused(client.produce, "idempotent", 0, batch()) == "NONE")
+            until(lambda: refused(client.produce, "idempotent", 0, batch()) == "NONE")
             found = [refused(client.produce, "idempotent", 0, batch(sequence=sequence, **who)) for sequence in (1, 0, 1)]
         finally:
             follower.start()
@@ -94,7 +93,7 @@ def a_transaction_of_version_2_starts_at_sequence_0(client):
 def transactions_back_to_back_need_no_retry(coordinator, leader, topic):
     producer, kind = NewProducer(coordinator, topic), api("produce")
     patiently(coordinator.coordinator, "readers")
-    wait_until(lambda: produce(leader, 12, request(producer, topic, 0, 0)) == "NONE")  # the leader knows the coordinator
+    until(lambda: produce(leader, 12, request(producer, topic, 0, 0)) == "NONE")  # the leader knows the coordinator
     producer.end(False)
     for _ in range(BACK_TO_BACK):
         for sequence in range(IN_FLIGHT):
@@ -102,7 +101,7 @@ def transactions_back_to_back_need_no_retry(coordinator, leader, topic):
         found = [error_of(leader.receive(kind, 12)) for _ in range(IN_FLIGHT)]
         assert found == ["NONE"] * IN_FLIGHT, found
         producer.end(True)
-    wait_until(lambda: committed(leader, topic, 0) == [b"%d" % n for n in range(IN_FLIGHT)] * BACK_TO_BACK)
+    until(lambda: committed(leader, topic, 0) == [b"%d" % n for n in range(IN_FLIGHT)] * BACK_TO_BACK)
 
 
 def old_and_offset_requests_need_no_retry_either(client):
@@ -123,7 +122,7 @@ def a_producer_continues_after_a_timeout(client):
     client.create("timeout", 1)
     producer = NewProducer(client, "timeout", 200)
     producer.send("timeout", 0, b"too slow")
-    wait_until(lambda: described(client, "timeout")["transaction_state"] == "CompleteAbort")
+    until(lambda: described(client, "timeout")["transaction_state"] == "CompleteAbort")
     found = refused(producer.write, "timeout", 0, b"late"), refused(producer.end, True), refused(producer.end, False)
     assert found == ("INVALID_PRODUCER_EPOCH", "INVALID_TXN_STATE", "NONE"), found
     producer.write("timeout", 0, b"next")
@@ -136,7 +135,7 @@ def a_partition_without_an_open_transaction_needs_no_marker(client):
     producer.send("refusing", 0, b"aborted by the operator")
     marker(client, producer, "refusing", producer.epoch + 5)
     producer.end(False)
-    wait_until(lambda: described(client, "refusing")["transaction_state"] == "CompleteAbort")
+    until(lambda: described(client, "refusing")["transaction_state"] == "CompleteAbort")
     assert stable_end(client, "refusing", 0) == client.end_of("refusing", 0) == 2
 
 
@@ -154,7 +153,7 @@ def the_largest_timestamp_is_not_in_an_open_transaction(client):
 
     assert (largest(0), largest(1)) == (1, -1)  # as Kafka: the record exists, but may not be shown
     producer.end(True)
-    wait_until(lambda: largest(1) == 1)
+    until(lambda: largest(1) == 1)
 
 
 def leader_of(cluster, topic):
@@ -181,7 +180,7 @@ def the_same_with_a_coordinator_on_another_node(cluster):
         transactions_back_to_back_need_no_retry(one, other, topic)
     for member in cluster.members:
         with Client(member.at) as client:
-            wait_until(lambda c=client: producers_at(c, topic) == [BACK_TO_BACK + 1])
+            until(lambda c=client: producers_at(c, topic) == [BACK_TO_BACK + 1])
 
 
 def producers_at(client, topic):

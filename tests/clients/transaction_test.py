@@ -3,143 +3,22 @@
 offsets of a group in it; late requests are refused; and all of it again and again over kill -9."""
 import itertools
 import random
-import time
 
-from ask import Client, Refused, accept, api, patiently
-from batch import HEADER_BYTES, batch, record, records
-from node import Node, Tests
+from ask import Client, accept, api, patiently
+from batch import batch, record
+from node import Node, Tests, until
+from transaction_client import (
+    PARTITIONS,
+    NewProducer,
+    Producer,
+    committed,
+    described,
+    refused,
+    repeat,
+    stable_end,
+)
 
-PARTITIONS, TIMEOUT_MS, PATIENCE_S = 3, 60000, 30
-SOON = ("CONCURRENT_TRANSACTIONS", "NOT_ENOUGH_REPLICAS", "COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS",
-        "NOT_COORDINATOR", "UNSTABLE_OFFSET_COMMIT")
 KILLS, AT_ONCE_ROUNDS = 6, 50
-
-
-def repeat(function, *arguments):
-    """As clients do while something of a transaction is still going on."""
-    end = time.monotonic() + PATIENCE_S
-    while True:
-        try:
-            return function(*arguments)
-        except Refused as error:
-            if error.name not in SOON or time.monotonic() > end:
-                raise
-        time.sleep(0.01)
-
-
-class Producer:
-    """A producer with a transactional id; `value`s are its records."""
-
-    def __init__(self, client, name, timeout_ms=TIMEOUT_MS):
-        self.client, self.name, self.timeout_ms, self.sequence = client, name, timeout_ms, {}
-        patiently(lambda: accept(client.call("find_coordinator", 4, key_type=1, coordinator_keys=[name])["coordinators"][0],
-                                 "coordinator"))
-        self.id, self.epoch = repeat(self.begin)
-
-    def begin(self):
-        answer = accept(self.client.call("init_producer_id", 4, transactional_id=self.name, transaction_timeout_ms=self.timeout_ms,
-                                         producer_id=-1, producer_epoch=-1), "InitProducerId")
-        return answer["producer_id"], answer["producer_epoch"]
-
-    def add(self, topic, partition):
-        answer = self.client.call("add_partitions_to_txn", 3, v3_and_below_transactional_id=self.name,
-                                  v3_and_below_producer_id=self.id, v3_and_below_producer_epoch=self.epoch,
-                                  v3_and_below_topics=[{"name": topic, "partitions": [partition]}])
-        error = answer["results_by_topic_v3_and_below"][0]["results_by_partition"][0]["partition_error_code"]
-        accept({"error_code": error}, "AddPartitionsToTxn")
-
-    def write(self, topic, partition, value):
-        sequence = self.sequence.get((topic, partition), 0)
-        data = batch(records=record(value=value), attributes=16, producer_id=self.id, producer_epoch=self.epoch,
-                     sequence=sequence)
-        answer = self.client.call("produce", 9, transactional_id=self.name, acks=-1, timeout_ms=60000, topic_data=[{
-            "name": topic, "partition_data": [{"index": partition, "records": data}]}])
-        accept(answer["responses"][0]["partition_responses"][0], "Produce")
-        self.sequence[topic, partition] = sequence + 1
-
-    def send(self, topic, partition, value):
-        repeat(self.add, topic, partition)
-        repeat(self.write, topic, partition, value)
-
-    def end(self, commit):
-        accept(self.client.call("end_txn", 3, transactional_id=self.name, producer_id=self.id, producer_epoch=self.epoch,
-                                committed=commit), "EndTxn")
-
-    def commit_offset(self, group, topic, partition, offset):
-        repeat(lambda: accept(self.client.call("add_offsets_to_txn", 3, transactional_id=self.name, producer_id=self.id,
-                                               producer_epoch=self.epoch, group_id=group), "AddOffsetsToTxn"))
-        answer = patiently(lambda: self.client.call(
-            "txn_offset_commit", 3, transactional_id=self.name, group_id=group, producer_id=self.id,
-            producer_epoch=self.epoch, topics=[{"name": topic, "partitions": [{
-                "partition_index": partition, "committed_offset": offset, "committed_metadata": ""}]}]))
-        accept(answer["topics"][0]["partitions"][0], "TxnOffsetCommit")
-
-
-class NewProducer(Producer):
-    """The same with version 2 of transactions: partitions are added by writing to them, and each end gives the next epoch."""
-
-    def send(self, topic, partition, value):
-        repeat(self.write, topic, partition, value)
-
-    def write(self, topic, partition, value):
-        sequence = self.sequence.get((topic, partition), 0)
-        data = batch(records=record(value=value), attributes=16, producer_id=self.id, producer_epoch=self.epoch,
-                     sequence=sequence)
-        answer = self.client.call("produce", 12, transactional_id=self.name, acks=-1, timeout_ms=60000, topic_data=[{
-            "name": topic, "partition_data": [{"index": partition, "records": data}]}])
-        accept(answer["responses"][0]["partition_responses"][0], "Produce")
-        self.sequence[topic, partition] = sequence + 1
-
-    def end(self, commit):
-        answer = accept(self.client.call("end_txn", 5, transactional_id=self.name, producer_id=self.id,
-                                         producer_epoch=self.epoch, committed=commit), "EndTxn")
-        assert (answer["producer_id"], answer["producer_epoch"]) == (self.id, self.epoch + 1), answer
-        self.epoch, self.sequence = answer["producer_epoch"], {}
-
-    def commit_offset(self, group, topic, partition, offset):
-        answer = patiently(lambda: self.client.call(
-            "txn_offset_commit", 5, transactional_id=self.name, group_id=group, producer_id=self.id,
-            producer_epoch=self.epoch, topics=[{"name": topic, "partitions": [{
-                "partition_index": partition, "committed_offset": offset, "committed_metadata": ""}]}]))
-        accept(answer["topics"][0]["partitions"][0], "TxnOffsetCommit")
-
-
-def stable_end(client, topic, partition):
-    """Up to where every transaction is decided."""
-    answer = client.call("list_offsets", 7, replica_id=-1, isolation_level=1, topics=[{
-        "name": topic, "partitions": [{"partition_index": partition, "timestamp": -1}]}])
-    return accept(answer["topics"][0]["partitions"][0], "end")["offset"]
-
-
-def committed(client, topic, partition):
-    """Values that a read_committed consumer is shown, as Java's does it."""
-    offset, found, end = 0, [], stable_end(client, topic, partition)
-    while offset < end:
-        answer = client.call("fetch", 12, max_wait_ms=0, min_bytes=1, isolation_level=1, topics=[{
-            "topic": topic, "partitions": [{"partition": partition, "fetch_offset": offset, "partition_max_bytes": 1 << 20}]}])
-        part = accept(answer["responses"][0]["partitions"][0], "fetch")
-        waiting = sorted((a["first_offset"], a["producer_id"]) for a in part["aborted_transactions"] or ())
-        data, at, aborted = part["records"], 0, set()
-        assert data, f"{topic}/{partition} ends at {end}, and nothing is there at {offset}"
-        while at < len(data):
-            size = 12 + int.from_bytes(data[at + 8:at + 12], "big")
-            one, at = data[at:at + size], at + size
-            last = int.from_bytes(one[:8], "big") + int.from_bytes(one[23:27], "big")
-            attributes, producer = int.from_bytes(one[21:23], "big"), int.from_bytes(one[43:51], "big", signed=True)
-            while waiting and waiting[0][0] <= last:
-                aborted.add(waiting.pop(0)[1])
-            if attributes & 32:
-                if is_abort(one):
-                    aborted.discard(producer)
-            elif producer not in aborted:
-                found += [value for _, _, value in records(one)]
-            offset = last + 1
-    return found
-
-
-def is_abort(control):
-    """The key of the marker's one record: a version, then 0 for an abort."""
-    return control[HEADER_BYTES + 5:HEADER_BYTES + 9] == bytes(4)
 
 
 def what_is_committed_is_seen_and_what_is_aborted_is_not(node, topic, kind):
@@ -152,14 +31,7 @@ def what_is_committed_is_seen_and_what_is_aborted_is_not(node, topic, kind):
             repeat(one.end, round_ % 2 == 0)
             repeat(two.end, round_ % 2 == 1)
         for partition in range(PARTITIONS):
-            wait_until(lambda p=partition: committed(client, topic, p) == [b"one-0", b"two-1", b"one-2", b"two-3"])
-
-
-def wait_until(condition):
-    end = time.monotonic() + PATIENCE_S
-    while not condition():
-        assert time.monotonic() < end, "it never comes to that"
-        time.sleep(0.01)
+            until(lambda p=partition: committed(client, topic, p) == [b"one-0", b"two-1", b"one-2", b"two-3"])
 
 
 def offsets_are_committed_with_the_records(node, kind, first):
@@ -171,7 +43,7 @@ def offsets_are_committed_with_the_records(node, kind, first):
             producer.send("seen", 0, b"copied")
             producer.commit_offset("copiers", "input", 0, offset)
             repeat(producer.end, commit)
-            wait_until(lambda wanted=offset if commit else before: stable_offset(client) == wanted)
+            until(lambda wanted=offset if commit else before: stable_offset(client) == wanted)
 
 
 def stable_offset(client):
@@ -179,14 +51,6 @@ def stable_offset(client):
         "group_id": "copiers", "topics": [{"name": "input", "partition_indexes": [0]}]}])
     part = answer["groups"][0]["topics"][0]["partitions"][0]
     return None if part["error_code"] == "UNSTABLE_OFFSET_COMMIT" else part["committed_offset"]
-
-
-def refused(function, *arguments):
-    try:
-        function(*arguments)
-    except Refused as error:
-        return error.name
-    return "NONE"
 
 
 def requests_do_not_overtake_each_other(node):
@@ -226,7 +90,7 @@ def late_and_fenced_requests_are_refused(node):
         first = Producer(client, "fenced")
         first.send("seen", 1, b"lost")
         first.end(True)
-        wait_until(lambda: committed(client, "seen", 1)[-1] == b"lost")
+        until(lambda: committed(client, "seen", 1)[-1] == b"lost")
         found = refused(repeat, first.write, "seen", 1, b"late")
         assert found == "INVALID_TXN_STATE", found
         first.send("seen", 1, b"aborted by the next")
@@ -236,7 +100,7 @@ def late_and_fenced_requests_are_refused(node):
         assert found == ("INVALID_PRODUCER_EPOCH", "PRODUCER_FENCED"), found
         second.send("seen", 1, b"second")
         second.end(True)
-        wait_until(lambda: committed(client, "seen", 1)[-2:] == [b"lost", b"second"])
+        until(lambda: committed(client, "seen", 1)[-2:] == [b"lost", b"second"])
 
 
 def commit_late(producer):
@@ -256,7 +120,7 @@ def late_offsets_are_refused(node):
             producer.commit_offset("copiers", "input", 0, 20)
             before = producer.epoch
             producer.end(True)
-            wait_until(lambda: stable_offset(client) == 20)
+            until(lambda: stable_offset(client) == 20)
             producer.epoch = before
             found = refused(repeat, commit_late, producer)  # the coordinator may still be ending the transaction
             assert found == error, found
@@ -287,16 +151,12 @@ def transactions_are_described(node):
             producer.send("seen", 2, b"shown")
             if end is not None:
                 repeat(producer.end, end)
-            wait_until(lambda w=wanted: described(client, "shown")["transaction_state"] == w)
+            until(lambda w=wanted: described(client, "shown")["transaction_state"] == w)
             assert described(client, "shown")["producer_id"] == producer.id
             if end is None:
                 assert described(client, "shown")["topics"] == [{"topic": "seen", "partitions": [2]}], described(client, "shown")
                 producer.end(False)
         assert described(client, "nobody")["error_code"] == "TRANSACTIONAL_ID_NOT_FOUND"
-
-
-def described(client, name):
-    return client.call("describe_transactions", 0, transactional_ids=[name])["transaction_states"][0]
 
 
 def an_operator_ends_what_hangs(node):
@@ -337,7 +197,7 @@ def nothing_is_torn_by_kill_9(node):
     with Client(node.at) as client:
         Producer(client, "killed")  # what was open is aborted
         for partition in range(PARTITIONS):
-            wait_until(lambda p=partition: [int(v) for v in committed(client, "whole", p)] == known)
+            until(lambda p=partition: [int(v) for v in committed(client, "whole", p)] == known)
 
 
 def a_batch_that_cannot_be_checked_yet_is_told_so(node):

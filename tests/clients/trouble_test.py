@@ -16,13 +16,12 @@ import time
 
 from ask import Client, Refused, accept, patiently
 from batch import batch, record
+from cluster import NODES, wait_for_replicas, weir
 from cluster_change_test import partitions_of
-from cluster_test import NODES, wait_for_replicas, weir
 from disk.mounted import inside
-from join_test import wait_until
-from kill_test import PARTITIONS, RDKAFKA, Writer, check_all_is_there
 from lab.machines import ALSO, PROGRAMS, Lab
-from node import Tests
+from node import Tests, until
+from writer import PARTITIONS, RDKAFKA, Writer, check_all_is_there
 
 KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
 ROUND_S, LAST_S, GAP_S, END_S = 40, 8, 3, 180
@@ -123,7 +122,7 @@ def a_producer_leaves_a_node_that_is_cut_off(lab, kind, writer_of):
         for other in others:
             leader.cut(other)
         with Client(others[0].at) as client:
-            wait_until(lambda: {p["leader_id"] for p in partitions_of(client, topic)} <= {m.number for m in others},
+            until(lambda: {p["leader_id"] for p in partitions_of(client, topic)} <= {m.number for m in others},
                        "other leaders")
         goal = writer.wait_for(0) + MORE
         assert writer.wait_for(goal, LEAVE_S) >= goal, "the producer stays with the node that is cut off"
@@ -150,7 +149,7 @@ def fill_until_another_leads(machine, topic):
 
     machine.fill_disk()
     with Client(machine.at) as client:
-        wait_until(is_replaced, "another leader")
+        until(is_replaced, "another leader")
 
 
 def a_consumer_is_sent_away_from_a_replica_that_gets_no_records(lab, why):

@@ -9,10 +9,10 @@ import time
 
 from ask import Client, accept, patiently
 from batch import batch, record
-from cluster_test import Cluster, create
-from kill_test import PARTITIONS
-from node import WAIT_S, WEIR, Node, Tests, missing
-from transaction_test import Producer, refused, repeat, stable_end, wait_until
+from cluster import Cluster, create
+from node import WAIT_S, WEIR, Node, Tests, missing, until
+from transaction_client import Producer, refused, repeat, stable_end
+from writer import PARTITIONS
 
 OK, REFUSED, USAGE, NOT_FOUND = 0, 1, 2, 4
 KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
@@ -77,7 +77,7 @@ def an_open_transaction_is_shown_with_what_waits_for_it(node):
         assert rows(node, "txn", "list", "ship*") == []
         assert row(node, "payer", "--hanging", "0s") is None, "its time-out is not over"
         repeat(producer.end, True)
-        wait_until(lambda: row(node, "payer")["state"] == "CompleteCommit")
+        until(lambda: row(node, "payer")["state"] == "CompleteCommit")
         assert (row(node, "payer")["since"], row(node, "payer")["blocks"]) == (None, 0)
 
 

@@ -14,12 +14,12 @@ import signal
 import sys
 
 from ask import Client, accept, patiently
+from cluster import NODES, create, wait_for_replicas, weir
 from cluster_change_test import move, write_meanwhile
-from cluster_test import NODES, create, wait_for_replicas, weir
-from kill_test import RDKAFKA
-from node import WEIR, Tests
+from node import WEIR, Tests, until
 from releases import LAST, LATEST_LEVEL, LEVEL_0
-from transaction_test import Producer, repeat, wait_until
+from transaction_client import Producer, repeat
+from writer import RDKAFKA
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "released"))
 import format_3_cluster
@@ -76,7 +76,7 @@ def replace_one_by_one(cluster, count, check_more=lambda cluster: None):
     create(cluster, "upgraded")
     wait_for_replicas(cluster, "upgraded", NODES)
     write_meanwhile(cluster, "upgraded", count, replace)
-    wait_until(lambda: format_4.feature_level(three_nodes.AnyNode(cluster)) == LATEST_LEVEL)
+    until(lambda: format_4.feature_level(three_nodes.AnyNode(cluster)) == LATEST_LEVEL)
 
 
 def a_cluster_at_level_0_is_upgraded(count):

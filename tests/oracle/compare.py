@@ -12,7 +12,6 @@ import contextlib
 import pathlib
 import re
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
@@ -245,8 +244,7 @@ def two_free_ports():
     """The first of two that follow each other: brokers' and controllers'."""
     while True:
         port = free_port()
-        with socket.socket() as s, contextlib.suppress(OSError):
-            s.bind(("127.0.0.1", port + 1))
+        if free_port() == port + 1:
             return port
 
 

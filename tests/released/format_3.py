@@ -16,7 +16,7 @@ sys.dont_write_bytecode = True
 from ask import Client, patiently
 from format_1 import without_owner
 from node import Node
-from transaction_test import Producer, repeat
+from transaction_client import Producer, repeat
 
 ARCHIVE = HERE / "format-3.tar.xz"
 TOPIC, GROUP = "transactions", "in-transactions"

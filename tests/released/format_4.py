@@ -19,10 +19,9 @@ sys.dont_write_bytecode = True
 import takeover_test as pairs
 import three_nodes
 from ask import TOPIC
+from cluster import weir
 from cluster_change_test import partitions_of
-from cluster_test import weir
-from node import WEIR, run
-from transaction_test import wait_until
+from node import WEIR, run, until
 
 ARCHIVE = HERE / "format-4.tar.xz"
 # In this format time switched off counts, and the archive gets older every day.
@@ -77,15 +76,15 @@ def write_queue(cluster):
 
 def check_queue(cluster):
     """Each call uses up one attempt of the urgent record, and releases it."""
-    wait_until(lambda: weir(cluster, "consume", f"dlq.{WORKERS}", "--from", "start", "--to", "end").split() == ["bad"])
-    wait_until(lambda: [s["lag"] for s in listed(cluster, "share", "status", WORKERS)] == [2])
+    until(lambda: weir(cluster, "consume", f"dlq.{WORKERS}", "--from", "start", "--to", "end").split() == ["bad"])
+    until(lambda: [s["lag"] for s in listed(cluster, "share", "status", WORKERS)] == [2])
     first = run(WEIR, "share", "work", WORKERS, QUEUE, "-n", "1", "-b", cluster.at, "--", "sh", "-c", "cat; exit 1")
     assert first == b"urgent", first
 
 
 def write_more(cluster, client):
     one, two, _ = cluster.members
-    wait_until(lambda: feature_level(client) == 1)
+    until(lambda: feature_level(client) == 1)
     client.create(STAMPED, 1, STAMPED_SETTINGS)
     pairs.produce(cluster, STAMPED, b"stamped")
     for topic, home in HOMES.items():
@@ -98,7 +97,7 @@ def write_more(cluster, client):
         pairs.produce(cluster, topic, b"alone")
     one.end(signal.SIGKILL)
     two.start()
-    wait_until(lambda: pairs.planned(cluster, FORCED, "planned"))
+    until(lambda: pairs.planned(cluster, FORCED, "planned"))
     weir(cluster, "partition", "recover", FORCED, "--yes")
     pairs.produce(cluster, FORCED, VALUES[FORCED][-1])
     one.start()

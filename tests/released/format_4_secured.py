@@ -24,11 +24,10 @@ if __name__ == "__main__":
     os.environ["WEIR"] = sys.argv[1]
 sys.dont_write_bytecode = True
 import three_nodes
-from cluster_test import weir
+from cluster import weir
 from format_4 import AGELESS, CENTURY_MS, listed
-from node import WEIR, free_port, run
+from node import WEIR, free_port, run, until
 from sasl import SHA_256, entry
-from transaction_test import wait_until
 
 ARCHIVE = HERE / "format-4-secured.tar.xz"
 USER = "ann"
@@ -113,7 +112,7 @@ def write_more(cluster, _):
     weir(cluster, "acl", "add", USER, "--operation", "All", "--prefixed", "--topic", "q.", "--topic", "dlq.q.", "--group", "q.")
     write_queues(cluster)
     check(cluster)
-    wait_until(lambda: len({file.parts[-5] for file in pathlib.Path(cluster.folder).glob("*/topics/q.orders/*/*.lanes")}) == 3)
+    until(lambda: len({file.parts[-5] for file in pathlib.Path(cluster.folder).glob("*/topics/q.orders/*/*.lanes")}) == 3)
 
 
 def check(cluster):
@@ -123,9 +122,9 @@ def check(cluster):
     job = uuid.uuid4().hex
     for queue in "q.mail", "q.expiring":
         once_as_user(cluster, "produce", queue, job)
-    wait_until(lambda: job in work(cluster, "q.mail", 1, "cat; exit 65"))
+    until(lambda: job in work(cluster, "q.mail", 1, "cat; exit 65"))
     for queue in "q.mail", "q.expiring":
-        wait_until(lambda queue=queue: job in dead_letters(cluster, queue))
+        until(lambda queue=queue: job in dead_letters(cluster, queue))
 
 
 def finish_jobs(cluster):
@@ -137,7 +136,7 @@ def finish_jobs(cluster):
     as_user(cluster, "produce", "q.orders", "-k", "other", "last")
     assert work(cluster, "q.orders", 1) == ["last"]
     for queue in "q.tickets", "q.orders":
-        wait_until(lambda queue=queue: json.loads(as_user(cluster, "share", "status", queue, "-o", "json"))[0]["scheduled"] >= 1)
+        until(lambda queue=queue: json.loads(as_user(cluster, "share", "status", queue, "-o", "json"))[0]["scheduled"] >= 1)
 
 
 def write(archive, more):

@@ -16,10 +16,10 @@ sys.path.insert(0, str(HERE.parent / "clients"))
 sys.dont_write_bytecode = True
 import format_2
 from ask import ON_ITS_WAY, TOPIC, Client, accept, patiently
-from cluster_test import NODES, Cluster, Member, weir
+from cluster import NODES, Cluster, Member, weir
 from format_1 import without_owner
-from node import WEIR
-from transaction_test import Producer, committed, repeat, stable_end, wait_until
+from node import WEIR, until
+from transaction_client import Producer, committed, repeat, stable_end
 
 PARTITIONS = format_2.PARTITIONS
 PLAIN, COMPACTED, LEDGER, GROUP = "plain", "compacted", "ledger", "readers"
@@ -187,6 +187,6 @@ def check(cluster, more=()):
     check_records(cluster, PLAIN, range(PLAIN_START, PLAIN_END))
     check_records(cluster, COMPACTED, format_2.left_in(COMPACTED, 0))
     for partition in range(PARTITIONS):
-        wait_until(lambda p=partition: client.end_of(LEDGER, p) == stable_end(client, LEDGER, p))
+        until(lambda p=partition: client.end_of(LEDGER, p) == stable_end(client, LEDGER, p))
         assert committed(client, LEDGER, partition) == [*COMMITTED, *more]
-    wait_until(lambda: client.committed(GROUP) == OFFSETS)
+    until(lambda: client.committed(GROUP) == OFFSETS)

@@ -9,7 +9,7 @@ import urllib.request
 from certificates import broker_settings, write
 from node import WEIR, free_port
 from sasl import SHA_256, entry
-from tls_cluster_test import Cluster, protocols, voters
+from tls_cluster import Cluster, protocols, voters
 from tls_node import AUTHORIZER
 
 USERS = "admin", "node", "app", "guest"

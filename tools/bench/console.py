@@ -24,7 +24,7 @@ from servers import WEIR, Weir, free_port, run
 # isort: split
 from ask import Client, accept, api, patiently
 from batch import batch, record
-from cluster_test import Cluster
+from cluster import Cluster
 
 PARTITIONS = 10
 RECORDS = 20

@@ -24,8 +24,8 @@ import time
 from collections.abc import Callable
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent.parent / "tests" / "clients"))
-import cluster_test
-from cluster_test import NODES, PATIENCE_S, Cluster, Member, weir
+import cluster as cluster_helpers
+from cluster import NODES, PATIENCE_S, Cluster, Member, weir
 from servers import ROOT, load_program, run
 
 BEFORE_S, AFTER_S, LONGEST_S = 0.3, 1.5, 5
@@ -95,7 +95,7 @@ def settle(cluster: Cluster, topic: str, replicas: int) -> None:
     for member in cluster.members:
         if member.process.poll() is not None:
             member.start()
-    cluster_test.wait_for_replicas(cluster, topic, replicas)
+    cluster_helpers.wait_for_replicas(cluster, topic, replicas)
 
 
 def measure(cluster: Cluster, change: Callable[[Cluster, str], None], client: str, times: int) -> list[float]:
@@ -141,7 +141,7 @@ def main() -> None:
     parser.add_argument("--client", choices=CLIENTS, default="librdkafka")
     parser.add_argument("--only", choices=changes)
     args = parser.parse_args()
-    cluster_test.PARTITIONS = 1
+    cluster_helpers.PARTITIONS = 1
     with Cluster() as cluster:
         for name in [args.only] if args.only else changes:
             gaps = measure(cluster, changes[name], args.client, args.times)

@@ -24,7 +24,7 @@ from collections.abc import Callable
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent.parent / "tests" / "clients"))
 from ask import Client, api, patiently
 from batch import batch
-from cluster_test import Cluster, weir
+from cluster import Cluster, weir
 from servers import Weir, cpu_seconds, memory_mib
 
 TOPICS_PER_REQUEST, PARTITIONS_PER_TOPIC = 1000, 1000

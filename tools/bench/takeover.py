@@ -23,10 +23,10 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent.parent / "tests" / "clients"))
-import cluster_test
+import cluster as cluster_helpers
 from ask import Client, Refused
 from batch import batch, record
-from cluster_test import NODES, PATIENCE_S, weir
+from cluster import NODES, PATIENCE_S, weir
 from disk.mounted import inside
 from lab.machines import ALSO, PROGRAMS, Lab, Machine
 
@@ -74,7 +74,7 @@ def leader_of(lab: Lab, client: Client, topic: str) -> Machine:
 
 
 def measure(lab: Lab, topic: str, trouble: str, quiet_s: float) -> float:
-    cluster_test.wait_for_replicas(lab, topic, NODES)
+    cluster_helpers.wait_for_replicas(lab, topic, NODES)
     time.sleep(SETTLE_S)
     with Client(lab.members[0].at) as client:
         leader = leader_of(lab, client, topic)
@@ -100,7 +100,7 @@ def main() -> None:
     why_not = inside(PROGRAMS, (), ALSO)
     if why_not:
         sys.exit(f"skipped: {why_not}")
-    cluster_test.PARTITIONS = 1
+    cluster_helpers.PARTITIONS = 1
     with Lab() as lab:
         for trouble in [args.only] if args.only else TROUBLES:
             weir(lab, "topic", "create", trouble, "-p", "1", "-r", str(NODES))

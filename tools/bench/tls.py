@@ -27,7 +27,8 @@ from servers import TICKS, Kafka, Server, Weir, cpu_seconds, free_port
 from ask import api, patiently
 from batch import batch, record
 from certificates import Authority, broker_settings
-from tls_node import TlsClient, until
+from node import until
+from tls_node import TlsClient
 
 VALUE_BYTES = 999_000
 STORM_CLIENTS = 4

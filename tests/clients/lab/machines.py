@@ -14,7 +14,7 @@ import shutil
 import signal
 import subprocess
 
-from cluster_test import NODES, Cluster, Member
+from cluster import NODES, Cluster, Member
 from node import WEIR, run
 
 ALSO, PROGRAMS = ("--net",), ("ip", "iptables", "tc")
