@@ -16,7 +16,7 @@ from node import WEIR, Node, Tests, run
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 COMPARE = str(ROOT / "tools/bench/compare.py")
 GENERATOR = str(pathlib.Path(WEIR).with_name("weir_record_load"))
-SHORT = ("--no-kafka", "--seconds", "0.1", "--partitions", "6", "-o", "json")
+SHORT = ("--no-kafka", "--no-release", "--seconds", "0.1", "--partitions", "6", "-o", "json")
 
 
 def compare(*words, expect=0):
@@ -29,22 +29,22 @@ def lines_of(output):
 
 def rows_give_figures():
     """On a busy machine a closed loop may count nothing in so short a time, so its rate may be 0."""
-    lines = lines_of(compare(*SHORT, "--rows", "small,16k,latency,fetch,catch-up,librdkafka,failover"))
-    for key in ("small", "requests_per_s"), ("16k", "mb_per_s"), ("fetch", "mb_per_s"):
+    lines = lines_of(compare(*SHORT, "--rows", "small,16k,latency,read-16k,librdkafka,failover"))
+    for key in ("small", "requests_per_s"), ("16k", "mb_per_s"):
         assert lines[key]["medians"]["weir"] >= 0, key
-    for key in ("latency", "p50_ms"), ("catch-up", "mb_per_s"), ("librdkafka", "consumer_mb_per_s"), ("failover", "writable_s"):
+    for key in ("latency", "p50_ms"), ("read-16k", "mb_per_s"), ("librdkafka", "consumer_mb_per_s"), ("failover", "writable_s"):
         assert lines[key]["medians"]["weir"] > 0, key
-    assert lines["latency", "p50_ms"]["medians"]["control"] > 0
+    assert lines["read-16k", "mb_per_s"]["medians"]["control"] > 0
 
 
 def a_failure_loses_no_other_result():
     with tempfile.NamedTemporaryFile() as raw:
-        for rows in "small", "small,latency":
+        for rows in "small", "small,read-1m":
             output = compare(*SHORT, "--rows", rows, "--weir", "/bin/false", "--results", raw.name, expect=1)
         assert output == compare("--report", raw.name, "-o", "json")
     lines, notes = lines_of(output), json.loads(output)["notes"]
     assert lines["small", "requests_per_s"]["missing"] == {"weir": "failed"}
-    assert lines["latency", "p50_ms"]["medians"].keys() == {"control"}
+    assert lines["read-1m", "mb_per_s"]["medians"].keys() == {"control"}
     assert "100-byte requests, Weir, pair 2: node 1 exited with status 1" in " ".join(notes), notes
 
 
@@ -61,7 +61,7 @@ def the_page_gets_medians_and_a_chart():
         script.publish(script.summarize(results), page)
         text = " ".join(page.read_text(encoding="utf-8").split())
         labels = [element.text for element in ElementTree.parse(page.with_suffix(".svg")).iter()]
-    for expected in ("| 16k | MB/s | 200 | 100 | 2.00 (0.50-9.00) |", "| Rate relative to 1 MB | 0.50 |", "| 400 | not run |",
+    for expected in ("| 16k | MB/s | 200 | 100 | 2.00 (0.50-9.00) |", "| 400 | not run |",
                      "Kafka was not run: java is missing", "(page.svg)", "## Method"):
         assert expected in text, expected
     assert {"200 MB/s", "100 MB/s", "400 MB/s"} <= set(labels), labels

@@ -1,12 +1,19 @@
 #!/usr/bin/env python3
-"""Measures Weir and Apache Kafka 4.4 in pairs and prints one table. docs/performance.md describes the method.
+"""Measures Weir, its previous release and Apache Kafka 4.4 in turns, and prints one table. docs/performance.md describes the method.
 
-    tools/dev bench                                  all rows, one pair
-    tools/dev bench --rows 16k,1m --pairs 5          some rows, more pairs
+    tools/dev bench                                  the default rows, one run of each broker
+    tools/dev bench --rows 16k,1m --pairs 5          some rows, more runs; --list names the rows
     tools/dev bench --results FILE                   also append the raw results to a file; the table covers the whole file
     tools/dev bench --report FILE                    print the table of a file again
     tools/dev bench --publish FILE                   write its table and chart into docs/
     tools/dev bench NAME [argument]...               run one of the other benchmarks; --list names them
+
+One row against a given binary, without building. The load generators must be in the same folder as $WEIR:
+
+    WEIR=build/fast/weir tools/bench/compare.py --rows read-16k --weir BINARY --no-kafka --no-release
+
+In place of --no-release, `--release OTHER_BINARY` compares two builds. In place of --no-kafka, `--keep-kafka DIR` warms Kafka up
+only once for many runs.
 
 Data is written to $TMPDIR, which needs 10 GB on the disk to be measured. Progress goes to standard error. The exit status is 1 if a
 measurement failed.
@@ -18,11 +25,14 @@ import math
 import os
 import pathlib
 import signal
+import subprocess
 import sys
 from dataclasses import asdict
 
 sys.dont_write_bytecode = True
+from comparison import warm_kafka
 from comparison.chart import chart
+from comparison.clusters import Failed, NotRun
 from comparison.pairs import Plan, Runner
 from comparison.results import Result, Summary, read_results, summarize
 from comparison.rows import ROWS, Row
@@ -53,16 +63,31 @@ def count(text: str) -> int:
     return int(text)
 
 
+def setting(text: str) -> str:
+    if "=" not in text:
+        raise argparse.ArgumentTypeError("expected KEY=VALUE")
+    return text
+
+
+def directory(text: str) -> pathlib.Path:
+    return pathlib.Path(text).resolve()
+
+
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tools/dev bench", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
                                      allow_abbrev=False)
     add = parser.add_argument
-    add("--rows", type=rows_named, default=list(ROWS), metavar="NAME,...", help="rows to run (default: all)")
+    add("--rows", type=rows_named, default=[row for row in ROWS if row.default], metavar="NAME,...", help="rows to run (default: see --list)")
     add("--pairs", type=count, default=1, metavar="N", help="pairs of runs for each row (default: 1)")
     add("--seconds", type=seconds, default=3, metavar="S", help="length of a measurement; amounts of data scale with it (default: 3)")
     add("--weir", default=WEIR, metavar="BINARY", help="broker to measure (default: the one just built)")
-    add("--no-kafka", action="store_true", help="measure only Weir and the controls")
-    add("--kafka-warm", type=seconds, default=35, metavar="S", help="warm-up of Kafka's JVM (default: 35)")
+    add("--set", type=setting, action="append", default=[], metavar="KEY=VALUE", help="a setting for that broker only; can be repeated")
+    add("--release", action="append", metavar="COMMIT|BINARY", help="what to compare with; can be repeated (default: the last release)")
+    add("--no-release", action="store_true", help="do not measure a release")
+    add("--no-kafka", action="store_true", help="do not measure Kafka")
+    add("--kafka-warm", type=seconds, default=180, metavar="S", help="longest warm-up of Kafka's JVM (default: 180)")
+    add("--cold-kafka", action="store_true", help="measure Kafka even if it does not finish warming up; not for publication")
+    add("--keep-kafka", type=directory, metavar="DIR", help="leave a single Kafka node running in this new directory, or use the one there")
     add("--kafka-failover", type=seconds, default=0, metavar="S", help="run the row failover on Kafka too, with this time limit")
     add("--partitions", type=count, default=30000, metavar="N", help="partitions in the row failover (default: 30000)")
     add("-o", "--output", choices=("table", "json"), default="table", help="output format (default: table)")
@@ -70,14 +95,15 @@ def parse_options() -> argparse.Namespace:
     add("--results", type=pathlib.Path, metavar="FILE", help="append the raw results to this file, one JSON object per line")
     add("--report", type=pathlib.Path, metavar="FILE", help="measure nothing; print the table of these raw results")
     add("--publish", type=pathlib.Path, metavar="FILE", help="measure nothing; update docs/performance.md and its chart")
+    add("--stop-kafka", type=directory, metavar="DIR", help="measure nothing; stop the Kafka of --keep-kafka and delete its directory")
     add("--list", action="store_true", help="list the rows and the other benchmarks")
     return parser.parse_args()
 
 
 def print_list(partitions: int) -> None:
-    print("Rows (tools/dev bench --rows NAME,...):")
+    print("Rows (tools/dev bench --rows NAME,...); those with * run only if named:")
     for row in ROWS:
-        print(f"  {row.name:13} {row.title.format(partitions=partitions)}")
+        print(f"  {row.name:13} {row.title.format(partitions=partitions)}{'' if row.default else ' *'}")
     print("\nOther benchmarks (tools/dev bench NAME):")
     for path in sorted(pathlib.Path(__file__).parent.iterdir()):
         if path.is_file() and os.access(path, os.X_OK) and not path.samefile(__file__):
@@ -109,13 +135,36 @@ def earlier_results(options: argparse.Namespace) -> list[Result]:
     return results
 
 
+def release_binaries(options: argparse.Namespace) -> dict[str, str]:
+    """By the name of their column. A commit is built on first use."""
+    binaries = {}
+    for name in [] if options.no_release else options.release or [(ROOT / "tests/released/last").read_text().strip()]:
+        if "/" in name:
+            binaries[name] = name
+        elif path := subprocess.run([ROOT / "tests/released/build", name], stdout=subprocess.PIPE, text=True, check=False).stdout.strip():
+            binaries[name] = path
+        elif options.release:
+            sys.exit(f"cannot build the release {name}: name a commit of this repository, or a binary by a path with a slash")
+        else:
+            print(f"warning: cannot build the release {name}, so it is not measured", file=sys.stderr)
+    return binaries
+
+
+def plan(options: argparse.Namespace, results: list[Result]) -> Plan:
+    binaries = {side: os.path.abspath(path) for side, path in ({"weir": options.weir} | release_binaries(options)).items()}
+    for path in binaries.values():
+        if not os.access(path, os.X_OK):
+            sys.exit(f"{path} is not an executable file")
+    if options.keep_kafka:
+        warm_kafka.check_folder(options.keep_kafka)
+    earlier_pairs = {result.row: result.pair for result in sorted(results, key=lambda result: result.pair)}
+    return Plan(options.rows, options.pairs, earlier_pairs, Size(options.seconds, options.partitions, FAILOVER_LIMIT_S), binaries,
+                tuple(options.set), not options.no_kafka, options.kafka_warm, options.keep_kafka, options.cold_kafka, options.kafka_failover)
+
+
 def measure(options: argparse.Namespace, results: list[Result]) -> bool:
     """Adds to `results`. False if a measurement failed or the run was interrupted."""
-    if not os.access(options.weir, os.X_OK):
-        sys.exit(f"{options.weir} is not an executable file")
-    first = max((result.pair for result in results), default=0) + 1
-    runner = Runner(Plan(options.rows, range(first, first + options.pairs), Size(options.seconds, options.partitions, FAILOVER_LIMIT_S),
-                         os.path.abspath(options.weir), not options.no_kafka, options.kafka_warm, options.kafka_failover))
+    runner = Runner(plan(options, results))
     if "tmpfs" in runner.setup:
         runner.say("warning: the temporary directory is in memory; set TMPDIR to a directory on a disk")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
@@ -140,6 +189,9 @@ def main() -> int:
     if options.list:
         print_list(options.partitions)
         return 0
+    if options.stop_kafka:
+        warm_kafka.stop(options.stop_kafka)
+        return 0
     results = earlier_results(options)
     succeeded = bool(options.report or options.publish) or measure(options, results)
     summary = summarize(results)
@@ -151,4 +203,7 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    try:
+        sys.exit(main())
+    except (Failed, NotRun) as error:
+        sys.exit(str(error))

@@ -2,11 +2,14 @@
 import abc
 import base64
 import contextlib
+import http.client
 import json
 import math
 import os
 import pathlib
+import re
 import shutil
+import signal
 import subprocess
 import tempfile
 import time
@@ -15,8 +18,8 @@ from collections.abc import Callable
 from servers import KAFKA, TICKS, WEIR, cpu_seconds, free_port, memory_mib
 
 PATIENCE_S, ELECTION_S, PAUSE_S = 120, 30, 0.1
-# The options of Kafka's own start script.
-KAFKA_JVM = ("-Xms1g", "-Xmx1g", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+# The options of Kafka's own start scripts.
+KAFKA_JVM = ("-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
              "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true")
 KEEP_COMPILER_THREADS = "-XX:-UseDynamicNumberOfCompilerThreads"  # a thread's CPU time can be read only while it exists
 IDLE_CORES, IDLE_SAMPLE_S, IDLE_SAMPLES_MAX = 0.2, 0.25, 20
@@ -54,19 +57,43 @@ def kafka_home() -> str:
     return done.stdout.strip()
 
 
-def java(home: str, log_settings: str, *words: str) -> list[str]:
-    return ["java", f"-Dlog4j2.configurationFile={home}/{log_settings}.properties", "-cp", f"{home}/broker/*", *words]
+def java(home: str, jars: str, *words: str) -> list[str]:
+    """`jars` is "broker" or "tools"."""
+    return ["java", *KAFKA_JVM, f"-Dlog4j2.configurationFile={home}/{jars}.properties", "-cp", f"{home}/{jars}/*", *words]
+
+
+class Inherited:
+    """A broker that an earlier run has started, with the methods of Popen that a cluster uses."""
+    returncode = "unknown"
+
+    def __init__(self, pid: int, properties: pathlib.Path) -> None:
+        self.pid, self.properties = pid, properties
+
+    def poll(self) -> str | None:
+        with contextlib.suppress(OSError):
+            if bytes(self.properties) in pathlib.Path(f"/proc/{self.pid}/cmdline").read_bytes().split(b"\0"):
+                return None
+        return self.returncode
+
+    def kill(self) -> None:
+        if self.poll() is None:  # the id may belong to another process by now
+            os.kill(self.pid, signal.SIGKILL)
+
+    def wait(self) -> None:
+        wait_until(lambda: self.poll() is not None, f"process {self.pid} has exited")
 
 
 class Cluster(abc.ABC):
     """Nodes are numbered from 1. close() kills them and deletes their data."""
+    detached = False  # the nodes get a session of their own, so that they can outlive this program
 
-    def __init__(self, nodes: int) -> None:
+    def __init__(self, nodes: int, settings: tuple[str, ...] = (), folder: pathlib.Path | None = None) -> None:
         self.nodes = nodes
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="weir-bench-"))
+        self.overrides = dict(setting.split("=", 1) for setting in settings)
+        self.folder = folder or pathlib.Path(tempfile.mkdtemp(prefix="weir-bench-"))
         self.addresses = {node: f"127.0.0.1:{free_port()}" for node in range(1, nodes + 1)}
         self.controllers = {node: f"127.0.0.1:{free_port()}" for node in self.addresses}
-        self.processes: dict[int, subprocess.Popen[bytes]] = {}
+        self.processes: dict[int, subprocess.Popen[bytes] | Inherited] = {}
         self.topics: list[str] = []
 
     @abc.abstractmethod
@@ -85,17 +112,21 @@ class Cluster(abc.ABC):
 
     def prepare(self) -> None:
         for node in self.addresses:
-            self.properties(node).parent.mkdir()
-            self.properties(node).write_text("".join(f"{key}={value}\n" for key, value in self.settings(node).items()))
+            self.properties(node).parent.mkdir(exist_ok=True)
+            self.properties(node).write_text("".join(f"{key}={value}\n" for key, value in (self.settings(node) | self.overrides).items()))
 
     def start_node(self, node: int) -> None:
         with open(self.folder / f"{node}/output", "ab") as output:
-            self.processes[node] = subprocess.Popen(self.command(node), stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+            self.processes[node] = subprocess.Popen(self.command(node), stdin=subprocess.DEVNULL, stdout=output, stderr=output,
+                                                    start_new_session=self.detached)
 
     def start(self) -> None:
         self.prepare()
         for node in self.addresses:
             self.start_node(node)
+        self.wait_until_up()
+
+    def wait_until_up(self) -> None:
         wait_until(lambda: [node["state"] for node in self.status()] == ["up"] * self.nodes, "all brokers are up")
 
     def kill(self, node: int) -> None:
@@ -154,14 +185,6 @@ class Cluster(abc.ABC):
         self.must("topic", "create", name, "--if-not-exists", "-p", str(partitions), "-r", str(self.nodes), *options)
         return name
 
-    def evict(self, topic: str) -> None:
-        """Drops the topic's files from the page cache."""
-        for path in self.folder.rglob("*"):
-            if topic in str(path) and path.is_file():
-                with open(path, "rb") as file:
-                    os.fdatasync(file.fileno())
-                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-
     def cpu_s(self) -> float:
         return sum(cpu_seconds(process.pid) for process in self.processes.values())
 
@@ -179,8 +202,13 @@ class Cluster(abc.ABC):
                 total[key] += float(io.get(key, math.nan))
         return total
 
+    def counter(self, name: str, *nodes: int) -> float:
+        """One of Weir's counters in a cluster of several nodes, summed over these nodes or all. NaN for other brokers."""
+        return math.nan
+
     def memory_mib(self) -> float:
-        return sum(memory_mib(process.pid) for process in self.processes.values())
+        """The highest resident memory that a node has had."""
+        return max(memory_mib(process.pid, "VmHWM") for process in self.processes.values())
 
     def wait_until_idle(self) -> None:
         """Gives background work, such as a JVM's compiler, a few seconds to finish."""
@@ -192,24 +220,35 @@ class Cluster(abc.ABC):
 
 
 class WeirCluster(Cluster):
-    def __init__(self, nodes: int, binary: str) -> None:
-        super().__init__(nodes)
+    def __init__(self, nodes: int, binary: str = WEIR, settings: tuple[str, ...] = ()) -> None:
+        super().__init__(nodes, settings)
         self.binary = binary
+        self.metrics = {node: f"127.0.0.1:{free_port()}" for node in self.addresses}
 
     def settings(self, node: int) -> dict[str, object]:
         if self.nodes > 1:
-            return super().settings(node)
+            return super().settings(node) | {"weir.metrics.listener": self.metrics[node]}
         return {"log.dirs": self.folder / f"{node}/data", "listeners": f"PLAINTEXT://{self.addresses[node]}",
                 "group.initial.rebalance.delay.ms": 0}
 
     def command(self, node: int) -> list[str]:
         return [self.binary, "broker", "-c", str(self.properties(node))]
 
+    def counter(self, name: str, *nodes: int) -> float:
+        total = 0.0
+        for node in nodes or self.processes:
+            connection = http.client.HTTPConnection(self.metrics[node], timeout=PATIENCE_S)
+            with contextlib.closing(connection):
+                connection.request("GET", "/metrics")
+                values = re.findall(rf"^weir_{name}_total\S* (\S+)", connection.getresponse().read().decode(), re.MULTILINE)
+            total += sum(map(float, values)) if values else math.nan
+        return total
+
 
 class KafkaCluster(Cluster):
-    def __init__(self, nodes: int) -> None:
+    def __init__(self, nodes: int, settings: tuple[str, ...] = (), folder: pathlib.Path | None = None) -> None:
         self.home = kafka_home()
-        super().__init__(nodes)
+        super().__init__(nodes, settings, folder)
 
     def settings(self, node: int) -> dict[str, object]:
         # By default the files of a deleted topic stay for a minute.
@@ -226,7 +265,7 @@ class KafkaCluster(Cluster):
                 raise Failed(f"cannot format Kafka's storage: {last_line(output)}")
 
     def command(self, node: int) -> list[str]:
-        return java(self.home, "broker", *KAFKA_JVM, KEEP_COMPILER_THREADS, f"-Dkafka.logs.dir={self.folder}/{node}",
+        return java(self.home, "broker", "-Xms1g", "-Xmx1g", KEEP_COMPILER_THREADS, f"-Dkafka.logs.dir={self.folder}/{node}",
                     "kafka.Kafka", str(self.properties(node)))
 
     def compiler_cpu_s(self) -> float:

@@ -30,6 +30,13 @@ def per(amount: float, unit: float) -> float:
     return amount / unit if unit else math.nan
 
 
+def output_of(command: list[str], limit_s: float = OVERTIME_S) -> str:
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=limit_s)
+    if done.returncode != 0:
+        raise Failed(last_line(done.stderr or done.stdout) or f"{command[0]} exited with status {done.returncode}")
+    return done.stdout
+
+
 class Load:
     def __init__(self, cluster: Cluster, command: list[str], seconds: float) -> None:
         self.cluster = cluster

@@ -4,6 +4,7 @@ Weir is started with an empty directory for each measurement. Kafka keeps runnin
 warm-up; its topics are deleted after each measurement.
 """
 import contextlib
+import http.client
 import itertools
 import math
 import os
@@ -27,61 +28,76 @@ from comparison.clusters import (
 )
 from comparison.loads import Figures
 from comparison.results import Result
-from comparison.rows import Row
+from comparison.rows import ROWS, Row
 from comparison.table import number
+from comparison.warm_kafka import COMPILER_CORES_MAX, WarmKafka
 
+CORES_PER_KAFKA = 2  # with fewer, the JVMs of a cluster still get faster after minutes
+KAFKA_TRIES = 3  # of a row whose code Kafka has yet to compile
 SETTLE_S = 0.5  # at most, after the deletion of a row's data is synced
-FAILURES = (Failed, OSError, ValueError, KeyError, subprocess.SubprocessError)
+FAILURES = (Failed, OSError, ValueError, KeyError, subprocess.SubprocessError, http.client.HTTPException)
 
 
 @dataclass(frozen=True)
 class Plan:
     rows: list[Row]
-    pairs: range
+    pairs: int
+    earlier_pairs: dict[str, int]  # of each row, in the file of results
     size: workloads.Size
-    weir: str
+    binaries: dict[str, str]  # of "weir" and of each release
+    settings: tuple[str, ...]  # for "weir" only
     kafka: bool
     kafka_warm_s: float
+    kafka_folder: pathlib.Path | None  # of a single node that stays running
+    cold_kafka: bool  # measure it even if it is not warm
     kafka_failover_s: float  # 0: not run
 
 
-def describe_setup(seconds: float) -> str:
+def describe_setup(plan: Plan) -> str:
     model = re.search(r"^model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text(), re.MULTILINE)
     memory_gib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30
     file_system = subprocess.run(["df", "--output=fstype", tempfile.gettempdir()], capture_output=True, text=True, check=True).stdout
-    return (f"Measured with `--seconds {seconds:g}` on {len(os.sched_getaffinity(0))} cores ({model[1] if model else os.uname().machine}), "
+    options = " --set ".join([f"--seconds {plan.size.seconds:g}", *plan.settings])
+    return (f"Measured with `{options}` on {len(os.sched_getaffinity(0))} cores ({model[1] if model else os.uname().machine}), "
             f"{memory_gib:.0f} GiB of memory, {file_system.split()[-1]} and Linux {'.'.join(os.uname().release.split('.')[:2])}.")
 
 
 class Runner:
     def __init__(self, plan: Plan) -> None:
-        self.plan, self.setup, self.began = plan, describe_setup(plan.size.seconds), time.monotonic()
-        self.kafka: KafkaCluster | None = None
-        self.kafka_start_error = ""  # not tried again for the same number of nodes
+        self.plan, self.setup, self.began = plan, describe_setup(plan), time.monotonic()
+        self.kafka: WarmKafka | None = None
+        self.kafka_error: Failed | NotRun | None = None  # not tried again for the same number of nodes
 
     def say(self, text: str) -> None:
         minutes, seconds = divmod(int(time.monotonic() - self.began), 60)
         print(f"{minutes:2}:{seconds:02} {text}", file=sys.stderr, flush=True)
 
-    def stop_kafka(self) -> None:
+    def release_kafka(self) -> None:
         if self.kafka:
-            self.kafka.close()
+            self.kafka.release()
         self.kafka = None
 
-    def warm_kafka(self, nodes: int) -> KafkaCluster:
-        if self.kafka_start_error:
-            raise Failed(self.kafka_start_error)
-        if not self.kafka:
-            self.kafka = KafkaCluster(nodes)
+    def start_kafka(self, nodes: int) -> None:
+        cores = len(os.sched_getaffinity(0))
+        if nodes > 1 and cores < nodes * CORES_PER_KAFKA and not self.plan.cold_kafka:
+            raise NotRun(f"{nodes} JVMs do not finish warming up on {cores} cores")
+        self.kafka = WarmKafka(nodes, self.plan.kafka_folder if nodes == 1 else None)
+        self.say(f"preparing Kafka on {nodes} node(s)")
+        self.kafka.start()
+        self.kafka.warm_up(self.plan.kafka_warm_s, self.say)
+        if not self.kafka.warm and not self.plan.cold_kafka:
+            raise NotRun(f"its CPU time per request was not stable after {self.plan.kafka_warm_s:g} s; raise `--kafka-warm`")
+
+    def warm_kafka(self, nodes: int) -> WarmKafka:
+        if not self.kafka and not self.kafka_error:
             try:
-                self.say(f"starting Kafka on {nodes} node(s), then warming it up for {self.plan.kafka_warm_s:g} s")
-                self.kafka.start()
-                workloads.warm_up(self.kafka, self.plan.kafka_warm_s)
-                self.kafka.delete_topics()
-            except FAILURES as error:
-                self.stop_kafka()
-                self.kafka_start_error = f"Kafka did not start and warm up: {error}"
-                raise Failed(self.kafka_start_error) from error
+                self.start_kafka(nodes)
+            except (NotRun, *FAILURES) as error:
+                self.release_kafka()
+                self.kafka_error = error if isinstance(error, NotRun) else Failed(f"Kafka did not start and warm up: {error}")
+        if self.kafka_error:
+            raise self.kafka_error
+        assert self.kafka
         return self.kafka
 
     def settle(self) -> None:
@@ -94,32 +110,42 @@ class Runner:
         with contextlib.closing(cluster):
             cluster.start()
             self.settle()
-            return row.measure(cluster, size)
+            return row.measure(cluster, size) | {"memory_mib": cluster.memory_mib()}
+
+    def on_warm_kafka(self, row: Row) -> Figures:
+        cluster = self.warm_kafka(row.nodes)
+        try:
+            self.settle()
+            cluster.reset_peak_memory()
+            began, compiled = time.monotonic(), cluster.compiler_cpu_s()
+            figures = row.measure(cluster, self.plan.size) | {"memory_mib": cluster.memory_mib()}
+            figures["compiler_cores"] = (cluster.compiler_cpu_s() - compiled) / (time.monotonic() - began)
+        except FAILURES:
+            self.release_kafka()
+            raise
+        try:
+            cluster.delete_topics()
+        except FAILURES as error:
+            self.say(f"Kafka is prepared again for the next row: {error}")
+            self.release_kafka()
+        return figures if cluster.warm else figures | {"cold": 1}
 
     def on_kafka(self, row: Row) -> Figures:
         if row.kills and not self.plan.kafka_failover_s:
             raise NotRun("its failover is measured only with `--kafka-failover`")
         if row.kills:
             return self.on_new_cluster(KafkaCluster(row.nodes), row, replace(self.plan.size, limit_s=self.plan.kafka_failover_s))
-        try:
-            cluster = self.warm_kafka(row.nodes)
-            self.settle()
-            began, compiled = time.monotonic(), cluster.compiler_cpu_s()
-            figures = row.measure(cluster, self.plan.size)
-            figures["compiler_cores"] = (cluster.compiler_cpu_s() - compiled) / (time.monotonic() - began)
-        except FAILURES:
-            self.stop_kafka()
-            raise
-        try:
-            cluster.delete_topics()
-        except FAILURES as error:
-            self.say(f"Kafka is restarted for the next row: {error}")
-            self.stop_kafka()
-        return figures
+        for _ in range(KAFKA_TRIES):
+            figures = self.on_warm_kafka(row)
+            if figures["compiler_cores"] <= COMPILER_CORES_MAX or self.plan.cold_kafka:
+                return figures
+            self.say(f"Kafka's compiler used {figures['compiler_cores']:.2f} cores, so that run counts as warm-up")
+        raise NotRun(f"its compiler was still busy after {KAFKA_TRIES} runs of \"{row.title}\"")
 
     def figures(self, row: Row, side: str) -> Figures:
-        if side == "weir":
-            return self.on_new_cluster(WeirCluster(row.nodes, self.plan.weir), row, self.plan.size)
+        if side in self.plan.binaries:
+            cluster = row.cluster(row.nodes, self.plan.binaries[side], self.plan.settings if side == "weir" else ())
+            return self.on_new_cluster(cluster, row, self.plan.size)
         if side == "kafka":
             return self.on_kafka(row)
         assert row.control
@@ -138,25 +164,30 @@ class Runner:
             else:
                 result.failed = str(error) if isinstance(error, Failed) else repr(error)
         shown = "  ".join(f"{key}={number(value)}" for key, value in result.figures.items())
-        self.say(f"pair {pair}  {row.name:10} {side:7} {shown or result.not_run or result.timed_out or 'FAILED: ' + result.failed}")
+        self.say(f"pair {pair}  {row.name:13} {side:7} {shown or result.not_run or result.timed_out or 'FAILED: ' + result.failed}")
         return result
 
     def sides(self, row: Row, pair: int) -> list[str]:
-        """The order alternates from row to row and from pair to pair. The control runs next to Weir."""
-        sides = ["control"] * bool(row.control) + ["weir"] + ["kafka"] * self.plan.kafka
-        return sides if (self.plan.rows.index(row) + pair) % 2 == 0 else sides[::-1]
+        """The order alternates from row to row and from pair to pair. Weir runs between the releases and Kafka."""
+        sides = ["control"] * bool(row.control) + list(reversed(self.plan.binaries))
+        sides += ["kafka"] * (self.plan.kafka and row.cluster is WeirCluster)
+        return sides if (ROWS.index(row) + pair) % 2 == 0 else sides[::-1]
+
+    def run_pair(self, row: Row, pair: int) -> Generator[Result, None, None]:
+        sides = self.sides(row, pair)
+        if "kafka" in sides and not row.kills:
+            with contextlib.suppress(Failed, NotRun):  # reported with Kafka's measurement
+                self.warm_kafka(row.nodes)  # now, so that the runs of the pair follow each other
+        for side in sides:
+            yield (result := self.measure(row, side, pair))
+            if "NOT_LEADER" in result.failed:  # an election under overload: it is reported, and measured once more
+                yield self.measure(row, side, pair)
 
     def run(self) -> Generator[Result, None, None]:
         for _, group in itertools.groupby(self.plan.rows, lambda row: (row.nodes, row.kills)):
-            self.kafka_start_error = ""
+            self.kafka_error = None
             try:
-                for pair, row in itertools.product(self.plan.pairs, group):
-                    if self.plan.kafka and not row.kills:
-                        with contextlib.suppress(Failed, NotRun):  # reported with Kafka's measurement
-                            self.warm_kafka(row.nodes)  # now, so that the two runs of the pair follow each other
-                    for side in self.sides(row, pair):
-                        yield (result := self.measure(row, side, pair))
-                        if "NOT_LEADER" in result.failed:  # an election under overload: it is reported, and measured once more
-                            yield self.measure(row, side, pair)
+                for pair, row in itertools.product(range(1, self.plan.pairs + 1), group):
+                    yield from self.run_pair(row, self.plan.earlier_pairs.get(row.name, 0) + pair)
             finally:
-                self.stop_kafka()
+                self.release_kafka()

@@ -4,9 +4,18 @@ from dataclasses import dataclass
 from functools import partial
 
 from comparison import controls, workloads
-from comparison.clusters import Cluster
+from comparison.clusters import Cluster, WeirCluster
 from comparison.loads import Figures
+from comparison.slow_disks import CappedDisk, SlowFollower
 from comparison.workloads import KB_16, MB_1, Size
+
+HIGHER, LOWER = 1, -1
+
+
+@dataclass(frozen=True)
+class Figure:
+    label: str
+    better: int = 0  # HIGHER or LOWER; 0 if the figure is not checked against a release
 
 
 @dataclass(frozen=True)
@@ -21,41 +30,47 @@ class Row:
     title: str  # may contain {partitions}
     nodes: int
     measure: Callable[[Cluster, Size], Figures]
-    figures: dict[str, str]  # the label of each key
+    figures: dict[str, Figure]
     control: Control | None = None
-    relative_to: str = ""  # the row whose mb_per_s is the base of the figure "relative"
-    kills: bool = False  # needs a cluster of its own
+    cluster: type[WeirCluster] = WeirCluster  # with any other, Kafka is not measured
+    kills: bool = False  # Kafka needs a cluster of its own
+    default: bool = True
 
 
-BULK = {"mb_per_s": "MB/s", "cpu_s_per_gb": "CPU s/GB"}
-BATCHES = BULK | {"written": "Bytes written per byte"}
-SMALL_BATCHES = BATCHES | {"relative": "Rate relative to 1 MB"}
-REQUEST_COST = {"requests_per_s": "Requests/s", "cpu_us": "CPU µs/request"}
-REQUESTS = REQUEST_COST | {"p99_ms": "p99, ms", "memory_mib": "Memory, MiB"}
-RECORDS = {"records_per_s": "Records/s achieved", "cpu_us": "CPU µs/record", "p50_ms": "Median, ms", "p999_ms": "p99.9, ms"}
-TAIL = {"cpu_s_per_gb": "CPU s/GB", "p50_ms": "Median, ms", "p99_ms": "p99, ms"}
-CATCH_UP = {"mb_per_s": "Reader's MB/s", "read": "Bytes from disk per byte", "p99_alone_ms": "Producers' p99 without, ms",
-            "p99_ms": "Producers' p99 with, ms", "p99_factor": "p99 with / without"}
-CLIENTS = {f"{side}_{key}": f"{side.capitalize()}, {label}" for side in ("producer", "consumer") for key, label in BULK.items()}
-FAILOVER = {"writable_s": "Writable after kill -9, s", "healthy_s": "Healthy after restart, s"}
+MEMORY = {"memory_mib": Figure("Peak memory, MiB")}
+BULK = {"mb_per_s": Figure("MB/s", HIGHER), "cpu_s_per_gb": Figure("CPU s/GB", LOWER)}
+BATCHES = BULK | {"written": Figure("Bytes written per byte")}
+CAPPED = BATCHES | {"disk_writes_per_s": Figure("Disk writes/s")}
+REPLICATED = BATCHES | {"elections": Figure("Elections")}
+READS = BULK | {"read": Figure("Bytes from disk per byte")}
+REQUESTS = {"requests_per_s": Figure("Requests/s", HIGHER), "cpu_us": Figure("CPU µs/request", LOWER), "p99_ms": Figure("p99, ms")}
+RECORDS = {"cpu_us": Figure("CPU µs/record", LOWER), "p50_ms": Figure("Median, ms", LOWER), "p99_ms": Figure("p99, ms"),
+           "p999_ms": Figure("p99.9, ms")}
+CLIENTS = {f"{side}_{key}": Figure(f"{side.capitalize()}, {figure.label}", figure.better) for side in ("producer", "consumer")
+           for key, figure in BULK.items()} | {"cpu_s_per_gb": Figure("Both, CPU s/GB", LOWER)}
+FOLLOWER = {"received": Figure("Bytes received per byte", LOWER), "caught_up_s": Figure("Caught up after, s")}
+FAILOVER = {"writable_s": Figure("Writable after kill -9, s", LOWER), "healthy_s": Figure("Healthy after restart, s", LOWER)}
+DIRECT_READ = Control("direct read", controls.direct_read)
 
 ROWS = (
     Row("small", "100-byte requests", 1, workloads.small_requests, REQUESTS),
     Row("small-fsync", "100-byte requests, Kafka syncs", 1, partial(workloads.small_requests, topic_options=("-c", "flush.messages=1")),
-        REQUEST_COST),
-    Row("16k", "16 KB batches", 1, partial(workloads.batches, KB_16, 16), SMALL_BATCHES, relative_to="1m"),
-    Row("1m", "1 MB batches", 1, partial(workloads.batches, MB_1, 16), BATCHES, Control("dd", controls.direct_write)),
-    Row("latency", "1,000 records/s", 1, workloads.single_records, RECORDS, Control("fdatasync", controls.write_and_sync)),
-    Row("fetch", "Fetch from the cache", 1, workloads.cached_fetch, BULK, Control("send", controls.send_loop)),
-    Row("tail", "Ten readers at the tail", 1, workloads.tail_readers, TAIL),
-    Row("catch-up", "Catch-up from disk", 1, workloads.catch_up, CATCH_UP),
-    Row("java", "Java clients", 1, workloads.java_clients, CLIENTS),
+        REQUESTS, default=False),
+    Row("16k", "16 KB batches", 1, partial(workloads.batches, KB_16, 16), BATCHES),
+    Row("16k-capped", "16 KB batches, disk of 125 MB/s", 1, workloads.capped_batches, CAPPED, cluster=CappedDisk),
+    Row("1m", "1 MB batches", 1, partial(workloads.batches, MB_1, 16), BATCHES),
+    Row("read-16k", "First read of 16 KB batches", 1, partial(workloads.first_read, KB_16), READS, DIRECT_READ),
+    Row("read-1m", "First read of 1 MB batches", 1, partial(workloads.first_read, MB_1), READS, DIRECT_READ),
+    Row("fetch", "Repeated reads of 16 KB batches", 1, workloads.repeated_read, BULK),
+    Row("latency", "1,000 records/s", 1, workloads.single_records, RECORDS),
+    Row("java", "Kafka's perf tests", 1, workloads.perf_tests, CLIENTS),
     Row("librdkafka", "librdkafka clients", 1, workloads.librdkafka_clients, CLIENTS),
-    Row("small-3", "3 nodes: 100-byte requests", 3, workloads.small_requests, REQUESTS),
-    Row("latency-3", "3 nodes: 1,000 records/s", 3, workloads.single_records, RECORDS),
-    Row("16k-3", "3 nodes: 16 KB batches", 3, partial(workloads.batches, KB_16, 12), SMALL_BATCHES, relative_to="1m-3"),
-    Row("1m-3", "3 nodes: 1 MB batches", 3, partial(workloads.batches, MB_1, 12), BATCHES),
-    Row("16k-600", "3 nodes: 16 KB, 600 partitions", 3, partial(workloads.batches, KB_16, 600), SMALL_BATCHES, relative_to="1m-3"),
-    Row("1m-600", "3 nodes: 1 MB, 600 partitions", 3, partial(workloads.batches, MB_1, 600), BATCHES),
-    Row("failover", "3 nodes: {partitions:,} partitions", 3, workloads.failover, FAILOVER, kills=True),
+    Row("small-3", "3 nodes: 100-byte requests", 3, workloads.small_requests, REQUESTS, default=False),
+    Row("latency-3", "3 nodes: 1,000 records/s", 3, workloads.single_records, RECORDS, default=False),
+    Row("16k-3", "3 nodes: 16 KB batches", 3, partial(workloads.batches, KB_16, 12), REPLICATED),
+    Row("1m-3", "3 nodes: 1 MB batches", 3, partial(workloads.batches, MB_1, 12), REPLICATED, default=False),
+    Row("16k-600", "3 nodes: 16 KB, 600 partitions", 3, partial(workloads.batches, KB_16, 600), REPLICATED, default=False),
+    Row("1m-600", "3 nodes: 1 MB, 600 partitions", 3, partial(workloads.batches, MB_1, 600), REPLICATED),
+    Row("slow-follower", "3 nodes: a follower with a slow disk", 3, workloads.slow_follower, FOLLOWER, cluster=SlowFollower),
+    Row("failover", "3 nodes: {partitions:,} partitions", 3, workloads.failover, FAILOVER, kills=True, default=False),
 )

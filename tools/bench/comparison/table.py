@@ -3,9 +3,6 @@ import statistics
 
 from comparison.results import Line, Summary
 
-HEAD = ("Workload", "Figure", "Weir", "Kafka", "Weir / Kafka", "Control")
-TEXT_COLUMNS = 2
-
 
 def number(value: float) -> str:
     """Three digits, or two decimals for small values."""
@@ -16,30 +13,40 @@ def cell(line: Line, side: str) -> str:
     return number(line.medians[side]) if side in line.medians else line.missing.get(side, "")
 
 
-def ratio_cell(line: Line) -> str:
-    if not line.ratios:
+def ratio_cell(ratios: list[float]) -> str:
+    if not ratios:
         return ""
-    spread = f" ({number(min(line.ratios))}-{number(max(line.ratios))})" if len(line.ratios) > 1 else ""
-    return number(statistics.median(line.ratios)) + spread
+    spread = f" ({number(min(ratios))}-{number(max(ratios))})" if len(ratios) > 1 else ""
+    return number(statistics.median(ratios)) + spread
 
 
 def caption(summary: Summary) -> str:
-    counts = sorted({len(line.ratios) for line in summary.lines if line.ratios})
+    counts = sorted({len(ratios) for line in summary.lines for ratios in (line.ratios, *line.release_ratios.values()) if ratios})
     pairs = ("" if not counts else "One pair of runs. " if counts == [1] else
-             f"Medians of {counts[0] if len(counts) == 1 else f'{counts[0]} to {counts[-1]}'} pairs of runs, with the range of the ratios. ")
+             f"Medians of {counts[0] if len(counts) == 1 else f'{counts[0]} to {counts[-1]}'} pairs of runs. ")
     return "\n".join([f"{pairs}Weir syncs every write before it acknowledges; Kafka does not, unless the row says so.", *summary.setups])
 
 
+def markdown(rows: list[list[str]], text_columns: int) -> str:
+    """The first row is the header. A column of figures is left out if it is empty."""
+    columns = [column for i, column in enumerate(zip(*rows, strict=True)) if i < text_columns or any(column[1:])]
+    padded = []
+    for i, column in enumerate(columns):
+        width = max(map(len, column))
+        head, *cells = (text.ljust(width) if i < text_columns else text.rjust(width) for text in column)
+        padded.append([head, "-" * (width - 1) + ("-" if i < text_columns else ":"), *cells])
+    return "\n".join(f"| {' | '.join(row)} |" for row in zip(*padded, strict=True))
+
+
 def table(summary: Summary) -> str:
-    rows: list[tuple[str, ...]] = [HEAD]
+    rows = [["Workload", "Figure", "Weir", "Kafka", "Weir / Kafka",
+             *(text for release in summary.releases for text in (release, f"Weir / {release}")), "Control"]]
     title = ""
     for line in summary.lines:
+        row = [line.title if line.title != title else "", line.label, cell(line, "weir"), cell(line, "kafka"), ratio_cell(line.ratios)]
+        for release in summary.releases:
+            row += [cell(line, release), "WORSE " * (release in line.worse_than) + ratio_cell(line.release_ratios.get(release, []))]
         control = cell(line, "control")
-        rows.append((line.title if line.title != title else "", line.label, cell(line, "weir"), cell(line, "kafka"), ratio_cell(line),
-                     control and f"{line.control}: {control}"))
+        rows.append([*row, control and f"{line.control}: {control}"])
         title = line.title
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    rows.insert(1, tuple("-" * width if i < TEXT_COLUMNS else "-" * (width - 1) + ":" for i, width in enumerate(widths)))
-    text = "\n".join("| " + " | ".join(text.ljust(widths[i]) if i < TEXT_COLUMNS else text.rjust(widths[i])
-                                       for i, text in enumerate(row)) + " |" for row in rows)
-    return "\n\n".join(part for part in (text, caption(summary), "\n".join(f"- {note}" for note in summary.notes)) if part)
+    return "\n\n".join(part for part in (markdown(rows, 2), caption(summary), "\n".join(f"- {note}" for note in summary.notes)) if part)

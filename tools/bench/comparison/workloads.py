@@ -1,9 +1,15 @@
 """What each row does to a started cluster, and the figures that it returns. docs/performance.md describes the workloads."""
+import json
 import math
-import pathlib
+import re
 import subprocess
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+
+import servers  # noqa: F401 (puts the tests' Kafka client on the path)
+
+# isort: split
+from ask import Client
 
 from comparison.clusters import (
     Cluster,
@@ -14,10 +20,13 @@ from comparison.clusters import (
     last_line,
     wait_until,
 )
-from comparison.loads import Figures, Load, generate, per, program, start_generator
+from comparison.loads import Figures, Load, generate, output_of, per, program
+from comparison.slow_disks import CAP_BYTES_PER_S, SLOW_NODE
 
 KB_16, MB_1 = 16384, 1_000_000
 DISK_GB_MAX = 4  # of one row, with all replicas
+FIRST_READ_GB_PER_S = 2 / 3  # of --seconds
+CAP_TOLERANCE = 1.2
 OPEN_LOOP_DEPTH = 1024
 CLIENT_RECORD_BYTES = 1000
 PARTITIONS_PER_TOPIC = 1000
@@ -44,89 +53,117 @@ def bulk(got: Figures, flow: str, prefix: str = "") -> Figures:
             f"{prefix}cpu_s_per_gb": per(got["cpu_s"], got[f"{flow}_bytes"] / 1e9)}
 
 
-def warm_up(cluster: Cluster, seconds: float) -> None:
-    """Lets a JVM compile the paths of all rows."""
-    generate(cluster, "produce", cluster.create_topic(12), connections=12, depth=5, batch=KB_16, readers=1, seconds=seconds * 0.1,
-             gb=1 / cluster.nodes)
-    generate(cluster, "produce", cluster.create_topic(1), readers=1, seconds=seconds * 0.2)
-    generate(cluster, "produce", cluster.create_topic(12), connections=64, record=100, seconds=seconds * 0.7)
-
-
-def batches(batch_bytes: int, partitions: int, cluster: Cluster, size: Size) -> Figures:
+def produce_batches(batch_bytes: int, partitions: int, cluster: Cluster, size: Size) -> Figures:
     """The warm-up is longer than in other rows, because a new broker first touches all its buffers."""
     topic = cluster.create_topic(partitions)
     write_to_all(cluster, size.limit_s)
     cluster.wait_until_idle()
+    elections = cluster.counter("elections") if cluster.nodes > 1 else math.nan
     got = generate(cluster, "produce", topic, connections=16 if cluster.nodes == 1 else 12, depth=5, batch=batch_bytes,
                    warm=2 * size.warm, seconds=size.seconds, gb=DISK_GB_MAX / cluster.nodes)
-    return bulk(got, "produced") | {"written": per(got["write_bytes"], got["produced_bytes"] * cluster.nodes)}
+    return got | {"elections": cluster.counter("elections") - elections if cluster.nodes > 1 else math.nan}
+
+
+def batches(batch_bytes: int, partitions: int, cluster: Cluster, size: Size) -> Figures:
+    got = produce_batches(batch_bytes, partitions, cluster, size)
+    return bulk(got, "produced") | {"written": per(got["write_bytes"], got["produced_bytes"] * cluster.nodes), "elections": got["elections"]}
+
+
+def capped_batches(cluster: Cluster, size: Size) -> Figures:
+    """Runs longer than other rows, so that the writes which a broker defers are included."""
+    got = produce_batches(KB_16, 16, cluster, replace(size, seconds=3 * size.seconds))
+    if got["disk_bytes"] > CAP_TOLERANCE * CAP_BYTES_PER_S * max(got["seconds"], 1):
+        raise Failed(f"the kernel does not enforce the cap: the disk wrote {got['disk_bytes'] / got['seconds'] / 1e6:.0f} MB/s")
+    return bulk(got, "produced") | {"written": per(got["disk_bytes"], got["produced_bytes"]),
+                                    "disk_writes_per_s": per(got["disk_writes"], got["seconds"])}
 
 
 def small_requests(cluster: Cluster, size: Size, topic_options: tuple[str, ...] = ()) -> Figures:
     topic = cluster.create_topic(64 if cluster.nodes == 1 else 12, *topic_options)
     got = generate(cluster, "produce", topic, connections=64, record=100, warm=size.warm, seconds=size.seconds)
     return {"requests_per_s": per(got["produced_batches"], got["seconds"]), "cpu_us": per(got["cpu_s"] * 1e6, got["produced_batches"]),
-            "p99_ms": got.get("produced_p99_ms", math.nan), "memory_mib": cluster.memory_mib()}
+            "p99_ms": got.get("produced_p99_ms", math.nan)}
 
 
 def single_records(cluster: Cluster, size: Size) -> Figures:
     got = generate(cluster, "produce", cluster.create_topic(1), rate=1000, depth=OPEN_LOOP_DEPTH, readers=1, warm=size.warm,
                    seconds=2 * size.seconds)
     return {"records_per_s": per(got["produced_batches"], got["seconds"]), "cpu_us": per(got["cpu_s"] * 1e6, got["produced_batches"]),
-            "p50_ms": got["fetched_p50_ms"], "p999_ms": got["fetched_p999_ms"]}
+            "p50_ms": got["fetched_p50_ms"], "p99_ms": got["fetched_p99_ms"], "p999_ms": got["fetched_p999_ms"]}
 
 
 def fill(cluster: Cluster, batch_bytes: int, gb: float) -> str:
     topic = cluster.create_topic(8)
     generate(cluster, "produce", topic, connections=8, depth=5, batch=batch_bytes, gb=gb, seconds=120)
-    subprocess.run(["sync", "-f", cluster.folder], check=True)
     return topic
 
 
-def cached_fetch(cluster: Cluster, size: Size) -> Figures:
+def first_read(batch_bytes: int, cluster: Cluster, size: Size) -> Figures:
+    got = generate(cluster, "scan", fill(cluster, batch_bytes, size.gb(FIRST_READ_GB_PER_S)), connections=8)
+    return bulk(got, "fetched") | {"read": per(got["read_bytes"], got["fetched_bytes"])}
+
+
+def repeated_read(cluster: Cluster, size: Size) -> Figures:
     topic = fill(cluster, KB_16, size.gb(0.25))
     generate(cluster, "scan", topic, connections=8)
     return bulk(generate(cluster, "fetch", topic, connections=8, warm=size.warm, seconds=size.seconds), "fetched")
 
 
-def tail_readers(cluster: Cluster, size: Size) -> Figures:
-    got = generate(cluster, "produce", cluster.create_topic(8), connections=8, batch=KB_16, rate=1000, depth=OPEN_LOOP_DEPTH,
-                   readers=10, warm=size.warm, seconds=size.seconds)
-    return {"cpu_s_per_gb": bulk(got, "fetched")["cpu_s_per_gb"], "p50_ms": got["fetched_p50_ms"], "p99_ms": got["fetched_p99_ms"]}
+def with_total(figures: Figures) -> Figures:
+    return figures | {"cpu_s_per_gb": figures["producer_cpu_s_per_gb"] + figures["consumer_cpu_s_per_gb"]}
 
 
-def catch_up(cluster: Cluster, size: Size) -> Figures:
-    old, live = fill(cluster, MB_1, size.gb(0.5)), cluster.create_topic(8)
-    producers = {"connections": 8, "batch": KB_16, "rate": 2000, "depth": OPEN_LOOP_DEPTH, "warm": size.warm}
-    cluster.evict(old)
-    cluster.wait_until_idle()
-    before = generate(cluster, "produce", live, seconds=size.seconds * 2 / 3, **producers)["produced_p99_ms"]
-    with start_generator(cluster, "produce", live, seconds=120, **producers) as load:
-        load.begin()
-        read = generate(cluster, "scan", old)
-        load.process.terminate()
-        beside = load.end()["produced_p99_ms"]
-    after = generate(cluster, "produce", live, seconds=size.seconds * 2 / 3, **producers)["produced_p99_ms"]
-    alone = min(before, after)  # a disk that is still slow from the fill must not hide the reader's effect
-    return {"mb_per_s": bulk(read, "fetched")["mb_per_s"], "read": per(read["read_bytes"], read["fetched_bytes"]),
-            "p99_alone_ms": alone, "p99_ms": beside, "p99_factor": per(beside, alone)}
+def kafka_tool(cluster: Cluster, name: str, *words: str) -> tuple[str, float]:
+    """The last line that the tool prints, and the brokers' CPU time while it ran."""
+    command = java(kafka_home(), "tools", "-Xmx512m", f"org.apache.kafka.tools.{name}", "--bootstrap-server", cluster.at, *words)
+    before = cluster.counters()["cpu_s"]
+    return last_line(output_of(command)), cluster.counters()["cpu_s"] - before
 
 
-def real_clients(command: list[str], gb: float, cluster: Cluster, size: Size) -> Figures:
+def perf_tests(cluster: Cluster, size: Size) -> Figures:
+    """The rates are those that the tools print, converted from MiB. The consumer's leaves out the time to join its group."""
+    gb = size.gb(1 / 3)
     records = int(gb * 1e9 / CLIENT_RECORD_BYTES)
-    topic = cluster.create_topic(8)
+    common = ("--topic", cluster.create_topic(8), "--num-records", str(records))
     write_to_all(cluster, size.limit_s)
-    with Load(cluster, [*command, cluster.at, topic, str(records), str(CLIENT_RECORD_BYTES)], size.seconds) as load:
-        return bulk(load.window(), "produced", "producer_") | bulk(load.window(), "fetched", "consumer_")
-
-
-def java_clients(cluster: Cluster, size: Size) -> Figures:
-    source = pathlib.Path(__file__).with_name("JavaClients.java")
-    return real_clients(java(kafka_home(), "tools", str(source)), size.gb(0.25), cluster, size)
+    line, producer_s = kafka_tool(cluster, "ProducerPerformance", *common, "--record-size", str(CLIENT_RECORD_BYTES), "--throughput", "-1")
+    if not (sent := re.match(rf"{records} records sent, ([\d.]+) records/sec", line)):
+        raise Failed(f"producer-perf-test printed: {line}")
+    line, consumer_s = kafka_tool(cluster, "ConsumerPerformance", *common, "--timeout", "60000")
+    _, _, _, _, received, _, _, _, _, fetched_per_s = line.split(", ")
+    if int(received) < records:
+        raise Failed(f"consumer-perf-test received {received} of {records} records")
+    return with_total({"producer_mb_per_s": float(sent[1]) * CLIENT_RECORD_BYTES / 1e6, "producer_cpu_s_per_gb": producer_s / gb,
+                       "consumer_mb_per_s": float(fetched_per_s) * CLIENT_RECORD_BYTES / 1e6, "consumer_cpu_s_per_gb": consumer_s / gb})
 
 
 def librdkafka_clients(cluster: Cluster, size: Size) -> Figures:
-    return real_clients([program("weir_rdkafka_load")], size.gb(0.5), cluster, size)
+    records = int(size.gb(0.5) * 1e9 / CLIENT_RECORD_BYTES)
+    topic = cluster.create_topic(8)
+    write_to_all(cluster, size.limit_s)
+    with Load(cluster, [program("weir_rdkafka_load"), cluster.at, topic, str(records), str(CLIENT_RECORD_BYTES)], size.seconds) as load:
+        return with_total(bulk(load.window(), "produced", "producer_") | bulk(load.window(), "fetched", "consumer_"))
+
+
+def slow_follower(cluster: Cluster, size: Size) -> Figures:
+    """The slow node leads no partition. It has caught up when it is in sync and receives next to nothing."""
+    assignments = [{"partition_index": i, "broker_ids": [1 + i % 2, 2 - i % 2, SLOW_NODE]} for i in range(32)]
+    with Client(cluster.addresses[1]) as client:
+        topic = {"name": "bench", "num_partitions": -1, "replication_factor": -1, "assignments": assignments}
+        wait_until(lambda: client.call("create_topics", 7, timeout_ms=30_000, topics=[topic])["topics"][0]["error_code"]
+                   in ("NONE", "TOPIC_ALREADY_EXISTS"), "the topic is created")
+    write_to_all(cluster, size.limit_s)
+    wait_until(cluster.is_healthy, "the cluster is healthy")
+    received, began = [cluster.counter("peer_bytes_in", SLOW_NODE)], time.monotonic()
+    generate(cluster, "produce", "bench", connections=4, depth=8, batch=200_000, gb=size.gb(0.1), seconds=size.limit_s)
+    needed = CLIENT_RECORD_BYTES * sum(json.loads(line)["end"] - 1 for line in cluster.admin("offsets", "bench", "-o", "jsonl").stdout.splitlines())
+
+    def has_caught_up() -> bool:
+        received.append(cluster.counter("peer_bytes_in", SLOW_NODE))
+        return received[-1] - received[0] >= needed and received[-1] - received[-2] < MB_1 and cluster.is_healthy()
+
+    wait_until(has_caught_up, "the slow follower has caught up", size.limit_s, pause_s=1)
+    return {"received": per(received[-1] - received[0], needed), "caught_up_s": time.monotonic() - began}
 
 
 def write_to_all(cluster: Cluster, seconds: float) -> None:
