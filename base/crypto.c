@@ -40,7 +40,7 @@ static const EVP_MD *digest_of(enum crypto_hash hash)
                                     : EVP_sha512();
 }
 
-/* OpenSSL gives a NULL key or password a meaning of its own. */
+/* Never returns NULL, because OpenSSL treats a NULL key or password differently from an empty one. */
 static const uint8_t *start_of(struct bytes b)
 {
     return b.at == NULL ? (const uint8_t *)"" : b.at;

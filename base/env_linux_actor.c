@@ -1,8 +1,8 @@
-/* base/env_linux_actor.c: the threads of an actor, and jobs that run in place.
+/* base/env_linux_actor.c: the threads of an actor (an event loop), and jobs that run on them instead of on a helper thread.
  *
  * WHY      A job on a helper costs two wake-ups: the helper's, and then the actor's. An actor that is about to sleep saves both
- *          by running the job itself. It must still react while the job blocks, so it gets a second thread that stands by.
- * FLOW     One thread at a time holds the actor and runs its steps. The actor changes hands only inside env_poll():
+ *          by running the job itself. It must still handle events while the job blocks, so it gets a standby thread.
+ * FLOW     One thread at a time holds the actor and runs its steps. The holder changes only inside env_poll():
  *
  *              holder                             other thread
  *              release()                          waits on `standby`, which now watches the poller
@@ -11,10 +11,10 @@
  *              else waits on `standby`
  *
  *          If nothing arrives during the job, the other thread never wakes.
- * TIMEOUT  The thread that stands by is asleep already, so the timeout of a poll is a timerfd among the poller's sockets. It is
- *          set only when the deadline moves closer. A deadline that moved away ends one poll early.
+ * TIMEOUT  The standby thread is already asleep, so the poll timeout is a timerfd among the poller's sockets. The timerfd is
+ *          set only when the deadline moves earlier. A deadline that moved later causes one early wake-up.
  * OWNER    The holder owns every field that is not atomic.
- * FAILURE  Without a second thread or its descriptors, the jobs go to their helper.
+ * FAILURE  If the standby thread or its descriptors cannot be created, jobs run on their helper pool.
  */
 #include "base/env_linux_internal.h"
 #include "base/mem.h"
@@ -26,7 +26,7 @@
 
 enum {
     ACTOR_STACK_BYTES = 1 << 20,
-    ALARM_SLACK_US = 50, /* as much as the kernel adds to the timeout of a poll */
+    ALARM_SLACK_US = 50, /* the kernel's default timer slack for a poll timeout */
 };
 
 struct env_thread {
@@ -35,8 +35,8 @@ struct env_thread {
     bool (*step)(void *);
     void *context;
     pthread_t first, second;
-    struct env_job *deferred; /* to run before the next sleep */
-    struct env_pool *pool;    /* of that job */
+    struct env_job *deferred; /* the job to run before the next sleep */
+    struct env_pool *pool;    /* the pool of that job */
 
     struct env_poller *poller; /* NULL: there is no second thread, and the rest is unused */
     int standby;               /* an epoll that watches the poller's while the actor is released */
@@ -47,7 +47,7 @@ struct env_thread {
 
 static _Thread_local struct env_thread *current;
 
-/* ---- changing hands ---- */
+/* ---- passing the actor between threads ---- */
 
 static void standby_watch(const struct env_thread *t, uint32_t events)
 {
@@ -57,7 +57,7 @@ static void standby_watch(const struct env_thread *t, uint32_t events)
     ASSERT(failed == 0);
 }
 
-/* In this order: a thread that woke before the release would use up the one event. */
+/* The order matters: a thread that woke before the flag was set would consume the one-shot event. */
 static void release(struct env_thread *t)
 {
     atomic_store(&t->is_released, true);
@@ -69,7 +69,7 @@ static bool acquire(struct env_thread *t)
     return atomic_exchange(&t->is_released, false);
 }
 
-/* Returns as the holder. False: the actor has ended. */
+/* Waits until this thread holds the actor. Returns false if the actor has ended. */
 static bool stand_by(struct env_thread *t)
 {
     struct epoll_event event;
@@ -95,7 +95,7 @@ static void run_steps(struct env_thread *t)
     while (t->step(t->context)) {
     }
     if (atomic_exchange(&t->has_ended, true)) {
-        return; /* on the other thread */
+        return; /* the actor already ended on the other thread */
     }
     submit_deferred(t);
     if (t->poller != NULL) { /* makes the poller's epoll readable, which wakes the other thread */
@@ -141,7 +141,7 @@ static bool standby_start(struct env_thread *t, struct env_poller *p)
     return t->poller != NULL;
 }
 
-/* ---- jobs in place ---- */
+/* ---- running jobs on the actor's thread ---- */
 
 bool env_linux_actor_defer(struct env_pool *l, struct env_job *job)
 {
@@ -223,7 +223,7 @@ enum env_linux_wait env_linux_actor_wait(int64_t *timeout_us)
     return stand_by(t) ? ENV_LINUX_POLL : ENV_LINUX_ENDED;
 }
 
-/* ---- start and end ---- */
+/* ---- starting and joining ---- */
 
 static void *first_main(void *context)
 {

@@ -1,10 +1,9 @@
-/* base/env_linux_child.c: fork, exec and their end.
+/* base/env_linux_child.c: fork, exec and wait for copies of this program.
  *
- * WHY      A cluster for trying things out must be able to lose a node as a real one does, by `kill -9`: so each of its nodes
- *          is a process.
- * ENDS     Ctrl-C reaches all processes of a terminal's group. Children are in a group of their own, so that their parent
- *          hears it alone and stops them in order; should it die first, the kernel stops them.
- * FAILURE  A child that cannot begin ends with status 127, as in a shell.
+ * WHY      Each node of a local test cluster is a separate process, so that it can be killed with `kill -9` like a real one.
+ * SIGNALS  Ctrl-C signals the terminal's whole process group. Each child has its own group, so only the parent gets the signal
+ *          and stops the children in order. If the parent dies first, the kernel sends them SIGTERM.
+ * FAILURE  A child that cannot start exits with status 127, as in a shell.
  */
 #include "base/env_linux_child.h"
 
@@ -20,7 +19,7 @@
 
 enum { CANNOT_BEGIN = 127, SIGNAL_BASE = 128, LOG_MODE = 0644 };
 
-/* By its path, so that tools show its name; by its file where that has gone meanwhile. */
+/* Executes this program by its path, so that ps shows its name. Falls back to /proc/self/exe if the file was deleted. */
 static void become(const char *const *arguments)
 {
     char path[PATH_MAX] = "";

@@ -1,23 +1,23 @@
-/* base/env_linux_child.h: this program once more, as processes of its own: several brokers from one command line.
+/* base/env_linux_child.h: starts more copies of this program as child processes, to run several brokers from one command.
  *
- * A child ends with the process that started it, however that one ends.
+ * A child is stopped when its parent exits, even if the parent is killed.
  */
 #pragma once
 
 #include "base/base.h"
 
 struct env_child {
-    int process; /* 0: none */
-    int output;  /* what it prints: readable when there is something, or when it has ended */
+    int process; /* process id; 0: none */
+    int output;  /* pipe from its standard output; readable also after it has exited */
 };
 
-/* Runs this program with these arguments (the first is its name, NULL at the end). It reads nothing; standard error goes to
- * the end of the file `log`. Before this process has threads. ERR_IO, ERR_LIMIT. */
+/* Runs this program with `arguments` (its name first, NULL last). Standard input is /dev/null; standard error is appended to
+ * the file `log`. Call it before this process starts threads. ERR_IO, ERR_LIMIT. */
 enum err env_linux_child_start(const char *const *arguments, const char *log,
                                struct env_child *out);
-/* B. What it printed, as far as there is room; *got 0: it has ended. ERR_IO. */
+/* Blocks. Reads up to `len` bytes of the child's output. *got is 0 once the child has exited. ERR_IO. */
 enum err env_linux_child_read(const struct env_child *c, void *to, size_t len, size_t *got);
-/* Asks it to stop. */
+/* Sends SIGTERM to the child. */
 void env_linux_child_stop(const struct env_child *c);
-/* B. Waits for its end. Its exit code, or 128 and the number of the signal that ended it. */
+/* Blocks until the child exits. Returns its exit status, or 128 plus the number of the signal that killed it. */
 int env_linux_child_wait(struct env_child *c);

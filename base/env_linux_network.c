@@ -1,8 +1,7 @@
-/* base/env_linux_network.c: which addresses this machine has.
+/* base/env_linux_network.c: lists the IP addresses and the default gateway of this machine.
  *
- * LEFT OUT  Addresses that lead to this machine alone (loopback), and those that hold on one cable alone (link-local):
- *           programs elsewhere cannot use them.
- * FAILURE   What cannot be read is as if it were not there: then an address has to be set, and the log says so.
+ * SKIPPED   Loopback and link-local addresses, because remote clients cannot use them.
+ * FAILURE   Information that cannot be read is treated as absent. The operator must then configure an address; the log says so.
  */
 #include "base/env_linux_internal.h"
 
@@ -46,7 +45,7 @@ static void add_family(struct network *out, const struct ifaddrs *first, sa_fami
     }
 }
 
-/* The lines of /proc/net/route: interface, destination, gateway, flags, ..., mask; numbers as they lie in memory. */
+/* A line of /proc/net/route has: interface, destination, gateway, flags, ..., mask. Addresses are raw 32-bit values in hex. */
 static void find_gateway(const char *root, char out[ENV_ADDRESS_BYTES])
 {
     char path[ENV_PATH_BYTES], text[ROUTE_BYTES];

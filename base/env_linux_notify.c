@@ -1,8 +1,8 @@
-/* base/env_linux_notify.c: what there is between this process and the service manager that started it.
+/* base/env_linux_notify.c: systemd integration: readiness notification and detection of the journal.
  *
- * WHY      A service is up when it answers clients, not when its process exists: what is ordered after it may rely on
- *          that. The protocol is one datagram of text to the socket named by NOTIFY_SOCKET, so no library is needed.
- * FAILURE  Silence: without a manager there is no socket, and a manager that is gone is no reason to stop.
+ * WHY      Dependent services should start when this one serves clients, not as soon as its process exists. The sd_notify
+ *          protocol is one text datagram to the socket named by NOTIFY_SOCKET, so no library is needed.
+ * FAILURE  Errors are ignored: without systemd there is no socket, and losing it is no reason to stop.
  */
 #include "base/env_linux.h"
 
@@ -25,7 +25,7 @@ void env_linux_notify(const char *state)
         return;
     }
     memcpy(to.sun_path, path, len);
-    if (to.sun_path[0] == '@') { /* a name that is no file */
+    if (to.sun_path[0] == '@') { /* an abstract socket */
         to.sun_path[0] = 0;
     }
     int file = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -36,8 +36,8 @@ void env_linux_notify(const char *state)
     }
 }
 
-/* JOURNAL_STREAM names device and inode of the stream (systemd.exec(5)); a child whose standard error goes elsewhere
- * inherits the variable all the same. */
+/* JOURNAL_STREAM has the device and inode of the journal's stream (systemd.exec(5)). They must be compared, because a child
+ * whose standard error is redirected still inherits the variable. */
 bool env_linux_logs_to_journal(void)
 {
     const char *stream = getenv("JOURNAL_STREAM");

@@ -1,6 +1,6 @@
 /* base/env_linux_process.c: fork, exec and wait for another program.
  *
- * Standard input is a memory file, not a pipe. Nobody has to feed it, and a program that does not read it blocks nothing.
+ * Standard input is a memory file, not a pipe, so the parent never blocks on a program that does not read its input.
  * Between fork() and exec the child calls only functions that take no lock, because the parent has other threads.
  */
 #include "base/env_linux_process.h"

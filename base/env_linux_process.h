@@ -13,14 +13,14 @@ struct env_program {
     struct bytes input;
 };
 
-/* B. ERR_NOT_FOUND unless `name` is an executable file, or the name of one in PATH. */
+/* Blocks. ERR_NOT_FOUND unless `name` is an executable file, or the name of one in PATH. */
 enum err env_linux_program_check(const char *name);
 
 /* Returns once the program runs. An error means that it did not start. */
 enum err env_linux_process_start(const struct env_program *program, int *process);
-/* B; any thread. Waits until the process has ended. Its id stays reserved until env_linux_process_reap(). */
+/* Blocks until the process exits; any thread may call it. The process id stays reserved until env_linux_process_reap(). */
 void env_linux_process_await(int process);
 /* Sends SIGTERM, or SIGKILL with `force`, to the process and its group. */
 void env_linux_process_stop(int process, bool force);
-/* Its exit status, or minus the number of the signal that ended it. */
+/* Returns the exit status, or minus the number of the signal that killed the process. */
 int env_linux_process_reap(int process);

@@ -1,6 +1,6 @@
 /* base/env_linux_stream.c: sequential reading.
  *
- * env_read() reads at a position, which a pipe does not have, and env_size() calls a pipe empty.
+ * env_read() cannot be used: it reads at a position, which a pipe does not have, and env_size() returns 0 for a pipe.
  */
 #include "base/env_linux_stream.h"
 

@@ -3,5 +3,5 @@
 
 #include "base/bytes.h"
 
-/* B. Appends everything up to the end of the file. ERR_LIMIT: it does not fit into `out`. Other errors as env_open(). */
+/* Blocks. Appends the whole file to `out`. ERR_LIMIT: it does not fit. Other errors as env_open(). */
 enum err env_linux_read_stream(const char *path, struct buf *out);

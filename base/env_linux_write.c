@@ -1,17 +1,17 @@
-/* base/env_linux_write.c: several direct writes, or several syncs, that reach the disk together.
+/* base/env_linux_write.c: submits several direct writes, or several syncs, to the disk at once with Linux AIO.
  *
  * WHY      Each wait for the disk costs a notification of the device and a wake-up, and syncs share a cache flush only if they
  *          wait at the same time. io_submit(2) passes many requests at once. Containers allow it by default, unlike io_uring.
- * OWNER    A call borrows a kernel context from the env's pool. Contexts are kept, because io_destroy(2) takes milliseconds.
- * FAILURE  The ordinary calls take over without a context, and for whatever the kernel does not accept or writes only in part.
- *          A write or sync that the disk has failed is not repeated.
+ * OWNER    A call borrows an AIO context from the env's cache. Contexts are reused, because io_destroy(2) takes milliseconds.
+ * FAILURE  Ordinary system calls are the fallback if there is no context, or if the kernel rejects a request or writes only part.
+ *          A write or sync that failed on the disk is not retried.
  */
 #include "base/env_linux_internal.h"
 
 #include <sys/syscall.h>
 #include <unistd.h>
 
-/* 0: the kernel has none to give. */
+/* Returns 0 if the kernel cannot create another context. */
 static aio_context_t context_take(struct write_contexts *pool)
 {
     aio_context_t context = 0;
@@ -40,7 +40,7 @@ static void context_give(struct write_contexts *pool, aio_context_t context)
     }
 }
 
-/* Sets the results, a count or -errno, of the first requests. Returns how many the kernel has accepted. */
+/* Returns how many requests the kernel accepted, and sets the result of each of those: a byte count or -errno. */
 static int submit_and_wait(struct env *e, struct iocb *requests, int count, int64_t *results)
 {
     struct write_contexts *pool = &CONTAINER_OF(e, struct env_linux, env)->write_contexts;
@@ -59,7 +59,7 @@ static int submit_and_wait(struct env *e, struct iocb *requests, int count, int6
     for (long left = accepted; left > 0;) {
         long got = syscall(SYS_io_getevents, context, left, left, events, NULL);
 
-        ASSERT(got >= 0 || errno == EINTR); /* the other errors are wrong arguments */
+        ASSERT(got >= 0 || errno == EINTR); /* any other error means invalid arguments */
         for (long i = 0; i < got; i++, left--) {
             results[events[i].data] = events[i].res;
         }

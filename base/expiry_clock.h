@@ -1,9 +1,9 @@
-/* base/expiry_clock.h: the wall clock by which records, tombstones, offsets and producers expire, with a guard against steps.
+/* base/expiry_clock.h: the wall clock by which records, tombstones, offsets and producers expire, guarded against clock jumps.
  *
- * WHY      Wall-clock stamps mean the same on every node, survive a crash and count the time a machine is switched off. But a
- *          clock can be wrong by years for a moment, and what is deleted does not come back.
- * GUARD    A step of more than EXPIRY_STEP_MS against the monotonic clock is accepted only after it has held: a forward step
- *          for EXPIRY_FORWARD_HOLD_MS, a backward step for EXPIRY_BACKWARD_HOLD_MS. Until then there are two candidates for
+ * WHY      Wall-clock timestamps mean the same on every node, survive a crash and include the time a machine is switched off.
+ *          But a clock can briefly be wrong by years, and deleted data cannot be restored.
+ * GUARD    A step (jump) of more than EXPIRY_STEP_MS against the monotonic clock is accepted only after it has persisted: a forward
+ *          step for EXPIRY_FORWARD_HOLD_MS, a backward step for EXPIRY_BACKWARD_HOLD_MS. Until then there are two candidates for
  *          the time. New data is stamped with the later one and expires by the earlier one, so nothing is deleted early
  *          whichever of them is right:
  *              stamp = now.latest_ms;    ...    due = now.earliest_ms - stamp >= retention_ms;
@@ -26,20 +26,20 @@ enum {
 /* Milliseconds since 1970. Both are equal unless a step waits to be accepted. */
 struct expiry_time {
     int64_t earliest_ms, latest_ms;
-    bool steady; /* no step waits, and the accepted time has held for EXPIRY_FORWARD_HOLD_MS */
+    bool steady; /* no step is pending, and the time has been stable for EXPIRY_FORWARD_HOLD_MS */
 };
 
 /* A zeroed struct accepts its first reading. */
 struct expiry_clock {
     bool started;
-    bool logs;         /* writes a log line for each step; one clock of a node does */
+    bool logs;         /* log each step; set on one clock per node */
     bool stepped;      /* a step waits to be accepted */
     int64_t offset_ms; /* accepted wall time minus monotonic time */
     int64_t stepped_offset_ms;
     int64_t since_ms, stepped_since_ms; /* monotonic: when each offset was first seen */
 };
 
-/* Continues from a time that was accepted before a restart: the time since then is a step like any other. */
+/* Resumes from a time that was accepted before a restart. The downtime is treated like any other clock step. */
 void expiry_clock_resume(struct expiry_clock *c, uint64_t now_us, int64_t accepted_ms);
 struct expiry_time expiry_clock_read(struct expiry_clock *c, uint64_t now_us, int64_t wall_ms);
 /* The time to save for expiry_clock_resume(). */
@@ -49,11 +49,11 @@ int64_t expiry_clock_accepted_ms(const struct expiry_clock *c, uint64_t now_us);
  * caller keeps the result, so that the data ages from now on. */
 int64_t expiry_stamp_checked(struct expiry_time now, int64_t stamp_ms);
 
-/* Stored formats 2 and 3 stamp data with an age counter: the milliseconds that a node had run. This is where it stopped. */
+/* On-disk formats 2 and 3 stamped data with an age counter: the node's total uptime in ms. This maps it to wall-clock time. */
 struct expiry_upgrade {
     int64_t age_ms;  /* the counter's last saved value; 0 if there was none */
-    int64_t wall_ms; /* the time of the first start without the counter */
+    int64_t wall_ms; /* the time of the first startup without the counter */
 };
 
-/* The stamp that leaves data the time it had left at the upgrade. -1: the counter was never saved with so high a value. */
+/* Converts an age stamp to a timestamp that keeps the data's remaining lifetime. -1: it is above the last saved counter. */
 int64_t expiry_stamp_of_age(struct expiry_upgrade upgrade, int64_t age_ms);

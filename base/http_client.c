@@ -1,7 +1,7 @@
 /* base/http_client.c: the only file that calls libcurl.
  *
  * Each client looks up its own table of functions, so there is no shared state. The library is never unloaded, and
- * curl_global_init() is thread-safe from version 7.84 on. CURLOPT_PROTOCOLS_STR makes older versions fail in words.
+ * curl_global_init() is thread-safe from version 7.84 on. Older versions reject CURLOPT_PROTOCOLS_STR, which gives a clear error.
  *
  * Redirects are followed here and not by libcurl, because the proxy and the allowed schemes depend on each step's URL.
  */
@@ -85,7 +85,7 @@ struct http_client {
     char error[CURL_ERROR_SIZE];
 };
 
-/* Whom a URL addresses. */
+/* The scheme, host and port of a URL. */
 struct origin {
     bool is_https;
     char host[HOST_BYTES], port[sizeof("65535")];
@@ -334,7 +334,7 @@ static enum err note_redirect(struct http_client *client, struct step *step, int
                    (struct bytes){(const uint8_t *)location, strlen(location) + 1});
 }
 
-/* Turns the step into the next one. */
+/* Updates `step` to request the target of the redirect. */
 static enum err follow(struct http_client *client, struct step *step, int status)
 {
     const struct origin from = step->origin, *to = &step->origin;

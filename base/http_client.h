@@ -1,12 +1,12 @@
 /* base/http_client.h: HTTP and HTTPS requests, made by libcurl.
  *
  * libcurl is loaded by the first http_client_open(), so a process that sends no request does not pay for it. Only http and
- * https URLs are accepted. Redirects and proxies are used only if the call asks for them. The server's certificate and host name
+ * https URLs are accepted. Redirects and proxies are used only if the call enables them. The server's certificate and host name
  * are always verified.
  *
  * Every call blocks: make it from a job on a helper pool, or from the command line. A client serves one thread at a time and
  * keeps its connection open between requests. To send several requests at once, use one client for each job.
- * The simulator cannot play HTTP, because libcurl opens its own sockets.
+ * The simulator cannot simulate HTTP, because libcurl opens its own sockets.
  */
 #pragma once
 
@@ -66,7 +66,7 @@ enum err http_client_check_url(struct http_client *client, const char *url);
 enum err http_client_send(struct http_client *client, const struct http_call *call,
                           struct http_client_response *response);
 
-/* The same with a client that lives for this one request. */
+/* Like http_client_send(), with a temporary client. */
 enum err http_send(const struct http_call *call, struct http_client_response *response);
 
 /* Whether `name` is a token and `value` has no control characters other than tab (RFC 9110, section 5). */

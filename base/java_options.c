@@ -24,7 +24,7 @@ struct bytes java_property(struct bytes options, const char *name)
             continue;
         }
         while (from < options.len && strchr("=\"'", options.at[from]) != NULL) {
-            from++; /* Java also takes "==" before a JAAS file */
+            from++; /* Java also accepts "==" before a JAAS file */
         }
         size_t end = from;
         while (end < options.len && strchr(" \t\r\n\"'", options.at[end]) == NULL) {

@@ -110,7 +110,7 @@ static enum err check(struct kerberos *k, OM_uint32 major, OM_uint32 minor, cons
                 action, cause);
 }
 
-/* Moves a buffer of the library into the arena. It passes an earlier error on. */
+/* Copies a buffer of the library into the arena and releases it. Returns `e` if that is an error. */
 static enum err take(struct kerberos *k, enum err e, gss_buffer_desc *from, struct arena *a,
                      struct bytes *out)
 {

@@ -13,11 +13,11 @@
 /* One side of one authentication. */
 struct kerberos;
 
-/* Whose keys to use. An empty field means the library's default. */
+/* The principal and its keys. An empty field means the library's default. */
 struct kerberos_identity {
     struct bytes principal;
     struct bytes keytab;
-    struct bytes ticket_cache; /* clients without a keytab */
+    struct bytes ticket_cache; /* for clients without a keytab */
 };
 
 /* Makes the library read this file in place of /etc/krb5.conf. It sets KRB5_CONFIG, so call it first before threads start. */
@@ -40,7 +40,7 @@ enum err kerberos_wrap(struct kerberos *k, struct bytes message, struct arena *a
                        struct bytes *out);
 enum err kerberos_unwrap(struct kerberos *k, struct bytes token, struct arena *a,
                          struct bytes *out);
-/* Once established, on the server: "ann@EXAMPLE.COM". */
+/* On the server, once the context is established: the client's principal, such as "ann@EXAMPLE.COM". */
 enum err kerberos_client_name(struct kerberos *k, struct arena *a, struct bytes *out);
 
 /* Empty if the configuration has no default_realm. */

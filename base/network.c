@@ -1,7 +1,7 @@
-/* base/network.c: addresses compared.
+/* base/network.c: compares IP addresses.
  *
- * WHY      A network is a range of addresses with a common beginning. So the longest common beginning finds the address in
- *          the client's network, and it need not be known where a network ends.
+ * WHY      The addresses of a network share a prefix. So the longest common prefix finds the address in the client's
+ *          network, without knowing the netmask.
  */
 #include "base/network.h"
 
@@ -9,7 +9,7 @@
 
 enum { IPV4_BYTES = 4, IPV6_BYTES = 16, BITS = 8 };
 
-/* The number of its bytes; 0: it is no address. */
+/* Returns the length of the address in bytes; 0 if the text is not an IP address. */
 static int parse(struct bytes text, uint8_t out[IPV6_BYTES])
 {
     char address[ENV_ADDRESS_BYTES];

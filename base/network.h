@@ -1,7 +1,7 @@
-/* base/network.h: the addresses of this machine, and how near one is to another.
+/* base/network.h: the IP addresses of this machine, and the common prefix length of two addresses.
  *
- * A node of a cluster tells the others where it can be reached. Where no address is set it tells all that it has, and
- * each client is given the one in its own network.
+ * A node advertises its address to the cluster. If none is configured, it advertises all its addresses, and each client
+ * is given the one in the client's own network.
  */
 #pragma once
 
@@ -10,11 +10,10 @@
 enum { NETWORK_ADDRESSES_MAX = 8 };
 
 struct network {
-    char addresses[NETWORK_ADDRESSES_MAX][ENV_ADDRESS_BYTES]; /* in figures */
+    char addresses[NETWORK_ADDRESSES_MAX][ENV_ADDRESS_BYTES]; /* numeric, as text */
     int count;
-    char
-        gateway[ENV_ADDRESS_BYTES]; /* by which all other networks are reached; "": there is none */
+    char gateway[ENV_ADDRESS_BYTES]; /* the default gateway; "": none */
 };
 
-/* How many bits two addresses have in common from the left, 0 to 128; -1: one is a name, or they are not of one family. */
+/* The length in bits of the common prefix, 0 to 128. -1: one is a host name, or their address families differ. */
 int address_shared_bits(struct bytes a, struct bytes b);

@@ -1,7 +1,7 @@
-/* base/text.c: telling encodings apart.
+/* base/text.c: UTF-8 validation and encoding detection.
  *
- * WHY      A file in the wrong encoding is read without any error, as names that nobody knows and values that nobody
- *          wrote. What can be told from the first bytes is told there, for all who read files.
+ * WHY      A file in the wrong encoding would parse without an error, but with garbled names and values. All code that reads
+ *          text files shares this check of the first bytes.
  */
 #include "base/text.h"
 
@@ -64,7 +64,7 @@ static bool is_letter(uint8_t c)
     return (c >= ' ' && c < 0x7f) || c == '\t' || c == '\r' || c == '\n';
 }
 
-/* Do the first letters lie at `at` of each two bytes, with a zero in the other? */
+/* Do the first byte pairs each have an ASCII character at index `at` and a zero in the other byte? */
 static bool is_wide(struct bytes text, size_t at)
 {
     size_t letters = 0;

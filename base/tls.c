@@ -21,7 +21,7 @@
 enum {
     SUITE_NAME_BYTES = 128,
     SUITES_BYTES_MAX = 16 << 10,
-    AUTHORITY_NAMES_MAX = 64, /* that a server lists in its request for a certificate */
+    AUTHORITY_NAMES_MAX = 64, /* most CA names that a server lists in a certificate request */
 };
 
 const char *tls_library_reason(void)
@@ -144,7 +144,7 @@ static enum err set_algorithms(SSL_CTX *ctx, const struct tls_settings *s)
     return OK;
 }
 
-/* ---- the own key and certificate ---- */
+/* ---- key store ---- */
 
 static enum err load_keystore(struct env *e, const struct tls_settings *s, struct tls_store *out)
 {
@@ -181,7 +181,7 @@ static enum err set_identity(struct env *e, SSL_CTX *ctx, const struct tls_setti
     return result;
 }
 
-/* ---- whom to trust ---- */
+/* ---- trust store ---- */
 
 static enum err use_truststore(SSL_CTX *ctx, const struct tls_store *store, bool is_server)
 {

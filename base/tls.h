@@ -37,9 +37,9 @@ enum { TLS_STORE_BYTES_MAX = 4 << 20 };
 
 struct tls_context;
 
-/* B. A server needs a key and a certificate that match. */
+/* Blocks. A server needs a key and a certificate that match. */
 enum err tls_server_new(struct env *e, const struct tls_settings *s, struct tls_context **out);
-/* B. A client presents a certificate if it has one. */
+/* Blocks. A client presents a certificate if it has one. */
 enum err tls_client_new(struct env *e, const struct tls_settings *s, struct tls_context **out);
 struct tls_context *tls_context_ref(struct tls_context *c);
 /* NULL is allowed. */
@@ -51,7 +51,7 @@ enum err tls_context_replaces(struct tls_context *next, const struct tls_context
 /* When the first of the revocation lists is due for renewal, by the wall clock; 0: never. */
 int64_t tls_context_crl_expiry_ms(const struct tls_context *c);
 
-/* B. A hash of the settings and of the files that they name. It changes when a context made from them would. */
+/* Blocks. A hash of the settings and of the files that they name, to detect when a context must be reloaded. */
 uint64_t tls_settings_hash(struct env *e, const struct tls_settings *s);
 
 /* The context's own certificate. */

@@ -78,7 +78,7 @@ static X509 *next_issuer(const struct chain *c, X509 *x)
     return best;
 }
 
-/* A weak certificate fails the start only if the first path needs it. No peer needs a root. */
+/* A weak certificate causes an error only if the first path needs it. A weak root is left out, because no peer needs a root. */
 static void add_issuers(struct chain *c)
 {
     X509 *x;

@@ -1,6 +1,6 @@
-/* base/tls_inspect.c: what a context's own certificate says, and whether a peer would accept it.
+/* base/tls_inspect.c: reads a context's own certificate, and tests whether a peer would accept it.
  *
- * Nothing here uses the network, so a broker can try a certificate before any peer sees it.
+ * Nothing here uses the network, so a broker can test a certificate before any peer sees it.
  */
 #include "base/tls_internal.h"
 
@@ -9,7 +9,7 @@
 
 enum { HANDSHAKE_ROUNDS_MAX = 32, MS_PER_S = 1000, SECONDS_PER_DAY = 24 * 60 * 60 };
 
-/* ---- looking at certificates ---- */
+/* ---- certificate fields ---- */
 
 int64_t tls_time_ms(const ASN1_TIME *time)
 {

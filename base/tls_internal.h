@@ -1,12 +1,12 @@
-/* base/tls_internal.h: what the files that call OpenSSL's TLS functions share.
+/* base/tls_internal.h: declarations shared by the files that call OpenSSL's TLS functions.
  *
  *     tls.c             contexts
- *     tls_inspect.c     what a context's certificate says, and who would accept it
+ *     tls_inspect.c     reads and tests a context's own certificate
  *     tls_store.c       key stores and trust stores
  *     tls_chain.c       the certificates that a context presents
  *     tls_revocation.c  revocation lists
  *     tls_subject.c     a certificate's subject as text
- *     tls_session.c     one connection, behind base/transport.h
+ *     tls_session.c     one connection; implements the TLS half of base/transport.h
  */
 #pragma once
 
@@ -23,7 +23,7 @@ struct tls_context {
     bool any_host_name;
     STACK_OF(X509_CRL) * lists;          /* for its handshakes; NULL: revocation is not checked */
     struct tls_revocations *revocations; /* for its open connections */
-    uint32_t generation;                 /* of `revocations`, when those were `lists` */
+    uint32_t generation;                 /* the generation of `revocations` that matches `lists` */
 };
 
 /* OpenSSL's reason for the first error of this thread, as a static text. Clears its error queue. */
@@ -46,11 +46,11 @@ struct tls_source {
     bool wants_key;
 };
 
-/* B. The caller initialises `out`, and frees it with tls_secret_free(). */
+/* Blocks. The caller initialises `out`, and frees it with tls_secret_free(). */
 enum err tls_file_read(struct env *e, struct bytes path, struct buf *out);
 void tls_secret_free(struct buf *b);
 enum err tls_store_add_pem(struct tls_store *s, const struct tls_source *from, struct bytes text);
-/* B. */
+/* Blocks. Adds the key and the certificates of a PEM or PKCS12 file. */
 enum err tls_store_add_file(struct env *e, struct tls_store *s, const struct tls_source *from,
                             struct bytes path);
 /* The same for the content of that file. */
@@ -66,9 +66,9 @@ enum err tls_chain_use(SSL_CTX *ctx, const struct tls_store *store, int64_t now_
 /* ---- tls_revocation.c ---- */
 
 enum err tls_revocations_init(struct tls_context *c);
-/* Also after a failure of the two functions that set a context up. */
+/* Safe to call even if tls_revocations_init() or tls_crl_load() failed. */
 void tls_revocations_deinit(struct tls_context *c);
-/* B. Makes the context's handshakes check the lists in that file. `trusted` may be NULL. */
+/* Blocks. Makes the context's handshakes check the revocation lists in that file. `trusted` may be NULL. */
 enum err tls_crl_load(struct env *e, struct tls_context *c, struct bytes path,
                       const STACK_OF(X509) * trusted);
 /* Adds the lists of a PEM or DER file to the empty `lists`. ERR_USAGE: it has none, or one is damaged. */

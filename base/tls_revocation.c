@@ -32,7 +32,8 @@ static enum err add_list(STACK_OF(X509_CRL) * lists, X509_CRL *list)
         X509_CRL_free(list);
         return fail(ERR_NOMEM, "out of memory");
     }
-    sk_X509_REVOKED_sort(X509_CRL_get_REVOKED(list)); /* or the first lookup would, on any thread */
+    sk_X509_REVOKED_sort(X509_CRL_get_REVOKED(
+        list)); /* otherwise the first lookup sorts it, racing with other threads */
     return OK;
 }
 
@@ -69,7 +70,7 @@ enum err tls_crl_parse(struct bytes content, STACK_OF(X509_CRL) * lists)
     return OK;
 }
 
-/* A list that fails here would fail every handshake. One whose issuer is not in the trust store is verified only then. */
+/* Rejects at load time a list that would fail every handshake. If its issuer is not in the trust store, only handshakes verify it. */
 static enum err check_signature(X509_CRL *list, const STACK_OF(X509) * trusted)
 {
     bool is_named = false;

@@ -26,7 +26,7 @@ enum {
 
 struct stage {
     struct buf bytes;
-    size_t from; /* bytes before this have been taken */
+    size_t from; /* bytes before this have been consumed */
 };
 
 struct tls_session {
@@ -43,8 +43,8 @@ struct tls_session {
     struct stage input;  /* encrypted bytes that OpenSSL has not taken */
     struct stage output; /* encrypted bytes that the socket has not taken */
 
-    /* During a call only. */
-    size_t read_bytes; /* to ask the socket for; 0: only what OpenSSL wants, without staging */
+    /* These two are valid only during a call. */
+    size_t read_bytes; /* size of a socket read; 0: only what OpenSSL requests, unbuffered */
     int reads_left;
 };
 
@@ -92,7 +92,7 @@ static enum err failure(const struct tls_session *s)
 
 /* ---- OpenSSL's view of the socket ---- */
 
-/* False: nothing is there now, or the session has failed. */
+/* Returns false if no data is available now, or if the session has failed. */
 static bool read_socket(struct tls_session *s, uint8_t *to, size_t len, size_t *got)
 {
     enum err e = s->reads_left > 0 ? env_receive(s->env, s->socket, to, len, got) : ERR_AGAIN;
@@ -138,7 +138,7 @@ static int bio_read(BIO *bio, char *to, size_t len, size_t *got)
     return has_input;
 }
 
-/* True: the socket has taken everything. */
+/* Returns true if all buffered output was written to the socket. */
 static bool write_socket(struct tls_session *s)
 {
     struct stage *out = &s->output;
@@ -160,7 +160,7 @@ static bool write_socket(struct tls_session *s)
     return true;
 }
 
-/* Always takes everything, so that OpenSSL never has to repeat a write. */
+/* Always accepts all bytes, so that OpenSSL never has to repeat a write. */
 static int bio_write(BIO *bio, const char *from, size_t len, size_t *written)
 {
     struct tls_session *s = BIO_get_data(bio);
@@ -218,7 +218,7 @@ static void check_revocation(struct tls_session *s)
     }
 }
 
-/* ---- life ---- */
+/* ---- opening and closing ---- */
 
 static bool expect_host(SSL *ssl, const char *host, bool any_name)
 {
@@ -311,7 +311,7 @@ void tls_session_close(struct tls_session *s)
 
 enum err tls_session_flush(struct tls_session *s)
 {
-    /* Also after a failure: the output may be the alert that tells the peer why. */
+    /* Write even after a failure: the output may be the TLS alert that explains it to the peer. */
     bool is_sent = write_socket(s);
 
     stage_release(&s->output);
@@ -361,7 +361,7 @@ enum err tls_session_receive(struct tls_session *s, uint8_t *to, size_t len, siz
     ERR_clear_error();
     s->reads_left = READS_PER_CALL;
     while (have < len && !is_over(s)) {
-        /* Little more than the caller wants, so that little stays in the buffer. */
+        /* Read only slightly more than the caller wants, so that little stays in the buffer. */
         s->read_bytes = MIN(len - have + RECORD_OVERHEAD_BYTES, (size_t)STAGE_BYTES);
         s->read_bytes = MAX(s->read_bytes, (size_t)RECORD_BYTES);
         if (SSL_read_ex(s->ssl, to + have, len - have, &part) != 1) {
@@ -387,7 +387,7 @@ bool tls_session_has_buffered(const struct tls_session *s)
 
 struct slice_reader {
     const struct env_slice *at, *end;
-    size_t from; /* in *at */
+    size_t from; /* position in the current slice */
 };
 
 /* The content of the next record. Small slices are copied together into `joined`, so that they share a record. */

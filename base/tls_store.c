@@ -78,7 +78,7 @@ static int cipher_of(const X509_SIG *key)
     return cipher;
 }
 
-/* `remedy` converts the file. */
+/* `remedy` is a command that converts the file. */
 static enum err cannot_decrypt(const struct tls_source *from, int cipher, const char *remedy)
 {
     EVP_CIPHER *available =

@@ -31,7 +31,7 @@ struct transport {
 
 /* A plain transport that owns the socket. */
 void transport_open(struct env *e, int socket, struct transport *out);
-/* Closes the socket, which must not be watched. TLS says goodbye first if the socket has room for that. */
+/* Closes the socket, which must not be registered with a poller. TLS first sends close_notify if the socket has room. */
 void transport_close(struct transport *t);
 
 /* Adds TLS before any byte has been transferred. For a client context, `host` is the name or address that the server's
@@ -40,17 +40,17 @@ enum err transport_secure(struct transport *t, struct tls_context *context, cons
 /* Continues the handshake: OK when it is complete, or if there is no TLS. A call may take milliseconds of CPU time, so a broker
  * makes it on a helper thread. */
 enum err transport_handshake(struct transport *t);
-/* After ERR_AGAIN from transport_handshake(). */
+/* The event to wait for after ERR_AGAIN from transport_handshake(). */
 enum env_interest transport_waits_for(const struct transport *t);
 /* Appends the subject of the other side's verified certificate, as Java prints it (RFC 2253). ERR_NOT_FOUND: it sent none. */
 enum err transport_peer_subject(const struct transport *t, struct buf *out);
 
 /* As env_receive(). */
 enum err transport_receive(struct transport *t, void *to, size_t len, size_t *got);
-/* As env_send(). The bytes counted in *sent are the transport's, but with TLS some may not have reached the socket yet. */
+/* As env_send(). *sent counts the bytes that the transport has accepted; with TLS some may still be buffered. */
 enum err transport_send(struct transport *t, const struct env_slice *slices, int count,
                         size_t *sent);
-/* OK: nothing is unsent any more. */
+/* Writes buffered output. Returns OK once none is left. */
 enum err transport_flush(struct transport *t);
 
 bool transport_has_buffered(const struct transport *t);

@@ -1,8 +1,8 @@
-/* broker/memory_follow.c: new bounds when the sum has moved.
+/* broker/memory_follow.c: recomputes the memory limits when memory_held() has changed.
  *
- * WHY      Partitions and groups live as long as users want, so they cannot wait for memory as requests do. What they
- *          take is taken from the buffers, and when those are at their least, more are refused.
- * STEPS    Bounds move when the sum has moved by STEP_BYTES: a turn costs a few additions.
+ * WHY      Partitions and groups live as long as users want, so they cannot wait for memory as requests do. Their memory is taken
+ *          from the buffers. Once the buffers are at their minimum, new partitions and groups are rejected.
+ * COST     The limits change only when the usage has changed by STEP_BYTES, so most calls cost a few additions.
  */
 #include "broker/memory_follow.h"
 

@@ -1,7 +1,7 @@
-/* broker/memory_follow.h: the bounds of a core's requests and log bytes follow what its partitions and groups hold. */
+/* broker/memory_follow.h: adjusts a core's memory limits for requests and log data to what its partitions and groups use. */
 #pragma once
 
 #include "broker/core/core.h"
 
-/* At the end of each turn (broker/core/part.h). Always false. */
+/* The turn_end hook (broker/core/module.h). Always returns false. */
 bool memory_follow(struct core *c);

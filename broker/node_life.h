@@ -1,31 +1,30 @@
-/* broker/node_life.h: a node made, started, stopped and freed, by one thread that is none of its cores.
+/* broker/node_life.h: creates, starts, stops and frees a node. The calling thread is not one of the node's cores.
  *
- * START    node_new -> node_start (B): store_recover, the metadata log, this broker's first image, the logs of
- *          every core, listeners, then the actors.
- * STOP     node_stop_begin (any thread) -> the actors end by themselves -> node_stop (B): joins them and
- *          closes the stores, so that the next start scans nothing. node_free without node_stop is for what a
- *          failed start or (in simulation) a crash leaves: memory is freed, nothing is written; no core
- *          may run any more.
- * MENDS    A node of a cluster whose metadata are damaged starts with `mends` set. It opens no partition and no listener, gets
- *          one damaged place back from other nodes, and stops by itself. The caller then starts a new node.
+ * STARTUP  node_new(), then node_start(). That recovers the store, opens the metadata log, builds the first image, opens the
+ *          logs of every core and the listeners, and finally starts the cores' threads.
+ * SHUTDOWN node_stop_begin() makes the cores exit their loops. node_stop() joins them and closes the stores, so that the next
+ *          startup needs no recovery scan. After a failed startup or a simulated crash, call node_free() without node_stop(): it
+ *          frees memory and writes nothing. No core may be running then.
+ * REPAIR   A cluster node with corrupt metadata starts with node->repairs set. It opens no partition and no listener, fetches one
+ *          corrupt range again from other nodes, and stops itself. The caller then starts a new node.
  */
 #pragma once
 
 #include "broker/core/node.h"
 
-/* A disk that needs more starts than this does not keep what is written to it. */
+/* Limit on restarts for metadata repair. A disk that needs more does not retain what is written to it. */
 enum { NODE_REPAIRING_STARTS_MAX = 100 };
 
-/* ERR_NOMEM, ERR_USAGE. The options' config and env outlive the node. */
+/* Fails with ERR_NOMEM or ERR_USAGE. options->config and options->env must outlive the node. */
 enum err node_new(const struct node_options *options, struct node **out);
-/* B. ERR_EXISTS: another process runs on this directory; ERR_USAGE: a listener cannot be bound; else
- * what the disk said. After an error only node_free() is left. */
+/* Blocks. ERR_EXISTS: another process uses the data directory. ERR_USAGE: a listener cannot be bound. Other errors come from the
+ * disk. After an error, only node_free() may be called. */
 enum err node_start(struct node *n);
-/* Any thread, once: the cores finish what they have and leave their loops. */
+/* Starts the shutdown: the cores finish their work and exit their loops. Call it once, from any thread. */
 void node_stop_begin(struct node *n);
-/* Have all cores left their loops? (In simulation, before node_stop().) */
+/* Have all cores exited their loops? The simulator checks this before it calls node_stop(). */
 bool node_stopped(const struct node *n);
-/* B. Calls node_stop_begin() if it was not called. */
+/* Blocks until the node has stopped. Calls node_stop_begin() if the caller has not. */
 enum err node_stop(struct node *n);
 /* NULL is allowed. */
 void node_free(struct node *n);

@@ -120,7 +120,7 @@ bool acl_network_parse(struct bytes text, struct acl_network *out)
     if (slash >= 0) {
         struct bytes digits = bytes_slice(text, (size_t)slash + 1, text.len);
 
-        /* A sign sorts before the digits. */
+        /* Rejects a sign: '+' and '-' are below '0' in ASCII. */
         if (bytes_to_i64(digits, &bits) != OK || digits.at[0] < '0' || bits > bits_max) {
             return false;
         }

@@ -15,7 +15,7 @@ enum kind { PRIORITY, DUE, DELAY, EXPIRES, ID, ONLY_GROUP, HISTORY, KIND_COUNT }
 static const struct rule {
     struct bytes name;
     bool is_number;
-    int64_t max; /* value, or length */
+    int64_t max; /* the largest number, or the longest text */
 } rules[KIND_COUNT] = {
     [PRIORITY] = {BYTES(QUEUE_HEADER_PRIORITY), true, QUEUE_PRIORITY_MAX},
     [DUE] = {BYTES(QUEUE_HEADER_DUE), true, TIME_MS_MAX},
@@ -95,7 +95,8 @@ static enum err parse_one(struct parsing *p, const struct record_header *h)
     if (kind == PRIORITY) {
         p->out->priority = (int)number;
     } else if (kind == EXPIRES) {
-        p->out->expires_ms = MAX(number, 1); /* 0 is long ago, not never */
+        p->out->expires_ms =
+            MAX(number, 1); /* a header value of 0 means expired, but expires_ms 0 means never */
     } else if (kind == ID) {
         p->out->id = h->value;
     } else if (kind == ONLY_GROUP) {

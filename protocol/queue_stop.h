@@ -10,12 +10,12 @@
 /* If several apply, a queue reports the first, which is the likely cause of the others. */
 enum queue_stop {
     QUEUE_RUNNING,
-    QUEUE_STOP_STATE_UNAVAILABLE, /* all groups of the partition */
+    QUEUE_STOP_STATE_UNAVAILABLE, /* affects all groups of the partition */
     QUEUE_STOP_STATE_CORRUPT,
     QUEUE_STOP_LOG_CORRUPT,
     QUEUE_STOP_LOG_UNREADABLE,
-    QUEUE_STOP_NOT_AUTHORIZED,    /* dead letters or expiry; workers still get records */
-    QUEUE_STOP_DEAD_LETTER_TOPIC, /* dead letters; workers still get records */
+    QUEUE_STOP_NOT_AUTHORIZED,    /* stops dead letters or expiry; workers still get records */
+    QUEUE_STOP_DEAD_LETTER_TOPIC, /* stops dead letters; workers still get records */
     QUEUE_STOP_WAITING_LIMIT,
     QUEUE_STOP_MEMORY,
     QUEUE_STOP_INDEX_FAILED,

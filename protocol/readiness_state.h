@@ -1,7 +1,7 @@
 /* protocol/readiness_state.h: a node's readiness, and how `weir health --ready` requests it over the Kafka protocol.
  *
  * The client sends ApiVersions with READINESS_CLIENT as its software name. The response then lists a single supported feature,
- * READINESS_FEATURE, whose highest version is the state. ApiVersions is used because every listener answers it at once, also
+ * READINESS_FEATURE, whose highest version is the state. ApiVersions is used because every listener serves it at once, also
  * while the node holds back other requests. No other client sees the feature.
  */
 #pragma once

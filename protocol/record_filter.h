@@ -22,8 +22,8 @@
 enum {
     RECORD_FILTER_BYTES_MAX = 4096,
     RECORD_FILTER_COMPARISONS_MAX = 64,
-    RECORD_FILTER_WORDS_MAX = 256, /* of all patterns; bounds the cost per byte of a record */
-    RECORD_FILTER_DEPTH_MAX = 16,  /* of parentheses and `not` */
+    RECORD_FILTER_WORDS_MAX = 256, /* words in all patterns; bounds the matching cost */
+    RECORD_FILTER_DEPTH_MAX = 16,  /* nesting of parentheses and `not` */
 };
 
 struct record_filter;

@@ -1,22 +1,22 @@
 /* raft/takeover.c: a replica becomes leader without an election, as the only voter.
  *
- * WHY      A group of two has no majority when one replica is away, and any group can lose its majority for good. An
- *          authority outside the group then names one replica and a term. The core does not know that authority;
+ * WHY      A group of two has no majority when one replica is down, and any group can lose its majority permanently. An external
+ *          authority then issues a takeover order that names one replica and a term. The Raft core does not know that authority;
  *          broker/controller/takeover.h describes it and gives the safety argument.
  * HOW      The replica votes for itself in that term and waits until the vote, and with it the whole log, is durable. The
- *          first entry of its term is the new configuration, so every log that has an entry of the term also knows who
- *          was left out.
- * ONCE     An order expires when the replica's term reaches the order's. A crash between the vote and the entry uses it up.
+ *          first entry of its term is the new configuration, so every log that has an entry of the term also records which
+ *          voters were removed.
+ * ONCE     An order expires when the replica's term reaches the order's. A crash between the vote and the entry consumes it.
  * SAFE     Without `forced` the replica must be essential: a member of every majority. It then has all committed entries,
  *          and no other replica can be elected or commit without it. The other members become learners.
- * FORCED   The replica may lack committed entries. The other members are dropped, and the host must keep their messages away.
+ * FORCED   The replica may lack committed entries. The other members are removed, and the host must drop their messages.
  * OWNER    The replica.
  */
 #include "raft/raft_internal.h"
 
 enum { PAIR = 2 };
 
-/* Is this replica in every majority of the voter set? An empty set decides nothing. */
+/* Is this replica in every majority of the voter set? True for an empty set, which needs no majority. */
 static bool is_essential_in(const struct raft *r, enum raft_member_role set)
 {
     uint32_t count = 0;
@@ -60,7 +60,7 @@ void raft_take_over(struct raft *r)
     } else if (raft_is_essential(r)) {
         begin(r, order->term, TAKEOVER_SAFE);
     } else {
-        /* The order must not stay usable, and the others need an entry of its term to get one themselves. */
+        /* Adopt the order's term. That expires the order, and other replicas need an entry of that term to get their own order. */
         raft_become_follower(r, order->term, 0);
     }
 }

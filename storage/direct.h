@@ -18,7 +18,7 @@ struct direct_write {
     bool pads;                /* zeroes may fill the last block, and so make the file longer */
     struct err_kept *outcome; /* receives the first error */
 
-    /* direct.c's own */
+    /* Private to direct.c. */
     int direct;
     uint64_t end, next, blocks_end;
 };

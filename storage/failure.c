@@ -1,15 +1,14 @@
-/* storage/failure.c: one log's trouble is that log's: it refuses appends, and its entries outlive the journal.
+/* storage/failure.c: isolates a log whose write or fsync failed. It refuses appends, and its journal entries are preserved.
  *
- * WHY      After a failed write or sync it is unknown what a file holds, and to try again proves nothing: the kernel
- *          calls the pages clean. The next start writes them again from the journal. Until then the log takes
- *          nothing, and the other logs of the core must not wait for it.
- * ASIDE    Journal files with its entries cannot be used again, and the journal has room for a few files only. So as
- *          soon as none of its entries is on its way, a job copies them into a file of their own (quarantine.c), and
- *          the journal goes on without them.
- * BOUND    Files set aside may take as much as the journal itself. What does not fit, or cannot be written, leaves the
- *          core nothing but to refuse appends to all its logs until the next start. A full disk is tried again.
- * READING  What is in memory is served from there until other logs need the room; the rest is read from the file, and
- *          what does not verify there is ERR_IO and no damage: the journal has it.
+ * WHY        After a failed write or fsync the file's content is unknown, and a retry proves nothing, because the kernel marks the
+ *            pages clean. The next startup rewrites them from the journal. Until then the log accepts no writes, and the other
+ *            logs of the core must not wait for it.
+ * QUARANTINE Journal files with its entries cannot be reused, and the journal has only a few files. So once none of its entries is
+ *            in flight, a job copies them to a separate file (journal/quarantine.c), and the journal continues without them.
+ * LIMIT      Quarantine files may be as large as the journal itself. If the entries do not fit or cannot be written, all logs of the
+ *            core refuse appends until the next startup. On a full disk the copy is retried.
+ * READS      Records in memory are served until other logs need the space. The rest is read from the file. A bad checksum there is
+ *            ERR_IO and not corruption, because the journal has the data.
  */
 #include "base/log.h"
 #include "base/mem.h"
@@ -20,7 +19,7 @@
 
 /* -- one log -- */
 
-/* A log that had entries in a failed group refuses until the journal has its state again. */
+/* A log with entries in a failed journal group refuses writes until its state has been written to the journal again. */
 static enum err refusal(const struct plog *l, enum plog_role role)
 {
     if (l->failure != OK) {
@@ -72,7 +71,7 @@ uint64_t plog_needed_from(const struct plog *l)
     return oldest == UINT64_MAX ? 0 : oldest;
 }
 
-/* Its bytes in memory will never be flushed: dirty, they would take the others' room for ever. */
+/* The log's chunks will never be flushed. Left dirty, they would count against the other logs' memory for ever. */
 static void release_memory(struct plog *l)
 {
     list_for_each (&l->chunks, link) {
@@ -114,7 +113,7 @@ void plog_fail(struct plog *l, const char *why)
     release_memory(l);
 }
 
-/* -- setting aside -- */
+/* -- quarantine -- */
 
 struct quarantine_job {
     struct store_job job;
@@ -165,7 +164,7 @@ static void quarantine_done(struct store *s, struct store_job *j)
     quarantine_drop(j);
 }
 
-/* Entries on their way are waited for: the copy must hold the last one. */
+/* True if the log has no journal entries in flight. The copy waits for that, because it must include the last entry. */
 static bool is_still(const struct plog *l)
 {
     return !list_linked(&l->open_link) && !list_linked(&l->flying_link) &&
@@ -206,7 +205,7 @@ void quarantine_run(struct store *s)
     }
     struct quarantine_job *x = mem_zalloc(1, sizeof(*x));
     if (x == NULL) {
-        return; /* with the next turn */
+        return; /* out of memory: the next turn retries */
     }
     x->job = (struct store_job){
         .work = quarantine_work, .done = quarantine_done, .drop = quarantine_drop, .store = s};

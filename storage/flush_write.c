@@ -19,7 +19,7 @@ static void log_path(const struct flush_job *f, int64_t base, char out[ENV_PATH_
 
 /* -- before the writes -- */
 
-/* Whatever their names say. For good, because a start may find the journal's entry done. */
+/* Removes all segment files of a log that was reset. Syncs the directory, because the next startup may skip the RESET entry. */
 static enum err remove_all(struct env *env, const char *dir)
 {
     struct buf names;
@@ -76,7 +76,7 @@ static enum err grow(struct env *env, struct flush_job *f)
     return e == ERR_NOSPACE ? OK : e;
 }
 
-/* The bytes of the jobs before this one are not written yet, so they count too. */
+/* Checks the disk space for new files. *promised is what earlier jobs of the batch need but have not written yet. */
 static enum err check_room(const struct store_job *j, const struct flush_job *f, uint64_t *promised)
 {
     if (f->need.files > 0) {
@@ -144,7 +144,7 @@ static void write_all(struct env *env, const struct flush_batch *b)
 
 /* -- after the writes -- */
 
-/* Syncs a file of each job. Whatever a failed sync says, it is final (sync_once()). */
+/* Syncs one file of each job. A failed fsync is final, whatever its error (sync_once()). */
 static void sync_files(struct env *env, struct env_sync *files, int count)
 {
     if (count > 0) {
@@ -178,7 +178,7 @@ static bool has_checkpoint(const struct flush_job *f)
     return f->outcome.err == OK && f->checkpoint.len > 0;
 }
 
-/* A new checkpoint gets its name only when it is durable. */
+/* Syncs the new checkpoints, and renames each into place only when it is durable. */
 static void publish(struct env *env, struct env_sync *files, int count)
 {
     sync_files(env, files, count);
@@ -219,7 +219,7 @@ static void write_small_files(struct env *env, const struct flush_batch *b)
     }
 }
 
-/* Makes the names of the new checkpoints durable. */
+/* Syncs the directories, so that the renames of the checkpoints are durable. */
 static void sync_directories(struct env *env, const struct flush_batch *b)
 {
     struct sync_set set;

@@ -1,7 +1,7 @@
 /* storage/held_space.c: limits preallocation, and frees held space on all cores before an append is refused.
  *
- * LIMIT    All streams of all cores together preallocate one part in PREALLOCATED_PART of the free space at most.
- * REQUEST  A store that finds the disk full sends a request from core to core, as a job that does nothing. For SHORT_US each of them then
+ * LIMIT    All logs of all cores together preallocate at most 1/PREALLOCATED_PART of the free space.
+ * REQUEST  A store that finds the disk full passes a request from core to core, as an empty job. For SHORT_US each store then
  *          preallocates nothing, uses small journal files and removes deleted segments without delay.
  * RECLAIM  Meanwhile the store has released its reserve (reserve.c), and its appends wait. That ends when the reserve exists again.
  *          Appends are refused only if there is no room for it although no store holds space, or after RECLAIM_US.
@@ -36,7 +36,7 @@ uint64_t held_space_allowance(const struct plog *l)
     return MIN(budget / s->streams.len, budget - MIN(others, budget));
 }
 
-/* -- who holds space -- */
+/* -- finding held space -- */
 
 /* A journal file is freed by flushing its logs, so flushes must work. */
 static bool journal_is_releasable(const struct store *s)
@@ -65,10 +65,10 @@ bool held_space_exists(const struct store *s)
 
 static void carry_request(struct env_job *job)
 {
-    (void)job; /* only its event matters */
+    (void)job; /* only the job's completion event matters */
 }
 
-/* A store that is being closed has no pools, and nothing waits for the request any more. */
+/* Sends the request to the next store. A store that is closing has no pools and drops it; nothing waits for it then. */
 static void pass_on(struct store *s, struct space_request *r)
 {
     if (s->flush_pool != NULL) {

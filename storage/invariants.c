@@ -1,12 +1,12 @@
-/* storage/invariants.c: the invariants of direct writes, of the journal and its replay, and of the disk's space.
+/* storage/invariants.c: the invariants of journal bypass, of the journal and its replay, and of disk space.
  *
- * WHY      A crash shows a broken invariant only if it comes at that moment. These checks find it in every simulated step.
+ * WHY      A crash exposes a broken invariant only if it happens at that moment. These checks find it in every simulated step.
  */
 #include "storage/invariants.h"
 
 #include "storage/storage_internal.h"
 
-/* -- direct writes -- */
+/* -- journal bypass -- */
 
 static void check_marks(const struct plog *l)
 {
@@ -25,12 +25,12 @@ static void check_stream(const struct plog *l)
     if (m->way == STREAM_LOST) {
         return;
     }
-    /* Only a stream that flows has appends that the journal lacks, or bytes in its files that are not acknowledged. */
+    /* Only in STREAM_FLOWS does a log have appends that the journal lacks, or unacknowledged bytes in its files. */
     ASSERT(m->way == STREAM_FLOWS || l->journaled.at == l->end.at);
     ASSERT(m->way == STREAM_FLOWS || !m->padding.exists);
     ASSERT(m->way != STREAM_BEGINS || l->flushed_at <= l->stable.at);
     ASSERT(l->flushed_at <= MAX(m->reached, l->stable.at));
-    /* Then a SYNCED entry must tell the next startup where the log ends. */
+    /* From then on a SYNCED entry must record where the log ends, for the next startup. */
     ASSERT(m->way == STREAM_BEGINS || m->named_from != 0);
     ASSERT(m->named_next == 0 || m->named_next >= m->named_from);
     ASSERT(m->named_next == 0 || list_linked(&l->open_link) || list_linked(&l->flying_link));

@@ -1,20 +1,20 @@
-/* storage/invariants.h: what holds for a store between any two events. The simulator calls these after every step.
+/* storage/invariants.h: checks the invariants that hold for a store between any two events. The simulator runs them after every step.
  *
- * A violation is a failed ASSERT. The checks read memory only, and take time in proportion to the journal files, the streams and
- * the logs with unflushed entries. They run on the store's core.
+ * A violation is a failed ASSERT. The checks read memory only, and take time in proportion to the journal files, the logs that
+ * bypass the journal and the logs with unflushed entries. They run on the store's core.
  */
 #pragma once
 
 struct store;
 struct store_recovery;
 
-/* Direct writes: nothing is acknowledged before it is synced and named, and the journal can tell where each stream ends. */
+/* Journal bypass: nothing is acknowledged before its SYNCED entry, and the journal records where each such log ends. */
 void stream_check(const struct store *s);
-/* The journal and its replay: files and groups are in order, and no file is given up while a log or an earlier run needs it. */
+/* The journal: files and groups are in order, and no file is recycled while a log or an earlier run needs it. */
 void journal_check(const struct store *s);
-/* Reserve and space: a full disk is refused or waited for, never both, and preallocation is accounted for. */
+/* Disk space: on a full disk appends either wait or are refused, and preallocation is accounted for. */
 void space_check(const struct store *s);
-/* All three. */
+/* Runs the three checks above. */
 void store_check(const struct store *s);
 
 /* The journals as startup has read them: files and each log's entries are in replay order. Once, after the scan. */

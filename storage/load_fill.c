@@ -14,7 +14,7 @@
 
 enum {
     BLOCK_BYTES = 4096,
-    PIECES_MAX = 4096,    /* read from a sample to the batch */
+    PIECES_MAX = 4096,    /* most reads from an index sample to the wanted batch */
     JUMP_PIECES_MAX = 48, /* after so many, a jump reads pieces of the usual size */
 };
 
@@ -95,7 +95,7 @@ static enum err read_up_to(struct env *env, struct load *d, size_t len)
 
 /* -- finding and verifying -- */
 
-/* Does it end past what is wanted? */
+/* Does this batch end after the wanted offset or index? */
 static bool is_wanted(const struct load *d, const struct batch_header *h)
 {
     if (d->entries && batch_is_internal(h)) {
@@ -105,7 +105,7 @@ static bool is_wanted(const struct load *d, const struct batch_header *h)
     return batch_next_offset(h) > d->target;
 }
 
-/* Position in the chunk of the first batch that is wanted; if there is none, of the end of whole batches. */
+/* *found: the position in the chunk of the first wanted batch or, without one, the end of the complete batches. */
 static enum err find_target(struct load *d, size_t *found)
 {
     struct bytes rest = {d->chunk->at, d->have};
@@ -125,7 +125,7 @@ static enum err find_target(struct load *d, size_t *found)
                         b.header.base_offset, expect);
         }
         if (is_wanted(d, &b.header)) {
-            /* Internal batches alone stay with it: a chunk joins the one before without a gap. */
+            /* Keep the internal batches just before it, so that the chunk follows the previous one without a gap. */
             *found = expect == d->expect ? 0 : *found;
             d->expect = expect;
             return OK;
@@ -135,7 +135,7 @@ static enum err find_target(struct load *d, size_t *found)
     }
 }
 
-/* An internal entry that is wanted comes first, or after others of its kind. */
+/* Internal entries take no offset, so a Raft read must look at the batches themselves. */
 bool load_has_wanted(const struct load *d)
 {
     struct bytes all = {d->chunk->at, d->used};

@@ -8,8 +8,8 @@
 
 enum { MAKE_TRIES_MAX = 100 };
 
-/* The topic's directory is there as a rule. Another core may remove the topic's directory between the two calls, because its log of that topic was the last one
- * (trash.c). Each time that happens a deletion is over, so it ends. */
+/* The topic's directory usually exists. Another core may remove it between the two calls, when it deletes its last log of that
+ * topic (trash.c). Each retry means that another deletion has finished, so the loop ends. */
 enum err log_dirs_make(struct env *env, const char *dir)
 {
     char path[ENV_PATH_BYTES];
@@ -25,8 +25,8 @@ enum err log_dirs_make(struct env *env, const char *dir)
     return e;
 }
 
-/* Shorter than it is, never longer; synced, because the journal entry goes when the checkpoint is written. Also a file
- * that has the length: an earlier process may have cut it, and its sync have failed. */
+/* Truncates the file, but never extends it. It is synced, because the TRUNCATE entry is dropped once the checkpoint is written.
+ * That includes a file that already has this length: an earlier process may have truncated it and failed to sync. */
 enum err segment_file_cut(struct env *env, const char *path, uint64_t bytes)
 {
     uint64_t size;

@@ -1,9 +1,9 @@
-/* storage/plog_entries.c: reading a log as Raft counts it: whole entries behind a boundary, for followers.
+/* storage/plog_entries.c: reads a log by Raft index, for followers.
  *
- * WHY      The same chunks, loads and ranges as in plog_read.c, which does the work. What differs is where a read begins, and
- *          that internal entries are given out. Segment headers are left out: each replica has its own.
- * HOLES    Compaction joins emptied batches. A follower whose log ends within such a one gets the rest of it: a batch without
- *          records, made here.
+ * READS    plog_read.c does the work, with the same chunks, loads and ranges. The differences are where a read begins, and that
+ *          internal entries are returned. Segment headers are skipped, because each replica writes its own.
+ * HOLES    Compaction merges emptied batches into one. A follower whose log ends inside such a batch gets the remainder as a new
+ *          empty batch, which is built here.
  */
 #include "storage/storage_internal.h"
 
@@ -36,7 +36,7 @@ struct segment *entries_segment(const struct plog_read *r)
     return found;
 }
 
-/* Where in the chunk to begin looking: at a sample before all that stands at the offset. */
+/* The position in the chunk at which to start searching: an index sample before all entries at this offset, or 0. */
 static size_t first_look(const struct plog *l, const struct chunk *c, int64_t offset)
 {
     const struct segment *g = plog_segment_at(l, c->log_at);
@@ -49,7 +49,7 @@ static size_t first_look(const struct plog *l, const struct chunk *c, int64_t of
                : (size_t)(g->at + sample->position - c->log_at);
 }
 
-/* The chunk with the entry that follows the boundary, and its place there. */
+/* Finds the cached chunk with the entry after r->next_index, and sets *from to its position there. NULL: not cached. */
 static struct chunk *chunk_of(const struct plog *l, const struct plog_read *r, size_t *from)
 {
     int64_t offset = plog_offset_at(l, r->next_index);
@@ -80,7 +80,7 @@ static struct chunk *chunk_of(const struct plog *l, const struct plog_read *r, s
     return NULL;
 }
 
-/* The part of an emptied batch behind the boundary. */
+/* Adds an empty batch for the part of `hole` after r->next_index. */
 static bool add_rest_of_hole(struct plog_read *r, const struct batch_header *hole)
 {
     struct chunk *c = chunk_new(r->log->store->chunks, BATCH_HEADER_BYTES);
@@ -113,7 +113,7 @@ static bool add_entry(struct plog_read *r, struct chunk *c, const struct batch *
     return read_add_range(r, c, b->bytes);
 }
 
-/* Takes what it may of one chunk; true: go on with the next. */
+/* Adds as many entries of one chunk as fit. True: continue with the next chunk. */
 static bool collect_chunk(struct plog_read *r, struct chunk *c, size_t from)
 {
     struct bytes rest = {c->at + from, c->used - from};

@@ -23,13 +23,13 @@
 enum {
     LOAD_BYTES_MAX = 1 << 20, /* unless one batch is larger */
     TURN_BYTES = 1 << 20,
-    /* A reader at most this part of the cache behind another one shares its chunks, for so many loads. */
+    /* If a reader trails another by at most 1/FOLLOWER_PART of the cache, the next KEPT_LOADS loads stay cached for it. */
     FOLLOWER_PART = 4,
     KEPT_LOADS = 64,
     COLD_LOADS = 16,
     JUMP_BYTES_MIN = 16 << 10,
     HUGE_STAGE_PART =
-        16, /* a huge page for direct reads may be as large as this part of the cache */
+        16, /* direct reads use a huge page only if the cache is at least this many times larger */
 };
 
 static void load_work(struct store_job *j)
@@ -227,7 +227,7 @@ static const struct chunk *chunk_nearest(const struct plog *l, const struct segm
                : NULL;
 }
 
-/* The distance from the nearest chunk is estimated from the size of its records. */
+/* Is this a random-access read? Its distance from the nearest cached chunk is estimated from that chunk's record size. */
 static bool is_jump(const struct plog_read_work *w, const struct segment *g)
 {
     const struct plog *l = w->log;
@@ -244,7 +244,7 @@ static bool is_jump(const struct plog_read_work *w, const struct segment *g)
 static void aim(const struct plog_read *r, const struct chunk *before, struct load *d)
 {
     const struct segment *g = d->segment;
-    /* Internal entries at the offset come before its sample. */
+    /* Internal entries at an offset precede its index sample, so a Raft read looks up the previous offset. */
     const struct index_sample *sample =
         index_find_offset(&g->index, r->next_offset - (r->entries ? 1 : 0));
 
@@ -252,7 +252,8 @@ static void aim(const struct plog_read *r, const struct chunk *before, struct lo
     if (before != NULL) {
         d->position = before->log_at + before->used - g->at;
         d->expect = r->next_offset;
-    } else if (sample != NULL && sample->offset > d->expect) { /* else with the segment's header */
+    } else if (sample != NULL &&
+               sample->offset > d->expect) { /* otherwise start at the segment header */
         d->position = sample->position;
         d->expect = sample->offset;
     }
@@ -263,7 +264,7 @@ static void aim(const struct plog_read *r, const struct chunk *before, struct lo
     }
 }
 
-/* Notes a load. True: it is the first or continues the last one, and no other reader seems to follow. */
+/* Tracks the log's readers. True: this load is the first or continues the last one, and no other reader seems to follow. */
 static bool note_reader(const struct load *d)
 {
     struct log_loads *loads = &d->log->loads;
@@ -279,7 +280,7 @@ static bool note_reader(const struct load *d)
     return continues && loads->keep_count == 0;
 }
 
-/* Few different sizes, so that chunks can be reused. */
+/* Rounds up to a few distinct sizes, so that chunks can be reused. */
 static size_t load_bytes(const struct plog_read_work *w)
 {
     size_t wanted = MAX(MIN(w->read->bytes_max, (size_t)LOAD_BYTES_MAX), MAX(w->need, (size_t)1));
@@ -287,7 +288,7 @@ static size_t load_bytes(const struct plog_read_work *w)
     return (wanted + LOAD_PIECE_BYTES - 1) / LOAD_PIECE_BYTES * LOAD_PIECE_BYTES;
 }
 
-/* Not for a single reader far behind the tail, as long as its previous chunk survives until its next load. */
+/* A larger cache does not help a single reader far behind the tail, as long as its previous chunk survives until its next load. */
 static bool wants_larger_cache(const struct load *d, const struct chunk *before)
 {
     return d->log->role == PLOG_RECORDS &&
@@ -312,7 +313,7 @@ static struct load *load_new(struct plog_read_work *w, struct segment *g, bool j
 {
     struct plog *l = w->log;
     struct plog_read *r = w->read;
-    /* Not for entries: a chunk that ends at the offset may go past internal ones that are wanted. */
+    /* Not for Raft reads: a chunk that ends at the offset may extend past internal entries that are wanted. */
     struct chunk *before = r->entries || jumps ? NULL : chunk_before(l, g, r->next_offset);
     struct load *d = mem_zalloc(1, sizeof(*d));
 
@@ -403,7 +404,7 @@ static void submit(struct store *s, struct load *d)
 {
     bool is_backlog = takes_backlog_pool(s, d);
 
-    /* With the file open already, so that a job never opens two descriptors. */
+    /* Direct I/O only if the file is already open, so that a job never opens two descriptors. */
     if (is_backlog && s->loads.is_disk_busy && d->is_only_reader && d->file >= 0) {
         d->stage = &s->loads.stage;
         d->wants_huge_stage = s->chunks->bytes_max / HUGE_STAGE_PART >= MEM_HUGE_PAGE_BYTES;
@@ -446,7 +447,7 @@ enum err load_start(struct plog_read_work *w, struct segment *g, bool *is_done)
                     w->read->next_offset);
     }
     struct load *d = load_new(w, g, jumps);
-    if (d == NULL) { /* what a failed log never flushed is in no file */
+    if (d == NULL) { /* a failed log's unflushed records are in no file */
         return w->log->failure != OK ? w->log->failure
                                      : fail(ERR_NOMEM, "out of memory for reading a log");
     }

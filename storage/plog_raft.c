@@ -1,17 +1,17 @@
-/* storage/plog_raft.c: where the entries of a log are in Raft's counting.
+/* storage/plog_raft.c: converts between offsets and Raft indexes, and appends Raft entries.
  *
- * WHY      An index is an offset and the number of internal entries before it. There are few of those: one for each term, one
- *          for each change of members. So their indexes are kept in memory, and everything else is arithmetic.
- * SHAPE    `epochs` says where terms begin, `internal` where internal entries end. Each such entry carries its number, so that
- *          a piece of the log read from anywhere knows its place.
- * LIMITS   Below the first kept segment nothing is known but the term before it and the newest configurations.
+ * WHY      An index is an offset plus the number of internal entries before it. There are few of those: one for each term and one
+ *          for each membership change. So their indexes are kept in memory, and the rest is arithmetic.
+ * DATA     `epochs` records where terms begin, and `internal` where internal entries end. Each internal entry carries its ordinal
+ *          number, so that its index is known wherever a read starts.
+ * LIMITS   Before the oldest segment, only the last term and the newest configurations are known.
  */
 #include "storage/plog_raft.h"
 
 #include "protocol/wire.h"
 #include "storage/storage_internal.h"
 
-/* -- counting -- */
+/* -- indexes -- */
 
 uint64_t raft_first_index(const struct plog *l)
 {
@@ -26,13 +26,13 @@ static int32_t term_of(int32_t epoch)
     return MAX(epoch, 1);
 }
 
-/* The number of internal entry `i` of those in memory. */
+/* The ordinal number in the whole log of l->raft->internal[i]. */
 static uint64_t ordinal_of(const struct plog *l, uint32_t i)
 {
     return (uint64_t)l->end.delta - l->raft->internal_count + i + 1;
 }
 
-/* How many internal entries there are up to this boundary. */
+/* The number of internal entries up to this index. */
 static int64_t delta_at(const struct plog *l, uint64_t index)
 {
     uint32_t low = 0, high = l->raft == NULL ? 0 : l->raft->internal_count;
@@ -50,7 +50,7 @@ static int64_t delta_at(const struct plog *l, uint64_t index)
     return l->end.delta - (count - low);
 }
 
-/* How many internal entries stand before the record at `offset`. */
+/* The number of internal entries before the record at `offset`. */
 static int64_t delta_of_record(const struct plog *l, int64_t offset)
 {
     uint32_t low = 0, high = l->raft == NULL ? 0 : l->raft->internal_count;
@@ -86,7 +86,7 @@ bool plog_entry_of(const struct plog *l, const struct batch_header *h, struct pl
     return true;
 }
 
-/* -- what raft.h asks -- */
+/* -- queries of the Raft core -- */
 
 struct plog_bound plog_bound_first(const struct plog *l)
 {
@@ -119,7 +119,7 @@ int32_t plog_term_at(const struct plog *l, uint64_t index)
             return term_of(l->epochs[i - 1].epoch);
         }
     }
-    return first.term; /* damage hides where its term began */
+    return first.term; /* corruption hides where the entry's term began */
 }
 
 struct plog_bound plog_run_end(const struct plog *l, int32_t term_max)
@@ -235,7 +235,7 @@ int64_t plog_start_said(const struct plog *l)
     return l->start_said;
 }
 
-/* Where the copy has got to. */
+/* The position in the log while copied entries are validated. */
 struct copying {
     int64_t offset, delta;
     int32_t epoch;
@@ -286,7 +286,7 @@ static enum err check_batch(const struct batch *b, struct copying *c)
 enum err plog_append_copy(struct plog *l, struct bytes batches, int64_t append_time_ms,
                           struct plog_appended *out)
 {
-    /* What is of term 1 may be of epoch 0. */
+    /* Term 1 includes batches of leader epoch 0. */
     int32_t epoch = l->epoch_count > 0 ? plog_epoch(l) : l->first_term;
     struct copying c = {l->end.offset, l->end.delta, l->epoch_count == 0 && epoch <= 1 ? 0 : epoch};
     struct appending a = {.batches = batches, .epoch = -1, .time_ms = append_time_ms, .copy = true};

@@ -1,15 +1,13 @@
-/* storage/plog_reset.c: a log begins anew, at a place that another replica gave it.
+/* storage/plog_reset.c: discards a log and restarts it from a leader's snapshot.
  *
- * WHY      A follower that lacks what its leader has thrown away cannot go on from its own end. It takes the leader's beginning
- *          in place of everything it has.
- * ENTRY    RESET of the journal holds a whole checkpoint: without segments, with the new beginning and the log's own note. So
- *          after a crash all of it is there or nothing. Only when it is durable are the old files removed, all in one job
- *          with the writing of that checkpoint.
- * YOUNGER  Checkpoints count how often the log began anew: one that counts as many as the entry was written after it, and is
- *          believed instead.
- * FAILURE  A journal that fails before the entry is durable leaves a log whose old files memory does not know any more. The
- *          entry is written again to the next journal file. If the journal gives up, the log takes nothing until the next
- *          startup, which finds the old log or the new one.
+ * WHY      A follower cannot catch up if the leader has deleted the entries that it needs next. It discards its log and starts at
+ *          the leader's log start.
+ * ATOMIC   The RESET journal entry holds a whole checkpoint: no segments, the new start and the log's note. So a crash leaves all
+ *          of it or nothing. Only when it is durable are the old files removed, in the same job that writes that checkpoint.
+ * REPLAY   Checkpoints count the log's resets. One whose count has reached the entry's was written after it, and is used instead.
+ * FAILURE  If the journal fails before the entry is durable, the old segments are already gone from memory. The entry is written
+ *          again to the next journal file. If the journal gives up, the log accepts no writes until the next startup, which finds
+ *          the old log or the new one.
  */
 #include "base/mem.h"
 #include "storage/storage_internal.h"
@@ -44,7 +42,7 @@ static enum err check_origin(const struct plog_origin *o)
                       o->index, o->offset);
 }
 
-/* What the log will be: nothing but its beginning. */
+/* The state of the log after the reset, built before anything is changed. */
 struct beginning {
     struct plog log;
     struct buf producers, raft, checkpoint;
@@ -125,7 +123,7 @@ static void forget_all(struct plog *l)
     l->damage_end = l->written_end = l->checkpoint_end = 0;
 }
 
-/* What was in `b` and in the log change places. */
+/* Swaps the new state into the log. The old state is left in `b`, to be freed. */
 static void take(struct plog *l, struct beginning *b)
 {
     struct mark begin = {.offset = b->log.end.offset,
@@ -189,7 +187,7 @@ enum err plog_reset(struct plog *l, const struct plog_origin *o, uint64_t *ticke
     return e;
 }
 
-/* Who was active before the log begins: what they did later a follower learns from the entries. */
+/* Snapshots the producer state as of `offset`. The follower learns later changes from the entries. */
 static enum err producers_at(const struct plog *l, int64_t offset, struct buf *out)
 {
     struct producers *p;
@@ -230,7 +228,7 @@ enum err plog_origin_get(struct plog *l, struct buf *memory, struct plog_origin 
     return OK;
 }
 
-/* -- at a start -- */
+/* -- at startup -- */
 
 static enum err read_entry(struct plog *l, struct recovered_log *from, size_t i,
                            struct checkpoint *c, struct buf *bytes)

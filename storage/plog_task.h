@@ -9,10 +9,10 @@
 #include "storage/plog.h"
 
 struct plog_task {
-    /* On a helper thread. It touches only what the task carries. */
+    /* Runs on a helper thread, and may touch only the task's own data. */
     enum err (*work)(struct plog_task *t, struct env *env, const char *dir);
-    /* Once, on the log's core, never inside plog_task_start(), and also if the log was freed meanwhile. `e` is the result of
-     * work(), or ERR_CLOSED when the store goes first. */
+    /* Called once on the log's core, never inside plog_task_start(), and even if the log was freed meanwhile. `e` is the result of
+     * work(), or ERR_CLOSED if the store was freed first. */
     void (*done)(struct plog_task *t, enum err e);
 };
 

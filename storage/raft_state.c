@@ -1,8 +1,8 @@
-/* storage/raft_state.c: what a log knows of its replicas besides records: internal entries, configurations, a note.
+/* storage/raft_state.c: the Raft state of a log: the indexes of internal entries, configurations, and the note (term and vote).
  *
- * WHY      All of it is answered from memory, so it is kept there and goes into checkpoints. It can be found again in the
- *          segments, but for the note: that one is in the journal until a checkpoint has it.
- * KEPT     The newest configurations, because a cut may take some away; and for each segment the one in force where it begins,
+ * WHERE    The state is kept in memory and saved in checkpoints. It can be rebuilt from the segments, except for the note, which
+ *          stays in the journal until a checkpoint has it.
+ * KEPT     The newest configurations, because a truncation may remove some. Also the one in force at the start of each segment,
  *          because the log may begin there one day.
  * FORMAT   A part of the checkpoint. Numbers big-endian.
  *
@@ -11,7 +11,7 @@
  *          |  0 |     4 | epoch of the entry before the first segment, or -1  |
  *          |  4 |     4 | internal entries                                    |
  *          |  8 |     4 | configurations                                      |
- *          | 12 |     4 | how often the log began anew                        |
+ *          | 12 |     4 | number of log resets                                |
  *          | 16 |     4 | bytes of the note                                   |
  *          | 20 |     … | the note                                            |
  *          |  … |     4 | each segment: internal entries before it            |
@@ -19,8 +19,8 @@
  *          |  … |     8 | each internal entry: index of the boundary after it |
  *          |  … |     … | each configuration: index (8), bytes (4), payload   |
  *
- *          Valid if and only if it is used up exactly, indexes rise, and no payload or note is too long.
- * LIMITS   Damage that hides more than SKIPPED_MAX internal entries ends the log.
+ *          Valid if and only if no bytes are left over, indexes increase, and no payload or note is too long.
+ * LIMITS   Corruption that hides more than SKIPPED_MAX internal entries ends the log.
  */
 #include "base/mem.h"
 #include "protocol/wire.h"
@@ -84,7 +84,7 @@ void raft_forget(struct plog *l)
 
 void raft_begin(struct plog *l, int64_t delta, int32_t term)
 {
-    /* A checkpoint may have ended earlier: what it lacks is before the segment, too. */
+    /* The checkpoint may end before this segment, and so miss a term that began in between. */
     if (l->epoch_count > 0 && l->epochs[l->epoch_count - 1].epoch < term) {
         l->epochs[l->epoch_count - 1].epoch = term;
     }
@@ -131,7 +131,7 @@ enum err raft_skip_to(struct plog *l, int64_t delta)
 
 /* -- configurations -- */
 
-/* Is it in force where a segment begins? */
+/* Is configuration `i` in force at the start of some segment? */
 static bool is_needed(const struct plog *l, uint32_t i)
 {
     const struct raft_entry *c = &l->raft->configurations[i];
@@ -146,8 +146,8 @@ static bool is_needed(const struct plog *l, uint32_t i)
     return false;
 }
 
-/* Will it be one of the newest two again after a cut? A cut takes what this disk does not have yet, however much that is and
- * whatever other replicas have committed of it. */
+/* Could a truncation make configuration `i` one of the newest two again? Anything that is not durable on this disk can be rolled
+ * back, even if other replicas have committed it. */
 static bool may_be_new_again(const struct plog *l, uint32_t i)
 {
     const struct plog_raft *r = l->raft;
@@ -205,7 +205,7 @@ enum err raft_configuration_add(struct plog *l, uint64_t index, struct bytes pay
     return OK;
 }
 
-/* -- with the log -- */
+/* -- following changes of the log -- */
 
 enum err raft_read_start(const struct internal_batch *in, int64_t *out)
 {
@@ -259,7 +259,7 @@ static void drop_old_epochs(struct plog *l, uint64_t first)
 {
     uint32_t gone = 0;
 
-    /* The run that covers the boundary stays: from it a start knows the term. */
+    /* Keep the epoch that covers the first index: startup derives the term from it. */
     while (gone + 1 < l->epoch_count && run_index(&l->epochs[gone + 1]) < first) {
         gone++;
     }
@@ -348,7 +348,7 @@ struct saved {
     int32_t first_term;
     uint32_t internal_count, configuration_count, resets;
     struct bytes note;
-    struct wire_reader rest; /* from the segments on */
+    struct wire_reader rest; /* the fields after the note */
 };
 
 static enum err read_head(const struct checkpoint *c, struct saved *out)
@@ -369,7 +369,7 @@ static enum err read_head(const struct checkpoint *c, struct saved *out)
                : fail(ERR_CORRUPT, "the counts in the replication state do not match its size");
 }
 
-/* All of them: which ones the segments need is not known before these are. */
+/* Keeps all configurations, because the segments that decide which ones are needed are not loaded yet. */
 static enum err read_configurations(struct plog *l, uint32_t count, struct wire_reader *r)
 {
     for (uint32_t i = 0; i < count; i++) {
@@ -397,7 +397,7 @@ static enum err read_note(struct plog *l, const struct checkpoint *c)
     return e == OK ? raft_note_put(l, s.note) : OK;
 }
 
-/* A journal's is younger than the checkpoint's. */
+/* A note in the journal is newer than the one in the checkpoint. */
 enum err raft_recover_note(struct plog *l, const struct checkpoint *c, struct recovered_log *from)
 {
     struct buf note;

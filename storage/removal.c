@@ -1,15 +1,14 @@
-/* storage/removal.c: the files of old segments go some time after their segments.
+/* storage/removal.c: removes the files of deleted segments after a delay.
  *
- * WHY      What was deleted by mistake can be saved until then (file.delete.delay.ms, as in Kafka). Readers do
- *          not need the delay: they hold the segment they read, and its descriptor.
- * ORDER    The log start above a file is durable when it comes here (plog_drop_old), so a crash may leave it or not: a start
- *          removes what lies below the log start.
- * PACE     One file after the other, in steps (unlinked_file.c), with rests in between: the disk may be busy with each.
- * LATE     Logs must not outrun their retention. So a file that should have gone LATE_US ago goes without rests, and each
- *          step frees CATCH_UP times what was appended since the last one: on a busy disk there are few steps in a second.
- * READ     A file that a job still uses keeps its bytes: it goes at once, with the last descriptor.
- * SPACE    A full disk cannot wait: then they go at once.
- * LIMITS   One small block of memory per file; without it the segment stays until the start moves again.
+ * WHY      Until then an operator can rescue what was deleted by mistake (file.delete.delay.ms, as in Kafka). Readers do not need
+ *          the delay: they hold a reference to the segment and its descriptor.
+ * CRASH    A file is queued only when the log start after it is durable (plog_drop_old). Startup removes any file that is left.
+ * THROTTLE Files are removed one at a time and in steps (unlinked_file.c), with pauses, because each step may keep the disk busy.
+ * LATE     Removal must keep up with appends. So a file that is LATE_US overdue is removed without pauses, and each step frees
+ *          CATCH_UP times the bytes appended since the last one, because a busy disk allows few steps per second.
+ * READERS  A file that a job still uses is unlinked without being shortened. Its space is freed with the last descriptor.
+ * FULL     On a full disk, files are removed without delay.
+ * LIMITS   Each file needs a small allocation. If that fails, the segment stays until the log start moves again.
  */
 #include "base/log.h"
 #include "base/mem.h"
@@ -23,15 +22,15 @@ enum { REST = 7, CATCH_UP = 2, LATE_US = 60 * 1000 * 1000 };
 struct removal {
     struct list_link link; /* store.removals */
     uint64_t due_us;
-    uint64_t step; /* so much of it is freed at a time; 0: all */
-    char path[];   /* of its ".log"; the index goes with it */
+    uint64_t step; /* bytes to free at a time; 0: all at once */
+    char path[];   /* the ".log" file; its index is removed with it */
 };
 
 struct removal_job {
     struct store_job job;
-    struct removal *next;      /* NULL: the nameless file is shortened */
-    struct unlinked_file file; /* what is left of it */
-    uint64_t more;             /* bytes to free, beside those of a step */
+    struct removal *next;      /* the file to unlink; NULL: shorten `file` instead */
+    struct unlinked_file file; /* the unlinked file whose space is being freed */
+    uint64_t more;             /* bytes to free in addition to one step */
     uint64_t took_us;
 };
 
@@ -83,7 +82,7 @@ static enum err remove_one(struct env *env, const struct removal *r, struct unli
     (void)env_unlink(env, index);
     enum err e =
         r->step == 0 ? env_unlink(env, r->path) : unlinked_file_make(env, r->path, r->step, left);
-    return e == ERR_NOT_FOUND ? OK : e; /* its topic may be deleted */
+    return e == ERR_NOT_FOUND ? OK : e; /* the topic may have been deleted */
 }
 
 static void removal_work(struct store_job *j)

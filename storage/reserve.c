@@ -1,17 +1,17 @@
-/* storage/reserve.c: a file that only takes room, and makes way when the disk is full.
+/* storage/reserve.c: creates the reserve file, releases it when the disk is full, and decides which logs may still write.
  *
- * WHY      To delete a topic takes a record in the metadata log, and a start writes what the journals hold into the segment
- *          files. Without any space neither works, so a full disk could not be emptied by the means of Kafka.
- * ENOUGH   The journal holds nothing that files lack but what is dirty in memory, and that is bounded by the file's size
- *          (store_dirty_max). So after `kill -9` on a full disk the redo has room, unless very many logs need new files (room.h).
- * ORDER    Metadata needs a group in the journal only, and goes on while flushes fail. Committed offsets end earlier: they
- *          may not use up the last RESERVE_OWN_BYTES. Users' logs wait until the file is there again.
- * REPLICAS Raft's own entries and notes go on like metadata. Followers may use the rest of the freed space for records that
- *          the partition must commit before it can elect a leader or delete records (plog_borrow_reserve).
- * WAIT     While space that is held can still be freed, appends wait for the file instead of being refused (held_space.c).
- * BACK     The file is made again when twice its size and a journal file are free. With less, the next append would find
- *          the disk full again, and producers would see errors come and go. Until then the journal gives its files back: on a small
- *          disk they may take more room than deleting every topic would free.
+ * WHY      Deleting a topic needs a record in the metadata log, and startup replays the journals into the segment files. Neither
+ *          works without space, so a full disk could not be emptied through the Kafka API.
+ * ENOUGH   The segment files lack only what is dirty in memory, and the reserve is at least that large (store_dirty_max). So after
+ *          `kill -9` on a full disk the replay has room, unless very many logs need new files (room.h).
+ * PRIORITY Metadata needs only the journal, and is accepted even while flushes fail. Offset commits are refused earlier: they may
+ *          not use the last RESERVE_OWN_BYTES. User topics are refused until the file exists again.
+ * REPLICAS Raft's internal entries and votes are treated like metadata. Followers may use the rest of the freed space for records
+ *          that the partition must commit before it can elect a leader or delete records (plog_borrow_reserve).
+ * WAIT     While held space can still be freed, appends wait for the file instead of being refused (held_space.c).
+ * RECREATE The file is created again when twice its size and a journal file are free. With less, the next append would find the
+ *          disk full again, and producers would see errors come and go. Until then the journal frees its files: on a small disk
+ *          they may take more room than deleting every topic would free.
  */
 #include "storage/reserve.h"
 
@@ -28,10 +28,10 @@ struct reserve_job {
     struct store_job job;
     char path[ENV_PATH_BYTES];
     bool remove;
-    bool only_measures; /* deferred logs need the space */
+    bool only_measures; /* do not create the file: deferred logs need the space */
     bool wants_headroom, made_headroom;
-    uint64_t bytes;        /* of the file, if the file system is large */
-    uint64_t beside_bytes; /* to be free as well when it was full */
+    uint64_t bytes;        /* size of the file, unless share_bytes is smaller */
+    uint64_t beside_bytes; /* extra space that must be free after the disk was full */
     bool was_full;
     bool could_free; /* a store held space when the job began */
     uint32_t cores;
@@ -69,7 +69,7 @@ enum err reserve_remove_all(struct env *env, const char *data_dir)
 
 void reserve_close(const struct store *s)
 {
-    (void)env_unlink(s->env, s->reserve.path); /* or the next start does */
+    (void)env_unlink(s->env, s->reserve.path); /* on failure the next startup removes it */
 }
 
 /* -- on a helper -- */
@@ -132,7 +132,7 @@ static void removed(struct store *s)
 
     r->there = r->wanted = false;
     r->due_us = s->now_us + held_space_retry_us(s);
-    s->retry_us = s->now_us; /* what failed has room now */
+    s->retry_us = s->now_us; /* the writes that failed have room now */
 }
 
 static void made(struct store *s, const struct reserve_job *x)
@@ -181,7 +181,7 @@ void reserve_lend(struct store *s)
     r->lent = true;
     r->wanted = r->there || r->busy;
     s->journal.sparing = true;
-    s->journal.wanted = true; /* files that failed are flushed and removed */
+    s->journal.wanted = true; /* so that failed journal files are flushed and removed */
 }
 
 uint64_t reserve_dirty_max(const struct store *s)
@@ -210,7 +210,7 @@ void reserve_run(struct store *s)
     }
     struct reserve_job *x = mem_zalloc(1, sizeof(*x));
     if (x == NULL) {
-        return; /* with the next turn */
+        return; /* out of memory: the next turn retries */
     }
     x->job = (struct store_job){
         .work = reserve_work, .done = reserve_done, .drop = reserve_drop, .store = s};
@@ -220,7 +220,7 @@ void reserve_run(struct store *s)
     x->beside_bytes = s->journal.file_bytes;
     x->was_full = r->lent;
     if (held_space_is_reclaiming(s) && r->share_bytes != UINT64_MAX) {
-        x->share_bytes = r->share_bytes; /* the same file again */
+        x->share_bytes = r->share_bytes; /* keep the previous size */
     }
     x->could_free = held_space_exists(s);
     x->only_measures = s->deferred.keeps_journals;

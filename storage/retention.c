@@ -1,13 +1,12 @@
-/* storage/retention.c: which segments of a log have to go, by age and by size.
+/* storage/retention.c: decides which segments of a log have expired, by age and by size.
  *
- * AGE      Counts from a segment's last client append, by the guarded wall clock (store_now). The stamp is in checkpoints and
- *          journal entries, and followers get it with the records. With `from_record` the largest record timestamp counts,
- *          as in Kafka, but never a later one than the append: a record from the year 3000 does not stop retention.
- * SIZE     As Kafka counts: a segment goes when what remains is still at least the limit.
- * LAST     The last segment goes like any other. A new one without records takes its place, because it says where the log
- *          goes on.
- * KEPT     After a crash, a stamp that is in neither a checkpoint nor a journal counts from the restart. The journal forgets
- *          the entries of a quiet log, so such a log gets a checkpoint after a small part of its retention time.
+ * AGE      Measured from a segment's last client append, by the guarded wall clock (store_now). That time is in checkpoints and
+ *          journal entries, and followers get it with the records. With `from_record` the largest record timestamp is used, as in
+ *          Kafka, but capped at the append time, so a record from the year 3000 does not stop retention.
+ * SIZE     As in Kafka, a segment is deleted if the rest of the log is still at least as large as the limit.
+ * ACTIVE   The active segment expires like any other. An empty segment replaces it, to preserve the next offset.
+ * CRASH    An append time that is in neither a checkpoint nor a journal is reset to the time of the restart. The journal drops the
+ *          entries of an idle log, so such a log gets a checkpoint after a small fraction of its retention time.
  */
 #include "storage/plog.h"
 
@@ -38,14 +37,14 @@ static bool is_old(const struct segment *g, const struct plog_retention *r, stru
     return r->ms >= 0 && age_ms(g, r, now) > r->ms;
 }
 
-/* Is what remains of `bytes` without it still as much as the log keeps? */
+/* Would a log of `bytes` still reach the size limit without this segment? */
 static bool is_too_much(const struct segment *g, uint64_t bytes, const struct plog_retention *r)
 {
     return r->bytes >= 0 && bytes >= (uint64_t)r->bytes &&
            bytes - (uint64_t)r->bytes >= g->summary.bytes;
 }
 
-/* Up to where whole segments are too many; at most to `limit`. */
+/* The new log start offset after all expired segments; at most `limit`. */
 static int64_t kept_from(const struct plog *l, const struct plog_retention *r, int64_t limit,
                          struct expiry_time now)
 {

@@ -12,7 +12,9 @@ enum {
     FLOOR_FILES = 64, /* a batch of flushes creates up to 32 more files after it was checked */
     FLOOR_FILES_PER_CORE = 2,
     FLOOR_BYTES_MIN = 2 * JOURNAL_SMALL_FILE_BYTES,
-    FLOOR_PART_MAX = 2 * RESERVE_SHARE, /* of the file system: the reserves free at least that */
+    FLOOR_PART_MAX =
+        2 *
+        RESERVE_SHARE, /* the floor is at most this fraction of the disk; the reserves free at least that */
     HEADROOM_FILES = 12,
     HEADROOM_BYTES = 2 * JOURNAL_SMALL_FILE_BYTES,
     NEARLY_FULL_BYTES = 16 << 20,
@@ -68,7 +70,7 @@ static enum err make_file(struct env *env, const char *path, uint64_t bytes)
     return e;
 }
 
-/* The last file has the blocks. It is created last and removed first, so it stands for all of them. */
+/* Only the last file has blocks. It is created last and removed first, so if it exists, all of them do. */
 enum err headroom_make(struct env *env, const char *data_dir, uint32_t cores)
 {
     char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];

@@ -16,11 +16,11 @@ struct room {
     uint64_t bytes, files;
 };
 
-/* ERR_NOSPACE: after `need` was taken, less than the floor for so many cores would be left. With 0 cores there is no floor. A disk
- * that cannot be measured has room: the write will tell. */
+/* ERR_NOSPACE: taking `need` would leave less than the floor for this many cores. With 0 cores there is no floor. If the disk
+ * cannot be measured the result is OK, and a write will report any lack of space. */
 enum err room_check(struct env *env, const char *data_dir, uint32_t cores, struct room need);
 
 /* Creates the headroom unless it exists. ERR_NOSPACE, ERR_IO. */
 enum err headroom_make(struct env *env, const char *data_dir, uint32_t cores);
-/* Removes it if the disk is nearly full. */
+/* Removes the headroom if the disk is nearly full. */
 void headroom_release(struct env *env, const char *data_dir);

@@ -1,11 +1,11 @@
 /* storage/scrub.c: verifies segment files in the background.
  *
- * STEP     A job on the slow pool verifies about STEP_BYTES of one segment, and then the core waits as long as the rate says.
+ * STEP     A job on the slow pool verifies about STEP_BYTES of one segment, and then the core pauses to keep the configured rate.
  *          Between steps the scrubber holds no log, segment or file: it finds its place again by key and name.
  * ORDER    store.logs is a ring. The pass works on its head, and moves a finished log to the tail.
  * MEMORY   Checksums are computed piece by piece, so neither a large batch nor a corrupt length needs more than PIECE_BYTES.
- * FOUND    After a corrupt batch the position of the next one is unknown, so the pass goes on with the next segment. A repair
- *          has the segment verified again (scrub_suspect), which finds further corruption in it.
+ * FOUND    After a corrupt batch the position of the next one is unknown, so the pass continues with the next segment. After a repair
+ *          the segment is verified again (scrub_suspect), which finds further corruption in it.
  */
 #include "storage/scrub.h"
 
@@ -18,7 +18,8 @@ enum {
     BLOCK_BYTES = 4096,
     PIECE_BYTES = 256 << 10,
     STEP_BYTES = 1 << 20,
-    STEP_COST_BYTES_MIN = 64 << 10, /* opening a small file costs about as much */
+    STEP_COST_BYTES_MIN =
+        64 << 10, /* least charge for a step: opening a small file costs about as much */
     FIRST_PASS_US = 60 * US_PER_S,
 };
 
@@ -28,9 +29,10 @@ struct scrub_job {
     struct segment *segment;
     char path[ENV_PATH_BYTES];
     bool of_suspect;
-    struct scrub_cursor at;   /* in and out */
-    uint64_t from, limit;     /* positions: where the step began; the file has the log up to here */
-    struct epoch_run *epochs; /* a copy of the log's */
+    struct scrub_cursor at; /* in and out */
+    uint64_t from,
+        limit; /* file positions: where the step began, and where the flushed data ends */
+    struct epoch_run *epochs; /* a copy of the log's leader epochs */
     uint32_t epoch_count;
     int file;
     uint8_t *piece;
@@ -128,7 +130,7 @@ static void scrub_drop(struct store_job *j)
     mem_free(x);
 }
 
-/* The files of other logs are not what the log in memory says, and the log has reported that. */
+/* The files of a deleted, failed, damaged or truncating log do not match its state in memory, so they are skipped. */
 static bool can_verify(const struct plog *l)
 {
     return !l->gone && l->failure == OK && l->damage == OK && !l->cut.pending;
@@ -196,7 +198,7 @@ static void take_result(struct store *s, struct scrub_job *x)
     if (e == OK && x->at.position < x->limit) {
         return;
     }
-    finish_segment(s, x); /* also without a descriptor to read it with */
+    finish_segment(s, x); /* also if the file could not be opened */
     if (is_corrupt) {
         report(s, x);
     } else if (e == OK &&
@@ -210,7 +212,8 @@ static void scrub_done(struct store *s, struct store_job *j)
     struct scrub_job *x = CONTAINER_OF(j, struct scrub_job, job);
     struct scrub *c = &s->scrub;
     uint64_t bytes = x->at.position - x->from;
-    bool is_replaced = x->of_suspect && c->suspect_due_us != 0; /* by scrub_suspect() */
+    bool is_replaced =
+        x->of_suspect && c->suspect_due_us != 0; /* scrub_suspect() was called again meanwhile */
 
     c->busy = false;
     c->bytes += bytes;
@@ -227,7 +230,7 @@ static void scrub_done(struct store *s, struct store_job *j)
 
 /* -- on the core: the start of a step -- */
 
-/* Corrects the cursor for what has happened to the log. NULL: nothing is left to verify. */
+/* Corrects the cursor after truncation, compaction or deletion, and returns its segment. NULL: nothing is left to verify. */
 static struct segment *aim(const struct plog *l, struct scrub_cursor *at)
 {
     if (!can_verify(l) || list_empty(&l->segments)) {
@@ -350,7 +353,7 @@ void scrub_init(struct store *s)
         .suspect_due_us = UINT64_MAX};
 }
 
-/* After a pause: a sector that does not keep what is written must not be repaired in a tight loop. */
+/* Waits RETRY_US first, so that a sector that keeps losing writes is not repaired in a tight loop. */
 void scrub_suspect(const struct segment *g)
 {
     struct store *s = g->log->store;

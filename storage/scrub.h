@@ -14,9 +14,9 @@
 /* Does the log have corrupt bytes that were found and are not repaired yet? Takes time in proportion to its segments. */
 bool plog_has_corruption(const struct plog *l);
 
-/* The base offset of the first segment with such bytes; -1: none. Takes as long. */
+/* The base offset of the first corrupt segment; -1: none. Takes time in proportion to the segments. */
 int64_t plog_corrupt_offset(const struct plog *l);
-/* The segment with this offset counts as corrupt until it has been verified. False: there is no such segment. */
+/* Marks the segment with this offset as corrupt until it has been verified. False: there is no such segment. */
 bool plog_presume_corrupt(struct plog *l, int64_t offset);
 /* If no repair is under way, verifies the first corrupt segment soon: it is then repaired, or no longer counts as corrupt. Does
  * nothing while the store verifies another segment that way, so call it repeatedly. */
@@ -25,7 +25,7 @@ void plog_locate_corruption(struct plog *l);
 struct scrub_stats {
     uint64_t bytes;        /* verified since startup */
     uint64_t passes;       /* completed since startup */
-    uint64_t corrupt_logs; /* now: plog_has_corruption() */
+    uint64_t corrupt_logs; /* logs for which plog_has_corruption() is true now */
 };
 void store_scrub_stats(const struct store *s, struct scrub_stats *out);
 
@@ -35,16 +35,17 @@ void store_scrub_stats(const struct store *s, struct scrub_stats *out);
 struct scrub_cursor {
     struct plog_key key;
     struct segment_name segment;
-    uint64_t position;  /* 0: the segment is begun */
-    int64_t offset;     /* that the batch must have */
-    uint32_t cut_count; /* of the log; after a truncation the position may be inside a batch */
+    uint64_t position; /* 0: at the start of the segment */
+    int64_t offset;    /* expected base offset of the batch */
+    uint32_t
+        cut_count; /* the log's truncation count; after a truncation `position` may be inside a batch */
 };
 
 struct scrub {
     struct scrub_cursor pass, suspect;
-    size_t logs_left;        /* of this pass, from the head of store.logs; 0: between passes */
-    uint64_t pass_began_us;  /* of the latest one */
-    uint64_t due_us;         /* of the next step of the pass; UINT64_MAX: never */
+    size_t logs_left; /* logs left in this pass, from the head of store.logs; 0: between passes */
+    uint64_t pass_began_us;  /* start of the latest pass */
+    uint64_t due_us;         /* next step of the pass; UINT64_MAX: never */
     uint64_t suspect_due_us; /* UINT64_MAX: no segment is suspect */
     bool busy;
     uint64_t bytes, passes;
@@ -53,7 +54,7 @@ struct scrub {
 void scrub_init(struct store *s);
 /* Verifies this segment soon and without throttling, also when scrubbing is off. Replaces an earlier request. */
 void scrub_suspect(const struct segment *g);
-/* Once per turn. */
+/* Call once per turn of the event loop. */
 void scrub_run(struct store *s);
 /* When scrub_run() has something to do; UINT64_MAX for never. */
 uint64_t scrub_deadline_us(const struct store *s);

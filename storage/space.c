@@ -1,7 +1,7 @@
-/* storage/space.c: how much room the disk has.
+/* storage/space.c: measures the free disk space.
  *
- * WHY      A file system may be far away, so a helper asks. The answer comes with an event of the core, also to a
- *          question that the end of the store cuts off: what it holds must be freed.
+ * WHY      The file system may be remote, so a helper thread makes the call. done() runs on the core, with ERR_CLOSED if the store
+ *          is freed first, so that the caller can always free its request.
  */
 #include "base/mem.h"
 #include "storage/storage_internal.h"

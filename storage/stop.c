@@ -1,10 +1,10 @@
-/* storage/stop.c: a store is closed in order, so that the next start has nothing to redo and nothing to scan.
+/* storage/stop.c: shuts a store down cleanly, so that the next startup has nothing to replay or scan.
  *
- * STEPS    1 flush every log  2 sync what was written; descriptors run out with very many logs, so this comes in
- *          portions  3 write the checkpoints. The journals go after that, and only when nothing needs them.
- * PROOF    A checkpoint that alone knows where its log starts takes the old one's place when it is synced. The others are
- *          not synced, for thousands of logs would wait for that: one that gets lost does not verify, and costs a scan.
- * FAILURE  That of a log is its own (failure.c): its entries are set aside, the others go on.
+ * STEPS    1. Flush every log. 2. Sync the written files, in batches, because very many logs would exhaust the descriptors.
+ *          3. Write the checkpoints. The journals are removed after that, and only if no log needs them.
+ * SYNC     A checkpoint with the only copy of a log start or vote is synced before it replaces the old one. The others are not
+ *          synced one by one, which would be slow with thousands of logs. If one is lost, it fails its checksum and costs a scan.
+ * FAILURE  A log that fails does not affect the others. Its entries are quarantined (failure.c).
  */
 #include "base/log.h"
 #include "storage/storage_internal.h"
@@ -44,7 +44,7 @@ static enum err flush_log_now(struct plog *l)
         if (!segment_room(s)) {
             sync_start(s);
             if (!segment_room(s)) {
-                return ERR_NOMEM; /* for that sync */
+                return ERR_NOMEM; /* the sync found no memory, so no descriptor was freed */
             }
         }
         before = l->flushed_at;
@@ -65,7 +65,7 @@ static bool wants_checkpoint(const struct plog *l)
 
 /* -- checkpoints -- */
 
-/* The start of a log that lost its first records stands in its checkpoint alone, and so does a note. */
+/* True if the checkpoint may hold the only copy of the log start offset, or of the term and vote. */
 static bool is_precious(const struct plog *l)
 {
     return l->start > 0 || l->raft != NULL;
@@ -87,7 +87,7 @@ static void checkpoint_rename(const struct plog *l)
     }
 }
 
-/* Precious ones get their name when what they say is durable. */
+/* Syncs those checkpoints, and only then renames them into place. */
 static void rename_synced(struct env *env, struct sync_set *y)
 {
     if (y->count > 0) {
@@ -129,7 +129,7 @@ static enum err checkpoint_now(struct plog *l, struct sync_set *y)
     return OK;
 }
 
-/* The next start is to scan little also after a power loss now; nothing depends on it. */
+/* Syncs the file system, so that a power failure after shutdown causes no long scan. Correctness does not depend on it. */
 static void settle_checkpoints(const struct store *s)
 {
     char path[ENV_PATH_BYTES];

@@ -11,19 +11,20 @@ struct store_recovery;
 
 enum { STORE_GROUP_MAX = 64 };
 
-/* A message that visits every store and returns to its sender (held_space.c). It belongs to the core that it has reached. */
+/* A request to free space, passed from store to store and back to its sender (held_space.c). The core that has it owns it. */
 struct space_request {
     struct env_job job;
-    uint32_t sender; /* index of the member */
-    bool found_held; /* a store on its way held space */
+    uint32_t sender; /* index in store_group.members */
+    bool found_held; /* one of the stores so far held space */
 };
 
 struct store_group {
-    uint32_t count, users;           /* stores that have joined; that have not left */
+    uint32_t count, users;           /* stores that have joined; stores that have not left yet */
     struct store_recovery *recovery; /* owned; kept after startup for deferred logs, or NULL */
     struct store_member {
         struct env_poller *home;
-        struct space_request request; /* here, because it may outlive its sender */
+        struct space_request
+            request; /* stored here, because it may outlive the store that sent it */
     } members[STORE_GROUP_MAX];
 };
 

@@ -1,27 +1,29 @@
-/* storage/stream.c: a busy log writes straight to its segment files, and the journal only names how far they are synced.
+/* storage/stream.c: journal bypass. A busy log writes directly to its segment files, and the journal records only how far they
+ * are synced.
  *
- * WHY      Through the journal every byte is written twice. stream_policy.c decides for which logs that costs more than a sync of
+ * WHY      Through the journal every byte is written twice. stream_policy.c decides for which logs that costs more than an fsync of
  *          their own files.
- * ROUND    An append goes into memory alone. What all streams have gathered is written and synced by one batch of flushes. Then a
- *          SYNCED entry of the journal says up to where, and with that entry's group the appends are durable.
+ * ROUND    An append goes only into memory. One batch of flushes then writes and syncs the new bytes of all bypassing logs, each up
+ *          to its `goal`. A SYNCED journal entry records that position, and the appends are durable when that entry is.
  * PADDING  A round writes whole blocks into preallocated space, so the file ends in zeroes (flush.c). They are removed before the
- *          log continues in another segment, before the stream ends, when the store is idle and when the disk is full.
- * NAMED    The files may hold more than was acknowledged, so a start must know where the log ends: the newest durable
- *          SYNCED entry stays in the journal as long as the log streams, with all entries of the log past its position.
- *          The first one comes before the first byte.
- * WAYS     NOT -> (much in several groups in a row) BEGINS -> (its SYNCED entry is durable) FLOWS -> (little in several
- *          rounds; what waits goes into the journal) ENDS -> (all of that is durable) NOT. A stream that rests ends when
- *          a journal file is wanted back.
- * ROOM     A full journal gets a file back when no stream needs it any more, and for that they must be named anew. So some
- *          room is kept for SYNCED entries, and there are no more streams than it suffices for.
- * FAILURE  The sync of a stream's file fails: that log fails (failure.c). What was not named is taken back when the rest is
- *          durable, and the log's owner is told in the same call: Raft counts on every entry until it hears otherwise.
+ *          log rolls to another segment, before the bypass ends, when the store is idle and when the disk is full.
+ * RECOVERY The files may hold more than was acknowledged, so recovery must know where the log ends. The newest durable SYNCED entry
+ *          therefore stays in the journal during the whole bypass, with all of the log's entries past its position. The first
+ *          SYNCED entry is durable before the first byte bypasses the journal.
+ * STATES   NOT -> BEGINS after several large journal groups in a row. BEGINS -> FLOWS when the first SYNCED entry is durable.
+ *          FLOWS -> ENDS after several small rounds; pending appends then go into the journal. ENDS -> NOT when those are durable.
+ *          An idle bypass ends when a journal file that it holds is to be recycled.
+ * SPACE    A full journal can recycle a file only after the bypassing logs have written newer SYNCED entries. So some journal space
+ *          is reserved for these entries, and it limits the number of bypassing logs.
+ * FAILURE  If the fsync of a segment fails, that log fails (failure.c) and its state is LOST. Appends that no SYNCED entry covers
+ *          are rolled back once the earlier ones are durable. The owner is notified in the same call, because Raft relies on every
+ *          entry until then.
  */
 #include "storage/stream_policy.h"
 
 enum {
-    HEAVY_GROUPS = 2,  /* in a row, before a log begins to stream */
-    LIGHT_ROUNDS = 16, /* in a row, before it ends */
+    HEAVY_GROUPS = 2,  /* large journal groups in a row that start a bypass */
+    LIGHT_ROUNDS = 16, /* small rounds in a row that end it */
     CLOSE_ROUNDS_MAX = 100000,
 };
 
@@ -35,7 +37,7 @@ void stream_note_group(struct plog *l, uint64_t bytes)
 {
     struct stream *m = &l->stream;
 
-    /* Each may need a group of its own in what the journal keeps. */
+    /* Each bypassing log may need its own block of the journal space that is reserved for SYNCED entries. */
     size_t streams_max = journal_kept_bytes(&l->store->journal) / JOURNAL_BLOCK_BYTES;
 
     if (m->way != STREAM_NOT || l->store->streams.len >= streams_max || l->failure != OK ||
@@ -56,9 +58,9 @@ static void end(struct plog *l)
     l->stream = (struct stream){.way = STREAM_NOT};
 }
 
-/* -- a round -- */
+/* -- rounds -- */
 
-/* What waits is so little that the journal takes it, as it will take what comes. False: it has no room. */
+/* Returns the log to the journal: its pending appends are copied there, as later ones will be. False: the journal has no room. */
 static bool fall_back(struct plog *l)
 {
     uint64_t at = l->journaled.at;
@@ -83,7 +85,7 @@ static bool fall_back(struct plog *l)
                                 .offset = offset,
                                 .payload = {c->at + (at - c->log_at),
                                             (size_t)(c->log_at + c->used - at)}}) != OK) {
-            return false; /* what is in the journal now is there twice */
+            return false; /* the entries added so far will also be written by a round */
         }
         at = c->log_at + c->used;
         offset = c->next_offset;
@@ -104,7 +106,7 @@ static void set_goal(struct plog *l, const struct mark *to)
     l->stream.synced = false;
 }
 
-/* True: there is something to do. */
+/* Chooses the position up to which the next round syncs. False: the log needs no round. */
 static bool take_goal(struct plog *l)
 {
     struct stream *m = &l->stream;
@@ -129,14 +131,14 @@ static bool take_goal(struct plog *l)
     return true;
 }
 
-/* All that was appended is acknowledged, and the newest SYNCED entry covers all that older ones do. */
+/* True if all appends are acknowledged, and the newest SYNCED entry covers all older journal entries of the log. */
 static bool is_idle(const struct plog *l)
 {
     return l->end.at == l->stable.at && l->stream.named_next == 0 && !l->stream.loose &&
            l->stream.reached <= l->stable.at && !l->cut.pending;
 }
 
-/* Its files also end where the log does, so a start needs no SYNCED entry. */
+/* True if the log is idle and its files have no padding, so that recovery needs no SYNCED entry. */
 static bool rests(const struct plog *l)
 {
     return is_idle(l) && !l->stream.padding.exists;
@@ -160,13 +162,13 @@ static bool is_synced(const struct plog *l)
     return true;
 }
 
-/* All of it up to the goal stands in synced files. Without room in the journal it is said with a later turn. */
+/* Adds the SYNCED entry once the files are synced up to the goal. If the journal has no room, a later turn retries. */
 static void name(struct plog *l)
 {
     struct stream *m = &l->stream;
     const struct segment *g = plog_segment_at(l, m->goal.at - 1);
 
-    if (g == NULL) { /* it is deleted meanwhile; the next round covers what is left */
+    if (g == NULL) { /* the segment was deleted meanwhile; the next round covers the rest */
         m->has_goal = false;
         return;
     }
@@ -179,7 +181,7 @@ static void name(struct plog *l)
 
     struct journal *j = &l->store->journal;
     if (!journal_wants(j, 0) && m->named_from >= journal_generation(j)) {
-        return; /* what is kept back is for streams that hold an older file */
+        return; /* the reserved space is for logs that hold an older journal file */
     }
     if (plog_journal(l, &(struct journal_entry){.kind = JOURNAL_SYNCED,
                                                 .topic_id = l->key.topic_id,
@@ -206,7 +208,7 @@ static bool lacks_bytes(const struct plog *l)
     return l->flushed_at < l->stream.goal.at || l->cut.pending;
 }
 
-/* True: its files wait for a sync. */
+/* Adds the SYNCED entry if the goal is written and synced. True: the files still need an fsync. */
 static bool step(struct plog *l)
 {
     if (!l->stream.has_goal || lacks_bytes(l)) {
@@ -225,7 +227,7 @@ static void start_round(struct store *s)
     for (size_t n = s->streams.len; n > 0 && flush_added_bytes(s) < STREAM_ROUND_BYTES; n--) {
         struct plog *l = CONTAINER_OF(list_take(&s->streams), struct plog, stream.link);
 
-        list_add_last(&s->streams, &l->stream.link); /* the next round begins with the others */
+        list_add_last(&s->streams, &l->stream.link); /* round robin */
         if (l->stream.way != STREAM_LOST &&
             (l->stream.has_goal || (!stream_lingers(l) && take_goal(l))) && lacks_bytes(l) &&
             !l->flush_busy && segment_room(s)) {
@@ -235,7 +237,7 @@ static void start_round(struct store *s)
     flush_submit(s, true);
 }
 
-/* No sync will make it durable, or not soon: it is taken back, and its producers are told. */
+/* The store refuses writes: rolls back the appends that the journal does not cover, and reports the error to the owner. */
 static void refuse(struct plog *l, enum err e)
 {
     ASSERT(e != OK && l->stable.at <= l->journaled.at);
@@ -246,7 +248,7 @@ static void refuse(struct plog *l, enum err e)
     }
 }
 
-/* What the journal has is told first. */
+/* Ends the bypass of a failed log, but only after the appends that the journal covers have been reported as durable. */
 static void part(struct plog *l)
 {
     ASSERT(l->stream.way == STREAM_LOST && l->failure != OK);
@@ -257,7 +259,7 @@ static void part(struct plog *l)
     }
 }
 
-/* Names what is synced. True: the files of some streams still wait for a sync. */
+/* Adds the SYNCED entries that are due. True: the files of some logs still need an fsync. */
 static bool step_all(struct store *s)
 {
     bool wait = false;
@@ -365,7 +367,7 @@ void stream_synced(struct store *s)
     }
 }
 
-/* What the journal names stays there until the new beginning is in files. */
+/* For a log reset. The journal keeps the log's SYNCED entry until the reset has reached the files. */
 void stream_drop(struct plog *l)
 {
     uint64_t named = l->stream.named_from;
@@ -389,7 +391,7 @@ void stream_lose(struct plog *l)
     l->stream.named_from = l->stream.named_next = 0;
 }
 
-/* -- its end in the files -- */
+/* -- SYNCED entries and the end of a bypass -- */
 
 void stream_durable(struct plog *l)
 {

@@ -1,22 +1,22 @@
-/* storage/stream_policy.c: chooses between the journal, a stream and the page cache, and times the rounds of streams.
+/* storage/stream_policy.c: decides which logs bypass the journal or the page cache, and times the rounds of journal bypass.
  *
- * COSTS    The journal writes every byte twice, but needs one sync for all logs. A stream writes it once, but pays for file metadata
- *          in every round, and its producers wait for two syncs. So a log streams if it alone fills a group (stream_bytes), or if it
- *          has a fair part of a large load, where the disk's bandwidth limits the rate.
- * LINGER   Producers that are answered send again at once. If rounds simply followed each other, each would find only half of
- *          what the producers have in flight, at the same fixed cost. So a stream with little to write waits until its last round
- *          is acknowledged, and then for as much as was in flight, but no longer than a round takes.
- * CROWD    When many logs become heavy at once, the journal turns some away. Then one heavy group starts a stream, and a log
- *          whose stream is starting leaves the journal to those that have none yet. Otherwise the same few fill every group.
- * CACHE    Readers at the end of a log find it in memory, so the page cache serves only those that lag. Streams and large flushes
- *          of busy logs bypass it (direct.c), unless readers have just come for the files.
+ * COSTS    The journal writes every byte twice, but needs one fsync for all logs. A bypass writes it once, but updates file metadata
+ *          in every round, and its producers wait for two fsyncs. So a log bypasses the journal if it alone adds stream_bytes to a
+ *          group, or if it has a fair share of a large load, where the disk's bandwidth limits the rate.
+ * LINGER   Producers send again as soon as they get a response. If rounds ran back to back, each would find only half of the bytes
+ *          in flight, at the same fixed cost. So a log with little to write waits until its last round is acknowledged, and then
+ *          for as many bytes as were in flight, but no longer than a round takes.
+ * CROWDED  When many logs become busy at once, the journal refuses some appends. Then a single large group starts a bypass, and a
+ *          log whose bypass is starting leaves the journal to the others. Otherwise the same few logs would fill every group.
+ * CACHE    Consumers at the end of a log read from memory, so the page cache serves only those that lag. Rounds and large flushes
+ *          of busy logs use direct I/O (direct.c), unless the log's files were read recently.
  */
 #include "storage/stream_policy.h"
 
-/* Sizes are parts or multiples of stream_bytes; the comments give the defaults. */
+/* Sizes are fractions or multiples of stream_bytes; the comments give the defaults. */
 enum {
-    FAIR_PART = 20,          /* 26 KB of a log in a group or round: two batches of 16 KB */
-    LARGE_LOAD_QUARTERS = 3, /* 384 KiB of all logs, appended and not yet durable */
+    FAIR_PART = 20,          /* 26 KB from one log in a group or round: two batches of 16 KB */
+    LARGE_LOAD_QUARTERS = 3, /* 384 KiB from all logs, appended and not yet durable */
     LARGE_FLUSH_PART = 8,    /* 64 KiB */
     LARGE_FILE_GROUPS = 16,  /* 8 MiB */
 };
@@ -24,7 +24,9 @@ enum {
 enum {
     READ_RECENTLY_US = 10 * 1000 * 1000,
     WRITTEN_RECENTLY_US = 1000 * 1000,
-    LOADED_US = 20 * 1000, /* the load swings with each group and round, so its peak counts */
+    LOADED_US =
+        20 *
+        1000, /* the load varies with each group and round, so a peak is remembered this long */
     CROWDED_US = 100 * 1000,
     LINGER_US_MAX = 2000,
     EXPECTED_SLACK_PART = 8,
@@ -79,7 +81,11 @@ bool stream_journal_takes(const struct plog *l, size_t bytes)
 /* A follower without room refuses its copy, and the leader sends it again and again. A producer's batch can simply wait. */
 bool plog_crowds_out_copies(const struct plog *l, size_t bytes)
 {
-    enum { LARGE_BYTES = 64 << 10, GROUP_PART = 8, USED_EIGHTHS = 5 /* recycling begins at 4 */ };
+    enum {
+        LARGE_BYTES = 64 << 10,
+        GROUP_PART = 8,
+        USED_EIGHTHS = 5 /* recycling begins at 4 eighths */
+    };
     const struct journal *j = &l->store->journal;
 
     return bytes >= LARGE_BYTES && !stream_flows(l) &&
@@ -118,7 +124,7 @@ void stream_policy_update(struct store *s)
     }
 }
 
-/* Appends collect while a round is under way, as they do for the journal. Only a full round is queued after it. */
+/* Appends accumulate while a round is in flight, as they do for the journal. A second round is queued only if it is full. */
 bool stream_round_is_due(const struct store *s)
 {
     return s->rounds.count == 0 ||

@@ -1,19 +1,19 @@
-/* storage/stream_policy.h: when a log streams, and when its next round starts. Storage's own; on the core.
- * These decisions affect only speed. stream.c is safe whatever they are.
+/* storage/stream_policy.h: decides when a log bypasses the journal, and when the next round of writes starts.
+ * Internal to storage; runs on the store's core. These decisions affect only speed: stream.c is safe whatever they are.
  */
 #pragma once
 
 #include "storage/storage_internal.h"
 
-/* Is a log with so many bytes in a group or round better served by a stream than by the journal? */
+/* Should a log with this many bytes in one journal group or round bypass the journal? */
 bool stream_is_heavy(const struct store *s, uint64_t bytes);
-/* Has the journal just turned away a heavy append? */
+/* Has the journal recently refused a large append for lack of room? */
 bool stream_is_crowded(const struct store *s);
-/* Once per turn, before the next two. */
+/* Call once per turn of the event loop, before the next two functions. */
 void stream_policy_update(struct store *s);
 /* May a round start now? */
 bool stream_round_is_due(const struct store *s);
-/* Should this stream stay out of the round that starts? If so, an event or stream_deadline_us() brings another turn. */
+/* Should this log skip the round to collect more appends? If so, an event or stream_deadline_us() wakes the loop again. */
 bool stream_lingers(struct plog *l);
 
-enum { STREAM_ROUND_BYTES = 16 << 20 }; /* a round takes no further log beyond this */
+enum { STREAM_ROUND_BYTES = 16 << 20 }; /* no further log joins a round of this size */

@@ -1,13 +1,12 @@
-/* storage/trash.c: descriptors are closed and files removed in the background.
+/* storage/trash.c: closes descriptors and removes files in the background.
  *
- * WHY      The last close of a file and the removal of a large one can take long, and no reader or producer should
- *          wait for them. What cannot be removed is found again by the next start.
- * BOUND    Descriptors on their way to be closed still count for the process: past CLOSING_MAX they are closed
- *          here and now.
- * JOURNALS Each removal is durable before the next one. A newer file may hold a cut of what an older one appended, so
- *          the older one alone must never be found; and a power loss may undo removals in any order (btrfs).
- * TOPICS   The directory of a topic goes with its last log. Logs of one topic live on several cores, so another core
- *          may be making it at that moment: log_dirs_make() expects that.
+ * WHY      The last close of a file and the removal of a large one can be slow, and no consumer or producer should wait for them.
+ *          The next startup retries what could not be removed.
+ * LIMIT    Descriptors that wait to be closed still count against the process limit. Beyond CLOSING_MAX they are closed inline.
+ * JOURNALS Each removal is durable before the next one. A newer file may truncate what an older one appended, so recovery must never
+ *          find the older one alone, and a power failure may undo unsynced removals in any order (btrfs).
+ * TOPICS   A topic's directory is removed with its last log. Another core may be creating a log in it at that moment, which
+ *          log_dirs_make() handles.
  */
 #include "base/log.h"
 #include "base/mem.h"
@@ -20,12 +19,12 @@ enum { NAMES_BYTES_MAX = 64 << 20 };
 
 struct trash_job {
     struct store_job job;
-    struct buf paths; /* to unlink, each with a NUL */
+    struct buf paths; /* NUL-terminated paths to unlink */
     struct buf files; /* descriptors to close */
-    bool dir;         /* the path is a directory of files */
-    bool large;       /* they are */
-    uint32_t counted; /* in store.closing */
-    size_t removed;   /* paths */
+    bool dir;         /* the path is a directory, to be removed with its files */
+    bool large;       /* those files are large, so their space is freed in steps */
+    uint32_t counted; /* descriptors counted in store.closing */
+    size_t removed;   /* out: number of paths removed */
 };
 
 static void close_all(struct env *env, const struct buf *files)
@@ -58,7 +57,7 @@ enum err remove_dir(struct env *env, const char *path, bool large)
         char *slash = strrchr(memcpy(file, path, strlen(path) + 1), '/');
         if (slash != NULL) {
             *slash = '\0';
-            (void)env_rmdir(env, file); /* that of the topic, when it was its last log */
+            (void)env_rmdir(env, file); /* the topic's directory, if this was its last log */
         }
     }
     return e == ERR_NOT_FOUND ? OK : e;
@@ -137,7 +136,7 @@ void store_close_file(struct store *s, int file)
         if (t != NULL) {
             trash_drop(&t->job);
         }
-        (void)env_close(s->env, file); /* rather a short wait than a lost descriptor */
+        (void)env_close(s->env, file); /* a short wait is better than a leaked descriptor */
         return;
     }
     t->counted = 1;
@@ -176,7 +175,7 @@ void trash_journals(struct store *s)
         enum err e = f->file < 0 ? OK : trash_file(t, f->file);
         f->file = e == OK ? -1 : f->file;
         if (e != OK || trash_path(t, path) != OK) {
-            break; /* with the next job */
+            break; /* the next job takes the rest */
         }
     }
     t->job.done = journals_done;

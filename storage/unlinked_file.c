@@ -1,10 +1,10 @@
-/* storage/unlinked_file.c: the space of a large file is freed in steps.
+/* storage/unlinked_file.c: frees the space of a large file in steps.
  *
- * WHY      On a file system mounted with `discard` the disk hears of all freed space, and may serve nothing else until it is
- *          done: syncs of other files waited for two seconds while 3 GB went. Between two steps they get their turn.
- * ORDER    The name goes first, and for good, before the first byte does: so a reader meets the whole file or none, and so does
- *          a start after the power went. Some file systems would bring back a name, and not what the file was.
- * FAILURE  What cannot be shortened goes at once, with its descriptor.
+ * WHY      A file system mounted with `discard` reports all freed space to the disk, which may serve nothing else meanwhile. Freeing
+ *          3 GB at once delayed fsyncs of other files by two seconds. With steps, those run in between.
+ * ORDER    The unlink is durable before the first truncation. So readers, and a startup after a power failure, find the whole file
+ *          or none. Some file systems would otherwise restore the name with the shortened content.
+ * FAILURE  If the file cannot be shortened, its descriptor is closed, which frees the rest at once.
  */
 #include "storage/unlinked_file.h"
 

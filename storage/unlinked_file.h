@@ -1,21 +1,21 @@
-/* storage/unlinked_file.h: a large file goes in steps: first its name, then its bytes, some at a time. Storage's own. */
+/* storage/unlinked_file.h: unlinks a large file, and then frees its space in steps. Internal to storage; all functions block. */
 #pragma once
 
 #include "base/env.h"
 
-enum { UNLINKED_FILE_HURRY_BYTES = 3 << 20 }; /* more for each step, where space is wanted soon */
+enum { UNLINKED_FILE_HURRY_BYTES = 3 << 20 }; /* added to each step when space is needed soon */
 
 struct unlinked_file {
     int file; /* -1: none */
     uint64_t bytes;
-    uint64_t step; /* freed at a time */
+    uint64_t step; /* bytes to free at a time */
 };
 
-/* B. Takes its name from a file that no other descriptor needs any more. What is left of it is in `out`, perhaps nothing.
- * Errors as env_unlink(). */
+/* Unlinks a file that no reader needs any more. out->file stays open if there is space left to free, and is -1 otherwise. Errors
+ * as env_unlink(). */
 enum err unlinked_file_make(struct env *env, const char *path, uint64_t step,
                             struct unlinked_file *out);
-/* B. Frees the bytes of a step, and `more`. The last ones go with the descriptor. */
+/* Frees one step plus `more` bytes. Closes the file when at most one step is left. */
 void unlinked_file_shrink(struct env *env, struct unlinked_file *f, uint64_t more);
-/* B. All of it, without rests between the steps. */
+/* Unlinks the file and frees all of its space, without pauses between the steps. */
 enum err unlink_in_steps(struct env *env, const char *path);

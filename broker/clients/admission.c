@@ -1,10 +1,9 @@
-/* broker/clients/admission.c: requests that come while the node does not know how its cluster stands.
+/* broker/clients/admission.c: handles requests that arrive before the node has joined its cluster.
  *
- * WHY      Kafka's brokers do not listen before they are registered. Ours listen at once, since other nodes come by the same
- *          door.
- * ENDS     The wait ends with the image that has this process and all voters that are alive; with the time; when the node
- *          stops, which closes the connections that wait. After that no request waits here again.
- * CUT OFF  Judged anew for each question about leaders, by the brokers that this core hears: nothing is kept.
+ * WHY      Kafka's brokers do not listen until they are registered. Weir listens at once, because other nodes use the same listeners.
+ * WAIT     The wait ends when the image contains this process and all live voters, at the timeout, or at shutdown (which closes the
+ *          waiting connections). After that no request waits here again.
+ * CUT OFF  Evaluated for each Metadata or FindCoordinator request, from the brokers that this core can reach. No state is kept.
  * OWNER    Each core has its own list. Entries live in the arenas of their requests.
  */
 #include "broker/clients/admission.h"
@@ -26,7 +25,7 @@ struct waiting {
     struct bytes frame;
 };
 
-/* Have those that take part from the beginning said where they are? */
+/* Are all configured voters that are alive also registered? */
 static bool knows_others(const struct core *c)
 {
     const struct node_options *o = &c->node->options;
@@ -41,7 +40,7 @@ static bool knows_others(const struct core *c)
     return true;
 }
 
-/* Of the brokers that clients are told of, more are silent than alive. */
+/* Are more of the unfenced brokers unreachable than reachable? */
 static bool is_cut_off(const struct core *c)
 {
     int alive = 0, silent = 0;
@@ -96,7 +95,7 @@ static bool cannot_authorize(const struct exchange *e)
     return caller.checks != CALLER_UNCHECKED;
 }
 
-/* Its metadata may be too old for the cluster's feature level, and UNSUPPORTED_VERSION is fatal for share consumers. */
+/* This node's stale metadata may show too low a feature level, and UNSUPPORTED_VERSION is fatal for share consumers. */
 static bool would_refuse_share_groups(const struct exchange *e)
 {
     const struct core *c = e->rq.core;
@@ -155,7 +154,7 @@ static void send_all_away(struct core *c)
 void admission_stand_outside(struct core *c, bool outside)
 {
     c->admission.outside = outside;
-    if (outside) { /* its time counts for those that wait; this node has nothing to say yet */
+    if (outside) { /* the timeout must not admit clients: this node has no valid metadata yet */
         timer_wheel_cancel(&c->timers, &c->admission.timer);
         send_all_away(c);
     }

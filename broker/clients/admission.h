@@ -1,20 +1,20 @@
-/* broker/clients/admission.h: a node of a cluster serves clients when it knows the cluster.
+/* broker/clients/admission.h: holds back client requests until a cluster node has current metadata.
  *
- * A node that has just started has an old view of topics and brokers, or none, and clients take its answers at their word:
- * a topic that is not there, a cluster of one broker. So their requests wait until the controller has let this process in, and
- * has heard of the other nodes that are there; ADMISSION_US at most. ApiVersions and SASL requests are answered at once.
+ * A node that has just started has stale metadata or none. Clients would believe its responses: that a topic does not exist, or that
+ * the cluster has one broker. So requests wait, for at most ADMISSION_US, until this process and the other live voters are
+ * registered. ApiVersions and SASL requests are served at once.
  *
- * Where others serve while this node has a new or an emptied disk, the connection ends instead: being taken in lasts seconds,
- * and clients that are sent away go to the others at once, as they do when a broker does not listen. With an
- * authorizer, that also holds after ADMISSION_US for a node without metadata that reaches no other, except for super users. It
- * always holds for share consumers, whom such a node would tell that the cluster has no share groups.
+ * If the cluster is running and this node has a new or wiped disk, the connection is closed instead. Joining takes seconds, and a
+ * disconnected client tries another broker at once. With an authorizer, a node that has no metadata and reaches no other node keeps
+ * closing connections after ADMISSION_US, except those of super users. Share consumers are always disconnected by such a node,
+ * because it would tell them that the cluster has no share groups.
  *
- * A node that is cut off from most brokers hears of no new leader. A client with no other connection would ask it again and
- * again, for as long as the cut lasts. So Metadata and FindCoordinator end the connection there, and the client tries another
- * node. A connection younger than ADMISSION_NEW_US is answered all the same: the others may be down, and tools must be able to
- * show that.
+ * A node that is cut off from most brokers does not learn of new leaders. A client with no other connection would get stale metadata
+ * for as long as the network partition lasts. So on such a node Metadata and FindCoordinator close the connection, and the client
+ * tries another broker. A connection younger than ADMISSION_NEW_US still gets a response: the other brokers may be down, and tools
+ * must be able to show that.
  *
- * OWNER  Each core, as parts of its life (broker/node_life.c). A node alone does not wait.
+ * OWNER  Each core, through its module hooks (broker/node_life.c). A single node never holds requests back.
  */
 #pragma once
 
@@ -22,10 +22,10 @@
 
 enum { ADMISSION_US = 10 * 1000 * 1000, ADMISSION_NEW_US = 500 * 1000 };
 
-/* True: dispatch_serve() will be called for it later, or its connection ends. */
+/* Returns true if the request was taken over: either dispatch_serve() is called for it later, or its connection is closed. */
 bool admission_wait(struct exchange *e, struct bytes frame);
 
-/* Others have a cluster that does not know this node's disk, or it does by now. */
+/* Records whether a running cluster does not know this node's data directory. While that is so, clients are disconnected. */
 void admission_stand_outside(struct core *c, bool outside);
 
 enum err admission_open(struct core *c);

@@ -1,7 +1,7 @@
-/* broker/clients/connection_login.c: a connection's way to an authenticated caller, and its pauses.
+/* broker/clients/connection_login.c: authenticates a connection, and pauses reading from it.
  *
- * FLOW     TLS handshake (broker/security/handshake.h) -> SASL requests -> other requests, by the states of
- *          broker/security/login.h. A request that may change the state is served alone.
+ * FLOW     TLS handshake (broker/security/handshake.h) -> SASL requests -> other requests, following the states of
+ *          broker/security/login.h. Nothing more is read while a request that may change the state is served.
  * LIMITS   Until its first login a connection has weir.authentication.timeout.ms, one request at a time, and frames of
  *          sasl.server.max.receive.size. Incomplete frames of all such connections share a part of the core's budget.
  * PAUSES   One timer stops reading, either for a quota or to delay the response to a failed login.
@@ -137,7 +137,7 @@ void connection_login_close(struct connection *c)
 
 /* ---- requests ---- */
 
-/* The token as a SaslAuthenticate request; null without memory. */
+/* Wraps a bare SASL token in a SaslAuthenticate request. Returns null if out of memory. */
 static struct bytes wrap_token(struct exchange *e, struct bytes token)
 {
     uint8_t *at = arena_alloc(&e->arena, TOKEN_HEAD_BYTES + token.len);
@@ -152,7 +152,7 @@ static struct bytes wrap_token(struct exchange *e, struct bytes token)
     return (struct bytes){at, TOKEN_HEAD_BYTES + token.len};
 }
 
-/* Cuts the response down to its token with the length, which is a frame. There is no way to send an error. */
+/* Reduces the response to its length-prefixed token, which is a complete frame. This format cannot carry an error. */
 static void unwrap_token(struct exchange *e)
 {
     struct env_slice *slice = &e->slices[0];
@@ -205,7 +205,8 @@ bool connection_login_answered(struct connection *c, struct exchange *e)
     }
     if (c->login.state == LOGIN_UNDER_WAY && e->state == EXCHANGE_REPLY &&
         e->rq.api_key == API_API_VERSIONS &&
-        c->exchanges.len == 1) { /* Kafka answers this mistake before it closes */
+        c->exchanges.len ==
+            1) { /* ApiVersions in the middle of a login: like Kafka, send an error before closing */
         wire_store_u16((uint8_t *)e->slices[0].at + RESPONSE_HEAD_BYTES, KAFKA_ILLEGAL_SASL_STATE);
         login_fail(&c->login);
     }

@@ -2,13 +2,13 @@
  *
  * WHY      A small request for a partition of another core wakes that core and then its own again, which costs more than the
  *          request. Many clients use one partition per broker, or a few that happen to share a core.
- * WHEN     After MOVE_REQUESTS small requests in a row for partitions of one other core, unless that core is busy and clearly busier than
- *          this one. So the clients of one hot partition stay spread. For the same reason a connection returns to the core that the
- *          listener chose when its present core is overloaded, and then stays there for RETURNED_US.
- * HOW      Reading stops at the end of a frame. When every response is sent, the connection holds nothing of its core but a timer
- *          and perhaps a fetch session, which it takes along. No request is in flight during the move, so their order stays.
- * NOT      A connection with a share session (close_watch.h), or one that logs in, is throttled or waits for memory.
- * LIMITS   MOVES_PER_WINDOW leave a core before its load is measured again.
+ * WHEN     After MOVE_REQUESTS small requests in a row for partitions of one other core, unless that core is busy and clearly busier
+ *          than this one. So the clients of one hot partition stay spread. For the same reason a connection returns to the core that
+ *          the listener chose when its current core is overloaded, and then stays there for RETURNED_US.
+ * HOW      Reading stops at the end of a frame. When every response is sent, the connection's only state on its core is a timer
+ *          and perhaps a fetch session, which moves with it. No request is in flight during the move, so order is preserved.
+ * EXCEPT   A connection stays if it has a share session (close_watch.h), is logging in, is throttled or waits for memory.
+ * LIMITS   At most MOVES_PER_WINDOW connections leave a core before its load is measured again.
  * OWNER    The connection's core, and no core while the connection is in a mailbox.
  */
 #include "broker/clients/connection.h"
@@ -17,10 +17,12 @@
 
 enum {
     MOVE_REQUESTS = 16,
-    SMALL_EXCHANGE_BYTES = 64 << 10, /* request and response; more cost far more than a wake-up */
+    SMALL_EXCHANGE_BYTES =
+        64 << 10, /* request plus response; above this the cost of a wake-up is negligible */
     MOVES_PER_WINDOW = 16,
     BUSY_PERCENT = 40,
-    OVERLOADED_PERCENT = 65, /* a core that limits its clients still waits for the disk at times */
+    OVERLOADED_PERCENT =
+        65, /* well below 100, because even a saturated core waits for the disk at times */
     SIMILAR_PERCENT = 10,
     RETURN_GAIN_PERCENT = 2 * SIMILAR_PERCENT,
     RETURNED_US = 30 * 1000 * 1000,

@@ -1,13 +1,12 @@
-/* broker/clients/forward.c: a request leaves for the controller, and its answer becomes the reply.
+/* broker/clients/forward.c: sends a client's request to the controller, and relays the response.
  *
- * WHY      Clients ask whichever node they know. Bytes that go as they came need no second form of any request, and none of
- *          its answer.
- * HERE     What only this node can do stays: its loggers. So does a request that the controller has not answered: its
- *          handler says why nothing was changed.
- * KNOWN    The reply waits until this node has the change, because the client's next request counts on it. A node that
- *          cannot follow the metadata replies after CATCH_UP_US all the same: the change is made.
- * CALLER   The controller checks the client's access. It is at least as strict as this node would be.
- * OWNER    The core of the connection.
+ * WHY      Clients send admin requests to any node. Forwarding the raw bytes needs no second encoding of requests or responses.
+ * LOCAL    Changes to this node's loggers are not forwarded. If the controller does not respond, the local handler runs and reports
+ *          why nothing was changed.
+ * WAIT     The response waits until this node's metadata includes the change, because the client's next request relies on it.
+ *          After CATCH_UP_US it is sent anyway, since the change is committed.
+ * ACCESS   The controller checks the client's access. It is at least as strict as this node would be.
+ * OWNER    The connection's core.
  */
 #include "broker/clients/forward.h"
 
@@ -26,11 +25,11 @@ enum { RESOURCE_BROKER_LOGGER = 8, LOOK_US = 1000, CATCH_UP_US = 2 * 1000 * 1000
 struct forwarded {
     struct controller_call call;
     struct exchange *e;
-    struct timer look; /* whether this node has the change */
+    struct timer look; /* polls until this node's metadata includes the change */
     uint64_t until_us;
 };
 
-/* Loggers are each node's own; InitProducerId asks the controller by itself, if it needs to. */
+/* Loggers belong to each node. The InitProducerId handler contacts the controller itself when it needs to. */
 static bool is_served_here(const struct request *rq)
 {
     const struct incremental_alter_configs_request *in = rq->in;
@@ -55,7 +54,7 @@ static bool is_served_here(const struct request *rq)
     return false;
 }
 
-/* Is it the answer to this request? */
+/* Is `answer` a complete response frame with this request's correlation id? */
 static bool answers(const struct exchange *e, struct bytes answer)
 {
     struct wire_reader r = wire_reader_of(answer);
@@ -65,7 +64,7 @@ static bool answers(const struct exchange *e, struct bytes answer)
            correlation_id == (uint32_t)e->rq.correlation_id;
 }
 
-/* The node is taken apart before the answer came. */
+/* Cancels the call when the node is torn down before the response has arrived. */
 static void given_up(struct request *rq)
 {
     struct forwarded *f = rq->handler_state;
@@ -127,7 +126,7 @@ bool forward_request(struct exchange *e, struct bytes frame)
     struct forwarded *f = ARENA_NEW(&e->arena, struct forwarded);
     struct bytes head = controller_head(&e->arena, &e->rq.caller);
     if (f == NULL || head.at == NULL) {
-        return false; /* the connection ends */
+        return false; /* the exhausted arena closes the connection */
     }
     f->e = e;
     e->rq.handler_state = f;

@@ -1,7 +1,7 @@
-/* broker/clients/forward.h: requests that are served by another node than the one they reach.
+/* broker/clients/forward.h: forwards requests to another node.
  *
- * Those for the controller have a flag in their row (schema/dispatch.h). The client's frame goes to the controller, is served
- * there like any other request, and the frame of its answer goes to the client. Batches for the leader of a partition come by
+ * APIs for the controller are flagged in schema/dispatch.h. The client's frame is sent to the controller unchanged and served there
+ * like any other request, and the response frame is relayed to the client. Produce batches are forwarded to a partition's leader by
  * broker/partition/produce_forward.h.
  */
 #pragma once
@@ -9,13 +9,13 @@
 #include "broker/clients/exchange.h"
 #include "broker/peers/peers.h"
 
-/* On the node that the client came to. True: its answer will come; false: it is to be served here. The request is decoded
- * and held. */
+/* Forwards a decoded and held request to the controller if necessary. Returns true if it was forwarded, false if this node must
+ * serve it. */
 bool forward_request(struct exchange *e, struct bytes frame);
 
-/* On the controller, and on the core of a partition: for the table of takers in broker/node_life.c. */
+/* Peer request handlers (broker/node_life.c): one runs on the controller's core 0, the other on the partition's core. */
 void forward_asked(struct core *zero, const struct peer_message *m, struct peer_request *q);
 void forward_produce_asked(struct core *owner, const struct peer_message *m,
                            struct peer_request *q);
-/* No core runs any more: the memory of requests that were being served for others. */
+/* Frees the forwarded requests that this core was still serving. All cores must have stopped. */
 void forward_free(struct core *c);

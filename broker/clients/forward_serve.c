@@ -1,10 +1,10 @@
-/* broker/clients/forward_serve.c: the controller, and leaders of partitions, serve requests that came to other nodes.
+/* broker/clients/forward_serve.c: serves requests that other nodes forward to the controller or to a partition's leader.
  *
- * WHY      Handlers see a request, not where it came from. So there is one here without a connection: its answer is a frame
- *          that goes back to the node that has the client.
- * OWNER    Core 0, where metadata are decided; for batches, the core of the partition.
- * FAILURE  Bytes that do not parse, and an answer for which there is no memory, are refused: the other node tells its client.
- * LIMITS   Memory is the budget of this core's clients. Without, the other node asks again.
+ * WHY      Handlers do not care where a request came from. This file builds a request without a connection, and returns the
+ *          response frame to the node that has the client.
+ * OWNER    Core 0 for controller requests; the partition's core for produce batches.
+ * FAILURE  A malformed request, or a response that does not fit in memory, is refused. The forwarding node informs its client.
+ * LIMITS   Memory comes from this core's request budget. If that is used up, the forwarding node retries.
  */
 #include "base/mem.h"
 #include "broker/clients/connection.h"
@@ -25,7 +25,7 @@ struct served {
     const struct dispatch_row *row;
     struct peer_request *question;
     size_t charged;
-    bool tells_version; /* of the metadata, behind the frame */
+    bool tells_version; /* append the metadata version after the response frame */
 };
 
 static void served_free(struct core *c, struct served *s)
@@ -47,7 +47,7 @@ static void answer_status(struct core *c, struct peer_request *q, enum controlle
     peers_answer(c, q, (struct bytes){&byte, sizeof(byte)});
 }
 
-/* Null: there is no memory for it. */
+/* Encodes the status byte and the response frame. Returns null if out of memory. */
 static struct bytes encode(struct served *s)
 {
     const struct api_info *api = s->row->api;
@@ -74,7 +74,7 @@ static struct bytes encode(struct served *s)
     return (struct bytes){at, total};
 }
 
-/* The last hold is gone. */
+/* The rq->finish callback: runs when the last hold is released. */
 static void served_done(struct request *rq)
 {
     struct served *s = CONTAINER_OF(rq, struct served, rq);
@@ -94,7 +94,7 @@ static bool is_for(enum peer_kind kind, const struct dispatch_row *row)
     return kind == PEER_PRODUCE ? row->api->key == API_PRODUCE : row->for_controller;
 }
 
-/* False: it does not parse, is not for this node, or needs too much memory. */
+/* Returns false if the request is malformed, may not be forwarded this way, or needs too much memory. */
 static bool decode(struct served *s, struct bytes frame, enum peer_kind kind)
 {
     struct frame_request f = {0};
@@ -181,7 +181,7 @@ static void serve(struct core *c, const struct peer_message *m, struct peer_requ
     request_release(&s->rq);
 }
 
-/* The sender cannot reach the controller, and this node can. The handler of InitProducerId asks the controller by itself. */
+/* Can this node relay an InitProducerId for a sender that cannot reach the controller? Its handler contacts the controller itself. */
 static bool can_relay(const struct core *zero, const struct peer_message *m)
 {
     struct frame_request f;

@@ -10,7 +10,7 @@
 /* The value of `key` that is set for this listener alone; INT32_MAX if there is none. */
 int64_t listener_limit(const struct config_view *v, struct bytes listener, enum config_key key);
 
-/* The most connections from this address. `resolved`: the overrides of the startup configuration, without host names. */
+/* Returns the connection limit for this address. `resolved` is the startup overrides, with host names resolved to addresses. */
 int64_t address_limit(const struct config_view *v, struct bytes resolved, const char *address);
 
 /* Spaces out connections. It allows a burst of one second's worth. Starts zeroed. */

@@ -20,7 +20,7 @@
 struct change {
     struct exchange *e;
     struct bytes frame;
-    int32_t resource; /* the index of the one that is validated */
+    int32_t resource; /* index of the resource that is being validated */
 };
 
 /* ---- the two requests ---- */
@@ -103,7 +103,7 @@ static void refuse(struct request *rq, int32_t resource, struct bytes why)
     request_release(rq);
 }
 
-/* ---- what a change means ---- */
+/* ---- inspecting a change ---- */
 
 /* The name of a setting that would be stored without taking effect; null if there is none. */
 static struct bytes first_static_setting(const struct config_alteration *a)
@@ -178,7 +178,7 @@ static void validated(void *owner, enum err e, const char *reason)
     }
 }
 
-/* Why the change is refused without looking at any file; null if it is not. Sets *is_own if it needs validation here. */
+/* Returns why the change is rejected without reading any file, or null. Sets *is_own if this broker must validate it. */
 static struct bytes refusal_of(struct request *rq, struct config_alteration *a, bool *is_own)
 {
     struct bytes fixed = first_static_setting(a);

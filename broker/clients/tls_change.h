@@ -7,5 +7,6 @@
 
 #include "broker/clients/exchange.h"
 
-/* For a decoded request. True: it is answered here, or dispatch_serve() is called for it again later. */
+/* Call it for a decoded request. Returns true if the request was taken over: it is rejected here, or dispatch_serve() is called for
+ * it again after validation. */
 bool tls_change_wait(struct exchange *e, struct bytes frame);

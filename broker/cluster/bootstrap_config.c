@@ -1,8 +1,8 @@
-/* broker/cluster/bootstrap_config.c: from settings of Kafka to the nodes that are asked first.
+/* broker/cluster/bootstrap_config.c: maps Kafka's quorum settings to seeds and initial voters.
  *
- * WHY      Kafka's nodes are told by `kafka-storage format` which of them begin a cluster. There is no such step here, so it must
- *          follow from files that are the same on all nodes: those whose addresses are named begin it.
- * ORDER    Addresses are sorted, so that lists in another order name the same cluster.
+ * WHY      In Kafka, `kafka-storage format` tells nodes which of them form a cluster. Weir has no such step, so this must follow
+ *          from settings that are the same on all nodes: the nodes whose addresses are listed form it.
+ * ORDER    Addresses are sorted, so that the order of the list does not affect the cluster id.
  * OWNER    The thread that starts the node.
  */
 #include "broker/cluster/bootstrap_config.h"
@@ -10,7 +10,7 @@
 #include "broker/config/config_value.h"
 #include "broker/config/endpoints.h"
 
-/* Can one listen there? Then the host is this machine. */
+/* A host is this machine if a socket can be bound to it. */
 static bool is_this_machine(struct env *env, const struct env_endpoint *at)
 {
     struct env_endpoint any_port = *at;
@@ -68,7 +68,7 @@ static struct uuid name_of(const struct env_endpoint *at, int count)
     return voters_cluster_id(named, count);
 }
 
-/* controller.quorum.bootstrap.servers */
+/* Applies controller.quorum.bootstrap.servers. */
 static enum err meet_servers(struct env *env, const struct config *config,
                              struct bootstrap_config *out)
 {

@@ -1,13 +1,13 @@
-/* broker/cluster/bootstrap_config.h: which other nodes this one is to meet first, as its settings say.
+/* broker/cluster/bootstrap_config.h: derives from the settings which nodes this node contacts first.
  *
  * | setting | this node |
  * | --- | --- |
- * | weir.seeds | joins the cluster of those |
- * | controller.quorum.voters | begins a cluster with those (broker/cluster/formation.h); a broker with one controller joins it |
- * | controller.quorum.bootstrap.servers | is one of them: begins a cluster with the others, or alone; else joins theirs |
+ * | weir.seeds | joins the cluster of the seeds |
+ * | controller.quorum.voters | forms a cluster with the voters (broker/cluster/formation.h); joins a sole voter that is another node |
+ * | controller.quorum.bootstrap.servers | forms a cluster with the listed nodes if it is one of them; otherwise joins theirs |
  *
- * The first that says something counts. Which of the addresses is this node's own is found out by its ports, and by whether one
- * can listen at that host.
+ * The first setting that is not empty applies. An address is this node's own if the port matches and the node advertises or can
+ * bind that host.
  */
 #pragma once
 
@@ -16,14 +16,14 @@
 #include "broker/config/voters.h"
 
 struct bootstrap_config {
-    struct env_endpoint seeds[SEED_COUNT_MAX]; /* others, of which only the address is known */
+    struct env_endpoint seeds[SEED_COUNT_MAX]; /* other nodes, whose ids are not known yet */
     int seed_count;
-    /* This node and the seeds begin a cluster together; which one, follows from all their addresses. */
+    /* True if this node and the seeds form a new cluster. Its id, `cluster`, is derived from all their addresses. */
     bool begins;
     struct uuid cluster;
-    struct voters voters; /* of controller.quorum.voters, when these begin the cluster */
+    struct voters voters; /* from controller.quorum.voters, if those nodes form the cluster */
 };
 
-/* Of a completed config. ERR_USAGE: the settings contradict each other. */
+/* Call it after config_complete(). ERR_USAGE: the settings contradict each other. */
 enum err bootstrap_config_of(struct env *env, const struct config *config,
                              struct bootstrap_config *out);

@@ -1,11 +1,11 @@
-/* broker/cluster/first_peer.c: from one node to a cluster of one.
+/* broker/cluster/first_peer.c: switches a single node to cluster mode.
  *
- * WHY      Nobody plans a cluster when trying things out. The node's logs are already those of a group of one replica
- *          (broker/replica/replica.h), so nothing is copied or moved.
- * ORDER    That it was in a cluster is on the disk before others hear of it: the next start must look for them, and no two
- *          starts may have one number (broker/cluster/identity.h).
- * FAILURE  What cannot be written is tried again when the other node comes again.
- * OWNER    Core 0; another core that is knocked at tells it.
+ * WHY      Users who try Weir out do not plan a cluster in advance. A single node's logs are already Raft groups of one replica
+ *          (broker/replica/replica.h), so no data is copied or moved.
+ * ORDER    Cluster mode is on disk before other nodes learn of it: the next startup must look for them, and no two startups may
+ *          have the same startup count (broker/cluster/identity.h).
+ * FAILURE  A failed write is retried when the other node reconnects.
+ * OWNER    Core 0. Another core that receives the connection notifies it.
  */
 #include "broker/cluster/first_peer.h"
 
@@ -46,7 +46,7 @@ static void join(struct core *on, struct core_round *r)
             peers_on_refusal(on, rejoin_refused);
         }
         (void)leadership_open(on);
-        core_image_set(on, on->image); /* all modules look at it with other eyes now */
+        core_image_set(on, on->image); /* makes all modules re-read the image in cluster mode */
     } else {
         log_error("cannot set up connections to other nodes", "core=%d: %s", on->index,
                   err_crumb());
@@ -100,7 +100,7 @@ static void begin(struct core *zero)
     env_job_submit(zero->env, f->pool, &f->job.job);
 }
 
-/* The knock is at home again, for the next one. */
+/* The notification is back on its own core and can be reused. */
 static void knock_back(struct core *on, struct message *m)
 {
     (void)m;
@@ -128,7 +128,7 @@ bool first_peer_adopt(struct core *c, const struct core_handoff *s)
         mailbox_send(c, 0, &c->knock);
     }
     struct transport transport = s->transport;
-    transport_close(&transport); /* it comes again */
+    transport_close(&transport); /* the other node reconnects */
     return true;
 }
 

@@ -1,13 +1,13 @@
-/* broker/cluster/first_peer.h: a node that ran alone gets others, without a restart.
+/* broker/cluster/first_peer.h: turns a single node into a cluster without a restart.
  *
- * Such a node has no peers and pays nothing for them. When the first other node connects, it notes that it is in a cluster from
- * now on, and each core begins to speak to others. The one that came is turned away until then, and comes again.
+ * A single node runs without the peer machinery. When the first other node connects, it records on disk that it is now in a cluster,
+ * and each core sets up its peer connections. The other node's connection is closed meanwhile, and that node retries.
  */
 #pragma once
 
 #include "broker/core/part.h"
 
-/* ---- for the tables of broker/node_life.c ---- */
+/* ---- module hooks for broker/node_life.c ---- */
 
 bool first_peer_adopt(struct core *c, const struct core_handoff *s);
 void first_peer_free(struct core *c);

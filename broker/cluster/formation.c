@@ -1,19 +1,19 @@
-/* broker/cluster/formation.c: what a node asks that is in no cluster, or does not know yet that it is.
+/* broker/cluster/formation.c: the requests of a node that is not in a cluster, or does not know yet that it is.
  *
- * WHY      A cluster must begin once. So one node begins it, and only when all others have given their word; a word is given
- *          once per disk. What is lost with an emptied disk is then missing in the sum, and nothing is decided twice.
- * STUCK    A founder that is emptied after others agreed to it cannot come back, and they agree to no other. That takes a
- *          moment in which nothing is stored yet; the log says that all directories are to be emptied.
- * FLOW     ask all -> all are fresh -> founder: ask all to agree -> all have agreed -> metadata_found()
- * SEEDS    A node without a list of voters asks addresses of which it does not know the nodes, and then the controller that
- *          these name. Where the seeds begin the cluster with it, their first answers say which nodes they are.
- * RETURN   A node that was removed while it was away has metadata, in which it is a member. The others send it nothing, since
- *          they have forgotten where it is. So each start asks, until the metadata have this process: the nodes of the
- *          settings, else those of the metadata.
- * LEADER   A controller may have come after the metadata that this node has: it sends more, and waits for an answer that
- *          finds no way. Then others are asked where it is.
- * MOVED    The addresses in old metadata may be out of date. Each answer says where its sender and the controller are now, and those
- *          addresses are tried for nodes that do not answer at the known ones.
+ * WHY      A cluster must be created exactly once. So one node creates it, and only after all others have agreed. Each data
+ *          directory agrees once. A wiped disk can only remove an agreement, so nothing is decided twice.
+ * STUCK    If the founder's disk is wiped after others have agreed to it, they agree to no other founder and formation is stuck.
+ *          No data is stored at that point, so the log tells the operator to wipe all data directories.
+ * FLOW     Poll all voters -> none is in a cluster -> the founder requests agreement -> all have agreed -> metadata_found().
+ * SEEDS    A node without a list of voters polls addresses whose node ids it does not know, and then the controller that they
+ *          name. If the seeds form the cluster with it, their first responses give their node ids.
+ * REMOVED  A node that was removed while it was down still sees itself as a member. The others have forgotten its address and send
+ *          it nothing. So every startup polls until the metadata contains this process. It polls the nodes in the settings, or
+ *          otherwise those in its metadata.
+ * LEADER   The controller may be newer than this node's metadata. It then sends entries, but this node has no address to respond
+ *          to. So this node asks the others for the controller's address.
+ * MOVED    The addresses in old metadata may be out of date. Each response has the current addresses of its sender and of the
+ *          controller, and those are tried for nodes that do not respond at the known ones.
  * OWNER    Core 0.
  */
 #include "broker/cluster/formation.h"
@@ -32,9 +32,9 @@
 #include <stdio.h>
 
 enum {
-    ASK_US = 5 * 1000 * 1000, /* how long an answer may take */
-    AGAIN_US = 200 * 1000,    /* between questions while the cluster begins ... */
-    WAITING_US = 1000 * 1000, /* ... and while that cannot go on */
+    ASK_US = 5 * 1000 * 1000, /* request timeout */
+    AGAIN_US = 200 * 1000,    /* polling interval while formation makes progress */
+    WAITING_US = 1000 * 1000, /* polling interval while it is blocked */
     PATIENCE_US = 6 * 1000 * 1000,
     TOLD_US = 60 * 1000 * 1000,
     TEXT_BYTES = 500,
@@ -47,15 +47,15 @@ enum {
 /* One of the other voters, or a seed. */
 struct other {
     struct formation *formation;
-    struct node_voter at;    /* a negative number: a seed whose node is not known yet */
-    struct node_voter first; /* where it began, for when `at` knows no cluster any more */
+    struct node_voter at;    /* a negative node id marks a seed whose id is not known yet */
+    struct node_voter first; /* the original target, used again if `at` is no longer in a cluster */
     struct peer_call call;
     bool asking;
-    bool doubled;                 /* it has the number of this node or of another one */
-    enum formation_kind standing; /* FORMATION_NONE: it has not answered */
+    bool doubled;                 /* it has the same node id as this node or as another one */
+    enum formation_kind standing; /* its last response; FORMATION_NONE: none */
     uint64_t replica;
     bool knows_us; /* FORMATION_IN_CLUSTER: this node's replica is a member */
-    bool full;     /* FORMATION_IN_CLUSTER: it cannot become one */
+    bool full;     /* FORMATION_IN_CLUSTER: the cluster has no room for this node */
 };
 
 struct formation {
@@ -64,14 +64,15 @@ struct formation {
     struct other others[VOTER_COUNT_MAX + SEED_COUNT_MAX];
     int count;
     bool ready, founded, over;
-    bool outside, telling; /* others have a cluster without this node; the cores hear of it */
+    bool outside,
+        telling; /* a cluster exists without this node; that is being broadcast to the cores */
     struct core_round news;
     uint64_t begin_us;
     char told[TEXT_BYTES];
     uint64_t told_us;
 };
 
-/* The smallest number, as soon as all are known. */
+/* The founder is the voter with the lowest node id. With seeds, all their ids must be known first. */
 static bool is_founder(const struct formation *f)
 {
     const struct node *n = f->core->node;
@@ -87,7 +88,7 @@ static bool is_founder(const struct formation *f)
     return true;
 }
 
-/* The metadata have this process, and what follows in them can come. */
+/* Is this process registered in the metadata, and is the controller's address known, so that further metadata can arrive? */
 static bool is_settled(const struct core *zero)
 {
     int32_t controller = image_controller_id(zero->image);
@@ -103,7 +104,7 @@ static bool has_cluster(const struct core *zero)
     return metadata_members(zero, members) > 0;
 }
 
-/* ---- what is heard ---- */
+/* ---- responses ---- */
 
 static void tell(struct formation *f, const char *event, const char *text)
 {
@@ -116,7 +117,7 @@ static void tell(struct formation *f, const char *event, const char *text)
     }
 }
 
-/* NULL: it is not this one that we wait for. */
+/* Returns why this node blocks formation or joining, or NULL if it does not. */
 static const char *why_not(const struct other *o)
 {
     if (o->doubled) {
@@ -147,7 +148,7 @@ static const char *why_not(const struct other *o)
     return "it has not answered yet";
 }
 
-/* Why it does not go on, unless that is a matter of moments. */
+/* Logs which node blocks progress, once PATIENCE_US has passed or if the cluster is full. */
 static void tell_waiting(struct formation *f)
 {
     bool is_early = f->core->now_us < f->begin_us + PATIENCE_US;
@@ -177,7 +178,7 @@ static int agreed_count(const struct formation *f)
     return count;
 }
 
-/* No other voter stands in the way. */
+/* Is formation blocked by none of the other nodes? */
 static bool is_ready(const struct formation *f)
 {
     for (int i = 0; i < f->count; i++) {
@@ -212,10 +213,10 @@ static void go_to(struct other *o, const struct node_voter *at)
     struct core *c = o->formation->core;
 
     if (image_broker_find(c->image, o->at.node) == NULL) {
-        peers_forget(c, o->at.node); /* both may be one node */
+        peers_forget(c, o->at.node); /* the old and the new target may be the same node */
     }
     o->at = *at;
-    (void)peers_know(c, at->node, &at->at); /* else no answer comes */
+    (void)peers_know(c, at->node, &at->at); /* on failure the request times out and is retried */
 }
 
 static bool has_number(const struct formation *f, int32_t node)
@@ -228,7 +229,7 @@ static bool has_number(const struct formation *f, int32_t node)
     return f->core->node->broker_id == node;
 }
 
-/* From now on the controller is asked, too, which takes nodes in. A list of voters has it. */
+/* Redirects polling to the controller, which admits new nodes. Not needed with a list of voters, which includes the controller. */
 static void go_to_controller(struct other *o, const struct formation_message *m)
 {
     struct core *c = o->formation->core;
@@ -242,7 +243,7 @@ static void go_to_controller(struct other *o, const struct formation_message *m)
     go_to(o, &(struct node_voter){m->node, at});
 }
 
-/* One that begins the cluster with this node has said which one it is. */
+/* Records the node id of a seed that forms the cluster with this node. */
 static void meet(struct other *o)
 {
     const struct core *c = o->formation->core;
@@ -271,7 +272,7 @@ static void visited(struct core_round *r)
     CONTAINER_OF(r, struct formation, news)->telling = false;
 }
 
-/* What comes while they are told is heard again with the next answer. */
+/* Broadcasts `outside` to all cores. A change during a broadcast is skipped; the next response repeats it. */
 static void tell_cores(struct formation *f, bool outside)
 {
     if (f->telling || f->outside == outside) {
@@ -283,7 +284,7 @@ static void tell_cores(struct formation *f, bool outside)
     core_round_start(f->core, &f->news);
 }
 
-/* A member of the metadata log that has not registered stands in no image, and its vote may be needed. */
+/* Records the address of a quorum member that has not registered. No image contains it, but its vote may be needed. */
 static void know_member(const struct other *o)
 {
     struct core *c = o->formation->core;
@@ -294,12 +295,12 @@ static void know_member(const struct other *o)
         if (members[i] == o->replica && o->at.node < 0 &&
             !peers_knows(c, replica_node(members[i]))) {
             (void)peers_know(c, replica_node(members[i]),
-                             &o->at.at); /* else with the next answer */
+                             &o->at.at); /* on failure, retried with the next response */
         }
     }
 }
 
-/* See MOVED. */
+/* Tries the addresses in a response; see MOVED at the top of this file. */
 static void follow_moves(const struct other *o, const struct formation_message *m)
 {
     struct core *c = o->formation->core;
@@ -358,7 +359,7 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
     look(o->formation);
 }
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
 static void ask(struct other *o, bool wanted)
 {
@@ -409,7 +410,7 @@ static void look_again(struct formation *f, uint64_t wait_us)
     core_timer(f->core, &f->timer, wait_us);
 }
 
-/* There is a cluster. */
+/* Stops polling, because this node is in a cluster. */
 static void end(struct formation *f)
 {
     timer_wheel_cancel(&f->core->timers, &f->timer);
@@ -443,7 +444,7 @@ static void look(struct formation *f)
     }
 }
 
-/* ---- life ---- */
+/* ---- module hooks ---- */
 
 void formation_peer_changed(struct core *on, int32_t node, bool alive)
 {
@@ -463,7 +464,7 @@ static void add(struct formation *f, const struct node_voter *at)
     f->others[f->count++] = (struct other){.formation = f, .at = *at, .first = *at};
 }
 
-/* Any of them names the controller, so it need not be all. */
+/* Adds the brokers in the metadata as targets. Any of them can name the controller, so a subset is enough. */
 static void add_known(struct formation *f)
 {
     const struct core *c = f->core;
@@ -506,9 +507,9 @@ void formation_image_changed(struct core *c, const struct image *old)
         return;
     }
     if (c->formation == NULL) {
-        (void)formation_open(c); /* else with the next image */
+        (void)formation_open(c); /* on failure, retried with the next image */
     } else if (c->formation->over || c->formation->count == 0) {
-        (void)begin(c->formation); /* likewise */
+        (void)begin(c->formation); /* on failure, retried with the next image */
     }
 }
 

@@ -1,16 +1,16 @@
-/* broker/cluster/formation.h: how nodes begin a cluster together.
+/* broker/cluster/formation.h: how nodes form a new cluster.
  *
- * Nodes with the same list of voters (broker/config/voters.h), or of addresses (broker/cluster/bootstrap_config.h), and empty data directories
- * ask each other until all have been heard. Then the one with the smallest number, the founder, has each of the others agree to
- * it, and begins the metadata log with their names; they hear of it as replicas do.
+ * Nodes with empty data directories and the same list of voters (broker/config/voters.h) or addresses
+ * (broker/cluster/bootstrap_config.h) poll each other until all have responded. The node with the lowest id is the founder. It
+ * obtains every other node's agreement, and then creates the metadata log with all of them as members. They get it by replication.
  *
- * PROMISED  Never two clusters, whichever nodes are killed, cut off, emptied or doubled meanwhile: all voters have to agree,
- *           each agrees to one founder's disk for ever, and has that on its own disk before it answers. No time-out decides
- *           anything. Too much at once is another process with the founder's number while most disks are emptied and the founder
- *           is cut off.
- * LATER     A node that has no metadata when there is a cluster begins none. It goes on asking, until the controller takes it
- *           in (broker/metadata/members_follow.h). So does one that was removed while it was away.
- * OWNER     Core 0, as parts of its life (broker/node_life.c). A node that is alone does nothing of this.
+ * SAFETY    Two clusters never form, whichever nodes are killed, partitioned, wiped or started twice meanwhile. All voters must
+ *           agree; each agrees to one founder's data directory forever, and persists that before it responds. No timeout decides
+ *           anything. One combination is not covered: a second process uses the founder's node id while most disks are wiped and
+ *           the real founder is unreachable.
+ * JOINING   A node without metadata never forms a cluster if one exists. It keeps polling until the controller adds it
+ *           (broker/metadata/members_follow.h). So does a node that was removed while it was down.
+ * OWNER     Core 0, through its module hooks (broker/node_life.c). A single node does none of this.
  */
 #pragma once
 
@@ -25,15 +25,15 @@ void formation_state_free(struct core *c);
 void formation_asked(struct core *on, const struct peer_message *m, struct peer_request *q);
 void formation_peer_changed(struct core *on, int32_t node, bool alive);
 
-/* ---- between the files of this module ---- */
+/* ---- internal to this module ---- */
 
-/* Where other nodes reach this one; how many. */
+/* Fills `out` with the addresses at which other nodes reach this one, and returns their number. */
 int formation_own_addresses(const struct core *c,
                             struct image_endpoint out[FORMATION_ADDRESSES_MAX]);
-/* Looks for the node at this address for a while, unless it answers at the known one. */
+/* Tries this address for the node for a while, unless the node responds at its known address. */
 void formation_try_address(struct core *c, int32_t node, const struct env_endpoint *at);
-/* Tells a node that has become reachable where this one is. */
+/* Sends this node's addresses to a node that has just become reachable. */
 void formation_announce(struct core *c, int32_t node);
-/* The nearest of the addresses that are named; false: there is none. */
+/* Picks the best reachable of the addresses in the message. Returns false if there is none. */
 bool formation_address(const struct core *c, const struct formation_message *m,
                        struct env_endpoint *out);

@@ -1,14 +1,14 @@
-/* broker/cluster/formation_answer.c: what a node answers to those that are in no cluster yet.
+/* broker/cluster/formation_answer.c: responds to nodes that are not in a cluster yet.
  *
- * WHY      The other half of broker/cluster/formation.c: giving a word to a founder, a number to a new node, and a place among the
- *          replicas of the metadata to one that has none.
- * WORD     It is on the disk before it is given (broker/cluster/identity.h); a helper writes it.
- * NUMBERS  The controller gives the smallest that is free, and remembers for GRANT_US to which directory: until then the node
- *          has registered. A node that asks for a reserved id waits until the holder has arrived or the time is up. A controller that
- *          is elected meanwhile may give an id twice; then the second node is told that it is taken.
- * ADDRESS  A node registers a new address only when it has the metadata, and these are sent to its address. So the address
- *          in its question is tried. The registered one holds again when the node falls silent there: it may have been a
- *          second process with the same number.
+ * WHY      The server side of broker/cluster/formation.c. It agrees to a founder, assigns ids to new nodes, and adds them as
+ *          replicas of the metadata log.
+ * AGREEING A helper thread persists the agreement before the response is sent (broker/cluster/identity.h).
+ * NODE IDS The controller assigns the lowest free id and reserves it for that data directory for GRANT_US, which is enough to
+ *          register. A node that requests a reserved id waits until the holder has arrived or the time is up. A controller that is
+ *          elected meanwhile may assign an id twice; the second node is then told that the id is taken.
+ * ADDRESS  A node can register a new address only once it has the metadata, but the metadata is sent to its address. So the
+ *          address in its request is tried. If the node stops responding there, the registered address applies again, because the
+ *          request may have come from a second process with the same id.
  * ANNOUNCE A node that was down may know only old addresses of all others, its seeds included. So a node also sends its address to
  *          each node that it reaches, in the same request.
  * OWNER    Core 0.
@@ -37,12 +37,12 @@ enum {
 
 struct formation_state {
     struct core *core;
-    /* A word that is being given. */
+    /* The agreement that is being written to disk. */
     struct env_pool *pool; /* NULL until needed */
     struct core_job job;
     struct uuid founder;
     enum err agreed;
-    struct peer_request *question; /* NULL: none */
+    struct peer_request *question; /* the founder's pending request; NULL: none */
     struct grant {
         int32_t node;
         struct uuid directory;
@@ -53,7 +53,7 @@ struct formation_state {
         struct peer_call call;
         bool under_way;
     } announcements[ANNOUNCEMENTS_MAX];
-    struct timer tries; /* of addresses that are not registered */
+    struct timer tries; /* ends the attempts at unregistered addresses */
     uint64_t tried_us;
 };
 
@@ -70,8 +70,7 @@ static struct formation_state *desk_of(struct core *c)
 
 /* ---- addresses ---- */
 
-/* Those of the listener by which nodes come: the first one, if it has none of that name (a controller has none for
- * brokers). */
+/* Selects the addresses of the inter-broker listener. A dedicated controller has no such listener, so its first one is used. */
 static int addresses_of(const struct core *c, const struct image_endpoint *all, int count,
                         struct image_endpoint out[FORMATION_ADDRESSES_MAX])
 {
@@ -109,7 +108,7 @@ bool formation_address(const struct core *c, const struct formation_message *m,
     return true;
 }
 
-/* ---- answering ---- */
+/* ---- responses ---- */
 
 static void send(struct core *c, struct peer_request *q, const struct formation_message *m)
 {
@@ -149,7 +148,7 @@ static enum formation_kind standing_to(const struct node *n, struct uuid founder
                                              : FORMATION_AGREED_ELSE;
 }
 
-/* ---- a word ---- */
+/* ---- agreeing to a founder ---- */
 
 static void write_word(struct env_job *job)
 {
@@ -181,7 +180,7 @@ static void agree(struct core *c, struct uuid founder, struct peer_request *q)
 
     if (d == NULL || d->question != NULL ||
         (d->pool == NULL && env_pool_new(c->env, "formation", 1, &d->pool) != OK)) {
-        answer(c, q, FORMATION_FRESH); /* it asks again */
+        answer(c, q, FORMATION_FRESH); /* the founder retries */
         return;
     }
     d->question = q;
@@ -190,9 +189,9 @@ static void agree(struct core *c, struct uuid founder, struct peer_request *q)
     env_job_submit(c->env, d->pool, &d->job.job);
 }
 
-/* ---- a number ---- */
+/* ---- assigning node ids ---- */
 
-/* The id's grant to another directory; NULL: there is none. */
+/* Returns the reservation of this node id for another data directory, or NULL. */
 static const struct grant *other_grant(const struct formation_state *d, int32_t node,
                                        struct uuid directory)
 {
@@ -206,7 +205,7 @@ static const struct grant *other_grant(const struct formation_state *d, int32_t 
     return NULL;
 }
 
-/* By a node that is there, or may come back. */
+/* Does the id belong to a node that is running or may come back? */
 static bool is_used(const struct core *c, int32_t node)
 {
     uint64_t members[REPLICA_COUNT_MAX];
@@ -225,7 +224,7 @@ static int32_t choose_number(struct formation_state *d, const struct formation_m
     const struct core *c = d->core;
     int32_t node = asks->node >= 0 ? asks->node : 1;
 
-    if (asks->node >= 0) { /* its disk may have been emptied */
+    if (asks->node >= 0) { /* the id may be registered, since the node's disk may have been wiped */
         return node == c->node->broker_id || peers_is_alive(c, node) ? -1 : node;
     }
     while (is_used(c, node) || other_grant(d, node, asks->directory) != NULL) {
@@ -253,7 +252,7 @@ static void give_number(struct core *c, const struct formation_message *asks,
     m.node = choose_number(d, asks);
     const struct grant *held = m.node < 0 ? NULL : other_grant(d, m.node, asks->directory);
     if (held != NULL && !held->has_arrived) {
-        answer(c, q, FORMATION_FRESH); /* it asks again */
+        answer(c, q, FORMATION_FRESH); /* the node retries */
         return;
     }
     if (m.node >= 0) {
@@ -263,9 +262,9 @@ static void give_number(struct core *c, const struct formation_message *asks,
     send(c, q, &m);
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
-/* Does the node that asks want to begin the same cluster? */
+/* Is the sender configured to form the same cluster as this node? */
 static bool same_voters(const struct node *n, const struct formation_message *m)
 {
     if (n->options.seeds_begin != NULL) {
@@ -282,7 +281,8 @@ static bool same_voters(const struct node *n, const struct formation_message *m)
     return same;
 }
 
-/* Of addresses only the one that asks knows all numbers. It needs the words of all others, and each is given once. */
+/* May this node be the founder? With seeds only the sender knows all ids, so any lower id is accepted. That is safe, because a
+ * founder needs every node's agreement and each node agrees once. */
 static bool may_found(const struct node *n, int32_t node)
 {
     return n->options.seeds_begin != NULL ? node >= 0 && node < n->broker_id
@@ -304,7 +304,7 @@ void formation_try_address(struct core *c, int32_t node, const struct env_endpoi
     struct formation_state *d = desk_of(c);
 
     if (d == NULL) {
-        return; /* it asks again */
+        return; /* the node retries */
     }
     peer_addresses_try(c, node, at);
     d->tried_us = c->now_us;
@@ -314,7 +314,7 @@ void formation_try_address(struct core *c, int32_t node, const struct env_endpoi
     }
 }
 
-/* It wants to follow the metadata. Its vote may be needed before there is a controller. */
+/* Handles a node that wants to replicate the metadata. Its address is tried even without a controller: its vote may be needed. */
 static void take_in(struct core *c, int32_t node, const struct formation_message *m)
 {
     struct formation_state *d = c->formation_state;
@@ -355,7 +355,8 @@ void formation_asked(struct core *on, const struct peer_message *from, struct pe
 static void announced(struct core *on, struct peer_call *call, enum err e, struct bytes answer)
 {
     (void)on;
-    (void)e; /* the connection has ended, and the next one brings another announcement */
+    (void)
+        e; /* on error the connection has closed, and the next one triggers another announcement */
     (void)answer;
     CONTAINER_OF(call, struct announcement, call)->under_way = false;
 }

@@ -1,9 +1,9 @@
-/* broker/cluster/formation_wire.c: the bytes of formation_wire.h.
+/* broker/cluster/formation_wire.c: the wire format of formation messages.
  *
  *     u8 version, u8 kind, i32 node, uuid directory, u64 replica, u8 count, i32 voters..., u8 count, u64 members...,
  *     text cluster_id, u8 count, (text host, u16 port)...          text: u8 length, bytes
  *
- * TRUST    Counts and lengths are another node's word: what does not fit is refused.
+ * TRUST    Counts and lengths come from another node, so they are checked against the limits.
  */
 #include "broker/cluster/formation_wire.h"
 
@@ -52,7 +52,7 @@ size_t formation_write(const struct formation_message *m, uint8_t *at)
     return (size_t)(w.at - at);
 }
 
-/* A count that is too large ends the reading. */
+/* Reads a count, and fails the reader if it exceeds `most`. */
 static int read_count(struct wire_reader *r, int most)
 {
     int count = wire_u8(r);

@@ -1,6 +1,6 @@
-/* broker/cluster/formation_wire.h: what nodes say to each other before they are in one cluster. Bytes only, no I/O.
+/* broker/cluster/formation_wire.h: encodes the messages that nodes exchange before they are in the same cluster. No I/O.
  *
- * Questions and answers have the same form; what is not said is 0 or empty. Later versions add fields behind the others.
+ * Requests and responses have the same layout; unused fields are 0 or empty. Later versions append fields.
  */
 #pragma once
 
@@ -10,40 +10,42 @@
 
 enum { FORMATION_BYTES_MAX = 4096, FORMATION_ADDRESSES_MAX = 8 };
 
-/* Numbers keep their meaning. */
+/* These values are sent between nodes: never change them. */
 enum formation_kind {
     FORMATION_NONE = 0, /* never sent */
-    /* questions */
-    FORMATION_ASK = 1,        /* how do you stand? If there is a cluster: take me in */
+    /* requests */
+    FORMATION_ASK = 1,        /* what is your state? If you are in a cluster, add me */
     FORMATION_ASK_WORD = 2,   /* agree to me as the founder */
-    FORMATION_ASK_NUMBER = 3, /* which number may I have? */
-    /* answers */
-    FORMATION_FRESH = 16,        /* no cluster, and its word is free */
-    FORMATION_AGREED = 17,       /* to the founder that asks */
-    FORMATION_AGREED_ELSE = 18,  /* to another founder's disk */
-    FORMATION_IN_CLUSTER = 19,   /* its members follow, and where the controller is */
-    FORMATION_OTHER_VOTERS = 20, /* its settings name others */
-    FORMATION_FULL = 22,   /* as FORMATION_IN_CLUSTER, and there is no room for one more node */
-    FORMATION_NUMBER = 21, /* `node`; -1: the one that was wanted belongs to a node that is there */
+    FORMATION_ASK_NUMBER = 3, /* assign me a node id */
+    /* responses */
+    FORMATION_FRESH = 16,       /* not in a cluster, and has agreed to no founder */
+    FORMATION_AGREED = 17,      /* has agreed to the requesting founder */
+    FORMATION_AGREED_ELSE = 18, /* has agreed to another founder's data directory */
+    FORMATION_IN_CLUSTER = 19, /* in a cluster; includes the members and the controller's address */
+    FORMATION_OTHER_VOTERS = 20, /* its settings list different voters */
+    FORMATION_FULL =
+        22, /* like FORMATION_IN_CLUSTER, but the cluster has no room for another node */
+    FORMATION_NUMBER =
+        21, /* `node` is the assigned id; -1: the requested id belongs to a running node */
 };
 
 struct formation_message {
     enum formation_kind kind;
     int32_t
-        node; /* that asks, or the number that it wants (-1: any); in an answer the controller (-1: not known) */
-    struct uuid directory; /* of the one that asks */
-    uint64_t replica;      /* of the one that answers */
+        node; /* request: the sender's id, or the id it wants (-1: any). Response: the controller (-1: unknown) */
+    struct uuid directory; /* request: the sender's directory id */
+    uint64_t replica;      /* response: the sender's metadata replica id */
     int32_t voters[VOTER_COUNT_MAX];
     int voter_count;
     uint64_t members[REPLICA_COUNT_MAX];
     int member_count;
     struct bytes
-        cluster_id; /* in a question: that which is to begin, if addresses name it; "": numbers do */
+        cluster_id; /* request: id of the cluster to form, if derived from addresses; "" with a list of voters */
     struct image_endpoint addresses[FORMATION_ADDRESSES_MAX]; /* of `node` */
     int address_count;
 };
 
-/* Writes into `at`, FORMATION_BYTES_MAX bytes; returns how many it took. */
+/* Encodes the message into `at`, which must hold FORMATION_BYTES_MAX bytes. Returns the length. */
 size_t formation_write(const struct formation_message *m, uint8_t *at);
-/* Texts point into `from`. ERR_MALFORMED. */
+/* Decodes a message; its strings point into `from`. Can fail with ERR_MALFORMED. */
 enum err formation_read(struct bytes from, struct formation_message *out);

@@ -1,7 +1,7 @@
-/* broker/cluster/quorum_rebuild.c: a node that opens only its metadata, and never runs.
+/* broker/cluster/quorum_rebuild.c: reads the metadata through a node that is opened but never started.
  *
- * WHY      The newest records may be only in a journal, so the directory is opened as a start does it. It is closed as after a failed
- *          start: the journals stay for the real one.
+ * WHY      The newest records may be only in a journal, so the directory is opened as at startup. It is closed as after a failed
+ *          startup, which leaves the journals for the real one.
  */
 #include "broker/cluster/quorum_rebuild.h"
 
@@ -85,14 +85,15 @@ static void describe(struct quorum_rebuild *r, const struct metadata_survey *sur
     }
 }
 
-/* In the name of core 0. */
+/* The caller acts as core 0 (core_act_as()). */
 static enum err read_metadata(struct quorum_rebuild *r)
 {
     struct node *n = r->node;
     struct metadata_survey survey;
 
     TRY(open_store(n));
-    TRY(identity_read(n->env, n->data_dir, &r->id)); /* again, with the lock */
+    TRY(identity_read(n->env, n->data_dir,
+                      &r->id)); /* read it again, now that the directory is locked */
     n->broker_id = r->id.node_id;
     n->directory_id = r->id.directory_id;
     TRY(metadata_open_log(n->cores[0]));

@@ -13,7 +13,7 @@
 
 struct quorum_rebuild;
 
-/* What the directory holds. Of several directories, the one with the highest last_term, then end_offset, has most. */
+/* Describes the directory's metadata. Among several directories, the most complete has the highest last_term, then end_offset. */
 struct quorum_rebuild_plan {
     int32_t node;
     const char *cluster_id; /* valid until quorum_rebuild_close() */
@@ -24,7 +24,7 @@ struct quorum_rebuild_plan {
     int32_t topic_count;
     int64_t partition_count;
     int64_t partitions_elsewhere; /* that have no replica on this node */
-    bool is_broker_only;          /* by its last registration */
+    bool is_broker_only;          /* the node last registered without the controller role */
 };
 
 /* Locks the directory and reads its metadata. ERR_EXISTS: a broker is using it; ERR_NOT_FOUND: it is no data directory; ERR_USAGE:

@@ -1,8 +1,8 @@
-/* broker/cluster/rejoin.c: what a node does about a refused greeting.
+/* broker/cluster/rejoin.c: reacts to a rejected peer handshake.
  *
- * WHY      The cluster id and the quorum's term are in everything that a running node holds, so it restarts instead of changing them.
- * PROBE    Another empty node with another list also has another cluster id. So the other node is asked whether its cluster runs, on
- *          a connection that names no cluster, with a request that every version answers.
+ * WHY      The cluster id and the quorum's term are used throughout a running node, so it restarts instead of changing them.
+ * PROBE    Another empty node with different voters also has a different cluster id. So this node first checks that the other
+ *          one's cluster is running. It uses a connection that names no cluster, and a request that every version understands.
  */
 #include "broker/cluster/rejoin.h"
 
@@ -22,7 +22,7 @@ enum { PROBE_US = 5 * 1000 * 1000, FOLDER_BYTES = 32 };
 
 struct rejoin {
     struct core *core;
-    uint32_t quorum_term; /* to adopt; 0: the cluster id is to be adopted */
+    uint32_t quorum_term; /* the term to adopt; 0: adopt the cluster id instead */
     /* The node that is probed, and its cluster. */
     int32_t node;
     char cluster_id[CLUSTER_ID_BYTES_MAX + 1];
@@ -87,7 +87,8 @@ static void probe(struct timer *t)
         .kind = FORMATION_ASK_NUMBER, .node = n->broker_id, .directory = n->directory_id};
     uint8_t memory[FORMATION_BYTES_MAX];
 
-    (void)peers_know(r->core, PEER_WITHOUT_CLUSTER, &r->at); /* else the call fails */
+    (void)peers_know(r->core, PEER_WITHOUT_CLUSTER,
+                     &r->at); /* if this fails, so does the call below */
     r->call = (struct peer_call){.done = probe_answered};
     peers_call(r->core, &r->call,
                &(struct peer_message){.node = PEER_WITHOUT_CLUSTER,
@@ -119,7 +120,7 @@ void rejoin_image_changed(struct core *c, const struct image *old)
     }
 }
 
-/* ---- both ---- */
+/* ---- common to cluster id and quorum term ---- */
 
 void rejoin_refused(struct core *c, const struct peer_refusal *refusal)
 {
@@ -151,7 +152,9 @@ enum err rejoin_save(const struct node *n)
     if (r->quorum_term > 0) {
         id.quorum_term = r->quorum_term;
         id.is_quorum_source = false;
-    } else if (uuid_is_zero(id.founder)) { /* it may have agreed while it was stopping */
+    } else if (
+        uuid_is_zero(
+            id.founder)) { /* check again: the node may have agreed to a founder during shutdown */
         memcpy(id.cluster_id, r->cluster_id, sizeof(id.cluster_id));
     }
     return identity_write(n->env, n->data_dir, &id);

@@ -1,16 +1,16 @@
-/* broker/cluster/rejoin.h: a node that its own cluster refuses corrects its meta.properties and restarts.
+/* broker/cluster/rejoin.h: a node that is rejected by its own cluster corrects its meta.properties and restarts.
  *
- * | it is refused because | it adopts |
+ * | it is rejected because | it adopts |
  * | --- | --- |
  * | the quorum was rebuilt without it (broker/cluster/quorum_rebuild.h) | the new quorum's term, and so discards its metadata |
- * | it is empty, and derived its cluster id from a list of voters that was edited since the cluster began | the id of the running cluster |
+ * | it is empty, and derived its cluster id from a list of voters that was edited after formation | the id of the running cluster |
  *
- * A cluster id is adopted only if cluster.id is not set, the node has no metadata and has agreed to no founder, and a node that its
- * settings name says that it is in a running cluster.
+ * A cluster id is adopted only if cluster.id is not set, the node has no metadata and has agreed to no founder, and a node from its
+ * settings reports that it is in a running cluster.
  *
- * RESTART  The node stops by itself and wakes node_options.owner. The owner calls node_stop(), which saves what was adopted, and
+ * RESTART  The node stops itself and wakes node_options.owner. The owner calls node_stop(), which saves what was adopted, and
  *          starts a new node.
- * OWNER    Core 0, as parts of its life (broker/node_life.c).
+ * OWNER    Core 0, through its module hooks (broker/node_life.c).
  */
 #pragma once
 
@@ -19,12 +19,13 @@
 struct identity;
 struct peer_refusal;
 
-/* For peers_on_refusal(). */
+/* The callback for peers_on_refusal(). */
 void rejoin_refused(struct core *c, const struct peer_refusal *refusal);
 void rejoin_image_changed(struct core *c, const struct image *old);
-/* B. No core runs, and the directory is still locked. Does nothing unless the node has stopped in order to rejoin. */
+/* Blocks. Saves the adopted id or term, if the node stopped in order to rejoin. Call it after the cores have stopped, while the
+ * directory is still locked. */
 enum err rejoin_save(const struct node *n);
-/* B. At startup, when all partitions are open. The first start with the metadata of a rebuilt quorum moves the replicas that it
- * does not assign to this node to <data>/set-aside-<term>/. A failure is logged, and the next start tries again. */
+/* Blocks. On the first startup with the metadata of a rebuilt quorum, moves the replicas that it does not assign to this node to
+ * <data>/set-aside-<term>/. Call it when all partitions are open. A failure is logged, and the next startup retries. */
 void rejoin_set_aside(const struct node *n, struct identity *id);
 void rejoin_free(struct core *c);

@@ -1,8 +1,8 @@
-/* broker/cluster/seeds.c: a node without data, which does nothing but ask.
+/* broker/cluster/seeds.c: a temporary node without data that requests a node id.
  *
- * WHY      The number stands in everything that a node writes. So it is found out before there is a data directory, by a core
- *          that has nothing but connections to other nodes, and is taken apart afterwards.
- * OWNER    The calling thread runs the core's turns itself.
+ * WHY      The node id is part of everything that a node writes. So it is obtained before the data directory exists, by a core that
+ *          has only peer connections and is freed afterwards.
+ * OWNER    The calling thread, which runs the core's event loop itself.
  */
 #include "broker/cluster/seeds.h"
 
@@ -25,17 +25,17 @@ enum {
     ASK_US = 5 * 1000 * 1000,
     AGAIN_US = 200 * 1000,
     MEMORY_BYTES = 64 << 20,
-    CONTROLLER = -100, /* a number for its address; those of seeds are -1, -2 ... */
+    CONTROLLER = -100, /* placeholder node id for the controller's address; seeds use -1, -2, ... */
 };
 
 struct asking {
     struct core *core;
     struct peer_call call;
     struct timer timer;
-    struct uuid directory; /* so that asking again gives the same number */
+    struct uuid directory; /* identifies this node, so that a retry gets the same id */
     int32_t wanted;
-    int seed_count, asked; /* the next is the one of this number */
-    bool has_controller;   /* then it is asked by turns with the seeds */
+    int seed_count, asked; /* the request count selects the next target, round robin */
+    bool has_controller;   /* the controller's address is known, and joins the round robin */
     bool done;
     bool full; /* the cluster takes no more nodes */
     int32_t node;
@@ -51,7 +51,7 @@ static const struct core_part parts[] = {
 
 static void ask_again(struct asking *a);
 
-/* A node that is not the controller says where that is. */
+/* Records the controller's address from the response of another node. */
 static void go_to_controller(struct asking *a, const struct formation_message *m)
 {
     struct env_endpoint at = {.port = m->addresses[0].port};
@@ -215,7 +215,7 @@ enum err seeds_settle(struct env *env, struct config *config, struct bytes data_
     }
     TRY(e == ERR_NOT_FOUND ? OK : e);
     if (bootstrap_config->begins) {
-        return OK; /* broker/cluster/formation.h: it has a number of its own */
+        return OK; /* the node already has its id; see broker/cluster/formation.h */
     }
     TRY(ask_for_number(env, config, bootstrap_config->seeds, stop, &a));
     log_info("joining a cluster", "node=%d cluster_id=%s", a.node, a.cluster_id);

@@ -1,9 +1,9 @@
-/* broker/config/config_complete.c: settings seen together, after the last of them was read.
+/* broker/config/config_complete.c: normalizes and cross-checks the settings after all of them are read.
  *
- * WHY      Files of Kafka say some things by two names or in any case. What they say twice is brought to one form here, so that
- *          all others read one key.
- * CLUSTER  controller.quorum.voters names this node unless it is a broker only. A node that is not in the list would begin a
- *          cluster of its own and take a part of the data, and nothing would fail before records are missed.
+ * WHY      Kafka accepts two names for some settings, and ignores the case of some values. They are normalized here, so that the
+ *          rest of the code reads one key in one form.
+ * CLUSTER  controller.quorum.voters must list this node if it has the controller role. Otherwise it would form its own cluster and
+ *          receive part of the data, and nothing would fail until records turn out to be missing.
  */
 #include "broker/config/config_value.h"
 
@@ -11,9 +11,9 @@
 #include "broker/config/listener_protocol.h"
 #include "broker/config/voters.h"
 
-/* ---- one form ---- */
+/* ---- normalization ---- */
 
-/* node.id has been broker.id for long. A node.id that was not said by itself keeps the source "default". */
+/* broker.id is the old name of node.id. A node.id that is copied from it keeps the source "default". */
 static enum err join_ids(struct config *c)
 {
     int64_t old = config_i64(c, CONFIG_BROKER_ID), id = config_i64(c, CONFIG_NODE_ID);
@@ -33,7 +33,7 @@ static enum err join_ids(struct config *c)
     return config_set(c, BYTES("broker.id"), bytes_of(text), CONFIG_FROM_DEFAULT);
 }
 
-/* Names of listeners and protocols in capitals, as Kafka compares them; hosts stay as they are. */
+/* Converts listener and protocol names to upper case, as Kafka does. Host names are unchanged. */
 static enum err raise_names(struct config *c, enum config_key key)
 {
     struct bytes text = config_text(c, key);
@@ -78,7 +78,7 @@ static struct elements elements_of(struct bytes list)
     return e;
 }
 
-/* log.dirs and log.dir are lists for Kafka. */
+/* Kafka allows lists in log.dirs and log.dir. Weir supports only one directory. */
 static enum err one_directory(struct config *c, enum config_key key)
 {
     const char *name = config_info(key)->name;
@@ -150,7 +150,7 @@ static enum err choose_inter_broker_listener(struct config *c)
                : OK;
 }
 
-/* ---- one node ---- */
+/* ---- consistency checks ---- */
 
 static enum err check_voters(const struct config *c)
 {

@@ -133,7 +133,7 @@ static enum err check_inter_broker_protocol(const struct config *c)
     return OK;
 }
 
-/* A broker does not open the controller listener, but connects to it: that one counts as well. */
+/* The controller listener is checked too: a broker does not open it, but connects to it. */
 static enum err check_listeners(const struct config *c)
 {
     static const enum config_key keys[] = {CONFIG_LISTENERS, CONFIG_ADVERTISED_LISTENERS,
@@ -174,7 +174,7 @@ static enum err check_provider(const struct config *c, const char *name, struct 
     return fail(ERR_USAGE, "%s: config.providers is not supported. Write the value itself", name);
 }
 
-/* Any other algorithm is that of a Java security provider, which has its own rules about whom to trust. */
+/* Rejects other algorithms: they belong to Java security providers, whose trust rules Weir cannot apply. */
 static enum err check_trust_manager(const struct config *c, const char *name, struct bytes value)
 {
     value = bytes_trim(value);
@@ -214,7 +214,7 @@ static bool lacks_trust_store(const struct config *c)
     return false;
 }
 
-/* Options of the Java runtime in KAFKA_OPTS, and librdkafka's name for a revocation list. */
+/* Rejects trust options that Weir would ignore: Java options in KAFKA_OPTS, and librdkafka's name for a revocation list. */
 static enum err check_foreign_trust(const struct config *c, const struct config_extra *extra)
 {
     struct bytes name = bytes_of(extra->name), value = bytes_of(extra->value);

@@ -1,11 +1,10 @@
-/* broker/config/config_unknown.c: names that are no settings, and settings that do nothing.
+/* broker/config/config_unknown.c: reports unknown settings and settings without effect.
  *
- * WHY      A file that has run a Kafka broker for years names settings of older versions, of plug-ins and of other
- *          programs. Kafka ignores them, so a broker must start with them; but a known name that is mistyped is a
- *          setting that its owner believes in. So a name that is nearly a known one ends the start, and all others
- *          are told in one line.
- * NEAR     CONFIG_MISTYPED_LETTERS letters to insert, drop or change, whatever the case. Names of older versions and
- *          of clients are further away than that (tests/unit/config_test.c has many).
+ * WHY      An old server.properties contains settings of earlier Kafka versions, plug-ins and other programs. Kafka ignores them,
+ *          so Weir must start with them too. A typo, however, is a setting that the operator relies on. So a name that is close
+ *          to a known one fails the startup, and all other unknown names are logged in one line.
+ * TYPOS    A name is close if its case-insensitive edit distance is at most CONFIG_MISTYPED_LETTERS. The settings of older
+ *          versions and of clients differ by more (tests/unit/config_test.c checks many).
  */
 #include "broker/config/config.h"
 
@@ -26,7 +25,7 @@ static uint8_t small(uint8_t c)
     return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 32) : c;
 }
 
-/* Letters to insert, drop or change to make one of the other (Levenshtein), one row at a time. */
+/* Returns the Levenshtein distance, computed one row at a time. */
 static size_t distance(struct bytes a, struct bytes b)
 {
     size_t row[NEAR_NAME_BYTES + 1];
@@ -46,7 +45,7 @@ static size_t distance(struct bytes a, struct bytes b)
     return row[b.len];
 }
 
-/* The known key with the fewest letters that differ, if they are no more than `most`. */
+/* Returns the known key with the smallest edit distance, or NULL if that exceeds `most`. */
 static const char *nearest(struct bytes name, size_t most)
 {
     const char *best = NULL;
@@ -89,7 +88,7 @@ const char *config_mistyped(struct bytes name)
     return config_successor(name) != NULL ? NULL : nearest(name, CONFIG_MISTYPED_LETTERS);
 }
 
-/* ---- the sentence ---- */
+/* ---- the line that lists ignored settings ---- */
 
 static enum err add_name(struct buf *to, bool first, const char *name)
 {

@@ -1,9 +1,9 @@
-/* broker/config/descriptors.c: arithmetic of a start.
+/* broker/config/descriptors.c: computes the descriptor shares at startup.
  *
- * LIMITS   Each core: its journal's files, SEGMENTS_MIN to SEGMENTS_MAX segments, CORE_OTHERS for what it opens and
- *          closes at once, its poller and its bell. The process: PROCESS_OTHERS for standard streams, locks, listeners
- *          and those that read metrics. Of what is left segments get half, up to their maximum.
- *          With too few for all that, clients still get CONNECTIONS_MIN, and files are no longer sure of theirs.
+ * LIMITS   Each core needs its journal files, SEGMENTS_MIN to SEGMENTS_MAX segments, and CORE_OTHERS for its poller, its wake-up
+ *          descriptor and briefly opened files. The process needs PROCESS_OTHERS for standard streams, locks, listeners and metrics
+ *          clients. Segments get half of the remainder, up to their maximum.
+ *          If the limit is too low for all that, clients still get CONNECTIONS_MIN, and opening a file may fail.
  */
 #include "broker/config/descriptors.h"
 

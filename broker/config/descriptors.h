@@ -1,20 +1,20 @@
-/* broker/config/descriptors.h: how the descriptors that the process may have are shared out.
+/* broker/config/descriptors.h: divides the process's file descriptors between files and connections.
  *
- * Files come first: a log that cannot open its segment refuses what producers send. Clients get the rest, and those
- * past it wait until a connection ends (broker/clients/listener.h).
+ * Files have priority, because a log that cannot open its segment rejects writes. Clients get the rest; further clients wait until a
+ * connection closes (broker/clients/listener.h).
  */
 #pragma once
 
 #include "base/base.h"
 
-/* What an operator changes to have more of them. */
+/* For messages: the setting that raises the descriptor limit. */
 #define FILES_SETTING "ulimit -n (systemd: LimitNOFILE, docker: --ulimit nofile)"
 
 struct descriptors {
-    int segments;       /* of each core: store_config.files_max */
-    size_t connections; /* of all cores */
-    uint64_t lacking;   /* so many more, and there would be enough for both; else 0 */
+    int segments;       /* open segment files per core: store_config.files_max */
+    size_t connections; /* connections of the whole node */
+    uint64_t lacking;   /* how far the limit is below the required minimum; 0 if it is enough */
 };
 
-/* `limit`: of the process, 0: none (simulation). `journal_bytes`: what one core's journal may use, 0: the default. */
+/* `limit` is the process's descriptor limit (0: none, in simulation). `journal_bytes` is one core's journal size (0: default). */
 struct descriptors descriptors_share(uint64_t limit, int cores, uint64_t journal_bytes);

@@ -1,11 +1,10 @@
-/* broker/config/endpoints.c: listeners and advertised.listeners, put together.
+/* broker/config/endpoints.c: combines listeners and advertised.listeners.
  *
- * WHY      With one address for all clients, the usual set-up of a container with an inner and an outer listener
- *          sends half of them to a name they cannot resolve.
- * UNLIKE   Kafka: where no host is advertised, or one that means "all addresses", it tells the name of the machine or
- *          refuses to start. We tell the address that the client has reached, which works by definition.
- *          Clients of a listener that advertised.listeners leaves out find no broker there; here they are told where
- *          it listens. One listener and one advertised address belong together, whatever they are called.
+ * WHY      Containers usually have an internal and an external listener. With one advertised address, half of the clients would get a
+ *          name that they cannot resolve.
+ * KAFKA    Weir differs in three ways. Without an advertised host, or with a wildcard, Kafka advertises the machine's name or refuses
+ *          to start; Weir advertises the address that the client connected to. A listener that is missing from advertised.listeners
+ *          advertises its bind address. A single listener is paired with a single advertised address even if their names differ.
  */
 #include "broker/config/endpoints.h"
 
@@ -21,7 +20,7 @@ static bool is_broker(const struct config *config)
     return config_list_has(config_text(config, CONFIG_PROCESS_ROLES), BYTES("broker"));
 }
 
-/* The listeners of a setting that are for clients; or those of controllers. */
+/* Parses a listener setting, and keeps either the client listeners or the controller listeners. */
 static enum err some_of(const struct config *config, enum config_key key, bool for_clients,
                         struct listener_config out[LISTENER_COUNT_MAX], int *count)
 {
@@ -48,7 +47,7 @@ static struct listener_config endpoint_of(struct bytes listener, const struct li
         .name = listener, .host = everywhere ? BYTES("") : at->host, .port = at->port};
 }
 
-/* Each listener is told as it listens. Where two have one name, each client stays where it is. */
+/* By default a listener advertises its bind address. If two have the same name, clients get the address that they connected to. */
 static void tell_listeners(struct endpoints *e)
 {
     int count = e->count + e->count_controllers;
@@ -67,7 +66,8 @@ static void tell_listeners(struct endpoints *e)
 
 static enum err tell_advertised(struct endpoints *e, const struct listener_config *at, int count)
 {
-    for (int i = count - 1; i >= 0; i--) { /* of two with one name, the first is told */
+    for (int i = count - 1; i >= 0;
+         i--) { /* backwards, so that the first of two entries with the same name wins */
         bool found = false;
 
         for (int j = 0; j < e->count; j++) {
@@ -87,7 +87,7 @@ static enum err tell_advertised(struct endpoints *e, const struct listener_confi
     return OK;
 }
 
-/* Those of controllers are left out by most, and named by broker files that do not have them. */
+/* Controller entries are optional. One without a matching listener is ignored, because brokers often share such a file. */
 static void tell_controllers(struct endpoints *e, const struct listener_config *at, int count)
 {
     for (int i = count - 1; i >= 0; i--) {

@@ -1,26 +1,26 @@
-/* broker/config/endpoints.h: where a node listens for clients, and which address it tells them.
+/* broker/config/endpoints.h: the addresses that a node listens on, and those that it advertises.
  *
- * A client connects twice: to an address from its settings, then to the one that the broker tells it. A machine is
- * often reached by several names (from inside a container network, from outside), so each listener has its own: a
- * client is told the address that is advertised for the listener by which it came.
+ * A client first connects to a bootstrap address, and then to the address that the broker advertises. A machine often has several
+ * names (inside and outside a container network), so each listener has its own advertised address. A client gets the one of the
+ * listener that it connected to.
  *
- * Listeners of controller.listener.names are for nodes that talk to each other, and for tools that ask the controllers
- * (KIP-919): records are not served there. All listeners of a node that is a controller only are such.
+ * The listeners in controller.listener.names are for other nodes and for admin tools (KIP-919); they serve no records. All listeners
+ * of a dedicated controller are controller listeners.
  */
 #pragma once
 
 #include "broker/config/config.h"
 
 struct endpoints {
-    int count;             /* for clients; none when the node is a controller only */
-    int count_controllers; /* and behind them: of controllers */
+    int count;             /* number of client listeners; 0 on a dedicated controller */
+    int count_controllers; /* number of controller listeners, which follow those in the arrays */
     struct listener_config listeners[LISTENER_COUNT_MAX]; /* to open, in the order of the setting */
-    /* What clients of the same listener are told; host "": the address that they have reached, port 0: the port. */
+    /* The advertised address of each listener. Host "": the address that the client connected to. Port 0: the bound port. */
     struct listener_config told[LISTENER_COUNT_MAX];
 };
 
-/* Texts point into the configuration. ERR_USAGE, with what to do: the settings do not fit together. */
+/* The strings in `out` point into the configuration. ERR_USAGE: the settings are inconsistent; the error text says what to fix. */
 enum err endpoints_of(const struct config *config, struct endpoints *out);
 
-/* "", "0.0.0.0", "::": a host to listen at, and none to connect to. */
+/* Is it a wildcard address ("", "0.0.0.0" or "::"), which can be bound but not connected to? */
 bool host_is_everywhere(struct bytes host);

@@ -11,9 +11,9 @@
 #include "base/env.h"
 #include "broker/config/config.h"
 
-/* Is this one of the first two kinds, as a setting's name such as "ssl.keystore.filename"? They are kept as unknown settings. */
+/* Is this a *_FILENAME or *_CREDENTIALS variable, spelled as a setting ("ssl.keystore.filename")? They are stored as extras. */
 bool image_variable_names_secret(struct bytes name);
-/* B. Turns them into ssl.* settings, if a listener is secured. ERR_USAGE: a password file cannot be read. */
+/* Blocks. Converts these variables to ssl.* settings, if a listener is secured. ERR_USAGE: a password file cannot be read. */
 enum err image_variables_resolve(struct env *env, struct config *c);
 
 /* Options that Weir does not read. They are kept as unknown settings, which broker/config/config_guard.c rejects where Kafka

@@ -109,7 +109,7 @@ struct bytes config_of_listener(const struct config *c, struct bytes listener,
 
 /* ---- the listeners of a node ---- */
 
-/* None if the settings are invalid, which config_check() and node_new() report. */
+/* Returns no listeners if the settings are invalid; config_check() and node_new() report that. */
 static struct endpoints own_listeners(const struct config *c)
 {
     struct endpoints e;

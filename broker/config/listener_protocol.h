@@ -23,7 +23,7 @@ static inline bool security_protocol_has_sasl(enum security_protocol p)
 }
 
 const char *security_protocol_name(enum security_protocol p);
-/* In any case. SECURITY_PROTOCOL_COUNT if there is no such protocol. */
+/* Looks up a protocol, ignoring case. Returns SECURITY_PROTOCOL_COUNT if there is none. */
 enum security_protocol security_protocol_find(struct bytes name);
 
 /* The entry of listener.security.protocol.map, else the protocol that the listener is named after. Null if there is neither. */
@@ -45,7 +45,7 @@ bool config_has_secured_listener(const struct config *c);
 /* The listener that this node dials on brokers: inter.broker.listener.name, else its own first listener for clients. Empty on a
  * controller without the setting. */
 struct bytes inter_broker_listener(const struct config *c);
-/* The one that it dials on controllers: the first of controller.listener.names. Empty if there is none. */
+/* The listener that this node dials on controllers: the first of controller.listener.names. Empty if there is none. */
 struct bytes controller_listener(const struct config *c);
 /* May other nodes connect through this listener of the node? */
 bool listener_accepts_nodes(const struct config *c, struct bytes listener);

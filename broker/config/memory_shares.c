@@ -1,20 +1,20 @@
-/* broker/config/memory_shares.c: the sums.
+/* broker/config/memory_shares.c: computes the memory shares.
  *
- * WHY      In a container what passes the limit is a killed process. Each part is bounded by its owner; here the
- *          bounds are chosen so that they fit together.
- * MEASURED tests/clients/memory_test.py loads a broker of the least size, and some larger ones, and looks at what
- *          the kernel counts. It also makes partitions: one takes 1.7 KB, with records in it 2.5 KB, and the samples
- *          that its log keeps at least 1.5 KB.
- * LIMITS   SHARE_BYTES_MIN per core and part: less serves nothing.
+ * WHY      A container that exceeds its memory limit is killed. Each module enforces its own limit; this file chooses the limits so
+ *          that their sum fits.
+ * MEASURED tests/clients/memory_test.py puts load on brokers of the minimum size and larger, and checks the kernel's figures. A
+ *          partition takes 1.7 KB when empty and 2.5 KB with records, plus at least 1.5 KB for its log's index samples.
+ * LIMITS   Each share is at least share_bytes_min per core; with less, no request could be served.
  */
 #include "broker/config/memory_shares.h"
 
 enum {
     PROCESS_BYTES = 12 << 20, /* program, stacks, tables of the allocator */
     CORE_BYTES =
-        10 << 20, /* journal groups (one collects, one is written), scratch memory, cold reads */
+        10
+        << 20, /* two journal groups (one filling, one being written), scratch buffers, disk reads */
     PARTS = 5,
-    STATE_BYTES_MIN = 2 << 20, /* of one core, for metadata and as much for groups */
+    STATE_BYTES_MIN = 2 << 20, /* per core: the minimum for partitions, and again for groups */
 };
 
 static const uint64_t share_bytes_min = 4 << 20;

@@ -1,13 +1,13 @@
 /* broker/config/properties.c: the syntax of server.properties.
  *
- * WHY      People bring the file that Kafka has read for years, with whatever its format allows and an editor made
- *          of it. So the rules are those of java.util.Properties, to the letter, but for the encoding.
- * FORMAT   LF, CR or CR LF ends a line. Lines that are empty or begin with '#' or '!' do not count. A line that
- *          ends in an odd number of '\' goes on in the next, without that one's indent. The key ends at the first
- *          '=', ':' or blank that no '\' precedes; one '=' or ':' and the blanks around it separate, all else is the
- *          value, also blanks at its end. '\t', '\n', '\r', '\f' and '\uXXXX' are escapes; any other '\' only goes.
- * ENCODING Java takes each byte for a character of Latin-1, so that "Köln" in UTF-8, which is what editors write
- *          today, would become "KÃ¶ln". Here a file that is valid UTF-8 is UTF-8, any other is Latin-1.
+ * WHY      Users reuse files that Kafka has read for years, with every quirk that the format allows. So the rules are exactly those
+ *          of java.util.Properties, except for the encoding.
+ * FORMAT   LF, CR or CR LF ends a line. Lines that are empty or begin with '#' or '!' are skipped. A line that ends in an odd number
+ *          of '\' continues on the next, whose indent is dropped. The key ends at the first unescaped '=', ':' or blank. One '=' or
+ *          ':' and the blanks around it are the separator; the rest is the value, including trailing blanks. '\t', '\n', '\r',
+ *          '\f' and '\uXXXX' are escapes; any other '\' is dropped.
+ * ENCODING Java reads the file as Latin-1, so "Köln" in UTF-8, which is what editors write today, would become "KÃ¶ln". Weir reads a
+ *          file as UTF-8 if it is valid UTF-8, and otherwise as Latin-1.
  */
 #include "broker/config/properties.h"
 
@@ -50,7 +50,7 @@ static struct bytes without_indent(struct bytes text)
     return text;
 }
 
-/* Takes one physical line off the rest, without its end and indent. */
+/* Consumes one physical line, and returns it without its indent and line break. */
 static struct bytes take_line(struct properties *p)
 {
     size_t len = 0;
@@ -75,7 +75,7 @@ static bool goes_on(struct bytes line)
     return backslashes % 2 == 1;
 }
 
-/* The next logical line that says something into `raw`. */
+/* Reads the next logical line into p->raw, skipping comments and empty lines. */
 static enum err take_logical(struct properties *p)
 {
     buf_reset(&p->raw);
@@ -107,7 +107,7 @@ static int digit(uint8_t c)
                                   : -1;
 }
 
-/* The four digits after "\u"; -1: they are not there. */
+/* Parses the four hexadecimal digits after "\u". Returns -1 if they are missing. */
 static int32_t code_unit(struct bytes text)
 {
     int32_t unit = 0;
@@ -127,8 +127,8 @@ static bool is_between(int32_t unit, int32_t from, int32_t to)
     return unit >= from && unit < to;
 }
 
-/* What stands after "\u", and a second "\uXXXX" if both are one character. Half a character becomes '?', as Java
- * writes it. */
+/* Decodes the digits after "\u", and a second "\uXXXX" if the two are a surrogate pair. A lone surrogate becomes '?', as in
+ * Java. */
 static enum err add_unicode(struct properties *p, struct bytes *text)
 {
     int32_t unit = code_unit(*text);

@@ -12,15 +12,16 @@
 struct properties {
     struct bytes rest; /* not read yet */
     bool latin1;
-    int line; /* the one that the setting begins in, from 1 */
+    int line; /* line on which the current setting begins, counted from 1 */
     int next_line;
-    struct buf raw, text; /* a logical line as it stands; its key and value without escapes */
+    struct buf raw,
+        text; /* the current logical line: as written, and its key and value unescaped */
 };
 
 /* Borrows the text until properties_close(). ERR_USAGE: it is UTF-16 or UTF-32. */
 enum err properties_open(struct properties *p, struct bytes text);
-/* Key and value are UTF-8 and valid until the next call. ERR_NOT_FOUND: no more. ERR_USAGE: an escape that is none;
- * ERR_LIMIT: more than PROPERTIES_LINE_BYTES_MAX; `line` says where. */
+/* Returns the next setting. Key and value are UTF-8 and valid until the next call. ERR_NOT_FOUND: end of file. ERR_USAGE: invalid
+ * escape. ERR_LIMIT: the line exceeds PROPERTIES_LINE_BYTES_MAX. p->line has the position of an error. */
 enum { PROPERTIES_LINE_BYTES_MAX = 256 << 10 };
 enum err properties_next(struct properties *p, struct bytes *key, struct bytes *value);
 void properties_close(struct properties *p);

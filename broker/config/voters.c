@@ -1,6 +1,6 @@
-/* broker/config/voters.c: reading controller.quorum.voters.
+/* broker/config/voters.c: parses controller.quorum.voters.
  *
- * ORDER    By node, however the list is written: so all nodes name the same one first, and give the cluster the same name.
+ * ORDER    The list is sorted by node id, so that all nodes choose the same founder and derive the same cluster id.
  */
 #include "broker/config/voters.h"
 

@@ -1,8 +1,8 @@
-/* broker/config/voters.h: the nodes that begin a cluster together, as controller.quorum.voters names them.
+/* broker/config/voters.h: the nodes that form a new cluster, as listed in controller.quorum.voters.
  *
  *     controller.quorum.voters=1@a:9093,2@b:9093,3@c:9093
  *
- * All of them have the same list. With none, or this node alone, there is no cluster.
+ * All of them must have the same list. If it is empty or lists only this node, the node runs as a single node.
  */
 #pragma once
 
@@ -19,18 +19,18 @@ struct node_voter {
 
 struct voters {
     int count;
-    struct node_voter at[VOTER_COUNT_MAX]; /* by node */
+    struct node_voter at[VOTER_COUNT_MAX]; /* sorted by node id */
 };
 
-/* ERR_USAGE: not a list of nodes, or one that cannot be. */
+/* Parses controller.quorum.voters. ERR_USAGE: it is malformed, too long, or has a duplicate id. */
 enum err config_voters(const struct config *c, struct voters *out);
 
-/* Does the list name a node but this one? */
+/* Does the list contain a node other than `self`? */
 bool voters_name_others(const struct node_voter *voters, int count, int32_t self);
 
-/* weir.seeds or controller.quorum.bootstrap.servers: addresses of nodes; how many. ERR_USAGE. */
+/* Parses the addresses in weir.seeds or controller.quorum.bootstrap.servers. Fails with ERR_USAGE. */
 enum err config_addresses(const struct config *c, enum config_key key,
                           struct env_endpoint out[SEED_COUNT_MAX], int *count);
 
-/* What such a cluster is called where cluster.id says nothing: the same for the same list, for ever. */
+/* Derives the cluster id that is used if cluster.id is not set. The same list must give the same id in every version. */
 struct uuid voters_cluster_id(const struct node_voter *voters, int count);

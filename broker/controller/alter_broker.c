@@ -1,11 +1,9 @@
-/* broker/controller/alter_broker.c: which settings of brokers may be changed while they run.
+/* broker/controller/alter_broker.c: which broker settings may be changed at run time.
  *
- * WHY      Kafka takes any name that it does not know, and keys for single listeners ("listener.name.NAME.KEY"), because
- *          plug-ins have settings of their own: they are kept and shown, without effect. What it refuses it lists in
- *          sentences that tools compare, so the first three rules have its words.
- * OURS     A key that has an effect here and is read only at the start is refused: its new value would be shown as if
- *          it were in force.
- * LIMITS   OTHERS_MAX names that are no keys.
+ * KAFKA    Kafka accepts unknown names and per-listener keys ("listener.name.NAME.KEY"), because plug-ins have their own settings.
+ *          Weir stores and reports them too. Tools compare Kafka's error messages, so the three entries of rules[] use its wording.
+ * WEIR     A setting that Weir reads only at startup is rejected, because its new value would be reported without being in effect.
+ * LIMITS   At most OTHERS_MAX unknown names.
  */
 #include "broker/controller/alter_config.h"
 
@@ -18,8 +16,8 @@ enum { OTHERS_MAX = 256, NAMES_BYTES_MAX = 1 << 20 };
 struct candidate {
     struct bytes name;
     struct config_name parts;
-    const struct config_info *info; /* NULL: no key */
-    bool for_all;                   /* set for all brokers, not for one */
+    const struct config_info *info; /* NULL: unknown setting */
+    bool for_all;                   /* set as the cluster-wide default, not for one broker */
 };
 
 static struct candidate candidate_of(struct bytes name, bool for_all)
@@ -59,7 +57,7 @@ static const struct {
      "Cannot update these configs at default cluster level, broker id must be specified"},
 };
 
-/* "text: [name, name]" of all that a rule applies to; BYTES_NULL: none. */
+/* Returns "text: [name, name]" for the settings that violate the rule, or BYTES_NULL if none does. */
 static struct bytes refused_by(size_t rule, struct own_configs next, bool for_all,
                                struct arena *arena)
 {
@@ -81,7 +79,7 @@ static struct bytes refused_by(size_t rule, struct own_configs next, bool for_al
     return said;
 }
 
-/* One value by its type, and whether it would be in force. BYTES_NULL: right. */
+/* Returns why the value is invalid or would not take effect, or BYTES_NULL if it is acceptable. */
 static struct bytes wrong_about(const struct candidate *c, struct bytes value, struct arena *arena)
 {
     struct bytes why;

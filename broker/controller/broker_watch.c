@@ -1,9 +1,8 @@
-/* broker/controller/broker_watch.c: registrations are compared with which are alive, whenever one of the two changes.
+/* broker/controller/broker_watch.c: compares the registered brokers with the live ones whenever either set changes.
  *
- * WHY      Comparing the whole needs no memory of events, so a new controller, or one whose change failed, goes on where the
- *          last one stopped. There are few brokers.
- * FAREWELL It names the process, so it means nothing for the next one of that node. Every node keeps it: the controller may be
- *          about to change, most of all when it is the one that stops.
+ * WHY      A full comparison needs no history, so it also works for a new controller or after a failed change. Brokers are few.
+ * FAREWELL The message names the process, so it does not affect the node's next process. Every node stores it, because the controller
+ *          may be about to change, especially if it is the node that stops.
  * OWNER    Core 0.
  */
 #include "broker/controller/broker_watch.h"
@@ -22,7 +21,7 @@ struct broker_watch {
     bool is_leaving; /* this node shuts down as the only voter */
     struct core *core;
     struct timer timer;
-    int count; /* of those that are away and not fenced yet */
+    int count; /* entries in `away`: unreachable brokers that are not fenced yet */
     struct away {
         int32_t node;
         uint64_t since_us;
@@ -31,7 +30,7 @@ struct broker_watch {
     struct farewell {
         int32_t node;
         struct uuid incarnation;
-    } farewells[PEER_NODE_COUNT_MAX]; /* the last of each node */
+    } farewells[PEER_NODE_COUNT_MAX]; /* the latest one from each node */
 };
 
 static uint64_t session_us(const struct core *c)
@@ -39,7 +38,7 @@ static uint64_t session_us(const struct core *c)
     return (uint64_t)MAX(config_i64(c->config, CONFIG_BROKER_SESSION_TIMEOUT_MS), 0) * US_PER_MS;
 }
 
-/* When it was missed first; now, if it was not yet. */
+/* Returns when the node was first found unreachable. The first call records the current time. */
 static uint64_t away_since(struct broker_watch *w, int32_t node)
 {
     for (int i = 0; i < w->count; i++) {
@@ -63,7 +62,7 @@ static void is_back(struct broker_watch *w, int32_t node)
     }
 }
 
-/* farewell_count: there is none. */
+/* Returns the index of the node's farewell, or farewell_count if there is none. */
 static int farewell_of(const struct broker_watch *w, int32_t node)
 {
     int at = 0;
@@ -81,7 +80,7 @@ static bool has_left(const struct broker_watch *w, const struct image_broker *b)
     return at < w->farewell_count && uuid_equal(w->farewells[at].incarnation, b->incarnation);
 }
 
-/* Is the broker to be fenced, or unfenced, now? If later, *wait_us gets smaller. */
+/* Must the broker be fenced or unfenced now? If that is due later, lowers *wait_us to the remaining time. */
 static bool is_due(struct broker_watch *w, const struct image_broker *b, uint64_t *wait_us)
 {
     bool alive = peers_is_alive(w->core, b->id);
@@ -152,7 +151,7 @@ static void look(struct broker_watch *w)
         return;
     }
     if (image_controller_id(c->image) != c->node->broker_id) {
-        w->count = 0; /* another one counts */
+        w->count = 0; /* another node is the controller and tracks the timeouts */
         return;
     }
     for (int32_t i = 0; i < image_broker_count(c->image); i++) {
@@ -175,7 +174,7 @@ static void watch(struct core *c)
     if (c->broker_watch == NULL) {
         c->broker_watch = mem_zalloc(1, sizeof(*c->broker_watch));
         if (c->broker_watch == NULL) {
-            return; /* until the next change */
+            return; /* out of memory: retried at the next change */
         }
         c->broker_watch->core = c;
     }
@@ -195,7 +194,7 @@ void broker_watch_image_changed(struct core *c, const struct image *old)
     watch(c);
 }
 
-/* Of a cluster with other nodes. */
+/* Is this node the active controller and the sole voter of a cluster with other nodes? */
 static bool is_only_voter(const struct core *zero)
 {
     struct replica_member members[REPLICA_COUNT_MAX];

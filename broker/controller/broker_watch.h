@@ -1,21 +1,21 @@
-/* broker/controller/broker_watch.h: the controller notices which brokers are away, and which are back.
+/* broker/controller/broker_watch.h: the controller fences unreachable brokers, and unfences them when they return.
  *
- * One that has been silent for broker.session.timeout.ms is fenced: clients are not sent to it, and new partitions go
- * elsewhere if they can. It is unfenced as soon as it is heard again. Which replica leads does not hang on this: replicas see to that
- * by themselves, and sooner.
+ * A broker that has been silent for broker.session.timeout.ms is fenced: clients are not sent to it, and new partitions avoid it if
+ * they can. It is unfenced as soon as it responds again. Partition leadership does not depend on this: the replicas hold their own
+ * elections, which are faster.
  *
- * A node that stops in order says farewell to all others, and is fenced at once: until then clients would be sent to its closed
- * port. A farewell that is lost, or that an older build drops, leaves it to the time-out. The only voter has no
- * successor that could fence it, so it fences itself before it stops.
+ * A node that shuts down cleanly sends a farewell message to all others and is fenced at once, so that clients are not sent to its
+ * closed port. If the message is lost, or an older version ignores it, the timeout applies. A sole voter has no successor that could
+ * fence it, so it fences itself before it stops.
  *
- * A node alone, or one that is not the controller, watches none.
+ * Single nodes, and nodes other than the controller, fence no broker.
  */
 #pragma once
 
 #include "broker/core/core.h"
 #include "broker/peers/peers.h"
 
-/* ---- for the tables of broker/node_life.c ---- */
+/* ---- hooks for broker/node_life.c ---- */
 
 void broker_watch_peer_changed(struct core *on, int32_t node, bool alive);
 void broker_watch_image_changed(struct core *c, const struct image *old);

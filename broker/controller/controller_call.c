@@ -1,8 +1,8 @@
-/* broker/controller/controller_call.c: asking the controller until it answers.
+/* broker/controller/controller_call.c: retries a request until the controller responds.
  *
- * WHY      Clients and this node's own needs (topics made on first use) take the same way, and neither should hear of an
- *          election that is over in a moment.
- * OWNER    The core that asks.
+ * WHY      Forwarded client requests and the node's own (such as automatic topic creation) share this path. Neither should fail
+ *          because of a brief controller election.
+ * OWNER    The requesting core.
  */
 #include "broker/controller/controller_call.h"
 
@@ -149,7 +149,7 @@ static void ask(struct controller_call *call)
         end(call, BYTES_NULL);
         return;
     }
-    if (question.node < 0) { /* none is known */
+    if (question.node < 0) { /* no controller or relay is known yet */
         core_timer(c, &call->timer, CONTROLLER_RETRY_US);
         return;
     }

@@ -1,10 +1,10 @@
-/* broker/controller/controller_call.h: requests that only the controller can decide.
+/* broker/controller/controller_call.h: sends a Kafka request to the controller, with retries.
  *
- * A node that is not the controller sends them there as the client's own frame, and gets the frame of the answer. When the
- * controller changes or cannot be reached, they are sent again until CONTROLLER_CALL_US have passed: then a change may have
- * been made whose answer was lost, as with any client that asks again. A node alone never comes here.
+ * The request and its response travel as ordinary Kafka frames. If the controller changes or is unreachable, the request is resent
+ * until CONTROLLER_CALL_US has passed. So a change may have been applied although its response was lost, as with any client retry.
+ * A single node never uses this.
  *
- * The controller serves them as a client's: broker/clients/forward_serve.c.
+ * The controller serves such a request like a client's: broker/clients/forward_serve.c.
  */
 #pragma once
 
@@ -14,56 +14,57 @@
 #include "broker/peers/peers.h"
 
 enum {
-    CONTROLLER_CALL_US = 20 * 1000 * 1000, /* clients wait 30 s */
+    CONTROLLER_CALL_US = 20 * 1000 * 1000, /* below the 30 s timeout of clients */
     CONTROLLER_RETRY_US = 100 * 1000,
 };
 
-/* The first byte of what the controller answers; the frame follows. If the question has a head, the i64 version of the
- * controller's metadata follows the frame; older builds neither ask for it nor send it. */
+/* The first byte of the controller's response; the frame follows. If the request had a head, the i64 version of the
+ * controller's metadata follows the frame. Older builds neither request nor send it. */
 enum controller_status {
     CONTROLLER_ANSWERED = 0,
-    CONTROLLER_ELSEWHERE = 1, /* or too much to do: ask again */
-    CONTROLLER_REFUSED = 2,   /* it could not be served */
+    CONTROLLER_ELSEWHERE = 1, /* the node is not the controller, or is overloaded: retry */
+    CONTROLLER_REFUSED = 2,   /* the request cannot be served: do not retry */
 };
 
-/* The head of a question says who the caller is. Older builds send "v" or nothing, and ignore what follows it. */
+/* The head of a request identifies the caller. Older builds send "v" or nothing, and ignore what follows it. */
 #define CONTROLLER_NODE_HEAD   BYTES("vn") /* the sending node itself */
 #define CONTROLLER_CALLER_HEAD BYTES("vc") /* followed by caller_write() */
-/* The node itself, and the receiver is to pass the question on to the controller. Older builds answer CONTROLLER_ELSEWHERE. */
+/* The sending node itself; the receiver should relay the request to the controller. Older builds return CONTROLLER_ELSEWHERE. */
 #define CONTROLLER_RELAY_HEAD BYTES("r")
 
-/* Part of what waits for the answer. */
+/* Embed it in the object that waits for the response. */
 struct controller_call {
-    struct bytes frame; /* without its size; there until done() */
+    struct bytes frame; /* the request without its size field; must stay valid until done() */
     struct bytes head;  /* controller_head() for a client's request; null for the node's own */
-    /* Once, never inside controller_call_start(). `answer`: the frame with its size, there during the call only. Null: there
-     * is none, and asking again is of no use. */
+    /* Called once, never from inside controller_call_start(). `answer` is the response frame with its size, valid only during the
+     * call. It is null if the request was refused or timed out. */
     void (*done)(struct controller_call *call, struct bytes answer);
     bool
-        may_relay; /* InitProducerId only: while the controller is unreachable, ask through another node */
-    int64_t version; /* for done(): an image of this version has what was changed; 0: not known */
-    /* controller_call.c's own from here on. */
+        may_relay; /* InitProducerId only: relay through another node while the controller is unreachable */
+    int64_t
+        version; /* set before done(): the metadata version that includes the change; 0: unknown */
+    /* The remaining fields are private to controller_call.c. */
     struct core *core;
     struct peer_call call;
     struct timer timer;
     uint64_t until_us;
 };
 
-/* The frame of a request, in the newest version. Null: the arena is exhausted. */
+/* Encodes a request frame in the newest version. Returns null if the arena is exhausted. */
 struct bytes controller_frame(struct arena *arena, int16_t api_key, const void *request);
 /* The head of a request that is forwarded for this caller. Null: the arena is exhausted. */
 struct bytes controller_head(struct arena *arena, const struct caller *caller);
-/* The caller that a head names; its texts point into the head. False: it names none, and `out` is CALLER_UNKNOWN. */
+/* Decodes the caller from a head; its strings point into the head. Returns false, with CALLER_UNKNOWN, if the head names none. */
 bool controller_head_read(struct bytes head, struct caller *out);
-/* What done() was given for such a frame; false: there is no answer. Texts are copied. */
+/* Decodes the response to a controller_frame() request, copying its strings. Returns false if it is missing or malformed. */
 bool controller_answer(struct arena *arena, int16_t api_key, struct bytes answer, void *response);
 
-/* As this core's image has it. False: this node is the controller, or it is in no cluster. */
+/* Is this a cluster node that, according to this core's image, is not the controller? */
 bool controller_is_elsewhere(const struct core *c);
 
 /* Another node is the controller, and this core reaches it. */
 bool controller_is_reachable(const struct core *c);
 
 void controller_call_start(struct core *c, struct controller_call *call);
-/* Its done() is not called any more. Also when the node is taken apart. */
+/* Cancels the call, so that done() is not called. Also safe during teardown. */
 void controller_call_cancel(struct controller_call *call);

@@ -8,6 +8,6 @@
 enum election_type {
     ELECTION_PREFERRED = 0,
     ELECTION_UNCLEAN = 1,
-    ELECTION_UNCLEAN_PLAN = 100, /* answers what ELECTION_UNCLEAN would do, and changes nothing */
+    ELECTION_UNCLEAN_PLAN = 100,       /* dry run: reports what ELECTION_UNCLEAN would do */
     ELECTION_UNCLEAN_IF_ENABLED = 101, /* only for topics with unclean.leader.election.enable */
 };

@@ -35,7 +35,7 @@ static const struct growing_topic {
 
 struct internal_growth {
     struct core *core;
-    struct arena arena; /* of one request */
+    struct arena arena; /* holds the current request */
     struct controller_call call;
     struct timer timer;
     bool due, calling;
@@ -47,7 +47,7 @@ static bool takes_replicas(const struct image *image, const struct image_broker 
     return b != NULL && b->epoch >= 0 && image_broker_is_live(b) && !cordon_is_set(image, b->id);
 }
 
-/* Also true for the image that first has a topic: a broker may have joined while it was being created. */
+/* Has a broker joined or returned? Also true when an internal topic first appears: a broker may have joined during its creation. */
 static bool has_gained(const struct image *old, const struct image *now)
 {
     for (int32_t i = 0; i < image_broker_count(now); i++) {
@@ -67,7 +67,7 @@ static bool has_gained(const struct image *old, const struct image *now)
     return false;
 }
 
-/* An image that has this process is recent enough to plan with. */
+/* Is this the live broker with the lowest id? It must also be registered, which proves that its image is recent. */
 static bool is_in_charge(const struct core *c)
 {
     for (int32_t i = 0; i < image_broker_count(c->image); i++) {
@@ -95,7 +95,7 @@ static int32_t factor_of(const struct core *c, enum config_key key)
     return (int32_t)MIN(config_i64(c->config, key), (int64_t)PARTITION_REPLICA_COUNT_MAX);
 }
 
-/* Adds a row for each partition that can grow now. *waits: another one may grow when its reassignment is over. */
+/* Adds a row for each partition that can grow now. Sets *waits if a partition is still being reassigned. */
 static void plan_topic(struct internal_growth *g, const struct image_topic *topic, int32_t factor,
                        struct alter_partition_reassignments_request_partitions *rows, bool *waits)
 {
@@ -117,7 +117,7 @@ static void plan_topic(struct internal_growth *g, const struct image_topic *topi
         }
         memcpy(to.at, p->replicas, (size_t)p->replica_count * sizeof(*to.at));
         to.len = placement_extend(places, to.at, p->replica_count, factor);
-        /* At level 0 two replicas are less available than one. */
+        /* At feature level 0 two replicas are less available than one. */
         bool is_worse = to.len == 2 && factor > 2 && !image_allows(image, FEATURE_LEVEL_1);
         if (to.len > p->replica_count && !is_worse) {
             rows->at[rows->len].partition_index = i;
@@ -126,7 +126,7 @@ static void plan_topic(struct internal_growth *g, const struct image_topic *topi
     }
 }
 
-/* Null: no partition of the topic can grow now. */
+/* Builds the reassignment request for the topic. Returns null if no partition can grow now. */
 static struct bytes growth_request(struct internal_growth *g, const struct growing_topic *t,
                                    bool *waits)
 {
@@ -149,7 +149,7 @@ static struct bytes growth_request(struct internal_growth *g, const struct growi
     return controller_frame(&g->arena, API_ALTER_PARTITION_REASSIGNMENTS, &in);
 }
 
-/* Null: it is as configured, or replicas are still missing. */
+/* Builds the request that raises min.insync.replicas. Returns null if it is already as configured, or replicas are missing. */
 static struct bytes min_isr_request(struct internal_growth *g)
 {
     const struct core *c = g->core;
@@ -233,7 +233,7 @@ void internal_growth_image_changed(struct core *c, const struct image *old)
     if (g == NULL) {
         g = c->internal_growth = mem_zalloc(1, sizeof(*g));
         if (g == NULL) {
-            return; /* until the next image */
+            return; /* out of memory: retried with the next image */
         }
         *g = (struct internal_growth){.core = c, .timer.fire = timer_fired, .due = true};
         arena_init(&g->arena, ARENA_BYTES);

@@ -1,10 +1,10 @@
-/* broker/controller/internal_growth.h: the coordinators' topics grow to their configured replication factor.
+/* broker/controller/internal_growth.h: grows the internal topics to their configured replication factor.
  *
- * __consumer_offsets and __transaction_state are created with as many replicas as there are brokers, if those are fewer than
- * offsets.topic.replication.factor or transaction.state.log.replication.factor. When a broker joins or comes back, they get the
- * missing replicas. Replicas are never removed.
+ * An internal topic such as __consumer_offsets is created with one replica per broker if there are fewer brokers than its configured
+ * factor (offsets.topic.replication.factor, for example). When a broker joins or comes back, the topic gets the missing replicas.
+ * Replicas are never removed.
  *
- * OWNER    Core 0 of the live broker with the lowest id, as parts of its life (broker/node_life.c).
+ * OWNER    Core 0 of the live broker with the lowest id, through its module hooks (broker/node_life.c).
  */
 #pragma once
 

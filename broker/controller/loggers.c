@@ -1,7 +1,7 @@
-/* broker/controller/loggers.c: log4j's levels for a log that has four.
+/* broker/controller/loggers.c: maps log4j's six levels to Weir's four.
  *
- * WHY      kafka-configs and its kin turn the log of a running broker up with these names, and compare the texts of
- *          refusals. TRACE is DEBUG here and FATAL is ERROR; what is told is what is in force.
+ * WHY      kafka-configs and similar tools use log4j's names, and compare the error messages. TRACE maps to DEBUG and FATAL to
+ *          ERROR. The effective level is the one that is reported.
  */
 #include "broker/controller/loggers.h"
 

@@ -1,15 +1,15 @@
-/* broker/controller/loggers.h: how much the broker logs, as Kafka's tools see and change it (resource type 8). There is one logger,
- * "root"; its level is that of the process, until it ends. */
+/* broker/controller/loggers.h: the log level, as Kafka's tools see and change it (resource type 8). There is one logger, "root".
+ * A change applies to the whole process and is not persisted. */
 #pragma once
 
 #include "broker/controller/alter_config.h"
 
 enum { RESOURCE_LOGGER = 8 };
 
-/* The level in force in log4j's words. */
+/* Returns the current log level under its log4j name. */
 struct bytes logger_level(void);
-/* KAFKA_NONE, or an error and its text, in the arena. */
+/* Validates changes of the log level. On error, *why is the message, allocated in the arena. */
 enum kafka_error loggers_check(const struct config_alter *alters, int32_t count,
                                struct arena *arena, struct bytes *why);
-/* Does what was checked. */
+/* Applies changes that loggers_check() has accepted. */
 void loggers_set(const struct config_alter *alters, int32_t count);

@@ -1,8 +1,8 @@
-/* broker/controller/partition_plan.c: the brokers of new partitions, chosen or given.
+/* broker/controller/partition_plan.c: assigns brokers to new partitions, automatically or from a manual assignment.
  *
- * GIVEN    Every broker of a row is registered and named once, one of them is alive, and all rows are of one length.
- * FENCED   A topic can be made while one of its brokers is away: that broker has its replica when it comes back. So the
- *          replication factor is held against all brokers that are registered, and the first live replica leads.
+ * MANUAL   Each partition's brokers must be registered and distinct, and one must be alive. All partitions need the same number.
+ * FENCED   A topic can be created while one of its brokers is down; that broker gets its replica when it returns. So the replication
+ *          factor is checked against all registered brokers, and the first live replica becomes the leader.
  */
 #include "broker/controller/placement.h"
 #include "broker/controller/topic_plan.h"
@@ -17,7 +17,7 @@ static bool refuse_partitions(struct topic_plan *plan, enum kafka_error error, s
     return false;
 }
 
-/* The first of them that is alive; -1: none is. */
+/* Returns the first live broker of the row, or -1. */
 static int32_t leader_among(const struct image *image, const struct int32_array *row)
 {
     for (int32_t i = 0; i < row->len; i++) {

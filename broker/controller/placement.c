@@ -1,8 +1,8 @@
-/* broker/controller/placement.c: one replica after the other, each to the broker that is best for it.
+/* broker/controller/placement.c: greedy placement, one replica at a time.
  *
- * WHY      Rounds through all brokers are even only while nothing is deleted, added or moved. Choosing by what each has
- *          stays even, and costs brokers times replicas for each partition.
- * OWNER    Core 0, inside a decision; memory is the arena's.
+ * WHY      Round robin stays balanced only while nothing is deleted, added or reassigned. Choosing by current load always does. It
+ *          costs O(brokers * replicas) per partition.
+ * OWNER    Core 0, inside a metadata decide() callback. Memory comes from the arena.
  */
 #include "broker/controller/placement.h"
 
@@ -12,21 +12,22 @@
 struct candidate {
     int32_t broker, rack;
     bool live;
-    bool taken;               /* by the partition at hand */
-    int32_t here, here_first; /* replicas of this topic; of these, first ones */
+    bool taken; /* already has a replica of the current partition */
+    int32_t here,
+        here_first; /* its replicas of this topic, and how many of them are preferred leaders */
     int32_t everywhere, everywhere_first;
 };
 
 struct placement {
-    struct candidate *at; /* in order of broker */
+    struct candidate *at; /* sorted by broker id */
     int32_t count, live_count;
-    int32_t *in_rack; /* replicas of the partition at hand */
+    int32_t *in_rack; /* per rack: replicas of the current partition */
     int32_t rack_count;
     int32_t
-        spare; /* replicas of the partition at hand that may still go to brokers that are down */
+        spare; /* replicas of the current partition that may still go to brokers that are down */
 };
 
-/* Brokers that say nothing stand in one rack. */
+/* Returns the index of the rack. Brokers without broker.rack all share one. */
 static int32_t rack_of(struct placement *p, const struct image *image, struct bytes rack)
 {
     for (int32_t i = 0; i < p->count; i++) {
@@ -102,7 +103,7 @@ int32_t placement_live_count(const struct placement *p)
     return p->live_count;
 }
 
-/* Is a the better broker for one replica more? */
+/* Is `a` a better choice than `b` for the next replica? */
 static bool is_better(const struct placement *p, const struct candidate *a,
                       const struct candidate *b)
 {
@@ -157,7 +158,7 @@ static bool leadership_better(const struct candidate *a, const struct candidate 
                                           : a->everywhere_first < b->everywhere_first;
 }
 
-/* The first of them succeeds a leader that dies, so they take turns at being the first. */
+/* The first follower takes over when the leader fails, so rotate the followers to spread that role. */
 static void rotate(int32_t *followers, int32_t count, int32_t steps)
 {
     for (int32_t left = count < 2 ? 0 : steps % count; left > 0; left--) {
@@ -177,7 +178,8 @@ void placement_next(struct placement *p, int32_t count, int32_t *brokers)
     begin_partition(p, (count - 1) / 2);
     for (int32_t i = 0; i < count; i++) {
         struct candidate *c = take_best(p);
-        int32_t at = c->live ? live++ : count - 1 - (i - live); /* those that are down come last */
+        int32_t at =
+            c->live ? live++ : count - 1 - (i - live); /* brokers that are down come last */
 
         brokers[at] = c->broker;
         if (leader == NULL || leadership_better(c, leader)) {

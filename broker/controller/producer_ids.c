@@ -1,5 +1,5 @@
-/* broker/controller/producer_ids.c: a change of metadata here, or InitProducerId to the controller: one without a transactional
- * id, whoever the id is for.
+/* broker/controller/producer_ids.c: on the controller, allocates the id as a metadata change. Other nodes send it an InitProducerId
+ * without a transactional id, even if the producer is transactional.
  */
 #include "broker/controller/producer_ids.h"
 
@@ -29,7 +29,7 @@ static void decided(struct metadata_change *change)
     finish(w);
 }
 
-/* The node is taken apart before the answer came. */
+/* Cancels the call when the node is torn down before the response has arrived. */
 static void given_up(struct request *rq)
 {
     controller_call_cancel(&((struct producer_id_wish *)rq->handler_state)->call);

@@ -1,7 +1,7 @@
-/* broker/controller/producer_ids.h: ids for producers, each given once in the life of a cluster.
+/* broker/controller/producer_ids.h: allocates producer ids, which are unique for the lifetime of the cluster.
  *
- * The controller takes blocks of them in the metadata log before any of a block is handed out; a node that is not the
- * controller asks it for each, through another node if its own link to the controller is down.
+ * The controller reserves a block of ids in the metadata log before it hands out any of them. Other nodes request each id from the
+ * controller, through another node if their own link to it is down.
  */
 #pragma once
 
@@ -9,12 +9,12 @@
 #include "broker/core/request.h"
 #include "broker/metadata/metadata.h"
 
-/* In the request's arena; the request holds itself for it. */
+/* Allocate it in the request's arena. The request is held until done() has run. */
 struct producer_id_wish {
     struct request *rq;
-    void (*done)(struct producer_id_wish *w); /* on the request's core */
-    int64_t id;                               /* -1: there is none now */
-    /* producer_ids.c's own. */
+    void (*done)(struct producer_id_wish *w); /* called on the request's core */
+    int64_t id;                               /* the result; -1: no id is available now */
+    /* Private to producer_ids.c. */
     struct metadata_change change;
     struct controller_call call;
 };

@@ -39,7 +39,7 @@ static bool is_up(const struct core *zero, int32_t broker)
 struct tally {
     int64_t led, leaderless;
     int64_t electing; /* leaderless, although a majority of the replicas is up */
-    int64_t behind;   /* led, and this node's replica is out of sync */
+    int64_t behind;   /* has a leader, but this node's replica is out of sync */
 };
 
 static void count_partition(const struct core *zero, const struct image_topic *topic, int32_t at,
@@ -51,7 +51,7 @@ static void count_partition(const struct core *zero, const struct image_topic *t
     while (own < p->replica_count && p->replicas[own] != zero->node->broker_id) {
         own++;
     }
-    /* A replica that a reassignment adds or removes is not needed. One that does both replaces a lost disk, and is. */
+    /* Ignore a replica that a reassignment adds or removes. One that both joins and leaves replaces a lost disk, and is counted. */
     if (own >= MIN(p->replica_count, PARTITION_REPLICA_COUNT_MAX) ||
         image_replica_joins(p, own) != image_replica_leaves(p, own)) {
         return;
@@ -154,7 +154,7 @@ void readiness_report(struct request *rq, const struct api_versions_request *in,
     mailbox_send(rq->core, 0, &p->message);
 }
 
-/* ---- life ---- */
+/* ---- startup ---- */
 
 void readiness_announce(void)
 {

@@ -1,10 +1,10 @@
-/* broker/controller/reassignment.c: from the replicas that there are and those that are wanted to what joins and what leaves.
+/* broker/controller/reassignment.c: computes which replicas join and leave, from the current and the target replicas.
  *
- * ORDER    Those that are wanted come first, in their order; then those that leave.
- * AGAIN    A wish may change while the last one is under way. How far that has come only the leader knows, and it may be done:
- *          so a replica that was to join and is not wanted any more has to leave like any other, and one that was to leave may
- *          have to join.
- * NAMES    A replica that is new draws its own: its node may have had another one before (broker/replica/replica_id.h).
+ * ORDER    The target replicas come first, in the requested order, followed by those that leave.
+ * OVERLAP  A new target may arrive while a reassignment is in progress. Only the leader knows how far that has come, and it may be
+ *          finished. So a replica that was joining and is no longer wanted must leave like any other, and one that was leaving may
+ *          have to join again.
+ * IDS      A new replica gets a random replica id, because its node may have had another replica before (broker/replica/replica_id.h).
  */
 #include "broker/controller/reassignment.h"
 
@@ -52,7 +52,7 @@ static bool put(struct replicas *to, int32_t node, struct image_membership membe
     return true;
 }
 
-/* It is wanted, as it was or anew. */
+/* Returns the membership of a target replica, which may be new or exist already. */
 static struct image_membership wanted(const struct metadata *m, const struct image_partition *p,
                                       int32_t node)
 {
@@ -123,7 +123,7 @@ static enum kafka_error check(struct metadata *m, const struct reassignment *r, 
     return KAFKA_NONE;
 }
 
-/* Those that were members before the change under way. False: there is none. */
+/* Sets the target to the replicas from before the current reassignment. Returns false if none is in progress. */
 static bool back(const struct image_partition *p, int32_t brokers[PARTITION_REPLICA_COUNT_MAX],
                  struct reassignment *r)
 {

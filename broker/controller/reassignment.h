@@ -1,6 +1,6 @@
-/* broker/controller/reassignment.h: other replicas for a partition, as an operator wants them (KIP-455).
+/* broker/controller/reassignment.h: starts or cancels the reassignment of a partition (KIP-455).
  *
- * Decided here, carried out by the partition's leader (broker/partition/reassignment_apply.h).
+ * The controller records it here, and the partition's leader carries it out (broker/partition/reassignment_apply.h).
  */
 #pragma once
 
@@ -8,18 +8,19 @@
 #include "broker/metadata/metadata.h"
 
 struct reassignment {
-    const struct image_topic *topic; /* of the draft */
+    const struct image_topic *topic; /* from the metadata draft */
     int32_t partition;
-    const int32_t *brokers; /* the first is to lead. NULL: what is under way is taken back */
+    const int32_t
+        *brokers; /* target replicas, preferred leader first. NULL: cancel the reassignment */
     int32_t count;
-    bool keep_count; /* another number of replicas is refused */
+    bool keep_count; /* reject a change of the replication factor */
 };
 
-/* Inside decide(). `message` says more about an error, for people; its memory is the arena's. */
+/* Validates and records the reassignment; call it inside decide(). On error, *message may have details, allocated in the arena. */
 enum kafka_error reassignment_put(struct metadata *m, const struct reassignment *r,
                                   struct arena *arena, struct bytes *message);
 
-/* A replica that the operator adds, or takes away. One that takes the place of a lost disk is neither. */
+/* Is the replica being added, or removed, by a reassignment? A replica that replaces a lost disk is neither. */
 static inline bool reassignment_adds(const struct image_partition *p, int32_t at)
 {
     return image_replica_joins(p, at) && !image_replica_leaves(p, at);

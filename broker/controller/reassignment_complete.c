@@ -1,7 +1,7 @@
-/* broker/controller/reassignment_complete.c: what leaders have done, written down.
+/* broker/controller/reassignment_complete.c: writes finished membership changes to the metadata log.
  *
- * EPOCH    The leader's epoch rises, as in Kafka: from then on a replica without a log of its own knows that it is none of the
- *          first (broker/partition/partition.c).
+ * EPOCH    The leader epoch is incremented, as in Kafka. From then on, a replica that has no log knows that it is not one of the
+ *          partition's initial replicas (broker/partition/partition.c).
  */
 #include "broker/controller/reassignment_complete.h"
 

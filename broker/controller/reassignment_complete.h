@@ -1,8 +1,8 @@
-/* broker/controller/reassignment_complete.h: the leaders of partitions have changed their members as the metadata wanted it.
+/* broker/controller/reassignment_complete.h: records that partition leaders have finished a membership change.
  *
- * The controller takes it over: those that were to join are replicas now, those that were to leave are none. What was wanted in
- * another epoch of the partition is not: then its leader is at work again. Each row is answered with the partition's newest epoch,
- * and a leader may ask for that alone.
+ * The controller makes the joining replicas regular ones and drops the leaving ones. A report for another partition epoch is ignored,
+ * and the leader then works towards the new target. The response to each row is the partition's latest epoch; a leader may also send
+ * a row only to get that.
  */
 #pragma once
 
@@ -12,23 +12,23 @@
 struct reassignment_complete_row {
     struct uuid topic;
     int32_t partition, epoch; /* image_partition.epoch */
-    bool lost; /* nothing is done: the node's replica is to be replaced by one of another name */
+    bool lost; /* not a completion: the node has lost its replica and needs a new replica id */
     struct takeover_request
-        takeover;         /* with a replica id: the row asks for this and nothing else */
-    int32_t newest_epoch; /* the answer; -1: there is no such partition */
+        takeover;         /* if its replica_id is set, the row is only a takeover request */
+    int32_t newest_epoch; /* the result; -1: there is no such partition */
 };
 
-/* In AlterPartition a lost replica has this partition_epoch, which older controllers ignore, and the real one in leader_epoch. */
+/* Sent as partition_epoch in AlterPartition for a lost replica, so older controllers ignore it. leader_epoch has the real epoch. */
 enum { REASSIGNED_LOST = -2 };
-/* The epoch of a row that only asks. */
+/* The epoch of a row that only queries the latest epoch. */
 enum { REASSIGNED_ASKS = -1 };
 
-/* Embedded in what lives until change.done() is called. */
+/* Must stay valid until change.done() is called. */
 struct reassignment_complete {
-    struct metadata_change change; /* done is set */
-    int32_t node;                  /* that says so */
+    struct metadata_change change; /* the caller sets change.done */
+    int32_t node;                  /* the reporting node */
     struct reassignment_complete_row *rows;
     int32_t row_count;
 };
-/* On any core of the controller. */
+/* Call it on any core of the controller node. */
 void reassignment_complete_submit(struct core *from, struct reassignment_complete *r);

@@ -1,13 +1,11 @@
-/* broker/controller/registration.c: what this node says of itself, and what the controller makes of such words.
+/* broker/controller/registration.c: sends this node's registration, and processes registrations on the controller.
  *
- * WHEN     The image says whether this process is registered. So each new image is looked at, and nothing has to be
- *          remembered or repeated by the clock.
- * LEVEL    A node of level 0 drops the feature level from the registrations that it records or puts into a snapshot. So while the
- *          cluster is below this node's level, the registration is repeated to each new controller.
- * LOST     A replica on a disk that is gone may have voted and acknowledged; in its old name the empty one would do so again
- *          and contradict itself. It gets a new name, and joins. Where it was the only replica nothing can be contradicted,
- *          and it stays what it is: empty.
- * FAILURE  A registration that is refused is tried again, soon at first and then every RETRY_US; the log says why.
+ * WHEN     The image shows whether this process is registered. So each new image is checked, and no periodic renewal is needed.
+ * LEVEL    A node of feature level 0 drops the feature level from the registrations that it records or puts into a snapshot. So while
+ *          the cluster is below this node's level, the registration is repeated to each new controller.
+ * LOST     A replica on a lost disk may have voted and acknowledged entries. An empty replica with the same id could contradict that,
+ *          so it gets a new id and joins as a new member. A partition's only replica has no such conflict: it keeps its id, empty.
+ * FAILURE  A rejected registration is retried, quickly at first and then every RETRY_US. The reason is logged.
  * OWNER    Core 0.
  */
 #include "broker/controller/registration.h"
@@ -23,7 +21,7 @@
 #include "schema/apis.h"
 #include "schema/broker_registration.h"
 
-/* A controller that was elected just now refuses for a moment: that is not worth a line, nor a second without clients. */
+/* A newly elected controller rejects registrations briefly. So the first retries are quick, and the first failures are not logged. */
 enum { RETRY_US = 1000 * 1000, QUICK_RETRIES = 6, TOLD_FIRST = 10, TOLD_EVERY = 60 };
 enum { ARENA_BYTES = 64 << 10 };
 
@@ -121,12 +119,12 @@ void registration_submit(struct core *from, struct registration *r)
 struct registering {
     struct core *core;
     struct arena arena;
-    struct registration own; /* where this node is the controller */
+    struct registration own; /* used if this node is the controller */
     struct controller_call call;
     struct timer retry;
     bool under_way;
-    int failures; /* since it was registered last */
-    /* The controller that is being asked, and the last one that accepted: the epochs of their own registrations. */
+    int failures; /* since the last successful registration */
+    /* The current request's controller, and the last one that accepted a registration, each identified by its broker epoch. */
     int64_t asked_controller, told_controller;
     struct image_endpoint endpoints[OWN_ENDPOINTS_MAX];
 };
@@ -197,7 +195,7 @@ static void retry_fired(struct timer *t)
     look(CONTAINER_OF(t, struct registering, retry));
 }
 
-/* The image that has it, if it was taken, is here already or on its way. */
+/* Handles the result; `why` is NULL on success. The timer also runs after a success, in case the image does not show it yet. */
 static void ended(struct registering *r, const char *why)
 {
     r->under_way = false;
@@ -270,7 +268,7 @@ static int64_t controller_epoch(const struct image *image)
     return b == NULL ? -1 : b->epoch;
 }
 
-/* See LEVEL. */
+/* Does the current controller know this node's feature level? See LEVEL at the top of this file. */
 static bool is_level_told(const struct registering *r, const struct peer_cluster *cluster)
 {
     const struct image *image = r->core->image;
@@ -316,7 +314,7 @@ void registration_image_changed(struct core *c, const struct image *old)
     if (c->registering == NULL) {
         c->registering = mem_zalloc(1, sizeof(*c->registering));
         if (c->registering == NULL) {
-            return; /* until the next image */
+            return; /* out of memory: retried with the next image */
         }
         c->registering->core = c;
         arena_init(&c->registering->arena, ARENA_BYTES);

@@ -1,34 +1,34 @@
 /* broker/controller/registration.h: the brokers of a cluster register with the controller.
  *
- * A registration says where clients and other nodes reach a broker, its rack, its process and the disk it has. Each process
- * registers once, as soon as it hears of a controller. A broker that comes back with another disk is given new replicas in
- * place of those that it has lost: what it had acknowledged and voted for is gone with them.
+ * A registration contains the broker's addresses, rack, incarnation id and directory id. Each process registers as soon as it learns
+ * of a controller. A broker that returns with a different disk gets new replica ids, because its old replicas' acknowledgements and
+ * votes were lost with the old disk.
  *
- * A node alone has no others (broker/peers/peers.h) and does nothing of this.
+ * A single node has no peers (broker/peers/peers.h) and does not register.
  */
 #pragma once
 
 #include "broker/metadata/metadata.h"
 #include "schema/errors.h"
 
-/* One that is to be decided. Embedded in what lives until change.done() is called. */
+/* A registration that the controller is processing. Must stay valid until change.done() is called. */
 struct registration {
-    struct metadata_change change; /* done is set */
+    struct metadata_change change; /* the caller sets change.done */
     struct bytes cluster_id;
-    struct image_broker broker; /* its epoch is the answer */
+    struct image_broker broker; /* the controller sets broker.epoch as the result */
     enum kafka_error error;
 };
-/* On any core of the controller. */
+/* Call it on any core of the controller node. */
 void registration_submit(struct core *from, struct registration *r);
-/* Within a decision: the broker's replica of this partition is lost, and one of another name joins in its place. */
+/* Replaces the broker's lost replica of this partition with one that has a new replica id. Call it inside decide(). */
 void registration_renew_replica(struct metadata *m, const struct image_topic *topic,
                                 int32_t partition, int32_t broker);
 
-/* ---- parts of the life of core 0: broker/node_life.c ---- */
+/* ---- this node's own registration ---- */
 
-/* Any core: does its image have this process? */
+/* Does this core's image contain the registration of this process? Any core. */
 bool registration_is_known(const struct core *c);
-/* ... and may clients be sent to it? */
+/* Is this process registered and not fenced? Any core. */
 bool registration_stands(const struct core *c);
 /* Any core: true until a node of a cluster has the metadata up to its own registration. It may lack what was changed while it was
  * down. False on a single node. */

@@ -1,6 +1,6 @@
-/* broker/controller/survey.c: one question to each replica, a window of partitions at a time.
+/* broker/controller/survey.c: sends one request to each replica, for SURVEY_WINDOW partitions at a time.
  *
- * FAILURE  A replica that does not answer in time, or that answers under another id than the image has, is unreachable. A node
+ * FAILURE  A replica is unreachable if it does not respond in time, or responds with a replica id other than the image's. A node
  *          that is not alive is not waited for, so a survey of thousands of partitions does not take thousands of timeouts.
  */
 #include "broker/controller/survey.h"
@@ -9,7 +9,7 @@
 
 enum { ANSWER_US = 2 * 1000 * 1000 };
 
-/* ---- the verdict ---- */
+/* ---- evaluating the responses ---- */
 
 static bool is_more_complete(const struct replica_state *a, const struct replica_state *b)
 {
@@ -88,7 +88,7 @@ void survey_judge(struct survey_row *row, const struct replica_state *const stat
     }
 }
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
 static void ask_window(struct survey *s);
 
@@ -126,7 +126,8 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
 
     (void)on;
     if (e == OK) {
-        (void)replica_state_read(answer, &q->state); /* an empty answer: no such replica */
+        (void)replica_state_read(
+            answer, &q->state); /* an empty response means that the node has no such replica */
     }
     if (--s->waiting > 0) {
         return;

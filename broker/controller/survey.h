@@ -9,11 +9,11 @@
 #include "broker/peers/peers.h"
 #include "broker/replica/replica_takeover.h"
 
-enum { SURVEY_WINDOW = 8 }; /* partitions that are asked at the same time */
+enum { SURVEY_WINDOW = 8 }; /* partitions that are queried at the same time */
 
 enum survey_verdict {
     SURVEY_HAS_LEADER,
-    SURVEY_ELECTS,      /* the replicas that answered get a leader by themselves, without loss */
+    SURVEY_ELECTS,      /* the replicas that responded can elect a leader without data loss */
     SURVEY_NEEDS_FORCE, /* only a forced recovery from `survivor` helps */
     SURVEY_NO_SURVIVOR, /* no usable replica answered */
 };
@@ -21,11 +21,11 @@ enum survey_verdict {
 struct survey_replica {
     enum replica_condition condition;
     int32_t last_term;  /* -1: unreachable */
-    int64_t end_offset; /* likewise */
+    int64_t end_offset; /* -1: unreachable */
 };
 
 struct survey_row {
-    const struct image_topic *topic; /* of an image that outlives the survey */
+    const struct image_topic *topic; /* its image must outlive the survey */
     int32_t partition;
     struct survey_replica *replicas; /* room for each replica, in the image's order */
     /* The result. */
@@ -34,11 +34,11 @@ struct survey_row {
     uint32_t term_seen;
 };
 
-/* Embedded in what waits for the result. About 50 KiB. */
+/* Embed it in the object that waits for the result. About 50 KiB. */
 struct survey {
     struct survey_row *rows; /* partitions with at most PARTITION_REPLICA_COUNT_MAX replicas */
     int32_t row_count;
-    void (*done)(struct survey *s); /* once, never inside survey_start() */
+    void (*done)(struct survey *s); /* called once, never from inside survey_start() */
     /* Private. */
     struct core *core;
     int32_t first, waiting;
@@ -49,9 +49,9 @@ struct survey {
     } questions[SURVEY_WINDOW][PARTITION_REPLICA_COUNT_MAX];
 };
 
-/* There is at least one row. */
+/* Starts the survey, which must have at least one row. */
 void survey_start(struct core *c, struct survey *s);
-/* done() is not called any more. Also allowed before the start of a zeroed survey, and after its end. */
+/* Cancels the survey, so that done() is not called. Also safe on a zeroed or finished survey. */
 void survey_cancel(struct survey *s);
 
 /* Sets the result of a row from the states of its replicas, in the image's order. No I/O. */

@@ -55,7 +55,7 @@ bool takeover_awaits_node(const struct image *image, const struct image_partitio
     return false;
 }
 
-/* A new replica on the same node, with the part that the old one had in a reassignment. */
+/* Returns the membership of a new replica on the same node. It keeps the old replica's role in any reassignment. */
 static struct image_membership replacement(struct metadata *m, const struct image_partition *p,
                                            int32_t at)
 {

@@ -31,11 +31,11 @@
 
 #include "broker/metadata/metadata.h"
 
-/* What a replica says when it asks for a takeover. */
+/* A replica's request for a takeover. */
 struct takeover_request {
     uint64_t replica_id;
     int32_t term;
-    int32_t log_term; /* of its last durable entry */
+    int32_t log_term; /* term of its last durable entry */
 };
 
 /* Any core. Is this the id of one of the partition's replicas? */

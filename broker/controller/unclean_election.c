@@ -1,4 +1,4 @@
-/* broker/controller/unclean_election.c: survey, decision, and the wait for the new leaders.
+/* broker/controller/unclean_election.c: surveys the replicas, records the forced recovery, and waits for the new leaders.
  *
  * STALE    A survey describes the replicas of the request's image. The recovery is recorded only if the partition has not changed
  *          since, and only from the survivor that the operator has confirmed, if the request names one.
@@ -12,7 +12,7 @@
 
 enum { LOOK_US = 20 * 1000, WAIT_MS_MAX = 10 * 1000 };
 
-/* Belongs to the survey's row of the same position. */
+/* One per partition, at the same index as its row in the survey. */
 struct unclean_row {
     struct elect_leaders_response_partition *out;
     int32_t confirmed; /* node that must be the survivor; -1: any */
@@ -44,7 +44,7 @@ static void finish(struct unclean_election *e)
     request_release(e->rq);
 }
 
-/* The node is taken apart. */
+/* Cancels the survey and the timer when the node shuts down while the request is in progress. */
 static void drop(struct request *rq)
 {
     struct unclean_election *e = rq->handler_state;
@@ -196,7 +196,7 @@ static void surveyed(struct survey *s)
     metadata_submit(e->rq->core, &e->change);
 }
 
-/* False: the partition is answered without a survey. */
+/* Returns false if the partition needs no survey; its error is then set in `out`. */
 static bool needs_survey(const struct request *rq, const struct image_topic *topic,
                          struct elect_leaders_response_partition *out)
 {

@@ -10,8 +10,8 @@
 #include "broker/core/request.h"
 #include "schema/elect_leaders.h"
 
-/* `out` names the partitions and gets their results. done() is called once, possibly inside this call, and not if the arena is
- * exhausted or the node is taken apart. Holds the request meanwhile, and uses its `sent` and `handler_state`. */
+/* `out` lists the partitions and receives their results. done() is called once, possibly from inside this call, but not if the arena
+ * is exhausted or the node is torn down. Holds the request meanwhile, and uses its `sent` and `handler_state`. */
 void unclean_election(struct request *rq, const struct elect_leaders_request *in,
                       struct elect_leaders_response *out,
                       void (*done)(const struct elect_leaders_request *in,

@@ -1,6 +1,6 @@
-/* broker/controller/unregister.c: registrations that are taken back.
+/* broker/controller/unregister.c: removes a node's registration from the metadata.
  *
- * OWNER    Core 0 decides, the request's core answers.
+ * OWNER    Core 0 validates and logs the change. The request's core sends the response.
  */
 #include "broker/controller/unregister.h"
 

@@ -1,5 +1,5 @@
-/* broker/controller/unregister.h: a node that does not come back is forgotten. One that is alive registers again. Replicas on it
- * have to be given to others first.
+/* broker/controller/unregister.h: removes the registration of a node that is gone for good. A node that is still running registers
+ * again. Reassign the node's replicas first.
  */
 #pragma once
 
@@ -11,10 +11,10 @@ struct unregistration {
     struct metadata_change change;
     struct request *rq;
     int32_t node;
-    bool controller;         /* it is to be a controller only; else any node */
-    enum kafka_error *error; /* the answer's fields */
+    bool controller;         /* true: the node must be a dedicated controller; false: any node */
+    enum kafka_error *error; /* point to the fields of the response */
     struct bytes *message;
 };
 
-/* On any core of the controller. The request is held until it is decided. */
+/* Call it on any core of the controller node. Holds the request until the change is committed or has failed. */
 void unregister(struct unregistration *u);

@@ -1,4 +1,4 @@
-/* broker/controller/voter_change.c: why voters are not changed by hand.
+/* broker/controller/voter_change.c: chooses the error for a manual change of the voters.
  *
  * OWNER    The request's core.
  */

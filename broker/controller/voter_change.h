@@ -1,7 +1,7 @@
-/* broker/controller/voter_change.h: an operator names a controller that is to vote, or to vote no more (KIP-853).
+/* broker/controller/voter_change.h: responds to AddRaftVoter and RemoveRaftVoter (KIP-853).
  *
- * Which nodes vote follows from the settings and from which of them are there (broker/metadata/members_follow.h), so nothing is
- * changed by hand. What holds already is said so, and the rest is refused with what to do instead.
+ * The voters follow from the settings and the registered nodes (broker/metadata/members_follow.h), so manual changes are rejected.
+ * The error says either that the node already is (or is not) a voter, or what the operator should do instead.
  */
 #pragma once
 
@@ -10,14 +10,14 @@
 
 /* Embedded in the request's arena. */
 struct voter_change {
-    struct request *rq;      /* held until the answer is there */
-    struct bytes cluster_id; /* null: any */
+    struct request *rq;      /* held until the response is filled in */
+    struct bytes cluster_id; /* null: the cluster id is not checked */
     int32_t node;
-    bool joins;              /* false: it is to leave */
-    enum kafka_error *error; /* the answer's fields */
+    bool joins;              /* true: add the voter; false: remove it */
+    enum kafka_error *error; /* point to the fields of the response */
     struct bytes *message;
     struct quorum_question question;
 };
 
-/* On the controller: the error is never KAFKA_NONE. */
+/* Call it on the controller. Always sets an error other than KAFKA_NONE. */
 void voter_change_answer(struct voter_change *v);

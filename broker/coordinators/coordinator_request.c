@@ -1,17 +1,17 @@
-/* broker/coordinators/coordinator_request.c: requests travel to the cores of their coordinators.
+/* broker/coordinators/coordinator_request.c: routes requests to the cores of their coordinators.
  *
- * WHY      A key belongs to the partition of the internal topic that it hashes to, and that partition to a core. The request's arena
- *          travels along, so it is in one place at a time: several keys are served in turn.
- * VISITS   Keys are sorted by partition. One visit serves keys of one partition for as long as they are answered at once, and
- *          confirms the leadership once for all of them. Equal keys keep their order.
- * DEPTH    A coordinator may answer inside the call. Loops, not recursion, go to the next key (`running`) and to the next visit
- *          (`going`, `came_back`).
- * REPLACED An answer that waits for its records is safe: a coordinator that was replaced without knowing commits none. For an
- *          answer without records, a majority confirms the leadership first (`confirms`).
- * IN SYNC  An operation cannot be undone, so min.insync.replicas is checked before those that write. What coordinators write by
- *          themselves (expired members, for example) is on a majority, like everything they write.
- * FAILURE  Without the topic, or without the partition on this node: NOT_COORDINATOR. The client then sends FindCoordinator, which
- *          creates the topic.
+ * WHY      A key hashes to a partition of the internal topic, and that partition belongs to a core. Only one core at a time may
+ *          use the request's arena, so several keys are served sequentially.
+ * TRIPS    Keys are sorted by partition; equal keys keep their order. One round trip to a partition's core serves its keys until
+ *          one has to wait, and confirms leadership once for all of them.
+ * DEPTH    A coordinator may respond synchronously. To avoid recursion, loops advance to the next key (`running`) and to the
+ *          next trip (`submitting`, `returned`).
+ * DEPOSED  A response that waits for its records is safe, because a deposed leader cannot commit them. For a response without
+ *          records, a quorum confirms the leadership first (`confirms`).
+ * IN SYNC  An operation cannot be undone, so min.insync.replicas is checked before operations that write. Records that a
+ *          coordinator writes on its own (for expired members, for example) skip the check, but still need a majority.
+ * FAILURE  If the topic does not exist, or the partition is not on this node, the error is NOT_COORDINATOR. The client then sends
+ *          FindCoordinator, which creates the topic.
  */
 #include "broker/coordinators/coordinator_request.h"
 
@@ -22,7 +22,7 @@
 
 #include <stdlib.h>
 
-enum { VISIT_KEYS_MAX = 512 }; /* bounds how long a visit holds another core */
+enum { VISIT_KEYS_MAX = 512 }; /* limits how long one trip occupies another core */
 
 static void go_on(struct coordinator_request *r);
 
@@ -70,7 +70,7 @@ static void answered(struct coordinator_call *call)
     }
 }
 
-/* False: the key's answer comes later. */
+/* Returns false if the key's response is deferred. */
 static bool serve_key(struct coordinator_request *r, struct partition *p)
 {
     int32_t index = r->next;
@@ -132,7 +132,7 @@ static void go_on(struct coordinator_request *r)
     r->going = false;
 }
 
-/* Adds the key at call.at to those that are served, or refuses it. */
+/* Adds the key at call.at to r->keys, or rejects it. */
 static void admit_key(struct coordinator_request *r, const struct image_topic *topic)
 {
     enum kafka_error refusal = r->refusal;
@@ -141,7 +141,7 @@ static void admit_key(struct coordinator_request *r, const struct image_topic *t
     if (refusal == KAFKA_NONE && r->authorize != NULL && r->rq->caller.checks != CALLER_UNCHECKED) {
         refusal = r->authorize(r);
     }
-    /* Without memory, topic_errors is incomplete. */
+    /* If the arena is exhausted, topic_errors may be incomplete. */
     if (refusal == KAFKA_NONE && (topic == NULL || r->rq->arena->exhausted)) {
         refusal = KAFKA_NOT_COORDINATOR;
     }
@@ -213,7 +213,7 @@ void coordinator_request_check_topic(struct coordinator_request *r, enum acl_ope
                                  ? access_topic_id(r->rq, topic.id, operation, &found)
                                  : access_topic(r->rq, topic.name, operation, &found);
 
-    /* An unknown id is final, because the coordinator's image may have that topic already, and then nothing would have checked it. */
+    /* An unknown topic id stays an error: the coordinator's image may already have that topic, which would bypass authorization. */
     if (error == KAFKA_NONE || error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
         return;
     }

@@ -1,11 +1,12 @@
-/* broker/coordinators/coordinator_request.h: takes a request from its handler to a coordinator of any kind, and back.
+/* broker/coordinators/coordinator_request.h: routes a request from its handler to a coordinator's core, and the response back.
  *
  *     r = group_request_new(rq, in, out, group_heartbeat);      each kind of coordinator has such a function
  *     r->key_of = key_of;  r->refuse = refuse;
- *     coordinator_request_start(r);                             the reply is sent when it is back
+ *     coordinator_request_start(r);                             the response is sent when all keys are served
  *
- * A key is a group id or a transactional id. A request with several keys goes to one coordinator after the other (r->count keys,
- * call.at says which), because its arena goes along. Only equal keys are served in the request's order. Call these functions on the request's core.
+ * A key is a group id or a transactional id. A request with several keys (r->count; call.at is the current one) goes to one
+ * coordinator at a time, because they all use the request's arena. Only equal keys are served in request order.
+ * Call these functions on the request's core.
  */
 #pragma once
 
@@ -22,53 +23,55 @@ struct coordinator_key {
     bool needs_confirmation;
 };
 
-/* Lives in the request's arena. */
+/* Allocated in the request's arena. */
 struct coordinator_request {
-    /* Set by the kind of coordinator: its internal topic, and how it serves r->call on the partition's core. */
+    /* Set by the coordinator type: its internal topic, and the function that serves r->call on the partition's core. */
     struct bytes topic;
     void (*run)(struct machine *m, struct coordinator_request *r);
 
     /* Set by the handler. */
     struct bytes (*key_of)(const struct coordinator_request *r); /* the key at call.at */
-    /* Makes the answer for the key at c->at nothing but this error. Any core. */
+    /* Sets the response for the key at c->at to just this error. May be called on any core. */
     void (*refuse)(struct coordinator_call *c, enum kafka_error error);
-    /* Checks the access for the key at call.at, on the request's core; an error refuses the key. It is called only for callers that ACLs
-     * apply to. NULL: the access was checked on entry. */
+    /* Authorizes the key at call.at, on the request's core; an error rejects the key. Called only for callers that ACLs apply to.
+     * NULL if the request was authorized before it reached the handler. */
     enum kafka_error (*authorize)(struct coordinator_request *r);
-    void (*done)(struct coordinator_request *r); /* all keys are answered; may be NULL */
+    void (*done)(struct coordinator_request *r); /* called when all keys are served; may be NULL */
     void *context;
-    int32_t count;            /* of keys; 1 */
-    enum kafka_error refusal; /* if set, every key is refused with it */
-    /* An answer that wrote nothing is sent only after a majority has confirmed that this coordinator still leads. */
+    int32_t count;            /* number of keys; 1 by default */
+    enum kafka_error refusal; /* if set, every key fails with this error */
+    /* If set, a response that wrote no records is sent only after a quorum confirms that this coordinator is still the leader. */
     bool confirms;
-    /* COORDINATOR_NOT_AVAILABLE while fewer replicas than min.insync.replicas are in sync. */
+    /* If set, fails with COORDINATOR_NOT_AVAILABLE while fewer than min.insync.replicas replicas are in sync. */
     bool writes;
 
-    /* For reading. */
+    /* Read-only for handlers. */
     struct request *rq;
     struct coordinator_call call;
-    int32_t epoch; /* of the coordinator that answered last (machine_epoch()) */
+    int32_t epoch; /* machine_epoch() of the coordinator that responded last */
 
-    /* coordinator_request.c's own. */
+    /* Private to coordinator_request.c. */
     struct partition_op op;
     struct replica_confirmation confirmation;
-    struct coordinator_key *keys, only_key; /* those that were not refused at once, by partition */
+    struct coordinator_key *keys,
+        only_key; /* the keys not rejected up front, sorted by partition */
     int32_t key_count;
-    int32_t next, visit_first; /* in `keys`: the first without an answer; the first of this visit */
+    int32_t next,
+        visit_first; /* indexes into `keys`: the first unserved key; the first key of this trip */
     bool going, came_back, running;
 };
 
-/* For a kind of coordinator, which then sets topic and run. */
+/* Used by each coordinator type's constructor, which then sets `topic` and `run`. */
 void coordinator_request_init(struct coordinator_request *r, struct request *rq, const void *in,
                               void *out);
-/* The request holds itself until all keys are answered. */
+/* Sends the keys to their coordinators. Holds a reference to r->rq until all keys are served. */
 void coordinator_request_start(struct coordinator_request *r);
 
-/* For authorize(): NONE if the caller may do this to the key at call.at, else the error for that type of resource. */
+/* For authorize(): returns NONE if the caller may perform the operation on the key at call.at, else the authorization error. */
 enum kafka_error coordinator_request_needs(const struct coordinator_request *r,
                                            enum acl_operation operation, enum acl_resource type);
-/* For authorize(): checks one of the `count` topics that the key's request names, and sets call.topic_errors. A null name means that
- * the topic is named by id. */
+/* For authorize(): checks one of the `count` topics listed under the current key, and stores any error in call.topic_errors.
+ * If `name` is null, the topic is identified by `id`. */
 struct coordinator_topic {
     struct bytes name;
     struct uuid id;

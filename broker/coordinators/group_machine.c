@@ -1,6 +1,6 @@
-/* broker/coordinators/group_machine.c: groups, called as a machine is.
+/* broker/coordinators/group_machine.c: adapts the group coordinator to the callbacks of struct machine_kind.
  *
- * WHY      The machine (broker/partition/machine.c) reads the log and minds the disk for every kind of coordinator.
+ * WHY      broker/partition/machine.c replays the log and tracks durability for every kind of coordinator.
  * OWNER    The partition's core.
  */
 #include "broker/coordinators/group_machine.h"
@@ -18,7 +18,7 @@ struct hosted_groups {
     struct machine *machine;
     struct groups *groups;
     struct share_upkeep upkeep;
-    uint64_t begun_us; /* loading */
+    uint64_t begun_us; /* when loading began */
 };
 
 static enum err create(struct machine *m, void **state)

@@ -1,5 +1,5 @@
-/* broker/coordinators/group_machine.h: the group coordinator (broker/coordinators/groups/) as a machine of each partition of
- * __consumer_offsets (broker/partition/machine.h).
+/* broker/coordinators/group_machine.h: runs the group coordinator (broker/coordinators/groups/) as the state machine
+ * (broker/partition/machine.h) of each __consumer_offsets partition.
  */
 #pragma once
 
@@ -9,14 +9,14 @@
 
 extern const struct machine_kind group_machine;
 
-/* A request for the coordinator of a group. NULL: the request's arena is exhausted. */
+/* Creates a request for a group's coordinator. Returns NULL if the request's arena is exhausted. */
 struct coordinator_request *group_request_new(struct request *rq, const void *in, void *out,
                                               group_operation *operation);
 /* For coordinator_request.refusal: UNSUPPORTED_VERSION if group.coordinator.rebalance.protocols lacks "consumer". */
 enum kafka_error group_consumer_protocol_refusal(const struct request *rq);
 
-/* Serves a call, now or later; refuses it while loading. */
+/* Serves a call, now or later. Rejects it while the coordinator is loading. */
 void group_machine_run(struct machine *m, struct coordinator_call *call,
                        group_operation *operation);
-/* The groups of one partition; NULL while loading or stopped. */
+/* Returns the groups of one partition, or NULL if its coordinator is loading or stopped. */
 const struct groups *group_machine_groups(const struct machine *m);

@@ -1,8 +1,8 @@
-/* broker/coordinators/host.c: coordinators know neither cores nor files, so that tests and simulation run them alone; here
- * they meet.
+/* broker/coordinators/host.c: connects a coordinator to its core and its log. Coordinators do not use either directly, so that
+ * tests and the simulator can run them in isolation.
  *
  * OWNER    The partition's core.
- * FAILURE  What is lost or cannot be written makes the machine load anew: broker/partition/machine.c.
+ * FAILURE  A failed or lost append makes the machine reload from the log (broker/partition/machine.c).
  */
 #include "broker/coordinators/host.h"
 

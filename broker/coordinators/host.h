@@ -1,8 +1,8 @@
-/* broker/coordinators/host.h: what a coordinator needs of the world, from its core and from the log of its partition. */
+/* broker/coordinators/host.h: implements struct coordinator_host on a broker core and the log of a partition. */
 #pragma once
 
 #include "broker/coordinators/coordinator.h"
 #include "broker/partition/machine.h"
 
-/* For the state of a machine, as long as that lives. */
+/* Returns the host for a machine's coordinator. It is valid as long as the machine. */
 struct coordinator_host coordinator_host_of(struct machine *m);

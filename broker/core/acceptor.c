@@ -1,9 +1,9 @@
-/* broker/core/acceptor.c: accepting, and when not to.
+/* broker/core/acceptor.c: accepts connections, and pauses at a limit.
  *
- * WHY      A socket that is watched and not accepted from wakes the core again and again. So it is watched only while
- *          somebody could be let in.
+ * WHY      A polled socket with pending connections wakes the core again and again. So the socket is polled only while a
+ *          connection can be accepted.
  * OWNER    The core it was opened on.
- * FAILURE  A connection that is gone before it is accepted is no news.
+ * FAILURE  A connection that is closed before it is accepted is ignored.
  */
 #include "broker/core/acceptor.h"
 
@@ -31,7 +31,7 @@ static void pause_over(struct timer *t)
     watch(CONTAINER_OF(t, struct acceptor, pause));
 }
 
-/* False: nobody else comes in now. */
+/* Returns false if no further connection can be accepted now. */
 static bool accept_one(struct acceptor *a)
 {
     struct env_address peer, local;

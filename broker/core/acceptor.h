@@ -1,7 +1,7 @@
-/* broker/core/acceptor.h: a socket that listens, and takes in whom there is room for.
+/* broker/core/acceptor.h: a listening socket that accepts connections while its owner has room for them.
  *
- * Accepts a few in each turn. When its owner has no more room it rests until acceptor_go_on(), when the process is out of
- * descriptors or memory for ACCEPTOR_PAUSE_US; the others wait in the kernel's queue.
+ * It accepts at most ACCEPTS_PER_TURN per event loop iteration. It pauses until acceptor_resume() when the owner is full, and for
+ * ACCEPTOR_PAUSE_US when the process is out of descriptors or memory. Meanwhile new connections wait in the kernel's queue.
  */
 #pragma once
 
@@ -9,25 +9,25 @@
 
 enum { ACCEPTS_PER_TURN = 32, ACCEPTOR_PAUSE_US = 100 * 1000 };
 
-/* Part of what it belongs to, cleared. */
+/* Embed it in its owner, zeroed. */
 struct acceptor {
     /* Set by the owner. */
-    bool (*has_room)(struct acceptor *a); /* for one more that is waiting */
-    /* The socket is the owner's from here on. */
+    bool (*has_room)(struct acceptor *a); /* can the owner take one more connection? */
+    /* Passes an accepted socket to the owner, which must close it. */
     void (*take)(struct acceptor *a, int socket, const struct env_address *peer,
                  const struct env_address *local);
 
     uint16_t port;
-    /* acceptor.c's own. */
+    /* Private to acceptor.c. */
     struct core_socket socket;
     struct core *core;
     struct timer pause;
     bool open, watched, full;
 };
 
-/* B. What env_listen() and env_watch() say. After an error acceptor_close() is still right. */
+/* Blocks. Returns the errors of env_listen() and env_watch(). acceptor_close() is safe to call after an error. */
 enum err acceptor_open(struct acceptor *a, struct core *c, const struct env_endpoint *at);
-/* There may be room again. */
+/* Resumes accepting. Call it when the owner may have room again. */
 void acceptor_go_on(struct acceptor *a);
-/* Also when it is not open. */
+/* Does nothing if the acceptor is not open. */
 void acceptor_close(struct acceptor *a);

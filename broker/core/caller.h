@@ -1,7 +1,7 @@
-/* broker/core/caller.h: who sent a request.
+/* broker/core/caller.h: the identity of a request's sender.
  *
- * The caller stays with its request: to another core, into a coordinator, and to another node when the request is forwarded. Its
- * texts live as long as the request. broker/security/access.h decides what a caller may do.
+ * The caller travels with its request: to another core, into a coordinator, and to another node when the request is forwarded. Its
+ * strings live as long as the request. broker/security/access.h decides what a caller may do.
  */
 #pragma once
 
@@ -18,7 +18,7 @@ enum caller_checks {
 struct caller {
     struct bytes principal;   /* "User:alice"; null: it has not authenticated */
     struct bytes listener;    /* name of the listener that the client connected to */
-    struct env_address peer;  /* the client */
+    struct env_address peer;  /* the client's address */
     bool token_authenticated; /* it logged in with a delegation token */
     bool is_node;             /* a node of this cluster on its own behalf: it has every right */
     /* Set by request_enter(), which only ever makes it stricter. */
@@ -36,8 +36,8 @@ static inline struct bytes caller_principal(const struct caller *c)
     return c->principal.at == NULL ? CALLER_ANONYMOUS : c->principal;
 }
 
-/* The encoding between nodes. */
+/* Encodes a caller for sending to another node. */
 size_t caller_size(const struct caller *c);
 void caller_write(struct wire_writer *w, const struct caller *c);
-/* The texts of `out` point into the reader's bytes. False: malformed, and `out` is CALLER_UNKNOWN. */
+/* The strings of `out` point into the reader's bytes. Returns false for malformed input, and sets `out` to CALLER_UNKNOWN. */
 bool caller_read(struct wire_reader *r, struct caller *out);

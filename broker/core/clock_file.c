@@ -54,7 +54,7 @@ static bool parse(struct bytes line, int first, int64_t values[FIELDS])
     return bytes_equal(print(values, first, again), line);
 }
 
-/* ERR_NOT_FOUND, ERR_MALFORMED: all values are 0. */
+/* Reads the named file. On any error (such as ERR_NOT_FOUND or ERR_MALFORMED) all values are set to 0. */
 static enum err load(const struct node *n, const char *name, int first, int64_t values[FIELDS])
 {
     char text[LINE_BYTES_MAX];
@@ -130,7 +130,7 @@ enum err clock_file_open(struct core *core_0)
     TRY(e == ERR_NOT_FOUND || e == ERR_MALFORMED ? OK : e);
 
     uint64_t now_us = env_now_us(n->env);
-    if (e != ERR_NOT_FOUND) { /* a damaged file says 1970, so the present time has to hold first */
+    if (e != ERR_NOT_FOUND) { /* a corrupt file reads as 1970, which makes now a clock step */
         expiry_clock_resume(&f->at_start, now_us, values[ACCEPTED]);
         f->at_start.logs = true;
     }

@@ -12,7 +12,7 @@
 
 enum { CLOCK_SAVE_MS = 10 * 60 * 1000 };
 
-/* In struct node. The first two fields do not change while cores run; the others belong to core 0. */
+/* Embedded in struct node. The first two fields are constant while the cores run; the others belong to core 0. */
 struct clock_file {
     struct expiry_clock at_start;
     struct expiry_upgrade upgrade;
@@ -23,8 +23,8 @@ struct clock_file {
     enum err err;
 };
 
-/* B. At startup, on core 0, before the stores are made: reads the file, and saves it every CLOCK_SAVE_MS from now on. A damaged
- * file is a warning; other errors are the disk's. */
+/* Blocks. Reads the file, and then saves it every CLOCK_SAVE_MS. Call it at startup, on core 0, before the stores are created. A
+ * corrupt file only logs a warning; disk errors are returned. */
 enum err clock_file_open(struct core *core_0);
-/* B. Saves it at shutdown: no core runs any more, and the stores are still open. A failure is a warning. */
+/* Blocks. Saves the file at shutdown, after the cores have stopped and before the stores are closed. A failure logs a warning. */
 void clock_file_close(struct core *core_0);

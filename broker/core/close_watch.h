@@ -8,11 +8,11 @@
 
 struct core;
 
-/* Zeroed, it watches nothing. */
+/* A zeroed watch is inactive. */
 struct close_watch {
     /* The connection has ended. The watch is cancelled already, so this may free it. */
     void (*closed)(struct core *c, struct close_watch *w);
-    struct list *watches; /* the connection's */
+    struct list *watches; /* the connection's list; NULL while inactive */
     struct list_link link;
 };
 
@@ -31,7 +31,7 @@ static inline void close_watch_cancel(struct close_watch *w)
     }
 }
 
-/* For the connection. */
+/* Runs all callbacks. The connection calls this when it closes. */
 static inline void close_watches_fire(struct core *c, struct list *watches)
 {
     while (!list_empty(watches)) {

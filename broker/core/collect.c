@@ -1,13 +1,13 @@
-/* broker/core/collect.c: messages that visit all cores.
+/* broker/core/collect.c: messages that go to all cores.
  *
- * WHY      A core does not know how many there are, nor which of them answer late: here that is written once.
- * OWNER    The core that is visited; what counts answers is touched at home only.
+ * WHY      Callers need not know how many cores there are, or in which order they respond.
+ * OWNER    The core that currently has the message. Only the home core touches the count of acknowledgements.
  */
 #include "broker/core/collect.h"
 
 #include "broker/core/node.h"
 
-/* ---- one after the other ---- */
+/* ---- collect: one core after the other ---- */
 
 static void tour_home(struct core *on, struct message *m)
 {
@@ -40,7 +40,7 @@ void core_collect_start(struct core *home, struct core_collect *t)
     mailbox_send(home, 0, &t->message);
 }
 
-/* ---- all at the same time ---- */
+/* ---- broadcast: all cores at once ---- */
 
 static void round_visit(struct core *on, struct message *m)
 {

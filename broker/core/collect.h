@@ -1,11 +1,11 @@
-/* broker/core/collect.h: a message for every core of the node. There are two ways:
+/* broker/core/collect.h: runs a callback on every core of the node, in one of two ways.
  *
- * TOUR     One message goes from core to core and comes home: what it carries is at one place at a time and may be
- *          changed everywhere, like a request's arena.
- * ROUND    One message to each core at the same time, for what all have to do soon.
+ * COLLECT    One message passes through the cores in order and returns to the sender. Only one core has it at a time, so each
+ *            may modify the data it refers to, such as a request's arena.
+ * BROADCAST  One message goes to each core at once. Use it for work that all cores should start soon.
  *
- * Both are embedded in what they are about, which lives until done() is called. While a node is taken apart they do not
- * come home (node->closing).
+ * Embed either struct in an object that lives until done() is called. Once the node is being torn down (node->closing), done() is
+ * never called.
  */
 #pragma once
 
@@ -13,23 +13,24 @@
 #include "broker/core/core.h"
 
 struct core_collect {
-    /* On each core in turn. True: there is more to do here, in its next turn. */
+    /* Called on each core in order. Returns true to be called again on the same core in its next event loop iteration. */
     bool (*visit)(struct core *on, struct core_collect *t);
-    void (*done)(struct core_collect *t); /* on `home`, never inside core_collect_start() */
-    /* tour.c's own from here on. */
+    void (*done)(
+        struct core_collect *t); /* called on `home`, never from inside core_collect_start() */
+    /* The remaining fields are private to collect.c. */
     struct message message;
     struct core *home;
-    int at; /* the core it visits, or goes to */
+    int at; /* index of the core that has the message, or receives it next */
 };
 
-/* visit and done are set. */
+/* Set t->visit and t->done first. */
 void core_collect_start(struct core *home, struct core_collect *t);
 
 struct core_round {
-    /* On each core, which calls core_round_answer(), now or later. */
+    /* Called on each core, which must call core_broadcast_ack() at once or later. */
     void (*visit)(struct core *on, struct core_round *r);
-    void (*done)(struct core_round *r); /* on `home`: all have answered */
-    /* tour.c's own from here on. */
+    void (*done)(struct core_round *r); /* called on `home` when all cores have acknowledged */
+    /* The remaining fields are private to collect.c. */
     struct core *home;
     int unanswered;
     struct core_errand {
@@ -38,6 +39,6 @@ struct core_round {
     } errands[CORE_COUNT_MAX];
 };
 
-/* visit and done are set; no earlier round of it is under way. */
+/* Set r->visit and r->done first. An earlier broadcast with the same struct must have finished. */
 void core_round_start(struct core *home, struct core_round *r);
 void core_round_answer(struct core *on, struct core_round *r);

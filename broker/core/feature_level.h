@@ -8,7 +8,7 @@
 #pragma once
 
 enum feature_level {
-    FEATURE_LEVEL_0, /* clusters */
+    FEATURE_LEVEL_0, /* basic clustering */
     FEATURE_LEVEL_1, /* security, share groups, failover with two replicas */
     FEATURE_LEVEL_2, /* owners of background work, more state of share groups */
     FEATURE_LEVEL_LATEST = FEATURE_LEVEL_2,

@@ -1,7 +1,7 @@
 /* broker/core/idle_disk.c: counts the appends of all stores.
  *
- * WHY      All cores share the disk, and a store knows only its own producers. The core that needs the answer asks, so that appends
- *          pay nothing for it.
+ * WHY      All cores share the disk, but a store sees only its own appends. The core that needs the total polls the others, so the
+ *          append path pays nothing for it.
  */
 #include "broker/core/idle_disk.h"
 
@@ -31,7 +31,7 @@ static void appends_counted(struct core_collect *t)
         d->written_after_us = d->counted_us;
     }
     d->counted_us = now_us;
-    /* The last write was at some time between two counts. Each verdict uses the end of that span that makes it certain. */
+    /* The last append happened between two counts. "Idle" uses the later one and "busy" the earlier one, so both are certain. */
     enum store_disk_use use = now_us - d->written_us >= IDLE_US         ? STORE_DISK_IDLE
                               : now_us - d->written_after_us <= BUSY_US ? STORE_DISK_BUSY
                                                                         : STORE_DISK_UNKNOWN;

@@ -4,17 +4,17 @@
 
 #include "broker/core/collect.h"
 
-/* One for each core; idle_disk.c's own. */
+/* One per core. Private to idle_disk.c. */
 struct idle_disk {
     struct core_collect tour;
     bool under_way;
-    uint64_t appends, appends_before; /* of all stores: by this tour, by the last one */
-    uint64_t looked_us;               /* when the last tour began */
-    uint64_t counted_us;              /* when it ended */
-    uint64_t written_after_us;        /* of the count before they last differed */
-    uint64_t written_us;              /* when they last differed */
+    uint64_t appends, appends_before; /* sum over all stores: in this count, in the previous one */
+    uint64_t looked_us;               /* when the last count began */
+    uint64_t counted_us;              /* when the last count ended */
+    uint64_t written_after_us;        /* the last append happened after this time... */
+    uint64_t written_us;              /* ...and before this time */
 };
 
-/* Call it regularly while the core's store compacts or loads from files. Asks all cores, unless it has just done so, and tells
- * the store later. */
+/* Counts the appends of all cores, unless it has just done so, and later tells the core's store whether the disk is idle. Call it
+ * regularly while the store compacts or reads segment files. */
 void idle_disk_look(struct core *c);

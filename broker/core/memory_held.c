@@ -1,6 +1,6 @@
-/* broker/core/memory_held.c: the sum.
+/* broker/core/memory_held.c: adds up the memory of a core's partitions, groups and store state.
  *
- * OWNER    The core. FAILURE None.
+ * OWNER    The core that is measured.
  */
 #include "broker/core/memory_held.h"
 
@@ -9,7 +9,7 @@
 #include "broker/core/node.h"
 #include "storage/store.h"
 
-/* The least that queued.max.request.bytes leaves a core. A larger request is served on its own. */
+/* queued.max.request.bytes never reduces a core's budget below this. A request above the budget is served by itself. */
 enum { REQUEST_BYTES_MIN = 1 << 20 };
 
 size_t memory_held(const struct core *c)

@@ -1,7 +1,7 @@
-/* broker/core/memory_held.h: what a core's partitions and groups hold, and what that leaves for its buffers.
+/* broker/core/memory_held.h: how much memory a core's partitions and groups use, and how much that leaves for its buffers.
  *
- * The one place that adds it up. Each core looks at itself alone and takes the others to be like it: partitions are
- * spread evenly, and a core with many groups has less for its own requests.
+ * Each core measures only itself and assumes that the others use the same amount. Partitions are spread evenly, and a core with
+ * many groups has less memory for its own requests.
  */
 #pragma once
 
@@ -10,13 +10,13 @@
 struct core;
 struct node;
 
-/* All coordinators of a core together. Past bytes_max no new member and no new group comes in; those that are there
- * go on. */
+/* Memory used by all coordinators of a core. Above bytes_max, new members and new groups are rejected; existing ones keep
+ * working. */
 struct groups_memory {
     size_t bytes, bytes_max;
-    uint64_t told_us; /* when the log last said that it is too little; 0: never */
+    uint64_t told_us; /* when the limit was last reported in the log; 0: never */
 };
 
 size_t memory_held(const struct core *c);
-/* The bounds of a node each of whose cores holds so much. */
+/* Returns the memory limits of a node on which every core uses `held_by_core` bytes for partitions and groups. */
 struct memory_shares memory_shares_beside(const struct node *n, size_t held_by_core);

@@ -1,5 +1,5 @@
-/* broker/core/part.h: what a module does in the life of a core. The core knows no module: broker/node_life.c lists them
- * all, and each function of the list is called for all modules, in its order. NULL: nothing to do.
+/* broker/core/part.h: the hooks through which a core calls the broker's modules. The core itself depends on no module:
+ * broker/node_life.c lists them, and each hook is called for all modules in that order. Any hook may be NULL.
  */
 #pragma once
 
@@ -11,47 +11,46 @@ struct core;
 struct image;
 struct partition;
 
-/* A connection that begins as no client does. It came by a listener for nodes, and its caller has the right to be one. */
+/* A connection whose first bytes are not a Kafka request. It arrived on an inter-node listener, and may act as a node. */
 struct core_handoff {
-    struct transport transport; /* its socket is not watched */
-    const struct caller
-        *caller;           /* there during the call only, except for the name of its listener */
-    struct bytes received; /* all there was so far; there during the call only */
+    struct transport transport;  /* its socket is not being polled */
+    const struct caller *caller; /* valid only during the call, except for the listener name */
+    struct bytes received;       /* all bytes received so far; valid only during the call */
 };
 
 struct core_part {
-    /* B. The node starts: the core has its store and the first image, the loops do not run yet. Opens logs. */
+    /* Startup; may block, for example to open logs. The core has its store and the first image, but no event loop runs yet. */
     enum err (*open)(struct core *c);
 
-    /* In each turn: before what was appended is committed, and after other cores were woken. True: there is
-     * more to do at once. */
+    /* Called in every event loop iteration: turn() before the appends are committed, turn_end() after other cores were woken.
+     * turn_end() returns true if it has more work, so that the core does not sleep. */
     void (*turn)(struct core *c);
     bool (*turn_end)(struct core *c);
 
-    /* True: the transport is the module's from now on. */
+    /* Offers a connection from another node to the module. Returns true if the module takes ownership of the transport. */
     bool (*adopt)(struct core *c, const struct core_handoff *s);
 
-    /* The core has a new image; the old one is still there. */
+    /* The core has a new metadata image in c->image. `old` is valid during the call. */
     void (*image_changed)(struct core *c, const struct image *old);
 
     /* A partition of the core was opened, or its settings may have changed. */
     void (*partition_configured)(struct partition *p);
 
-    /* The node is to stop, and still serves. False: not yet, other nodes take over what it leads. Asked in each turn, for
-     * NODE_RETIRE_US at most. */
+    /* Shutdown phase 1, handover: the node still serves clients while other nodes take over its leaderships. Polled in every
+     * iteration until all modules return true, for at most NODE_HANDOVER_US. */
     bool (*retired)(struct core *c);
-    /* Likewise, once all cores are retired: the last turns in which clients are served. */
+    /* Shutdown phase 2, drain: the last iterations in which clients are served. Polled likewise, once all cores ended phase 1. */
     bool (*parted)(struct core *c);
 
-    /* The node stops. First, on core 0: lets no more clients in. Then on every core: what waits is answered. The core
-     * ends when all are quiet, or after NODE_STOP_US. */
+    /* Shutdown phase 3, stop: stop_accepting() closes the listeners on core 0. Then stop() completes the waiting requests on every
+     * core. A core is done when quiet() returns true for all modules, or after NODE_STOP_US. */
     void (*stop_entry)(struct core *zero);
     void (*stop)(struct core *c);
     bool (*quiet)(const struct core *c);
 
-    /* No core runs any more; called in the name of each. First, with the logs still open: gives back what requests
-     * borrowed. Then, when the logs are closed or will not be: frees what is left. Both also after a start that failed
-     * half-way, and more than once. */
+    /* Teardown: called for each core by one thread, after all event loops have ended. release() runs while the logs are still open,
+     * and returns what requests borrowed from them. free() runs after the logs are closed or abandoned, and frees the rest. Both must
+     * be safe to call after a failed startup, and more than once. */
     void (*let_go)(struct core *c);
     void (*free)(struct core *c);
 };

@@ -16,7 +16,7 @@ enum {
     DECIMAL = 10,
 };
 
-/* B. False: it cannot be read. The text ends with a NUL. */
+/* Blocks. Reads the file as a NUL-terminated string. Returns false if it cannot be read. */
 static bool read_proc(struct env *env, const char *path, char text[PROC_FILE_BYTES])
 {
     size_t got = 0;

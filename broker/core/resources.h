@@ -13,12 +13,12 @@ enum { RESOURCES_WAIT_US = 500 * 1000 };
 
 struct resources_wait {
     void (*done)(struct resources_wait *w, const struct resources *now);
-    /* resources.c's own. */
+    /* Private to resources.c. */
     struct core *core;
     struct list_link link;
 };
 
-/* w->done is set. It is called once, in a later turn, unless the wait is cancelled or the node ends. */
+/* Set w->done first. It is called once, in a later event loop iteration, unless the wait is cancelled or the node stops. */
 void resources_measure(struct core *zero, struct resources_wait *w);
-/* Also allowed when it does not wait, or is zeroed. */
+/* Safe to call on a wait that is not pending, or is zeroed. */
 void resources_cancel(struct resources_wait *w);

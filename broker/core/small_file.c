@@ -1,6 +1,6 @@
 /* broker/core/small_file.c: files that are replaced as a whole.
  *
- * SAFETY   Written beside, synced, renamed, the directory synced: in this order each step may be the last one.
+ * SAFETY   Write a temporary file, fsync it, rename it, fsync the directory. A crash after any step leaves the old or the new file.
  */
 #include "broker/core/small_file.h"
 

@@ -1,10 +1,10 @@
-/* broker/core/small_file.h: a file of a few bytes, like meta.properties, that is there wholly or not at all. */
+/* broker/core/small_file.h: reads and atomically replaces small files, such as meta.properties. */
 #pragma once
 
 #include "base/env.h"
 
-/* B. Takes the place of the file of that name. Durable when this returns; after an error the old one is there. */
+/* Blocks. Replaces the file atomically. The new content is durable on success; an error never leaves a partial file. */
 enum err small_file_write(struct env *env, const char *dir, const char *name, struct bytes content);
-/* B. *len bytes of it, at most `max`. ERR_NOT_FOUND. */
+/* Blocks. Reads at most `max` bytes and sets *len to their number. ERR_NOT_FOUND: the file does not exist. */
 enum err small_file_read(struct env *env, const char *dir, const char *name, void *at, size_t max,
                          size_t *len);

@@ -1,10 +1,9 @@
-/* broker/core/spare_memory.c: when to look, and the job that gives memory back.
+/* broker/core/spare_memory.c: the idle check, and the job that returns memory.
  *
- * WHY      A helper does it: returning many pages takes milliseconds, and for that time only the arena in hand is
- *          locked.
- * STATES   quiet: no timer; SPARE_BUSY_TURNS turns since the last look make a core busy. busy: the timer looks
- *          again and again until the core is quiet, and then starts the job.
- * OWNER    A core its own struct core_spare.
+ * WHY      A helper thread does the trimming, because it takes milliseconds. It locks only one arena at a time.
+ * STATES   Idle: no timer is pending. After SPARE_BUSY_TURNS iterations since the last check, the core is busy.
+ *          Busy: the timer repeats until the core is idle again, and then starts the job.
+ * OWNER    Each core owns its struct core_spare.
  */
 #include "broker/core/spare_memory.h"
 

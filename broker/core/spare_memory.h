@@ -1,10 +1,10 @@
-/* broker/core/spare_memory.h: freed memory goes back to the system when a core falls quiet.
+/* broker/core/spare_memory.h: returns freed memory to the operating system when a core becomes idle.
  *
- * WHY      The allocator gives back by itself only what lies at the end of its arenas. One block that is still in
- *          use keeps everything before it with the process: after a busy time as much as the broker holds.
- * QUIET    At most SPARE_QUIET_TURNS turns in SPARE_LOOK_US, after SPARE_BUSY_TURNS turns or more.
- * COST     A core that works looks once per SPARE_LOOK_US; one that does not never looks. Arenas belong to threads
- *          only loosely, so all are trimmed: a core that is still busy gets its free pages back one fault at a time.
+ * WHY      By itself the allocator returns only the memory at the end of its arenas. One block in use pins everything before it,
+ *          which after a busy period can be as much as the broker really uses.
+ * IDLE     At most SPARE_QUIET_TURNS event loop iterations in SPARE_LOOK_US, after at least SPARE_BUSY_TURNS iterations.
+ * COST     A busy core checks once per SPARE_LOOK_US; an idle one never does. Arenas are not strictly per thread, so all of them
+ *          are trimmed. A core that is still busy then takes page faults to get its free pages back.
  */
 #pragma once
 
@@ -12,5 +12,5 @@
 
 enum { SPARE_LOOK_US = 1000000, SPARE_QUIET_TURNS = 100, SPARE_BUSY_TURNS = 1000 };
 
-/* At the end of each turn. */
+/* Call it at the end of each event loop iteration. */
 void spare_memory_turn(struct core *c);

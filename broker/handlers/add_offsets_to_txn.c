@@ -1,5 +1,5 @@
-/* broker/handlers/add_offsets_to_txn.c: AddOffsetsToTxn: the partition that has a group's offsets becomes part of a
- * transaction (broker/coordinators/transactions/txn_partitions.c).
+/* broker/handlers/add_offsets_to_txn.c: AddOffsetsToTxn: adds a group's partition of __consumer_offsets to a transaction
+ * (broker/coordinators/transactions/txn_partitions.c).
  */
 #include "schema/add_offsets_to_txn.h"
 #include "broker/controller/auto_create.h"
@@ -22,7 +22,7 @@ void handle_add_offsets_to_txn(struct request *rq, const struct add_offsets_to_t
     struct coordinator_request *r = transaction_request_new(rq, in, out, txn_add_offsets);
 
     offsets_topic_create(
-        rq->core); /* a group may commit before a client has asked for its coordinator */
+        rq->core); /* the topic may not exist yet: a group can commit before any FindCoordinator request */
     if (r != NULL) {
         r->key_of = id_of_offsets;
         r->refuse = refuse_add_offsets;

@@ -1,5 +1,5 @@
-/* broker/handlers/add_partitions_to_txn.c: AddPartitionsToTxn: partitions become part of a transaction, or are looked for in it
- * (broker/coordinators/transactions/txn_partitions.c). Before version 4 one transaction, then any number.
+/* broker/handlers/add_partitions_to_txn.c: AddPartitionsToTxn: adds partitions to a transaction, or verifies that they are in it
+ * (broker/coordinators/transactions/txn_partitions.c). From version 4 on, a request can contain several transactions.
  */
 #include "schema/add_partitions_to_txn.h"
 #include "broker/coordinators/transactions/transaction_machine.h"
@@ -46,7 +46,7 @@ static void refuse_add_partitions(struct coordinator_call *c, enum kafka_error e
     }
 }
 
-/* For clients. One denied topic fails the whole request. Internal topics are denied even with an ACL. */
+/* Authorizes a client's request. One denied topic fails the whole request. Internal topics are denied even with an ACL. */
 static enum kafka_error authorize(struct coordinator_request *r)
 {
     const struct add_partitions_to_txn_request_topics *topics =
@@ -89,7 +89,8 @@ void handle_add_partitions_to_txn(struct request *rq,
         r->key_of = id_of_adding;
         r->refuse = refuse_add_partitions;
         r->authorize = rq->version < BATCHED_FROM ? authorize : NULL;
-        r->writes = rq->version < BATCHED_FROM; /* later ones are brokers', to verify */
+        r->writes =
+            rq->version < BATCHED_FROM; /* later versions are sent by brokers, for verification */
         coordinator_request_start(r);
     }
 }

@@ -1,5 +1,5 @@
-/* broker/handlers/add_raft_voter.c: AddRaftVoter (KIP-853): a controller that is to vote about metadata. What becomes of it:
- * broker/controller/voter_change.h.
+/* broker/handlers/add_raft_voter.c: AddRaftVoter (KIP-853). Weir chooses the metadata voters automatically, so this changes nothing.
+ * The response is built in broker/controller/voter_change.h.
  */
 #include "schema/add_raft_voter.h"
 #include "broker/handlers/handler.h"

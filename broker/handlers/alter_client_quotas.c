@@ -14,7 +14,7 @@
 
 enum { ENTITY_PARTS_MAX = 2 };
 
-/* An entity in the order of broker/security/quota_rules.h. */
+/* A quota entity, with its parts in the order that broker/security/quota_rules.h requires. */
 struct entity {
     struct client_quota_record_entity parts[ENTITY_PARTS_MAX];
     int32_t count;
@@ -28,7 +28,7 @@ struct alteration {
     struct entity *entities; /* one per entry */
 };
 
-/* ---- validation: each function returns null, or what is wrong ---- */
+/* ---- validation: each function returns an error message, or null if the input is valid ---- */
 
 static struct bytes check_part(struct arena *arena,
                                const struct alter_client_quotas_request_entity *part)
@@ -171,7 +171,7 @@ static void check_entries(struct alteration *a, struct name_at *names)
 
 /* ---- the change ---- */
 
-/* Writes only what differs from the draft. */
+/* Writes records only for the quotas that differ from the draft image. */
 static void alter_entity(struct metadata *m, struct entity *entity,
                          struct alter_client_quotas_request_ops ops)
 {
@@ -254,7 +254,8 @@ void handle_alter_client_quotas(struct request *rq, const struct alter_client_qu
         return;
     }
     check_entries(a, names);
-    if (!rq->arena->exhausted) { /* else a message may be missing, and with it a refusal */
+    if (!rq->arena
+             ->exhausted) { /* without memory an error message may be null, so an invalid entry could pass */
         request_hold(rq);
         audit_change_submit(rq, &a->change);
     }

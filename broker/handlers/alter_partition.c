@@ -1,7 +1,7 @@
-/* broker/handlers/alter_partition.c: AlterPartition (KIP-497): from other nodes, never from clients. A leader says that its
- * partition has the replicas that were wanted, or asks for its epoch; or a node says that its replica is lost, or asks
- * for a takeover:
- * broker/controller/reassignment_complete.h.
+/* broker/handlers/alter_partition.c: AlterPartition (KIP-497), sent only by other nodes.
+ *
+ * A leader uses it to report that a reassignment is complete, or to get the partition epoch. Any node uses it to report a lost replica
+ * or to request a takeover. See broker/controller/reassignment_complete.h.
  */
 #include "schema/alter_partition.h"
 #include "broker/handlers/handler.h"
@@ -14,7 +14,7 @@ struct asked_alteration {
     struct alter_partition_response *out;
 };
 
-/* A topic for each row, in their order. */
+/* Fills the response with one topic entry per row, in the order of the rows. */
 static void answer_rows(const struct reassignment_complete *r, struct arena *arena,
                         struct alter_partition_response *out)
 {

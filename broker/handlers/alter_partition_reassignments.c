@@ -1,5 +1,5 @@
-/* broker/handlers/alter_partition_reassignments.c: AlterPartitionReassignments (KIP-455): other replicas for partitions, or an
- * end to what is under way. Answered when it is decided; it takes as long as copying the data does.
+/* broker/handlers/alter_partition_reassignments.c: AlterPartitionReassignments (KIP-455): starts or cancels reassignments.
+ * The response is sent once the metadata change is committed; the data is copied afterwards.
  */
 #include "schema/alter_partition_reassignments.h"
 #include "broker/handlers/handler.h"

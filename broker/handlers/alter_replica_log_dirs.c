@@ -1,6 +1,6 @@
-/* broker/handlers/alter_replica_log_dirs.c: AlterReplicaLogDirs: partitions move to another directory of their broker.
+/* broker/handlers/alter_replica_log_dirs.c: AlterReplicaLogDirs: moves partitions to another log directory of their broker.
  *
- * There is one directory. A request that names it asks for what is already so; any other is not known.
+ * Weir has one log directory. A request that names it succeeds and does nothing; any other path gets LOG_DIR_NOT_FOUND.
  */
 #include "schema/alter_replica_log_dirs.h"
 #include "broker/handlers/handler.h"

@@ -1,5 +1,5 @@
-/* broker/handlers/alter_share_group_offsets.c: AlterShareGroupOffsets: sets where a share group without members starts. It creates
- * the group if there is none. The partitions forget which records were finished and how often they were delivered.
+/* broker/handlers/alter_share_group_offsets.c: AlterShareGroupOffsets: sets the start offsets of an empty share group, and creates
+ * the group if it does not exist. The acknowledgements and delivery counts of those partitions are discarded.
  */
 #include "schema/alter_share_group_offsets.h"
 #include "broker/controller/names.h"

@@ -1,5 +1,5 @@
-/* broker/handlers/broker_registration.c: BrokerRegistration (KIP-500): from other nodes, never from clients. What becomes of
- * it: broker/controller/registration.h.
+/* broker/handlers/broker_registration.c: BrokerRegistration (KIP-500), sent only by other nodes.
+ * The work is done in broker/controller/registration.h.
  */
 #include "schema/broker_registration.h"
 #include "broker/handlers/handler.h"

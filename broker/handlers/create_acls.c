@@ -15,11 +15,11 @@ struct acl_creation {
     struct metadata_change change;
     struct request *rq;
     struct create_acls_response *out;
-    struct access_control_entry_record *acls; /* the valid ones, sorted */
+    struct access_control_entry_record *acls; /* the valid ACLs, sorted */
     int32_t count;
 };
 
-/* For every ACL that has no error of its own. */
+/* Sets the error on every ACL that has no error of its own. */
 static void refuse_creations(struct create_acls_response *out, struct acl_refusal refusal)
 {
     for (int32_t i = 0; i < out->results.len; i++) {
@@ -30,7 +30,7 @@ static void refuse_creations(struct create_acls_response *out, struct acl_refusa
     }
 }
 
-/* NULL: it is valid. */
+/* Returns an error message, or NULL if the ACL is valid. */
 static const char *why_invalid(const struct access_control_entry_record *acl)
 {
     struct acl_network network;

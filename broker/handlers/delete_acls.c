@@ -15,12 +15,12 @@ struct acl_deletion {
     struct request *rq;
     const struct delete_acls_request *in;
     struct delete_acls_response *out;
-    const struct acl_index *index; /* during the decision */
+    const struct acl_index *index; /* valid only during decide_delete_acls() */
     bool *matched;                 /* per ACL of the index */
     int32_t matched_count;
 };
 
-/* For every filter that has no error of its own. */
+/* Sets the error on every filter that has no error of its own. */
 static void refuse_filters(struct delete_acls_response *out, struct acl_refusal refusal)
 {
     for (int32_t i = 0; i < out->filter_results.len; i++) {
@@ -34,7 +34,7 @@ static void refuse_filters(struct delete_acls_response *out, struct acl_refusal 
     }
 }
 
-/* The response outlives the draft, so the texts are copied. */
+/* The response outlives the draft image, so the strings are copied. */
 static struct delete_acls_response_matching_acl
 describe_match(struct arena *arena, const struct access_control_entry_record *acl)
 {

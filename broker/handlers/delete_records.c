@@ -1,7 +1,7 @@
-/* broker/handlers/delete_records.c: DeleteRecords: partitions lose their first records.
+/* broker/handlers/delete_records.c: DeleteRecords: advances the log start offset of partitions.
  *
- * Internal topics keep theirs, except for corrupt queue state (broker/queues/state_discard.h). Only disks have to be waited for, at worst until a leader without a majority
- * steps down, so the time-out of the request is not looked at.
+ * Internal topics are refused, except the share state topic, where this discards corrupt queue state (broker/queues/state_discard.h).
+ * The request's timeout is ignored: the handler waits only for disk writes, at worst until a leader without a quorum steps down.
  */
 #include "schema/delete_records.h"
 #include "broker/handlers/handler.h"

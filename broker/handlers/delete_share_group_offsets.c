@@ -1,5 +1,5 @@
-/* broker/handlers/delete_share_group_offsets.c: DeleteShareGroupOffsets: a share group without members forgets its progress in
- * whole topics.
+/* broker/handlers/delete_share_group_offsets.c: DeleteShareGroupOffsets: deletes the state of an empty share group for all
+ * partitions of the given topics.
  */
 #include "schema/delete_share_group_offsets.h"
 #include "broker/controller/names.h"

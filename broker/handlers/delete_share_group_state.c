@@ -1,6 +1,6 @@
-/* broker/handlers/delete_share_group_state.c: DeleteShareGroupState: a node deletes a share group's progress.
+/* broker/handlers/delete_share_group_state.c: DeleteShareGroupState: a node deletes a share group's state for some partitions.
  *
- * The leader of each partition answers (broker/coordinators/share/share_state_api.h).
+ * The request is served by the leader of each partition (broker/coordinators/share/share_state_api.h).
  */
 #include "schema/delete_share_group_state.h"
 #include "broker/coordinators/share/share_state_api.h"

@@ -48,7 +48,8 @@ static bool check_filter(const struct describe_client_quotas_request *in,
     for (int32_t i = 0; i < in->components.len; i++) {
         struct bytes type = in->components.at[i].entity_type;
 
-        for (int32_t before = 0; before < i; before++) { /* ends by the fourth component */
+        for (int32_t before = 0; before < i;
+             before++) { /* bounded: only three entity types are valid */
             if (bytes_equal(in->components.at[before].entity_type, type)) {
                 return refuse_filter(out, KAFKA_INVALID_REQUEST,
                                      BYTES("The filter names an entity type twice."));

@@ -9,7 +9,7 @@
 #include "broker/security/access.h"
 #include "broker/security/delegation_tokens.h"
 
-enum { OWNERS_MAX = 100 }; /* each is compared with every token */
+enum { OWNERS_MAX = 100 }; /* limited because each owner is compared with every token */
 
 static bool is_listed(const struct request *rq, const struct describe_delegation_token_request *in,
                       const struct delegation_token_record *token)

@@ -1,6 +1,6 @@
-/* broker/handlers/describe_log_dirs.c: DescribeLogDirs: what partitions take on disk, and what room is left.
+/* broker/handlers/describe_log_dirs.c: DescribeLogDirs: the disk usage of partitions, and the free disk space.
  *
- * There is one directory, and every partition that is named and exists is in it; others are left out, as in Kafka.
+ * Weir has one log directory. Partitions that do not exist are left out of the response, as in Kafka.
  */
 #include "schema/describe_log_dirs.h"
 #include "broker/handlers/handler.h"
@@ -18,14 +18,14 @@ enum { VERSION_WITH_SPACE = 4 };
 struct sizing {
     struct partition_op op;
     struct request *rq;
-    int64_t bytes, next_deletion_ms; /* INT64_MAX: none */
+    int64_t bytes, next_deletion_ms; /* INT64_MAX: no deletion is scheduled */
     bool next_by_size, asks_next_deletion, asks_fault;
-    struct bytes fault; /* null: none */
+    struct bytes fault; /* null: the log is healthy */
     uint32_t queue_stops;
     struct describe_log_dirs_response_partition *out;
 };
 
-/* On the heap, because the request may go first when the node stops. */
+/* A query for free disk space. It is on the heap because at shutdown the request may be freed before the query completes. */
 struct room {
     struct store_space asked;
     struct core *core;
@@ -147,7 +147,7 @@ static void room_known(struct store_space *asked)
     mem_free(r);
 }
 
-/* Without memory or an answer the fields say "unknown". */
+/* If memory runs out or the query fails, total_bytes and usable_bytes keep their default, which means unknown. */
 static void ask_room(struct request *rq, struct describe_log_dirs_response_result *out)
 {
     struct room *r = rq->version < VERSION_WITH_SPACE || rq->core->store == NULL
@@ -186,7 +186,7 @@ static void add_tls_problems(struct request *rq, struct describe_log_dirs_respon
 void handle_describe_log_dirs(struct request *rq, const struct describe_log_dirs_request *in,
                               struct describe_log_dirs_response *out)
 {
-    bool all = in->topics.len < 0; /* null */
+    bool all = in->topics.len < 0; /* a null array means all topics */
     int32_t most = rq->image == NULL ? 0 : (all ? image_topic_count(rq->image) : in->topics.len);
     int32_t count = 0;
 

@@ -1,8 +1,8 @@
-/* broker/handlers/describe_producers.c: DescribeProducers: which producers a partition remembers, and where their open transactions
- * begin. With it operators find what holds back the last stable offset.
+/* broker/handlers/describe_producers.c: DescribeProducers: the active producers of a partition, and the first offsets of their open
+ * transactions. Operators use it to find the transaction that holds back the last stable offset.
  *
- * WHO      Any replica answers, as in Kafka: operators compare a follower's state with the leader's.
- * ORDER    The request goes from core to core, because its arena does: each fills in the partitions that it owns.
+ * As in Kafka, any replica responds, so that operators can compare a follower's state with the leader's.
+ * The request is passed from core to core, because only one core at a time may use its arena. Each core fills in its own partitions.
  */
 #include "schema/describe_producers.h"
 #include "broker/handlers/handler.h"
@@ -17,8 +17,9 @@ struct describing {
     struct core_collect tour;
     struct request *rq;
     struct describe_producers_response *out;
-    const struct image_topic **topics; /* NULL: there is none of that name */
-    int32_t topic, partition;          /* the next to look at, on this core */
+    const struct image_topic *
+        *topics;              /* an entry is NULL if the topic is unknown, invalid or denied */
+    int32_t topic, partition; /* the next partition to describe on the current core */
 };
 
 static void each(void *context, const struct producer_view *one)
@@ -35,7 +36,7 @@ static void each(void *context, const struct producer_view *one)
     };
 }
 
-/* Returns how many producers it has. */
+/* Returns the number of producers of the partition. */
 static int32_t describe(struct describing *d, struct partition *p,
                         struct describe_producers_response_partition *out)
 {
@@ -54,7 +55,7 @@ static int32_t describe(struct describing *d, struct partition *p,
     return count;
 }
 
-/* The next partition of the request; false: there is none left. */
+/* Advances to the next partition of the request, and describes it if this core owns it. Returns false at the end. */
 static bool look_at_next(struct core *on, struct describing *d, int32_t *producers)
 {
     if (d->topic == d->out->topics.len) {

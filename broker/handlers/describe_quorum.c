@@ -1,7 +1,7 @@
-/* broker/handlers/describe_quorum.c: DescribeQuorum (KIP-595): the replicas of the metadata log, and how far each is.
+/* broker/handlers/describe_quorum.c: DescribeQuorum (KIP-595): the replicas of the metadata log and their progress.
  *
- * There is one such log, and a request that names anything else beside it is refused as a whole, as in Kafka. Each node is
- * told with the address by which the others reach it.
+ * As in Kafka, a request that names any other partition is refused as a whole. Each voter is listed with the address that other nodes
+ * use to reach it.
  */
 #include "schema/describe_quorum.h"
 #include "broker/handlers/handler.h"
@@ -47,7 +47,7 @@ static void refuse_quorum(struct arena *arena, const struct describe_quorum_requ
     }
 }
 
-/* Of the disk that the replica is on. */
+/* Returns the id of the node's data directory, or zero if the node is unknown. */
 static struct uuid directory_of(const struct request *rq, int32_t node)
 {
     const struct image_broker *b = image_broker_find(rq->image, node);
@@ -77,7 +77,7 @@ static void fill_replicas(const struct asked_quorum *a, bool voters,
     }
 }
 
-/* The listener of controllers, as Kafka has it; else the one by which nodes come. */
+/* Returns the broker's controller listener, as Kafka does, or the inter-broker listener if it has none. */
 static struct bytes listener_of(const struct request *rq, const struct image_broker *b)
 {
     const struct endpoints *own = &rq->core->node->endpoints;

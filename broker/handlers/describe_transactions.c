@@ -1,4 +1,4 @@
-/* broker/handlers/describe_transactions.c: DescribeTransactions: to the coordinator of each transactional id
+/* broker/handlers/describe_transactions.c: DescribeTransactions: passes each transactional id to its coordinator
  * (broker/coordinators/transactions/txn_describe.c).
  */
 #include "schema/describe_transactions.h"

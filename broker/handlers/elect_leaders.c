@@ -1,7 +1,7 @@
 /* broker/handlers/elect_leaders.c: ElectLeaders (KIP-183, KIP-460).
  *
- * In a preferred election the metadata name the partition's first replica, and the current leader transfers leadership to it
- * (broker/partition/leadership.h). The request is answered when that has happened or has timed out. Unclean elections are in
+ * A preferred election records the partition's first replica as leader in the metadata, and the current leader transfers leadership
+ * to it (broker/partition/leadership.h). The response is sent after the transfer or a timeout. Unclean elections are in
  * broker/controller/unclean_election.h.
  */
 #include "schema/elect_leaders.h"
@@ -74,7 +74,7 @@ static void decide_elections(struct metadata *m, struct metadata_change *change)
     }
 }
 
-/* How many of the partitions wait for their leader; they are refused if there is no time left. */
+/* Counts the partitions whose preferred replica is not the leader yet. With `refuse`, also sets an error on them. */
 static int32_t count_waiting(const struct election *e, bool refuse)
 {
     int32_t count = 0;
@@ -103,7 +103,7 @@ static int32_t count_waiting(const struct election *e, bool refuse)
     return count;
 }
 
-/* A request for all partitions is answered with those that had to change (KIP-460). */
+/* If the request is for all partitions, the response lists only those that needed an election (KIP-460). */
 static void leave_out_unchanged(const struct elect_leaders_request *in,
                                 struct elect_leaders_response *out)
 {
@@ -129,7 +129,7 @@ static void answer_elections(struct election *e)
     request_release(e->rq);
 }
 
-/* The node is taken apart. */
+/* Called if the node shuts down while the request is waiting. */
 static void drop_election(struct request *rq)
 {
     struct election *e = rq->handler_state;

@@ -1,5 +1,5 @@
-/* broker/handlers/end_txn.c: EndTxn: to the coordinator (broker/coordinators/transactions/txn_end.c), with a fresh producer id
- * when this end uses up the epochs of the old one.
+/* broker/handlers/end_txn.c: EndTxn: passes the request to the coordinator (broker/coordinators/transactions/txn_end.c).
+ * If ending the transaction exhausts the producer's epochs, a new producer id is allocated first.
  */
 #include "schema/end_txn.h"
 #include "broker/controller/producer_ids.h"

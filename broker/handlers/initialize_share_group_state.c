@@ -1,6 +1,6 @@
-/* broker/handlers/initialize_share_group_state.c: InitializeShareGroupState: a node sets where a share group starts.
+/* broker/handlers/initialize_share_group_state.c: InitializeShareGroupState: a node sets a share group's start offsets.
  *
- * The leader of each partition answers (broker/coordinators/share/share_state_api.h).
+ * The request is served by the leader of each partition (broker/coordinators/share/share_state_api.h).
  */
 #include "schema/initialize_share_group_state.h"
 #include "broker/coordinators/share/share_state_api.h"

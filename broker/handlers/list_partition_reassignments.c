@@ -1,5 +1,5 @@
-/* broker/handlers/list_partition_reassignments.c: ListPartitionReassignments (KIP-455): partitions whose replicas an operator
- * is changing. A replica that takes the place of a lost disk is none of them.
+/* broker/handlers/list_partition_reassignments.c: ListPartitionReassignments (KIP-455): lists the reassignments in progress.
+ * Rebuilding a replica after a lost disk is not listed as a reassignment.
  */
 #include "schema/list_partition_reassignments.h"
 #include "broker/handlers/handler.h"
@@ -50,7 +50,7 @@ static bool is_asked_for(const struct list_partition_reassignments_request_topic
     return asked == NULL;
 }
 
-/* `asked` NULL: all of its partitions. */
+/* Lists the reassignments of one topic: of the requested partitions, or of all if the filter is NULL. */
 static void list_topic(struct list_partition_reassignments_response *out,
                        const struct image_topic *topic,
                        const struct list_partition_reassignments_request_topic *asked,

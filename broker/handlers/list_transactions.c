@@ -1,9 +1,9 @@
-/* broker/handlers/list_transactions.c: ListTransactions: every transactional id that this node coordinates, from core to core.
+/* broker/handlers/list_transactions.c: ListTransactions: collects from all cores the transactional ids that this node coordinates.
  *
- * FILTERS  By state, by producer id, by how long ago the transaction began (KIP-994), by a regular expression that matches the whole
- *          id (KIP-1152). Names of states that do not exist come back, and let nothing through.
- * FAILURE  While a coordinator loads its log, its ids are not known: COORDINATOR_LOAD_IN_PROGRESS and no id at all, so that a part
- *          is not taken for the whole.
+ * FILTERS  State, producer id, duration (KIP-994), and a regular expression that must match the whole id (KIP-1152).
+ *          Unknown state names match nothing and are returned in unknown_state_filters.
+ * ERRORS   While any coordinator is loading its log, the response is COORDINATOR_LOAD_IN_PROGRESS with no ids, so that a partial
+ *          list is not mistaken for a complete one.
  */
 #include "schema/list_transactions.h"
 #include "broker/handlers/handler.h"
@@ -28,8 +28,8 @@ struct listing {
     struct found *found;
     int32_t count;
     int64_t now_ms;
-    unsigned states;                 /* a bit for each that is asked for */
-    struct int64_array producer_ids; /* rising */
+    unsigned states;                 /* one bit per requested state */
+    struct int64_array producer_ids; /* sorted in ascending order */
 };
 
 static int by_id(const void *a, const void *b)
@@ -61,7 +61,7 @@ static void each(void *context, const struct txn_listing *one)
     struct found *f = passes(l, one) ? ARENA_NEW(a, struct found) : NULL;
 
     if (f == NULL) {
-        return; /* without memory the connection ends */
+        return; /* filtered out, or out of memory, which closes the connection */
     }
     f->state = (struct list_transactions_response_transaction_state){
         .transactional_id = arena_copy(a, one->transactional_id),
@@ -88,7 +88,7 @@ static bool visit(struct core *on, struct core_collect *tour)
     return false;
 }
 
-/* `pattern` NULL: all. */
+/* Copies the transactions whose id matches `pattern` to the response. A NULL pattern matches all. */
 static enum err keep_matching(struct listing *l, struct topic_pattern *pattern)
 {
     struct list_transactions_response_transaction_states *states = &l->out->transaction_states;
@@ -138,7 +138,7 @@ static void done(struct core_collect *tour)
     request_release(l->rq);
 }
 
-/* What is asked for; names that are no states come back, each once. */
+/* Parses the state filter. Each unknown state name is added to the response once. */
 static void read_states(struct listing *l)
 {
     struct arena *a = l->rq->arena;

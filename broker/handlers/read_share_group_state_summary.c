@@ -1,12 +1,12 @@
-/* broker/handlers/read_share_group_state_summary.c: ReadShareGroupStateSummary: a node asks for a share group's progress.
+/* broker/handlers/read_share_group_state_summary.c: ReadShareGroupStateSummary: a node reads a share group's progress.
  *
- * The leader of each partition answers (broker/coordinators/share/share_state_api.h).
+ * The request is served by the leader of each partition (broker/coordinators/share/share_state_api.h).
  */
 #include "schema/read_share_group_state_summary.h"
 #include "broker/coordinators/share/share_state_api.h"
 #include "broker/handlers/handler.h"
 
-/* Of one response. Each partition gets an equal part. */
+/* The limit for one response, divided equally among its partitions. */
 enum { RECORD_RANGES_MAX = 10000 };
 
 static struct bytes text_or_null(struct arena *a, const char *text)

@@ -1,5 +1,5 @@
-/* broker/handlers/remove_raft_voter.c: RemoveRaftVoter (KIP-853): a controller that is to vote no more. What becomes of it:
- * broker/controller/voter_change.h.
+/* broker/handlers/remove_raft_voter.c: RemoveRaftVoter (KIP-853). Weir chooses the metadata voters automatically, so this changes
+ * nothing. The response is built in broker/controller/voter_change.h.
  */
 #include "schema/remove_raft_voter.h"
 #include "broker/handlers/handler.h"

@@ -7,7 +7,7 @@
 
 enum {
     ACQUIRE_RECORD_LIMIT = 1,
-    /* A fetch outlives its connection until its wait is over, unless that connection has opened the session. */
+    /* Caps the wait: a fetch keeps waiting after its connection closes, unless that connection opened the share session. */
     WAIT_MS_MAX = 30 * 1000,
 };
 

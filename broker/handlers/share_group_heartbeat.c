@@ -32,7 +32,7 @@ void handle_share_group_heartbeat(struct request *rq,
     struct share_job *job = share_job_new(rq, in->group_id, heartbeat_done);
     if (job != NULL) {
         job->retry_us = 0;
-        job->writes = in->member_epoch <= 0; /* it joins or leaves */
+        job->writes = in->member_epoch <= 0; /* the member joins or leaves */
         share_job_start(job, group_share_heartbeat);
     }
 }

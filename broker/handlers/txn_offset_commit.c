@@ -1,8 +1,8 @@
-/* broker/handlers/txn_offset_commit.c: TxnOffsetCommit: offsets as part of a transaction, to the group's coordinator
+/* broker/handlers/txn_offset_commit.c: TxnOffsetCommit: passes offsets that are committed in a transaction to the group coordinator
  * (broker/coordinators/groups/offsets_txn.c).
  *
- * FIRST    The partition of __consumer_offsets that has the group must be part of the transaction, as any that a producer writes to
- *          (broker/coordinators/transactions/transaction_check.h). Else offsets that come late would wait for an end that never comes.
+ * As for a produce request, the handler first verifies that the group's partition of __consumer_offsets is in the transaction
+ * (broker/coordinators/transactions/transaction_check.h). Otherwise a late commit would wait for a marker that never comes.
  */
 #include "schema/txn_offset_commit.h"
 #include "broker/controller/topic_plan.h"
@@ -16,7 +16,7 @@ enum { IDS_FROM = 6 };
 
 struct txn_offsets {
     struct transaction_checks checks;
-    struct transaction_check check; /* of the group's partition */
+    struct transaction_check check; /* for the group's partition of __consumer_offsets */
     const struct txn_offset_commit_request *in;
     struct txn_offset_commit_response *out;
 };
@@ -46,7 +46,7 @@ static void refuse_txn_offset_commit(struct coordinator_call *c, enum kafka_erro
     }
 }
 
-/* What a producer would be told, as a group's coordinator says it. */
+/* Translates a produce error to the error that a group coordinator returns. */
 static enum kafka_error error_of(enum kafka_error error)
 {
     return error == KAFKA_NOT_ENOUGH_REPLICAS ? KAFKA_COORDINATOR_NOT_AVAILABLE : error;
@@ -63,7 +63,8 @@ static void run_checked(struct machine *m, struct coordinator_request *r)
     }
     if (error == KAFKA_NOT_ENOUGH_REPLICAS &&
         !machine_producer_ok(m, t->in->producer_id, t->in->producer_epoch)) {
-        error = KAFKA_INVALID_PRODUCER_EPOCH; /* the marker that came meanwhile fenced it */
+        error =
+            KAFKA_INVALID_PRODUCER_EPOCH; /* a marker written since the check has fenced the producer */
     }
     r->refuse(&r->call,
               error == KAFKA_NOT_LEADER_OR_FOLLOWER ? KAFKA_NOT_COORDINATOR : error_of(error));
@@ -145,7 +146,7 @@ void handle_txn_offset_commit(struct request *rq, const struct txn_offset_commit
         .in = in,
         .out = out,
     };
-    if (topic != NULL) { /* else the request is refused */
+    if (topic != NULL) { /* without the offsets topic, the request is refused later */
         t->check.topic = topic;
         t->check.partition = group_partition_of(in->group_id, topic->partition_count);
         t->check.producer_id = in->producer_id;

@@ -1,5 +1,5 @@
-/* broker/handlers/unregister_broker.c: UnregisterBroker (KIP-500): a node does not come back. What becomes of it:
- * broker/controller/unregister.h.
+/* broker/handlers/unregister_broker.c: UnregisterBroker (KIP-500): removes a broker from the cluster.
+ * The work is done in broker/controller/unregister.h.
  */
 #include "schema/unregister_broker.h"
 #include "broker/handlers/handler.h"

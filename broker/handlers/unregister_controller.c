@@ -1,5 +1,5 @@
-/* broker/handlers/unregister_controller.c: UnregisterController: the same for a node that is a controller only. What becomes of
- * it: broker/controller/unregister.h.
+/* broker/handlers/unregister_controller.c: UnregisterController: removes a controller-only node from the cluster.
+ * The work is done in broker/controller/unregister.h.
  */
 #include "schema/unregister_controller.h"
 #include "broker/handlers/handler.h"

@@ -1,7 +1,7 @@
-/* broker/handlers/update_features.c: UpdateFeatures (KIP-584, KIP-778): levels of what the cluster has agreed to do.
+/* broker/handlers/update_features.c: UpdateFeatures (KIP-584, KIP-778): changes the cluster's finalized feature levels.
  *
- * Most features have one level here: an update to it is already done. One that cannot be had is refused with all that came with it.
- * What changes something is decided by the controller, where all of it is looked at once more.
+ * Most features have only one level in Weir, so an update to that level does nothing. One invalid update fails the whole request.
+ * A request that changes a level goes to the controller, which validates it again.
  */
 #include "schema/update_features.h"
 #include "broker/handlers/handler.h"
@@ -19,7 +19,7 @@ struct update {
     struct update_features_response *out;
 };
 
-/* Null: nothing is wrong. */
+/* Returns why the update is invalid, or null if it is valid. */
 static struct bytes why_not(const struct request *rq, const struct image *now,
                             const struct update_features_request_feature_update *u)
 {
@@ -70,7 +70,7 @@ static bool is_refused(const struct update *u, const struct image *now)
     return false;
 }
 
-/* The new level of transaction.version, the only feature that has several; -1: it stays. */
+/* Returns the new level of transaction.version, the only feature that a request can change, or -1 for no change. */
 static int16_t new_level(const struct update *u, const struct image *now)
 {
     int16_t level = feature_level(feature_find(TRANSACTION_VERSION), now), wanted = level;

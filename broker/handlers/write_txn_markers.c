@@ -1,5 +1,5 @@
-/* broker/handlers/write_txn_markers.c: WriteTxnMarkers: ends of transactions, written as somebody else decided them: an operator
- * who aborts one that hangs (kafka-transactions.sh abort). Our own coordinator needs no request (broker/coordinators/transactions/marker_sender.h).
+/* broker/handlers/write_txn_markers.c: WriteTxnMarkers: writes commit or abort markers. Operators use it to abort a hanging transaction
+ * (kafka-transactions.sh abort). Weir's coordinator sends its markers another way (broker/coordinators/transactions/marker_sender.h).
  */
 #include "schema/write_txn_markers.h"
 #include "broker/handlers/handler.h"
@@ -31,7 +31,7 @@ static void write_one(struct request *rq, const struct write_txn_markers_request
         return;
     }
     if (o == NULL) {
-        return; /* the connection ends */
+        return; /* out of memory: the connection is closed */
     }
     *o = (struct marker_order){
         .marker = {.op = {.topic_id = topic->id, .partition = out->partition_index},

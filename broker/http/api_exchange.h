@@ -30,13 +30,13 @@ struct api_exchange {
     struct bytes method, body;
     struct bytes path, query; /* percent-encoded; the path is without API_PATH_PREFIX */
     bool may_write, may_read_records;
-    bool is_crowded; /* few threads are left, so a long poll should be short */
+    bool is_crowded; /* few helper threads are free, so long polls should return early */
 
-    /* B. *response has no header, and is valid until the next call. ERR_CLOSED: no answer. ERR_LIMIT: over a quota, or too busy.
-     * ERR_UNSUPPORTED, ERR_NOMEM. */
+    /* B. Sends one Kafka request. *response has no header, and is valid until the next call.
+     * ERR_CLOSED: no response. ERR_LIMIT: over a quota, or too busy. ERR_UNSUPPORTED, ERR_NOMEM. */
     enum err (*call)(struct api_exchange *x, const struct api_call *call, struct bytes *response);
-    bool is_over;         /* set by call(): the client has gone, the time is up or the node stops */
-    uint32_t throttle_ms; /* set by call() when a quota has refused one */
+    bool is_over;         /* set by call() on disconnect, timeout or node shutdown */
+    uint32_t throttle_ms; /* set by call() when a quota rejects the request */
 
     enum http_status status;
     struct buf response; /* JSON */

@@ -1,9 +1,9 @@
-/* broker/http/api_job.c: questions from a helper thread to core 0, and the answers.
+/* broker/http/api_job.c: passes requests from a helper thread to core 0, and responses back.
  *
- * MESSAGES A finished job is the one thing that env delivers from any thread to a poller. So a message is a job that does nothing:
- *          it passes through the messenger pool and arrives at the receiver's poller. No state is shared, and nothing needs a lock.
- * ORDER    The helper waits for the answer to each question, so a job never ends while one is under way. Only when no core runs
- *          any more does an abandonment take the answer's place.
+ * MESSAGES A completed job is the only thing that env can deliver from any thread to a poller. So a message is an empty job: it
+ *          passes through the messenger pool and completes on the receiver's poller. No state is shared, so no locks are needed.
+ * ORDER    The helper waits for the response to each request, so a job never ends with a request in flight. At shutdown, after
+ *          all cores have stopped, the helper receives the `abandonment` message instead of a response.
  */
 #include "broker/http/api_job.h"
 
@@ -33,7 +33,7 @@ static void post(const struct api_job *job, struct env_job *message, struct env_
 
 /* ---- on core 0 ---- */
 
-/* Like Kafka's quotas, a throttle is for producing, for fetching, or for everything else. */
+/* As with Kafka's quotas, a user has separate throttles for Produce, for Fetch and for all other requests. */
 static uint64_t throttle_key(const struct api_job *job)
 {
     int16_t api = job->asked.api;
@@ -43,7 +43,7 @@ static uint64_t throttle_key(const struct api_job *job)
                                                                          : 3);
 }
 
-/* The user's entry, or else the one that ends first. */
+/* Returns the user's throttle entry or, if there is none, the entry that expires first. */
 static struct api_throttle *throttle_of(const struct api_job *job)
 {
     struct api_throttle *all = job->jobs->throttles, *first = all;
@@ -91,7 +91,7 @@ static void start_call(struct core *zero, struct api_job *job, uint64_t timeout_
 {
     const struct api_call *asked = &job->asked;
     const struct dispatch_row *row = zero->node->options.api_find(asked->api);
-    /* InitProducerId must reach the transaction's coordinator, which asks the controller itself. */
+    /* InitProducerId must go to the transaction coordinator, which contacts the controller itself. */
     bool is_for_any = asked->node == API_ANY_NODE ||
                       (row != NULL && row->for_controller && asked->api != API_INIT_PRODUCER_ID);
 
@@ -139,7 +139,7 @@ static void question_arrived(struct core *zero, struct core_job *question)
 
 /* ---- on the helper thread ---- */
 
-/* The message that arrived in that time, or NULL. Of two, one is the abandonment. */
+/* Returns the next message, or NULL on timeout. If two arrive together, one is `abandonment`, which is returned. */
 static const struct env_job *receive(struct api_job *job, int64_t timeout_us)
 {
     struct env_event events[2];
@@ -148,7 +148,7 @@ static const struct env_job *receive(struct api_job *job, int64_t timeout_us)
     return count == 0 ? NULL : count == 1 ? events[0].tag : &job->abandonment;
 }
 
-/* False: the node has stopped. */
+/* Sends the current call to core 0 and waits for the reply. Returns false if the node has shut down. */
 static bool ask(struct api_job *job)
 {
     const struct env_job *message = NULL;
@@ -211,7 +211,7 @@ static void work(struct env_job *work)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void job_free(struct api_job *job)
 {

@@ -1,6 +1,6 @@
 /* broker/http/api_job.h: runs a blocking function on a helper thread, and serves its Kafka requests on core 0.
  *
- * API requests and logins are such jobs. Each kind has a pool of its own, so failed logins cannot starve those who are logged in.
+ * API requests and logins run as jobs. Each kind has its own thread pool, so failed logins cannot starve logged-in users.
  *
  * OWNER  Core 0. Between api_job_start() and done(), the exchange belongs to the helper thread.
  */
@@ -15,7 +15,7 @@ enum {
     API_THREADS = 12,
     API_THREADS_FOR_WAITS = 8, /* with more jobs than this, long polls are cut short */
     API_LOGIN_THREADS = 2,
-    API_JOBS_MAX = 64, /* of each kind, running or queued */
+    API_JOBS_MAX = 64, /* running or queued jobs of each kind */
     API_JOB_US = 30 * 1000 * 1000,
     API_THROTTLES_MAX = 256,
 };
@@ -26,8 +26,8 @@ struct api_jobs {
     struct core *core;
     struct env_pool *pools[API_JOB_KINDS], *messenger;
     struct list all[API_JOB_KINDS];
-    struct list stats_summaries; /* broker/http/node_stats.h */
-    /* Users that are over a quota. It takes the place of a Kafka connection that is not read for a while. */
+    struct list stats_summaries; /* summaries in progress; see broker/http/node_stats.h */
+    /* Users that are over a quota. Kafka throttles by pausing the connection, but HTTP clients can open a new one. */
     struct api_throttle {
         uint64_t key, until_us;
     } throttles[API_THROTTLES_MAX];
@@ -35,7 +35,7 @@ struct api_jobs {
 
 struct api_job {
     struct api_exchange exchange;
-    struct arena arena; /* for the owner's copies of what the job reads */
+    struct arena arena; /* holds copies of the job's inputs */
     struct caller caller;
     struct env_address local;
     struct login login; /* API_JOB_LOGIN: the state that the SASL handlers keep */
@@ -44,32 +44,32 @@ struct api_job {
     void *owner;
     const void *input; /* for run() */
 
-    /* Private from here on. */
+    /* The remaining fields are private. */
     struct api_jobs *jobs;
     enum api_job_kind kind;
     struct list_link link;
-    struct env_poller *poller; /* the helper thread's */
+    struct env_poller *poller; /* the helper thread waits on this */
     struct core_job work, question;
     struct env_job answer, abandonment;
     uint64_t until_us;
-    /* One call. These belong to the core from `question` to `answer`. */
+    /* The current Kafka call. Core 0 owns these fields from receiving `request_message` until it posts `reply`. */
     struct api_call asked;
     struct client_request request;
     enum err result;
     bool is_last;
     struct arena call_arena;
-    /* The core's. */
+    /* Used only by core 0. */
     struct broker_call call;
     struct stats_call stats;
     bool is_calling, is_cancelled;
 };
 
-/* B. After an error api_jobs_free() is still right. */
+/* B. Creates the thread pools. api_jobs_free() is safe to call after an error. */
 enum err api_jobs_open(struct core *zero, struct api_jobs *jobs);
-/* B. No core runs any more, and every job has been cancelled. Waits for the helper threads. */
+/* B. Waits for the helper threads. Call after all cores have stopped and every job has been cancelled. */
 void api_jobs_free(struct api_jobs *jobs);
 
-/* NULL: there are too many, or no memory. The caller fills in the public fields and starts it. */
+/* Returns NULL if there are too many jobs or no memory. The caller fills in the public fields and calls api_job_start(). */
 struct api_job *api_job_new(struct api_jobs *jobs, enum api_job_kind kind);
 /* If the job's arena is exhausted, done() gets status 503 and run() is not called. */
 void api_job_start(struct api_job *job);

@@ -1,9 +1,10 @@
-/* broker/http/api_server.c: one API request: login if needed, then the session resource or a job.
+/* broker/http/api_server.c: handles one API request: logs in if needed, then serves /session or starts a job.
  *
- * IDENTITY An Authorization header comes first, then the session cookie, then the client certificate.
- * FAILURE  A failed login is answered at a fixed time after the request arrived, with one text, whatever the cause.
- * THROTTLE A throttled login gets 429 at once, because a connection that waits would keep others out. Looking a header up among the
- *          verified ones also tests a password. So the throttle comes first, and a miss that no job checks counts as a failure.
+ * IDENTITY An Authorization header takes precedence, then the session cookie, then the client certificate.
+ * FAILURE  A failed login gets its response a fixed time after the request arrived, with the same text for every cause.
+ * THROTTLE A throttled login gets 429 at once, because a waiting connection would occupy a slot. Looking up a header in the cache of
+ *          verified headers also tests a password. So the throttle is checked first, and a cache miss that no login job verifies
+ *          counts as a failed login.
  */
 #include "broker/http/api_server.h"
 
@@ -16,18 +17,18 @@
 #include "broker/security/login_throttle.h"
 #include "broker/security/node_tls.h"
 
-enum { LOGIN_WORK_MS = 200 }; /* more than the slowest mechanism takes */
+enum { LOGIN_WORK_MS = 200 }; /* longer than the slowest SASL mechanism takes */
 
 #define JSON "application/json"
 
-/* In the request's arena. */
+/* The state of one API request, allocated in the request's arena. */
 struct api_visit {
     struct api_server *server;
     struct http_request *rq;
     struct bytes path; /* without the prefix */
     bool is_local;
     struct login_methods methods;
-    struct bytes principal; /* null: it has not logged in */
+    struct bytes principal; /* null if the client has not logged in */
     const char *cookie;     /* a Set-Cookie line, or NULL */
     struct api_job *job;
     uint64_t began_us, stamp;
@@ -46,7 +47,7 @@ static void respond(struct http_request *rq, enum http_status status, const char
 
 void api_respond_error(struct http_request *rq, enum http_status status, const char *why)
 {
-    /* A challenge for Basic would make browsers open a dialog of their own. */
+    /* A Basic challenge would make browsers open their own login dialog. */
     respond(rq, status, status == HTTP_UNAUTHORIZED ? "WWW-Authenticate: Bearer\r\n" : NULL,
             arena_format(&rq->arena, "{\"error\":\"%s\"}\n", why));
 }
@@ -87,14 +88,14 @@ static bool may_read_records(const struct api_visit *v)
 
 /* ---- the session resource ---- */
 
-/* Cookies do not distinguish ports, and containers may all use the same one. */
+/* The name includes port and node id: cookies are shared across ports, and containers may all use the same port. */
 static struct bytes cookie_name(const struct api_visit *v)
 {
     return arena_format(&v->rq->arena, "weir_session_%u_%d", (unsigned)v->rq->local.port,
                         v->rq->core->node->broker_id);
 }
 
-/* Local clients have more ways to log in, so their sessions do not count elsewhere. */
+/* Prefixes the secret with is_local. Local clients have more ways to log in, so their sessions must not be valid remotely. */
 static struct bytes placed(const struct api_visit *v, struct bytes secret)
 {
     return secret.len == 0 ? BYTES_NULL
@@ -150,7 +151,7 @@ static void respond_session(struct api_visit *v)
 
 /* ---- jobs ---- */
 
-/* NULL: the request has its response. */
+/* On failure, responds with 429 and returns NULL. */
 static struct api_job *job_new(struct api_visit *v, enum api_job_kind kind,
                                void (*done)(struct api_job *job))
 {
@@ -162,7 +163,7 @@ static struct api_job *job_new(struct api_visit *v, enum api_job_kind kind,
                           "too many requests are under way; try again");
         return NULL;
     }
-    /* The listener decides which addresses of the brokers the client is told. */
+    /* The listener determines which broker addresses are advertised to the client. */
     job->caller = (struct caller){.principal = arena_copy(&job->arena, v->principal),
                                   .listener = n->endpoints.listeners[0].name,
                                   .peer = v->rq->peer};
@@ -207,7 +208,7 @@ static void start_request(struct api_visit *v)
     }
 }
 
-/* The client's identity is settled. */
+/* Serves the request after authentication has finished. */
 static void serve_identified(struct api_visit *v)
 {
     const struct core *zero = v->rq->core;
@@ -245,7 +246,7 @@ static void refuse_login(struct timer *t)
     }
 }
 
-/* True: the request has its response. */
+/* If logins from this address are throttled, responds with 429 and returns true. */
 static bool is_throttled(struct api_visit *v)
 {
     struct http_request *rq = v->rq;
@@ -269,7 +270,7 @@ static void count_unchecked(const struct api_visit *v)
     }
 }
 
-/* The secret of the new session. */
+/* Sets a cookie for a new session, and returns its secret. */
 static struct bytes new_cookie(struct api_visit *v)
 {
     uint8_t random[HTTP_SECRET_BYTES];
@@ -333,7 +334,7 @@ static void start_login(struct api_visit *v, const struct sasl_credentials *give
     api_job_start(v->job);
 }
 
-/* The header has been verified a short time ago. */
+/* Returns true, and sets the principal, if this Authorization header was verified recently. */
 static bool has_header_session(struct api_visit *v)
 {
     struct bytes header = placed(v, http_header(v->rq->message, "Authorization"));
@@ -396,7 +397,7 @@ static void identify(struct api_visit *v)
 {
     struct http_request *rq = v->rq;
     struct api_server *s = v->server;
-    /* Without mechanisms, the header is meant for a proxy in front of us. */
+    /* If the broker requires no login, the header is meant for a proxy in front of it. */
     struct bytes header =
         v->methods.is_required ? http_header(rq->message, "Authorization") : BYTES_NULL;
     struct bytes cookie = http_cookie(rq->message, cookie_name(v));
@@ -421,7 +422,7 @@ static void identify(struct api_visit *v)
     serve_identified(v);
 }
 
-/* A form on another site cannot send this type without asking first. */
+/* CSRF protection: another site cannot send this content type without a CORS preflight. */
 static bool has_json_type(const struct http_message *m)
 {
     struct bytes type = http_header(m, "Content-Type");

@@ -1,4 +1,4 @@
-/* broker/http/api_server.h: the paths below /api/v1. Finds out who the client is and what it may do, then runs its request as a job.
+/* broker/http/api_server.h: serves /api/v1. Authenticates the client, determines its rights, and runs its request as a job.
  *
  * OWNER  Core 0.
  */
@@ -8,18 +8,19 @@
 #include "broker/http/http_server.h"
 #include "broker/http/http_sessions.h"
 
-/* Zeroed to begin with. */
+/* Must be zero-initialized. */
 struct api_server {
     struct api_jobs jobs;
-    struct http_sessions cookies, headers; /* apart, or a cookie could test passwords at no cost */
+    struct http_sessions cookies,
+        headers; /* separate, or cookie lookups would allow unthrottled password guessing */
 };
 
-/* B. After an error api_server_free() is still right. */
+/* B. api_server_free() is safe to call after an error. */
 enum err api_server_open(struct core *zero, struct api_server *s);
-/* B. After the HTTP server is closed, when no core runs any more. */
+/* B. Call after the HTTP server is closed and all cores have stopped. */
 void api_server_free(struct api_server *s);
 
-/* The path begins with API_PATH_PREFIX, and the request's host and origin have been checked. */
+/* The path must begin with API_PATH_PREFIX, and the caller must have checked the request's host and origin. */
 void api_server_serve(struct api_server *s, struct http_request *rq);
-/* Responds with {"error": why}. `why` needs no escaping. */
+/* Responds with {"error": why}. `why` must not need JSON escaping. */
 void api_respond_error(struct http_request *rq, enum http_status status, const char *why);

@@ -1,6 +1,6 @@
-/* broker/http/http_listeners.c: opens the HTTP listeners from their settings, and routes their requests.
+/* broker/http/http_listeners.c: opens the configured HTTP listeners, and routes their requests.
  *
- * A node without an HTTP listener allocates nothing here, until another node asks for its counters.
+ * A node without an HTTP listener allocates nothing here until another node requests its counters.
  */
 #include "broker/http/http_listeners.h"
 
@@ -67,7 +67,7 @@ static void serve_console_listener(struct http_request *rq)
     const struct http_message *m = rq->message;
     bool is_api = bytes_starts_with(m->path, API_PATH_PREFIX);
 
-    /* The page names every topic and group. */
+    /* The metrics page reveals all topic and group names. */
     if (bytes_equal(m->path, BYTES("/metrics")) && !http_is_local(m, &rq->peer) &&
         http_login_methods(rq->core->node, false).is_required) {
         http_respond_text(rq, HTTP_FORBIDDEN,

@@ -1,7 +1,7 @@
 /* broker/http/http_listeners.h: the HTTP listeners of a node.
  *
- * weir.metrics.listener serves broker/http/monitoring.h and nothing else, without authentication. weir.http.listener
- * serves that too, and the console and the API.
+ * weir.metrics.listener serves only metrics and probes (broker/http/monitoring.h), without authentication. weir.http.listener
+ * also serves the console and the API.
  *
  * OWNER  Core 0.
  */
@@ -12,14 +12,14 @@
 
 enum { METRICS_CLIENTS_MAX = 16, HTTP_CLIENTS_MAX = 64, HTTP_URL_BYTES = ENV_HOST_BYTES + 32 };
 
-/* B. Opens those that the settings name. ERR_USAGE: an address is malformed or cannot be bound; ERR_NOMEM. After an error
- * http_listeners_free() is still right. */
+/* B. Opens the configured listeners. ERR_USAGE: an address is malformed or cannot be bound; ERR_NOMEM.
+ * http_listeners_free() is safe to call after an error. */
 enum err http_listeners_open(struct core *zero);
-/* Where a browser on this machine finds the console; "" without one. It does not change once the cores run. */
+/* Returns the console's URL for a local browser, or "" if there is no console. Constant once the cores are running. */
 const char *http_listeners_url(const struct core *zero);
-/* PEER_STATS: broker/http/node_stats.h. */
+/* Handles a PEER_STATS request from another node; see broker/http/node_stats.h. */
 void http_stats_asked(struct core *c, const struct peer_message *m, struct peer_request *q);
 /* Stops listening, and ends all connections. */
 void http_listeners_stop(struct core *zero);
-/* No core runs any more. */
+/* Call after all cores have stopped. */
 void http_listeners_free(struct core *zero);

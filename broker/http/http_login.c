@@ -1,8 +1,8 @@
-/* broker/http/http_login.c: chooses a listener and a mechanism for the credentials, and holds the SASL dialog.
+/* broker/http/http_login.c: chooses a listener and a mechanism for the credentials, and runs the SASL exchange.
  *
  * CHOICE   A login is tried once, so that a success leaves no failures in the audit trail. A password goes to the first mechanism
  *          that knows the user, or to any if none does. The caller makes all failures take the same time.
- * UNSIGNED A listener that accepts unsigned OAuth tokens may rely on being unreachable. It serves only local HTTP clients.
+ * UNSIGNED A listener that accepts unsigned OAuth tokens may rely on being unreachable, so only local HTTP clients can use it.
  */
 #include "broker/http/http_login.h"
 
@@ -87,7 +87,7 @@ static bool needs_certificate(const struct node *n, struct bytes listener)
            bytes_equal_ignoring_case(bytes_trim(auth), BYTES("required"));
 }
 
-/* HTTP must not be an easier way in than the listener itself. */
+/* May HTTP logins use this listener's mechanisms? HTTP must not be an easier way in than the listener itself. */
 static bool lends_logins(const struct node *n, struct bytes listener, bool is_local)
 {
     const struct listener_config *found = NULL;
@@ -110,7 +110,7 @@ static bool lends_logins(const struct node *n, struct bytes listener, bool is_lo
                                       config_text(n->config, CONFIG_WEIR_HTTP_TLS_LISTENER)));
 }
 
-/* The offer with that number among all that HTTP may use; NULL after the last. */
+/* Returns the mechanism at index `at` among those that HTTP may use, or NULL past the end. */
 static const struct sasl_offer *offer_at(const struct node *n, int at, bool is_local)
 {
     for (int i = 0; n->sasl != NULL && i < n->sasl->listener_count; i++) {
@@ -212,9 +212,9 @@ uint64_t http_login_stamp(const struct core *zero, struct bytes user)
     return stamp;
 }
 
-/* ---- the dialog, on a helper thread ---- */
+/* ---- the SASL exchange, on a helper thread ---- */
 
-/* The SASL client works with whole frames. */
+/* Strips the request's header and adds one to the response, because the SASL client works with whole frames. */
 static enum err exchange_frame(struct api_job *job, struct bytes request, struct bytes *response)
 {
     struct frame_request f;

@@ -1,7 +1,7 @@
 /* broker/http/http_login.h: checks a password or an OAuth token that arrived over HTTP.
  *
- * A job plays the SASL client against this node's own SaslHandshake and SaslAuthenticate handlers. So users, token rules, logs,
- * metrics and the audit trail are those of a Kafka login, and the slow key derivation runs on a helper thread.
+ * A job acts as a SASL client of this node's own SaslHandshake and SaslAuthenticate handlers. So users, token rules, logs,
+ * metrics and the audit trail are the same as for a Kafka login, and the slow key derivation runs on a helper thread.
  *
  * OWNER  Core 0.
  */
@@ -12,16 +12,16 @@
 
 enum { HTTP_CREDENTIALS_BYTES_MAX = 32 << 10 };
 
-/* What this node's listeners for clients ask for. */
+/* The authentication that this node's client listeners require and offer. */
 struct login_methods {
-    bool is_required; /* also if no method below is available, as with Kerberos alone */
+    bool is_required; /* can be true with no method below available, e.g. with only Kerberos */
     bool password, token;
-    bool stored_password; /* SCRAM, whose users are metadata */
+    bool stored_password; /* SCRAM is offered; its users are stored in the metadata */
 };
 
 struct login_methods http_login_methods(const struct node *n, bool is_local);
 
-/* Both set username and password, or token, in the arena. ERR_MALFORMED, ERR_NOMEM. */
+/* Both parse either a username and password or a token into the arena. ERR_MALFORMED, ERR_NOMEM. */
 enum err http_credentials_from_header(struct arena *a, struct bytes authorization,
                                       struct sasl_credentials *out);
 enum err http_credentials_from_json(struct arena *a, struct bytes body,
@@ -30,7 +30,7 @@ enum err http_credentials_from_json(struct arena *a, struct bytes body,
 /* The listener that would check these credentials; http_login_methods() must offer their kind. */
 struct bytes http_login_listener(const struct core *zero, const struct sasl_credentials *given,
                                  bool is_local);
-/* Makes `job` a login with these credentials; http_login_methods() must offer their kind. When it is done, job->login has the result. */
+/* Sets up `job` to log in with these credentials; http_login_methods() must offer their kind. The result is in job->login. */
 void http_login_prepare(struct core *zero, struct api_job *job,
                         const struct sasl_credentials *given, bool is_local);
 

@@ -35,7 +35,7 @@ struct bytes http_host_name(const struct http_message *m)
                : BYTES_NULL;
 }
 
-/* Browsers take a name of digits and dots for an address, and never look it up. */
+/* Browsers treat a name of digits and dots as an address, and never resolve it through DNS. */
 static bool is_ipv4(struct bytes name)
 {
     return name.len > 0 && consists_of(name, ".0123456789");

@@ -8,14 +8,14 @@
 #include "base/env.h"
 #include "broker/http/http_parser.h"
 
-/* The Host header without its port and without the brackets of an IPv6 address. Null: missing, repeated or malformed. */
+/* Returns the Host header without port and IPv6 brackets, or null if it is missing, repeated or malformed. */
 struct bytes http_host_name(const struct http_message *m);
 bool http_host_is_loopback(struct bytes name);
-/* An IP address or localhost: no foreign site can have this name. */
+/* True for an IP address or localhost. DNS rebinding cannot produce such a name. */
 bool http_host_is_address(struct bytes name);
-/* Did a page of another origin send it? With `allows_links`, following a link to us does not count. */
+/* True if a page of another origin sent the request. With `allows_links`, following a link to this server is allowed. */
 bool http_is_cross_site(const struct http_message *m, bool allows_links);
-/* It comes over loopback, asks for a loopback name, and has not passed a proxy that says so. */
+/* True if the request arrived over loopback, has a loopback Host, and has no proxy headers. */
 bool http_is_local(const struct http_message *m, const struct env_address *peer);
-/* The value of a cookie; null: none. */
+/* Returns the cookie's value, or null if it is absent. */
 struct bytes http_cookie(const struct http_message *m, struct bytes name);

@@ -2,8 +2,8 @@
  *
  * HOW      llhttp reports each element in pieces. The target, the header names and the header values are appended to one array of
  *          fixed size, so they never move.
- * LIMITS   The head is limited by the bytes that arrive, not by those that are kept, because llhttp skips any number of blanks.
- *          Chunk sizes and trailers count towards the body's limit likewise.
+ * LIMITS   The header limit applies to bytes received, not bytes stored, because llhttp skips any amount of whitespace.
+ *          Likewise, chunk sizes and trailers count towards the body's limit.
  */
 #include "broker/http/http_parser.h"
 
@@ -31,7 +31,7 @@ static int refuse(struct http_parser *p, enum http_status status)
     return -1;
 }
 
-/* `to` is the last element in the text, or has not begun. */
+/* Appends to `to`, which must be empty or the last element in p->text. */
 static int extend(struct http_parser *p, struct bytes *to, const char *at, size_t len)
 {
     ASSERT(len <= sizeof(p->text) - p->text_len);
@@ -84,7 +84,7 @@ static int on_header_end(llhttp_t *h)
     return 0;
 }
 
-/* A proxy sends the whole URL. */
+/* Splits the target into path and query. Proxies send an absolute URL. */
 static void split_target(struct bytes target, struct http_message *m)
 {
     const struct bytes scheme = BYTES("http://");
@@ -177,7 +177,7 @@ void http_parser_free(struct http_parser *p)
     }
 }
 
-/* How many more bytes the request may have, as far as it is known. Framing may take as much as the body. */
+/* Returns how many more bytes the request may have. Chunk framing may add as many bytes as the body limit. */
 static size_t allowance(const struct http_parser *p)
 {
     return HTTP_HEAD_BYTES_MAX + (p->has_head ? 2 * p->body_bytes_max : 0) - p->fed;

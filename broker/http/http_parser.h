@@ -37,7 +37,7 @@ struct http_header {
     struct bytes name, value;
 };
 
-/* Points into its parser, until that is reset or freed. */
+/* Points into the parser's memory; valid until the parser is reset or freed. */
 struct http_message {
     struct bytes method;
     struct bytes path, query; /* still percent-encoded; the query is without its "?" */
@@ -49,19 +49,19 @@ struct http_message {
 
 struct http_parser;
 
-/* NULL without memory. */
+/* Returns NULL if out of memory. */
 struct http_parser *http_parser_new(size_t body_bytes_max);
 /* NULL is allowed. */
 void http_parser_free(struct http_parser *p);
-/* Forgets the request, and frees its memory. */
+/* Discards the current request and frees its memory. */
 void http_parser_reset(struct http_parser *p);
 
-/* Takes bytes from the front of *input. HTTP_OK: a request is complete, and *input has what follows it. Any other status refuses the
- * request, and the connection must be closed. After either, call only the functions above and below. */
+/* Consumes bytes from the front of *input. HTTP_OK: a request is complete, and *input holds the bytes after it. An error status
+ * rejects the request, and the connection must be closed. In both cases, reset the parser before feeding it again. */
 enum http_status http_parser_feed(struct http_parser *p, struct bytes *input);
 const struct http_message *http_parser_message(const struct http_parser *p);
 
-/* The value of the first header of that name, in any case. Null: there is none. */
+/* Returns the value of the first header with this name (case-insensitive), or null. */
 struct bytes http_header(const struct http_message *m, const char *name);
 /* The reason phrase, such as "Not Found". */
 const char *http_status_text(enum http_status status);

@@ -1,9 +1,9 @@
 /* broker/http/http_server.c: the connections of an HTTP listener.
  *
- * STATES   HANDSHAKE -> READING -> SERVING -> WRITING -> READING, or DRAINING after a refused request. One timer limits each state.
- * DRAINING Closing a socket with unread bytes resets the connection, and the client would lose the response that says why. So the
- *          rest of a refused request is read and dropped for a moment.
- * FAILURE  Any error of a connection ends it, and nothing else.
+ * STATES   HANDSHAKE -> READING -> SERVING -> WRITING -> READING, or DRAINING after a rejected request. One timer limits each state.
+ * DRAINING Closing a socket with unread bytes resets the connection, and the client would lose the error response. So the
+ *          rest of a rejected request is read and discarded for a short time.
+ * FAILURE  Any error closes the affected connection only.
  */
 #include "broker/http/http_server.h"
 
@@ -31,23 +31,23 @@ struct http_connection {
     struct http_server *server;
     struct list_link link; /* http_server.connections */
     struct core_socket socket;
-    struct transport transport; /* not during the handshake, which owns the socket */
+    struct transport transport; /* unused during the handshake, which owns the socket */
     struct handshake *handshake;
     struct buf principal;
     enum { HANDSHAKE, READING, SERVING, WRITING, DRAINING } state;
-    uint32_t interest; /* of the poller */
+    uint32_t interest; /* the events registered with the poller */
     struct timer deadline;
-    struct timer resume; /* there is input that the poller does not know of */
+    struct timer resume; /* handles buffered input, which the poller does not report */
     struct http_parser *parser;
-    bool is_idle; /* it has had a response, and sent nothing since */
+    bool is_idle; /* nothing was received since the last response */
     bool is_refused, is_last;
     struct bytes head, body; /* what is left to send */
-    size_t sent_in_time;     /* since the deadline was set */
+    size_t sent_in_time;     /* bytes sent since the deadline was set */
     struct bytes unparsed;   /* in `input` */
     uint8_t input[INPUT_BYTES];
 };
 
-/* ---- a connection's life ---- */
+/* ---- connection lifecycle ---- */
 
 static void end_request(struct http_connection *c)
 {
@@ -61,7 +61,7 @@ static void end_request(struct http_connection *c)
     arena_reset(&rq->arena);
 }
 
-/* False: the socket cannot be watched. */
+/* Returns false if the socket cannot be registered with the poller. */
 static bool watch(struct http_connection *c, uint32_t interest)
 {
     struct core *core = c->server->core;
@@ -144,7 +144,7 @@ void http_respond(struct http_request *rq, const struct http_response *r)
                            r->headers == NULL ? "" : r->headers,
                            r->caching == NULL ? "no-store" : r->caching,
                            c->is_last ? "Connection: close\r\n" : "");
-    if (c->head.at == NULL) { /* the handler's results may be incomplete as well */
+    if (c->head.at == NULL) { /* out of memory, so the handler's body may be incomplete too */
         c->is_last = true;
         c->body = BYTES_NULL;
         c->head = BYTES(
@@ -153,7 +153,7 @@ void http_respond(struct http_request *rq, const struct http_response *r)
     }
     c->state = WRITING;
     set_deadline(c, HTTP_CLIENT_US);
-    (void)watch(c, ENV_WRITABLE); /* else the deadline ends it */
+    (void)watch(c, ENV_WRITABLE); /* on failure, the deadline closes the connection */
 }
 
 void http_respond_text(struct http_request *rq, enum http_status status, const char *line)
@@ -186,7 +186,7 @@ static enum err send_some(struct http_connection *c)
     return c->head.len + c->body.len > 0 ? ERR_AGAIN : transport_flush(&c->transport);
 }
 
-/* The functions from here on return false if the connection must end. */
+/* write_response() and read_request() return false if the connection must be closed. */
 static bool write_response(struct http_connection *c)
 {
     enum err e = send_some(c);
@@ -337,7 +337,7 @@ static bool has_room(struct acceptor *a)
            (s->connections.len == s->options.connections_max && oldest_idle(s) != NULL);
 }
 
-/* The poller may have an event for the idle connection in this very turn, so its timer ends it. */
+/* Closes an idle connection through its timer, because the poller may still have an event for it in this loop iteration. */
 static void make_room(struct http_server *s)
 {
     struct http_connection *idle =

@@ -1,6 +1,6 @@
-/* broker/http/http_sessions.c: a bounded list of sessions, in the order of their last use.
+/* broker/http/http_sessions.c: a bounded list of sessions, in LRU order.
  *
- * An expired session stays until it is asked for or pushed out.
+ * An expired session is removed only when it is looked up or evicted.
  */
 #include "broker/http/http_sessions.h"
 
@@ -45,7 +45,7 @@ static enum err hash_secret(const struct http_sessions *s, struct bytes secret,
     return crypto_hmac(CRYPTO_SHA_256, (struct bytes){s->key, sizeof(s->key)}, secret, out);
 }
 
-/* The hash is keyed, so the time of a comparison tells nothing. */
+/* The hash is keyed, so the timing of the comparison leaks nothing. */
 static struct session *session_of(const struct http_sessions *s, struct bytes secret)
 {
     struct crypto_digest hash;

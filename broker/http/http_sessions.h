@@ -1,7 +1,7 @@
-/* broker/http/http_sessions.h: who has logged in over HTTP.
+/* broker/http/http_sessions.h: the sessions of users who have logged in over HTTP.
  *
- * A session is found by a secret: the value of a cookie, or a whole Authorization header, which then is not verified again for
- * a minute. Only a keyed hash of the secret is kept. Sessions live in the memory of one node.
+ * A session is looked up by a secret: a cookie's value, or a whole Authorization header, which is then not verified again for
+ * a minute. Only a keyed hash of the secret is stored. Sessions exist only in the memory of one node.
  *
  * OWNER  Core 0.
  */
@@ -12,7 +12,7 @@
 
 enum {
     HTTP_SESSIONS_MAX = 1024,
-    HTTP_USER_SESSIONS_MAX = 32, /* so that one user cannot push out the others */
+    HTTP_USER_SESSIONS_MAX = 32, /* so that one user cannot evict the sessions of others */
     HTTP_SESSION_S = 12 * 60 * 60,
     HTTP_SESSION_IDLE_S = 60 * 60,
     HTTP_HEADER_SESSION_S = 60,
@@ -34,9 +34,9 @@ struct http_login {
     uint64_t stamp; /* http_login_stamp() from before the password was checked */
 };
 
-/* Copies the principal. When there are too many, the least recently used session ends. ERR_NOMEM. */
+/* Copies the principal. At the limit, evicts the least recently used session. ERR_NOMEM. */
 enum err http_session_add(struct http_sessions *s, struct bytes secret,
                           const struct http_login *login);
-/* The principal, valid until the next call. Null: there is no such session, it has expired, or the user's password has changed. */
+/* Returns the principal, valid until the next call. Null: no such session, it has expired, or the password has changed. */
 struct bytes http_session_find(struct http_sessions *s, struct bytes secret);
 void http_session_end(struct http_sessions *s, struct bytes secret);

@@ -1,8 +1,8 @@
-/* broker/http/monitoring.c: answers probes at once, and scrapes when their page is made.
+/* broker/http/monitoring.c: responds to probes immediately, and to scrapes once their page is built.
  *
- * SHARING  Scrapers that ask before a page is begun share it. One that asks while a page is being made gets the next, so no
- *          response is older than its request.
- * FAILURE  Without memory the response is 503. A page is finished even if its readers have left.
+ * SHARING  Scrapes that arrive before a page is started share it. A scrape that arrives while a page is being built gets the next
+ *          one, so no response is older than its request.
+ * FAILURE  Out of memory gives 503. A page is completed even if its scrapers have disconnected.
  */
 #include "broker/http/monitoring.h"
 
@@ -23,7 +23,7 @@ struct scrape {
     struct monitoring *monitoring;
     struct http_request *rq;
     enum metrics_names names;
-    struct shared_page *shared; /* NULL: its page is not begun */
+    struct shared_page *shared; /* NULL until its page is started */
 };
 
 static void begin_page(struct monitoring *m);
@@ -67,7 +67,7 @@ static void page_made(void *context, struct metrics_page *page)
     begin_page(m);
 }
 
-/* NULL without memory. */
+/* Returns NULL if out of memory. */
 static struct shared_page *shared_page_new(struct monitoring *m, const struct scrape *first)
 {
     struct shared_page *shared = mem_zalloc(1, sizeof(*shared));
@@ -83,7 +83,7 @@ static struct shared_page *shared_page_new(struct monitoring *m, const struct sc
     return shared;
 }
 
-/* One page for the oldest scrape that has none, and for all others that want the same names. */
+/* Starts one page for the oldest waiting scrape, and shares it with all waiting scrapes that use the same metric names. */
 static void begin_page(struct monitoring *m)
 {
     struct shared_page *shared = NULL;

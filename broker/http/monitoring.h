@@ -11,16 +11,16 @@
 #include "broker/http/http_server.h"
 #include "broker/metrics/metrics_page.h"
 
-/* Pages that are being made or sent at once. Later scrapers wait, which bounds the memory. */
+/* The limit on pages being built or sent at once. Further scrapers wait, which bounds memory use. */
 enum { METRICS_PAGES_MAX = 2 };
 
-/* Zeroed to begin with. */
+/* Must be zero-initialized. */
 struct monitoring {
     struct list scrapes, pages;
     bool is_stopping; /* set by the owner before it closes its servers */
 };
 
-/* False: the request has another path, and was not touched. */
+/* Returns false, without responding, if the path is not one of those above. */
 bool monitoring_serve(struct monitoring *m, struct http_request *rq, enum metrics_names names);
-/* After the servers are closed, when no core runs any more. */
+/* Call after the servers are closed and all cores have stopped. */
 void monitoring_deinit(struct monitoring *m);

@@ -1,6 +1,6 @@
 /* broker/http/node_stats.c: turns a node summary into JSON, for a job of this node or for another node.
  *
- * A summary cannot be stopped, so it has memory of its own and outlives a call that is cancelled.
+ * A running summary cannot be stopped, so it is allocated separately and outlives a cancelled call.
  */
 #include "broker/http/node_stats.h"
 
@@ -60,7 +60,7 @@ static void summary_free(struct stats_summary *s)
     mem_free(s);
 }
 
-/* An empty answer means that the node had no memory. */
+/* An empty response means that the node was out of memory or had too many summaries in progress. */
 static void end(struct stats_call *call, enum err e, struct bytes json)
 {
     call->local = NULL;
@@ -84,7 +84,7 @@ static void summary_made(struct node_summary *summary)
     summary_free(s);
 }
 
-/* NULL: too many, or no memory. */
+/* Returns NULL if too many are in progress, or if out of memory. */
 static struct stats_summary *summary_start(struct core *zero, struct list *all)
 {
     struct stats_summary *s =

@@ -20,7 +20,7 @@ static bool header_has(const struct http_message *m, const char *name, const cha
     return value.len > 0 && memmem(value.at, value.len, part, strlen(part)) != NULL;
 }
 
-/* Null without memory. */
+/* Decompresses the file into the arena. Returns null if out of memory. */
 static struct bytes unpack(struct arena *arena, const struct static_file *file)
 {
     struct compression *compression = NULL;

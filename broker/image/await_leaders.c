@@ -1,5 +1,5 @@
-/* broker/image/await_leaders.c: looks again and again, because leaders change without a message to the cores that answer
- * for them (broker/image/leaders.c). Partitions that have had a leader are not looked at again.
+/* broker/image/await_leaders.c: polls, because cores get no message when a leader changes (broker/image/leaders.c).
+ * A partition that has been seen with a leader is not checked again.
  */
 #include "broker/image/await_leaders.h"
 
@@ -13,7 +13,7 @@ struct leaders_awaited {
     struct timer timer;
     struct request *rq;
     struct leaders_wanted wanted;
-    int32_t at, partition; /* the first that had none */
+    int32_t at, partition; /* the first topic and partition still without a leader */
     uint64_t until_us;
 };
 
@@ -56,7 +56,7 @@ static void look(struct timer *t)
     }
 }
 
-/* The node is taken apart. */
+/* Called if the request is dropped at node shutdown. */
 static void dropped(struct request *rq)
 {
     struct leaders_awaited *a = rq->handler_state;

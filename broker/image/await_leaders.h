@@ -1,15 +1,15 @@
-/* broker/image/await_leaders.h: new partitions are there for a client when they have leaders.
+/* broker/image/await_leaders.h: delays a response until new partitions have leaders.
  *
- * Their replicas need some milliseconds to agree on one. A client that asks for it sooner is told to come again, which it
- * does much later. So the answer to a request that made partitions waits until this node has heard of their leaders, or for
- * AWAIT_LEADERS_MS_MAX: they are made in any case. So does a Metadata answer on any node, since Kafka never shows a new partition
- * without a leader, and some clients keep such an answer for ever.
+ * A new partition's replicas need a few milliseconds to elect a leader. A client that finds none retries only after a long backoff.
+ * So the response to a request that created partitions waits until this node knows their leaders, for at most AWAIT_LEADERS_MS_MAX;
+ * the partitions are created either way. Metadata responses on every node wait too, because Kafka never shows a new partition
+ * without a leader, and some clients cache such a response forever.
  *
- * A Metadata answer also waits for the successor of a leader whose node was lost a moment ago. A client that is sent to a dead
- * node asks again late, librdkafka after a second. That wait ends AWAIT_SUCCESSORS_MS_MAX after the loss, because later answers
- * of the connection wait behind it.
+ * A Metadata response also waits for failover if a leader's node has just gone down. A client that is sent to a dead node is slow
+ * to retry (librdkafka takes a second). This wait ends AWAIT_SUCCESSORS_MS_MAX after the node was lost, because it also delays
+ * later responses on the connection.
  *
- * OWNER    The request's core. Memory is the request's.
+ * OWNER    The request's core. Memory comes from the request's arena.
  */
 #pragma once
 
@@ -18,19 +18,20 @@
 enum { AWAIT_LEADERS_MS_MAX = 500, AWAIT_SUCCESSORS_MS_MAX = 300 };
 
 struct leaders_wanted {
-    /* Names that live as long as the request. Null ones, and topics that the core's image lacks, are not waited for. */
+    /* The names must live as long as the request. Null names, and topics missing from the core's image, are skipped. */
     const struct bytes *topics;
     int32_t count;
     int32_t timeout_ms;
-    void (*then)(struct request *rq, void *context); /* before the answer leaves; may be NULL */
+    void (*then)(struct request *rq,
+                 void *context); /* called before the response is sent; may be NULL */
     void *context;
 };
 
-/* Takes over a hold of the request, and its handler_state until `then`. */
+/* Takes over one hold on the request and releases it when the wait ends. Uses rq->handler_state until `then` is called. */
 void await_leaders(struct request *rq, const struct leaders_wanted *wanted);
-/* For how long partitions that came with the core's newest image may still be waited for; 0: no longer. */
+/* Returns how much longer a response may wait for partitions created by the core's newest image, or 0. */
 int32_t await_leaders_ms_left(const struct core *c);
-/* The same for successors of leaders that are not alive, counted from when the core last lost a node. */
+/* Returns how much longer a response may wait for failover, measured from when the core last lost a node, or 0. */
 int32_t await_successors_ms_left(const struct core *c);
-/* This leader's node is not alive, and the other replicas are enough to elect another. */
+/* True if the leader's node is down and there are enough other replicas to elect a new leader. */
 bool leader_needs_successor(const struct core *c, int32_t leader, int32_t replica_count);

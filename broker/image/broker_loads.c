@@ -1,6 +1,6 @@
-/* broker/image/broker_loads.c: a sorted array, for there are few brokers.
+/* broker/image/broker_loads.c: a sorted array, which is enough because there are few brokers.
  *
- * OWNER    Each image has its own; core 0 changes that of the image it is making.
+ * OWNER    Each image has its own copy. Core 0 modifies only the copy of the image that it is building.
  */
 #include "broker/image/broker_loads.h"
 
@@ -8,7 +8,7 @@
 
 enum { ROOM_FIRST = 4 };
 
-/* Where the broker stands, or would. */
+/* Returns the broker's index, or the index at which to insert it. */
 static int32_t place_of(const struct broker_loads *l, int32_t broker)
 {
     int32_t low = 0, high = l == NULL ? 0 : l->count;
@@ -64,7 +64,7 @@ bool broker_loads_copy(const struct broker_loads *from, struct broker_loads **l)
     return true;
 }
 
-/* Makes sure that the broker has a row; false: no memory. */
+/* Adds a row for the broker if it has none. Returns false if out of memory. */
 static bool row_make(struct broker_loads **l, int32_t broker)
 {
     int32_t place = place_of(*l, broker);
@@ -87,7 +87,7 @@ static bool row_make(struct broker_loads **l, int32_t broker)
     return true;
 }
 
-/* Every replica has a row. */
+/* Every broker with a replica of the topic must already have a row. */
 static void count(struct broker_loads *l, const struct image_topic *topic, int32_t by)
 {
     int32_t place = 0;

@@ -1,7 +1,7 @@
-/* broker/image/cluster_view.c: addresses depend on how the client came.
+/* broker/image/cluster_view.c: picks broker addresses according to the client's listener and connection.
  *
- * WHY      A broker has an address for each of its listeners, and some are the one that the client has reached.
- *          Replicas of most partitions are all in order; then the image's own array is the answer.
+ * WHY      A broker has one address per listener. An empty host or port means the one that the client connected to.
+ *          Most partitions have only healthy replicas; for those, the image's own array is returned without a copy.
  * OWNER    The request's core.
  */
 #include "broker/image/cluster_view.h"
@@ -38,7 +38,7 @@ static bool is_silent(const struct core *c, int32_t broker)
     return c->peers != NULL && !peers_is_alive(c, broker) && peers_knows(c, broker);
 }
 
-/* One silent node may only be a cut link, and the controller fences it if not. With more there may be no controller left. */
+/* One unreachable node may be just a broken link; if it is down, the controller fences it. With more, there may be no controller. */
 static bool sees_outage(const struct core *c, const struct image *image)
 {
     int32_t count = image_broker_count(image), silent = 0;
@@ -73,11 +73,11 @@ struct leader leader_view(const struct core *c, const struct image *image,
 struct broker_state {
     int32_t broker;
     bool alive, reachable;
-    bool lost; /* silent during an outage, fenced or not */
+    bool lost; /* unreachable during an outage, whether fenced or not */
 };
 
 struct broker_states {
-    const struct broker_state *at; /* in order of broker */
+    const struct broker_state *at; /* sorted by broker id */
     int32_t count;
 };
 
@@ -144,7 +144,8 @@ struct replicas_view replicas_view(const struct broker_states *states, struct ar
     }
     out.in_sync.len = out.offline.len = 0;
     int32_t leader = leader_of(topic, partition).broker;
-    bool is_led = leader >= 0 && !state_of(states, leader).lost; /* then the leader knows best */
+    bool is_led =
+        leader >= 0 && !state_of(states, leader).lost; /* if so, trust the leader's report */
 
     for (int32_t i = 0; i < all.len; i++) {
         struct broker_state s = state_of(states, all.at[i]);

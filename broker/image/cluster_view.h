@@ -12,42 +12,41 @@ struct broker_view {
     struct bytes rack;
 };
 
-/* Where clients send what the controller decides. Each node passes that on, so it is this one while none is known (some
- * clients do not ask a second time), or when the controller is no broker. */
+/* Returns the controller id to report to clients. Every node forwards controller requests, so this node reports itself while the
+ * controller is unknown (some clients never retry) or is not a broker. */
 int32_t controller_view(const struct request *rq);
 
-/* False: the broker is not known, or clients that come by this listener cannot reach it. */
+/* Returns false if the broker is unknown or has no address for the client's listener. */
 bool broker_view(const struct request *rq, const struct image_broker *b, struct broker_view *out);
 
-/* The brokers of the image, looked at once for all partitions of an answer. */
+/* The state of every broker in the image, computed once for all partitions of a response. */
 struct broker_states;
-/* NULL: the arena is exhausted. */
+/* Returns NULL if the arena is exhausted. */
 struct broker_states *broker_states_of(const struct request *rq);
 
-/* Replicas of a partition as clients are told. */
+/* A partition's replicas as reported to clients. */
 struct replicas_view {
     struct int32_array all;
-    struct int32_array in_sync; /* members on brokers that are alive, and not behind their leader */
-    struct int32_array
-        offline; /* on brokers that are away, or that have no listener for this client */
+    struct int32_array in_sync; /* members on live brokers that do not lag behind the leader */
+    struct int32_array offline; /* on brokers that are down or lack the client's listener */
 };
-/* Arrays are only read: they may be the image's. `states` NULL: as if all were in order. */
+/* The arrays are read-only, as they may point into the image. With `states` NULL, all brokers are assumed healthy. */
 struct replicas_view replicas_view(const struct broker_states *states, struct arena *arena,
                                    const struct image_topic *topic, int32_t partition);
 
-/* leader_of(), but broker -1 if this core reaches neither the leader nor a majority of the replicas and more than one link is
- * down. Without a controller nothing else would withdraw a dead leader. */
+/* Like leader_of(), but reports broker -1 if this core reaches neither the leader nor a majority of the replicas, and more than one
+ * node is unreachable. In such an outage there may be no controller to fence the dead leader. */
 struct leader leader_view(const struct core *c, const struct image *image,
                           const struct image_topic *topic, int32_t partition);
 
-/* What a client is told of a partition beside its leader: NONE, or why it cannot reach it. */
+/* Returns the partition's error code for a Metadata response: NONE, or why the client cannot reach the leader. */
 enum kafka_error leader_error(const struct request *rq, int32_t leader);
 
-/* Brokers that an answer names as leaders (KIP-951), each once, in the request's arena. Begins as {0}. */
+/* The distinct brokers that a response names as leaders (KIP-951), in the request's arena. Initialize with {0}. */
 struct leader_hints {
     struct broker_view *at;
     int32_t count;
 };
-/* The partition's leader, which is added. */
+/* Returns the partition's leader, and adds that broker to `hints`. */
 struct leader leader_hint(struct leader_hints *hints, const struct request *rq,
                           const struct image_topic *topic, int32_t partition);

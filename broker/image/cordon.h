@@ -9,7 +9,7 @@
 
 #define CORDON_SETTING BYTES("cordoned.log.dirs")
 
-/* The dynamic setting counts if there is one, else the value that the broker was started with. False for an unknown broker. */
+/* Uses the dynamic setting if there is one, otherwise the broker's static setting. False for an unknown broker. */
 bool cordon_is_set(const struct image *image, int32_t broker);
-/* Brokers that may get new replicas, whether they are alive or not. */
+/* Counts the brokers that may get new replicas, alive or not. */
 int32_t cordon_open_count(const struct image *image);

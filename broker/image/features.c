@@ -1,6 +1,6 @@
 /* broker/image/features.c: the list of features.
  *
- * WHY      Clients choose their ways by these names, so one is told when its way is whole, and not before.
+ * WHY      Clients choose a protocol by these names, so a feature is advertised only once it is fully implemented.
  */
 #include "broker/image/features.h"
 
@@ -57,7 +57,7 @@ int16_t feature_level(const struct feature *f, const struct image *image)
         return image == NULL ? f->lowest : image_feature_level(image);
     }
     if (bytes_equal(f->name, SHARE_VERSION) && !image_allows(image, FEATURE_LEVEL_1)) {
-        return 0; /* until all nodes know share groups */
+        return 0; /* until all nodes support share groups */
     }
     int16_t set = image != NULL && bytes_equal(f->name, TRANSACTION_VERSION)
                       ? image_transaction_version(image)

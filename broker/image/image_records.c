@@ -25,7 +25,7 @@ static const void *record_of(const struct image_block *b)
     return CONTAINER_OF(b, const struct record_box, block)->data;
 }
 
-/* ---- orders ---- */
+/* ---- sort orders ---- */
 
 static int acl_compare(const struct image_block *b, const void *key)
 {
@@ -147,13 +147,13 @@ const void *image_record_index(const struct image *i, enum image_record_set set,
 
 /* ---- copying a record ---- */
 
-/* With at == NULL it only counts. */
+/* A bump allocator. With at == NULL it only computes the size. */
 struct copier {
     uint8_t *at;
     size_t used;
 };
 
-/* Gives the copy; while counting, the original. */
+/* Returns the copy, or the original when only computing the size. */
 static void *copy_memory(struct copier *c, const void *from, size_t len)
 {
     void *to = c->at == NULL ? (void *)(uintptr_t)from : c->at + c->used;

@@ -1,15 +1,12 @@
 /* broker/image/image_tree.c: a B+ tree whose nodes are shared between versions.
  *
- * WHY      A cluster has many topics and changes one at a time. With arrays every change cost a copy of all
- *          pointers; here it costs a copy of some nodes, and finding out what changed costs as little, because
- *          what two trees share is one pointer.
- * CHANGING Two steps. First the way down is made the tree's own: nodes that others hold are copied, full ones
- *          split. That may run out of memory, and then the tree still says what it said. Then the change
- *          itself, which cannot fail.
- * SHAPE    A node has 1 .. FAN entries, all leaves lie equally deep. Neighbours that fit into three quarters
- *          of a node become one, so removals leave no trail of empty nodes.
- * OWNER    References are counted by any core; a node with one reference, reached from a node with one
- *          reference, can be seen by nobody else.
+ * WHY      A cluster has many topics and changes one at a time. With an array, each change would copy all pointers; a tree
+ *          copies only a few nodes. Comparing versions is cheap too, because a shared subtree is the same pointer.
+ * UPDATES  First, shared nodes on the path from the root are copied and full ones are split. This may run out of memory, but
+ *          does not change the contents. Then the update itself is made, which cannot fail.
+ * SHAPE    A node has 1 to FAN entries, and all leaves are at the same depth. Siblings that together fit into three quarters
+ *          of a node are merged, so removals do not leave nearly empty nodes.
+ * OWNER    Any core may change reference counts. A node is private to one tree if it and all its ancestors have one reference.
  */
 #include "broker/image/image_tree.h"
 
@@ -18,18 +15,18 @@
 enum {
     FAN = 30, /* a node is 256 bytes */
     MERGE_LEN = FAN * 3 / 4,
-    HEIGHT_MAX = 16, /* more than 2^31 blocks need, with nodes half full */
+    HEIGHT_MAX = 16, /* enough for 2^31 blocks with half-full nodes */
 };
 
 struct image_tree {
     atomic_uint references;
     uint16_t height; /* 0: the entries are blocks */
     uint16_t len;
-    int32_t count; /* blocks below */
+    int32_t count; /* blocks in this subtree */
     void *at[FAN]; /* struct image_block, or struct image_tree of height - 1 */
 };
 
-/* The way to a place: nodes from the root on, and which entry of each. */
+/* A path from the root to a leaf: the node and the entry index at each level. */
 struct way {
     struct image_tree *node[HEIGHT_MAX];
     int at[HEIGHT_MAX];
@@ -106,10 +103,10 @@ static int compare_entry(const struct image_tree *t, int at, const struct image_
     return order->compare(t->height == 0 ? t->at[at] : first_block(child(t, at)), key);
 }
 
-/* A leaf: the first entry that is not smaller. Else the child where such a block is, or would be put. */
+/* In a leaf, returns the first entry not less than the key. In an inner node, returns the child that would contain the key. */
 static int entry_for(const struct image_tree *t, const struct image_order *order, const void *key)
 {
-    int low = t->height > 0, high = t->len; /* the first child is right for all that is smaller */
+    int low = t->height > 0, high = t->len; /* keys below the second child go to the first */
 
     while (low < high) {
         int middle = (low + high) / 2, c = compare_entry(t, middle, order, key);
@@ -185,7 +182,7 @@ static struct image_tree *node_new(int height)
     return t;
 }
 
-/* Makes *t a node that nobody else has. */
+/* Replaces *t with a private copy if it is shared. Returns false if out of memory. */
 static bool own(struct image_tree **t)
 {
     struct image_tree *old = *t;
@@ -230,7 +227,7 @@ static void recount(struct image_tree *t)
     }
 }
 
-/* The full child `at`, which is the parent's own, becomes two. */
+/* Splits the full child `at`, which must not be shared. */
 static bool split(struct image_tree *parent, int at)
 {
     struct image_tree *left = child(parent, at), *right = node_new(left->height);
@@ -247,7 +244,7 @@ static bool split(struct image_tree *parent, int at)
     return true;
 }
 
-/* A new root above a full one. */
+/* Adds a new root above the full root, and splits the old one. */
 static bool grow(struct image_tree **t)
 {
     struct image_tree *root = node_new((*t)->height + 1);
@@ -262,7 +259,7 @@ static bool grow(struct image_tree **t)
     return split(root, 0);
 }
 
-/* Makes the way to the key the tree's own, to a leaf that has room when `room` is wanted. */
+/* Unshares all nodes on the path to the key, and records the path. With `room`, also splits full nodes so that an insert fits. */
 static bool own_way(struct image_tree **t, const struct image_order *order, const void *key,
                     bool room, struct way *way)
 {
@@ -315,7 +312,7 @@ bool image_tree_put(struct image_tree **t, const struct image_order *order, stru
     return true;
 }
 
-/* The neighbour's entries go into child `at`, which is the parent's own. */
+/* Merges the neighbour's entries into child `at`, which must not be shared. */
 static void merge(struct image_tree *parent, int at, int neighbour)
 {
     struct image_tree *to = child(parent, at), *from = child(parent, neighbour);
@@ -376,7 +373,7 @@ bool image_tree_remove(struct image_tree **t, const struct image_order *order, c
 
 /* ---- differences ---- */
 
-/* A place in a tree: a block, or a whole subtree that begins here. */
+/* A position in a tree. The current entry is a block or a whole subtree. */
 struct cursor {
     const struct image_tree *node[HEIGHT_MAX];
     int at[HEIGHT_MAX];
@@ -388,7 +385,7 @@ static const void *entry(const struct cursor *c)
     return c->depth == 0 ? NULL : c->node[c->depth - 1]->at[c->at[c->depth - 1]];
 }
 
-/* Of the entry: 0 for a block and at the end. */
+/* The height of the current entry: 0 for a block, and at the end. */
 static int height(const struct cursor *c)
 {
     return c->depth == 0 ? 0 : c->node[c->depth - 1]->height;

@@ -1,13 +1,12 @@
-/* broker/image/image_tree.h: an ordered set of shared blocks; a changed copy shares what did not change.
+/* broker/image/image_tree.h: a persistent (copy-on-write) ordered set of reference-counted blocks.
  *
- * What images are made of (broker/image/image.c). A tree is a pointer, NULL when it is empty. A copy is a reference
- * more; a put or a removal copies the few nodes on its way and leaves every other holder's tree as it was, so
- * readers of any core need no lock. Nodes that only one tree has are changed in place: many puts in a row
- * cost no copies.
+ * Images are built from these trees (broker/image/image.c). A tree is a pointer, NULL when empty. Copying a tree only takes a
+ * reference. A put or a removal copies the nodes on its path and leaves other holders' trees unchanged, so readers on any
+ * core need no lock. Unshared nodes are modified in place, so consecutive puts do not copy them again.
  *
- * COST   put, removal, search and place: O(log n). Differences of two trees: O(log n) for each place where they
- *        differ, when one was made from the other.
- * OWNER  Reading, image_tree_ref and image_tree_unref: any core. Changing: whoever holds the struct image_tree *.
+ * COST   Put, removal, search and access by index are O(log n). Comparing two trees is O(log n) per difference, if one was
+ *        derived from the other.
+ * OWNER  Any core may read, ref and unref. Only the owner of the pointer may modify a tree.
  */
 #pragma once
 
@@ -15,8 +14,8 @@
 
 #include <stdatomic.h>
 
-/* The first member of all that stands in a tree. The last one to leave frees the block with mem_free(), and before
- * that calls end(), which may be NULL. */
+/* The first member of every struct stored in a tree. Dropping the last reference calls end(), unless it is NULL, and then frees
+ * the block with mem_free(). */
 struct image_block {
     atomic_uint references;
     void (*end)(struct image_block *b);
@@ -25,7 +24,7 @@ struct image_block {
 void image_block_ref(struct image_block *b);
 void image_block_unref(struct image_block *b);
 
-/* How the blocks of a tree are ordered; no two of them are equal. */
+/* The sort order of a tree. Keys are unique. */
 struct image_order {
     const void *(*key)(const struct image_block *b);
     int (*compare)(const struct image_block *b, const void *key); /* as memcmp */
@@ -38,19 +37,19 @@ void image_tree_unref(struct image_tree *t);
 
 int32_t image_tree_count(const struct image_tree *t);
 struct image_block *image_tree_at(const struct image_tree *t, int32_t place);
-/* The place of the first block that is not smaller than the key. */
+/* Returns the index of the first block that is not less than the key. */
 int32_t image_tree_lower_bound(const struct image_tree *t, const struct image_order *order,
                                const void *key);
-/* NULL: there is none. */
+/* Returns NULL if the key is absent. */
 struct image_block *image_tree_find(const struct image_tree *t, const struct image_order *order,
                                     const void *key);
 
-/* Adds a reference of the tree's own; an equal block is replaced. False: no memory, *t holds what it held. */
+/* Inserts `b`, or replaces the block with its key, and takes a reference. False if out of memory; the contents are then unchanged. */
 bool image_tree_put(struct image_tree **t, const struct image_order *order, struct image_block *b);
-/* Nothing happens when there is none. False: no memory, *t holds what it held. */
+/* Does nothing if the key is absent. False if out of memory; the contents are then unchanged. */
 bool image_tree_remove(struct image_tree **t, const struct image_order *order, const void *key);
 
-/* Calls fn in order for each key whose blocks are not the same one; NULL: this tree has none. */
+/* Calls fn, in key order, for each key whose block differs between the trees. The block is NULL for a tree that lacks the key. */
 void image_tree_differences(const struct image_tree *a, const struct image_tree *b,
                             const struct image_order *order,
                             void (*fn)(void *context, const struct image_block *in_a,

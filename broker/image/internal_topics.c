@@ -1,6 +1,6 @@
-/* broker/image/internal_topics.c: tells the audit topic from a client's topic of the same name.
+/* broker/image/internal_topics.c: distinguishes the audit topic from a client's topic of the same name.
  *
- * Older versions did not reserve the name, so the name alone proves nothing. The audit topic has settings that cannot be changed.
+ * Older versions did not reserve the name, so the audit topic is recognized by its fixed settings.
  */
 #include "broker/image/internal_topics.h"
 

@@ -17,9 +17,9 @@ static inline bool topic_name_is_internal(struct bytes name)
 
 enum { AUDIT_TOPIC_SETTING_COUNT = 8 };
 
-/* The settings that could lose or refuse records. They are set on the audit topic itself, so that the cluster's defaults do not
- * reach it. */
+/* The settings that could cause audit records to be lost or rejected. They are set on the audit topic itself, so that cluster
+ * defaults do not affect it. */
 extern const struct image_config audit_topic_settings[AUDIT_TOPIC_SETTING_COUNT];
 
-/* For a topic that exists. One with the audit topic's name but without its settings belongs to a client. */
+/* True if an existing topic is internal. A topic with the audit topic's name but not its settings is a client's topic. */
 bool topic_is_internal(struct bytes name, struct own_configs configs);

@@ -1,10 +1,10 @@
-/* broker/image/leaders.c: two words of memory for each partition.
+/* broker/image/leaders.c: two atomic words per partition.
  *
- * WHY      Every core answers for every partition, and only one core hears of a leader first. A word that all may read
- *          and change costs no message, and no lock; what it says is whole at any moment.
- * GROWTH   Partitions that come later have a block of their own that holds on to the one before: a core may hear of a
- *          leader while core 0 makes the next image, and what it writes is in both.
- * OWNER    Any core; this is one of the few files with atomics. Blocks count their references.
+ * WHY      Every core serves metadata for every partition, but only one core learns of a new leader. An atomic word shares the
+ *          update without a message or a lock, and readers always see a matching broker and epoch.
+ * GROWTH   Added partitions get a new block that references the previous one. Existing entries are never copied, so an update
+ *          made while core 0 builds the next image is visible in both images.
+ * OWNER    Any core; this is one of the few files with atomics. Blocks are reference-counted.
  */
 #include "broker/image/leaders.h"
 
@@ -17,11 +17,11 @@ struct words {
     atomic_uint_least64_t behind; /* epoch and a bit for each replica */
 };
 
-/* Partitions first .. first + count - 1. */
+/* The entries for partitions first .. first + count - 1. */
 struct leaders {
     atomic_uint references;
     int32_t first, count;
-    struct leaders *before; /* NULL: first is 0 */
+    struct leaders *before; /* the block for lower partitions; NULL if first is 0 */
     struct words at[];
 };
 
@@ -35,7 +35,7 @@ static struct leader unpacked(uint64_t word)
     return (struct leader){.broker = (int32_t)(uint32_t)word, .epoch = (int32_t)(word >> 32)};
 }
 
-/* NULL: the partition is not there. */
+/* Returns NULL if the partition does not exist. */
 static struct words *words_of(const struct image_topic *topic, int32_t partition)
 {
     struct leaders *l = topic == NULL ? NULL : topic->leaders;
@@ -49,7 +49,7 @@ static struct words *words_of(const struct image_topic *topic, int32_t partition
     return &l->at[partition - l->first];
 }
 
-/* Unless what stands there is of a later epoch. */
+/* Stores `now` unless the word already has a later epoch. */
 static void put(atomic_uint_least64_t *word, uint64_t now)
 {
     uint64_t old = atomic_load_explicit(word, memory_order_relaxed);

@@ -13,10 +13,10 @@
 
 #include "broker/image/config_view.h"
 
-/* Null: no value and no default. The text lives as long as the view. `mechanism` may be null. */
+/* Returns null if there is no value and no default. The text lives as long as the view. `mechanism` may be null. */
 struct bytes listener_setting(const struct config_view *v, struct bytes listener,
                               struct bytes mechanism, enum config_key key);
 
-/* Only the name with the mechanism, or, if `mechanism` is null, only the one with the listener. Null: not set. */
+/* Looks up only the most specific name (the first form above, or the second if `mechanism` is null). Null if not set. */
 struct bytes listener_own_setting(const struct config_view *v, struct bytes listener,
                                   struct bytes mechanism, enum config_key key);

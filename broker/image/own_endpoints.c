@@ -1,19 +1,18 @@
-/* broker/image/own_endpoints.c: addresses that nobody has to set.
+/* broker/image/own_endpoints.c: chooses advertised addresses without configuration.
  *
- * WHY      "Connected, then refused" is what people meet first with brokers in containers: the address that they are told
- *          leads nowhere from where they are. The broker knows which address a client has reached, so it can tell those of
- *          the other brokers that lie in the same network.
- * HOST     A client on the machine that runs the containers comes through their gateway. Some of these machines reach no
- *          address of a container, only published ports; so the port must be said (weir.published.port).
- * SAME     Each machine may have one address that others have, too (Docker's bridge): with this node's own port it is this
- *          node, whatever another one says.
+ * WHY      A common problem with brokers in containers is an advertised address that the client cannot reach. The broker knows
+ *          which of its addresses the client connected to, so it advertises the other brokers' addresses in the same network.
+ * HOST     A client on the container host connects through the gateway. Some hosts can reach only published ports and no
+ *          container addresses, so the port must be configured (weir.published.port).
+ * SAME     Several machines may have the same address (Docker's bridge). Combined with this node's port, such an address leads
+ *          to this node, even if another broker has registered it.
  * OWNER    No state.
  */
 #include "broker/image/own_endpoints.h"
 
 #include "broker/config/config.h"
 
-/* Nearer than an address with all bits in common, or farther than a name. */
+/* Addresses are ranked by shared prefix bits. These special ranks are above a full match (128) or below a host name (-1). */
 enum nearness { NEAR_OURS = -3, NEAR_PUBLISHED = -2, NEAR_REACHED = 129, NEAR_OUTSIDE = 130 };
 
 #define PUBLISHED_HOST BYTES("localhost")
@@ -30,7 +29,7 @@ static int add_addresses(const struct node *n, const struct image_endpoint *told
     return network->count;
 }
 
-/* Nodes that do not say by which listener they come take the first address. */
+/* Moves this listener's endpoints to the front, because a node that specifies no listener uses the first endpoint. */
 static void put_first(struct image_endpoint *at, int count, struct bytes listener)
 {
     int first = 0;
@@ -62,7 +61,8 @@ int own_endpoints(const struct node *n, bool for_others,
             n->options.network->count > 0) {
             count += add_addresses(n, &at, &out[count]);
         } else {
-            /* A machine without addresses is reached from itself alone. Clients may have come by one that it lost. */
+            /* With no address, the machine is reachable only as localhost. Client listeners keep the empty host: clients
+             * may have connected through an address that is now gone. */
             bool is_lone = for_others && at.host.len == 0 && i >= n->endpoints.count;
             at.host = is_lone ? PUBLISHED_HOST : at.host;
             out[count++] = at;
@@ -112,7 +112,7 @@ const struct image_endpoint *endpoint_for_client(const struct request *rq,
     return best;
 }
 
-/* How near it is to any address of this machine. */
+/* Returns the longest prefix, in bits, that `at` shares with an address of this machine. */
 static int own_bits(const struct node *n, const struct image_endpoint *at)
 {
     const struct network *network = n->options.network;

@@ -1,10 +1,9 @@
-/* broker/image/own_endpoints.h: how this broker says where it is reached, and which of a broker's addresses a client
- * is given.
+/* broker/image/own_endpoints.h: the addresses that this broker advertises, and the choice of one address for each client.
  *
- * Without advertised.listeners a node alone says nothing: clients are told the address that they have reached. In a
- * cluster the others must know one, so it names all addresses of its machine, and a client gets the one in its own
- * network. In a container, weir.published.port is the port of the host that leads to it: clients that come from there
- * are told localhost.
+ * Without advertised.listeners, a single node gives each client the address that the client connected to. In a cluster, other
+ * nodes need real addresses, so a broker registers all addresses of its machine, and each client gets the one in its own
+ * network. In a container, weir.published.port is the host port that is mapped to the broker; clients on the host are given
+ * localhost and that port.
  */
 #pragma once
 
@@ -14,15 +13,16 @@
 
 enum { OWN_ENDPOINTS_MAX = LISTENER_COUNT_MAX * NETWORK_ADDRESSES_MAX + 1 };
 
-/* Returns how many. Texts are the node's. `for_others`: no empty hosts, as far as the machine has addresses. */
+/* Fills `out` and returns the count. The strings belong to the node. With `for_others`, an empty host is replaced by the machine's
+ * addresses, if it has any. */
 int own_endpoints(const struct node *n, bool for_others,
                   struct image_endpoint out[OWN_ENDPOINTS_MAX]);
 
-/* For a client that came by `listener`, reached this node at `local`, and is `peer`. NULL: the broker has no such listener. */
+/* Returns the address of `b` that best suits the client's listener and network, or NULL if `b` lacks that listener. */
 const struct image_endpoint *endpoint_for_client(const struct request *rq,
                                                  const struct image_broker *b);
 
-/* For this node itself: the nearest address of that listener (null: of its first one) that is not this node's own. NULL: no
- * address that holds anywhere else. */
+/* Returns the address at which this node should connect to `b`: the nearest one of `listener` (if null or missing, of b's first
+ * listener), avoiding this node's own address. NULL if `b` has no explicit host and port. */
 const struct image_endpoint *endpoint_for_node(const struct node *n, const struct image_broker *b,
                                                struct bytes listener);

@@ -1,11 +1,10 @@
-/* broker/image/peer_addresses.c: each core gets to know the other nodes.
+/* broker/image/peer_addresses.c: connects each core to the other nodes.
  *
- * WHY      A connection to a node that is not needed yet tells that it is alive, which is what leaders and followers want to
- *          know at once.
- * MOVES    A node may come back at another address, and says so when it registers. Those of the settings are reached where
- *          the settings say: that may be a listener which clients do not know.
- * RECORDS  If that controller listener has no TLS and the inter-broker listener has, records take a second connection to the latter.
- *          Kafka would encrypt them too.
+ * WHY      Connections are opened before they are needed, because leaders and followers use them to detect failures quickly.
+ * MOVES    A node may restart at another address, which it then registers. Configured voters are always reached at their
+ *          configured address, which may be a listener that clients do not know.
+ * RECORDS  If that controller listener has no TLS and the inter-broker listener has, records use a second connection to the latter,
+ *          because Kafka would encrypt them too.
  */
 #include "broker/image/peer_addresses.h"
 
@@ -17,8 +16,8 @@
 #include "broker/image/own_endpoints.h"
 #include "broker/peers/peers.h"
 
-/* Where this node reaches another one: by the listener of inter.broker.listener.name, else by its first one. NULL: there is
- * no address that holds anywhere else. */
+/* Returns b's address on inter.broker.listener.name, or else on its first listener. NULL if it has no explicit host and
+ * port. */
 static const struct image_endpoint *neighbour_endpoint(const struct core *c,
                                                        const struct image_broker *b)
 {
@@ -65,7 +64,7 @@ enum err peer_addresses_open(struct core *c)
     return OK;
 }
 
-/* Is this the broker as the other image had it? */
+/* True if two versions of a broker have the same peer address. `b` may be NULL. */
 static bool is_same(const struct core *c, const struct image_broker *a,
                     const struct image_broker *b)
 {
@@ -115,7 +114,7 @@ static void meet(struct core *c, const struct image_broker *b)
 void peer_addresses_try(struct core *c, int32_t node, const struct env_endpoint *at)
 {
     if (!is_voter(c->node, node) && !peers_is_alive(c, node)) {
-        (void)peers_know(c, node, at); /* else it asks again */
+        (void)peers_know(c, node, at); /* on failure, the node repeats its request */
     }
 }
 

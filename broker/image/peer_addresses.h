@@ -1,9 +1,9 @@
-/* broker/image/peer_addresses.h: where the other nodes of the cluster are.
+/* broker/image/peer_addresses.h: gives broker/peers the addresses of the other nodes.
  *
- * A node that is to have others (node_options.voters) knows those from its settings, and the rest from metadata, where each
- * node says how others reach it. Each core keeps its own connections (broker/peers/peers.h). Alone, nothing happens here.
+ * The addresses of configured voters come from the settings (node_options.voters), and all others from registrations in the
+ * metadata. Each core has its own connections (broker/peers/peers.h). Does nothing on a single node.
  *
- * OWNER    Each core, as parts of its life (broker/node_life.c).
+ * OWNER    Each core, through the lifecycle table in broker/node_life.c.
  */
 #pragma once
 
@@ -11,16 +11,16 @@
 
 struct image_broker;
 
-/* Where this node reaches that one; false: it says no address that holds anywhere else. */
+/* Gets the address at which this node connects to `b`. Returns false if `b` has registered no usable address. */
 bool neighbour_address(const struct core *c, const struct image_broker *b,
                        struct env_endpoint *out);
-/* peers_join() with what this node says about itself to others. */
+/* Calls peers_join() with this node's identity and feature levels. */
 enum err peer_addresses_join(struct core *c);
 enum err peer_addresses_open(struct core *c);
 void peer_addresses_image_changed(struct core *c, const struct image *old);
 
-/* A node says where it is before it has registered. This core looks for it there, unless it answers at the address that is
- * known, or the settings name one. */
+/* Tries an address that a node has reported before registering. Ignored if the node is reachable at its known address, or if its
+ * address is configured. */
 void peer_addresses_try(struct core *c, int32_t node, const struct env_endpoint *at);
-/* Nodes that do not answer are looked for at their registered addresses again. */
+/* Reverts unreachable nodes to their registered addresses. */
 void peer_addresses_end_tries(struct core *c);

@@ -1,7 +1,7 @@
-/* broker/metadata/broker_record.c: registrations.
+/* broker/metadata/broker_record.c: encodes and applies broker registrations.
  *
- * EPOCHS   A registration is known by the offset of its record in the metadata log, so each one is newer than all before
- *          it, also those of other brokers. A change names the registration that it means.
+ * EPOCHS   A broker epoch is the offset of the registration record in the metadata log, so epochs increase across all brokers.
+ *          A change record contains the epoch of the registration that it modifies.
  * OWNER    No state; core 0.
  */
 #include "broker/metadata/broker_record.h"
@@ -122,7 +122,7 @@ enum err broker_record_apply(struct image_edit *edit, const struct register_brok
     return OK;
 }
 
-/* NULL: no such registration. */
+/* Returns the broker if it is registered with this epoch, else NULL. */
 static const struct image_broker *registration(const struct image_edit *edit, int32_t id,
                                                int64_t epoch)
 {

@@ -1,6 +1,6 @@
-/* broker/metadata/broker_record.h: a broker of an image as Kafka's records have it, and back.
+/* broker/metadata/broker_record.h: converts between struct image_broker and Kafka's broker records.
  *
- * What is read or filled in borrows from its source and from the arena.
+ * The results point into their source and into the arena.
  */
 #pragma once
 
@@ -13,20 +13,20 @@ void broker_to_record(struct register_broker_record *r, const struct image_broke
 void broker_to_change(struct broker_registration_change_record *r, const struct image_broker *old,
                       const struct image_broker *now);
 
-/* What a node registers as its features: the feature level that it supports, and process.roles and cordoned.log.dirs, for which Kafka's records and
- * requests have no other room. */
+/* A feature in a node's registration: its supported feature level, process.roles or cordoned.log.dirs. The last two are encoded as
+ * features because Kafka's records and requests have no other field for them. */
 struct broker_feature {
     struct bytes name;
     int16_t lowest, highest;
 };
 enum { BROKER_FEATURES_MAX = 3 };
-/* Returns how many there are. */
+/* Fills `out` and returns the count. */
 int32_t broker_features(const struct image_broker *b,
                         struct broker_feature out[BROKER_FEATURES_MAX]);
-/* The reverse, for one of them. An unknown name is ignored. */
+/* Applies one registered feature to `b`. An unknown name is ignored. */
 void broker_feature_take(struct image_broker *b, struct bytes name, int16_t highest);
 
-/* These say OK, ERR_NOMEM, or ERR_CORRUPT: the broker is not there, or has registered anew since. */
+/* These return OK, ERR_NOMEM, or ERR_CORRUPT if the broker does not exist or its epoch differs from the record's. */
 enum err broker_record_apply(struct image_edit *edit, const struct register_broker_record *r,
                              struct arena *arena);
 enum err broker_change_apply(struct image_edit *edit,

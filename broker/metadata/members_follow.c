@@ -1,15 +1,14 @@
-/* broker/metadata/members_follow.c: which members the metadata log is to have.
+/* broker/metadata/members_follow.c: computes the desired membership of the metadata log.
  *
- * WHY      Computed anew from the log's members, the registrations and what is alive, whenever one of them changes: a new
- *          controller goes on where the last one stopped, and asking for the same again does nothing (replica_change()).
- * NAMES    Only a disk's own word gives a replica its name: registrations may be of the time before a disk was lost. It takes
- *          the place of another of its node only when that one has been silent since: two processes may have one number by
- *          mistake.
- * LOST     A node asks until it has registered. Its place may be lost after that, when the controller that gave it loses its
- *          lead at that moment. So a node that is registered and has none is given one, under the name of its registration.
- * VOTERS   One that votes and is away is given up only for another that is there: two of three are better than two of two.
- *          A node that is a broker only does not vote, unless it is the first and has begun the log.
- * DRAINED  A drained node is about to stop. Where the quorum would not survive that, it gives up its vote while it still runs.
+ * WHY      It is recomputed from the current members, the registrations and liveness whenever one of them changes. So a new
+ *          controller continues where the last one stopped. Repeating a replica_change() has no effect.
+ * IDS      A replica id comes from the node's own join request, because its registration may predate a disk loss. It replaces the
+ *          node's old replica only if that has been silent since the request: two processes may share a node id by mistake.
+ * LOST     A node repeats its join request only until it has registered. Its membership can still be lost if the controller fails
+ *          over at that moment. So a registered node without a replica is given one, with the id from its registration.
+ * VOTERS   A voter that is down is demoted only if a live node replaces it: two live voters of three are better than two of two.
+ *          A broker-only node is not a voter, unless it is the first node and created the log.
+ * DRAINED  A drained node is about to stop. If the quorum would not survive that, its vote moves to another node first.
  * OWNER    Core 0.
  */
 #include "broker/metadata/members_follow.h"
@@ -26,10 +25,10 @@ enum { VOTERS = 3, FIRST_PRIORITY = 1, SILENT_MS = 3000 };
 
 struct wanted {
     struct replica_member at[REPLICA_COUNT_MAX];
-    bool voted[REPLICA_COUNT_MAX]; /* until now */
+    bool voted[REPLICA_COUNT_MAX]; /* whether each member was a voter before this change */
     int count;
-    int most;    /* nodes */
-    int renewed; /* of these, in place of a lost one, which is a member until the change is over */
+    int most; /* the maximum number of nodes */
+    int renewed; /* members that replace a lost replica; the old one remains until the change completes */
 };
 
 static int node_count_max(const struct core *c)
@@ -59,7 +58,7 @@ static bool is_up(const struct core *c, int32_t node)
     return node == c->node->broker_id || peers_is_alive(c, node);
 }
 
-/* It is known to clients and alive, or was until a moment ago. */
+/* True for this node, and for a node that is registered and not fenced. */
 static bool is_steady(const struct core *c, int32_t node)
 {
     const struct image_broker *b = image_broker_find(c->image, node);
@@ -67,7 +66,7 @@ static bool is_steady(const struct core *c, int32_t node)
     return node == c->node->broker_id || (b != NULL && b->epoch >= 0 && !b->fenced);
 }
 
-/* process.roles has controller, as far as it is known. */
+/* True if the node's process.roles includes controller, or is unknown. */
 static bool may_vote(const struct core *c, int32_t node)
 {
     const struct image_broker *b = image_broker_find(c->image, node);
@@ -75,8 +74,8 @@ static bool may_vote(const struct core *c, int32_t node)
     return b == NULL || !b->never_controls;
 }
 
-/* At level 0 a named voter without a registration may not have registered yet. From level 1 on all first members have registered
- * once, so it was removed. */
+/* True if the node is down and has been unregistered. At feature level 0, a configured voter may simply not have registered yet.
+ * From level 1, all initial members have registered once, so a missing registration means removal. */
 static bool is_gone(const struct core *c, int32_t node)
 {
     const struct image_broker *b = image_broker_find(c->image, node);
@@ -85,15 +84,16 @@ static bool is_gone(const struct core *c, int32_t node)
            !is_up(c, node) && (b == NULL || b->epoch < 0);
 }
 
-/* ---- who is a member ---- */
+/* ---- choosing members ---- */
 
-/* A later one of the same node has another disk, and takes its place. */
+/* Adds a member. A second id for the same node means a new disk, and replaces the first. */
 static void put(struct wanted *w, const struct replica_member *member)
 {
     for (int i = 0; i < w->count; i++) {
         if (replica_node(w->at[i].id) == replica_node(member->id)) {
             if (w->at[i].id != member->id &&
-                w->renewed < REPLICA_COUNT_MAX - NODE_COUNT_MAX) { /* else soon: it asks again */
+                w->renewed < REPLICA_COUNT_MAX -
+                                 NODE_COUNT_MAX) { /* otherwise it is replaced on a later request */
                 w->renewed++;
                 w->at[i].id = member->id;
                 w->at[i].voter = w->at[i].voter || member->voter;
@@ -102,7 +102,7 @@ static void put(struct wanted *w, const struct replica_member *member)
         }
     }
     if (w->count >= w->most) {
-        return; /* it was told so: members_have_room() */
+        return; /* the node was already rejected by members_have_room() */
     }
     w->at[w->count++] = *member;
 }
@@ -117,7 +117,7 @@ static bool has_node(const struct wanted *w, int32_t node)
     return false;
 }
 
-/* Registered, and without a place: see LOST. */
+/* Adds registered nodes that have no replica; see LOST above. */
 static void list_forgotten(const struct core *c, struct wanted *w)
 {
     for (int32_t i = 0; i < image_broker_count(c->image); i++) {
@@ -149,9 +149,9 @@ static void list_members(const struct metadata *m, struct wanted *w)
     list_forgotten(m->core, w);
 }
 
-/* ---- who votes ---- */
+/* ---- choosing voters ---- */
 
-/* Where addresses name those that begin the cluster, all of these. */
+/* Returns the desired number of voters. If seed addresses list more than three founding nodes, all of them are voters. */
 static int voters_wanted(const struct core *c, const struct wanted *w)
 {
     const struct node_options *o = &c->node->options;
@@ -163,7 +163,7 @@ static int voters_wanted(const struct core *c, const struct wanted *w)
     return can >= most ? most : can >= VOTERS ? VOTERS : 1;
 }
 
-/* As many as are missing, of those that have (not) voted and (not) steady. */
+/* Selects up to `missing` voters among the members that match `voted` and `steady`. Returns how many are still missing. */
 static int choose(const struct core *c, struct wanted *w, int missing, bool voted, bool steady)
 {
     for (int i = 0; i < w->count && missing > 0; i++) {
@@ -177,7 +177,7 @@ static int choose(const struct core *c, struct wanted *w, int missing, bool vote
     return missing;
 }
 
-/* A named node that is down becomes a voter when it is back: waiting for it would hold up the others. */
+/* Selects the configured voters. One that is down is promoted only when it returns, since waiting would block other changes. */
 static void choose_named(const struct core *c, struct wanted *w)
 {
     int voters = 0;
@@ -207,7 +207,8 @@ static void choose_voters(const struct core *c, struct wanted *w)
     missing = choose(c, w, missing - 1, true, true);
     missing = choose(c, w, missing, false, true);
     missing = choose(c, w, missing, true, false);
-    for (int i = 0; i < w->count && missing % 2 == 1; i++) { /* two can lose less than one */
+    for (int i = 0; i < w->count && missing % 2 == 1;
+         i++) { /* an even number of voters tolerates no extra failure */
         if (w->at[i].voter && !w->voted[i]) {
             w->at[i].voter = false;
             missing++;
@@ -236,7 +237,7 @@ static bool may_take_over(const struct core *c, int32_t node)
            (has_list(c->node) ? is_named(c->node, node) : may_vote(c, node));
 }
 
-/* See DRAINED. */
+/* With fewer than three voters, one of them drained, makes an undrained node the only voter; see DRAINED above. */
 static void relieve_drained(const struct core *c, struct wanted *w)
 {
     int voters = 0, drained = 0, successor = -1;
@@ -255,7 +256,7 @@ static void relieve_drained(const struct core *c, struct wanted *w)
     }
 }
 
-/* ---- when ---- */
+/* ---- triggers ---- */
 
 static void look(struct core *c)
 {
@@ -266,7 +267,7 @@ static void look(struct core *c)
         return;
     }
     if (!m->replica.role.serving) {
-        m->asked_count = 0; /* another controller may replace those disks again */
+        m->asked_count = 0; /* not the controller; pending requests would go stale */
         return;
     }
     list_members(m, &w);
@@ -298,7 +299,7 @@ static bool is_member(const struct metadata *m, uint64_t id)
     return false;
 }
 
-/* When another replica of this node answered last; -1: it has not, or there is none. */
+/* Returns when another replica id of the same node last responded, or -1 if it never did or does not exist. */
 static int64_t other_heard_ms(const struct metadata *m, uint64_t id, bool *is_there)
 {
     struct replica_progress all[REPLICA_COUNT_MAX];

@@ -1,9 +1,9 @@
-/* broker/metadata/metadata_apply.c: records become an image.
+/* broker/metadata/metadata_apply.c: turns metadata records into an image.
  *
- * WHY      What a record means must be the same on the day it is written, on every replay, and on every node.
- * TOPICS   A topic with ten thousand partitions arrives as as many records. They are collected in one open topic, which
- *          is put into the image edit when another topic's record comes, so the work is linear.
- * FAILURE  Sticky in applier->err. ERR_CORRUPT when a record does not fit what came before it.
+ * WHY      A record must have the same effect when it is written, on every replay, and on every node.
+ * TOPICS   A topic arrives as one record per partition. These are buffered in the open topic, which is put into the image
+ *          edit only when a record for another topic arrives. This keeps the cost linear in the number of partitions.
+ * FAILURE  The first error stays in applier->err. ERR_CORRUPT: a record contradicts earlier ones.
  */
 #include "broker/metadata/metadata_apply.h"
 
@@ -31,7 +31,8 @@ struct metadata_applier {
     struct image_edit *edit;
     struct open_topic now;
     int64_t next_producer_id;
-    bool default_changed; /* topics are to be resolved anew before the image is done */
+    bool
+        default_changed; /* a topic default changed, so all topic settings must be resolved again */
     enum err err;
 };
 
@@ -98,7 +99,7 @@ static void close_topic(struct metadata_applier *a)
     *now = (struct open_topic){0};
 }
 
-/* A larger array with the old content; NULL (and the arena is exhausted) when there is no memory. */
+/* Copies `len` elements into a new array of `room` elements. Returns NULL if the arena is exhausted. */
 static void *grown(struct arena *a, const void *old, int32_t len, int32_t room, size_t bytes)
 {
     void *at = arena_array(a, (size_t)room, bytes);
@@ -148,7 +149,7 @@ static enum err apply_topic(struct metadata_applier *a, const void *record)
     return a->arena->exhausted ? fail(ERR_NOMEM, "no memory for metadata") : OK;
 }
 
-/* The partition, as far as the record goes, with replicas of its own. */
+/* Copies the partition's replica list into the arena, so that it no longer points into the record. */
 static enum err take_replicas(struct metadata_applier *a, struct image_partition *p)
 {
     p->replicas = grown(a->arena, p->replicas, p->replica_count, p->replica_count, sizeof(int32_t));
@@ -198,7 +199,7 @@ static const struct image_topic *topic_named(struct metadata_applier *a, struct 
     return image_edit_topic_named(a->edit, name);
 }
 
-/* Settings that grow by one in the writer's arena. */
+/* A growable, sorted array of settings in the arena. */
 struct config_list {
     struct image_config *at;
     int32_t count, room;
@@ -214,7 +215,7 @@ static int32_t config_at(const struct config_list *list, struct bytes key)
     return at;
 }
 
-/* Sets or, with a null value, takes away; the list stays sorted. */
+/* Sets a key, or removes it if the value is null. Keeps the list sorted. */
 static enum err config_list_put(struct metadata_applier *a, struct config_list *list,
                                 const struct config_record *r)
 {
@@ -263,7 +264,7 @@ static enum err apply_topic_config(struct metadata_applier *a, const struct conf
     return e;
 }
 
-/* Is it what topics take that do not say otherwise? */
+/* True if the record sets a broker key that is the default of a topic setting. */
 static bool is_topic_default(const struct config_record *r)
 {
     enum config_key key = config_find(r->name);
@@ -272,7 +273,7 @@ static bool is_topic_default(const struct config_record *r)
            config_info(key)->topic_key != NULL;
 }
 
-/* A default has changed: all topics are resolved anew. */
+/* Resolves the settings of all topics again after a default has changed. */
 static void resolve_topics(struct metadata_applier *a)
 {
     struct image_edit *edit = a->edit;
@@ -320,7 +321,7 @@ static enum err apply_config(struct metadata_applier *a, const void *record)
     case RESOURCE_GROUP:
         return apply_resource_config(a, r);
     default:
-        return OK; /* of a kind that this version does not act on */
+        return OK; /* this version ignores other resource types */
     }
 }
 
@@ -338,7 +339,7 @@ static enum err apply_remove(struct metadata_applier *a, const void *record)
 
 /* ---- the cluster ---- */
 
-/* Features that are not named here have one level, whatever the record says. */
+/* Records for other features are ignored, because their levels are fixed. */
 static enum err apply_feature(struct metadata_applier *a, const void *record)
 {
     const struct feature_level_record *r = record;
@@ -451,12 +452,12 @@ static enum err apply_quota(struct metadata_applier *a, const void *record)
     return OK;
 }
 
-/* ---- all of them ---- */
+/* ---- the table of record types ---- */
 
 /* One row per kind of record. A snapshot is written in the order of the rows. */
 static const struct metadata_kind {
     const struct message_info *record;
-    enum feature_level level; /* from which it may be written */
+    enum feature_level level; /* the lowest level at which it may be written */
     enum err (*apply)(struct metadata_applier *a, const void *record);
     void (*snapshot)(struct snapshot_output *out); /* NULL: another row writes its effect */
 } kinds[] = {
@@ -526,7 +527,8 @@ enum err metadata_apply(struct metadata_applier *a, const struct message_info *m
         a->err = kind->apply(a, record);
     }
     if (a->err == ERR_CORRUPT && image_edit_failed(a->edit)) {
-        a->err = fail(ERR_NOMEM, "no memory for metadata"); /* what it belongs to is missing here */
+        a->err =
+            fail(ERR_NOMEM, "no memory for metadata"); /* not corruption: an earlier put failed */
     }
     return a->err;
 }

@@ -1,7 +1,7 @@
-/* broker/metadata/metadata_apply.h: what a metadata record makes of an image.
+/* broker/metadata/metadata_apply.h: applies metadata records to an image.
  *
- * The same for a record that is being written, one that a start reads and one that another node has decided. Errors are
- * sticky: after one, nothing is applied any more. For broker/metadata/metadata_records.c.
+ * The same code handles new records, records replayed at startup, and records replicated from the controller. Errors are
+ * sticky: after the first, nothing more is applied. For broker/metadata/metadata_records.c.
  */
 #pragma once
 
@@ -13,27 +13,27 @@
 struct metadata_applier;
 struct snapshot_output;
 
-/* `base` NULL: from nothing. What is not in the image yet lies in the arena. */
+/* With `base` NULL, starts from an empty image. The arena holds changes until they are flushed to the image. */
 enum err metadata_applier_new(const struct config *config, const struct image *base,
                               struct arena *arena, struct metadata_applier **out);
 void metadata_applier_free(struct metadata_applier *a); /* NULL is allowed */
 
-/* NULL: a type that is not known here. */
+/* Returns NULL for an unknown record type. */
 const struct message_info *metadata_record_type(uint32_t key);
 /* Does the cluster's feature level allow writing a record of this type? */
 bool metadata_record_is_allowed(const struct metadata_applier *a, const struct message_info *m);
-/* ERR_CORRUPT: it does not fit what came before. ERR_UNSUPPORTED: it sets a feature level that this build does not have. */
+/* ERR_CORRUPT: the record contradicts earlier ones. ERR_UNSUPPORTED: it sets a feature level that this build does not support. */
 enum err metadata_apply(struct metadata_applier *a, const struct message_info *m,
                         const void *record);
-/* All so far is in the image; the arena may be reset. */
+/* Moves all buffered changes into the image. Afterwards the arena may be reset. */
 void metadata_apply_flush(struct metadata_applier *a);
 
-/* Without what is not flushed. */
+/* The returned edit does not include unflushed changes. */
 struct image_edit *metadata_applier_edit(struct metadata_applier *a);
 int64_t metadata_applier_next_producer_id(const struct metadata_applier *a);
-/* The image; nothing more can be applied. */
+/* Produces the final image. No more records can be applied afterwards. */
 enum err metadata_applier_finish(struct metadata_applier *a, int64_t version,
                                  const struct image **out);
 
-/* The reverse: writes the records of all kinds that rebuild an image (broker/metadata/metadata_state.h). Any thread. */
+/* The reverse of applying: writes all records needed to rebuild an image (broker/metadata/metadata_state.h). Any thread. */
 void metadata_state_write(struct snapshot_output *out);

@@ -1,9 +1,9 @@
-/* broker/metadata/metadata_encode.c: the records that metadata is made of, as bytes.
+/* broker/metadata/metadata_encode.c: the binary format of metadata records.
  *
- * FORMAT   A record's key is null, its value is Kafka's metadata framing: uvarint frame version 1, uvarint record
- *          type (the apiKey of the schema), uvarint record version, the message.
+ * FORMAT   A record's key is null. Its value uses Kafka's metadata framing: uvarint frame version 1, uvarint record
+ *          type (the apiKey of the schema), uvarint record version, then the message.
  * OWNER    No state; any thread.
- * FAILURE  ERR_LIMIT past the batch's bound, ERR_NOMEM.
+ * FAILURE  ERR_LIMIT if the batch is full; ERR_NOMEM.
  */
 #include "broker/metadata/metadata_encode.h"
 

@@ -1,10 +1,10 @@
-/* broker/metadata/metadata_fetch.c: asking for a snapshot, and answering.
+/* broker/metadata/metadata_fetch.c: both sides of a snapshot transfer.
  *
- * FORMAT   Question: end offset (8 bytes) and epoch (4) of the snapshot, or 0 for the newest; position in its file (8).
- *          Answer: the same end offset and epoch, size of the file (8), and the piece; empty: ask again later. All big-endian.
- * FLOW     may begin? -> ask -> answer -> a helper writes the piece -> ask ... -> a helper checks the whole file, gives it its
- *          name and makes an image of it -> core 0 takes the image.
- * FAILURE  Whatever fails ends the attempt. The leader offers its log again after a while, and that begins the next one.
+ * FORMAT   Request: the snapshot's end offset (8 bytes; 0 for the newest) and epoch (4), and the position in its file (8).
+ *          Response: end offset, epoch, file size (8) and the chunk. An empty response means retry later. All big-endian.
+ * FLOW     metadata_may_begin() -> request -> response -> a helper thread writes the chunk -> next request ... -> the helper
+ *          verifies the file, renames it and replays it -> core 0 adopts the image.
+ * FAILURE  Any error aborts the transfer. The leader later offers its log again, which starts a new transfer.
  */
 #include "broker/metadata/metadata_fetch.h"
 
@@ -21,9 +21,9 @@ enum {
     ANSWER_US = 10 * 1000 * 1000,
 };
 
-/* ---- asking ---- */
+/* ---- fetching ---- */
 
-/* Part of struct metadata, made when it is first needed. */
+/* The state of a transfer. Owned by struct metadata, and allocated on first use. */
 struct metadata_fetch {
     struct metadata *metadata;
     bool busy;
@@ -34,7 +34,7 @@ struct metadata_fetch {
     struct buf piece;
     struct core_job job;
     struct metadata_writer writer;
-    bool ready; /* the writer holds all of it */
+    bool ready; /* the whole snapshot has been replayed into `writer` */
     enum err err;
 };
 
@@ -70,7 +70,7 @@ static enum err replay(void *context, struct bytes batch)
     return metadata_writer_replay(context, batch);
 }
 
-/* On a helper. */
+/* Runs on the helper thread: verifies, replays and installs the received file. */
 static void take_all(struct env_job *job)
 {
     struct metadata_fetch *f = fetch_of(job);
@@ -96,7 +96,7 @@ static void all_taken(struct core *c, struct core_job *job)
     metadata_follow(f->metadata);
 }
 
-/* On a helper. */
+/* Runs on the helper thread: writes one received chunk. */
 static void take_piece(struct env_job *job)
 {
     struct metadata_fetch *f = fetch_of(job);
@@ -120,7 +120,7 @@ static void piece_taken(struct core *c, struct core_job *job)
     }
 }
 
-/* Offsets of the old quorum say nothing about those of a rebuilt one. */
+/* After a quorum rebuild, only epochs are compared: offsets of the old and the new quorum are unrelated. */
 static bool is_newer(const struct metadata *m, struct metadata_snapshot_id id)
 {
     return m->repair.resynchronises ? (uint32_t)id.epoch >= m->core->node->quorum_term
@@ -246,10 +246,10 @@ void metadata_adopt(struct metadata *m)
     metadata_writer_drop(&f->writer);
 }
 
-/* ---- answering ---- */
+/* ---- serving ---- */
 
 struct metadata_given {
-    struct list_link link; /* metadata->given */
+    struct list_link link; /* in metadata->chunks_served */
     struct core *core;
     struct peer_request *question;
     struct metadata_snapshot_id id;
@@ -259,7 +259,7 @@ struct metadata_given {
     enum err err;
 };
 
-/* On a helper. */
+/* Runs on the helper thread: reads the requested chunk. */
 static void give(struct env_job *job)
 {
     struct metadata_given *g =
@@ -327,7 +327,7 @@ void metadata_snapshot_asked(struct core *on, const struct peer_message *message
     list_add_last(&m->given, &g->link);
 }
 
-/* ---- the end ---- */
+/* ---- shutdown ---- */
 
 void metadata_fetch_close(struct metadata *m)
 {

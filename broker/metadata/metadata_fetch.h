@@ -1,25 +1,25 @@
-/* broker/metadata/metadata_fetch.h: a snapshot of metadata goes from one node to another.
+/* broker/metadata/metadata_fetch.h: transfers a metadata snapshot between nodes.
  *
- * A node whose log ends before that of the leader begins cannot follow it entry by entry. It asks for the leader's newest
- * snapshot piece by piece, and only when that is durable here does its log begin anew. A crash at any moment leaves a log and
- * a snapshot that belong together.
+ * A follower whose log ends before the leader's log start cannot catch up from the log. It fetches the leader's newest snapshot
+ * in chunks, and resets its log only after the snapshot is durable locally. So a crash at any point leaves a matching log and
+ * snapshot.
  *
- * OWNER    Core 0; files are read and written by the helper that writes this node's own snapshots.
+ * OWNER    Core 0. File I/O runs on the helper thread that writes this node's own snapshots.
  */
 #pragma once
 
 #include "broker/metadata/metadata_internal.h"
 #include "broker/peers/peers.h"
 
-/* The replica of the metadata log may begin at `log_start`, as that of `node` does: this node has a snapshot for it.
- * False: not yet, it is being fetched; the leader will ask again. */
+/* Returns true if a local snapshot covers all offsets before `log_start`, so that the log may be reset to start there. Otherwise
+ * starts fetching one from `node`, the leader, which will retry. */
 bool metadata_may_begin(void *context, int64_t log_start, int32_t node);
-/* Asks that node for its newest snapshot, unless one is being fetched or written. */
+/* Starts fetching the newest snapshot from `node`, unless a snapshot is already being fetched or written. */
 void metadata_fetch_from(struct metadata *m, int32_t node);
-/* A snapshot has come, and nothing else is being done with the image: takes its place. */
+/* If a fetched snapshot is ready, makes it the durable image. No log read or change may be in progress. */
 void metadata_adopt(struct metadata *m);
-/* No core runs any more, and no helper. */
+/* Call after all cores and the helper thread have stopped. */
 void metadata_fetch_close(struct metadata *m);
 
-/* For the table in broker/node_life.c. */
+/* Handles a PEER_SNAPSHOT request. For the table in broker/node_life.c. */
 void metadata_snapshot_asked(struct core *on, const struct peer_message *m, struct peer_request *q);

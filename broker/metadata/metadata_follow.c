@@ -1,13 +1,11 @@
-/* broker/metadata/metadata_follow.c: what other nodes decided comes into this one's image.
+/* broker/metadata/metadata_follow.c: applies records committed by other controllers to this node's image.
  *
- * WHY      Every node follows the committed metadata, and only the one whose replica serves decides. Its own changes are
- *          images already when they are committed; all others are read from the log.
- * BEGIN    A node that is to decide first has all that was decided before: its image reaches the end of the log.
- * WHO      The image also names the controller, which is the leader of this log. That is no record: a new one is heard of,
- *          and published with the newest image. This node names itself when it decides: until then requests for the
- *          controller wait, and are not refused.
- * FAILURE  A piece of the log that cannot be read or understood is tried again after RETRY_US; the node goes on with what
- *          it knows.
+ * WHY      Every node applies the committed metadata log, but only its leader makes changes. The leader's own changes already
+ *          have images when they commit; all other changes are read from the log.
+ * FAILOVER A new leader becomes the active controller only after its image has reached the end of the log.
+ * LEADER   The image also has the controller's id. That comes from Raft and not from a record, and is published with the newest
+ *          image. This node names itself only once it is active, so until then controller requests wait instead of failing.
+ * FAILURE  If the log cannot be read or applied, the node retries after RETRY_US and keeps serving its current image.
  * OWNER    Core 0.
  */
 #include "broker/metadata/metadata_internal.h"
@@ -19,7 +17,7 @@
 
 enum { READ_BYTES = 1 << 20, RETRY_US = 1000 * 1000 };
 
-/* The newest durable image; the draft goes with it while nothing is on its way. */
+/* Also updates the draft, unless changes are pending. */
 void metadata_take_image(struct metadata *m, const struct image *image)
 {
     image_unref(m->durable);
@@ -30,7 +28,7 @@ void metadata_take_image(struct metadata *m, const struct image *image)
     }
 }
 
-/* Who decides; the one named last while that is not known, unless it is this node, which knows better. */
+/* Returns the controller id for the image. Without a known leader it keeps the previous id, unless that is this node's. */
 static int32_t controller(const struct metadata *m)
 {
     int32_t named = image_controller_id(m->durable), leader = m->replica.role.leader;
@@ -123,7 +121,7 @@ static void read_done(struct plog_read *r)
     }
 }
 
-/* All that was decided before is in the image. */
+/* Becomes the active controller. The image must include the whole log. */
 static void begin_to_decide(struct metadata *m)
 {
     m->producer_id_next = m->producer_id_block_end = m->producer_id_durable_end;
@@ -142,7 +140,7 @@ void metadata_follow(struct metadata *m)
     }
     metadata_adopt(m);
     if (image_version(m->durable) < plog_start(m->replica.log)) {
-        return; /* the log has begun anew; what lies before comes as a snapshot */
+        return; /* the log was reset; the earlier records arrive in a snapshot */
     }
     if (image_version(m->durable) < committed) {
         m->reading = true;

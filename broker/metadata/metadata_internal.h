@@ -1,4 +1,4 @@
-/* broker/metadata/metadata_internal.h: the metadata of core 0, as the files that keep them see them. */
+/* broker/metadata/metadata_internal.h: the metadata state on core 0, shared by the files of broker/metadata. */
 #pragma once
 
 #include "broker/core/collect.h"
@@ -7,9 +7,9 @@
 #include "broker/metadata/metadata_snapshot.h"
 #include "broker/replica/replica.h"
 
-enum { NO_CONTROLLER = -1 }; /* clients and nodes ask again */
+enum { NO_CONTROLLER = -1 }; /* unknown; clients and nodes retry */
 
-/* The state that a batch leads to, until the batch is durable. */
+/* A batch that was appended but is not yet durable, and the state after it. */
 struct pending {
     struct list_link link;
     int64_t end_offset;
@@ -22,9 +22,9 @@ struct metadata_fetch; /* metadata_fetch.c */
 
 enum { METADATA_ASKED_MAX = 8 };
 
-/* A node that wants to follow the metadata: broker/metadata/members_follow.h. */
+/* A node's request to join the metadata log; see broker/metadata/members_follow.h. */
 struct metadata_asked {
-    uint64_t id; /* of its replica */
+    uint64_t id; /* the node's replica id */
     int64_t since_ms;
     bool granted;
 };
@@ -33,13 +33,13 @@ struct metadata {
     struct core *core;
     struct metadata_asked asked[METADATA_ASKED_MAX];
     int asked_count;
-    struct replica replica; /* of its log */
+    struct replica replica; /* the local replica of the metadata log */
     struct metadata_snapshots *snapshots;
-    const struct image *durable; /* what may be published */
+    const struct image *durable; /* the newest image that may be published */
     const struct image *draft;
     struct list pending; /* struct pending, oldest first */
     struct list waiting; /* struct metadata_change, by wait_version */
-    /* Producer ids [next, block_end) may be handed out; block_end is what the log says is taken. */
+    /* Producer ids in [next, block_end) may be allocated. The log records block_end as the first unreserved id. */
     int64_t producer_id_next, producer_id_block_end;
     int64_t producer_id_durable_end;
     /* The change being decided. */
@@ -47,28 +47,29 @@ struct metadata {
     /* Publishing: one image at a time to all cores. */
     struct core_round delivery;
     const struct image *publishing;
-    const struct image *published; /* every core has this one ... */
-    int64_t published_version;     /* ... or a newer one */
-    /* Changes are decided here: the replica serves, and the draft has all there was before. */
+    const struct image *published; /* the newest image that every core has received */
+    int64_t published_version;     /* the version of `published` */
+    /* This node is the active controller: its replica leads, and the draft includes all earlier records. */
     bool deciding;
-    struct plog_read read; /* of what others decided */
+    struct plog_read read; /* reads records written by other controllers */
     bool reading;
     struct timer retry;
     struct metadata_fetch *fetch; /* NULL until needed */
-    struct list given;            /* metadata_fetch.c: pieces of snapshots for other nodes */
+    struct list given;            /* metadata_fetch.c: snapshot chunks being read for other nodes */
     struct {
         struct timer timer;
-        uint64_t progress; /* at the start */
+        uint64_t progress; /* the value of progress() when the repair began */
         uint32_t looks;
-        bool resynchronises; /* it needs a snapshot of a rebuilt quorum: metadata_rebuild.h */
+        bool
+            resynchronises; /* the node needs a snapshot of the rebuilt quorum; see metadata_rebuild.h */
         bool has_fetched;
     } repair; /* metadata_repair.c */
     struct {
         struct metadata_change change;
         struct timer timer;
-        int32_t logged_limit; /* the node that was last named for holding the level back */
+        int32_t logged_limit; /* the node last logged as preventing a higher level */
         bool under_way;
-        bool unlogged; /* the image of a single node has a level that no record has yet */
+        bool unlogged; /* single node: the image's level is not yet in the log */
     } level;           /* metadata_level.c */
 };
 
@@ -78,15 +79,15 @@ struct metadata {
 
 /* ---- metadata.c ---- */
 
-/* There is a newer durable image. */
+/* Publishes m->durable to all cores, if it has changed. */
 void metadata_deliver(struct metadata *m);
-/* What no record says: the cluster's id, and this node unless it has registered. */
+/* Adds what no record contains: the cluster id and, unless it is registered, this node. */
 void metadata_put_own(const struct metadata *m, struct image_edit *edit, struct bytes cluster_id);
 
 /* ---- metadata_follow.c ---- */
 
-/* The log is committed further than the image goes, or the replica begins to serve. */
+/* Applies newly committed records. Call when the commit offset advances or the replica's role changes. */
 void metadata_follow(struct metadata *m);
 void metadata_follow_stop(struct metadata *m);
-/* The newest durable image from now on; it belongs to the metadata. */
+/* Makes `image` the durable image, and takes over the caller's reference. */
 void metadata_take_image(struct metadata *m, const struct image *image);

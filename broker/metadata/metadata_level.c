@@ -23,7 +23,7 @@ static int16_t supported_by(const struct core *c, const struct image *image, int
     return b == NULL ? 0 : b->feature_level;
 }
 
-/* A node that supports the lowest level; this node, unless another one supports less. */
+/* Returns the node with the lowest supported level, preferring this node on a tie. */
 static int32_t limiting_node(const struct core *c, const struct image *image)
 {
     uint64_t members[REPLICA_COUNT_MAX];
@@ -43,7 +43,7 @@ static int16_t supported_by_all(const struct core *c, const struct image *image)
     return supported_by(c, image, limiting_node(c, image));
 }
 
-/* Once for each node in turn. One that has not registered yet is about to. */
+/* Logs which node prevents a higher level, when that changes. Unregistered nodes are skipped, as they are about to register. */
 static void log_limit(struct metadata *m)
 {
     if (image_feature_level(m->draft) >= FEATURE_LEVEL_LATEST) {

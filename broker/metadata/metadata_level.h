@@ -1,10 +1,10 @@
 /* broker/metadata/metadata_level.h: the controller raises the cluster's feature level (enum feature_level in
  * broker/core/feature_level.h).
  *
- * RULE     The level is the lowest that any node supports. A node that is down counts with its last registration. A member of
- *          the metadata log that has not registered counts as level 0. The level never falls.
- * SINGLE   A single node is at its own level from its first image on. The record follows as soon as the log is not empty: an
- *          empty log marks a directory that may still join a cluster.
+ * RULE     The level is the highest that all nodes support. For a node that is down, its last registration is used. An
+ *          unregistered member of the metadata log is assumed to support level 0. The level never decreases.
+ * SINGLE   A single node uses its own level from its first image. The record is written only once the log is not empty, because
+ *          an empty log marks a data directory that may still join a cluster.
  * OWNER    Core 0; part of broker/metadata/metadata.c.
  */
 #pragma once
@@ -15,6 +15,6 @@ struct metadata;
 
 /* Startup, with the replayed metadata in `edit`. ERR_USAGE: weir.feature.level.max is below the level of the data. */
 enum err metadata_level_open(struct metadata *m, struct image_edit *edit);
-/* The image or the members of the log have changed. Does nothing unless this node is the controller. */
+/* Call when the image or the log's members change. Raises the level if possible; does nothing unless this node is the controller. */
 void metadata_level_review(struct metadata *m);
 void metadata_level_close(struct metadata *m);

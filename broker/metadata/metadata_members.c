@@ -1,6 +1,6 @@
-/* broker/metadata/metadata_members.c: what the log says of its own replicas.
+/* broker/metadata/metadata_members.c: reads the metadata log's membership from its replica.
  *
- * WHY      The newest configuration entry is known without reading, so nothing is kept here that could differ from it.
+ * WHY      The replica keeps the newest configuration in memory, so there is no second copy here that could go stale.
  * OWNER    Core 0.
  */
 #include "broker/metadata/metadata_members.h"
@@ -13,7 +13,7 @@ uint32_t metadata_nonce(struct uuid directory)
 {
     uint32_t hash = crc32c(0, (struct bytes){directory.at, sizeof(directory.at)});
 
-    return hash == 0 ? 1 : hash; /* 0 is for replicas that have always been there */
+    return hash == 0 ? 1 : hash; /* nonce 0 is reserved for a partition's original replicas */
 }
 
 uint64_t metadata_replica_id(const struct core *core_0)

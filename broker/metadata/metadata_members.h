@@ -1,7 +1,7 @@
-/* broker/metadata/metadata_members.h: the replicas of the metadata log, and how that log begins.
+/* broker/metadata/metadata_members.h: the replica ids of the metadata log, and its bootstrap.
  *
- * Core 0. They are named by broker/replica/replica_id.h, with a nonce that follows from the data directory: a disk that was
- * emptied is another replica by itself, and no vote is given twice in one name.
+ * Core 0. The nonce in a replica id (broker/replica/replica_id.h) is derived from the data directory's id. So a node with a wiped
+ * disk is a new replica, and cannot vote twice in one term under the same id.
  */
 #pragma once
 
@@ -10,11 +10,11 @@
 #include "broker/replica/replica_id.h"
 
 uint32_t metadata_nonce(struct uuid directory);
-/* This node's own. */
+/* Returns this node's replica id. */
 uint64_t metadata_replica_id(const struct core *core_0);
 
-/* Members as this node's log names them last, committed or not; how many. 0: it has never heard of a cluster. */
+/* Gets the members of the newest configuration in the local log, committed or not. Returns the count: 0 if never in a cluster. */
 int metadata_members(const struct core *core_0, uint64_t out[REPLICA_COUNT_MAX]);
 
-/* A new cluster begins with these members; this node is the first of them. Nothing happens if it has begun. ERR_NOMEM. */
+/* Bootstraps a new cluster with these members, the first of which is this node. Does nothing if already done. ERR_NOMEM. */
 enum err metadata_found(struct core *core_0, const uint64_t *members, int count);

@@ -1,8 +1,8 @@
-/* broker/metadata/metadata_rebuild.c: from the metadata of the old quorum to that of the new one.
+/* broker/metadata/metadata_rebuild.c: converts the old quorum's metadata for the rebuilt quorum.
  *
  * TAIL     The source keeps records that it does not know to be committed: the lost voters may have acknowledged them.
- * IDS      The old quorum may have given out producer ids that the source never heard of. The new one skips PRODUCER_ID_GAP.
- * NODES    It may also have granted takeovers. The new one marks all nodes as absent since the rebuild (takeover_awaits_node()).
+ * IDS      The old quorum may have allocated producer ids that the source never received. The new one skips PRODUCER_ID_GAP ids.
+ * NODES    It may also have granted takeovers. So every node is marked as not registered since the rebuild (takeover_awaits_node()).
  */
 #include "broker/metadata/metadata_rebuild.h"
 

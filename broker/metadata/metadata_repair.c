@@ -1,10 +1,10 @@
-/* broker/metadata/metadata_repair.c: asks other nodes until a damaged place is replaced, or a snapshot stands for it.
+/* broker/metadata/metadata_repair.c: retries until a damaged log range is repaired or covered by a fetched snapshot.
  *
- * WAYS     Entries come as those of any log (broker/replica/raft_group_repair.c). Other nodes may have dropped them, or the snapshots
- *          here may be damaged: then one node after the other is asked for a newer snapshot.
- * SAFETY   Both bring only what is committed. Term, vote and the end of the log stay, so the replica keeps its name. It takes no
- *          message of Raft meanwhile, since the node does not listen.
- * FAILURE  It asks until it is stopped, and says so now and then.
+ * SOURCES  Log entries are fetched as for any partition (broker/replica/raft_group_repair.c). Peers may have deleted them, or the
+ *          local snapshots may be damaged, so a newer snapshot is also requested from each node in turn.
+ * SAFETY   Both sources supply only committed data. The term, vote and log end are kept, so the replica keeps its id. It receives no
+ *          Raft messages meanwhile, because the node is not listening.
+ * FAILURE  Retries until the node is stopped, and logs a warning periodically.
  */
 #include "broker/metadata/metadata_repair.h"
 
@@ -16,7 +16,7 @@
 
 enum { LOOK_US = 200 * 1000, LOOKS_PER_FETCH = 5, LOOKS_PER_WARNING = 50 };
 
-/* Rises with each place that is mended, and with each snapshot. */
+/* Returns a number that increases with each repaired range and each new snapshot. */
 static uint64_t progress(const struct metadata *m)
 {
     struct store_stats stats;
@@ -25,7 +25,7 @@ static uint64_t progress(const struct metadata *m)
     return stats.mended_ranges + (uint64_t)metadata_snapshots_last(m->snapshots);
 }
 
-/* From each node that is alive in turn. */
+/* Requests a snapshot of the rebuilt quorum. Each call tries the next live node. */
 static void resynchronise(struct metadata *m)
 {
     int32_t nodes[PEER_NODE_COUNT_MAX];

@@ -1,9 +1,9 @@
-/* broker/metadata/metadata_repair.h: a node gets back from other nodes what its disk has lost of the metadata.
+/* broker/metadata/metadata_repair.h: restores damaged or missing local metadata from other nodes.
  *
- * Without whole metadata a node cannot tell which partitions are its own. So mending is all that such a start does
- * (broker/node_life.h). The image has what stands before the damage, and serves only to find other nodes.
+ * Without complete metadata, a node cannot tell which partitions it hosts. So it starts in a mode that only repairs
+ * (broker/node_life.h). Its image contains the records before the damage, and is used only to find other nodes.
  *
- * OWNER    Core 0, as parts of its life.
+ * OWNER    Core 0, through the lifecycle table in broker/node_life.c.
  */
 #pragma once
 

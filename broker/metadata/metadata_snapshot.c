@@ -1,13 +1,11 @@
-/* broker/metadata/metadata_snapshot.c: when a snapshot is made, and what may go then.
+/* broker/metadata/metadata_snapshot.c: schedules snapshots, and deletes the data that they make obsolete.
  *
- * FLOW     Durable changes -> due -> a helper writes the image beside, syncs it, gives it its name, and removes
- *          snapshots older than the one before it -> the log begins where that one ends. A crash between any two
- *          steps leaves more than is needed, never less.
- * START    The newest snapshot, then the log from its end on. If it does not verify, the one before. A log that
- *          begins after offset 0 without a snapshot for its beginning is not used: topics would be missing, and
- *          their files would be removed as those of topics that nothing knows.
- * FAILURE  A snapshot that cannot be written is one line in the log; the next one is tried when the log has grown
- *          again. Until then nothing goes.
+ * FLOW     A helper thread writes the image to a temporary file, fsyncs and renames it, and deletes snapshots older than the
+ *          previous one. Then the log start advances to the end of the previous snapshot. A crash between any two steps leaves
+ *          extra data, never too little.
+ * STARTUP  Loads the newest snapshot, or the previous one if it is damaged, and then the log after it. A log that starts after
+ *          offset 0 without a covering snapshot is rejected: topics would be missing, and their files would be deleted as orphans.
+ * FAILURE  A failed snapshot is logged, and retried after the log has grown again. Nothing is deleted until then.
  */
 #include "broker/metadata/metadata_snapshot.h"
 
@@ -28,10 +26,10 @@ struct metadata_snapshots {
     struct env_pool *pool;
     int64_t last;         /* end offset of the newest good snapshot; 0: none */
     uint64_t last_bytes;  /* its size */
-    uint64_t grown_bytes; /* the log since then, or since the last attempt */
+    uint64_t grown_bytes; /* log growth since that snapshot or the last attempt */
     bool held;
     bool lacks; /* metadata_snapshots_lack() */
-    /* The one being written; its image is NULL when there is none. */
+    /* The snapshot being written. now.image is NULL if there is none. */
     struct core_job job;
     struct metadata_snapshot now;
     uint64_t now_bytes;
@@ -68,7 +66,7 @@ static void write_one(struct env_job *job)
     }
 }
 
-/* The log since the snapshot before this one is kept. */
+/* Advances the log start only to the previous snapshot, which remains as a fallback. */
 static void written(struct core *c, struct core_job *job)
 {
     struct metadata_snapshots *s = CONTAINER_OF(job, struct metadata_snapshots, job);
@@ -83,7 +81,7 @@ static void written(struct core *c, struct core_job *job)
         return;
     }
     if (s->last > plog_start(s->log)) {
-        (void)plog_start_set(s->log, s->last, &ticket); /* refused: the next one moves it */
+        (void)plog_start_set(s->log, s->last, &ticket); /* on failure, the next snapshot retries */
     }
     s->last = s->now.id.end_offset;
     s->last_bytes = s->now_bytes;
@@ -112,7 +110,7 @@ void metadata_snapshots_grown(struct metadata_snapshots *s, uint64_t bytes,
     env_job_submit(s->core->env, s->pool, &s->job.job);
 }
 
-/* ---- those of other nodes ---- */
+/* ---- fetched snapshots ---- */
 
 int64_t metadata_snapshots_last(const struct metadata_snapshots *s)
 {
@@ -145,7 +143,7 @@ bool metadata_snapshots_submit(struct metadata_snapshots *s, struct core_job *jo
     return true;
 }
 
-/* ---- start ---- */
+/* ---- startup ---- */
 
 struct replay {
     struct metadata_snapshots *snapshots;
@@ -170,7 +168,7 @@ static enum err replay_log(void *context, struct bytes batch)
     return metadata_writer_replay(r->writer, batch);
 }
 
-/* The writer holds the newest good snapshot that the log can go on from, or nothing. */
+/* Replays the newest valid snapshot that reaches the log start. Leaves the writer empty if no snapshot is needed. */
 static enum err load_snapshot(struct metadata_snapshots *s, struct metadata_writer *w, bool alone)
 {
     struct env *env = s->core->env;

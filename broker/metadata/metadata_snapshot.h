@@ -1,11 +1,10 @@
-/* broker/metadata/metadata_snapshot.h: keeps the metadata log short: now and then a snapshot takes the place of its
- * beginning.
+/* broker/metadata/metadata_snapshot.h: keeps the metadata log short by periodically replacing its start with a snapshot.
  *
- * DUE      When the log has grown by as much as the last snapshot has, at least SNAPSHOT_GROWTH_BYTES and at most
- *          metadata.log.max.record.bytes.between.snapshots. So what a start reads is in proportion to what there
- *          is, and a change costs no more than its own bytes once again.
- * KEPT     The two newest snapshots, and the log since the older one: if the newest is damaged, nothing is lost.
- * OWNER    Core 0; a part of broker/metadata/metadata.c. The writing is done by a helper, from the immutable image.
+ * WHEN     A snapshot is taken when the log has grown by the size of the last one, but by at least SNAPSHOT_GROWTH_BYTES and at most
+ *          metadata.log.max.record.bytes.between.snapshots. So startup time is proportional to the size of the metadata, and
+ *          snapshots at most double the bytes written.
+ * KEPT     The two newest snapshots and the log since the older one are kept, so a damaged newest snapshot loses nothing.
+ * OWNER    Core 0; part of broker/metadata/metadata.c. A helper thread writes the file from the immutable image.
  */
 #pragma once
 
@@ -18,36 +17,36 @@ struct plog;
 
 struct metadata_log {
     struct plog *log;
-    int64_t end; /* all before it is committed */
-    bool alone;  /* else there may be a snapshot of another node, which is further than this log */
+    int64_t end; /* all records before this offset are committed */
+    bool alone;  /* unreplicated; otherwise a fetched snapshot may be ahead of the log */
 };
 
-/* B. Start-up. Begins the writer and replays the newest good snapshot and the log after it. ERR_CORRUPT: what
- * there is does not make a whole, and cannot be mended. */
+/* B. At startup, begins the writer and replays the newest valid snapshot and the log after it. ERR_CORRUPT: the metadata is
+ * incomplete and cannot be repaired. */
 enum err metadata_snapshots_open(struct core *core_0, const struct metadata_log *from,
                                  struct metadata_writer *w, struct metadata_snapshots **out);
 
-/* The start met damage that other nodes can mend, and the writer has only what stands before it. No snapshot is made then. */
+/* True if startup found damage that other nodes can repair. The writer then has only the earlier records; no snapshot is taken. */
 bool metadata_snapshots_lack(const struct metadata_snapshots *s);
 
-/* Where the newest snapshot ends; 0: there is none. */
+/* Returns the end offset of the newest snapshot, or 0 if there is none. */
 int64_t metadata_snapshots_last(const struct metadata_snapshots *s);
-/* While another node's is fetched no own one is made. False: one is being written. */
+/* Suspends or resumes local snapshots around a fetch from another node. Returns false if a local one is being written. */
 bool metadata_snapshots_hold(struct metadata_snapshots *s, bool on);
-/* It is this node's newest from now on. */
+/* Records a fetched snapshot as this node's newest. */
 void metadata_snapshots_fetched(struct metadata_snapshots *s, struct metadata_snapshot_id id,
                                 uint64_t bytes);
-/* A job on the helper that works with the files. False: the node stops. */
+/* Runs a job on the helper thread that owns the snapshot files. Returns false during shutdown. */
 bool metadata_snapshots_submit(struct metadata_snapshots *s, struct core_job *job);
 
-/* The log is durable up to image_version(durable), so many bytes more than the last time. */
+/* Reports `bytes` more of durable log, up to image_version(durable). Starts a snapshot if one is due. */
 void metadata_snapshots_grown(struct metadata_snapshots *s, uint64_t bytes,
                               const struct image *durable, int64_t next_producer_id);
 
-/* No core runs any more. Waits for a snapshot that is being written; there will be no other. */
+/* Call after all cores have stopped. Waits for a snapshot in progress, and prevents new ones. */
 void metadata_snapshots_stop(struct metadata_snapshots *s);
-/* NULL is allowed. The log may be gone. */
+/* NULL is allowed. The log may already be closed. */
 void metadata_snapshots_close(struct metadata_snapshots *s);
 
-/* Largest segment of the metadata log: only whole segments can go. */
+/* Returns the metadata log's segment size, which is kept small because only whole segments can be deleted. */
 int64_t metadata_snapshots_segment_bytes(const struct config *config);

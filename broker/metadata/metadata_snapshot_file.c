@@ -1,13 +1,12 @@
-/* broker/metadata/metadata_snapshot_file.c: writing and reading snapshots of metadata.
+/* broker/metadata/metadata_snapshot_file.c: writes and reads metadata snapshot files.
  *
- * FORMAT   v2 batches, offsets from 0 on without a gap: one control record SnapshotHeader; the records that make
- *          this state from nothing (broker/metadata/metadata_state.h); one control record SnapshotFooter. The key of a control record is
- *          its version (0) and type, 16 bits each. The batches' checksums, the gapless offsets and the footer say that a file is whole.
- * SAFETY   Written beside, synced, renamed, the directory synced: in this order each step may be the last one. An
- *          attempt that failed leaves its file, and the next one begins with another: what a failed sync has
- *          left behind is not trusted.
- * OWNER    The thread that calls; images are read-only.
- * LIMITS   Batches of SNAPSHOT_BATCH_BYTES and one record more, so memory does not grow with the metadata.
+ * FORMAT   v2 batches with consecutive offsets from 0: a SnapshotHeader control record, the records that rebuild the state
+ *          (broker/metadata/metadata_state.h), and a SnapshotFooter control record. A control record's key is its version (0)
+ *          and type, 16 bits each. The checksums, the consecutive offsets and the footer prove that a file is complete.
+ * SAFETY   Write a temporary file, fsync it, rename it, fsync the directory: a crash after any step is safe. Each attempt creates
+ *          a new temporary file, because a file's contents cannot be trusted after a failed fsync.
+ * OWNER    The calling thread; images are read-only.
+ * LIMITS   A batch holds at most SNAPSHOT_BATCH_BYTES plus one record, so memory use does not grow with the metadata.
  */
 #include "broker/metadata/metadata_snapshot_file.h"
 
@@ -34,7 +33,7 @@ enum {
 
 static const char folder[] = "metadata";
 static const char fresh_name[] = "snapshot.new";
-static const char taken_name[] = "snapshot.taken"; /* of another node, as far as it has come */
+static const char taken_name[] = "snapshot.taken"; /* a snapshot being fetched from another node */
 
 static enum err path_of(const char *data_dir, const char *name, char path[ENV_PATH_BYTES])
 {
@@ -102,7 +101,7 @@ static void output_record(struct snapshot_output *state, const struct message_in
     }
 }
 
-/* A batch of its own. */
+/* Writes a control record in its own batch. */
 static void output_control(struct output *o, uint8_t type, const struct message_info *m,
                            const void *record)
 {
@@ -173,13 +172,13 @@ enum err metadata_snapshot_write(struct env *env, const char *data_dir,
     TRY(path_of_id(data_dir, s->id, path));
     TRY(env_mkdir(env, dir));
     TRY(env_sync_dir(env, data_dir));
-    enum err e = env_unlink(env, fresh); /* of an attempt that did not end */
+    enum err e = env_unlink(env, fresh); /* left over from an interrupted attempt */
     if (e != OK && e != ERR_NOT_FOUND) {
         return e;
     }
     e = write_file(env, fresh, s, bytes);
     if (e != OK) {
-        (void)env_unlink(env, fresh); /* it may hold the last free space of the disk */
+        (void)env_unlink(env, fresh); /* the disk may be full, so free the space */
         return e;
     }
     TRY(env_rename(env, fresh, path));
@@ -226,7 +225,7 @@ static enum err next_batch(struct input *in, struct batch_header *header)
     return OK;
 }
 
-/* The batch just read is the control record of this type. */
+/* Checks that the batch just read is a control record of this type. */
 static enum err expect_control(const struct input *in, const struct batch_header *header,
                                uint8_t type)
 {
@@ -288,7 +287,7 @@ enum err metadata_snapshot_read(struct env *env, const char *data_dir,
     return read_file(env, path, fn, context, bytes);
 }
 
-/* ---- from node to node ---- */
+/* ---- transfer between nodes ---- */
 
 enum err metadata_snapshot_give(struct env *env, const char *data_dir,
                                 struct metadata_snapshot_id id, uint64_t at, struct buf *out,
@@ -320,8 +319,7 @@ enum err metadata_snapshot_take(struct env *env, const char *data_dir, uint64_t 
     TRY(path_of(data_dir, taken_name, path));
     if (at == 0) {
         TRY(env_mkdir(env, dir));
-        enum err e =
-            env_unlink(env, path); /* as with an own one: another file for another attempt */
+        enum err e = env_unlink(env, path); /* each attempt uses a new file; see SAFETY */
         TRY(e == ERR_NOT_FOUND ? OK : e);
     }
     TRY(env_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file));
@@ -348,9 +346,9 @@ enum err metadata_snapshot_taken(struct env *env, const char *data_dir,
     return env_sync_dir(env, dir);
 }
 
-/* ---- which there are ---- */
+/* ---- listing and deleting ---- */
 
-/* False: another file. */
+/* Parses a snapshot's file name. Returns false for any other name. */
 static bool id_of_name(struct bytes name, struct metadata_snapshot_id *out)
 {
     struct bytes end_offset = bytes_slice(name, 0, OFFSET_DIGITS);
@@ -367,7 +365,7 @@ static bool id_of_name(struct bytes name, struct metadata_snapshot_id *out)
     return bytes_equal(name, bytes_of(again));
 }
 
-/* Calls fn for each; no folder is as good as an empty one. */
+/* Calls fn for each snapshot. A missing directory is treated as empty. */
 static enum err for_each(struct env *env, const char *data_dir,
                          enum err (*fn)(void *context, struct metadata_snapshot_id id),
                          void *context)
@@ -473,7 +471,8 @@ enum err metadata_snapshot_supersede(struct env *env, const char *data_dir, int3
     if (s.newest.end_offset == 0) {
         return OK;
     }
-    TRY(env_sync_dir(env, dir)); /* the process that gave it its name may have died before this */
+    TRY(env_sync_dir(
+        env, dir)); /* the process that renamed the file may have crashed before its fsync */
     TRY(for_each(env, data_dir, remove_earlier_epoch, &s));
     return env_sync_dir(env, dir);
 }

@@ -1,16 +1,16 @@
-/* broker/metadata/metadata_snapshot_file.h: all metadata at one offset of its log, in one file.
+/* broker/metadata/metadata_snapshot_file.h: snapshot files, each with all metadata at one offset of the log.
  *
- * WHERE    <data>/metadata/<end offset, 20 digits>-<epoch, 10 digits>.checkpoint, as Kafka names them and with
- *          Kafka's content: kafka-dump-log --cluster-metadata-decoder reads it. Bytes: metadata_snapshot_file.c.
- * WHOLE    A file of that name is complete and durable. What is being written has another name.
- * BLOCKS   Every function here (B): start-up and helper jobs.
+ * PATH     <data>/metadata/<end offset, 20 digits>-<epoch, 10 digits>.checkpoint. Name and format are Kafka's, so
+ *          kafka-dump-log --cluster-metadata-decoder can read it. See metadata_snapshot_file.c for the format.
+ * ATOMIC   A file with such a name is complete and durable. It is written under a temporary name.
+ * BLOCKING Every function here blocks (B); call them only at startup or on a helper thread.
  */
 #pragma once
 
 #include "base/env.h"
 #include "broker/image/image.h"
 
-/* The place in the log that a snapshot stands for: all before `end_offset`. Epoch as the log's last batch there. */
+/* A snapshot covers all records before `end_offset`. `epoch` is the log's leader epoch at that point. */
 struct metadata_snapshot_id {
     int64_t end_offset;
     int32_t epoch;
@@ -18,48 +18,48 @@ struct metadata_snapshot_id {
 
 struct metadata_snapshot {
     struct metadata_snapshot_id id;
-    const struct image *image; /* brokers without a registration are not kept */
-    int32_t broker_id;         /* has the producer ids below next_producer_id */
+    const struct image *image; /* unregistered brokers are not written */
+    int32_t broker_id;         /* written as the owner of the producer ids below next_producer_id */
     int64_t next_producer_id;
     int64_t now_ms;
 };
 
-/* Gives the size of the file. On an error there is no snapshot of this id, or a whole one. */
+/* Sets *bytes to the file size. After an error, the snapshot is either absent or complete. */
 enum err metadata_snapshot_write(struct env *env, const char *data_dir,
                                  const struct metadata_snapshot *s, uint64_t *bytes);
 
-/* Calls fn for each batch of records, checked; stops at its first error. ERR_CORRUPT: not a whole snapshot;
- * fn has seen a part of it by then. */
+/* Verifies each batch and passes it to fn, stopping at fn's first error. ERR_CORRUPT: the snapshot is damaged or incomplete;
+ * fn may already have received part of it. */
 enum err metadata_snapshot_read(struct env *env, const char *data_dir,
                                 struct metadata_snapshot_id id,
                                 enum err (*fn)(void *context, struct bytes batch), void *context,
                                 uint64_t *bytes);
 
-/* ---- from node to node ---- */
+/* ---- transfer between nodes ---- */
 
 enum { SNAPSHOT_PIECE_BYTES = 128 << 10 };
 
-/* Appends to `out` what stands at `at` in the file, up to SNAPSHOT_PIECE_BYTES; `size` is the file's. ERR_NOT_FOUND. */
+/* Appends up to SNAPSHOT_PIECE_BYTES from file position `at` to `out`, and sets *size to the file size. ERR_NOT_FOUND. */
 enum err metadata_snapshot_give(struct env *env, const char *data_dir,
                                 struct metadata_snapshot_id id, uint64_t at, struct buf *out,
                                 uint64_t *size);
-/* Such a piece of another node's snapshot, from the first on in order. Has no name until metadata_snapshot_taken(). */
+/* Writes a received chunk to a temporary file. Chunks must be in order from 0; then call metadata_snapshot_install(). */
 enum err metadata_snapshot_take(struct env *env, const char *data_dir, uint64_t at,
                                 struct bytes piece);
-/* All pieces are there: a snapshot of this node from now on, if it is whole; else ERR_CORRUPT. Calls fn as
- * metadata_snapshot_read(). */
+/* Verifies the received file and renames it into place. Calls fn as metadata_snapshot_read() does. ERR_CORRUPT: the file is
+ * damaged or incomplete. */
 enum err metadata_snapshot_taken(struct env *env, const char *data_dir,
                                  struct metadata_snapshot_id id,
                                  enum err (*fn)(void *context, struct bytes batch), void *context);
 
-/* The newest snapshot whose end offset is below `below`; end_offset 0: there is none. */
+/* Finds the newest snapshot whose end offset is less than `below`. out->end_offset is 0 if there is none. */
 enum err metadata_snapshot_find(struct env *env, const char *data_dir, int64_t below,
                                 struct metadata_snapshot_id *out);
 
-/* The newest snapshot of `epoch` or later; end_offset 0: there is none. If there is one, those of earlier epochs are removed durably. */
+/* Finds the newest snapshot of `epoch` or later (end_offset 0 if none). If one exists, durably deletes those of earlier epochs. */
 enum err metadata_snapshot_supersede(struct env *env, const char *data_dir, int32_t epoch,
                                      struct metadata_snapshot_id *out);
 
-/* Removes every snapshot but these two. */
+/* Deletes all snapshots except those with these two end offsets. */
 enum err metadata_snapshot_keep(struct env *env, const char *data_dir, int64_t end_offset,
                                 int64_t other_end_offset);

@@ -1,6 +1,6 @@
-/* broker/metadata/metadata_state.c: an image as records.
+/* broker/metadata/metadata_state.c: converts an image into records.
  *
- * WHY      The records are filled in by the same functions as those of a change, so a replay cannot tell them apart.
+ * WHY      Snapshots fill in records with the same functions as changes do, so both replay identically.
  */
 #include "broker/metadata/metadata_state.h"
 

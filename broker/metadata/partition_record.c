@@ -1,10 +1,9 @@
-/* broker/metadata/partition_record.c: replicas and their memberships, in the fields that Kafka has for them.
+/* broker/metadata/partition_record.c: stores replicas and their memberships in the fields of Kafka's records.
  *
- * FORMAT   `directories` has the replicas' names: their id in the first eight bytes of a uuid, zeros behind it
- *          (broker/replica/replica_id.h). It is empty where all of them are the first that their nodes have had, as
- *          with every partition that has not been moved: so those cost nothing, and so records without it read. `isr`
- *          has all that are full members: which of them are in sync is known to their leader alone.
- * TAKEOVER The last takeover (broker/controller/takeover.h) is in tagged fields of ours, which are absent until there is one.
+ * FORMAT   `directories` holds the replica ids (broker/replica/replica_id.h), each in the first eight bytes of a uuid, followed by
+ *          zeros. It is empty if all nonces are 0, as for a partition that was never reassigned. That saves space, and keeps
+ *          records without the field readable. `isr` lists all full members; only the leader knows which of them are in sync.
+ * TAKEOVER The last takeover (broker/controller/takeover.h) is in Weir's own tagged fields, which are absent until there is one.
  * OWNER    No state; any thread.
  */
 #include "broker/metadata/partition_record.h"
@@ -13,12 +12,12 @@
 
 enum { ID_BYTES = 8, NO_LEADER_CHANGE = -2 };
 
-/* ---- filling in ---- */
+/* ---- writing ---- */
 
 static struct int32_array replicas_of(const struct image_partition *p)
 {
     return (struct int32_array){(int32_t *)(uintptr_t)p->replicas,
-                                p->replica_count}; /* only read */
+                                p->replica_count}; /* never written through */
 }
 
 static bool joins(const struct image_membership *m)
@@ -36,7 +35,7 @@ static bool is_part(const struct image_membership *m)
     return m->joins || m->unfinished;
 }
 
-/* The replicas that are so, or those that are not. */
+/* Returns the node ids of the replicas for which `are` returns `so`. */
 static struct int32_array replicas_that(const struct image_partition *p,
                                         bool (*are)(const struct image_membership *m), bool so,
                                         struct arena *arena)
@@ -151,7 +150,7 @@ static uint64_t replica_id_of(const struct uuid *directory)
     return id;
 }
 
-/* Of a record, or of a change of replicas: `all` has all five arrays. */
+/* Reads the replicas and memberships from the five replica arrays of `all`, which may come from a change record. */
 static enum err read_replicas(const struct partition_record *all, struct arena *arena,
                               struct image_partition *out)
 {

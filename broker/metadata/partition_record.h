@@ -1,6 +1,6 @@
-/* broker/metadata/partition_record.h: a partition of an image as Kafka's records have it, and back.
+/* broker/metadata/partition_record.h: converts between struct image_partition and Kafka's partition records.
  *
- * What is read or filled in borrows from its source and from the arena.
+ * The results point into their source and into the arena.
  */
 #pragma once
 
@@ -10,13 +10,13 @@
 
 void partition_to_record(struct partition_record *r, struct uuid topic_id, int32_t partition,
                          const struct image_partition *p, struct arena *arena);
-/* ERR_CORRUPT: no partition is like that. */
+/* ERR_CORRUPT: the record's fields are inconsistent. */
 enum err partition_from_record(const struct partition_record *r, struct arena *arena,
                                struct image_partition *out);
 
-/* What makes `old` into `now`: its replicas, its leader. */
+/* Fills in the fields that differ between `old` and `now`: replicas, leader and takeover. */
 void partition_to_change(struct partition_change_record *r, const struct image_partition *old,
                          const struct image_partition *now, struct arena *arena);
-/* Changes *p. ERR_CORRUPT. */
+/* Applies the change record to *p. ERR_CORRUPT: its fields are inconsistent. */
 enum err partition_take_change(const struct partition_change_record *r, struct arena *arena,
                                struct image_partition *p);

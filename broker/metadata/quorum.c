@@ -1,6 +1,6 @@
-/* broker/metadata/quorum.c: a question's way to core 0 and back.
+/* broker/metadata/quorum.c: sends a quorum query to core 0 and back.
  *
- * WHY      It is no change of metadata: it must not wait for one that is on its way, which is when people ask.
+ * WHY      It bypasses metadata_submit() so that it never waits for a pending change: operators need it most when one is stuck.
  */
 #include "broker/metadata/quorum.h"
 

@@ -1,21 +1,21 @@
-/* broker/metadata/quorum.h: the replicas of the metadata log, as the controller sees them. */
+/* broker/metadata/quorum.h: queries the controller's view of the metadata log's replicas. */
 #pragma once
 
 #include "broker/core/core.h"
 #include "broker/replica/replica_progress.h"
 
-/* Embedded in the arena of the request that asks; untouched until done. */
+/* Allocate it in the request's arena, and do not touch it until done() is called. */
 struct quorum_question {
-    void (*done)(struct quorum_question *q); /* on the core that asked */
-    /* The answer. count 0: this node is not the controller, and the rest is void. */
+    void (*done)(struct quorum_question *q); /* runs on the submitting core */
+    /* The result. If count is 0, this node is not the controller and the other fields are invalid. */
     struct replica_progress replicas[REPLICA_COUNT_MAX];
     int count;
-    int32_t leader, epoch; /* the node, which is the controller */
+    int32_t leader, epoch; /* the controller's node id and leader epoch */
     int64_t high_watermark;
-    /* quorum.c's own from here on. */
+    /* The remaining fields are private. */
     struct message message;
     struct core *from;
 };
 
-/* Any core; q->done is set. Never answered inside the call. */
+/* Any core. q->done must be set, and is never called from within this function. */
 void quorum_ask(struct core *from, struct quorum_question *q);

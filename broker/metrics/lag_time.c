@@ -8,7 +8,7 @@
 
 enum {
     PRECISE_MS = 1000,
-    RECENT_MS = 10 * 1000, /* older: it is worth finding out whether only markers are left */
+    RECENT_MS = 10 * 1000, /* above this age, read the log to check whether only markers remain */
     READ_BYTES = 16 << 10,
     ABORTED_BYTES_MAX = 1 << 20,
 };
@@ -34,7 +34,7 @@ static bool is_aborted(const struct partition *p, const struct batch_header *h)
     return found;
 }
 
-/* In the middle of a batch, its newest record stands for the rest. */
+/* For an offset in the middle of a batch, uses the batch's newest timestamp. */
 static int64_t timestamp_from(const struct batch_header *h, int64_t offset)
 {
     bool has_own_times = (h->attributes & BATCH_LOG_APPEND_TIME) == 0;

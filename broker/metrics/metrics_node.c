@@ -32,7 +32,7 @@ static void time_counter(struct metrics_text *out, const char *name, const char 
 
 /* ---- counters ---- */
 
-/* Times are shown in seconds. The one in microseconds was released under its own name. */
+/* False for counters of time, which are exported in seconds instead. weir_commit_us_total stays, for compatibility, unless strict. */
 static bool is_shown_as_is(const struct metric_info *m, enum metrics_names names)
 {
     return m->offset != offsetof(struct core_stats, quota_throttle_time) &&
@@ -62,7 +62,7 @@ static void write_counters(struct metrics_text *out, const struct core_stats *st
 
 /* ---- requests ---- */
 
-/* Starts the labels again. The API is served, because requests of other APIs are not counted. */
+/* Resets the labels to just the API's name. The lookup cannot fail, because only supported APIs are counted. */
 static void label_api(struct metrics_text *out, const struct node *n, int api_key)
 {
     const struct dispatch_row *row = n->options.api_find((int16_t)api_key);
@@ -197,7 +197,7 @@ static size_t fenced_count(const struct image *image)
     return count;
 }
 
-/* Under the names that dashboards and alerts for Apache Kafka know. */
+/* Writes the cluster gauges, under the names that dashboards and alerts for Apache Kafka use. */
 static void write_cluster(struct metrics_text *out, const struct node *n,
                           const struct metrics_tour *tour)
 {

@@ -5,6 +5,6 @@
 #include "broker/metrics/metrics_text.h"
 #include "broker/metrics/metrics_tour.h"
 
-/* On core 0, when the tour is done. */
+/* Call on core 0, once the snapshot is complete. */
 void metrics_node_write(struct metrics_text *out, const struct core *zero,
                         const struct metrics_tour *tour, enum metrics_names names);

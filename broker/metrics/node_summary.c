@@ -1,6 +1,6 @@
 /* broker/metrics/node_summary.c: measures the resources, then adds up the counters core by core.
  *
- * Storage keeps its own counters. They are copied into the core's when it is visited.
+ * Storage keeps its own counters. They are copied into each core's stats just before those are added.
  */
 #include "broker/metrics/node_summary.h"
 

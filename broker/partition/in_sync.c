@@ -1,8 +1,8 @@
-/* broker/partition/in_sync.c: what a leader knows of those that follow it, for producers and for people.
+/* broker/partition/in_sync.c: the leader's view of which followers are in sync.
  *
- * WHY      The list is computed on demand from what the replicas have reported (broker/replica/raft_group_in_sync.c).
- * DISKS    A follower whose disk hangs still receives records into memory. So the high watermark is noted, and once the note is
- *          replica.lag.time.max.ms old, a follower must have that much on disk. It is out after one to two such periods.
+ * SOURCE   The ISR is computed on demand from the followers' reported progress (broker/replica/raft_group_in_sync.c).
+ * DISKS    A follower whose disk hangs still receives records into memory. So the leader samples the high watermark, and a follower must
+ *          have that offset on disk replica.lag.time.max.ms later. A stuck follower leaves the ISR after one to two such periods.
  * NEW      As in Kafka, a new partition is reported with all replicas in sync. While it is empty, they have NEW_US to respond.
  */
 #include "broker/partition/in_sync.h"
@@ -14,7 +14,8 @@
 #include "broker/peers/peers.h"
 
 enum {
-    FAILOVER_US = 5 * 1000 * 1000, /* a leader elected this soon after a node was lost */
+    FAILOVER_US =
+        5 * 1000 * 1000, /* an election this soon after a node failure is treated as a failover */
     NEW_US = 2 * 1000 * 1000,
 };
 
@@ -44,7 +45,7 @@ static void note_high_watermark(struct partition *p)
 int in_sync_minimum(const struct image_topic *topic, int32_t partition)
 {
     const struct image_partition *p = &topic->partitions[partition];
-    int before = 0, after = 0; /* a reassignment */
+    int before = 0, after = 0; /* replica counts before and after a reassignment */
 
     for (int32_t i = 0; i < p->replica_count; i++) {
         bool joins = image_replica_joins(p, i), leaves = image_replica_leaves(p, i);
@@ -81,7 +82,7 @@ static bool is_new(const struct partition *p)
     return p->behind == 0 && plog_end(p->log) == 0 && p->core->now_us - p->opened_us < NEW_US;
 }
 
-/* A node that was lost may be back already, with an empty disk, and the last leader could not report that. */
+/* After a failover the previous leader's ISR is unreliable: the failed node may already be back with an empty disk. */
 static bool follows_failover(const struct core *c)
 {
     uint64_t lost_us = peers_lost_us(c);

@@ -1,9 +1,9 @@
-/* broker/partition/in_sync.h: the replicas of a partition that keep up with their leader (Kafka's ISR).
+/* broker/partition/in_sync.h: the in-sync replicas of a partition (Kafka's ISR).
  *
- * GATE     With fewer than min.insync.replicas in sync, an acks=all batch is refused before it is in the log, and batches that
- *          are waiting fail with NOT_ENOUGH_REPLICAS_AFTER_APPEND. An acknowledged batch is on that many disks, and always on
- *          a majority.
- * TOLD     All brokers are told of a change (broker/partition/leader_updates.h), so that each can answer Metadata.
+ * With fewer than min.insync.replicas in sync, a new acks=all batch is refused before it is appended, and waiting batches fail with
+ * NOT_ENOUGH_REPLICAS_AFTER_APPEND. An acknowledged batch is on at least that many disks, and always on a majority.
+ *
+ * Changes are sent to all brokers (broker/partition/leader_updates.h), so that each can serve Metadata requests.
  */
 #pragma once
 
@@ -11,12 +11,12 @@
 
 /* min.insync.replicas, capped by the number of replicas; during a reassignment by the smaller of the old and new number. */
 int in_sync_minimum(const struct image_topic *topic, int32_t partition);
-/* Are that many in sync? */
+/* True if at least in_sync_minimum() replicas are in sync. */
 bool in_sync_enough(const struct partition *p);
-/* This replica has become the leader. It starts from the last leader's list, unless a node was lost just now. */
+/* Called when this replica becomes leader. It starts with the previous leader's ISR, unless a node has just failed. */
 void in_sync_begin(struct partition *p, const struct image_topic *topic);
-/* Tells other brokers if the list has changed. Does nothing on a follower. */
+/* Sends the ISR to the other brokers if it has changed. Does nothing on a follower. */
 void in_sync_publish(struct partition *p, const struct image_topic *topic);
-/* The same, and applies the gate to waiting batches. Called periodically. False: nothing changes before the replica moves or
- * gets another role. */
+/* The periodic check: publishes the ISR, and fails waiting batches if it is too small. Returns false if no further check is needed
+ * until the log advances or the replica's role changes. */
 bool in_sync_look(struct partition *p);

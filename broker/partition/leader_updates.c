@@ -1,13 +1,12 @@
-/* broker/partition/leader_updates.c: which node leads a partition, told from node to node.
+/* broker/partition/leader_updates.c: sends and receives partition leader announcements.
  *
- * FORMAT   Rows of topic id (16 bytes), partition, node, epoch, replicas that are behind (4 bytes each, big-endian), up to
- *          ROWS_MAX in a message. Node -1 means that the sender does not lead the partition.
- * MISSING  That is sent only after MISSING_US without a leader. During an ordinary election or transfer clients are better off
+ * FORMAT   A message has up to ROWS_MAX rows: topic id (16 bytes), then partition, leader's node id, epoch, and a bit set of out-of-sync
+ *          replicas (4 bytes each, big-endian). Node id -1 means that the sender does not lead the partition.
+ * NO LEADER  Node id -1 is sent only after MISSING_US without a leader. During an ordinary election or transfer, clients are better off
  *          with the old leader, which holds their requests and then names its successor.
- * BATCHES  What changed in a turn is one message to each node, so that a node which takes over a thousand partitions does
- *          not send a thousand.
- * EARLY    The leader of a new topic may be faster than the metadata. Up to EARLY_ROWS_MAX rows wait for them, and the older
- *          half is dropped when there are more.
+ * BATCHING All changes of one event loop iteration go to each node in one message, which matters when a thousand partitions fail over.
+ * EARLY    A new topic's leader may announce itself before the metadata arrives. Up to EARLY_ROWS_MAX such rows are kept; on overflow
+ *          the older half is dropped.
  * REFRESH  Rows can be lost that way or for lack of memory, and an idle partition never changes again. So every core repeats its
  *          rows every REFRESH_US.
  */
@@ -33,7 +32,7 @@ enum {
 struct leader_updates {
     struct core *core;
     struct timer again, missing, refresh;
-    struct buf changed; /* rows to be told to all */
+    struct buf changed; /* rows to broadcast */
     struct buf early;   /* core 0: rows of topics that are not known yet */
 };
 
@@ -81,7 +80,7 @@ static struct row take_row(struct wire_reader *r)
     return row;
 }
 
-/* ---- telling ---- */
+/* ---- sending ---- */
 
 static enum err add_partition(struct buf *to, const struct partition *p)
 {
@@ -109,7 +108,8 @@ static void refresh(struct timer *t)
 {
     struct leader_updates *n = CONTAINER_OF(t, struct leader_updates, refresh);
 
-    if (n->changed.len == 0) { /* else a full channel has not taken the last rows yet */
+    if (n->changed.len ==
+        0) { /* otherwise the previous rows are still waiting for a full channel */
         add_all(&n->changed, n->core);
     }
     core_timer(n->core, t, REFRESH_US);
@@ -171,7 +171,7 @@ void leader_updates_role_changed(struct partition *p)
     }
 }
 
-/* False: the channel is full, try again soon. A node that is away hears all when it is back. */
+/* Returns false if the channel is full and the caller should retry. An unreachable node gets all rows when it reconnects. */
 static bool send_rows(struct core *c, int32_t node, struct bytes rows)
 {
     while (rows.len > 0) {
@@ -190,7 +190,7 @@ static bool send_rows(struct core *c, int32_t node, struct bytes rows)
 
 static void try_again(struct timer *t)
 {
-    (void)t; /* the turn that it makes is all that is needed */
+    (void)t; /* waking the event loop is enough: it calls leader_updates_send() */
 }
 
 bool leader_updates_send(struct core *c)
@@ -210,7 +210,7 @@ bool leader_updates_send(struct core *c)
     }
     if (sent) {
         buf_reset(&n->changed);
-    } else { /* to all once more: news that are known already change nothing */
+    } else { /* resend to all nodes: updates are idempotent */
         n->again.fire = try_again;
         core_timer(c, &n->again, AGAIN_US);
     }
@@ -239,16 +239,16 @@ void leader_updates_peer_changed(struct core *on, int32_t node, bool alive)
         tell_all_to(on, node);
         return;
     }
-    /* Not at the next periodic check: by then the node may be back with an empty disk. */
+    /* Update the ISRs now. By the next periodic check the node may be back with an empty disk. */
     map_for_each(&on->partitions, link)
     {
         (void)in_sync_look(CONTAINER_OF(link, struct partition, link));
     }
 }
 
-/* ---- hearing ---- */
+/* ---- receiving ---- */
 
-/* False: the topic is not known, or has not so many partitions. */
+/* Applies a row. Returns false if the image does not have the partition. */
 static bool hear(const struct image *image, const struct row *r)
 {
     const struct image_topic *topic = image_topic_by_id(image, r->topic);
@@ -261,7 +261,7 @@ static bool hear(const struct image *image, const struct row *r)
     return true;
 }
 
-/* For any epoch: a restarted replica may not know its last one, and if it leads again, that row follows this one. */
+/* Applies to every epoch, because a restarted replica may not know its last one. If it leads again, that row arrives after this one. */
 static void hear_missing(const struct image *image, const struct row *r, int32_t node)
 {
     const struct image_topic *topic = image_topic_by_id(image, r->topic);
@@ -295,7 +295,7 @@ void leader_updates_take(struct core *on, const struct peer_message *m)
     }
 }
 
-/* What was told before they were known has not reached them. */
+/* Sends all rows to brokers that are new in the image, which missed the earlier broadcasts. */
 static void tell_new_brokers(struct core *c, const struct image *old)
 {
     for (int32_t i = 0; i < image_broker_count(c->image); i++) {

@@ -1,20 +1,19 @@
-/* broker/partition/leader_updates.h: nodes tell each other which partitions they lead.
+/* broker/partition/leader_updates.h: each node announces the partitions that it leads to all other nodes.
  *
- * Replicas of a partition know its leader; the other nodes hear it here, because a client may ask any of them
- * (broker/image/leaders.h). Told when a replica begins to serve, to each node that comes back, and twice a minute. News of a
- * topic that this node has not heard of yet wait for the metadata that bring it. Nothing rests on it but where clients go
- * first: a node that is not the leader says so.
+ * The replicas of a partition know its leader from Raft. Other nodes learn it here, because a client may send Metadata to any of them
+ * (broker/image/leaders.h). Updates are sent when a replica starts to serve, when a node reconnects, and every 30 seconds. An update for
+ * an unknown topic is kept until the topic's metadata arrives. Updates are only hints for clients: a non-leader refuses their requests.
  *
- * OWNER    Each core tells of its own partitions; news arrive on core 0.
+ * Each core announces its own partitions. Updates arrive on core 0.
  */
 #pragma once
 
 #include "broker/partition/partition.h"
 #include "broker/peers/peers.h"
 
-/* This core's replica serves now. Without memory other nodes hear it later, or from a client's second try. */
+/* Announces that this replica is the leader. If memory runs out, other nodes learn it from the next periodic refresh. */
 void leader_updates_tell(const struct partition *p);
-/* After every change of role. If the replica stays without a leader, other nodes are told that this node does not lead. */
+/* Call after every role change. If the partition stays leaderless, this node announces that it is not the leader. */
 void leader_updates_role_changed(struct partition *p);
 
 /* ---- for the tables in broker/node_life.c ---- */

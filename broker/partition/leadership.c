@@ -1,13 +1,13 @@
-/* broker/partition/leadership.c: leads go to other replicas on purpose.
+/* broker/partition/leadership.c: planned leadership transfers.
  *
- * IN SYNC  The preferred replica gets leadership only if it has kept up and is not corrupt. Otherwise clients would wait for it.
- * NAMED    The metadata may name a leader while it still catches up, or while no replica serves. So every replica keeps the
- *          name for LEADS_NAMED_MS, and the one that serves tries again until the named one leads.
- * FENCED   A broker that has lost only its link to the controller never learns that it is fenced. Its followers do, and ask it
- *          for the leadership. A request carries the sender's metadata version, and one from older metadata is ignored:
- *          otherwise two nodes could take a partition from each other in turn.
- * BYTES    PEER_LEADERSHIP: i64 metadata version, u64 replica id of the sender.
- * OWNER    The core of the partitions.
+ * IN SYNC  The preferred replica gets leadership only if it is in sync and not corrupt. Otherwise clients would wait for it.
+ * NAMED    The metadata may name a leader while it is still catching up, or during an election. So every replica remembers the named
+ *          leader for LEADS_NAMED_MS, and the current leader retries the transfer until it succeeds.
+ * FENCED   A broker that has lost only its link to the controller never learns that it is fenced. Its followers do, and request
+ *          leadership from it. A request carries the sender's metadata version, and is ignored if that is older than the receiver's.
+ *          Otherwise two nodes could keep taking a partition from each other.
+ * FORMAT   PEER_LEADERSHIP: i64 metadata version, u64 replica id of the sender.
+ * CORE     Everything runs on the partition's core.
  */
 #include "broker/partition/leadership.h"
 
@@ -26,7 +26,7 @@ static bool is_fenced(const struct image *image, int32_t node)
     return b != NULL && b->fenced;
 }
 
-/* ---- the end of the node ---- */
+/* ---- shutdown ---- */
 
 bool leadership_transferred(struct core *c)
 {
@@ -89,7 +89,7 @@ static void balance(struct timer *t)
     core_timer(c, t, interval_us(c));
 }
 
-/* ---- the leader that the metadata name ---- */
+/* ---- the leader that the metadata names ---- */
 
 static void try_named(struct partition *p, const struct image_partition *now)
 {
@@ -229,7 +229,7 @@ void leadership_requested(struct core *on, const struct peer_message *m)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 enum err leadership_open(struct core *c)
 {

@@ -1,23 +1,21 @@
-/* broker/partition/leadership.h: where partitions are led, when nothing is wrong.
+/* broker/partition/leadership.h: planned leadership transfers, as opposed to failover.
  *
- * STOP       A node that is to end hands its leads over first, while its clients are still served: they are sent elsewhere and
- *            see no error.
- * PREFERRED  The first replica of a partition is to lead. When it is there again and has all, it gets the lead back, every
- *            leader.imbalance.check.interval.seconds (auto.leader.rebalance.enable), or when the metadata say so
- *            (ElectLeaders).
+ * SHUTDOWN   A node that shuts down transfers its leaderships first, while it still serves clients. They are redirected and see no error.
+ * PREFERRED  The first replica of a partition is its preferred leader. Once it has caught up, it gets leadership back: every
+ *            leader.imbalance.check.interval.seconds (with auto.leader.rebalance.enable), or on an ElectLeaders request.
  * FENCED     Clients are not sent to a fenced broker. If it still leads partitions, their followers take over.
  *
- * OWNER      Each core for its partitions.
+ * Each core handles its own partitions.
  */
 #pragma once
 
 #include "broker/partition/partition.h"
 #include "broker/peers/peers.h"
 
-/* For so long a leader that the metadata name is offered the lead. */
+/* How long the current leader keeps trying to transfer leadership to the replica that the metadata names. */
 enum { LEADS_NAMED_MS = 10 * 1000 };
 
-/* The partition in a new image, which may name another leader than before. */
+/* Applies the partition's entry of a new image, which may name a new leader. */
 void leadership_follow(struct partition *p, const struct image_partition *now);
 
 /* ---- for the tables of broker/node_life.c ---- */

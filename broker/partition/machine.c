@@ -1,12 +1,11 @@
-/* broker/partition/machine.c: what stands between a state machine and its partition's log.
+/* broker/partition/machine.c: connects a state machine to its partition's log.
  *
- * WHY      The state is a function of the log. So a start, a change of leader and a failed write are one path: forget
- *          the state, read the log from its start, go on.
- * LOADING  Pieces of LOAD_BYTES a turn, up to the log's end; what is appended but
- *          not committed yet is waited for. While a piece is taken in, a helper reads the next one. A piece that cannot be
- *          read or understood stops the load: it is tried again after RETRY_US.
- * WRITING  A batch goes through the partition like a producer's: readers of the topic see it when it is committed.
- * OWNER    The partition's core. A machine belongs to its partition and goes with it.
+ * DESIGN   The state is a function of the log. So startup, a leader change and a failed write all take one path: destroy the state
+ *          and replay the log from its start.
+ * LOADING  Each event loop iteration replays a chunk of LOAD_BYTES, while a helper thread reads the next. Loading waits for uncommitted
+ *          records at the end of the log. If a chunk cannot be read or parsed, loading starts over after RETRY_US.
+ * WRITING  A batch is appended like a producer's, so consumers of the topic see it once it is committed.
+ * OWNER    A machine belongs to its partition, runs on that core, and is freed with it.
  */
 #include "broker/partition/machine.h"
 
@@ -23,17 +22,18 @@ enum {
 
 struct machine {
     const struct machine_kind *kind;
-    struct partition *partition; /* NULL: gone, the step under way frees the machine */
+    struct partition
+        *partition; /* NULL after machine_free(): the queued `step` frees the machine */
     struct core *core;
-    struct list_link link; /* core->machines */
-    void *state;           /* NULL: stopped, or there was no memory */
+    struct list_link link; /* in core->machines */
+    void *state;           /* NULL on a follower, after shutdown, or after a failed load */
     bool active, stopped;
     /* Loading. */
     struct message step;
-    bool step_waits; /* in the core's queue */
-    bool reading;    /* the current one of `reads` is in use */
-    bool ready;      /* and has come */
-    bool apart;      /* memory and log: begin anew */
+    bool step_waits; /* `step` is in the core's queue */
+    bool reading;    /* reads[current] is in use */
+    bool ready;      /* reads[current] has completed */
+    bool apart;      /* the state no longer matches the log and must be reloaded */
     struct timer retry;
     struct plog_read reads[2];
     int current;
@@ -76,7 +76,7 @@ static void load_end(struct machine *m)
     m->kind->loaded(m->state, m->next_offset);
 }
 
-/* The same batch without compression. */
+/* Writes an uncompressed copy of the batch to `out`. */
 static enum err batch_unpack(struct bytes batch, const struct batch_header *header, struct buf *out)
 {
     struct batch_header plain = *header;
@@ -152,7 +152,7 @@ static void read_done(struct plog_read *r)
     }
 }
 
-/* The next piece, if there is one now. */
+/* Starts reading the next chunk, if committed records are left. */
 static void read_begin(struct machine *m)
 {
     struct plog *log = m->partition->log;
@@ -201,11 +201,12 @@ static void piece_read(struct machine *m)
 
 static void load_step(struct machine *m)
 {
-    m->end_offset = plog_end(m->partition->log); /* ends of transactions may have come since */
+    m->end_offset =
+        plog_end(m->partition->log); /* transaction markers may have been appended meanwhile */
     if (m->next_offset >= m->end_offset) {
         load_end(m);
     } else {
-        read_begin(m); /* or machine_log_moved() goes on */
+        read_begin(m); /* if the rest is uncommitted, machine_log_moved() resumes the load */
     }
 }
 
@@ -214,7 +215,7 @@ static void load_begin(struct machine *m)
     forget_state(m);
     m->apart = false;
     if (!m->partition->replica.role.serving) {
-        return; /* machine_role_changed() begins */
+        return; /* machine_role_changed() starts the load later */
     }
     m->next_offset = plog_start(m->partition->log);
     m->end_offset = plog_end(m->partition->log);
@@ -243,7 +244,7 @@ static void step_due(struct core *on, struct message *message)
     ASSERT(on == m->core);
     m->step_waits = false;
     if (m->partition == NULL) {
-        discard(m); /* freed while the message waited */
+        discard(m); /* machine_free() was called while the message was queued */
     } else if (m->ready) {
         piece_read(m);
     } else if (m->stopped || m->reading || m->active || timer_pending(&m->retry)) {
@@ -264,7 +265,7 @@ static void load_soon(struct machine *m)
     }
 }
 
-/* ---- in operation ---- */
+/* ---- while active ---- */
 
 enum err machine_append(struct machine *m, struct bytes batch, int64_t *end_offset)
 {
@@ -380,7 +381,7 @@ int32_t machine_partition(const struct machine *m)
     return m->partition == NULL ? -1 : m->partition->key.partition;
 }
 
-/* ---- all of a core ---- */
+/* ---- all machines of a core ---- */
 
 struct machine *machine_next(const struct core *core, const struct machine_kind *kind,
                              const struct machine *after)
@@ -420,7 +421,7 @@ void machines_stop(struct core *core)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 enum err machine_new(struct partition *p, const struct machine_kind *kind, struct machine **out)
 {

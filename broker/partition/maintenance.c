@@ -1,10 +1,10 @@
-/* broker/partition/maintenance.c: rounds over the partitions of a core.
+/* broker/partition/maintenance.c: periodic rounds over the partitions of a core.
  *
- * ORDER    A ring: the first partition is looked at and goes to the end, so partitions may come and go at any time.
- * COST     PARTITIONS_PER_RUN of them take some ten microseconds; requests are served between two runs.
- * FULL     On a full disk producers wait for what retention can give back, so it does not wait for its time.
- * COMPACTS One log of a core at a time. While the store is at it the round waits. While a replica lacks records, tombstones and
- *          ends of transactions stay: it would keep for ever what these remove and decide.
+ * ORDER       Each round rotates a list: the first partition is handled and moved to the end. So the list may change at any time.
+ * COST        A run of PARTITIONS_PER_RUN partitions takes about ten microseconds. Requests are served between runs.
+ * FULL DISK   Producers are waiting for the space that retention frees, so retention runs ahead of its schedule.
+ * COMPACTION  A core compacts one log at a time, and the round pauses meanwhile. While any replica lags, tombstones and transaction
+ *             markers are kept. Without them that replica would keep deleted keys and open transactions forever.
  */
 #include "broker/partition/maintenance.h"
 
@@ -34,7 +34,7 @@ static uint64_t us_of(const struct core *c, enum config_key key)
     return (uint64_t)MIN(config_i64(c->config, key), INT64_MAX / US_PER_MS) * US_PER_MS;
 }
 
-/* The next partition of the round; NULL: it is over, and the next one begins with the next call. */
+/* Returns the round's next partition, or NULL at its end. The next call then starts a new round. */
 static struct list_link *take_next(struct maintenance_round *r)
 {
     r->left = MIN(r->left, r->partitions.len);
@@ -106,7 +106,7 @@ static uint64_t retain_some(struct core *c, struct core_chore *chore)
         }
         delete_old(CONTAINER_OF(link, struct partition, retention_link));
     }
-    /* A round can ask for a checkpoint of every log. Producers' flushes must not queue behind thousands of them. */
+    /* A round can trigger a checkpoint of every log. Pause, so that producers' flushes do not queue up after thousands of them. */
     return store_flushes_waiting(c->store) >= PARTITIONS_PER_RUN ? FLUSHING_US : 0;
 }
 
@@ -132,7 +132,7 @@ static uint64_t expire_producers(struct core *c, struct core_chore *chore)
 
 /* ---- compaction ---- */
 
-/* A core's part of what the node may do a second. */
+/* This core's share of the node's compaction I/O limit. */
 static double io_bytes_per_second(const struct core *c)
 {
     char text[64];
@@ -143,7 +143,7 @@ static double io_bytes_per_second(const struct core *c)
                : 0;
 }
 
-/* So long may it take until this node hears that a replica is behind. */
+/* The longest it can take this node to learn that a replica is out of sync. */
 static int64_t news_ms(const struct core *c)
 {
     int64_t lag_ms = config_i64(c->config, CONFIG_REPLICA_LAG_TIME_MAX_MS);
@@ -205,13 +205,13 @@ static uint64_t compact_some(struct core *c, struct core_chore *chore)
     return 0;
 }
 
-/* ---- replicas that keep up ---- */
+/* ---- ISR checks ---- */
 
 static uint64_t look_at_some(struct core *c, struct core_chore *chore)
 {
     struct maintenance_round *r = CONTAINER_OF(chore, struct maintenance_round, chore);
 
-    if (c->peers == NULL) { /* it may come into a cluster later */
+    if (c->peers == NULL) { /* a single node, which may join a cluster later */
         return ALONE_US;
     }
     for (int n = PARTITIONS_PER_RUN; n > 0; n--) {
@@ -227,7 +227,7 @@ static uint64_t look_at_some(struct core *c, struct core_chore *chore)
     return 0;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static uint64_t retention_begins(struct core *c, struct core_chore *chore)
 {
@@ -262,7 +262,8 @@ void maintenance_start(struct core *c)
 
 void maintenance_make_room(struct core *c)
 {
-    if (c->maintenance.retention.chore.core != NULL) { /* NULL: it has not begun, or is over */
+    if (c->maintenance.retention.chore.core !=
+        NULL) { /* NULL before maintenance_start() and after maintenance_stop() */
         core_chore_wake(&c->maintenance.retention.chore);
     }
 }

@@ -1,8 +1,8 @@
-/* broker/partition/maintenance.h: what is done to the logs of a core now and then: old records go, and old values of keys.
+/* broker/partition/maintenance.h: periodic work on the logs of a core: retention, compaction, producer expiry and ISR checks.
  *
- * Every log.retention.check.interval.ms all partitions of the core are looked at, every log.cleaner.backoff.ms those that
- * compact; some in each turn, by the settings that their topics have then. Every
- * producer.id.expiration.check.interval.ms idle producers are discarded, on followers too. Between two rounds it costs nothing.
+ * Retention runs every log.retention.check.interval.ms and compaction every log.cleaner.backoff.ms, with each topic's current settings.
+ * Idle producers expire every producer.id.expiration.check.interval.ms, on followers too. A round handles a few partitions per event
+ * loop iteration, and nothing runs between rounds.
  */
 #pragma once
 
@@ -12,16 +12,16 @@ struct partition;
 
 void maintenance_start(struct core *c);
 void maintenance_stop(struct core *c);
-/* The disk is full: old records go now, and every second until it has room. */
+/* Called when the disk is full. Runs retention now, and then every second until there is free space. */
 void maintenance_make_room(struct core *c);
-/* So many milliseconds until old records of it are deleted next, if no others come; INT64_MAX: never, as it is. */
+/* Milliseconds until retention next deletes records of the partition, assuming no further appends. INT64_MAX means never. */
 int64_t maintenance_next_deletion_ms(const struct partition *p, bool *by_size);
-/* Does another replica lack some of what is committed, or may it, for all that is known here? Then compaction keeps what that one
- * has to see. */
+/* True if another replica lacks committed records, or this node cannot rule that out. Compaction then keeps the tombstones and
+ * transaction markers, which that replica still has to see. */
 bool maintenance_may_lack(const struct partition *p);
-/* A partition is new, or its settings may have changed. */
+/* Call when a partition is new or its settings may have changed. */
 void maintenance_follow(struct core *c, struct partition *p);
-/* Or it has another role. Only leaders that do not rest are asked which followers keep up. */
+/* Call when the log has advanced or the replica's role has changed. Only leaders that are not quiesced get periodic ISR checks. */
 void maintenance_replica_moved(struct partition *p);
-/* Also when it was never there. */
+/* Removes the partition from all rounds. It need not have been added. */
 void maintenance_remove(struct core *c, struct partition *p);

@@ -1,6 +1,6 @@
-/* broker/partition/marker.c: markers on the core that owns the partition.
+/* broker/partition/marker.c: validates and appends transaction markers on the partition's core.
  *
- * WAITING  In order of their offsets, which become safe in that order.
+ * Appended markers wait in offset order, which is the order in which they are committed.
  */
 #include "broker/partition/marker.h"
 

@@ -1,44 +1,44 @@
-/* broker/partition/marker.h: the end of a transaction is written to a partition (KIP-98).
+/* broker/partition/marker.h: writes a transaction's commit or abort marker to a partition (KIP-98).
  *
- * ANSWERED When the marker is as safe as acks=all promises: from then on no crash and no other leader takes it back.
- * AGAIN    A marker may come twice, from a coordinator that did not hear the answer. The second one changes nothing for readers.
- * LATE     One that came by the network may be older than the transaction that is open now, in the same epoch of the producer.
- *          So it names the producer's stand that its sender was told (`only_at`). A marker that brings a new epoch cannot be
- *          late, because the next transaction would have brought that epoch.
- * REFUSED  INVALID_PRODUCER_EPOCH: the producer has a newer epoch here. TRANSACTION_COORDINATOR_FENCED: another coordinator has
- *          written here since. CONCURRENT_TRANSACTIONS: the stand is another, `stand` says which.
- *          NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR: try again.
+ * DONE     A marker completes when it has the guarantees of acks=all, so that no crash or failover can undo it.
+ * RETRIES  A coordinator that got no response sends the marker again. The duplicate changes nothing for consumers.
+ * LATE     A marker that came over the network may be older than the transaction that is now open in the same producer epoch. So it
+ *          carries the producer_fence that its sender last saw (`only_at`). A marker that bumps the epoch cannot be late, because
+ *          the next transaction would already have brought that epoch.
+ * ERRORS   INVALID_PRODUCER_EPOCH: the partition has a newer producer epoch. TRANSACTION_COORDINATOR_FENCED: a newer coordinator has
+ *          written here. CONCURRENT_TRANSACTIONS: the fence does not match, and `stand` is set to the current one.
+ *          NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR: retry.
  */
 #pragma once
 
 #include "broker/partition/partition.h"
 #include "protocol/batch_builder.h"
 
-/* Lives until done(), which is called once, but for a node that is taken apart. */
+/* Must stay valid until done(), which is called exactly once, unless the node shuts down first. */
 struct marker {
-    struct partition_op op; /* topic_id and partition are the caller's to set */
+    struct partition_op op; /* the caller sets topic_id and partition */
     struct batch_end_transaction end;
     void (*done)(struct marker *m); /* on the core that submitted it */
     void *context;
-    bool only_at; /* `stand` */
+    bool only_at; /* write the marker only if `stand` is still current */
     struct producer_fence stand;
-    /* The transaction ran in the epoch before end.producer_epoch. If one is open in that epoch, it is the next one, which began
-     * after this marker was committed: nothing is written, and the answer is KAFKA_NONE with next_is_open. */
+    /* The transaction ran in the epoch before end.producer_epoch. A transaction that is open in the new epoch is the next one, which
+     * began after this marker was committed. Then nothing is written, and the result is KAFKA_NONE with next_is_open. */
     bool bumped;
 
     enum kafka_error error;
-    /* INVALID_PRODUCER_EPOCH, and the producer has no open transaction here: there is nothing to end. */
+    /* Set with INVALID_PRODUCER_EPOCH if the producer has no open transaction here, so that no marker is needed. */
     bool unneeded;
     bool next_is_open;
 
-    /* marker.c's own. */
-    struct list_link link; /* partition.markers_waiting */
+    /* Private to marker.c. */
+    struct list_link link; /* in partition->markers_waiting */
     int64_t offset;
 };
 
 void marker_submit(struct core *from, struct marker *m);
 
-/* On the owner, called by broker/partition/partition.c. The log made progress, or what is not durable failed (e). */
+/* Called by partition.c on the partition's core when the log has advanced. If `e` is an error, uncommitted markers fail. */
 void markers_advance(struct partition *p, enum err e);
-/* The partition is deleted, or another replica leads. */
+/* Fails all waiting markers. Called when the partition is deleted or this replica loses leadership. */
 void markers_refuse(struct partition *p, enum kafka_error error);

@@ -1,18 +1,17 @@
-/* broker/partition/marker_call.c: a marker travels to the node that leads its partition.
+/* broker/partition/marker_call.c: sends a transaction marker to the node that leads its partition.
  *
- * WHY      An answer can get lost, and a question can arrive long after its sender gave it up and sent another one. Until
- *          version 2 of transactions the next one of a producer has the same epoch, so a late marker would end that: a part of
- *          it would be committed before the rest. Therefore a marker holds for one stand of the producer only
- *          (struct producer_fence). The first question names none that there is, and is told the right one.
- * FORMAT   Numbers big-endian. Bytes behind the last field are of a newer version, and mean nothing here.
+ * WHY      A response can be lost, and a request can arrive long after its sender timed out and retried. Before transaction version 2,
+ *          a producer's next transaction has the same epoch, so a late marker would commit part of it early. Therefore a marker is
+ *          valid for only one struct producer_fence. The first request carries a fence that never matches, and the response returns
+ *          the current one for the second request.
+ * FORMAT   Sizes are in bytes, numbers big-endian. Bytes after the last field come from a newer version and are ignored.
  *
- *              question: 1 commit, 8 producer id, 2 its epoch, 4 coordinator epoch, 12 stand, 1 bumped
- *              answer:   2 error, 12 stand, 1 next is open
- *              stand:    4 leader epoch, 8 offset of the producer's last marker
+ *              request:  1 commit, 8 producer id, 2 producer epoch, 4 coordinator epoch, 12 fence, 1 bumped
+ *              response: 2 error, 12 fence, 1 next_is_open
+ *              fence:    4 leader epoch, 8 offset of the producer's last marker
  *
  *          Nodes of feature level 0 neither send nor read the last byte of either.
- *
- * OWNER    There the partition's core, here the one that asks.
+ * CORES    The calling core on the sender, and the partition's core on the leader.
  */
 #include "broker/partition/marker_call.h"
 
@@ -36,7 +35,7 @@ static struct producer_fence take_stand(struct wire_reader *r)
     return s;
 }
 
-/* False if the message ends before it. */
+/* Reads an optional flag, which is false if the message ends before it. */
 static bool take_flag(struct wire_reader *r)
 {
     return r->at < r->end && wire_u8(r) == 1;
@@ -124,7 +123,7 @@ void marker_call_start(struct core *c, int32_t leader, struct marker_call *m)
 /* ---- the leader's node ---- */
 
 struct asked_marker {
-    struct list_link link; /* core->markers_asked */
+    struct list_link link; /* in core->markers_asked */
     struct marker marker;
     struct core *core;
     struct peer_request *question;
@@ -150,7 +149,7 @@ static void written(struct marker *marker)
     mem_free(a);
 }
 
-/* False: these bytes are none. */
+/* Returns false if the request is malformed. */
 static bool read_question(const struct peer_message *from, struct marker *out)
 {
     struct wire_reader r = wire_reader_of(from->head);

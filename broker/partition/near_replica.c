@@ -1,8 +1,7 @@
-/* broker/partition/near_replica.c: see near_replica.h.
+/* broker/partition/near_replica.c: rack-aware choice of a read replica, on the partition's core.
  *
- * RULES    Kafka's: of the replicas in the consumer's rack the leader, if it is one; else the one that has most. It must be
- *          alive, in sync, and have the offset.
- * OWNER    The partition's core.
+ * The rules are Kafka's: the leader if it is in the consumer's rack, otherwise the replica in that rack with the longest log.
+ * The replica must be alive, in sync, and have the offset.
  */
 #include "broker/partition/near_replica.h"
 

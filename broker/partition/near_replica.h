@@ -1,14 +1,13 @@
-/* broker/partition/near_replica.h: which replica a consumer had better read from (KIP-392).
+/* broker/partition/near_replica.h: chooses a consumer's preferred read replica (KIP-392).
  *
- * With `replica.selector.class` set to Kafka's RackAwareReplicaSelector a consumer that says in which rack it is (client.rack)
- * is sent to a replica there, if one keeps up with the leader and has what is asked for. That replica serves what it knows to
- * be committed.
+ * If `replica.selector.class` is Kafka's RackAwareReplicaSelector, a consumer that sets client.rack is redirected to a replica in its
+ * rack, provided that one is in sync and has the requested offset. That replica serves records up to its own high watermark.
  */
 #pragma once
 
 #include "broker/partition/partition.h"
 
-/* Is there such a choice at all? */
+/* True if rack-aware replica selection is enabled. */
 bool near_replica_wanted(const struct config *config);
-/* On the leader. The node of a replica in that rack; -1: the leader itself is as near, or none is. */
+/* Runs on the leader. Returns the node id of a suitable replica in that rack, or -1 if the leader is in the rack or there is none. */
 int32_t near_replica(const struct partition *p, struct bytes rack, int64_t offset);

@@ -44,7 +44,7 @@ static void announce(struct partition *p, enum event event)
     }
 }
 
-/* The next observer that has not heard of the event; NULL: all have. */
+/* Returns the next observer for which the event is pending, and clears its mark. NULL if there is none. */
 static struct partition_observer *take(struct partition *p, enum event event)
 {
     for (struct partition_observer *o = p->observers; o != NULL; o = o->next) {

@@ -10,42 +10,42 @@
 struct partition;
 struct partition_observer;
 
-/* Each may be NULL. A hook may add and remove any observers, its own included. */
+/* Each hook may be NULL. A hook may add and remove any observers, including its own. */
 struct partition_hooks {
-    /* One of the log's ends moved; or, with an error, what was not committed is gone. */
+    /* One of the log's end offsets has advanced or, if `e` is an error, uncommitted records were lost. */
     void (*moved)(struct partition_observer *o, enum err e);
-    /* The replica began or ceased to serve, or has another epoch. */
+    /* The replica has started or stopped serving as leader, or its epoch has changed. */
     void (*role_changed)(struct partition_observer *o);
-    /* p->settings may be different. */
+    /* p->settings may have changed. */
     void (*settings_changed)(struct partition_observer *o);
-    /* The partition is deleted, has moved away, or the node is taken apart (node->closing: answer nobody). The observer was
-     * removed before the call. The log is still open: release its reads. */
+    /* The partition is deleted or reassigned, or the node shuts down (node->closing is set: send no responses). The observer is already
+     * removed. The log is still open, and the observer must release its reads. */
     void (*closed)(struct partition_observer *o);
-    /* Asked before a producer's batch is appended, unless it repeats one. An error refuses it; *message is for the producer,
+    /* Called before a producer's batch is appended, unless it is a duplicate. An error refuses the batch. *message goes to the producer,
      * and is copied at once. */
     enum kafka_error (*admit)(struct partition_observer *o, const char **message);
-    /* Leadership is to move to this replica, or to any if `to` is 0. True: not yet. With 0 the caller asks again; otherwise the
-     * observer starts the transfer itself within a second. Must not change the observers. */
+    /* Called before a leadership transfer to replica `to`, or to any replica if `to` is 0. Returning true postpones it. If `to` is 0 the
+     * caller retries; otherwise the observer starts the transfer itself within a second. Must not change the observers. */
     bool (*holds_transfer)(struct partition_observer *o, uint64_t to);
-    /* Just before and just after retention or DeleteRecords on this node may move the log start. Must not change the observers. */
+    /* Called before and after retention or DeleteRecords may advance the local log start. Must not change the observers. */
     void (*start_may_move)(struct partition_observer *o, bool is_after);
-    /* retention.ms deletes nothing from this offset on. INT64_MAX: no objection. Must not change the observers. */
+    /* Returns the offset from which retention.ms must not delete, or INT64_MAX. Must not change the observers. */
     int64_t (*retained_from)(struct partition_observer *o);
 };
 
-/* Embedded in its user's struct. */
+/* Embedded in the observing module's struct. */
 struct partition_observer {
     const struct partition_hooks *hooks;
     struct partition_observer *next;
-    unsigned pending; /* partition_observer.c's own */
+    unsigned pending; /* private to partition_observer.c */
 };
 
-/* Not for a partition that is deleted. */
+/* Adds an observer. The partition must not be deleted. */
 void partition_observe(struct partition *p, struct partition_observer *o,
                        const struct partition_hooks *hooks);
 /* Does nothing if it was removed already. */
 void partition_unobserve(struct partition *p, struct partition_observer *o);
-/* The observer with these hooks; NULL: none. */
+/* Returns the observer with these hooks, or NULL. */
 struct partition_observer *partition_observer(const struct partition *p,
                                               const struct partition_hooks *hooks);
 

@@ -1,11 +1,10 @@
-/* broker/partition/produce_forward.c: a Produce request of one partition, made for another node.
+/* broker/partition/produce_forward.c: builds a one-partition Produce request and sends it to the leader, on the request's core.
  *
- * HOW      The leader serves it like a client's (broker/clients/forward_serve.c), in a version that it does not pass on again.
- * UNKNOWN  Without an answer the batch may be in the log: REQUEST_TIMED_OUT, as after any late answer. A producer that is
- *          idempotent tries again without harm.
- * NOT      Within a transaction: that version would add the partition to it, which older producers do themselves before.
- *          To a node that is not alive: the batch would wait for an attempt to connect, while another replica takes over.
- * OWNER    The core of the request.
+ * The leader serves it like a client's request (broker/clients/forward_serve.c). Its version is too new to be forwarded again.
+ * If no response arrives, the batch may be in the log. The error is then REQUEST_TIMED_OUT, which an idempotent producer retries safely.
+ *
+ * Transactional batches are not forwarded: the newer version would add the partition to the transaction, which older producers do
+ * themselves. Nor are batches forwarded to a dead node: they would wait for a connection attempt while another replica takes over.
  */
 #include "broker/partition/produce_forward.h"
 
@@ -22,7 +21,9 @@ static struct bytes frame_of(struct request *rq, const struct produce_forward *p
 
     produce_request_init(&out);
     out.transactional_id = p->in->transactional_id;
-    out.acks = p->in->acks == 0 ? 1 : p->in->acks; /* without an answer it would never end here */
+    out.acks = p->in->acks == 0
+                   ? 1
+                   : p->in->acks; /* with acks=0 the leader would never respond to this node */
     out.timeout_ms = p->in->timeout_ms;
     out.topic_data = produce_request_topics_new(rq->arena, 1);
     if (out.topic_data.len > 0) {
@@ -48,8 +49,8 @@ static const struct produce_response_partition *read_answer(struct request *rq, 
     return &rs->responses.at[0].partition_responses.at[0];
 }
 
-/* That node may not know the topic yet, and this client no such error. A gap in the sequence would end what the producer does,
- * and it may be there because one batch overtook another on this way. */
+/* False for errors that must not reach the client. The leader may not know the topic id yet, and old clients do not know that error.
+ * A sequence gap is fatal for the producer, and forwarding may have caused it by reordering batches. */
 static bool is_final(enum kafka_error error)
 {
     return error != KAFKA_UNKNOWN_TOPIC_ID && error != KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
@@ -81,7 +82,9 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
 
     if (answer != NULL && answer->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER &&
         peers_is_alive(on, answer->current_leader.leader_id) && p->tries < TRIES_MAX) {
-        ask(p, answer->current_leader.leader_id); /* it has moved on, and that node knows first */
+        ask(p,
+            answer->current_leader
+                .leader_id); /* leadership has moved again, and the response names the new leader */
         return;
     }
     if (answer != NULL && !is_final(answer->error_code)) {

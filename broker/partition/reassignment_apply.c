@@ -1,15 +1,15 @@
-/* broker/partition/reassignment_apply.c: one change of members after the other, from what the metadata want to what they are told.
+/* broker/partition/reassignment_apply.c: carries out a reassignment one membership change at a time, and reports it to the controller.
  *
- * WHY      Whoever leads compares what is with what is wanted, so a new leader goes on where the last one stopped. What is
- *          told names the partition's epoch: when the metadata have come to want something else meanwhile, it is not done.
- * STALE    A replica that the metadata drop deletes its log, so it must not be a voter, nor become one again. Two rules see to
- *          that. A leader tells that it is done only when a majority has confirmed its lead: one that was replaced knows old
- *          members. And it changes no member before it has asked the controller for the partition's epoch, once in each lead,
- *          and has an image with it: its own may still want what was called off.
+ * RESUMING The leader compares the current members with the wanted ones, so a new leader continues where the previous one stopped.
+ *          A report carries the partition epoch, and has no effect if the target has changed meanwhile.
+ * SAFETY   A replica that is removed from the metadata deletes its log, so it must not be a voter, nor become one again. Two rules ensure
+ *          this. A leader reports completion only after a majority has confirmed its leadership, because a deposed leader has a stale
+ *          membership. And a new leader changes no member until it has fetched the partition epoch from the controller and has an image
+ *          with that epoch, because an older image may still contain a cancelled reassignment.
  * REJOIN   Replicas that a takeover has left out (broker/controller/takeover.h) become voters again the same way. Those whose
  *          nodes are not alive stay learners, so that the others do not wait for them.
- * TOLD     All partitions of a core in one request, one request at a time: a node that is emptied moves thousands.
- * FAILURE  Told again until the image says that it was heard.
+ * REPORTS  All partitions of a core share one request, with one in flight at a time, because draining a node moves thousands.
+ *          A report is repeated until the image reflects it.
  */
 #include "broker/partition/reassignment_apply.h"
 
@@ -26,9 +26,9 @@
 #include "broker/partition/takeover_watch.h"
 
 enum {
-    ROWS_MAX = 1000, /* of one request */
+    ROWS_MAX = 1000, /* per request */
     ARENA_BYTES = 1 << 20,
-    SOON_US = 10 * 1000, /* others may be done as well */
+    SOON_US = 10 * 1000, /* a short delay, to batch partitions that finish together */
     AGAIN_US = 500 * 1000,
     WARN_US = 60 * 1000 * 1000,
 };
@@ -37,14 +37,14 @@ struct reassigning {
     struct core *core;
     struct arena arena;
     struct timer timer;
-    struct reassignment_complete own; /* where this node is the controller */
+    struct reassignment_complete own; /* submitted directly if this node is the controller */
     struct controller_call call;
     bool under_way;
-    bool has_news;      /* since the last request was made */
-    uint64_t warned_us; /* about a wait for a repair; 0: never */
+    bool has_news;      /* there is more to report since the last request */
+    uint64_t warned_us; /* when warn_about_wait() last logged; 0: never */
 };
 
-/* ---- telling ---- */
+/* ---- reporting to the controller ---- */
 
 static void tell(struct timer *t);
 
@@ -68,7 +68,7 @@ static void go_on_known(struct reassigning *r, const struct reassignment_complet
     }
 }
 
-/* What was done the image tells. */
+/* The request has ended. Only epochs are taken from the response; a completed reassignment shows up in the image. */
 static void ended(struct reassigning *r, bool has_answer)
 {
     for (int32_t i = 0; has_answer && i < r->own.row_count; i++) {
@@ -189,7 +189,7 @@ static struct reassigning *reassigning_of(struct core *c)
     return c->reassigning;
 }
 
-/* False: there is no memory, try with the next thing that happens to the partition. */
+/* Schedules a request to the controller. Returns false if out of memory; the partition's next event then retries. */
 static bool tell_soon(struct core *c)
 {
     if (reassigning_of(c) == NULL) {
@@ -219,7 +219,7 @@ void reassignment_apply_free(struct core *c)
     c->reassigning = NULL;
 }
 
-/* ---- changing ---- */
+/* ---- changing the membership ---- */
 
 static bool stays(const struct image_partition *now, int32_t at)
 {
@@ -250,7 +250,7 @@ static bool has_new(const struct image_partition *now)
     return false;
 }
 
-/* Those that stay, the first of them to lead. */
+/* Fills `out` with the replicas that remain, and returns their number. The first has election priority. */
 static int wanted_of(const struct image_partition *now, struct replica_member *out)
 {
     int count = 0;
@@ -265,7 +265,7 @@ static int wanted_of(const struct image_partition *now, struct replica_member *o
     return count;
 }
 
-/* True: they are the members now. */
+/* Starts the membership change. Returns true if the members are already as wanted. */
 static bool change(struct partition *p, const struct replica_member *wanted, int count)
 {
     enum err e = replica_change(&p->replica, wanted, count);
@@ -278,7 +278,7 @@ static bool change(struct partition *p, const struct replica_member *wanted, int
     return e == OK && are_members(&p->replica, wanted, count);
 }
 
-/* 0: all of them are corrupt, and an intact replica is among those that leave. */
+/* Returns the first wanted replica that may lead, or 0 if all are corrupt and an intact replica is among those that leave. */
 static uint64_t first_eligible(const struct partition *p, const struct replica_member *wanted,
                                int count)
 {
@@ -290,8 +290,8 @@ static uint64_t first_eligible(const struct partition *p, const struct replica_m
     return 0;
 }
 
-/* If the leader is not among the replicas that stay, `successor` takes over when they have caught up, and continues the change.
- * That is faster than an election. False: the leader stays, or the transfer was tried. */
+/* If the leader is being removed, transfers leadership to `successor` once the new replicas have caught up; the successor continues the
+ * change. That is faster than an election. Returns false if the leader remains a replica, or the transfer was already tried. */
 static bool leadership_away(struct partition *p, struct replica_member *wanted, int count,
                             uint64_t successor)
 {
@@ -325,7 +325,7 @@ static bool is_voter(const struct replica *r, uint64_t id)
     return false;
 }
 
-/* Makes learners of the wanted replicas that are absent and do not vote yet. False: there are none. */
+/* Marks the wanted replicas that are offline and not yet voters as learners. Returns false if there are none. */
 static bool demote_absent(const struct partition *p, struct replica_member *wanted, int count)
 {
     bool any = false;
@@ -340,7 +340,7 @@ static bool demote_absent(const struct partition *p, struct replica_member *want
     return any;
 }
 
-/* Its image is at least as new as the metadata were when it began to lead. If that is not known, the controller is asked. */
+/* True if the image is at least as new as the metadata was when this replica became leader. Queries the controller if that is unknown. */
 static bool is_up_to_date(struct partition *p)
 {
     if (p->epoch_state == EPOCH_UNKNOWN && tell_soon(p->core)) {
@@ -380,7 +380,7 @@ static void confirm_and_tell(struct partition *p)
     }
 }
 
-/* At most once a minute for all partitions of the core. */
+/* Logs at most once a minute per core. */
 static void warn_about_wait(const struct partition *p)
 {
     struct reassigning *r = reassigning_of(p->core);
@@ -403,7 +403,7 @@ static void go_on(struct partition *p, const struct image_partition *now)
 
     if (successor == 0) {
         warn_about_wait(p);
-        return; /* they need the intact replica for their repair */
+        return; /* the corrupt replicas need the intact one for their repair */
     }
     if (!are_members(&p->replica, wanted, count) && !is_up_to_date(p)) {
         return;

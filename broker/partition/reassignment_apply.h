@@ -1,21 +1,20 @@
-/* broker/partition/reassignment_apply.h: the replicas of a partition become those that the metadata want.
+/* broker/partition/reassignment_apply.h: changes a partition's Raft membership to match the metadata.
  *
- * Metadata say which replicas are to join and to leave (broker/image/image.h). The one that leads asks the controller
- * whether its metadata are new enough, has its group change (broker/replica/replica.h), and tells the controller when it is
- * done; then they are the partition's replicas, and nothing is to change any more.
- * A replica that has lost its term and vote tells the controller the same way, and is replaced.
+ * The metadata lists the replicas to add and to remove (broker/image/image.h). The leader checks with the controller that its image is
+ * recent enough, changes the Raft membership (broker/replica/replica.h), and reports completion. The controller then makes the new
+ * assignment final. A replica that has lost its Raft term and vote reports that in the same request, and is replaced.
  *
- * OWNER  The partition's core.
+ * Everything runs on the partition's core.
  */
 #pragma once
 
 #include "broker/partition/partition.h"
 
-/* The image has something new about this partition, or it is new here. */
+/* Call when the partition is new on this core, or its metadata has changed. */
 void reassignment_apply_follow(struct partition *p, const struct image_partition *now);
-/* If its replica leads now, the last leader may have left something undone. */
+/* Call after every role change. A new leader continues what the previous one left unfinished. */
 void reassignment_apply_role_changed(struct partition *p);
-/* One of its ends moved; only if p->reassigning. */
+/* Call when the log has advanced, if p->reassigning is set. */
 void reassignment_apply_continue(struct partition *p);
 
 /* ---- for the tables of broker/node_life.c ---- */

@@ -1,11 +1,11 @@
 /* broker/partition/takeover_watch.c: one timer and one request for all stalled partitions of a core.
  *
- * TIMES    They decide only who asks first, never whether a takeover is safe. The last leader asks before the other replica, so
+ * DELAYS   The delays decide only which replica requests first, never whether a takeover is safe. The last leader goes first, so
  *          that it keeps leadership when only the link between the two is cut. While the other voter's node is alive, the
  *          replicas get several election timeouts to recover by themselves.
  * COST     The timer runs only while a partition of this core is stalled and something can be done about it.
- * FAILURE  Answers are ignored. A request is repeated for as long as the partition is stalled, also if the controller does not
- *          answer within ANSWER_US.
+ * FAILURE  Responses are ignored. A request is repeated for as long as the partition is stalled, also if the controller does not
+ *          respond within ANSWER_US.
  */
 #include "broker/partition/takeover_watch.h"
 
@@ -24,14 +24,14 @@
 
 enum {
     LOOK_US = 100 * 1000,
-    ABSENT_US = 300 * 1000,       /* stalled, and the other voter is absent */
-    SILENT_US = 3 * 1000 * 1000,  /* stalled, and the other voter's node is alive */
+    ABSENT_US = 300 * 1000,       /* delay before a takeover if the other voter is offline */
+    SILENT_US = 3 * 1000 * 1000,  /* delay if the other voter's node is alive */
     FOLLOWER_US = 700 * 1000,     /* added for the replica that did not lead */
     CORRUPT_US = 1500 * 1000,     /* added for a corrupt replica, so that an intact one is first */
-    UNCLEAN_US = 5 * 1000 * 1000, /* without a leader, before an unclean election */
+    UNCLEAN_US = 5 * 1000 * 1000, /* time without a leader before an unclean election */
     UNCLEAN_PAUSE_US = 1000 * 1000,
     ANSWER_US = 3 * 1000 * 1000,
-    ROWS_MAX = 1000, /* of one request */
+    ROWS_MAX = 1000, /* per request */
     ARENA_BYTES = 1 << 20,
 };
 
@@ -41,7 +41,7 @@ struct takeover_watch {
     struct timer timer;
     struct controller_call call;
     bool under_way;
-    uint64_t unclean_at_us; /* no unclean election is requested before */
+    uint64_t unclean_at_us; /* the earliest time for the next unclean election request */
 };
 
 enum need { NEED_NOTHING, NEED_TIME, NEED_TAKEOVER, NEED_UNCLEAN };
@@ -153,7 +153,7 @@ static void answered(struct controller_call *call, struct bytes answer)
     look_later(w);
 }
 
-/* Collects the partitions with this need. False: no partition of the core has any need. */
+/* Collects the partitions that need `wanted`. Returns false if no partition of the core needs anything. */
 static bool collect(struct takeover_watch *w, enum need wanted, struct batch_of_needs *b)
 {
     bool any = false;
@@ -206,7 +206,7 @@ static void look(struct timer *t)
 
 /* ---- the replicas of this core ---- */
 
-/* Without memory the next beat or election timeout of the replica tries again. */
+/* Starts the timer for a stalled replica. If memory runs out, its next heartbeat or election timeout calls this again. */
 static void stalled(void *context)
 {
     struct partition *p = context;
@@ -214,7 +214,7 @@ static void stalled(void *context)
     const struct image_partition *now = image_of(p);
     struct takeover_request request;
 
-    /* An ordinary election must not start the timer, which visits every partition of the core. */
+    /* An ordinary election must not start the timer, which scans every partition of the core. */
     if (now != NULL && now->replica_count > 2 && need_of(p, &request) == NEED_NOTHING) {
         return;
     }

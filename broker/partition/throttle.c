@@ -1,9 +1,9 @@
-/* broker/partition/throttle.c: token buckets on core 0 that all cores ask before they read for a new replica.
+/* broker/partition/throttle.c: token buckets on core 0. Every core needs a grant from them before it reads for a new replica.
  *
- * HOW      A read is charged when it is granted, and corrected when its real size is known. No read is granted while a bucket
+ * CHARGING A read is charged when it is granted, and corrected when its real size is known. No read is granted while a bucket
  *          is in debt, so the rate holds for any number of partitions, with a burst of one read.
  * SETTINGS Rates are looked up at every refill, so a change takes effect at once.
- * OWNER    Core 0; a request belongs to the throttle until it is released.
+ * OWNER    Core 0. A request belongs to the throttle until it is released.
  */
 #include "broker/partition/throttle.h"
 
@@ -24,7 +24,7 @@ enum {
     ID_BYTES = 16,
 };
 
-/* Saves up at most LOOK_US worth of its rate. */
+/* A token bucket. It accumulates at most LOOK_US worth of its rate. */
 struct bucket {
     int64_t rate; /* bytes per second; INT64_MAX: unlimited */
     double left;  /* bytes; negative: debt */
@@ -40,7 +40,7 @@ struct follower {
 
 struct throttle_state {
     struct core *zero;
-    struct list waiting; /* struct replica_throttle, in order */
+    struct list waiting; /* of struct replica_throttle, in arrival order */
     struct timer timer;
     struct bucket filling, leading;
     struct follower followers[FOLLOWERS_MAX];
@@ -49,7 +49,7 @@ struct throttle_state {
 
 /* ---- settings ---- */
 
-/* "0:1,0:2,1:2", partition and broker; or "*" for all. */
+/* True if the list names this replica. The list has partition:broker pairs such as "0:1,0:2,1:2", or is "*" for all. */
 static bool is_named(struct bytes list, int32_t partition, int32_t broker)
 {
     while (list.len > 0) {
@@ -76,7 +76,7 @@ static struct bytes replicas_of(const struct image_topic *topic, enum topic_conf
                       bytes_of(topic_config_info(key)->name));
 }
 
-/* Bytes a second; INT64_MAX: as fast as it goes. These settings are each broker's own. */
+/* Returns a broker's dynamic throttle rate in bytes per second, or INT64_MAX if it has none. */
 static int64_t rate_of(const struct core *zero, int32_t broker, enum config_key key)
 {
     char id[ID_BYTES];
@@ -132,7 +132,7 @@ static bool joins(const struct image_partition *p, int32_t node)
     return false;
 }
 
-/* The brokers that lead a partition which is being copied to `node`, this one included. */
+/* Counts the brokers that lead a partition which is being copied to `node`, including this one. */
 static int count_leaders(const struct core *zero, int32_t node)
 {
     int32_t seen[FOLLOWERS_MAX] = {zero->node->broker_id};
@@ -163,14 +163,15 @@ static struct follower *find_follower(struct throttle_state *s, int32_t node)
             return &s->followers[i];
         }
     }
-    if (s->follower_count == FOLLOWERS_MAX) { /* mostly nodes that were replaced */
+    if (s->follower_count ==
+        FOLLOWERS_MAX) { /* start over: most entries are nodes that were replaced */
         s->follower_count = 0;
     }
     s->followers[s->follower_count] = (struct follower){.node = node};
     return &s->followers[s->follower_count++];
 }
 
-/* This broker's share of the follower's rate, refilled. */
+/* Refills and returns the bucket for this broker's share of the follower's rate. */
 static struct bucket *follower_bucket(struct throttle_state *s, int32_t node)
 {
     struct follower *f = find_follower(s, node);
@@ -190,7 +191,7 @@ static struct bucket *follower_bucket(struct throttle_state *s, int32_t node)
     return &f->bucket;
 }
 
-/* The buckets that a read is charged to; returns how many. */
+/* Fills `out` with the buckets that a read is charged to, and returns their number. */
 static int buckets_of(struct throttle_state *s, const struct replica_throttle *r,
                       struct bucket *out[2])
 {
@@ -217,7 +218,7 @@ static void charge(struct throttle_state *s, const struct replica_throttle *r)
     }
 }
 
-/* Grants at most one second's worth, so that low rates give an even flow. False: it has to wait. */
+/* Grants at most one second's worth, so that low rates give an even flow. Returns false if the read has to wait. */
 static bool grant(struct throttle_state *s, struct replica_throttle *r)
 {
     struct bucket *buckets[2];
@@ -312,7 +313,7 @@ void throttle_follow(struct partition *p, const struct image_topic *topic)
             replicas_of(topic, TOPIC_CONFIG_FOLLOWER_REPLICATION_THROTTLED_REPLICAS).len > 0);
 }
 
-/* Notes which of Kafka's throttles name this replica. False: the read is not throttled at all. */
+/* Records which of Kafka's throttles list this replica. Returns false if the read is not throttled at all. */
 static bool classify(const struct partition *p, struct replica_throttle *r)
 {
     const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
@@ -341,7 +342,7 @@ bool throttle_asked(const struct partition *p, struct replica_throttle *r)
 
 void throttle_free(struct core *zero)
 {
-    if (zero->throttle_state != NULL) { /* what waits belongs to replicas */
+    if (zero->throttle_state != NULL) { /* waiting requests are owned by their replicas */
         timer_wheel_cancel(&zero->timers, &zero->throttle_state->timer);
         mem_free(zero->throttle_state);
         zero->throttle_state = NULL;

@@ -14,7 +14,7 @@ void traffic_produced(struct partition *p, size_t bytes, int64_t records);
 void traffic_fetched(struct partition *p, size_t bytes, int64_t records);
 void traffic_add(struct traffic *sum, const struct traffic *more);
 
-/* The replica leaves this node, and its topic stays. Without memory its counts are lost. */
+/* Saves the counts of a replica that leaves this node while its topic remains. If memory runs out, they are lost. */
 void traffic_keep(const struct partition *p);
 /* The counts of the topic's departed replicas; NULL: there are none. */
 const struct traffic *traffic_kept(const struct core *c, const struct uuid *topic_id);

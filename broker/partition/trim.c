@@ -1,8 +1,8 @@
 /* broker/partition/trim.c: DeleteRecords on the core that owns the partition.
  *
- * RULES    Kafka's: not where the topic only compacts, for there the last value of a key is to stay; not past the high
- *          watermark; an offset below the log start changes nothing and is answered with that.
- * WAITING  In order of their marks, which are reached in that order.
+ * The rules are Kafka's. A compact-only topic is refused, because it must keep the last value of each key. So is an offset above the
+ * high watermark. An offset below the log start changes nothing, and the response has the current log start.
+ * Trims wait in submission order, which is the order in which they become durable.
  */
 #include "broker/partition/trim.h"
 
@@ -62,7 +62,8 @@ static void trim_at_owner(struct partition_op *op, struct partition *p)
         trim_finish(t, e == ERR_NOT_LEADER ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_STORAGE_ERROR);
         return;
     }
-    if (plog_start(p->log) == plog_end(p->log)) { /* else its last segment would keep its bytes */
+    if (plog_start(p->log) ==
+        plog_end(p->log)) { /* the log is empty now, so delete its last segment too */
         (void)plog_retain(p->log, &(struct plog_retention){.ms = -1, .bytes = -1}, offset);
     }
     list_add_last(&p->trims_waiting, &t->link);

@@ -1,8 +1,7 @@
-/* broker/partition/trim.h: the first records of a partition are deleted because a client says so.
+/* broker/partition/trim.h: advances a partition's log start offset for DeleteRecords.
  *
- * ANSWERED When the new log start is durable, among replicas on a majority: from then on no crash and no other leader shows the
- *          records again.
- * SPACE    Segments that lie wholly below it go, the last one too when nothing in it is left.
+ * The operation completes when the new log start is durable on a majority of the replicas, so that no crash or failover can bring the
+ * records back. Segments that lie entirely below it are deleted, including the active one if no records remain.
  */
 #pragma once
 
@@ -11,24 +10,24 @@
 
 enum { TRIM_TO_HIGH_WATERMARK = -1 };
 
-/* Lives in the request's arena; the request holds itself for it. */
+/* Lives in the request's arena, and holds a reference to the request until done() returns. */
 struct trim {
-    struct partition_op op; /* topic_id and partition are the caller's to set */
+    struct partition_op op; /* the caller sets topic_id and partition */
     struct request *rq;
-    int64_t offset;               /* the first to stay, or TRIM_TO_HIGH_WATERMARK */
+    int64_t offset;               /* the first offset to keep, or TRIM_TO_HIGH_WATERMARK */
     void (*done)(struct trim *t); /* on the request's core */
 
     enum kafka_error error;
-    int64_t log_start; /* -1 with an error */
+    int64_t log_start; /* the resulting log start offset; -1 on error */
 
-    /* trim.c's own. */
-    struct list_link link; /* partition.trims_waiting */
-    uint64_t mark;         /* replica_start_set() */
+    /* Private to trim.c. */
+    struct list_link link; /* in partition->trims_waiting */
+    uint64_t mark;         /* from replica_start_set(), for replica_start_holds() */
 };
 
 void trim_submit(struct request *rq, struct trim *t);
 
-/* On the owner, called by broker/partition.c. The log made progress, or what is not durable failed (e). */
+/* Called by partition.c on the partition's core when the log has advanced. If `e` is an error, all waiting trims fail. */
 void trims_advance(struct partition *p, enum err e);
-/* The partition is deleted, or another replica leads. */
+/* Fails all waiting trims. Called when the partition is deleted or this replica loses leadership. */
 void trims_refuse(struct partition *p, enum kafka_error error);

@@ -1,16 +1,16 @@
-/* broker/peers/peer_accept.c: other nodes come in.
+/* broker/peers/peer_accept.c: accepts inbound connections from other nodes.
  *
- * WHY      Nodes come to the listener that clients come to: one port to open, and one address to tell. What they begin
- *          with is no size of a request, so the connection is given away before a client is served on it.
- * FLOW     the core that a client would have gone to (home) -> core 0 reads the greeting, and sees whether another node
- *          with the same number is there -> the core with the number of the one that dialled, modulo how many there are.
- *          When the connection has ended it goes the same way back, and home frees it.
- * BEATS    A beat is answered after it has been on every core that may own a partition in common with the core that sent it:
- *          those whose numbers are equal modulo the greatest common divisor of both counts. With as many cores on both
- *          sides that is this one alone. On the connection for large messages a beat may wait behind them; there we say
- *          with each tick that something came, or that we have no memory to read on.
- * OWNER    The core that has it; a message takes it to the next.
- * FAILURE  A node that may not come in is told why, and the log as well.
+ * PORT     Nodes connect to the same listener as clients, so there is one port to open and one address to advertise. Their first four
+ *          bytes are not a valid Kafka frame size, so the connection is passed here before any request is served on it.
+ * FLOW     The connection starts on the core that would have served a client, its home core. Core 0 reads the hello and checks for a
+ *          duplicate node id. The connection then moves to the core whose index is that of the dialing core, modulo the core count.
+ *          After closing it goes back the same way, and the home core frees it.
+ * HEARTBEATS  A heartbeat is echoed only after it has passed through every core that may share a partition with the sending core: those
+ *          whose index is congruent modulo the GCD of both core counts. With equal counts, that is only the receiving core.
+ *          On the bulk channel a heartbeat may be queued after large messages. There an echo is sent on every tick in which data
+ *          arrived or reading was paused for lack of memory.
+ * OWNER    One core at a time. A mailbox message passes the connection to the next.
+ * ERRORS   The reason for a refusal is sent to the other node and logged.
  */
 #include "base/log.h"
 #include "base/mem.h"
@@ -24,7 +24,7 @@ static struct peer_inbound *guest_of(struct peer_link *l)
     return CONTAINER_OF(l, struct peer_inbound, link);
 }
 
-/* At the end of the turn: until then the caller may look at it. */
+/* Passes the connection to core `to` at the end of this event loop iteration. Until then the caller may still access it. */
 static void go(struct peer_inbound *g, struct core *from, int to,
                void (*run)(struct core *on, struct message *m))
 {
@@ -44,7 +44,7 @@ void peer_guests_send(struct peers *p)
     }
 }
 
-/* ---- the way back ---- */
+/* ---- returning a closed connection to its home core ---- */
 
 static void home_again(struct core *home, struct message *m)
 {
@@ -76,9 +76,9 @@ static void ended(struct peer_link *l, const char *why)
         list_remove(&c->peers->guests, &g->here_link);
     }
     if (c->node->closing) {
-        return; /* no messages any more: peer_guests_free() finds it */
+        return; /* no more messages can be sent; peer_guests_free() frees it */
     }
-    /* A controller declines offers until it knows this broker. */
+    /* Declined offers are not logged: a controller declines them until it knows this broker. */
     if ((g->offer == NULL || g->id != 0) && peer_tale_news(&c->peers->tale, c->now_us, why)) {
         log_info("connection from a node closed", "peer=%s:%u node=%d why=\"%s\"",
                  g->caller.peer.host, (unsigned)g->caller.peer.port, g->node, why);
@@ -89,7 +89,7 @@ static void ended(struct peer_link *l, const char *why)
     }
 }
 
-/* Before this core has had anything to do with it. */
+/* Closes a connection that this core has not registered anywhere yet, and passes it to core `to`. */
 static void turn_away(struct core *on, struct peer_inbound *g, int to,
                       void (*run)(struct core *on, struct message *m))
 {
@@ -99,7 +99,7 @@ static void turn_away(struct core *on, struct peer_inbound *g, int to,
     mailbox_send(on, to, &g->message);
 }
 
-/* ---- beats ---- */
+/* ---- heartbeats ---- */
 
 static int common_divisor(int a, int b)
 {
@@ -114,7 +114,7 @@ static int common_divisor(int a, int b)
 
 static void beat_visits(struct core *on, struct message *m);
 
-/* To the next core, or back; `from` is where it is. */
+/* Passes the heartbeat from core `from` to the next core, or back to the connection's core after the last. */
 static void beat_on(struct core *from, struct peer_inbound *g)
 {
     int cores = node_core_count(from->node);
@@ -164,7 +164,7 @@ static void sign(struct peer_link *l, enum peer_frame_kind kind)
     beat_on(l->core, g);
 }
 
-/* ---- in its core ---- */
+/* ---- on the connection's final core ---- */
 
 static bool messages(struct peer_link *l, struct bytes items, struct peer_load *load)
 {
@@ -179,8 +179,8 @@ static bool messages(struct peer_link *l, struct bytes items, struct peer_load *
                        load);
 }
 
-/* An earlier connection for the same, or of an earlier process, is dead, whether we have heard of it or not. One by an
- * address alone may lead to a node that the other one also knows by its number: ending one for the other would never end. */
+/* Closes the node's stale connections: those for the same core and channel, and those of an earlier process. A connection that was
+ * dialed by address only is exempt. It may coexist with one dialed by node id, and the two would keep closing each other. */
 static void end_earlier(const struct peers *p, const struct peer_inbound *g)
 {
     list_for_each (&p->guests, link) {
@@ -199,7 +199,7 @@ static void moves_in(struct core *on, struct message *m)
     struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
     struct peers *p = on->peers;
 
-    if (p == NULL) { /* it is in no cluster yet, unlike core 0 */
+    if (p == NULL) { /* unlike core 0, this core has not joined the cluster yet */
         turn_away(on, g, 0, out_again);
         return;
     }
@@ -218,7 +218,7 @@ static void moves_in(struct core *on, struct message *m)
     peers_wake(p);
 }
 
-/* ACLs change with the image. */
+/* Authorizes the connection again if the image, and with it the ACLs, has changed. */
 static bool is_still_admitted(struct peer_inbound *g)
 {
     struct core *c = g->link.core;
@@ -247,9 +247,9 @@ void peer_inbound_tick(struct peer_inbound *g)
     }
 }
 
-/* ---- at the door ---- */
+/* ---- the handshake on core 0 ---- */
 
-/* Is there another node with that number? */
+/* Fails if a node with the same node id but another data directory is connected. */
 static enum err check_twin(const struct peers *p, const struct peer_hello *h)
 {
     list_for_each (&p->guests_in, link) {
@@ -262,7 +262,7 @@ static enum err check_twin(const struct peers *p, const struct peer_hello *h)
     return OK;
 }
 
-/* On the core that it is for. */
+/* Runs on the core that the offered connection is for. */
 static void offer_arrives(struct core *on, struct message *m)
 {
     struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
@@ -277,7 +277,7 @@ static void offer_arrives(struct core *on, struct message *m)
     go(g, on, g->home, home_again);
 }
 
-/* `theirs` is an offer of the other node. */
+/* Validates an offer from the other node. */
 static enum err check_offer(const struct peer_hello *mine, const struct peer_hello *theirs)
 {
     bool is_used = (theirs->flags & PEER_CATCHES_UP) != 0
@@ -289,7 +289,7 @@ static enum err check_offer(const struct peer_hello *mine, const struct peer_hel
                : fail(ERR_USAGE, "it offers a connection that this node does not use");
 }
 
-/* `theirs` is the answer to an offer that this node made to catch up. */
+/* Validates the reply to a catch-up offer that this node made. */
 static enum err check_catch_up(const struct peers *p, const struct peer_inbound *g,
                                const struct peer_hello *theirs)
 {
@@ -429,7 +429,7 @@ struct peer_inbound *peer_inbound_find(const struct peers *p, uint64_t id)
     return NULL;
 }
 
-/* ---- the end ---- */
+/* ---- shutdown ---- */
 
 void peer_guests_let_go(struct peers *p)
 {
@@ -445,7 +445,7 @@ void peer_guests_free(struct peers *p)
 
     while ((link = list_take_first(&p->guests_made)) != NULL) {
         struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, made_link);
-        if (g->link.state != PEER_LINK_CLOSED) { /* on its way to another core */
+        if (g->link.state != PEER_LINK_CLOSED) { /* it was in transit to another core */
             transport_close(&g->link.transport);
         }
         mem_free(g);

@@ -1,16 +1,15 @@
-/* broker/peers/peer_arrive.c: messages on their way to the cores that they are for.
+/* broker/peers/peer_arrive.c: delivers received messages to the cores that own their partitions.
  *
- * WHY      A frame holds messages for many partitions. With as many cores on both sides all of them belong to the core
- *          that receives it, and are taken where they lie. For others the frame is lent, not copied: each of its cores
- *          looks through it and takes its own, and the last one back frees it.
- * ORDER    A connection stays on one core, and rings between cores keep order: so does each channel, for each partition.
- * OWNER    The memory of a frame: the core that received it.
- * FAILURE  No memory to lend a frame: what is for other cores is lost, as the network may lose it.
+ * SHARING  A frame holds messages for many partitions. If both nodes have the same core count, all are for the receiving core and are
+ *          handled in place. Otherwise the frame is shared, not copied: each target core scans it for its own messages.
+ * ORDER    A connection stays on one core and mailboxes keep order, so each channel keeps the order of each partition's messages.
+ * OWNER    The receiving core owns the frame, and frees it when the last target core is done.
+ * ERRORS   If there is no memory to share a frame, the messages for other cores are dropped, as the network might drop them.
  */
 #include "base/mem.h"
 #include "broker/peers/peers_internal.h"
 
-/* Takes the frame to one core. */
+/* The mailbox message that carries a shared frame to one core and back. */
 struct peer_parcel {
     struct message message;
     struct peer_load *load;
@@ -45,7 +44,7 @@ static void deliver(struct core *on, const struct peer_arrival *a, const struct 
     }
 }
 
-/* Those that belong to this core. */
+/* Delivers the messages whose partitions this core owns. */
 static void deliver_own(struct core *on, const struct peer_arrival *a)
 {
     struct bytes rest = a->items;
@@ -58,7 +57,7 @@ static void deliver_own(struct core *on, const struct peer_arrival *a)
     }
 }
 
-/* ---- to other cores ---- */
+/* ---- sharing a frame with other cores ---- */
 
 static void back(struct core *home, struct message *m)
 {
@@ -79,7 +78,7 @@ static void visits(struct core *on, struct message *m)
     mailbox_send(on, load->arrival.home, m);
 }
 
-/* The frame in memory that can be lent; NULL: there is none. */
+/* Returns the frame in a heap buffer that other cores can read, copying it if necessary. NULL: out of memory. */
 static struct peer_load *to_lend(struct core *c, const struct peer_arrival *a,
                                  struct peer_load *load)
 {
@@ -116,7 +115,7 @@ static void lend(struct core *c, struct peer_load *load, const bool *wanted)
     }
 }
 
-/* Looks at all of it before anything is done. */
+/* Validates the whole frame before anything is delivered, and marks its target cores in `wanted`. Returns false if it is malformed. */
 static bool sort_out(const struct core *c, const struct peer_arrival *a, bool *wanted)
 {
     struct bytes rest = a->items;

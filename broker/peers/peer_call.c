@@ -1,17 +1,17 @@
-/* broker/peers/peer_call.c: questions to other nodes, and answers for them.
+/* broker/peers/peer_call.c: remote calls between nodes: requests and their responses.
  *
- * WHY      An answer comes back on the connection that the question went out on: so a node that is in no cluster yet, and
- *          whose address is known to none, can ask to join; and when the connection breaks, all that waited for it know.
- * FLOW     peers_call -> the node's connection for large messages -> the core that is asked there, which keeps a struct
- *          peer_request -> peers_answer -> the core that has the connection -> peer_answers() -> done()
- * OWNER    A call: the core that made it. A question: the core that was asked; it is lent to the one that sends the answer.
- * FAILURE  done() says what is known. An answer that cannot be sent is lost, and the call runs into its time.
+ * DESIGN   A response returns on the connection that carried the request. So a node that is in no cluster yet, and whose address is
+ *          unknown, can request to join. And when a connection breaks, all its pending calls fail at once.
+ * FLOW     peers_call() -> bulk channel -> the target core, which keeps a struct peer_request -> peers_answer() -> the core that has
+ *          the connection -> peer_answers() on the caller's node -> done()
+ * OWNER    A peer_call belongs to the calling core. A peer_request belongs to the target core, which lends it to the connection's core.
+ * ERRORS   Errors are passed to done(). A response that cannot be sent is dropped, and the call times out.
  */
 #include "base/mem.h"
 #include "broker/peers/peers_internal.h"
 
 struct peer_request {
-    struct list_link link; /* peers->questions */
+    struct list_link link; /* in peers->questions */
     struct message message;
     int core;
     struct peer_asked asked;
@@ -19,10 +19,10 @@ struct peer_request {
     enum peer_status status;
     uint8_t kind;
     struct bytes answer;
-    uint8_t *memory; /* of the answer */
+    uint8_t *memory; /* the allocation that holds the response */
 };
 
-/* ---- asking ---- */
+/* ---- the caller's side ---- */
 
 static void finish(struct peers *p, struct peer_call *call, enum err e, struct bytes answer)
 {
@@ -37,7 +37,7 @@ static void time_is_up(struct timer *t)
     finish(call->core->peers, call, call->failed == OK ? ERR_AGAIN : call->failed, BYTES_NULL);
 }
 
-/* done() is not called inside anything: the timer does it. */
+/* Fails the call from a timer, so that done() never runs inside another function of this module. */
 static void fail_soon(struct core *c, struct peer_call *call, enum err e)
 {
     timer_wheel_cancel(&c->timers, &call->timer);
@@ -150,7 +150,7 @@ bool peer_answers(struct peers *p, int32_t node, struct bytes items)
     return true;
 }
 
-/* ---- answering ---- */
+/* ---- the responder's side ---- */
 
 static void question_free(struct core *on, struct message *m)
 {
@@ -161,7 +161,7 @@ static void question_free(struct core *on, struct message *m)
     mem_free(q);
 }
 
-/* On the core that has the connection, or asked itself. */
+/* Sends the response. Runs on the core that has the connection or, for a call to this node itself, on the calling core. */
 static void answer_goes(struct core *home, struct message *m)
 {
     struct peer_request *q = CONTAINER_OF(m, struct peer_request, message);
@@ -176,7 +176,8 @@ static void answer_goes(struct core *home, struct message *m)
     if (q->asked.guest == 0) {
         answered(p, q->from, &d.item);
     } else if (g != NULL && peer_link_put(&g->link, &d) == ERR_LIMIT) {
-        d.item.status = PEER_STATUS_LIMIT; /* so few bytes always find room */
+        d.item.status =
+            PEER_STATUS_LIMIT; /* send only the error, which is small enough to bypass the limit */
         d.item.head = BYTES_NULL;
         d.forced = true;
         (void)peer_link_put(&g->link, &d);
@@ -232,7 +233,7 @@ void peers_answer(struct core *on, struct peer_request *q, struct bytes bytes)
     answer(on, q, PEER_STATUS_OK);
 }
 
-/* ---- the end ---- */
+/* ---- shutdown ---- */
 
 void peer_calls_let_go(struct peers *p)
 {

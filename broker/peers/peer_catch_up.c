@@ -17,7 +17,7 @@ static bool is_control_of(const struct peer_inbound *g, int32_t node)
            !g->by_address;
 }
 
-/* Connections that catch up are no evidence, because this node has not checked who is at their other end. */
+/* True if this node's metadata may be stale. Catch-up connections are ignored, because their other end has not been authorized. */
 static bool is_behind(const struct peers *p)
 {
     const struct node *self = p->core->node;

@@ -15,14 +15,14 @@
  *          2. An offer goes only to the address of a node that may be a controller. That address comes from this node's settings,
  *             from its metadata, or from a node that was reached or accepted by these rules. The connection has the listener's
  *             TLS verification and SASL login. This is the trust with which a Kafka node fetches from its controllers, and with
- *             which this node already fetches snapshots. Without TLS it rests on the network, as it does in Kafka.
+ *             which this node already fetches snapshots. Without TLS it relies on the network, as it does in Kafka.
  *          3. The other node has newer metadata, and checks this node against it. So a node whose credentials or ClusterAction
- *             were withdrawn gets no connection and no metadata by offering.
- *          4. A withdrawn node gains nothing from the offers of others while they hear the controller, because they make none and
- *             close those that are open. Otherwise it declines them, because its metadata stopped at the withdrawal. To lie about
+ *             were revoked gets no connection and no metadata by offering.
+ *          4. A revoked node gains nothing from other nodes' offers while the controller is connected to them: they make none and
+ *             close those that are open. Otherwise it declines them, because its metadata stopped at the revocation. To lie about
  *             that, it must still hold a controller's address and server credentials; remove it from the voters to end that.
  *          5. Raft is unaffected: the messages are the same, and only the direction in which the socket was opened differs.
- * VERSIONS Offers go only to nodes whose greeting has PEER_HAS_VERSION. Older nodes ignore that flag and its field.
+ * VERSIONS Offers go only to nodes whose hello has PEER_HAS_VERSION. Older nodes ignore that flag and its field.
  * OWNER    Core 0.
  */
 #pragma once
@@ -33,5 +33,5 @@
 bool peer_catch_up_wants(const struct peer_node *n, enum peer_channel channel);
 /* Should this node take the offer `g` for this line? */
 bool peer_catch_up_takes(const struct peer_line *line, const struct peer_inbound *g);
-/* `g` came from an offer of this node. False: it has served its purpose, or never had one, and must be closed. */
+/* `g` came from an offer of this node. Returns false if it is no longer needed and must be closed. */
 bool peer_catch_up_continues(const struct peers *p, const struct peer_inbound *g);

@@ -1,18 +1,18 @@
-/* broker/peers/peer_dial.c: the connections that this core makes.
+/* broker/peers/peer_dial.c: the outbound connections of a core.
  *
- * WHY      A core keeps the connection for control to every node it knows, because only that tells it which are alive. The
- *          one for large messages is made when there is one, and closed when there was none for a minute.
- * ALIVE    A node is alive while its beats are answered on the connection for control. When that one ends the other ends
- *          as well: after a power loss or a cut it can look sound for minutes.
- * AGAIN    Attempts follow each other after one beat, then after more, up to PEER_WAIT_BEATS_MAX, half of it by chance so
- *          that nodes do not all come at once. When the other node dials us, the next attempt is made at once.
- * FAILURE  Nothing waits for a node that cannot be reached: messages are refused until the next attempt.
+ * CHANNELS A core keeps a control connection to every node it knows, because that is how it detects which are alive. The bulk connection
+ *          is opened on demand, and closed after a minute without messages.
+ * LIVENESS A node is alive while it echoes heartbeats on the control connection. When that closes, the bulk connection is closed too:
+ *          after a power loss or network partition it can look healthy for minutes.
+ * BACKOFF  The delay between attempts grows from one heartbeat interval to PEER_WAIT_BEATS_MAX. Half of it is random, so that nodes do
+ *          not all reconnect at once. An inbound connection from the other node cancels the delay.
+ * ERRORS   Nothing is queued for an unreachable node: messages are refused until the next attempt.
  */
 #include "base/log.h"
 #include "broker/peers/peers_internal.h"
 
 enum {
-    CONTROL_BYTES_MAX = 2 << 20, /* beats of 10,000 partitions at once */
+    CONTROL_BYTES_MAX = 2 << 20, /* enough for the heartbeats of 10,000 partitions at once */
     BULK_SHEET_BYTES = 64 << 10,
     SHIFT_MAX = 4,
     REFUSALS_WRAP = 1 << 16,
@@ -23,7 +23,7 @@ static struct peer_line *line_of(struct peer_link *l)
     return CONTAINER_OF(l, struct peer_line, link);
 }
 
-/* ---- coming and going ---- */
+/* ---- link callbacks ---- */
 
 static struct peer_hello hello_for(const struct peer_node *n)
 {
@@ -135,14 +135,14 @@ static void ended(struct peer_link *l, const char *why)
         line->wait = (most + 1) / 2 + (int)(env_random(l->core->env) % (uint64_t)(most / 2 + 1));
     }
     if (l->channel == PEER_BULK) {
-        line->wanted = false; /* until there is something to send */
+        line->wanted = false; /* reconnect only when there is something to send */
         peer_calls_fail(n);
     } else {
         struct peer_line *bulk = &n->lines[PEER_BULK];
         n->peers->lost_us = n->alive && !n->is_data ? l->core->now_us : n->peers->lost_us;
         n->refusals = (n->refusals + !n->alive) % REFUSALS_WRAP;
         n->alive = false;
-        bulk->wanted = false; /* the same is not logged twice */
+        bulk->wanted = false; /* avoids logging the same failure twice */
         bulk->wait = line->wait;
         peer_link_end(&bulk->link, why);
     }
@@ -155,7 +155,7 @@ static const struct peer_link_user dialled = {.connected = connected,
                                               .sign = sign,
                                               .ended = ended};
 
-/* ---- lines ---- */
+/* ---- dialing ---- */
 
 void peer_node_init(struct peers *p, struct peer_node *n, int32_t id, const struct env_endpoint *at)
 {
@@ -176,7 +176,7 @@ void peer_node_init(struct peers *p, struct peer_node *n, int32_t id, const stru
     }
 }
 
-/* What waits for a connection that is not made. */
+/* Drops the messages and fails the calls that were queued for a connection which could not be made. */
 static void forget_messages(struct peer_line *line)
 {
     peer_output_drop(&line->link.out);
@@ -195,7 +195,7 @@ static enum err line_dial(struct peer_line *line, const struct env_endpoint *at)
     return line->link.state == PEER_LINK_CLOSED ? ERR_CLOSED : OK;
 }
 
-/* Large messages go to the address at which the connection for control has reached the node. */
+/* Dials a resolved host name. The bulk connection uses the same address as the control connection. */
 static enum err line_dial_resolved(struct peer_line *line)
 {
     struct peer_node *n = line->node;
@@ -228,14 +228,14 @@ enum err peer_line_want(struct peer_line *line)
         return n->naming.busy ? OK : peer_name_look_up(n);
     }
     if (line->link.channel == PEER_CONTROL && !n->naming.busy) {
-        (void)peer_name_look_up(n); /* else with the next attempt */
+        (void)peer_name_look_up(n); /* on failure the next attempt repeats the lookup */
     }
     return line_dial_resolved(line);
 }
 
 void peer_line_take_offer(struct peer_line *line, const struct transport *t)
 {
-    line->wanted = false; /* the end of an attempt of its own is not logged */
+    line->wanted = false; /* so that closing this node's own attempt is not logged */
     peer_link_end(&line->link, "the node has offered a new connection");
     line->wanted = line->is_offered = true;
     line->wait = 0;
@@ -246,11 +246,12 @@ void peer_line_take_offer(struct peer_line *line, const struct transport *t)
 void peer_node_named(struct peer_node *n)
 {
     struct peer_line *control = &n->lines[PEER_CONTROL];
-    bool is_current = strcmp(n->naming.host, n->at.host) == 0; /* else it has another name now */
+    bool is_current = strcmp(n->naming.host, n->at.host) ==
+                      0; /* false if the host name changed during the lookup */
     bool is_first = n->resolved.host[0] == '\0';
 
     if (is_current && n->naming.err != OK) {
-        if (is_first) { /* so there is no connection */
+        if (is_first) { /* there is no earlier address to fall back on */
             forget_messages(control);
             forget_messages(&n->lines[PEER_BULK]);
             ended(&control->link, n->naming.why);

@@ -1,9 +1,7 @@
-/* broker/peers/peer_frame.c: the codec.
+/* broker/peers/peer_frame.c: encodes and decodes frames and items.
  *
- * WHY      Heads of a fixed size: where a frame ends is known from its first sixteen bytes, and a message is found
- *          without looking at the bytes that it carries.
- * FAILURE  A damaged length is caught by the bounds of the reader (peer_link.c) or, when the bytes it claims have come,
- *          by the checksum.
+ * Headers have a fixed size, so the first sixteen bytes give a frame's length, and messages can be skipped without parsing their payload.
+ * A corrupt length is caught by the reader's size limits (peer_link.c) or, once that many bytes have arrived, by the checksum.
  */
 #include "broker/peers/peer_frame.h"
 

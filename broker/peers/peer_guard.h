@@ -7,19 +7,19 @@
 #include "broker/peers/peer_link.h"
 
 struct peer_guard {
-    /* The link has connected to `at`, which is the address before any name lookup. `failures` counts earlier attempts. Sets
+    /* Starts TLS and SASL on a connected link. `at` is the address before any name lookup, and `failures` counts earlier attempts. Sets
      * l->handshake and later calls peer_link_secured(), or leaves it NULL if that listener is PLAINTEXT. */
     enum err (*secure)(struct peer_link *l, const struct env_endpoint *at, int failures);
     void (*cancel)(struct handshake *h);
-    /* Does this caller have the right to be a node? */
+    /* True if this caller is authorized to act as a node. */
     bool (*admits)(struct core *c, const struct caller *caller);
 
     /* For peer_catch_up.h. */
-    /* On core 0. Grows when any core has refused a login or a node. */
+    /* Call on core 0. Returns a counter that grows whenever any core refuses a login or a node. */
     uint32_t (*refusals)(const struct core *c);
-    /* The offset of the core's metadata; 0 without any. */
+    /* Returns the metadata offset of the core's image, or 0 if it has none. */
     int64_t (*metadata_version)(const struct core *c);
-    /* The last controller that the core has heard of; negative if there is none. */
+    /* Returns the node id of the last known controller, or a negative number. */
     int32_t (*controller)(const struct core *c);
     /* False if that node is known to be only a broker. */
     bool (*may_control)(const struct core *c, int32_t node);

@@ -1,8 +1,8 @@
-/* broker/peers/peer_hello.c: the greeting.
+/* broker/peers/peer_hello.c: encodes, decodes and validates the hello message.
  *
- * WHY      A wrong address, a copied data directory, a node of another cluster: each would otherwise be found out by
- *          what it breaks. All of them are told apart before the first message, in words that say what to do.
- * TRUST    The greeting keeps out mistakes, not attackers: it is no authentication.
+ * A wrong address, a copied data directory or a node of another cluster would otherwise be noticed only by the damage it does.
+ * Each is detected before the first message, with an error that says what to do.
+ * The hello guards against mistakes, not attackers: it is not authentication.
  */
 #include "broker/peers/peer_hello.h"
 
@@ -20,7 +20,7 @@ static void put_text(struct wire_writer *w, struct bytes text, size_t max)
     wire_put_bytes(w, cut);
 }
 
-/* What could forge a line of the log is not taken. */
+/* Reads a string. Unprintable characters and quotes are rejected, because they could forge a log line. */
 static struct bytes read_text(struct wire_reader *r, size_t max)
 {
     size_t len = wire_u16(r);
@@ -127,10 +127,10 @@ enum err peer_hello_read(struct bytes in, struct peer_hello *out)
         return OK;
     }
     r.end -= CRC_BYTES;
-    return read_fields(&r, out); /* fields that later versions add stand behind them */
+    return read_fields(&r, out); /* trailing fields from newer versions are ignored */
 }
 
-/* `asks`: dialled the other, which `is_asked`. */
+/* The first hello is the dialing node's, the second the accepting node's. */
 static enum err check_cluster(const struct peer_hello *asks, const struct peer_hello *is_asked)
 {
     struct bytes a = asks->cluster_id, b = is_asked->cluster_id;
@@ -195,7 +195,8 @@ enum err peer_hello_check(const struct peer_hello *mine, const struct peer_hello
         return fail(ERR_USAGE, "node %d answers at the address of node %d", is_asked->node,
                     asks->wanted);
     }
-    if (mine->node == theirs->node && asks->cluster_id.len > 0) { /* else it has no number yet */
+    if (mine->node == theirs->node &&
+        asks->cluster_id.len > 0) { /* a node outside any cluster has no final node id yet */
         bool itself = uuid_equal(mine->directory_id, theirs->directory_id);
         return fail(ERR_USAGE,
                     itself ? "node %d reaches itself at this address"

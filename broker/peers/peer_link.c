@@ -1,12 +1,11 @@
-/* broker/peers/peer_link.c: bytes of one connection.
+/* broker/peers/peer_link.c: socket I/O of one connection between nodes, shared by the dialing and the accepting side.
  *
- * WHY      Both ends of a connection do the same with bytes; only who speaks first and what a message means differ.
- * READING  One read of up to PEER_SCRATCH_BYTES gives many small frames, which are looked at where they are. Only a frame
- *          that is not wholly there gets memory of its own, and the rest is received into that.
- * MEMORY   While the core's memory for frames is used up, connections are not read. A frame that has been begun is always
- *          finished, so none waits for another.
+ * READING  One read of up to PEER_SCRATCH_BYTES returns many small frames, which are processed in place. Only an incomplete frame gets
+ *          its own buffer, and the rest of it is received there.
+ * MEMORY   While the core's frame memory is used up, reading is paused. A partly received frame is always completed, so frames cannot
+ *          deadlock waiting for each other's memory.
  * OWNER    The core that the link is open on.
- * FAILURE  Ends the link, with a reason in words.
+ * ERRORS   Any error closes the link, with a readable reason.
  */
 #include "broker/peers/peer_link.h"
 
@@ -17,12 +16,12 @@
 #include <stdio.h>
 
 enum {
-    SLICES = 64, /* of one send */
+    SLICES = 64, /* per send call */
     SENDS_PER_TURN = 4,
     LOAD_BYTES_PER_VISIT = 512 << 10,
 };
 
-/* ---- watching ---- */
+/* ---- poller registration ---- */
 
 static bool reads(const struct peer_link *l)
 {
@@ -90,7 +89,7 @@ void peer_load_free(struct core *c, struct peer_load *load)
     }
 }
 
-/* ---- ending ---- */
+/* ---- closing ---- */
 
 void peer_link_leave(struct peer_link *l)
 {
@@ -188,14 +187,14 @@ void peer_link_sign(struct peer_link *l, enum peer_frame_kind kind)
     }
 }
 
-/* ---- greeting ---- */
+/* ---- the hello exchange ---- */
 
 enum err peer_link_say(struct peer_link *l, const struct peer_hello *h)
 {
     uint8_t at[PEER_HELLO_BYTES_MAX];
     size_t len = peer_hello_write(at, h), done = 0, sent;
 
-    /* The first bytes of a connection: there is room for them, but a call may take a part. */
+    /* These are the connection's first bytes, so the socket has room for them, but a send may still be partial. */
     while (done < len) {
         struct env_slice slice = {at + done, len - done};
 
@@ -237,7 +236,7 @@ static void receive_hello(struct peer_link *l)
     }
 }
 
-/* ---- frames in ---- */
+/* ---- receiving frames ---- */
 
 static const char *why_not(const struct peer_link *l, const struct peer_frame *f)
 {
@@ -254,7 +253,7 @@ static const char *why_not(const struct peer_link *l, const struct peer_frame *f
     return f->sequence != l->in.sequence ? "received a frame out of order" : NULL;
 }
 
-/* The whole frame is there. `load` is NULL or its memory, which is given away. */
+/* Processes a complete frame. Takes ownership of its buffer `load`, which may be NULL. */
 static void take_frame(struct peer_link *l, const uint8_t *head, struct bytes items,
                        struct peer_load *load)
 {
@@ -276,7 +275,7 @@ static void take_frame(struct peer_link *l, const uint8_t *head, struct bytes it
     }
 }
 
-/* False: nothing came, or the link has ended. */
+/* Returns false if nothing was received or the link has closed. */
 static bool receive(struct peer_link *l, uint8_t *to, size_t len, size_t *got)
 {
     enum err e = transport_receive(&l->transport, to, len, got);
@@ -311,7 +310,7 @@ static void receive_load(struct peer_link *l)
     }
 }
 
-/* The beginning of a frame: `in` has its head and a part of the rest. */
+/* Moves an incomplete frame to its own buffer. `in` has the header and part of the content. */
 static void begin_load(struct peer_link *l, struct bytes in, size_t length)
 {
     struct peer_load *load = peer_load_new(l->core, length);
@@ -326,7 +325,7 @@ static void begin_load(struct peer_link *l, struct bytes in, size_t length)
     l->in.load = load;
 }
 
-/* Takes what is whole; what is left has found another place when it returns. */
+/* Processes the complete frames in `in`, and copies any remainder out of it. */
 static void take_frames(struct peer_link *l, struct bytes in)
 {
     while (in.len >= PEER_FRAME_HEAD_BYTES) {
@@ -351,7 +350,7 @@ static void take_frames(struct peer_link *l, struct bytes in)
     l->in.head_len = in.len;
 }
 
-/* What is urgent is read for longer, but not when a core of this node takes nothing any more. */
+/* The control channel may use twice the memory limit. It still needs a limit, in case a local core stops consuming frames. */
 static bool has_room(const struct peer_link *l)
 {
     const struct peers *p = l->core->peers;
@@ -380,7 +379,7 @@ static void receive_frames(struct peer_link *l)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void ready(struct core *c, struct core_socket *s, uint32_t bits)
 {

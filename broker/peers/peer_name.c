@@ -1,10 +1,10 @@
-/* broker/peers/peer_name.c: nodes whose address is a host name.
+/* broker/peers/peer_name.c: resolves the host names of other nodes.
  *
- * WHY      A lookup may take seconds, and a core must not wait: a helper does it. It is repeated for each control connection,
- *          because a node that was restarted elsewhere keeps its name and not its address.
+ * THREADS  A lookup may take seconds and a core must not block, so it runs on a helper thread. It is repeated for each control
+ *          connection, because a node that restarts elsewhere keeps its name but not its address.
  * OUTAGE   Only the first connection waits for its lookup. Later ones dial the last good address meanwhile, and a lookup that fails
  *          closes nothing (peer_dial.c). Several run at once, so a slow one does not delay the others.
- * OWNER    The core's own pool, made when the first name is looked up. The node is not freed before its job is back.
+ * OWNER    Each core creates its own thread pool at its first lookup. A peer_node is not freed until its lookup has returned.
  */
 #include "base/env.h"
 #include "broker/peers/peers_internal.h"

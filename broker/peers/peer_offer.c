@@ -1,28 +1,29 @@
-/* broker/peers/peer_offer.c: a node opens the connections that another node needs to it.
+/* broker/peers/peer_offer.c: connection offers. A node dials another and hands it the connection to use as an outbound one.
  *
- * WHY    Every node sends on connections of its own. Kafka's controllers never connect to brokers, so their settings have no
+ * WHY    Every node sends on its own outbound connections. But Kafka's controllers never connect to brokers, so their settings have no
  *        certificate or password for a secured inter-broker listener.
- * FLOW   The broker dials the controller's listener, authenticates, and sends a greeting with PEER_IS_OFFER. Then the roles swap: the
- *        controller takes the connection as if it had dialed, and the broker treats it as an incoming one.
+ * FLOW   The broker dials the controller's listener, authenticates, and sends a hello with PEER_IS_OFFER. Then the roles swap: the
+ *        controller takes the connection as if it had dialed, and the broker treats it as an inbound one.
  * COUNT  One for each channel and core of the controller. Core k of the broker serves the controller's cores k, k + its core count, ...
- *        An offer is made again when its connection has ended.
+ *        An offer is made again when its connection has closed.
  * ALSO   A node that lacks the metadata to verify the others makes offers too, for core 0 and for a short time: peer_catch_up.h.
- * OWNER  The core that dials. Offers are freed only with the core, so an incoming connection may point to one.
+ * OWNER  The core that dials. Offers are freed only with the core, so an inbound connection may point to one.
  */
 #include "base/mem.h"
 #include "broker/peers/peer_catch_up.h"
 #include "broker/peers/peer_guard.h"
 
 struct peer_offer {
-    struct list_link link; /* peers->offers */
+    struct list_link link; /* in peers->offers */
     struct peer_link dial;
     struct peers *peers;
     int32_t node;
-    uint16_t core, core_count; /* of the controller */
-    bool is_taken;             /* it has become an incoming connection, which has not ended */
+    uint16_t core,
+        core_count; /* the controller's core that this offer is for, and its core count */
+    bool is_taken;  /* it has become an inbound connection that is still open */
     bool catches_up;
-    uint32_t refusals;  /* peer_guard.h, when it was last made to catch up */
-    int wait, failures; /* in ticks; since one last lived long */
+    uint32_t refusals;  /* peer_guard.refusals() at the last catch-up offer */
+    int wait, failures; /* backoff in ticks; failures since the last long-lived connection */
 };
 
 /* ---- the broker's side ---- */

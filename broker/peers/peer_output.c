@@ -1,10 +1,10 @@
-/* broker/peers/peer_output.c: frames being filled.
+/* broker/peers/peer_output.c: packs outgoing messages into frames.
  *
- * WHY      Thousands of groups say something in one turn: all of it goes out as a few frames with one send.
- * MEMORY   A frame is one piece of memory that never grows: a message that does not fit into the open one begins the
- *          next, of its own size if it is large. So nothing is copied twice. With nothing to send there is none.
- * LIMITS   bytes_max, past which there is at most one message, signs of life, what is forced, and on the bulk channel an
- *          eighth more of messages without a body.
+ * BATCHING Thousands of Raft groups may send in one event loop iteration. Their messages go out as a few frames in one send call.
+ * MEMORY   A frame is one allocation that never grows. A message that does not fit starts a new frame, sized for it if it is large.
+ *          So nothing is copied twice, and an empty queue uses no memory.
+ * LIMITS   The queue may exceed bytes_max only by one message, heartbeats, forced messages and, on the bulk channel, an eighth of
+ *          bytes_max for messages without a body.
  */
 #include "broker/peers/peer_output.h"
 
@@ -40,7 +40,7 @@ void peer_sheet_free(struct peer_sheet *s)
     mem_free(s);
 }
 
-/* The last one, if so much more fits in. */
+/* Returns the last frame if it is open and has room for `bytes` more, otherwise NULL. */
 static struct peer_sheet *open_sheet(const struct peer_output *o, size_t bytes)
 {
     struct list_link *link = list_last(&o->sheets);

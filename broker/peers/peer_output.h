@@ -1,6 +1,6 @@
-/* broker/peers/peer_output.h: messages that wait to be sent, in frames. No I/O.
+/* broker/peers/peer_output.h: a connection's queue of outgoing frames. No I/O.
  *
- * A message is copied once, into the open frame, and summed on the way. A frame is closed when it is sent or full.
+ * A message is copied once, into the open frame, and checksummed during the copy. A frame is closed when it is sent or full.
  */
 #pragma once
 
@@ -8,48 +8,48 @@
 #include "base/list.h"
 #include "broker/peers/peer_frame.h"
 
-/* A frame. */
+/* One outgoing frame. */
 struct peer_sheet {
     struct list_link link;
     enum peer_frame_kind kind;
-    bool closed; /* its head is written */
+    bool closed; /* the header is written, so no more messages can be added */
     uint32_t crc;
-    size_t len, cap; /* with the head */
+    size_t len, cap; /* including the header */
     uint8_t at[];
 };
 
-/* Zeroed, with the first three set, it is empty. */
+/* To initialize, zero it and set the first three fields. */
 struct peer_output {
     uint8_t channel;
-    size_t bytes_max;   /* when it holds more, it is full */
-    size_t sheet_bytes; /* memory of an ordinary frame */
+    size_t bytes_max;   /* the queue is full when `bytes` reaches this */
+    size_t sheet_bytes; /* the default capacity of a frame */
     struct list sheets;
-    size_t bytes;  /* memory of all */
-    size_t excess; /* of messages without a body that it took while it was full */
-    size_t sent;   /* bytes of the first that are gone */
+    size_t bytes;  /* memory of all queued frames */
+    size_t excess; /* bytes of bodyless messages that were accepted while the queue was full */
+    size_t sent;   /* bytes of the first frame that are already sent */
     uint32_t sequence;
 };
 
-/* A message: item->head and then `body`, in pieces, which item->body need not know. */
+/* A message to queue: item.head, followed by the slices in `body`. item.body is ignored. */
 struct peer_draft {
     struct peer_item item;
     const struct bytes *body;
     int body_count;
-    bool forced; /* taken although the output is full */
+    bool forced; /* accept it even if the queue is full */
 };
 
-/* Bytes that it takes in a frame. */
+/* The message's encoded size. */
 size_t peer_draft_bytes(const struct peer_draft *d);
-/* ERR_LIMIT: it is full; ERR_NOMEM. Nothing happened then. */
+/* Queues a message. ERR_LIMIT if the queue is full, or ERR_NOMEM; the queue is then unchanged. */
 enum err peer_output_put(struct peer_output *o, const struct peer_draft *d);
-/* PEER_FRAME_BEAT, PEER_FRAME_ECHO. Always taken. ERR_NOMEM. */
+/* Queues a PEER_FRAME_BEAT or PEER_FRAME_ECHO, even if the queue is full. ERR_NOMEM. */
 enum err peer_output_sign(struct peer_output *o, enum peer_frame_kind kind);
-/* What is to be sent next; returns how many slices. */
+/* Fills `slices` with the next bytes to send, and returns the number of slices. */
 int peer_output_slices(struct peer_output *o, struct env_slice *slices, int max);
-/* So many of their bytes are gone. */
+/* Removes `bytes` sent bytes from the front of the queue. */
 void peer_output_sent(struct peer_output *o, size_t bytes);
-/* Takes the first frame off, for a reader in this process; NULL: there is none. peer_sheet_free() it. */
+/* Removes the first frame, for local delivery. Returns NULL if the queue is empty. Free the frame with peer_sheet_free(). */
 struct peer_sheet *peer_output_take(struct peer_output *o);
 void peer_sheet_free(struct peer_sheet *s);
-/* All is dropped, and numbers begin anew. */
+/* Drops all frames and resets the sequence number. */
 void peer_output_drop(struct peer_output *o);

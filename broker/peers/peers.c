@@ -1,15 +1,13 @@
-/* broker/peers/peers.c: whom a core knows, and what it sends.
+/* broker/peers/peers.c: a core's table of known nodes, and the sending of messages.
  *
- * WHY      Each core has connections of its own, so that nothing between nodes crosses cores where both have as many:
- *          core 3 dials, core 3 takes in, and the partitions that the two share are those of core 3.
- * FLOW     peers_send -> the channel's open frame -> one send per connection at the end of the turn -> peer_accept.c and
- *          peer_arrive.c there. A message to this node itself waits in a frame as well, until the next turn.
- * TIME     One timer per core, PEER_BEAT_US, while it has others to talk to. Silence is counted in ticks of it and not by
- *          the clock: a process that was stopped for a while finds what came meanwhile before it takes the others
- *          for dead.
- * OWNER    The core.
- * FAILURE  A message that cannot be sent is lost, and the caller told.
- * LIMITS   peers.h, peers_internal.h; memory by the shares of broker/config/memory_shares.h.
+ * DESIGN   Each core has its own connections, so that messages never cross cores if both nodes have the same core count:
+ *          core 3 dials, core 3 accepts, and both own the same partitions.
+ * FLOW     peers_send() -> the channel's open frame -> one send per connection at the end of the event loop iteration -> peer_accept.c
+ *          and peer_arrive.c on the other node. A message to this node itself is queued in a frame too, until the next iteration.
+ * TIMER    While a core has peers, one timer ticks every PEER_BEAT_US. Silence is measured in ticks, not by the clock, so that a process
+ *          that was suspended reads its pending input before it declares other nodes dead.
+ * ERRORS   A message that cannot be sent is dropped, and the caller gets an error.
+ * LIMITS   See peers.h and peers_internal.h. Memory limits derive from broker/config/memory_shares.h.
  */
 #include "broker/peers/peers.h"
 
@@ -22,13 +20,13 @@
 #include <stdio.h>
 
 enum {
-    BULK_MEMORY_PART = 16, /* of what requests may have: for what waits for one node */
-    LOAD_MEMORY_PART = 8,  /* for large frames that are being received */
+    BULK_MEMORY_PART = 16, /* one node's bulk queue gets 1/16 of the request memory */
+    LOAD_MEMORY_PART = 8,  /* received frames get 1/8 of it */
     BULK_BYTES_MIN = 256 << 10,
     BULK_BYTES_MAX = 8 << 20,
 };
 
-/* ---- who is there ---- */
+/* ---- known nodes ---- */
 
 struct peer_node *peers_find(const struct peers *p, int32_t node)
 {
@@ -253,7 +251,8 @@ static enum err add_node(struct peers *p, int32_t id, const struct env_endpoint 
 static void remove_node(struct peer_node *n)
 {
     list_remove(&n->peers->nodes, &n->link);
-    list_add_last(&n->peers->gone, &n->link); /* one of its links may be what calls us */
+    list_add_last(&n->peers->gone,
+                  &n->link); /* freed later: this may run in a callback of one of its links */
     peer_node_end(n, "the node was removed");
     n->lines[PEER_CONTROL].wanted = false;
 }
@@ -283,7 +282,7 @@ enum err peers_know(struct core *c, int32_t node, const struct env_endpoint *at)
         peer_node_end(n, "its address has changed");
     }
     peers_wake(p);
-    (void)peer_line_want(&n->lines[PEER_CONTROL]); /* else later */
+    (void)peer_line_want(&n->lines[PEER_CONTROL]); /* on failure the timer retries */
     return OK;
 }
 
@@ -302,7 +301,7 @@ enum err peers_know_data(struct core *c, int32_t node, const struct env_endpoint
     if (at != NULL) {
         TRY(add_node(c->peers, node, at, &n->data));
         n->data->is_data = true;
-        (void)peer_line_want(&n->data->lines[PEER_CONTROL]); /* else later */
+        (void)peer_line_want(&n->data->lines[PEER_CONTROL]); /* on failure the timer retries */
     }
     return OK;
 }
@@ -384,7 +383,7 @@ enum err peers_send(struct core *c, enum peer_channel channel, const struct peer
     return peer_link_put(&n->lines[channel].link, &d);
 }
 
-/* Those that were there when the turn began. */
+/* Delivers the messages to this node that are queued now. Messages that their handlers add wait for the next iteration. */
 static void deliver_to_self(struct peers *p)
 {
     struct core *c = p->core;
@@ -399,7 +398,7 @@ static void deliver_to_self(struct peers *p)
     }
 }
 
-/* ---- parts of a turn ---- */
+/* ---- event loop hooks ---- */
 
 static void tell_changed(struct core *c, struct peer_node *n)
 {
@@ -412,7 +411,7 @@ static void tell_changed(struct core *c, struct peer_node *n)
     }
 }
 
-/* One at a time: it may make us forget any. */
+/* Reports one liveness change, and returns false if there is none. Only one, because a callback may remove any node from the list. */
 static bool tell_one(struct peers *p)
 {
     list_for_each (&p->nodes, link) {
@@ -464,7 +463,7 @@ bool peers_turn_end(struct core *c)
     return !list_empty(&p->dirty) || !list_empty(&p->buffered) || !list_empty(&p->self.sheets);
 }
 
-/* ---- the end ---- */
+/* ---- shutdown ---- */
 
 void peers_let_go(struct core *c)
 {

@@ -1,27 +1,25 @@
-/* broker/peers/peers.h: bytes between the nodes of a cluster.
+/* broker/peers/peers.h: messaging between the nodes of a cluster.
  *
- * A node that has no others never calls peers_join() and pays nothing: no memory, no timer, no socket.
+ * A single-node broker never calls peers_join(), and then this module uses no memory, timers or sockets.
  *
  *     peers_join(c, &cluster);                 on every core
  *     peers_know(c, 2, &(struct env_endpoint){"10.0.0.2", 9092});
  *     ... peers_send(c, PEER_CONTROL, &(struct peer_message){.node = 2, .kind = PEER_RAFT, ...});
  *
- * CHANNELS     Each core dials the nodes it knows and sends on connections of its own: one for what is small and urgent,
- *           and one, made when it is first needed, for what is large. A channel overtakes the other.
- * PROMISED  What arrives was sent, unchanged, at most once, and in order within a channel as long as its connection
- *           lasts. Nothing else: messages are lost when the connection breaks or the channel is full. Raft sends again.
- * ALIVE     A core sends beats to every node it knows. They are answered only after every core there that may have a
- *           partition in common with this one has had a turn; so a node with a hung core is not alive for those that
- *           need that core.
- * BUILDS    While a cluster is updated node by node, two builds talk (tests/clients/upgrade_test.py). So:
- *           - A message of a kind that a node does not know is dropped, and a question ends with ERR_UNSUPPORTED: the node that
- *             says something new must get along without either.
- *           - New fields stand behind those there are. A reader leaves what follows its last field alone, and takes a field that
- *             is not there for one that says nothing new. What cannot grow, as a row of fixed size, gets a new kind.
- *           - What an older node would misunderstand is said only when all nodes know it: image_allows() in
+ * CHANNELS  Each core has its own two connections to each node it knows. The control channel carries small, urgent messages. The bulk
+ *           channel is opened on demand and carries large ones. There is no ordering between the channels.
+ * DELIVERY  Messages arrive unchanged and at most once, and in order within a channel for as long as its connection lasts. They are
+ *           lost when the connection breaks or the channel is full; Raft resends them.
+ * LIVENESS  A core sends heartbeats to every node it knows. That node echoes one only after each of its cores that may share a partition
+ *           with the sender has run. So a node with a hung core appears dead to the cores that depend on that core.
+ * UPGRADES  During a rolling upgrade two versions talk to each other (tests/clients/upgrade_test.py). The rules:
+ *           - A message of an unknown kind is dropped, and a request fails with ERR_UNSUPPORTED. The sender must cope with that.
+ *           - New fields go at the end. A reader ignores trailing bytes, and gives a missing field the value that means the old
+ *             behavior. A format that cannot grow, such as a fixed-size row, needs a new kind.
+ *           - Anything that an older node would misread is sent only once all nodes support it: image_allows() in
  *             broker/image/image.h. From then on peers_require_level() keeps older nodes out.
- *           - PEER_VERSION rises with the frame alone, and the version before it is spoken as well.
- * OWNER     The core. All functions are for the core's own turn.
+ *           - PEER_VERSION changes only with the frame format, and the previous version must stay supported.
+ * CORES     All state is per core. Call every function on the core that is passed to it.
  */
 #pragma once
 
@@ -35,7 +33,7 @@ struct core_handoff; /* broker/core/part.h */
 
 enum peer_channel { PEER_CONTROL, PEER_BULK, PEER_CHANNELS };
 
-/* Which module a message is for. A number keeps its meaning for ever: nodes of several versions talk to each other. */
+/* The module that a message is for. Never reuse a number: nodes of different versions talk to each other. */
 enum peer_kind {
     PEER_RAFT = 1,
     PEER_LEADERS = 2,
@@ -43,7 +41,7 @@ enum peer_kind {
     PEER_FORMATION = 4,
     PEER_REPAIR = 5,
     PEER_SNAPSHOT = 6,
-    PEER_REST = 7, /* no number twice: a taker is found by it */
+    PEER_REST = 7, /* numbers must be unique, because they select the handler */
     PEER_MARKER = 8,
     PEER_TRANSACTION = 9,
     PEER_PRODUCE = 10,
@@ -59,138 +57,139 @@ enum peer_kind {
 };
 
 enum {
-    PEER_NODE_COUNT_MAX = 128,              /* that a core knows */
+    PEER_NODE_COUNT_MAX = 128,              /* nodes that one core can know */
     PEER_CONTROL_MESSAGE_BYTES_MAX = 60000, /* head and body of one message on PEER_CONTROL */
-    PEER_CALL_COUNT_MAX = 1024,             /* questions of a core without an answer */
-    PEER_SOCKETS = 32, /* that a core is given: two channels both ways, to and from eight nodes */
+    PEER_CALL_COUNT_MAX = 1024,             /* pending calls per core */
+    PEER_SOCKETS =
+        32, /* sockets reserved per core: two channels in each direction for eight nodes */
 
-    /* For peers_know(): an address at which this node does not name its cluster. A node of any cluster answers requests there. */
+    /* A node id for peers_know(): this node omits its cluster id at that address, so a node of any cluster responds there. */
     PEER_WITHOUT_CLUSTER = -1000,
 
     PEER_BEAT_US = 100 * 1000,
-    /* So many without an answer: the node is not alive any more. Its partitions have other leaders within a second then, and
-     * TCP has had time to send a lost packet twice more (after 200 and 600 ms). */
+    /* A node that misses this many heartbeats is considered dead. That allows failover within a second, and gives TCP time to
+     * retransmit a lost packet twice (after 200 and 600 ms). */
     PEER_SILENT_BEATS = 7,
-    /* After so long with both nodes and the network between them in order, each is alive for the other. */
+    /* Two nodes consider each other alive at most this long after both of them and the network are healthy. */
     PEER_HEAL_US = 5 * 1000 * 1000,
 };
 
 struct peer_message {
-    int32_t node;        /* to; when it arrives: from */
-    enum peer_kind kind; /* who takes it there */
+    int32_t node;        /* the destination; on receipt, the sender */
+    enum peer_kind kind; /* selects the handler on the receiving node */
     struct uuid
-        group; /* it arrives on the core that owns this partition there; a zero uuid: core 0 */
+        group; /* topic id; the core that owns the partition receives the message, or core 0 if it is zero */
     int32_t partition;
     struct bytes head;        /* fields, encoded by the sender */
-    const struct bytes *body; /* payload that follows them, in pieces */
-    int body_count;           /* when it arrives: 1, or 0 */
+    const struct bytes *body; /* slices of the payload that follows `head` */
+    int body_count;           /* on receipt, 0 or 1 */
 };
 
-/* ---- who belongs together ---- */
+/* ---- cluster membership ---- */
 
-/* What two nodes that meet tell each other. */
+/* This node's identity, which it sends in every hello. */
 struct peer_cluster {
     struct bytes
-        cluster_id; /* empty: not in a cluster yet. Such a node can only ask (peers_call) */
+        cluster_id; /* empty if the node has not joined a cluster; it can then only use peers_call() */
     struct uuid directory_id;
-    uint64_t incarnation;     /* of the process: a random number, the same on all cores */
-    uint32_t feature_level;   /* what this build can do ... */
-    uint32_t features_in_use; /* ... and what a node must be able to do to come in */
-    uint32_t quorum_term;     /* quorum_term.h; nodes with different ones refuse each other */
+    uint64_t incarnation;     /* random per process; the same on all cores */
+    uint32_t feature_level;   /* the highest feature level that this node supports */
+    uint32_t features_in_use; /* the feature level that other nodes must support to connect */
+    uint32_t quorum_term;     /* nodes with different values refuse each other; see quorum_term.h */
 };
 
-/* A node that does not fit this one, as it has introduced itself. Valid during the call. */
+/* The identity that an incompatible node sent in its hello. Valid only during the callback. */
 struct peer_refusal {
     int32_t node;
     struct bytes cluster_id;
     uint32_t quorum_term;
     const struct env_endpoint *
-        dialled; /* where this core expected that node; NULL: it dialled us, or another was expected */
+        dialled; /* the address dialed; NULL for an inbound connection, or if another node was expected there */
 };
-/* `refused` is called for each such greeting on this core, after peers_join(). It must not call functions of this header. */
+/* Sets the callback for incompatible hellos on this core. Call after peers_join(). The callback must not call into this header. */
 void peers_on_refusal(struct core *c,
                       void (*refused)(struct core *c, const struct peer_refusal *r));
 
-/* From now on this core has peers, or another cluster than before: then all connections are made anew. On every core.
- * ERR_NOMEM; ERR_USAGE: the cluster id is too long, or has characters that cannot be printed. */
+/* Enables messaging, or changes this node's identity, which reopens all connections. Call on every core.
+ * ERR_NOMEM; ERR_USAGE if the cluster id is too long or not printable. */
 enum err peers_join(struct core *c, const struct peer_cluster *cluster);
 
 /* The cluster has reached this feature level. Nodes that do not support it are disconnected, and refused from now on. On every core. */
 void peers_require_level(struct core *c, uint32_t level);
 
-/* What was said last; false: nothing yet. The text lives until the next time. */
+/* Returns the current identity, or false before peers_join(). The cluster id is valid until the next peers_join(). */
 bool peers_cluster(const struct core *c, struct peer_cluster *out);
 
-/* Where a node is reached (its inter-broker listener). Each core says it when metadata change, for the nodes that it has
- * something for: it will keep a connection to each. A negative number is an address of which the node is not known yet:
- * it can only be asked. ERR_NOMEM; ERR_LIMIT: PEER_NODE_COUNT_MAX; ERR_UNSUPPORTED: peers_join() was not called. */
+/* Sets a node's address (its inter-broker listener), and keeps a connection to it. When the metadata changes, each core calls this for
+ * the nodes that it needs. A negative id stands for an address whose node id is unknown, which only peers_call() can use.
+ * ERR_NOMEM; ERR_LIMIT beyond PEER_NODE_COUNT_MAX; ERR_UNSUPPORTED before peers_join(). */
 enum err peers_know(struct core *c, int32_t node, const struct env_endpoint *at);
-/* A second address of a node that is known, for everything that may hold records. The metadata log and liveness stay with the
- * first. NULL removes it. Errors as above. */
+/* Sets a known node's second address, used for all messages that may contain records. The metadata log and liveness use the first.
+ * NULL removes it. Errors are as for peers_know(). */
 enum err peers_know_data(struct core *c, int32_t node, const struct env_endpoint *at);
-/* What waits for it is lost, calls end with ERR_CLOSED. Its `changed` is not called. */
+/* Removes a node. Its queued messages are dropped and its calls fail with ERR_CLOSED. The `changed` callbacks are not called. */
 void peers_forget(struct core *c, int32_t node);
-/* Has peers_know() said where it is? */
+/* True if the node's address was set with peers_know(). */
 bool peers_knows(const struct core *c, int32_t node);
-/* All nodes and addresses that peers_know() has named; how many. */
+/* Fills `out` with all ids that were passed to peers_know(), and returns their number. */
 uint32_t peers_known(const struct core *c, int32_t out[PEER_NODE_COUNT_MAX]);
-/* This node itself always is. False until the first beat is answered. */
+/* Another node is alive from its first heartbeat echo on. This node is always alive. */
 bool peers_is_alive(const struct core *c, int32_t node);
-/* The core's time at which one of its nodes last ceased to be alive; 0: none has. */
+/* The last time (core->now_us) at which this core saw a node die, or 0. */
 uint64_t peers_lost_us(const struct core *c);
 
 /* ---- messages ---- */
 
-/* Copies it into the channel's open frame, which is sent at the end of the turn. A message to this node itself is delivered
- * too, never inside this call. ERR_LIMIT: the channel is full, or the message too large for it; ERR_NOT_FOUND: the node's
- * address is not known; ERR_CLOSED: it cannot be reached now; ERR_NOMEM. In each case the message is lost. */
+/* Copies the message into the channel's queue, which is sent at the end of the event loop iteration. A message to this node itself is
+ * delivered asynchronously. On error the message is dropped. ERR_LIMIT: the channel is full or the message too large.
+ * ERR_NOT_FOUND: the node's address is unknown. ERR_CLOSED: the node is unreachable. ERR_NOMEM. */
 enum err peers_send(struct core *c, enum peer_channel channel, const struct peer_message *m);
 
 struct peer_request;
 
-/* What happens with messages of a kind: a row of the table in broker/node_life.c. NULL: nothing. */
+/* The handler for one kind of message: a row of the table in broker/node_life.c. Each callback may be NULL. */
 struct peer_handler {
     enum peer_kind kind;
-    /* The message and its bytes are there during the call only. */
+    /* Receives a one-way message, which is valid only during the call. */
     void (*take)(struct core *on, const struct peer_message *m);
-    /* Somebody waits for peers_answer(on, q, ...), now or later. */
+    /* Receives a request. The handler must call peers_answer(on, q, ...), now or later. */
     void (*asked)(struct core *on, const struct peer_message *m, struct peer_request *q);
-    /* On each core that knows the node, never inside a call of this header. */
+    /* A node's liveness has changed. Called on each core that knows the node, never from inside a function of this header. */
     void (*changed)(struct core *on, int32_t node, bool alive);
 };
 
-/* ---- questions ---- */
+/* ---- requests and responses ---- */
 
-/* Part of what waits for the answer. */
+/* A pending call, embedded in the caller's struct. */
 struct peer_call {
-    /* Once, never inside peers_call(). OK: the answer, there during the call only. ERR_NOT_FOUND, ERR_LIMIT, ERR_NOMEM:
-     * it was not asked. ERR_UNSUPPORTED: that node has no taker for it. ERR_CLOSED: the connection broke, ERR_AGAIN: no
-     * answer in time; it may have been done or not. */
+    /* Called once, never inside peers_call(). With OK, the response is valid only during the call. ERR_NOT_FOUND, ERR_LIMIT, ERR_NOMEM:
+     * the request was not sent (ERR_LIMIT also if the response could not be). ERR_UNSUPPORTED: the node has no handler for it.
+     * ERR_CLOSED (connection lost) and ERR_AGAIN (timeout): the request may or may not have been executed. */
     void (*done)(struct core *on, struct peer_call *call, enum err e, struct bytes answer);
-    /* peer_call.c's own from here on. */
+    /* Private to peer_call.c. */
     struct list_link link;
     struct timer timer;
     struct core *core;
     uint64_t id;
     int32_t node;
-    bool by_data; /* on the connection for records */
+    bool by_data; /* sent to the address from peers_know_data() */
     enum err failed;
 };
 
-/* Asks the core of the node that owns question->group and partition. call->done is set; the question is copied. */
+/* Copies the request and sends it to the core that owns its partition on the target node. The caller has set call->done. */
 void peers_call(struct core *c, struct peer_call *call, const struct peer_message *question,
                 uint64_t timeout_us);
-/* Its done() is not called any more. Nothing happens when it has been, or when the node is being taken apart. */
+/* Cancels a call, so that done() is not called. Does nothing if the call has completed or the node is shutting down. */
 void peers_call_cancel(struct core *c, struct peer_call *call);
 
-/* On the core that was asked, once. `q` is gone afterwards. */
+/* Sends the response and frees `q`. Call once, on the core that received the request. */
 void peers_answer(struct core *on, struct peer_request *q, struct bytes bytes);
 
-/* ---- parts of a core's life: broker/node_life.c ---- */
+/* ---- core lifecycle hooks, for broker/node_life.c ---- */
 
 void peers_turn(struct core *c);
 bool peers_turn_end(struct core *c);
 void peers_let_go(struct core *c);
 void peers_free(struct core *c);
-/* A client that begins as a node does. */
+/* Takes over a client connection if it starts with PEER_MAGIC. Returns false if it was not taken. */
 bool peers_adopt(struct core *c, const struct core_handoff *s);

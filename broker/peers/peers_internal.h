@@ -1,13 +1,13 @@
-/* broker/peers/peers_internal.h: what a core knows of other nodes; for the files of this folder.
+/* broker/peers/peers_internal.h: a core's state about other nodes, shared by the files of this folder.
  *
- *     peers.c        who is known, what is sent, parts of a turn
- *     peer_dial.c    connections that this core makes: one per node and channel
- *     peer_name.c    where a host name leads
- *     peer_accept.c    connections that other nodes make: their way from the listener to a core
- *     peer_offer.c   connections that this node makes on behalf of another; peer_catch_up.c: for want of metadata
- *     peer_arrive.c  messages to the cores they are for
- *     peer_call.c    questions and answers
- *     peer_link.c    one connection; peer_output.c, peer_frame.c, peer_hello.c: its bytes
+ *     peers.c        known nodes, sending, event loop hooks
+ *     peer_dial.c    outbound connections: one per node and channel
+ *     peer_name.c    host name lookups
+ *     peer_accept.c  inbound connections, from the listener to their core
+ *     peer_offer.c   connections that this node opens on behalf of another; peer_catch_up.c: to get missing metadata
+ *     peer_arrive.c  delivery of received messages to their cores
+ *     peer_call.c    requests and responses
+ *     peer_link.c    one connection; peer_output.c, peer_frame.c, peer_hello.c: its output queue and wire format
  */
 #pragma once
 
@@ -17,42 +17,44 @@
 #include "broker/peers/peers.h"
 
 enum {
-    PEER_SCRATCH_BYTES = 64 << 10, /* one read of small frames; per core */
+    PEER_SCRATCH_BYTES = 64 << 10, /* each core's receive buffer for small frames */
     PEER_CONTROL_FRAME_BYTES_MAX = 64 << 10,
-    PEER_CONTROL_SHEET_BYTES = 8 << 10, /* of an ordinary frame */
-    PEER_GREETING_BEATS = 10,           /* until a new connection is open */
-    PEER_SECURING_BEATS = 100,          /* for TLS and SASL before that */
-    PEER_BULK_SILENT_BEATS = 100,       /* a disk may be slow */
-    PEER_INBOUND_SILENT_BEATS = 50,     /* for the one that was dialled */
-    PEER_BULK_IDLE_BEATS = 600, /* nothing was sent: the connection for large messages is closed */
-    PEER_WAIT_BEATS_MAX = 10,   /* between attempts to reach a node */
-    PEER_INBOUND_COUNT_MAX = 4096, /* connections of other nodes */
+    PEER_CONTROL_SHEET_BYTES = 8 << 10, /* default capacity of an outgoing control frame */
+    PEER_GREETING_BEATS =
+        10, /* timeout for connecting and the hello exchange, in heartbeat intervals */
+    PEER_SECURING_BEATS = 100, /* timeout for the TLS and SASL handshake */
+    PEER_BULK_SILENT_BEATS =
+        100, /* silence timeout on the bulk channel; long because a disk may be slow */
+    PEER_INBOUND_SILENT_BEATS = 50, /* silence timeout of inbound connections */
+    PEER_BULK_IDLE_BEATS = 600, /* a bulk connection without messages is closed after this time */
+    PEER_WAIT_BEATS_MAX = 10,   /* the longest reconnect backoff */
+    PEER_INBOUND_COUNT_MAX = 4096, /* inbound connections from other nodes */
     PEER_TALE_BYTES = 200,
     PEER_TALE_US = 60 * 1000 * 1000,
 };
 
-/* What the log was last told of something that happens again and again. */
+/* Rate-limits a recurring log message: the last reason logged, and when. */
 struct peer_tale {
     char why[PEER_TALE_BYTES];
     uint64_t told_us;
 };
 
-/* A connection that we make, and when to make it. */
+/* An outbound connection and its reconnect state. */
 struct peer_line {
     struct peer_link link;
     struct peer_node *node;
     bool wanted;
     bool is_offered; /* the other node has opened the connection: peer_offer.c */
     int wait;        /* ticks until the next attempt */
-    int failures;    /* attempts since it was last open */
+    int failures;    /* failed attempts since it was last open */
     int idle;        /* ticks without a message */
     struct peer_tale tale;
 };
 
-/* peer_name.c */
+/* A host name lookup; see peer_name.c. */
 struct peer_naming {
     struct core_job job;
-    bool busy; /* the rest is the job's */
+    bool busy; /* while set, the fields below belong to the helper thread */
     struct env *env;
     char host[ENV_HOST_BYTES];
     struct env_address found;
@@ -61,133 +63,134 @@ struct peer_naming {
 };
 
 struct peer_node {
-    struct list_link link; /* peers->nodes or ->gone */
+    struct list_link link; /* in peers->nodes or peers->gone */
     struct peers *peers;
     int32_t id;
     struct env_endpoint at;
     struct peer_line lines[PEER_CHANNELS];
-    struct peer_node
-        *data; /* the same node at its address for records: peers_know_data(); or NULL */
+    struct peer_node *data; /* the same node at its address from peers_know_data(), or NULL */
     bool is_data;
-    uint16_t offer_cores;   /* of a node that this one makes offers to; else 0 */
-    bool takes_catch_up;    /* by its last greeting; only on core 0 */
-    int refusals;           /* failed attempts of the connection for control */
-    bool alive, alive_told; /* to the takers */
+    uint16_t offer_cores;   /* the node's core count if this node makes offers to it, otherwise 0 */
+    bool takes_catch_up;    /* its last hello allowed catch-up offers; only on core 0 */
+    int refusals;           /* failed attempts to open the control connection */
+    bool alive, alive_told; /* current liveness, and the value last reported to the handlers */
     struct peer_naming naming;
-    struct env_address resolved; /* the last address of its host name; "": none yet */
+    struct env_address
+        resolved; /* the last address found for its host name; empty before the first lookup */
     struct peer_tale lookup_tale;
-    struct env_address dialled; /* by the connection for control */
+    struct env_address dialled; /* the address that the control connection dialed */
 };
 
-/* A connection that another node made. It is made by the core that a client would have come to; core 0 decides whether
- * it comes in; then it belongs to one core until it ends, and goes home the same way. */
+/* An inbound connection from another node. It is allocated on the core that accepted the socket, its home core. Core 0 validates the
+ * hello, and then one core owns the connection until it closes. It returns to its home core the same way, to be freed. */
 struct peer_inbound {
     struct peer_link link;
-    struct list_link made_link; /* home's peers->guests_made */
-    struct list_link in_link;   /* core 0's peers->guests_in */
-    struct list_link here_link; /* its core's peers->guests or ->guests_going */
-    struct message message;     /* takes it from core to core */
+    struct list_link made_link; /* in the home core's peers->guests_made */
+    struct list_link in_link;   /* in core 0's peers->guests_in */
+    struct list_link here_link; /* in the owning core's peers->guests or peers->guests_going */
+    struct message message;     /* carries the connection from core to core */
     int to;
     int home;
     uint64_t id;
     int32_t node;
-    uint16_t core, core_count; /* of the other node: the core that dialled */
+    uint16_t core, core_count; /* the dialing core's index, and its node's core count */
     enum peer_channel channel;
-    int64_t metadata_version; /* of its greeting */
-    bool catches_up;          /* it is an offer of peer_catch_up.h, made or received */
+    int64_t metadata_version; /* from the hello */
+    bool catches_up;          /* a catch-up offer (peer_catch_up.h), made or received */
     uint64_t incarnation;
     struct uuid directory_id;
-    bool joining;        /* is in no cluster: may only ask */
-    bool by_address;     /* it does not know yet which node it has reached */
-    struct message beat; /* goes round the cores before a beat is answered */
+    bool joining;        /* the other node is in no cluster yet, and may send only requests */
+    bool by_address;     /* the other node dialed an address without knowing this node's id */
+    struct message beat; /* carries a heartbeat through the cores before it is echoed */
     int beat_at;
     bool beating, leaving;
-    uint8_t flags;            /* of its greeting */
-    struct peer_offer *offer; /* that it came from, on its home core; or NULL */
-    uint64_t admitted_us;     /* core->image_us when its right to be a node was last checked */
+    uint8_t flags;            /* from the hello */
+    struct peer_offer *offer; /* the offer that it came from, owned by the home core; or NULL */
+    uint64_t admitted_us;     /* core->image_us at the last authorization check */
     struct caller caller;
     uint8_t principal[];
 };
 
 struct peers {
     struct core *core;
-    struct peer_hello hello; /* what this node says; wanted, channel and core differ */
+    struct peer_hello hello; /* template for this node's hello; wanted, channel and core vary */
     char cluster_id[PEER_CLUSTER_ID_BYTES_MAX];
     void (*refused)(struct core *c, const struct peer_refusal *r);
     struct list nodes, gone;
     struct list offers;
     struct timer tick;
-    uint64_t lost_us;        /* when a node last ceased to be alive; 0: never */
-    size_t frame_bytes_max;  /* content, on PEER_BULK */
-    size_t bulk_bytes_max;   /* that wait for one node */
+    uint64_t lost_us;        /* when a node last died; 0: never */
+    size_t frame_bytes_max;  /* the largest frame content on PEER_BULK */
+    size_t bulk_bytes_max;   /* limit of one node's bulk output queue */
     struct list dirty;       /* links with something to send */
     struct list buffered;    /* links with input that the poller will not report */
     struct peer_output self; /* messages to this node */
     struct env_pool *names;  /* NULL until a name is looked up */
     uint8_t *scratch;        /* NULL until the first read */
     size_t load_bytes, load_bytes_max;
-    struct list resting; /* links that are not read before load_bytes sinks */
-    struct list loads;   /* that other cores look at */
+    struct list resting; /* links that are not read until load_bytes drops */
+    struct list loads;   /* received frames that other cores are reading */
     struct list guests_made, guests_in, guests;
-    struct list guests_going; /* to another core at the end of the turn */
-    uint64_t guest_id;        /* core 0: the last one given */
-    struct peer_tale tale;    /* of guests that were refused */
-    struct list calls;        /* without an answer, in order of their ids */
+    struct list
+        guests_going; /* inbound connections to pass to another core at the end of this iteration */
+    uint64_t guest_id;     /* core 0: the last id assigned to an inbound connection */
+    struct peer_tale tale; /* rate-limits the logging of closed inbound connections */
+    struct list calls;     /* pending calls, in id order */
     uint64_t call_id;
-    struct list questions; /* for which an answer is owed here */
+    struct list questions; /* received requests whose response has not been sent yet */
 };
 
 /* peers.c */
 struct peer_node *peers_find(const struct peers *p, int32_t node);
-/* The node, or its twin for records, that this message goes to. NULL: it is not known. */
+/* Returns the message's destination: the node, or its `data` entry for messages with records. NULL if the node is unknown. */
 struct peer_node *peers_route(const struct peers *p, const struct peer_message *m);
-/* This node's greeting as of now. */
+/* Returns this node's current hello. */
 struct peer_hello peers_hello(const struct peers *p);
-/* The timer of beats runs while there is somebody to hear them. */
+/* Starts the heartbeat timer if the core has any known node or inbound connection. */
 void peers_wake(struct peers *p);
-/* Tells peers->refused; `dialled` as in struct peer_refusal. */
+/* Calls peers->refused. `dialled` is as in struct peer_refusal. */
 void peers_tell_refusal(const struct peers *p, const struct peer_hello *theirs,
                         const struct env_endpoint *dialled);
-/* Is this news? Then the caller writes a line of the log. */
+/* True if the caller should log `why`: it differs from the last reason, or PEER_TALE_US have passed. */
 bool peer_tale_news(struct peer_tale *t, uint64_t now_us, const char *why);
 
 /* peer_dial.c */
 void peer_node_init(struct peers *p, struct peer_node *n, int32_t id,
                     const struct env_endpoint *at);
-/* Connects now, unless the last attempt has just failed: ERR_CLOSED. */
+/* Connects now if necessary. Returns ERR_CLOSED during the reconnect backoff. */
 enum err peer_line_want(struct peer_line *line);
 void peer_node_tick(struct peer_node *n);
 void peer_node_end(struct peer_node *n, const char *why);
-/* The node has dialled us, so it can be reached. */
+/* The node has connected to this one, so it is up: cancels the reconnect backoff. */
 void peer_node_seen(struct peer_node *n);
 
 /* Continues on a connection that the other node has offered, in place of any that the line has. */
 void peer_line_take_offer(struct peer_line *line, const struct transport *t);
 
-/* Its name has been looked up. */
+/* Called when the lookup of the node's host name has finished. */
 void peer_node_named(struct peer_node *n);
 
 /* peer_name.c */
 bool peer_is_name(const char *host);
-/* Then peer_node_named(). ERR_NOMEM. */
+/* Starts a lookup, which ends with a call to peer_node_named(). ERR_NOMEM. */
 enum err peer_name_look_up(struct peer_node *n);
-/* B. Waits for those that are being looked up. */
+/* Blocks until the running lookups have finished. */
 void peer_names_free(struct peers *p);
 
 /* peer_offer.c */
 void peer_offers_make(const struct peer_node *n);
 void peer_offers_tick(struct peers *p);
-/* The node that it was made to. */
+/* The node id that the offer was made to. */
 int32_t peer_offer_node(const struct peer_offer *o);
-/* The incoming connection that it had become has ended. */
+/* Called when the inbound connection that the offer became has closed. */
 void peer_offer_returned(struct peer_offer *o);
 void peer_offers_let_go(struct peers *p);
 void peer_offers_free(struct peers *p);
-/* Will that node open the connections that this one needs? */
+/* True if that node will offer the connections that this one needs, so that there is no need to dial it. */
 bool peer_awaits_offer(const struct peer_node *n);
 
 /* peer_accept.c */
-/* Takes over the transport and awaits a greeting. NULL: out of memory. */
+/* Takes over the transport and waits for the hello. NULL: out of memory. */
 struct peer_inbound *peer_inbound_new(struct core *c, const struct transport *t,
                                       const struct caller *caller);
 void peer_inbound_tick(struct peer_inbound *g);
@@ -196,23 +199,23 @@ void peer_guests_let_go(struct peers *p);
 void peer_guests_free(struct peers *p);
 struct peer_inbound *peer_inbound_find(const struct peers *p, uint64_t id);
 
-/* peer_arrive.c. Gives the items to their cores. `load`: as peer_link_user.messages. False: malformed. */
+/* peer_arrive.c. Delivers the items to their cores. `load` is as in peer_link_user.messages. Returns false if they are malformed. */
 bool peer_arrive(struct core *c, const struct peer_arrival *a, struct peer_load *load);
 void peer_loads_free(struct peers *p);
 
 /* peer_call.c */
 
-/* Where an answer goes. */
+/* The origin of a received request, to which the response is sent. */
 struct peer_asked {
     int home;
     uint64_t guest, call;
-    const struct peer_handler *taker; /* NULL: none */
+    const struct peer_handler *taker; /* NULL if this kind has no handler */
 };
 void peer_request_arrived(struct core *on, const struct peer_asked *asked,
                           const struct peer_message *m);
-/* Answers came from that node. False: malformed. */
+/* Completes the calls whose responses are in `items`. Returns false if they are malformed. */
 bool peer_answers(struct peers *p, int32_t node, struct bytes items);
-/* Calls of this node end with ERR_CLOSED. */
+/* Fails all pending calls to this node with ERR_CLOSED. */
 void peer_calls_fail(const struct peer_node *n);
 void peer_calls_let_go(struct peers *p);
 void peer_calls_free(struct peers *p);

@@ -1,4 +1,4 @@
-/* broker/peers/quorum_term.h: the number that tells a rebuilt metadata quorum from the one before it.
+/* broker/peers/quorum_term.h: the number that distinguishes a rebuilt metadata quorum from the previous one.
  *
  * It is the Raft term in which the rebuilt metadata log begins, and 0 in a cluster that was never rebuilt. Its high bits count the
  * rebuilds, so it is above every term that the old quorum can reach. Its low bits are random, so two rebuilds of the same quorum differ.
@@ -19,7 +19,7 @@ static inline uint32_t quorum_generation(uint32_t term)
     return term >> QUORUM_GENERATION_SHIFT;
 }
 
-/* The generation of `term` is below QUORUM_GENERATION_MAX. */
+/* Returns the first term of the next rebuild. The generation of `term` must be below QUORUM_GENERATION_MAX. */
 static inline uint32_t quorum_term_after(uint32_t term, uint64_t random)
 {
     return (quorum_generation(term) + 1) << QUORUM_GENERATION_SHIFT |

@@ -18,9 +18,9 @@
 enum {
     LETTERS_MAX = 1000,
     BATCH_BYTES_SOFT = 256 << 10,
-    NEW_TOPIC_BYTES_MAX = 1 << 20, /* for a target that does not exist yet */
-    RECORD_OVERHEAD_BYTES = 16,    /* the time and offset of a record in the new batch */
-    PACKED_BYTES_MAX = 64 << 20, /* of a letter before it is compressed, which occupies the core */
+    NEW_TOPIC_BYTES_MAX = 1 << 20, /* batch size limit if the topic does not exist yet */
+    RECORD_OVERHEAD_BYTES = 16,    /* for a record's timestamp and offset deltas */
+    PACKED_BYTES_MAX = 64 << 20,   /* largest letter to compress; compression blocks the core */
     WORK_MAX = 16384,
     RETRY_US_FIRST = 100 * US_PER_MS,
     RETRY_DOUBLINGS_MAX = 6,
@@ -43,9 +43,9 @@ struct dead_letter_write {
     struct caller owner;
     bool has_expired; /* one of its records has expired */
     size_t bytes_max;
-    enum codec codec;        /* for a letter that fits only compressed */
-    size_t packed_bytes_max; /* of such a letter before compression; 0: the target takes none */
-    int64_t offsets[LETTERS_MAX]; /* of the records that have a letter in the batch */
+    enum codec codec;             /* for a letter that fits only compressed */
+    size_t packed_bytes_max;      /* its limit before compression; 0: the topic is uncompressed */
+    int64_t offsets[LETTERS_MAX]; /* source offsets of the letters in the batch */
     uint8_t topic[TOPIC_BYTES_MAX];
 };
 
@@ -96,7 +96,7 @@ static void back_off(struct share_partition *sp, const char *why)
     d->failed_total++;
 }
 
-/* `why` is a literal. */
+/* `why` must be a string literal, because it is kept. */
 static void retry_later(struct share_partition *sp, const char *why)
 {
     sp->dead_letters.problem = why;
@@ -104,7 +104,7 @@ static void retry_later(struct share_partition *sp, const char *why)
     back_off(sp, why);
 }
 
-/* True: the letter may be written. Otherwise the write is given up, and tried again later. */
+/* Returns true if the letter may be written. Otherwise it cancels the write and schedules a retry. */
 static bool authorize(struct share_partition *sp, enum share_cause cause)
 {
     struct dead_letters *d = &sp->dead_letters;
@@ -123,7 +123,7 @@ static bool authorize(struct share_partition *sp, enum share_cause cause)
     return denial == SHARE_ALLOWED;
 }
 
-/* NULL: it may be written to. */
+/* Returns why dead letters cannot be written to this topic, or NULL. */
 static const char *check_target(const struct share_settings *settings,
                                 const struct image_topic *target)
 {
@@ -161,7 +161,7 @@ bool dead_letters_are_compacted(const struct share_partition *sp)
 
 /* ---- letters ---- */
 
-/* A target with a codec of its own would convert any other, and might then refuse the batch for ever. */
+/* Uses the topic's codec if it has one: the topic would recompress any other, and might then reject the batch forever. */
 static void take_limits(struct dead_letter_write *w, const struct image_topic *target)
 {
     w->bytes_max = NEW_TOPIC_BYTES_MAX;
@@ -193,7 +193,7 @@ static enum err add_number(struct dead_letter_write *w, struct record *letter, s
     return add_header(w, letter, key, bytes_of(text));
 }
 
-/* Those that describe an earlier death of the record are replaced. */
+/* Skips the headers that were added when the record was dead-lettered before; compose() adds new ones. */
 static enum err copy_headers(struct dead_letter_write *w, struct record *letter, struct bytes rest)
 {
     struct record_header h;
@@ -207,7 +207,7 @@ static enum err copy_headers(struct dead_letter_write *w, struct record *letter,
     return OK;
 }
 
-/* `original` is NULL for a letter without a copy. */
+/* `original` is NULL if the letter is not to contain a copy of the record. */
 static enum err compose(struct dead_letter_write *w, const struct share_span *span, int64_t offset,
                         const struct record *original, struct record *letter)
 {
@@ -238,7 +238,7 @@ static enum err compose(struct dead_letter_write *w, const struct share_span *sp
     return OK;
 }
 
-/* ERR_NOT_FOUND: retention or compaction has removed it. */
+/* ERR_NOT_FOUND: retention or compaction has removed the record. */
 static enum err read_original(struct share_reader *reader, int64_t offset, struct share_record *out)
 {
     int64_t next = 0;
@@ -256,7 +256,7 @@ static bool fits(const struct dead_letter_write *w, const struct record *letter)
     return batch_builder_size(&w->letters) + record_size(letter) + RECORD_OVERHEAD_BYTES <= max;
 }
 
-/* Makes the batch of this one letter, compressed. ERR_LIMIT: it is too large even so. After an error the batch is empty. */
+/* Builds a compressed batch of this one letter. ERR_LIMIT: it is still too large. After an error the batch is empty. */
 static enum err pack_alone(struct dead_letter_write *w, const struct record *letter)
 {
     struct core *c = w->sp->partition->core;
@@ -293,7 +293,7 @@ static enum err add_letter(struct dead_letter_write *w, const struct share_span 
     enum err e = sp->settings.dead_letter_copy ? read_original(&w->reader, offset, &original)
                                                : ERR_NOT_FOUND;
 
-    /* Without another replica the damage is permanent, and must not hold up the other letters. */
+    /* Without another replica, corruption is permanent and must not block the other letters. */
     bool is_gone =
         e == ERR_NOT_FOUND || (e == ERR_CORRUPT && !replica_is_replicated(&sp->partition->replica));
 
@@ -317,7 +317,7 @@ static enum err add_letter(struct dead_letter_write *w, const struct share_span 
     return batch_builder_add_record(&w->letters, sp->partition->core->wall_ms, &letter);
 }
 
-/* NULL if it is not committed yet: after a failover the record could still be accepted. */
+/* Returns NULL until the span's dead state is committed: after a failover the record could still be accepted. */
 static struct share_span *if_committed(const struct share_state *s, struct share_span *span)
 {
     return span != NULL && span->by_state.major <= s->committed ? span : NULL;
@@ -387,7 +387,7 @@ static void written(struct broker_produce *p, enum kafka_error error)
     share_partition_changed(sp);
 }
 
-/* Expired records need the most rights. */
+/* Dead letters of expired records need the most permissions. */
 static enum share_cause cause_to_check(const struct dead_letter_write *w)
 {
     return w->has_expired ? SHARE_CAUSE_EXPIRED : SHARE_CAUSE_REJECTED;
@@ -448,7 +448,7 @@ static struct dead_letter_write *write_new(struct share_partition *sp)
     return w;
 }
 
-/* The operator has removed the dead-letter topic from the group's settings. Each commit brings the next portion. */
+/* Discards dead records, because the group no longer has a dead-letter topic. It handles a limited number per commit. */
 static void discard(struct share_partition *sp)
 {
     struct share_span *span;

@@ -160,7 +160,7 @@ static enum err load_blocks(struct env *env, int file, struct lane_place *place,
     }
 }
 
-/* Sets *damaged if the index ends in this file. */
+/* If the file is damaged, truncates it there and sets *damaged. */
 static enum err load_file(struct env *env, const char *dir, int64_t name, struct lane_files *files,
                           bool *damaged)
 {

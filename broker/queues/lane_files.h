@@ -1,7 +1,7 @@
 /* broker/queues/lane_files.h: the files of the lane index, `<first offset, 20 digits>.lanes` in the log's directory.
  *
- * A file is a row of blocks (broker/queues/lane_block.h). Nothing is synced: what a crash damages is found by its checksum or by
- * the gap that it leaves, and is built again from the log. The files may be deleted at any time. All functions block.
+ * A file is a sequence of blocks (broker/queues/lane_block.h). Nothing is synced: crash damage is detected by a checksum or by a gap
+ * in the offsets, and is rebuilt from the log. The files may be deleted at any time. All functions block.
  */
 #pragma once
 
@@ -9,7 +9,7 @@
 #include "broker/queues/lane_ids.h"
 
 struct lane_place {
-    int64_t file; /* the offset in its name */
+    int64_t file; /* the offset in the file's name */
     uint32_t position, bytes;
 };
 
@@ -19,7 +19,7 @@ struct lane_block {
     struct lane_detail *detail; /* NULL: only on disk */
 };
 
-/* What the files say about the records from `log_start` to `log_end`. */
+/* The index of the records from `log_start` to `log_end`, as loaded from the files. */
 struct lane_files {
     int64_t log_start, log_end;
     struct lane_id_rules rules;
@@ -32,7 +32,7 @@ enum err lane_files_load(struct env *env, const char *dir, struct lane_files *fi
 /* ERR_NOT_FOUND: the directory does not exist yet. ERR_NOSPACE, ERR_IO. */
 enum err lane_files_write(struct env *env, const char *dir, struct lane_place place,
                           struct bytes block);
-/* ERR_CORRUPT: the block is damaged or gone. ERR_NOMEM, ERR_LIMIT, ERR_IO. */
+/* ERR_CORRUPT: the block is damaged or its file is missing. ERR_NOMEM, ERR_LIMIT, ERR_IO. */
 enum err lane_files_read(struct env *env, const char *dir, struct lane_place place,
                          struct lane_block *out);
 /* Removes the files whose name is below `offset`. */

@@ -49,7 +49,7 @@ bool lane_ids_repeat(const struct lane_ids *ids, const struct lane_id *id, int64
     return distance < window_ms && -distance < window_ms;
 }
 
-/* An older id of the same value leaves the table, and stays in the ring until its turn. */
+/* An older id with the same value is removed from the hash table, but stays in the ring until it is evicted. */
 static void push(struct lane_ids *ids, const struct lane_id *id)
 {
     ASSERT(ids->capacity > 0 && ids->count < ids->capacity);
@@ -71,7 +71,7 @@ static void forget_oldest(struct lane_ids *ids)
     ids->count--;
 }
 
-/* False: no memory. */
+/* Returns false if out of memory. */
 static bool grow(struct lane_ids *ids, uint32_t capacity)
 {
     struct lane_ids larger = {.capacity = capacity,
@@ -97,7 +97,7 @@ void lane_ids_add(struct lane_ids *ids, const struct lane_id *id, const struct l
     uint32_t count_max = (uint32_t)rules->count_max;
 
     ASSERT(count_max > 0 && id->timestamp_ms >= 0);
-    /* Twice the window, because timestamps arrive somewhat out of order. */
+    /* Keep ids for twice the window, because timestamps arrive somewhat out of order. */
     while (ids->count > 0 &&
            (ids->count >= count_max ||
             (now_ms - ids->ring[ids->first].timestamp_ms) / 2 > rules->window_ms)) {

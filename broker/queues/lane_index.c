@@ -1,10 +1,11 @@
 /* broker/queues/lane_index.c: reads the log into the lane table, and moves blocks between memory and disk.
  *
- * WORK     A chore adds READ_BYTES of the log per turn. At most one task loads, writes or removes files, and one reads a block.
+ * WORK     A background chore indexes READ_BYTES of the log per event loop iteration. At most one helper task loads, writes or
+ *          removes files, and at most one reads a block.
  * MEMORY   About 100 bytes per block. Details are kept for the open block, for up to UNSAVED_MAX blocks that are not written
- *          yet, and for the CACHED_MAX that readers used last; those go when no reader has needed one for IDLE_US.
- * FAILURE  Errors are retried after RETRY_US, and readers get what is indexed meanwhile. A damaged block starts a new load, which
- *          drops it and all later ones.
+ *          yet, and for the CACHED_MAX most recently used blocks. That cache is emptied after IDLE_US without use.
+ * FAILURE  Errors are retried after RETRY_US; meanwhile readers get what is already indexed. A damaged block triggers a reload, which
+ *          drops that block and all later ones.
  */
 #include "broker/queues/lane_index.h"
 
@@ -30,11 +31,11 @@ enum task_kind { TASK_LOAD, TASK_WRITE, TASK_REMOVE, TASK_READ };
 struct task {
     struct plog_task task;
     enum task_kind kind;
-    struct lane_index *index; /* NULL: it is gone, or wants the result no longer */
+    struct lane_index *index; /* NULL: the index was freed or no longer needs the result */
     struct lane_files files;  /* LOAD */
     struct lane_block block;  /* READ: the result */
     struct lane_place place;
-    int64_t offset;   /* READ, WRITE: the block's first; REMOVE: the first file that stays */
+    int64_t offset;   /* READ, WRITE: the block's first offset; REMOVE: first file to keep */
     struct buf bytes; /* WRITE */
 };
 
@@ -44,15 +45,15 @@ struct lane_index {
     struct core_chore chore;
     struct timer retry, idle;
     struct list listeners;
-    bool has_news; /* for them */
+    bool has_news; /* the listeners are to be woken */
     bool is_loaded, has_load_failed, is_stuck, is_used;
     enum err scan_err; /* of the last read of the log */
     uint64_t generation, warned_us;
     struct lane_table table;
     int64_t promised; /* lane_index_promised() */
 
-    size_t saved;           /* so many of the table's blocks are in files */
-    struct lane_place next; /* where the next one goes; position 0: into a new file */
+    size_t saved;           /* number of the table's blocks that are in files */
+    struct lane_place next; /* where to write the next block; position 0: a new file */
     int64_t removed_below;
     struct task *file_task, *read_task;
     int64_t cached[CACHED_MAX]; /* first offsets of blocks, most recently used first */
@@ -71,7 +72,7 @@ static struct lane_index *index_of(const struct partition *p)
     return o == NULL ? NULL : CONTAINER_OF(o, struct lane_index, observer);
 }
 
-/* NULL: it was dropped. */
+/* The block that starts at `first`; NULL if it was dropped. */
 static struct lane_block *block_at(const struct lane_index *x, int64_t first)
 {
     size_t i = lane_table_find(&x->table, first);
@@ -142,7 +143,7 @@ static void idle_fired(struct timer *t)
     }
 }
 
-/* The block is in a file and has its detail. */
+/* Marks a block as most recently used. It must be in a file and have its detail in memory. */
 static void cache_touch(struct lane_index *x, int64_t first)
 {
     int at = 0;
@@ -172,7 +173,7 @@ static void read_drop(struct lane_index *x)
     }
 }
 
-/* The next load waits for a file task that is under way. */
+/* A running file task is not cancelled; the next load waits for it. */
 static void unload(struct lane_index *x)
 {
     if (x->read_task != NULL) {
@@ -301,7 +302,7 @@ static void task_done(struct plog_task *pt, enum err e)
     task_free(t);
 }
 
-/* Takes over the memory of `like`. NULL: no memory, and a retry follows. */
+/* Takes ownership of the buffers in `like`. Returns NULL and schedules a retry if the task cannot start. */
 static struct task *task_start(struct lane_index *x, struct task like)
 {
     struct task *t = mem_alloc(sizeof(*t));
@@ -386,7 +387,7 @@ static enum err add_batches(struct lane_index *x, struct bytes rest)
         TRY(compression_new(&p->core->compression));
     }
     while (batch_next(&rest, &b) == OK) {
-        /* Retention deletes whole segments, and a block says how long its segment must stay. */
+        /* A block must not span segments: retention deletes whole segments, and a block's due times decide when. */
         if (t->last_is_open && b.header.base_offset >= segment_end) {
             int64_t first = lane_table_at(t, lane_table_count(t) - 1)->summary.first;
 
@@ -430,7 +431,7 @@ static void read_done(struct plog_read *r)
     core_chore_wake(&x->chore);
 }
 
-/* True: there is more to do at once. */
+/* Returns true if there is more to index right away. */
 static bool scan(struct lane_index *x)
 {
     int64_t end = indexable_end(x->partition);
@@ -482,7 +483,7 @@ static void follow_log_start(struct lane_index *x)
     }
 }
 
-/* Each time another listener is first, and gets the one read task. */
+/* Rotates the listeners, so that they take turns at the single read task. */
 static void wake_listeners(struct lane_index *x)
 {
     x->has_news = false;
@@ -526,7 +527,7 @@ static uint64_t work(struct core *c, struct core_chore *chore)
     return more ? 0 : UINT64_MAX;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void index_free(struct lane_index *x)
 {

@@ -1,7 +1,7 @@
 /* broker/queues/lane_table.c: sorts the records of batches into lanes.
  *
- * Whatever cannot be understood is an ordinary record of priority 0: an invalid header from before the topic became a queue, a
- * batch that cannot be decompressed, an offset that no record of its batch has. So the index never hides a record.
+ * These are indexed as ordinary records of priority 0: a record with an invalid header from before the topic became a queue, a
+ * batch that cannot be decompressed, and an offset that is missing from its batch. So the index never hides a record.
  */
 #include "broker/queues/lane_table.h"
 
@@ -88,7 +88,7 @@ size_t lane_table_drop_below(struct lane_table *t, int64_t offset)
 
 /* ---- adding ---- */
 
-/* An open block is never empty. */
+/* Opens a new block with its first record, so that an open block is never empty. */
 static enum err open_with(struct lane_table *t, int lane, int64_t due_ms)
 {
     struct lane_block b = {.summary = {.after = t->sealed_end, .first = t->end, .end = t->end},

@@ -1,9 +1,10 @@
 /* broker/queues/lanes.c: moves a reader's position over the lane index.
  *
- * INVARIANT  The position alone says which records were yielded: lane_owes(). Everything else in the reader is derived from it,
- *            and is built again when the index is.
- * POINT      It moves only to due times that the clock has reached. If the clock is behind it (another leader's clock was ahead),
- *            a fresh record before the point cannot be skipped. The lane then waits for it, but at most LANES_SKEW_MS_MAX.
+ * INVARIANT  The position alone determines which records were yielded: see lane_is_pending(). The rest of the reader is derived
+ *            from it, and is rebuilt when the index is reloaded.
+ * CLOCK SKEW The time cursor moves only to due times that the clock has reached. If the clock is earlier than the cursor (a previous
+ *            leader's clock was ahead), a new record that is due before the cursor cannot be skipped. The lane then waits for that
+ *            record, but at most LANES_SKEW_MS_MAX.
  */
 #include "broker/queues/lanes_internal.h"
 
@@ -70,7 +71,7 @@ const struct lane_table *lanes_table(struct lanes_reader *r)
     return t;
 }
 
-/* ---- fresh records ---- */
+/* ---- records that the offset cursor has not reached ---- */
 
 enum verdict { YIELD, SKIP, WAIT };
 
@@ -85,7 +86,7 @@ static enum verdict judge(const struct look *k, struct lane_key key)
     return key.due_ms - k->now_ms <= LANES_SKEW_MS_MAX ? WAIT : YIELD;
 }
 
-/* No skipped record is due, so the point may move past the due times of the run. */
+/* Builds the next run of new records. No skipped record is due, so the time cursor may move past the run's due times. */
 static void fresh_run(const struct look *k, const struct lane_detail *d, int64_t end)
 {
     int64_t offset = k->at->offset;
@@ -106,7 +107,7 @@ static void fresh_run(const struct look *k, const struct lane_detail *d, int64_t
         .offset = k->at->offset, .count = offset - k->at->offset, .priority = k->lane};
 }
 
-/* ERR_NOT_FOUND with the lane's offset below `end`: it waits for the clock. */
+/* If it returns ERR_NOT_FOUND with the lane's offset below `end`, the lane is waiting for the clock. */
 static enum err peek_detail(const struct look *k, const struct lane_detail *d, int64_t end)
 {
     for (; k->at->offset < end; k->at->offset++) {
@@ -129,7 +130,7 @@ static enum err peek_detail(const struct look *k, const struct lane_detail *d, i
     return ERR_NOT_FOUND;
 }
 
-/* The summary decides wherever it can. */
+/* Uses only the block's summary where possible, to avoid reading its detail from disk. */
 static enum err peek_block(const struct look *k, const struct lane_block *b, int64_t end)
 {
     const struct lane_summary *s = &b->summary;
@@ -176,9 +177,9 @@ static enum err peek_fresh(const struct look *k)
     return ERR_NOT_FOUND;
 }
 
-/* ---- the user's side ---- */
+/* ---- public functions ---- */
 
-/* A record of high priority may be among those that are not indexed yet. Records that arrive during the wait do not prolong it. */
+/* Waits for the index, because a record that is not indexed yet may have a higher priority. New appends do not extend the wait. */
 static bool has_caught_up(struct lanes_reader *r, const struct lane_table *t, int64_t end)
 {
     int64_t goal = MIN(end, lane_index_goal(r->index));

@@ -1,7 +1,7 @@
-/* broker/queues/lanes_backlog.c: counts what a reader has yet to yield, from memory alone.
+/* broker/queues/lanes_backlog.c: counts the records that a reader has yet to yield, without disk reads.
  *
- * A block whose detail is in memory is counted exactly. For another one the records are taken to be spread evenly over its offsets
- * and its due times. That matters only for a block that the position or the present time divides.
+ * A block whose detail is in memory is counted exactly. In any other block, records are assumed to be spread evenly over its offsets
+ * and due times. That estimate matters only if the position or the current time falls inside the block.
  */
 #include "broker/queues/lanes_internal.h"
 
@@ -12,7 +12,7 @@ struct counting {
     struct lanes_backlog sum;
 };
 
-/* Of the offsets from `from` to `to`; those below the lane's offset only if they were skipped. */
+/* Counts the offsets from `from` to `to`; those below the lane's offset only if they were skipped. */
 static void count_exactly(struct counting *c, const struct lane_detail *d, int64_t from, int64_t to)
 {
     const struct lane_position *at = &c->reader->position.lanes[c->lane];
@@ -28,7 +28,7 @@ static void count_exactly(struct counting *c, const struct lane_detail *d, int64
     }
 }
 
-/* `count` records are due from `first_ms` to `last_ms`. */
+/* Splits `count` records, due between `first_ms` and `last_ms`, into ready and scheduled ones. */
 static void count_timed(struct counting *c, int64_t count, int64_t first_ms, int64_t last_ms)
 {
     int64_t ready = c->now_ms >= last_ms ? count : 0;

@@ -45,13 +45,13 @@ static const char *check_table(const struct partition *p, const struct lane_tabl
     if (end > t->end) {
         return "a block ends after the index";
     }
-    /* Sealed blocks may come from files, and a replica learns only after its start what is committed. */
+    /* Only the open block is checked: sealed ones may come from files, before a restarted replica knows its commit offset. */
     return t->last_is_open && end > MAX(promised, plog_start(p->log))
                ? "the index has records that are not committed"
                : NULL;
 }
 
-/* The lane's list has every block whose summary shows that the lane owes a skipped record of it. */
+/* The lane's `skipped` list must include every block whose summary shows skipped records that are not yielded yet. */
 static const char *check_skipped(const struct lanes_reader *r, const struct lane_table *t, int lane)
 {
     const struct lane_position *at = &r->position.lanes[lane];

@@ -1,4 +1,4 @@
-/* broker/queues/lanes_internal.h: a reader, as the lanes*.c files share it. */
+/* broker/queues/lanes_internal.h: the private types and functions of a reader, shared by the lanes*.c files. */
 #pragma once
 
 #include "broker/queues/lane_index.h"
@@ -8,7 +8,7 @@ enum { LANES_DUE_RUN_MAX = 128, LANES_RUN_MAX = 512, LANES_SKEW_MS_MAX = 60 * 10
 
 enum { PREVIEW_KEYS_MAX = 24 };
 
-/* The earliest skipped records of a block when the lane last looked into it. Some may have been yielded since. */
+/* A cache of a block's earliest-due skipped records, from when its detail was last read. Some may have been yielded since. */
 struct preview {
     int count;
     bool has_more;
@@ -18,36 +18,36 @@ struct preview {
 
 /* The records of one block that a lane has skipped and not yet yielded. */
 struct skipped {
-    int64_t block;           /* its first offset */
-    struct lane_key next;    /* none of them is before it */
-    int32_t count;           /* too high while next.due_ms is 0: the position divides the block */
+    int64_t block;           /* the block's first offset */
+    struct lane_key next;    /* a lower bound of the records' keys */
+    int32_t count;           /* an upper bound while next.due_ms is 0 (not counted yet) */
     struct preview *preview; /* owned; may be NULL */
 };
 
 struct lane_state {
     struct buf skipped;  /* struct skipped, by block */
-    int64_t next_due_ms; /* none of them is due earlier */
+    int64_t next_due_ms; /* no skipped record is due earlier */
 };
 
 struct lanes_reader {
     struct partition *partition;
     struct lanes_position position;
     bool is_merging;   /* its position has priorities, but it yields in offset order */
-    int64_t queue_end; /* the log's end when it first tried to become plain; 0: it has not */
+    int64_t queue_end; /* the log end when a switch to LANES_PLAIN was first tried, or 0 */
     void (*wake)(void *context);
     void *context;
 
     struct lane_index *index; /* NULL: plain */
     struct lane_listener listener;
-    uint64_t generation; /* of the index, for which `lanes` was built; 0: it was not */
+    uint64_t generation; /* the index generation for which `lanes` was built; 0: not built */
     struct lane_state lanes[LANES_MAX];
-    bool has_uncounted;  /* some blocks of `lanes` may have a due time of 0 */
-    int64_t awaited_end; /* the index is to get there before the next run; 0: nothing is awaited */
-    uint64_t caught_up_us;                            /* the turn in which it last did */
-    int64_t run_block, run_due_ms[LANES_DUE_RUN_MAX]; /* of the last run that became due */
+    bool has_uncounted;    /* some `skipped` entries may not be counted exactly yet */
+    int64_t awaited_end;   /* the index must reach this offset before the next run; 0: none */
+    uint64_t caught_up_us; /* when it last reached it */
+    int64_t run_block, run_due_ms[LANES_DUE_RUN_MAX]; /* the last run that became due */
 };
 
-/* One look at one lane. */
+/* The arguments of one peek into one lane. */
 struct look {
     struct lanes_reader *reader;
     const struct lane_table *table;
@@ -73,7 +73,7 @@ static inline struct lane_key lane_point(const struct lane_position *at)
     return (struct lane_key){at->due_ms, at->due_offset};
 }
 
-/* Has a lane at this position yet to yield one of its records? This defines what a position means. */
+/* Does a lane at this position still have to yield this record? This defines what a position means. */
 static inline bool lane_owes(const struct lane_position *at, struct lane_key key)
 {
     return key.offset >= at->offset ||
@@ -81,7 +81,7 @@ static inline bool lane_owes(const struct lane_position *at, struct lane_key key
             (key.due_ms >= at->pass_ms || key.offset >= at->pass_offset));
 }
 
-/* No lower offset is yielded. */
+/* The lowest offset that the reader may still yield. */
 static inline int64_t lanes_floor(const struct lanes_reader *r)
 {
     return MAX(r->position.floor, plog_start(r->partition->log));
@@ -98,7 +98,7 @@ static inline bool lane_holds(const struct lanes_reader *r, int lane, int priori
 /* How many records of the block are in the lane, and how many of these the reader treats as delayed. */
 int lane_records(const struct lanes_reader *r, int lane, const struct lane_summary *s);
 int lane_timed(const struct lanes_reader *r, int lane, const struct lane_summary *s);
-/* The index's table, with r->lanes built for it. NULL: not yet, and wake() follows. */
+/* The index's table, with r->lanes built for it. NULL: not ready; wake() is called later. */
 const struct lane_table *lanes_table(struct lanes_reader *r);
 /* Moves the reader to another position. ERR_NOMEM: nothing has changed. */
 enum err lanes_adopt(struct lanes_reader *r, const struct lanes_position *position);
@@ -114,14 +114,14 @@ enum err skipped_build(struct lanes_reader *r, const struct lane_table *t, int l
 /* The next skipped records that are due. The errors of lanes_peek(). After ERR_NOT_FOUND a pass may be waiting for the clock. */
 enum err skipped_peek(const struct look *k);
 void skipped_take(struct lanes_reader *r, const struct lanes_run *run, int64_t count);
-/* Looks into the blocks whose count is not known. Those on disk are read one by one, and it goes on when the index wakes it. */
+/* Counts the skipped records of blocks whose count is unknown. Blocks on disk are read one at a time; each wake() continues. */
 void lanes_count_skipped(struct lanes_reader *r);
 /* NULL: the block was dropped. */
 const struct lane_block *lanes_block_of(const struct lane_table *t, const struct skipped *s);
 
 /* ---- lanes_reorder.c ---- */
 
-/* For a reader that is merging. ERR_NOT_FOUND also if it has just become a reader with one lane. */
+/* lanes_peek() for a reader that is merging its lanes. ERR_NOT_FOUND also if the merge has just finished. */
 enum err lanes_merge_peek(struct lanes_reader *r, const struct lane_table *t, int64_t end,
                           struct lanes_run *out);
 void lanes_merge_take(struct lanes_reader *r, int64_t next);

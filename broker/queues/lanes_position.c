@@ -8,7 +8,7 @@
 
 #include "protocol/varint.h"
 
-enum { ORDER_WITH_PASSES = LANES_PRIORITY + 1 }; /* FEATURE_LEVEL_2 */
+enum { ORDER_WITH_PASSES = LANES_PRIORITY + 1 }; /* needs FEATURE_LEVEL_2 */
 
 static int lane_count(enum lanes_order order)
 {

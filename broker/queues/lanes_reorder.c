@@ -1,14 +1,14 @@
 /* broker/queues/lanes_reorder.c: changes a reader's order without repeating or dropping a record.
  *
- * A position with one lane becomes any other at once. So does a position with priorities, if one offset divides the yielded records
- * from the others. If none does, the reader merges its lanes: it yields what they owe in offset order, whatever the priorities and
- * due times, by raising the floor. The position stays an ordinary one with priorities until the floor has passed every lane.
+ * A position with one lane converts to any order at once. So does a position with priorities, if one offset separates the yielded
+ * records from the others. Otherwise the reader merges its lanes: it yields their remaining records in offset order, ignoring
+ * priorities and due times, by raising the floor. The position keeps its priorities until the floor has passed every lane.
  *
- * A plain reader knows no due times, so one with priorities becomes plain only when no record ahead of it is scheduled either.
+ * A plain reader ignores due times, so a reader with priorities becomes plain only when no record ahead of it is scheduled either.
  */
 #include "broker/queues/lanes_internal.h"
 
-/* Judged by the summaries of the blocks, so it may be true although the lane has no record in the range itself. */
+/* Uses only the block summaries, so it may return true although the lane has no record in the range itself. */
 static bool may_have_records(const struct lane_table *t, int lane, int64_t from, int64_t end)
 {
     for (size_t i = lane_table_find(t, from);
@@ -20,7 +20,7 @@ static bool may_have_records(const struct lane_table *t, int lane, int64_t from,
     return false;
 }
 
-/* The offset that has all yielded records below it and all others from it on. -1: there is none, or the index is not ready. */
+/* The offset that separates the yielded records from all others. -1: there is none, or the index is not ready. */
 static int64_t dividing_offset(struct lanes_reader *r)
 {
     if (r->position.order != LANES_PRIORITY) {
@@ -43,7 +43,7 @@ static int64_t dividing_offset(struct lanes_reader *r)
     return lowest;
 }
 
-/* Any record that is not indexed yet may be scheduled. Records that arrive during the wait for the index do not prolong it. */
+/* Any record that is not indexed yet may be scheduled. New appends do not extend the wait for the index. */
 static bool may_have_scheduled(struct lanes_reader *r, int64_t from)
 {
     const struct lane_table *t = lanes_table(r);
@@ -69,7 +69,8 @@ void lanes_reorder(struct lanes_reader *r, enum lanes_order order)
     }
     if (r->is_merging) {
         r->is_merging = false;
-        r->generation = 0; /* merging does not count the skipped records that it takes */
+        r->generation =
+            0; /* rebuild `lanes`: merging did not update the counts of skipped records */
     }
     if (order == r->position.order) {
         return;
@@ -83,7 +84,7 @@ void lanes_reorder(struct lanes_reader *r, enum lanes_order order)
     if (offset >= 0) {
         const struct lanes_position position = lanes_position_at(order, offset);
 
-        (void)lanes_adopt(r, &position); /* or with the next call */
+        (void)lanes_adopt(r, &position); /* on failure, the next call retries */
     } else {
         r->is_merging =
             order == LANES_IN_ORDER && r->partition->core->feature_level >= FEATURE_LEVEL_2;
@@ -126,7 +127,7 @@ static bool owes(const struct lanes_reader *r, const struct lane_detail *d, int6
     return lane != LANE_NONE && lane_owes(&r->position.lanes[lane], lane_key_at(d, offset));
 }
 
-/* ERR_NOT_FOUND: the lanes owe nothing in this block below `end`. */
+/* ERR_NOT_FOUND: this block has no record left to yield below `end`. */
 static enum err merge_block(struct lanes_reader *r, const struct lane_block *b, int64_t end,
                             struct lanes_run *out)
 {

@@ -1,18 +1,18 @@
 /* broker/queues/lanes_skipped.c: the delayed records that a lane has skipped, and the order in which they are yielded.
  *
- * BOUNDS   For each block with skipped records the lane knows a lower bound of their keys. It looks into a block only when that
+ * BOUNDS   For each block with skipped records the lane keeps a lower bound of their keys. It reads a block only when that
  *          bound is due, so records that are due next week cost 40 bytes per block and no I/O.
  * PASSES   Records are yielded by due time while the due ones lie in a few blocks. With more, that order would read a block of the
  *          index and a batch of the log for every record. The lane then makes a pass: it yields all that are due at that moment in
  *          offset order, which reads each block and batch once. The further a group falls behind, the less a record costs.
- * PREVIEWS A group that keeps up finds only one due record in a block. So a look into a block also notes the next few records, in
+ * PREVIEWS A group that keeps up finds only one due record in a block. So reading a block also caches its next few records, in
  *          about 250 bytes, and the block is not read again until the last of these is due.
  */
 #include "broker/queues/lanes_internal.h"
 
 #include "base/mem.h"
 
-enum { DUE_BLOCKS_MAX = 4 }; /* without a pass; half of the details that the index caches */
+enum { DUE_BLOCKS_MAX = 4 }; /* more due blocks start a pass; half of the index's cache size */
 
 const struct lane_block *lanes_block_of(const struct lane_table *t, const struct skipped *s)
 {
@@ -59,7 +59,7 @@ static void skipped_remove(struct lane_state *l, size_t i)
     memmove(skipped_at(l, i), skipped_at(l, i + 1), l->skipped.len - i * sizeof(struct skipped));
 }
 
-/* The number of the first entry whose block does not begin before `block`. */
+/* The index of the first entry whose block does not begin before `block`. */
 static size_t skipped_find(const struct lane_state *l, int64_t block)
 {
     size_t low = 0, high = skipped_count(l);
@@ -114,7 +114,7 @@ static bool is_skipped(const struct look *k, const struct lane_detail *d, int64_
     return offset >= floor && offset < k->at->offset && lane_owes(k->at, lane_key_at(d, offset));
 }
 
-/* Of the places from `first` to `end`. Without memory there is no preview, and the block is read when it is needed. */
+/* Builds the preview from d->order[first] up to d->order[end]. If memory runs out, the block is read again when needed. */
 static void preview_make(const struct look *k, const struct lane_detail *d, struct skipped *s,
                          uint32_t first, uint32_t end)
 {
@@ -140,7 +140,7 @@ static struct lane_key preview_key(const struct skipped *s, int i)
     return (struct lane_key){s->preview->due_ms[i], s->block + s->preview->at[i]};
 }
 
-/* True: the block is on disk, and the preview has all of its skipped records that are due before `end_ms`. */
+/* Is the block's detail on disk only, and does the preview have all its skipped records that are due before `end_ms`? */
 static bool preview_suffices(const struct look *k, const struct lane_block *b,
                              const struct skipped *s, int64_t end_ms)
 {
@@ -153,7 +153,7 @@ static bool preview_suffices(const struct look *k, const struct lane_block *b,
            (p->due_ms[p->count - 1] >= end_ms && lane_owes(k->at, preview_key(s, p->count - 1)));
 }
 
-/* Makes `s` exact, from a preview that suffices. */
+/* Updates `s` to its exact next record. Requires preview_suffices(). */
 static void look_into_preview(const struct look *k, struct skipped *s)
 {
     for (int i = 0; i < s->preview->count; i++) {
@@ -165,7 +165,7 @@ static void look_into_preview(const struct look *k, struct skipped *s)
     s->count = 0;
 }
 
-/* Makes `s` exact, and returns the place of its first record in the block's order. */
+/* Sets the exact count and next record of `s`. Returns that record's index in d->order. */
 static uint32_t look_into(const struct look *k, const struct lane_detail *d, struct skipped *s)
 {
     const int64_t floor = lanes_floor(k->reader);
@@ -188,7 +188,7 @@ static uint32_t look_into(const struct look *k, const struct lane_detail *d, str
     return first;
 }
 
-/* The block with the lowest bound; *rival is the lowest bound of the others. There is at least one. */
+/* Returns the entry with the lowest bound, and sets *rival to the second lowest bound. The list must not be empty. */
 static size_t find_earliest(const struct lane_state *l, struct lane_key *rival)
 {
     size_t best = 0;
@@ -210,7 +210,7 @@ static size_t find_earliest(const struct lane_state *l, struct lane_key *rival)
     return best;
 }
 
-/* From `place` on, while the records follow each other both in offset and in time. */
+/* Builds a run from d->order[place] on, while the records are consecutive both in offset and in due order. */
 static void due_run(const struct look *k, const struct lane_detail *d, uint32_t place,
                     struct lane_key rival)
 {
@@ -231,7 +231,7 @@ static void due_run(const struct look *k, const struct lane_detail *d, uint32_t 
     }
 }
 
-/* The block's next record alone. */
+/* Builds a run of only the block's next record. */
 static void due_record(const struct look *k, const struct skipped *s)
 {
     *k->out = (struct lanes_run){
@@ -313,7 +313,7 @@ static bool is_in_pass(const struct look *k, const struct lane_detail *d, int64_
     return key.due_ms < k->at->pass_ms && lane_at(d, offset) == k->lane && lane_owes(k->at, key);
 }
 
-/* Moves the pass to `first`. False: the run is empty. */
+/* Moves the pass to `first`, and fills in the run. Returns false if the run is empty. */
 static bool pass_yield(const struct look *k, int64_t block, int64_t first, int64_t count)
 {
     k->at->pass_offset = MAX(k->at->pass_offset, first);
@@ -328,7 +328,7 @@ static bool pass_yield(const struct look *k, int64_t block, int64_t first, int64
     return count > 0;
 }
 
-/* False: the pass has nothing more in this block, and has moved past it. */
+/* Finds the pass's next run in this block. Returns false if there is none; the pass has then moved past the block. */
 static bool pass_run(const struct look *k, const struct lane_detail *d)
 {
     int64_t first = MAX(MAX(k->at->pass_offset, d->first), lanes_floor(k->reader));
@@ -343,7 +343,7 @@ static bool pass_run(const struct look *k, const struct lane_detail *d)
     return pass_yield(k, d->first, MIN(first, end), count);
 }
 
-/* The same for one record, from a preview that suffices. */
+/* Like pass_run(), for a single record from the preview. Requires preview_suffices(). */
 static bool pass_record(const struct look *k, const struct lane_block *b, const struct skipped *s)
 {
     int64_t end = MIN(b->summary.end, k->at->offset), first = end;
@@ -414,11 +414,11 @@ static enum err peek_pass(const struct look *k)
     return ERR_NOT_FOUND;
 }
 
-/* ---- the reader's side ---- */
+/* ---- called by the reader ---- */
 
 enum err skipped_peek(const struct look *k)
 {
-    /* A pass ends with nothing due before pass_ms, so at most one more follows it here. */
+    /* A finished pass leaves nothing due before pass_ms, so this loop starts at most one more. */
     for (;;) {
         int64_t early_ms = k->at->pass_ms - 1 - k->now_ms;
 

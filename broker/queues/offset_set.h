@@ -1,4 +1,4 @@
-/* broker/queues/offset_set.h: a set of offsets as a sparse bitmap, which is stored page by page. No I/O; one owner.
+/* broker/queues/offset_set.h: a set of offsets as a sparse bitmap, which is stored page by page. No I/O; not thread-safe.
  *
  * A page covers OFFSET_PAGE_OFFSETS offsets, and exists only while it has a member or an unsaved change. A zeroed set is empty, and
  * needs `memory` before anything is added.
@@ -12,9 +12,9 @@
 enum { OFFSET_PAGE_OFFSETS = 2048 };
 
 struct offset_set {
-    size_t *memory; /* the sum in which allocations are counted */
+    size_t *memory; /* a counter to which allocated bytes are added */
     struct ordered_set pages;
-    struct list unsaved; /* pages */
+    struct list unsaved; /* pages that changed since the last save */
     int64_t count, page_count;
 };
 

@@ -1,6 +1,6 @@
 /* broker/queues/ordered_set.h: an intrusive set of nodes, ordered by a pair of numbers.
  *
- * Operations take logarithmic time and cannot fail. A zeroed set is empty. The set owns nothing. One owner at a time.
+ * Operations take logarithmic time and cannot fail. A zeroed set is empty. The set owns nothing. Not thread-safe.
  */
 #pragma once
 

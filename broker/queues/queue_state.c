@@ -1,12 +1,12 @@
-/* broker/queues/queue_state.c: a partition's leader loads its queue state and sends the changes to the store.
+/* broker/queues/queue_state.c: the client side: a partition's leader loads its map and sends changes to the store.
  *
- * ONE REQUEST  At most one is under way, and it is repeated until it is answered. Changes collect meanwhile, so a busy queue
- *              sends few large writes.
- * STEPS        Everything that calls the user or sends happens in step(), which runs as a message of its own. So the user's
- *              changes of one callback travel together, and no callback runs inside another.
- * STALE        The store refuses a leader with a lower epoch than the last one. Usually that leader is deposed and does not know
- *              it yet. But a forced recovery may lower the epoch, so a leader that a majority confirms afterwards may go on.
- * LIFE         A closed state is freed when its message and its request to another core have come back.
+ * ONE REQUEST  At most one request is in flight, and it is retried until it gets a response. Changes accumulate meanwhile, so a busy
+ *              partition sends few, large writes.
+ * STEPS        All callbacks and sends happen in step(), which runs as a separate message. So the changes made in one callback
+ *              are sent together, and callbacks never nest.
+ * STALE        The store rejects a leader whose epoch is lower than the stored one. Usually that leader is deposed and does not know
+ *              it yet. But a forced recovery may lower the epoch, so the leader may retry once a majority has confirmed it.
+ * LIFETIME     A closed map is freed once its step message has run and its request to another core has returned.
  */
 #include "broker/queues/queue_state.h"
 
@@ -52,11 +52,11 @@ struct queue_state {
     struct replica_confirmation confirmation;
 
     struct state_log_mark stored_log;
-    struct buf pages; /* while READING */
+    struct buf pages; /* the entries read so far, while READING */
 
-    /* Room for a head, and the changes that are in no request yet. */
+    /* Space for a request header, then the changes that are not part of a request yet. */
     struct buf changes;
-    size_t group_at, group_len; /* of the last group's name in there */
+    size_t group_at, group_len; /* where the last group name is in `changes` */
     uint64_t changed_mark, committed_mark;
 };
 
@@ -105,7 +105,7 @@ static void retry_later(struct queue_state *s)
     s->retry_us = MIN(2 * s->retry_us, (uint64_t)RETRY_US_MAX);
 }
 
-/* An empty answer stands for none, and leads to a retry. */
+/* Copies the response. If it is missing or cannot be copied, the buffer stays empty, which causes a retry. */
 static void keep_answer(struct queue_state *s, struct bytes answer)
 {
     buffer_clear(&s->answer);
@@ -114,7 +114,7 @@ static void keep_answer(struct queue_state *s, struct bytes answer)
     }
 }
 
-/* On the store's core, to which the request and the answer are lent. */
+/* Runs on the store's core, which may use the request and response buffers until the operation finishes. */
 static void answered_by_core(struct core *on, void *context, struct bytes answer)
 {
     struct queue_state *s = context;
@@ -129,7 +129,7 @@ static void op_run(struct partition_op *op, struct partition *p)
     struct queue_state *s = CONTAINER_OF(op, struct queue_state, op);
 
     if (p != NULL) {
-        /* The store answers before its partition goes, except at teardown, when nobody would leave it. */
+        /* Release the partition now. The store responds before it is closed, except at shutdown, when the reference would leak. */
         op->at = NULL;
         partition_leave(p);
     }
@@ -159,7 +159,7 @@ static void answered_by_node(struct core *on, struct peer_call *call, enum err e
     step_soon(s);
 }
 
-/* -1: not known. */
+/* The broker that leads the store's partition; -1 if unknown. */
 static int32_t store_leader(const struct queue_state *s, const struct image_topic *topic)
 {
     return s->core->peers == NULL ? s->core->node->broker_id
@@ -174,7 +174,7 @@ static void send_request(struct queue_state *s)
     struct core *c = s->core;
     const struct image_topic *topic = image_topic_by_name(c->image, SHARE_STATE_TOPIC);
 
-    /* The state must never be ahead of the records that a crash leaves in the log. */
+    /* The stored map must never be ahead of the records that survive a crash. */
     ASSERT(s->progress == UNSENT && replica_promised(&s->partition->replica) >= s->head.log.end);
     if (topic == NULL) {
         topic_auto_create(c, SHARE_STATE_TOPIC);
@@ -207,7 +207,7 @@ static void send_request(struct queue_state *s)
                CALL_US);
 }
 
-/* s->request has room for the head. */
+/* s->request must have space for the header. */
 static void request_begin(struct queue_state *s, enum state_request_kind kind)
 {
     ASSERT(s->request.cap >= STATE_REQUEST_HEAD_BYTES);
@@ -267,7 +267,7 @@ static void opened(struct queue_state *s, const struct state_answer *a)
     }
 }
 
-/* The state was written for a log that had records up to `stored.end`, all of epochs up to `stored.epoch`. */
+/* Computes `valid_end` for loaded(). At the last write, the log had records up to `stored.end`, of epochs up to `stored.epoch`. */
 static int64_t valid_end(const struct plog *log, struct state_log_mark stored)
 {
     int32_t epoch;
@@ -308,7 +308,7 @@ static void report_entries(struct queue_state *s)
 
 static void page_arrived(struct queue_state *s, const struct state_answer *a)
 {
-    if (a->status != STATE_OK) { /* the store has changed its leader, as a rule */
+    if (a->status != STATE_OK) { /* usually because the store has a new leader */
         s->phase = OPENING;
         s->head.replaces_epoch = -1;
         request_begin(s, STATE_OPEN);
@@ -410,7 +410,7 @@ static void log_moved(struct partition_observer *o, enum err e)
 
 static const struct partition_hooks hooks = {.moved = log_moved};
 
-/* ---- the user's side ---- */
+/* ---- public functions ---- */
 
 enum err queue_state_open(struct partition *p, const struct queue_state_user *user, void *context,
                           struct queue_state **out)
@@ -547,7 +547,7 @@ const char *queue_state_check(const struct queue_state *s)
                : NULL;
 }
 
-/* ---- parts of a core ---- */
+/* ---- hooks of a core ---- */
 
 void queue_states_peer_changed(struct core *on, int32_t node, bool alive)
 {

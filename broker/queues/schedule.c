@@ -1,22 +1,22 @@
 /* broker/queues/schedule.c: pages of entries in offset order, and the passes over them.
  *
- * ORDER    When an entry is due, the holds say until when earlier records of its key keep it back, and it wakes again then. So a
- *          key's entries are released at ascending times. A pass releases in offset order for one fixed time, and incoming entries
- *          are released only at its end. So no entry overtakes an earlier one of its key.
- * COST     A pass reads only the pages that have something for it. The further the group is behind, the more each of them has.
- * SPACE    A pass also visits neighbours that fit into one page, and merges them. So pages stay about half full or more.
+ * ORDER    When an entry is due, schedule_holds.h gives the time until which earlier records of its key hold it back, and it wakes
+ *          again then. So a key's entries are released at ascending times. A pass releases in offset order for one fixed time, and
+ *          incoming entries are released only at its end. So no entry overtakes an earlier one of its key.
+ * COST     A pass reads only the pages with entries that wake. The further the group lags, the more such entries each page has.
+ * SPACE    A pass also merges neighbouring pages that fit into one. So pages stay about half full or more.
  */
 #include "broker/queues/schedule.h"
 
 #include "base/hash_map.h"
 
 enum {
-    RELEASED_MAX = 4096, /* that wait to be taken; a step may pass it */
+    RELEASED_MAX = 4096, /* released records not yet taken; a step may exceed it */
     RUN_MAX = 512,
     BUFFER_BYTES_MAX = 1 << 30,
 };
 
-#define HELD (UINT64_C(1) << 63) /* in key_hash: due_ms is the end of the hold */
+#define HELD (UINT64_C(1) << 63) /* flag in key_hash: due_ms is the end of the hold */
 
 static const struct schedule_summary no_entries = {.wake_min = INT64_MAX};
 
@@ -141,7 +141,7 @@ bool schedule_has_work(const struct schedule *s, int64_t now_ms)
 
 /* ---- a step, on the helper thread ---- */
 
-/* Releases the entry if it may go. Otherwise *stays is set, and the entry says when it wakes. */
+/* Releases the entry if it is due and not held. Otherwise it sets *stays, and e->due_ms is the entry's next wake time. */
 static enum err wake(struct schedule_step *step, struct schedule_entry *e, bool *stays)
 {
     int64_t held_ms = step->now_ms;
@@ -159,7 +159,7 @@ static enum err wake(struct schedule_step *step, struct schedule_entry *e, bool 
                             (struct bytes){(const uint8_t *)&e->offset, sizeof(e->offset)});
 }
 
-/* Takes a page out of the file. */
+/* Reads a page and frees its slot in the file. */
 static enum err page_take(struct schedule_step *step, const struct schedule_summary *summary,
                           struct schedule_page *out)
 {
@@ -226,7 +226,7 @@ static enum err put_new_page(struct schedule_step *step, struct schedule_page *p
     return buf_add(&step->new_pages, (struct bytes){(const uint8_t *)&summary, sizeof(summary)});
 }
 
-/* The entries that stay fill the last page, and then new ones. */
+/* Releases the incoming entries that are ready, and appends the others to the last page and to new pages. */
 static enum err store_incoming(struct schedule_step *step)
 {
     size_t count;
@@ -260,7 +260,7 @@ enum err schedule_work(struct schedule_step *step)
 {
     size_t count;
     const struct schedule_entry *entries = entries_of(&step->incoming, &count);
-    struct schedule_summary *previous = NULL; /* the last page with entries, if it was visited */
+    struct schedule_summary *previous = NULL; /* the last non-empty page, if this step scanned it */
 
     TRY(schedule_holds_add(&step->holds, &step->file, entries, count, step->now_ms));
     for (; step->visited < step->visit_count && step->released.len / sizeof(int64_t) < RELEASED_MAX;
@@ -408,7 +408,8 @@ struct schedule_counts schedule_count(const struct schedule *s, int64_t now_ms)
         const struct schedule_summary *p = page_at(s, i);
         int64_t ready = p->wake_max <= now_ms ? p->count : 0;
 
-        if (p->wake_min <= now_ms && now_ms < p->wake_max) { /* as if they were spread evenly */
+        if (p->wake_min <= now_ms &&
+            now_ms < p->wake_max) { /* assume that wake times are spread evenly */
             ready = 1 + (int64_t)((double)(p->count - 1) * (double)(now_ms - p->wake_min) /
                                   (double)(p->wake_max - p->wake_min));
         }

@@ -1,7 +1,7 @@
 /* broker/queues/schedule_file.h: numbered pages of schedule entries, in memory and in a temporary file.
  *
- * The first slots are in memory, so a small schedule has no file. The file has no name: it goes with its
- * descriptor or the process, and nothing is ever recovered from it. One owner at a time. Functions marked B block.
+ * The first slots are in memory, so a small schedule has no file. The file is unlinked when it is created, so it disappears with
+ * its descriptor or the process, and nothing is ever recovered from it. Not thread-safe.
  */
 #pragma once
 
@@ -22,7 +22,7 @@ struct schedule_page {
 
 struct schedule_file {
     struct env *env;
-    char path[ENV_PATH_BYTES]; /* under which the file is created */
+    char path[ENV_PATH_BYTES]; /* the file's name until it is unlinked */
     int file;                  /* -1: none yet */
     uint32_t slot_count, memory_slots;
     struct buf free_slots; /* uint32_t */
@@ -33,15 +33,15 @@ struct schedule_file {
 void schedule_file_init(struct schedule_file *f, struct env *env, const char *dir,
                         uint32_t memory_slots);
 void schedule_file_deinit(struct schedule_file *f);
-/* The first part of that, which takes a while for a large file. */
+/* Closes the file. This is the slow part of schedule_file_deinit(), so it can be run on a helper thread first. */
 void schedule_file_close(struct schedule_file *f);
 
 /* The bytes of the pages in memory. */
 size_t schedule_file_memory(const struct schedule_file *f);
 
-/* B. Stores the page in a free slot. ERR_NOMEM, ERR_NOSPACE, ERR_IO, ERR_LIMIT. */
+/* Blocks. Stores the page in a free slot. ERR_NOMEM, ERR_NOSPACE, ERR_IO, ERR_LIMIT. */
 enum err schedule_file_add(struct schedule_file *f, struct schedule_page *page, uint32_t *slot);
-/* B. The same errors, and ERR_CORRUPT. */
+/* Blocks. The errors of schedule_file_add(), and ERR_CORRUPT. */
 enum err schedule_file_read(struct schedule_file *f, uint32_t slot, struct schedule_page *out);
 /* The next page that is added gets this slot. */
 void schedule_file_free(struct schedule_file *f, uint32_t slot);

@@ -1,8 +1,8 @@
 /* broker/queues/schedule_holds.c: sorted runs that are merged as they grow.
  *
  * RUNS     Each run has at least twice the pages of the next newer one, so there are few, and an entry is rewritten a few times.
- * PRUNING  A run leaves out what cannot change an answer: entries that are due, and entries that are due no later than an earlier
- *          one of their key. So a key's entries ascend in due time too, and the last one before an offset is the run's answer.
+ * PRUNING  A run omits entries that cannot affect a lookup: those that are due, and those that are due no later than an earlier
+ *          one of their key. So a key's entries ascend in due time too, and a lookup needs only the last one before its offset.
  * FILTERS  A small Bloom filter for each page saves most reads for keys that the page does not have.
  */
 #include "broker/queues/schedule_holds.h"
@@ -88,7 +88,7 @@ static enum err write_page(struct writer *w)
     return buf_add(&w->run.fences, (struct bytes){(const uint8_t *)&fence, sizeof(fence)});
 }
 
-/* Entries come in order. */
+/* Entries must arrive sorted by key and offset. */
 static enum err write_entry(struct writer *w, const struct schedule_entry *e)
 {
     ASSERT(is_before(w->last.key_hash, w->last.offset, e));
@@ -104,7 +104,7 @@ static enum err write_entry(struct writer *w, const struct schedule_entry *e)
 
 /* ---- merging ---- */
 
-/* Yields the entries of a run, and frees its pages on the way; or those of a sorted array. */
+/* One input of a merge: a run, whose pages are freed as they are read, or a sorted array. */
 struct source {
     const struct schedule_run *run; /* NULL: an array */
     size_t next_fence;
@@ -149,7 +149,7 @@ static int64_t pages_for(int64_t count)
     return (count + SCHEDULE_PAGE_ENTRIES - 1) / SCHEDULE_PAGE_ENTRIES;
 }
 
-/* Makes one run of the sorted entries and of the newest runs that are not much larger. */
+/* Merges the sorted entries, and the newest runs that are not much larger, into one run. */
 static enum err merge(struct schedule_holds *h, struct schedule_file *f,
                       const struct schedule_entry *sorted, size_t count, int64_t now_ms)
 {

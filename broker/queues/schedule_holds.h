@@ -1,8 +1,8 @@
-/* broker/queues/schedule_holds.h: until when do earlier delayed records hold a key back?
+/* broker/queues/schedule_holds.h: finds the time until which earlier delayed records of a key hold back its later records.
  *
- * The delayed records are kept in a schedule_file, as a few runs that are sorted by key and offset. Adding never looks a key up,
- * and reads and writes sequentially. A question reads at most one page per run. About a third of a byte per record stays in memory.
- * A zeroed struct is empty. One owner at a time; adding and finding block. After an error it can only be freed.
+ * The delayed records are kept in a schedule_file, as a few runs that are sorted by key and offset, as in an LSM tree. Adding uses
+ * sequential I/O. A lookup reads at most one page per run. About a third of a byte per record stays in memory.
+ * A zeroed struct is empty. Not thread-safe; adding and finding block. After an error it can only be freed.
  */
 #pragma once
 
@@ -11,7 +11,7 @@
 enum { SCHEDULE_RUNS_MAX = 40 };
 
 struct schedule_run {
-    struct buf fences; /* what is known of each page */
+    struct buf fences; /* for each page: its first entry, slot and Bloom filter */
     int64_t count, first_offset, due_max;
 };
 
@@ -24,7 +24,7 @@ void schedule_holds_deinit(struct schedule_holds *h);
 /* In bytes. */
 size_t schedule_holds_memory(const struct schedule_holds *h);
 
-/* Adds those of the entries that have a key and are due after `now_ms`, which never goes back. Their offsets are higher than all
+/* Adds the entries that have a key and are due after `now_ms`, which must never decrease. Their offsets must be higher than all
  * earlier ones. The errors of schedule_file.h. */
 enum err schedule_holds_add(struct schedule_holds *h, struct schedule_file *f,
                             const struct schedule_entry *entries, size_t count, int64_t now_ms);

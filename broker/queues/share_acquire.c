@@ -1,8 +1,8 @@
 /* broker/queues/share_acquire.c: one walk over the next offsets of a share group, batch by batch.
  *
- * The offsets come from an available span, the schedule or the lanes. Those with the same verdict form a piece, which is then locked,
- * finished or put aside. A batch whose records need no verdict is not opened at all. The walk has a budget, so that a filter that
- * matches nothing does not hold up the core.
+ * The offsets come from a source: an available span, the schedule or the lanes. Consecutive offsets with the same share_decision form
+ * a piece, which is then locked, finished or made to wait. A batch whose records need no decision is not decoded at all. The walk has
+ * a work budget, so that a filter that matches nothing does not block the core.
  */
 #include "broker/queues/share_acquire.h"
 
@@ -14,10 +14,10 @@
 #include "broker/queues/share_verdict.h"
 
 enum {
-    WORK_MAX = 16384, /* of share_reader.work: about half a millisecond */
+    WORK_MAX = 16384, /* budget in share_reader.work: about half a millisecond */
     PIECE_WORK = 4,
     POLLING_MS = 10 * 1000, /* a group that has fetched within this time is being polled */
-    BATCH_RANGES_MAX = 512, /* a batch with more is not cut down */
+    BATCH_RANGES_MAX = 512, /* a batch with more acquired ranges is sent whole */
 };
 
 struct walk {
@@ -29,19 +29,19 @@ struct walk {
     bool needs_verdicts, is_strict, is_over;
     enum err rebuilt;                  /* the result of share_schedule_rebuild() */
     int64_t room;                      /* records that may still be acquired */
-    struct share_read_failure failure; /* the first one */
-    bool is_waiting;                   /* for a read, which may yet fail */
+    struct share_read_failure failure; /* the first failed read */
+    bool is_waiting;                   /* a disk read is pending, and may still fail */
 
     /* The source: a span, or else a run. */
     struct share_span *span;
     struct lanes_run run;
     bool is_released;    /* the run comes from the schedule */
-    int64_t offset, end; /* what is left of it */
+    int64_t offset, end; /* the source's remaining offsets */
 
     /* The reply so far. */
     int64_t last_offset;
     int priority;
-    int16_t isolated_count;   /* delivery count of the suspected records; 0: there are none */
+    int16_t isolated_count;   /* delivery count of the records that isolate() chose, or 0 */
     struct share_span *fresh; /* the newest lock, if it has new records and can be extended */
     struct share_range ranges[BATCH_RANGES_MAX]; /* acquired in the reader's batch */
     size_t range_count;
@@ -124,7 +124,7 @@ static void add_to_reply(struct walk *w, struct share_range range, int16_t deliv
 
 /* ---- pieces ---- */
 
-/* The span of the source's offsets up to `last`, which leave the source. NULL: out of memory. */
+/* Removes the offsets up to `last` from the source, and returns them as a span. NULL: out of memory. */
 static struct share_span *take_span(struct walk *w, int64_t last, uint64_t key_hash)
 {
     struct share_span *span = w->span;
@@ -205,7 +205,7 @@ static void put_aside(struct walk *w, int64_t last, const struct share_verdict *
     }
 }
 
-/* Applies the verdict to the source's offsets up to `last`, or to fewer; then the walk is over. */
+/* Applies the decision to the source's offsets up to `last`. If a limit stops it earlier, the walk ends. */
 static void apply(struct walk *w, int64_t last, const struct share_verdict *v)
 {
     if (last < w->offset || w->is_over) {
@@ -243,7 +243,7 @@ static void skip_to(struct walk *w, int64_t end)
 
 /* ---- batches ---- */
 
-/* Consecutive records that are simply delivered become one piece; all others are pieces of their own. */
+/* Consecutive deliverable records without key ordering ("plain") form one piece. Every other record is its own piece. */
 static enum err walk_records(struct walk *w, int64_t end)
 {
     const struct share_verdict plain = {.action = SHARE_DELIVER};
@@ -270,7 +270,7 @@ static enum err walk_records(struct walk *w, int64_t end)
         if (!is_plain || (w->is_strict && next - w->offset >= w->room)) {
             apply(w, record.offset, &v);
         }
-        /* A large batch must not take the group far past its bounds. */
+        /* Stop inside the batch, so that a large batch cannot take the group far past its limits. */
         if (!is_plain && w->span == NULL && next < end && !share_may_take_new(w->sp)) {
             w->is_over = true;
         }
@@ -330,8 +330,8 @@ static enum err walk_batch(struct walk *w)
 
 /* ---- sources ---- */
 
-/* Records that have failed several times may be the reason why their consumers fail. As in Kafka, they are delivered without
- * others, in portions that are halved with each attempt, and alone for the last one. False: not in this reply. */
+/* A record that has failed several times may be crashing its consumers. As in Kafka, such records are delivered apart from others, in
+ * portions that halve with each attempt, and singly in the last one. Returns false if the span must wait for another response. */
 static bool isolate(struct walk *w, const struct share_span *span)
 {
     int limit = w->sp->settings.delivery_limit, threshold = MAX(2, (limit + 1) / 2);
@@ -362,7 +362,7 @@ static void take(struct walk *w, int64_t count)
     w->sp->taken += count;
 }
 
-/* Outside a pass, delayed records become due in any order of offsets. They become spans, which are then delivered in offset order. */
+/* Outside a pass, delayed records become due in any offset order. This turns them into spans, which are delivered in offset order. */
 static bool collect_due(struct walk *w, const struct share_span *next)
 {
     int64_t available = w->state->records[SHARE_RECORD_AVAILABLE];
@@ -379,7 +379,7 @@ static bool collect_due(struct walk *w, const struct share_span *next)
     return true;
 }
 
-/* Chooses the next source and consumes one batch of it. ERR_NOT_FOUND: the reply can have nothing more. */
+/* Chooses the next source and consumes one batch of it. ERR_NOT_FOUND: nothing more can be added to the response. */
 static enum err step(struct walk *w)
 {
     struct share_span *span = share_state_next(w->state, SHARE_RECORD_AVAILABLE);
@@ -422,7 +422,7 @@ static enum err note_result(struct walk *w, enum err e)
     return e;
 }
 
-/* OK: it stopped at a limit or ran out of work. ERR_AGAIN: it waits for the disk. */
+/* OK: it stopped at a limit or used up its work budget. ERR_AGAIN: it waits for the disk. */
 static enum err walk(struct walk *w)
 {
     struct share_partition *sp = w->sp;
@@ -447,7 +447,7 @@ static enum err walk(struct walk *w)
         sp->read_failure = w->failure;
     }
     if (w->failure.err != OK) {
-        share_partition_plan_sweep(sp); /* which notices a repair */
+        share_partition_plan_sweep(sp); /* the sweep detects when the log is repaired */
     }
     copy_batch(w);
     share_reader_rest(&sp->reader);
@@ -486,14 +486,14 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
     if (e == OK || e == ERR_AGAIN) {
         part->is_busy = e == ERR_AGAIN || !w.is_over;
     } else if (e != ERR_NOT_FOUND) {
-        /* Another replica can repair the damage, so the client should ask again. */
+        /* With replicas the corruption can be repaired, so the client gets a retriable error. */
         bool is_final = e == ERR_CORRUPT && !replica_is_replicated(&sp->partition->replica);
 
         part->error = is_final ? KAFKA_CORRUPT_MESSAGE : KAFKA_STORAGE_ERROR;
     }
 }
 
-/* With priorities, the next record need not be the oldest. */
+/* Updates oldest_ready_ms from the lowest offset of the backlog. With priorities, the next record need not be the oldest. */
 static enum err find_oldest(struct share_partition *sp)
 {
     int64_t end = share_partition_end(sp), offset = lanes_backlog(sp->lanes, end).lowest_offset;

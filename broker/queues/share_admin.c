@@ -13,7 +13,7 @@
 
 #include <stdio.h>
 
-#define CONSUMER_UNKNOWN "unknown" /* as an owner, it has no rights */
+#define CONSUMER_UNKNOWN "unknown" /* parsed as an owner, this text has no permissions */
 
 static void finish(struct share_waiter *w, enum kafka_error error)
 {
@@ -67,14 +67,14 @@ static void describe(struct share_partition *sp, struct share_admin *a)
         owner_of(sp->partition->core->config, sp->settings.owner, &owner);
         snprintf(out->owner, sizeof(out->owner), "%.*s", BYTES_ARG(owner.principal));
     }
-    /* A part of a principal could be another one. */
+    /* Never truncate a principal: the prefix could name another user. */
     if (bytes_to_cstr(buf_view(&sp->rights.consumer), out->consumer, sizeof(out->consumer)) != OK) {
         snprintf(out->consumer, sizeof(out->consumer), CONSUMER_UNKNOWN);
     }
 }
 
-/* The group may have had state, so its lag is what its first fetch will find. It gets no start offset, because that would count as
- * proof that a user with Read has attached it. */
+/* Describes a group whose state may have been lost. Its lag is what its first fetch will find. It gets no start offset, because one
+ * would be taken as proof that a user with Read has attached the group to the partition. */
 static void describe_lost(const struct partition *p, struct share_admin *a)
 {
     int64_t lag = partition_high_watermark(p) - plog_start(p->log);

@@ -1,12 +1,12 @@
 /* broker/queues/share_admin.h: creates, resets, deletes and describes the state of a share group on one partition.
  *
- * The partition's leader must be on this node. Changes are answered once they are committed, and descriptions show only
- * committed progress. All actions can be repeated safely.
+ * The partition's leader must be on this node. A change completes once it is committed, and descriptions show only
+ * committed progress. All actions are idempotent.
  *
- * ERRORS   NOT_LEADER_OR_FOLLOWER: the partition is not here, another replica leads it, or the state had to be loaded again.
+ * ERRORS   NOT_LEADER_OR_FOLLOWER: the partition is not here, another replica leads it, or the state had to be reloaded.
  *          FENCED_STATE_EPOCH: the state is newer than the request; `summary` has the epoch that is needed.
  *          REQUEST_TIMED_OUT: the state was not loaded or committed in time.
- *          KAFKA_STORAGE_ERROR: the log is offline, or memory is short. UNSUPPORTED_VERSION: not all nodes support share groups yet.
+ *          KAFKA_STORAGE_ERROR: the log is offline, or memory ran out. UNSUPPORTED_VERSION: not all nodes support share groups yet.
  */
 #pragma once
 
@@ -20,7 +20,7 @@ enum share_admin_action {
     /* Succeeds also if there is no state. A `state_epoch` of -1 is not checked. */
     SHARE_ADMIN_DELETE,
     SHARE_ADMIN_DESCRIBE,
-    /* Describes, and lists the unfinished records that were handed out or wait for something. */
+    /* Like DESCRIBE, and also lists the records that are in flight or waiting. */
     SHARE_ADMIN_LIST,
 };
 
@@ -30,11 +30,11 @@ struct share_inflight {
     int64_t first_offset, last_offset;
     enum share_record_state state;
     int16_t delivery_count;
-    int64_t remaining_ms;                      /* of the lock or the wait; otherwise 0 */
-    char member[SHARE_MEMBER_BYTES_SHOWN + 1]; /* that holds the lock; otherwise empty */
+    int64_t remaining_ms;                      /* until the lock or the wait ends; otherwise 0 */
+    char member[SHARE_MEMBER_BYTES_SHOWN + 1]; /* the lock's holder; otherwise empty */
 };
 
-/* Numbers of records. Offsets without a deliverable record, such as transaction markers, count until they are reached. */
+/* Record counts. Offsets without a deliverable record, such as transaction markers, are included until the group reaches them. */
 struct share_depth {
     int64_t ready, locked, waiting, scheduled, dead_letters_pending;
     int64_t
@@ -51,22 +51,22 @@ struct share_summary {
 
 enum { SHARE_ADVICE_BYTES = 640, SHARE_OWNER_BYTES = 256 };
 
-/* The texts are cut off if they are too long, and are empty if there is nothing to say. */
+/* The texts are truncated if they are too long, and are empty if they do not apply. */
 struct share_status {
     enum queue_stop stop;
     char advice[SHARE_ADVICE_BYTES];
-    char owner[SHARE_OWNER_BYTES];    /* its principal */
+    char owner[SHARE_OWNER_BYTES];    /* the principal of the group's owner */
     char consumer[SHARE_OWNER_BYTES]; /* as stored (broker/queues/share_rights.h) */
 };
 
-/* The caller zeroes it, fills the upper part, and keeps it and `group` alive until done(). */
+/* The caller zeroes it, sets the fields up to `done`, and keeps it and `group` alive until done(). */
 struct share_admin {
     struct uuid topic_id;
     int32_t partition;
     struct bytes group;
     enum share_admin_action action;
     int32_t state_epoch;
-    int64_t begun_ms; /* DELETE: broker/queues/share_fence.h */
+    int64_t begun_ms; /* DELETE: when it began; see broker/queues/share_fence.h */
     /* INITIALIZE: where delivery starts; -1: share.auto.offset.reset decides at the first fetch. LIST: the lowest
      * offset to list. */
     int64_t start_offset;

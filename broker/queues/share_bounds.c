@@ -1,6 +1,6 @@
 /* broker/queues/share_bounds.c: the limits of a group, and the sources of its new records.
  *
- * share_limit_reached() tests what the other functions test, so a new limit belongs in both.
+ * share_limit_reached() repeats the checks of the other functions for reporting, so add a new limit in both places.
  */
 #include "broker/queues/share_bounds.h"
 
@@ -8,7 +8,7 @@
 #include "broker/queues/share_schedule.h"
 #include "broker/queues/share_stored.h"
 
-/* What a group may have when the core is short of memory. */
+/* A group may use this much even when the core is short of memory. */
 enum { WAITING_MIN = 256, POSTPONED_PAGES_MIN = 64 };
 
 bool share_may_work(const struct share_partition *sp)
@@ -24,7 +24,7 @@ static enum share_limit limit_on_new(const struct share_partition *sp)
     int64_t waiting =
         s->records[SHARE_RECORD_WAITING] + s->records[SHARE_RECORD_DEAD] + s->keys.blocked;
 
-    /* Delayed spans were made before the group could postpone records, and may stay for weeks. */
+    /* Exclude delayed spans: they date from before the group could postpone records, and may stay for weeks. */
     if (waiting - (s->may_postpone ? s->delayed : 0) >= sp->settings.waiting_max) {
         return SHARE_LIMIT_WAITING;
     }

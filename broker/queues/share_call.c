@@ -1,11 +1,11 @@
-/* broker/queues/share_call.c: a call on its own core: visits, the wait, and the end.
+/* broker/queues/share_call.c: the caller's side of a call: sends operations to the partitions, waits, and completes.
  *
  * All acknowledgements are sent at once. Records are acquired on one partition after another, because the limits apply to all of
  * them together. A part that finds nothing stays parked on its partition until it is woken. When the call is over, parked parts
- * are recalled, and done() follows once no other core refers to the call any more.
+ * are recalled, and done() is called once no other core refers to the call any more.
  *
- * A part that has records, but fewer than bytes_min, locks none of them and is visited again after a tenth of the wait. It is not
- * parked, because the records that are there would wake it at once.
+ * A part that has records, but fewer than bytes_min, locks none of them and is retried after a tenth of the wait. It is not
+ * parked, because the existing records would wake it at once.
  */
 #include "broker/queues/share_call.h"
 
@@ -63,7 +63,7 @@ static void woken(struct core *on, struct message *m)
     struct share_call *call = part->call;
 
     ASSERT(on == call->core);
-    /* A part that is woken during the visit that parks it gets here before that visit has returned. */
+    /* The wake message can arrive before the acquire operation that parked the part has returned. */
     part->is_woken_early = !part->is_parked;
     if (part->is_parked) {
         want_visit(part);
@@ -95,7 +95,7 @@ static void recall_all(struct share_call *call)
     }
 }
 
-/* ---- visits ---- */
+/* ---- acquiring ---- */
 
 static void visited(struct partition_op *op)
 {
@@ -144,7 +144,7 @@ static size_t bytes_missing(const struct share_call *call)
     return may_wait ? call->bytes_min - MIN(call->bytes_ready, call->bytes_min) : 0;
 }
 
-/* The parts that had too few bytes want another visit when it is time, or when another part has found enough. */
+/* Marks the parts that had too few bytes for a retry, at recheck_us or once another part has acquired records. */
 static void recheck(struct share_call *call)
 {
     if (call->recheck_us == 0 ||
@@ -185,7 +185,7 @@ static void visit_next(struct share_call *call)
     submit(part, &part->acquire_op, share_visit_acquire, visited);
 }
 
-/* ---- the course of a call ---- */
+/* ---- waiting and completing ---- */
 
 static void timer_fired(struct timer *t)
 {
@@ -194,7 +194,7 @@ static void timer_fired(struct timer *t)
     advance(call);
 }
 
-/* With no part to visit: is it worth waiting? If so, the timer is set. */
+/* Called when no part is ready to acquire. Returns true, and sets the timer, if the call should keep waiting. */
 static bool keeps_waiting(struct share_call *call)
 {
     struct core *c = call->core;
@@ -232,7 +232,7 @@ static void publish(struct share_part *part)
     }
 }
 
-/* Operations on the call's own core return inside their submission, so this must not run inside itself. */
+/* Operations on the call's own core complete synchronously and call this again, so is_advancing prevents recursion. */
 static void advance(struct share_call *call)
 {
     if (call->is_advancing) {

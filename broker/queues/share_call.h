@@ -1,15 +1,15 @@
-/* broker/queues/share_call.h: what one member of a share group asks of the partitions that this node leads.
+/* broker/queues/share_call.h: one request of a share group member (ShareFetch, ShareAcknowledge) on the partitions this node leads.
  *
  * A call acknowledges records, releases the member's locks and acquires records, in that order, on any number of partitions.
- * It runs on the core of the caller and visits the cores of the partitions. It knows nothing about share sessions or group
+ * It runs on the caller's core and sends operations to the partitions' cores. It knows nothing about share sessions or group
  * membership: a member is only a name that owns locks.
  *
- *     fill the upper parts;  share_call_start();  done() is called;  send the reply;  share_call_end()
+ *     set the input fields;  share_call_start();  done() is called;  send the response;  share_call_end()
  *
  * done() is called once, possibly inside share_call_start(): when all acknowledgements are committed or have failed, and
  * records were acquired, a partition failed or the wait is over. Everything that the call points to must live until then.
- * A call that has found nothing only because the disk or the stored state is being read goes on for up to a second, even if its
- * own wait is shorter.
+ * A call that has found nothing only because the disk or the stored state is being read waits for up to a second, even if
+ * wait_us is shorter.
  */
 #pragma once
 
@@ -33,22 +33,22 @@ struct share_waiter {
     enum kafka_error error;
 };
 
-/* One partition of a call. The caller zeroes it and fills the upper part. */
+/* One partition of a call. The caller zeroes it and sets the fields up to `acquire`. */
 struct share_part {
     struct uuid topic_id;
     int32_t partition;
-    const struct share_ack *acks; /* applied all or not at all */
+    const struct share_ack *acks; /* applied atomically */
     int32_t ack_count;
-    bool release; /* after the acknowledgements, give back the member's remaining locks */
+    bool release; /* after the acknowledgements, release the member's remaining locks */
     bool acquire;
 
-    /* The result. Messages are literals or null. */
-    enum kafka_error ack_error; /* of the acknowledgements and the release */
+    /* The result. Messages are string literals or null. */
+    enum kafka_error ack_error; /* from acknowledging and releasing */
     struct bytes ack_message;
-    enum kafka_error error; /* of acquiring */
+    enum kafka_error error; /* from acquiring */
     struct bytes message;
     struct bytes records; /* whole batches in ascending order; valid until share_call_end() */
-    const struct share_acquired *acquired; /* ascending; likewise */
+    const struct share_acquired *acquired; /* ascending; valid as long as `records` */
     int32_t acquired_count;
 
     /* Private to broker/queues/. */
@@ -58,26 +58,26 @@ struct share_part {
     struct replica_confirmation confirmation;
     struct buf record_bytes, acquired_ranges;
     bool ack_proves_leadership;
-    /* The limits of one visit, and what it found. */
+    /* The limits and the result of one acquire operation. */
     int32_t records_max, record_count;
     size_t bytes_max;
-    size_t bytes_min, bytes_ready; /* the latter is more than 0 if it was too little to acquire */
+    size_t bytes_min, bytes_ready; /* bytes_ready > 0: data is ready, but below bytes_min */
     bool is_first, is_busy, did_park, did_unpark;
-    /* The partition's core owns these while the part is parked. */
+    /* The partition's core owns these while the part is parked, that is, waiting there for records. */
     struct message wake;
     struct list_link parked;
     struct list *parked_in;
     bool was_woken;
-    /* The calling core's view. */
+    /* The calling core owns these. */
     bool is_parked, is_woken_early, wants_visit, needs_recall, counts_as_busy;
 };
 
-/* The caller zeroes it and fills the upper part. */
+/* The caller zeroes it and sets the fields up to `done`. */
 struct share_call {
     struct core *core;
     struct bytes group, member;
     struct bytes client_id;      /* for the history of dead letters; may be null */
-    const struct caller *caller; /* has Read on the topics of all parts; NULL: a node */
+    const struct caller *caller; /* has Read on the topics of all parts; NULL: a broker */
     struct share_part *parts; /* records are acquired in this order, so rotate it between calls */
     int32_t count;
     /* Limits over all parts. The first batch may exceed bytes_max. */
@@ -87,31 +87,30 @@ struct share_call {
         batch_size; /* acquired ranges are split at batch boundaries after so many records; 0: never */
     bool
         record_limit; /* records_max is strict (KIP-1206); otherwise a batch is acquired to its end */
-    uint64_t wait_us; /* for the first record; 0: do not wait */
+    uint64_t wait_us; /* how long to wait for the first record; 0: do not wait */
     size_t
         bytes_min; /* until the wait is over, nothing is acquired unless the parts have this much together */
-    /* A partition without state for the group creates it with state epoch 0. Otherwise it reports UNKNOWN_TOPIC_OR_PARTITION. */
+    /* If set, a partition without state for the group creates it with state epoch 0. Otherwise: UNKNOWN_TOPIC_OR_PARTITION. */
     bool may_create;
     void (*done)(struct share_call *call);
 
     /* Private to share_call.c. */
     struct timer timer;
     uint64_t start_us;
-    int32_t next, wanting; /* the part to look at next; parts that want a visit */
-    int32_t away, parked;  /* operations that have not returned; parts that wait for records */
+    int32_t next, wanting; /* the next part to try; number of parts with wants_acquire */
+    int32_t away, parked;  /* operations in flight; parts that wait for records */
     int32_t busy;          /* parked parts that wait only for the disk or the state */
-    int32_t visits;        /* so far, up to `count` */
+    int32_t visits;        /* acquire operations so far, capped at `count` */
     int32_t record_count;
     size_t bytes;
-    size_t bytes_ready; /* of all parts */
-    uint64_t
-        recheck_us; /* when the parts with too few bytes are visited again; 0: there are none */
+    size_t bytes_ready;  /* the sum over all parts */
+    uint64_t recheck_us; /* when to retry the parts with too few bytes; 0: there are none */
     bool is_visiting, is_advancing, has_failed, is_over, has_recalled, is_done;
 };
 
 void share_call_start(struct share_call *call);
-/* Stops waiting for records, for example because the client has gone. done() follows, possibly inside this function, and may
- * still bring records. Does nothing after done(). */
+/* Stops waiting for records, for example because the client has disconnected. done() is then called, possibly inside this function,
+ * and may still return records. Does nothing after done(). */
 void share_call_hurry(struct share_call *call);
-/* Frees the records. Call it after done(), or for a call that is still under way when the node is taken apart. */
+/* Frees the records. Call it after done(), or at shutdown for a call that is still in progress. */
 void share_call_end(struct share_call *call);

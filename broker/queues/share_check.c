@@ -1,4 +1,4 @@
-/* broker/queues/share_check.c: every unfinished record is in exactly one place, and the counts say so.
+/* broker/queues/share_check.c: checks that every unfinished record is in exactly one place, and that the counters agree.
  *
  * The places are the lanes, a span, the deferred records of a key, and the schedule.
  */

@@ -1,7 +1,7 @@
-/* broker/queues/share_check.h: the invariants of the share groups on a partition. For the simulator, between two turns. */
+/* broker/queues/share_check.h: the invariants of a partition's share groups. For the simulator, between event loop iterations. */
 #pragma once
 
 #include "broker/partition/partition.h"
 
-/* The first invariant that a group violates; NULL: none. Of a group with very many spans or keys only the first are looked at. */
+/* The first invariant that a group violates, or NULL. If a group has very many spans or keys, only the first ones are checked. */
 const char *share_check(const struct partition *p);

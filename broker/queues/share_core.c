@@ -10,8 +10,8 @@
 enum {
     IDLE_US = 2 * US_PER_S,
     MEMORY_BYTES_MIN = 4 << 20,
-    SPARE_BYTES_MAX = 2 << 20,    /* of all spare buffers */
-    UNPACKED_BYTES_MAX = 4 << 20, /* of all open batches but the newest */
+    SPARE_BYTES_MAX = 2 << 20,    /* total for all spare buffers */
+    UNPACKED_BYTES_MAX = 4 << 20, /* total for all open batches except the newest */
 };
 
 static void close_batch(struct share_open_batch *batch)

@@ -8,7 +8,7 @@
 
 enum { SHARE_OPEN_BATCHES = 8, SHARE_SPARE_BUFFERS = 8 };
 
-/* A place among the uncompressed records of a batch. */
+/* A saved position in the uncompressed records of a batch. */
 struct share_mark {
     int32_t offset_delta; /* of the record that starts there */
     int32_t index;
@@ -17,7 +17,7 @@ struct share_mark {
 
 /* A batch whose records were read recently (broker/queues/share_reader.h). */
 struct share_open_batch {
-    const void *log; /* only compared; NULL: unused */
+    const void *log; /* identifies the log, never dereferenced; NULL: unused entry */
     int64_t base_offset;
     uint32_t crc;
     uint64_t used;
@@ -28,12 +28,12 @@ struct share_open_batch {
 struct share_core {
     struct core *core;
     struct list leaders; /* broker/queues/share_leader.h */
-    struct list unsaved; /* leaders that will save in this turn */
-    struct message save; /* posted while is_save_posted */
+    struct list unsaved; /* leaders that will save in this event loop iteration */
+    struct message save; /* in the mailbox while is_save_posted */
     bool is_save_posted;
-    struct list searches;  /* for start offsets; broker/queues/share_start.c */
-    uint64_t image_number; /* rises with each metadata image */
-    size_t memory;         /* of all share_state */
+    struct list searches;  /* start offset lookups; broker/queues/share_start.c */
+    uint64_t image_number; /* incremented for each new metadata image */
+    size_t memory;         /* bytes used by the state of all groups */
 
     /* Both caches are emptied when they have not been used for a while. */
     struct share_open_batch batches[SHARE_OPEN_BATCHES];
@@ -43,12 +43,12 @@ struct share_core {
     struct timer idle_timer;
 };
 
-/* NULL: out of memory, or the node is being taken apart. */
+/* NULL if out of memory, or if the node is shutting down. */
 struct share_core *share_core_get(struct core *c);
-/* No leader is left. */
+/* All leaders must have been freed. */
 void share_core_free(struct core *c);
 
-/* mailbox_send(), unless the node is being taken apart. */
+/* mailbox_send(), unless the node is shutting down. */
 void share_post(struct core *c, int to, struct message *m);
 
 /* Groups that already have many unfinished records get no new ones while this is true. */
@@ -56,9 +56,9 @@ bool share_core_is_full(const struct share_core *sc);
 
 /* An empty buffer for the records of a reply. Reusing them avoids mapping fresh pages for each large reply. */
 struct buf share_buffer_take(struct core *c);
-/* Takes over the buffer's memory. A zeroed buffer is allowed. */
+/* Takes ownership of the buffer's memory. A zeroed buffer is allowed. */
 void share_buffer_give(struct core *c, struct buf *buffer);
 
-/* The cache entry of this batch, or the least recently used one, emptied and assigned to it. */
+/* Returns the cache entry of this batch. On a miss, it clears and reassigns the least recently used entry. */
 struct share_open_batch *share_open_batch(struct share_core *sc, const void *log,
                                           int64_t base_offset, uint32_t crc);

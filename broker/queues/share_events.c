@@ -24,7 +24,7 @@ static struct share_leader *leader_of_observer(struct partition_observer *o)
     return o == NULL ? NULL : CONTAINER_OF(o, struct share_leader, observer);
 }
 
-/* ---- planned changes of leader ---- */
+/* ---- leadership transfer ---- */
 
 static bool is_drained(const struct share_leader *l)
 {
@@ -91,7 +91,7 @@ static bool is_queue(const struct topic_settings *settings)
     return settings->queue.enabled || settings->queue.depth_max > 0;
 }
 
-/* Without the state topic there is no state, and nothing should create that topic. */
+/* Loads only if the state topic exists. Otherwise there is no state, and loading would create that topic needlessly. */
 static void load_if_queue(struct share_leader *l)
 {
     const struct core *c = l->partition->core;
@@ -189,7 +189,7 @@ static void start_may_move(struct partition_observer *o, bool is_after)
     }
 }
 
-/* Until the state is loaded, any record may be waiting for a retry. */
+/* While the state is being loaded, retention must keep everything, because any record may be waiting for a retry. */
 static int64_t retained_from(struct partition_observer *o)
 {
     const struct share_leader *l = leader_of_observer(o);

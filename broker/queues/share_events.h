@@ -8,18 +8,18 @@
 
 struct share_leader; /* broker/queues/share_leader.h */
 
-/* Finds or creates it, and starts loading. `p` may be NULL. The errors are those of broker/queues/share_admin.h. */
+/* Finds or creates the partition's share_leader, and starts loading. `p` may be NULL. Errors as in broker/queues/share_admin.h. */
 enum kafka_error share_leader_get(struct partition *p, struct share_leader **out);
 /* NULL if the partition has none. `p` may be NULL. */
 struct share_leader *share_leader_of(const struct partition *p);
 /* NULL unless its state is loaded. `p` may be NULL. */
 struct share_leader *share_leader_active(const struct partition *p);
 
-/* ---- parts of a core (broker/core/part.h) ---- */
+/* ---- hooks of a core (broker/core/part.h) ---- */
 
 void share_leader_configure(struct partition *p);
 void share_leaders_image_changed(struct core *c, const struct image *old);
 void share_leaders_stop(struct core *c);
-/* Before requests and the broker's own calls are freed. */
+/* Must run before client requests and the broker's internal calls are freed. */
 void share_leaders_close(struct core *c);
 void share_leaders_free(struct core *c);

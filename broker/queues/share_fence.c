@@ -16,7 +16,7 @@ bool share_fence_refuses(struct share_fence fence, struct share_fence deletion)
 
 void share_fence_raise(struct share_fence *fence, struct share_fence deletion)
 {
-    /* The coordinator must be able to pass the epoch. */
+    /* Ignore huge epochs, because the coordinator must be able to raise its epoch above the fence. */
     if (deletion.epoch >= 0 && deletion.epoch < INT32_MAX / 4 && deletion.begun_ms > 0) {
         fence->epoch = MAX(fence->epoch, deletion.epoch);
         fence->begun_ms = MAX(fence->begun_ms, deletion.begun_ms);

@@ -1,6 +1,6 @@
-/* broker/queues/share_key_scan.c: reads again what the group's lanes have already yielded.
+/* broker/queues/share_key_scan.c: rereads records that the group's lanes have already yielded.
  *
- * It uses lanes of its own, because only they know which records are duplicates.
+ * It reads through a second lanes_reader, because only the lane index knows which records are duplicates.
  */
 #include "broker/queues/share_key_scan.h"
 
@@ -14,7 +14,7 @@ struct scan {
     bool has_enough;
 };
 
-/* The hash of the record's key if the record may be deferred; else 0. A postponed one is filtered when its turn comes. */
+/* The hash of the record's key if the record may be deferred; else 0. A postponed record is filtered later, on delivery. */
 static uint64_t deferring_key(const struct share_partition *sp, const struct share_record *record)
 {
     if (record->record.key.at != NULL && offset_set_has(&sp->state.postponed, record->offset)) {
@@ -65,7 +65,7 @@ static enum err scan_lanes(struct scan *scan)
     int64_t end = MIN(reached, partition_high_watermark(sp->partition));
     struct lanes_run run;
 
-    /* Lanes that have waited for the index are kept, so that they do not have to wait again. */
+    /* Reuse a reader that has waited for the index, so that it does not have to wait again. */
     if (sp->scan_lanes == NULL || lanes_position(sp->scan_lanes)->floor != scan->from) {
         TRY(share_partition_open_scan(sp, scan->from));
     }
@@ -73,7 +73,7 @@ static enum err scan_lanes(struct scan *scan)
         enum err e = lanes_peek(sp->scan_lanes, end, &run);
 
         if (e == ERR_NOT_FOUND) {
-            /* The index may be behind the group. What it has not reached was not searched. */
+            /* The index may lag the group's position. Offsets that it has not reached were not searched. */
             scan->at = lanes_position(sp->scan_lanes)->lanes[0].offset;
             return scan->at < reached ? ERR_AGAIN : OK;
         }
@@ -100,7 +100,7 @@ enum err share_key_scan(struct share_partition *sp, int64_t work_max)
             lanes_close(sp->scan_lanes);
             sp->scan_lanes = NULL;
         }
-        /* Closed lanes wake nobody. The next visit opens them again at the new offset. */
+        /* A closed reader never calls wake(), so continue: the next iteration reopens it at the new offset. */
         e = e == ERR_AGAIN && scan.at > from ? OK : e;
     }
     sp->scan_is_interrupted = e == ERR_AGAIN;

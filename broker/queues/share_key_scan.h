@@ -3,6 +3,6 @@
 
 #include "broker/queues/share_partition.h"
 
-/* Goes on until no key is starved or sp->reader.work has reached `work_max`. Keeps what it has found after an error, too.
+/* Searches until no key is starved or sp->reader.work has reached `work_max`. Results found before an error are kept.
  * The errors of share_reader_batch(). */
 enum err share_key_scan(struct share_partition *sp, int64_t work_max);

@@ -1,7 +1,7 @@
 /* broker/queues/share_keys.c: the keys that have unfinished records.
  *
- * A key has a span, is freed, or is starved; proceed() takes it from the last two to the first. The next record waits for the
- * commit of the previous one because a new leader would otherwise deliver the previous record after it.
+ * A key has a span, is freed, or is starved; proceed() gives a freed or starved key its next span. The next record waits for the
+ * commit of the previous one, because after a failover the previous record would otherwise be redelivered after it.
  */
 #include "broker/queues/share_keys.h"
 
@@ -90,7 +90,7 @@ static void changed(struct share_state *s, struct share_key *key, int64_t more_d
     }
 }
 
-/* `offset` is the key's first record from scan_from on. False: it did not fit. */
+/* Caches `offset`, which is the key's first record from scan_from on. Returns false if it does not fit. */
 static bool cache(struct share_state *s, struct share_key *key, int64_t offset)
 {
     if (key->cache == NULL) {
@@ -118,7 +118,7 @@ void share_key_block(struct share_state *s, struct share_span *span, uint64_t ha
 void share_key_defer(struct share_state *s, struct share_key *key, int64_t offset)
 {
     if (key->deferred > 0 &&
-        offset <= key->last) { /* a search missed it, so it has lost its turn */
+        offset <= key->last) { /* a search missed this record, so it is delivered out of order */
         (void)offset_set_remove(&s->postponed, offset, offset + 1);
         (void)share_state_add(s, offset, offset, 0);
         return;
@@ -150,7 +150,7 @@ void share_key_free(struct share_state *s, struct share_key *key)
     list_add_last(&s->keys.freed, &key->freed);
 }
 
-/* The key has no further record, and so many of those that it had deferred were not found. */
+/* The key has no more records. Counts `count` deferred records that were not found as removed from the log. */
 static void count_unfound(struct share_state *s, const struct share_key *key, int64_t count)
 {
     if (key->is_trimmed && !key->is_marked && s->log_start > 0 && count > 0) {
@@ -170,7 +170,7 @@ static void uncache_first(struct share_state *s, struct share_key *key)
 
 static void proceed(struct share_state *s, struct share_key *key)
 {
-    /* A record of a marked key that has no bit was deleted from the log, and counted then. */
+    /* For a marked key, a record without its bit was deleted from the log, and was already counted as removed. */
     while (key->cached > 0 && key->is_marked &&
            offset_set_remove(&s->postponed, key->cache[0], key->cache[0] + 1) == 0) {
         uncache_first(s, key);
@@ -295,7 +295,7 @@ bool share_keys_scan_found(struct share_state *s, int64_t from, uint64_t hash, i
 {
     struct share_key *key = share_key_find(s, hash);
 
-    /* A key that is further back than the search may have a record that the search did not see. */
+    /* Skip a key whose range begins before `from`: it may have an earlier record that this search did not see. */
     if (key == NULL || key->scan_from < from || offset < key->scan_from || offset > key->last ||
         key->full_in == s->keys.scan || key->is_marked != offset_set_has(&s->postponed, offset)) {
         return true;

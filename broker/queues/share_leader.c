@@ -1,6 +1,6 @@
 /* broker/queues/share_leader.c: connects the share groups of a partition to their stored state.
  *
- * Waiters and parked fetches are answered through the core's local queue, never by a call. Their handlers may start the next
+ * Waiters and parked fetches are completed through the core's mailbox, never by a direct call. Their handlers may start the next
  * request at once, and that must not happen in the middle of a change here.
  */
 #include "broker/queues/share_leader.h"
@@ -10,7 +10,7 @@
 #include "broker/queues/share_stored.h"
 
 enum {
-    WAIT_US = 5 * US_PER_S, /* for a load or a commit */
+    WAIT_US = 5 * US_PER_S, /* timeout of a wait for a load or a commit */
     TICK_US = 250 * US_PER_MS,
     RELOAD_US = 250 * US_PER_MS,
     GATHER_US = US_PER_MS,
@@ -35,7 +35,7 @@ static void answer(struct share_leader *l, struct share_waiter *w, enum kafka_er
     share_post(l->partition->core, l->partition->core->index, &w->message);
 }
 
-/* Answers the waiters whose deadline is at most `until_us`. */
+/* Completes the waiters whose deadline is at most `until_us`. */
 static void answer_until(struct share_leader *l, struct list *waiters, uint64_t until_us,
                          enum kafka_error error)
 {
@@ -259,7 +259,7 @@ static void save_group(struct share_leader *l, struct share_partition *sp)
 
 static void committed(void *context, uint64_t mark);
 
-/* Groups beyond the room of one save wait for the next, and so do all waiters. */
+/* Groups that do not fit into this save wait for the next one, and then so do all waiters. */
 static void save(struct share_leader *l)
 {
     ASSERT(l->phase == SHARE_LEADER_ACTIVE && !l->is_saving && list_empty(&l->await_commit));
@@ -301,7 +301,7 @@ static void gathered(struct timer *t)
     share_leader_save_soon(CONTAINER_OF(t, struct share_leader, gather_timer), NULL);
 }
 
-/* The members that the last commit has released are about to acknowledge again. */
+/* Should the save be delayed? The members that waited for the last commit are likely to acknowledge again very soon. */
 static bool is_gathering(struct share_leader *l)
 {
     struct core *c = l->partition->core;
@@ -385,7 +385,7 @@ static enum err load_head(struct share_partition *sp, const struct share_head *h
     return OK;
 }
 
-/* The group stays as it is stored until it is reset or deleted. The other groups of the partition are not affected. */
+/* Marks a group as corrupt. Its stored state is left untouched until it is reset or deleted. Other groups are not affected. */
 static enum err set_aside(struct share_leader *l, struct share_partition *invalid)
 {
     struct share_partition *sp = share_partition_new(l, share_partition_group(invalid));

@@ -2,12 +2,12 @@
  *
  *     IDLE -- first request --> LOADING --> ACTIVE -- not the leader any more, fenced, or out of memory --> IDLE
  *
- * Going back to IDLE forgets everything that is not stored, as a change of leader does. That is the only way in which a failure is
- * handled. Partitions of queue topics are loaded without a request, because their limits must hold while no consumer runs.
+ * Returning to IDLE discards everything that is not stored, as a failover does. Every failure is handled this way.
+ * Partitions of queue topics are loaded without a request, because their limits must apply even while no consumer runs.
  *
- * One save is in flight at a time. Whatever changes meanwhile goes into the next one, so a busy partition saves once per commit
- * and not once per acknowledgement. A commit costs more than the requests that it serves, so for a millisecond or two after one, the
- * next waits until as many members wait for it as were busy. A single member never waits. Everything runs on the partition's core.
+ * One save is in flight at a time, and later changes go into the next one (group commit). A commit costs more than the requests it
+ * serves. So for a millisecond or two after a commit, the next save is delayed until it has as many waiters as there were at that
+ * commit. A single member is never delayed. Everything runs on the partition's core.
  */
 #pragma once
 
@@ -25,7 +25,7 @@ struct share_leader {
     struct list_link link;      /* share_core.leaders */
     struct list_link save_link; /* share_core.unsaved */
     enum share_leader_phase phase;
-    int32_t epoch; /* in which it was loaded */
+    int32_t epoch; /* the leader epoch in which the state was loaded */
     struct queue_state *stored;
     struct map groups; /* struct share_partition */
     uint64_t seed;
@@ -35,50 +35,50 @@ struct share_leader {
     struct list unsaved, saving; /* struct share_partition */
     struct list await_load, await_save, await_commit; /* struct share_waiter */
     bool is_saving, has_dropped;
-    uint64_t mark; /* of the save in flight */
-    /* The last commit, and the waiters that there were at that moment. */
+    uint64_t mark; /* the durable map's mark for the save in flight */
+    /* The time of the last commit, and the number of waiters at that moment. */
     uint64_t committed_us;
     size_t expected_waiters;
     struct timer gather_timer;
     struct timer timer;
     uint64_t loaded_us;
-    struct share_fence newest_deletion; /* of any group */
-    bool has_lost_state;       /* state_discard.h: a group without state starts at the log start */
-    uint64_t load_after_us;    /* after a failure */
-    uint64_t waiting_since_us; /* for the load or the commit; 0: it waits for neither */
+    struct share_fence newest_deletion; /* over all groups */
+    bool has_lost_state;       /* see durable_map_discard.h: new groups start at the log start */
+    uint64_t load_after_us;    /* earliest time to reload after a failure */
+    uint64_t waiting_since_us; /* when the pending load or commit began; 0: none */
 
-    /* Before a planned change of leader. */
+    /* Before a leadership transfer, delivery stops and locks are drained. */
     uint64_t drain_since_us; /* 0: not draining */
-    uint64_t transfer_to;    /* replica; 0: the transfer is not started from here */
+    uint64_t transfer_to;    /* the replica to transfer leadership to once drained; 0: none */
     struct timer drain_timer;
 
     char refusal[320]; /* the message for a producer at the depth limit */
 };
 
-/* NULL: the group has no state here. A group that is found is refreshed. */
+/* Finds a group and calls share_partition_refresh() on it. NULL: the group has no state here. */
 struct share_partition *share_leader_find(struct share_leader *l, struct bytes group);
 /* New state without a start offset, which replaces the group's old state. NULL: out of memory, or too many groups. */
 struct share_partition *share_leader_create(struct share_leader *l, struct bytes group,
                                             int32_t state_epoch);
-/* `sp` may be NULL: the deletion is remembered all the same. */
+/* Deletes a group's state. If `sp` is NULL, the deletion is still recorded as a fence. */
 void share_leader_delete(struct share_leader *l, struct share_partition *sp,
                          struct share_fence deletion);
 
 void share_leader_save_soon(struct share_leader *l, struct share_partition *sp);
-/* w->done() is called in a later step of the core: once the state is loaded or, if it is, once all changes that asked for a save
- * are committed. NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT: they may or may not be stored. */
+/* Calls w->done() asynchronously: once the state is loaded or, if it already is, once all changes that requested a save
+ * are committed. After NOT_LEADER_OR_FOLLOWER or REQUEST_TIMED_OUT, those changes may or may not be stored. */
 void share_leader_await(struct share_leader *l, struct share_waiter *w);
 
-/* Starts loading, unless the state is loaded or this replica does not serve. */
+/* Starts loading, unless the state is loaded or this replica is not the serving leader. */
 void share_leader_load(struct share_leader *l);
 /* Frees all groups, fails the waiters and wakes the fetches. */
 void share_leader_unload(struct share_leader *l);
-/* The same after a failure, which is logged. The state is loaded again after a pause. */
+/* Logs a failure and unloads. The state is loaded again after a pause. */
 void share_leader_reload(struct share_leader *l, const char *why);
-/* The node stops: ends all waits except those for a commit. */
+/* At shutdown: ends all waits except those for a commit. */
 void share_leader_stop(struct share_leader *l);
 
-/* No records are handed out, because leadership is about to move. */
+/* While draining, no records are delivered, because leadership is about to be transferred. */
 static inline bool share_leader_is_draining(const struct share_leader *l)
 {
     return l->drain_since_us != 0;

@@ -1,4 +1,4 @@
-/* broker/queues/share_leader_check.c: what must hold so that an acknowledgement is durable before it is answered, and is answered.
+/* broker/queues/share_leader_check.c: checks that every acknowledgement gets a response, and only after it is durable.
  *
  * The invariants of a group's records are in share_check.c.
  */

@@ -3,5 +3,5 @@
 
 #include "broker/core/core.h"
 
-/* Between two turns of the core: the first invariant that does not hold, or NULL. It changes nothing, and takes a step per group. */
+/* Returns the first violated invariant, or NULL. Call it between event loop iterations. Read-only; linear in the number of groups. */
 const char *share_leader_check(const struct core *c);

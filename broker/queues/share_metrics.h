@@ -1,4 +1,4 @@
-/* broker/queues/share_metrics.h: the figures of each share group on the partitions that a core leads. Nothing is read from disk. */
+/* broker/queues/share_metrics.h: the metrics of each share group on the partitions that a core leads. Nothing is read from disk. */
 #pragma once
 
 #include "broker/queues/share_admin.h"
@@ -9,7 +9,7 @@ struct share_metrics {
     enum queue_stop stop;
     bool has_figures; /* false: only `stop` is known, and `group` may be empty */
     struct share_depth depth;
-    /* Since this node loaded the state. */
+    /* Counters since this node loaded the state. */
     uint64_t outcomes[SHARE_OUTCOME_COUNT];
     uint64_t dead_letter_failures;
 };
@@ -17,7 +17,7 @@ struct share_metrics {
 /* "accepted" for SHARE_ACCEPTED: the value of a metric's label. */
 const char *share_outcome_name(enum share_outcome outcome);
 
-/* Calls fn for each share group of the partition, if this node leads it and has loaded its state; or once, if it cannot
- * load that. On the partition's core. */
+/* Calls fn for each share group of the partition, if this node leads it and has loaded its state. If the state is unavailable,
+ * it calls fn once. Runs on the partition's core. */
 void share_metrics_of(const struct partition *p,
                       void (*fn)(void *context, const struct share_metrics *m), void *context);

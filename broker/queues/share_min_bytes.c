@@ -4,9 +4,9 @@
  */
 #include "broker/queues/share_min_bytes.h"
 
-enum { BATCHES_MAX = 256 }; /* that are looked at; later records count with the same average size */
+enum { BATCHES_MAX = 256 }; /* batches examined; the size of later ones is extrapolated */
 
-/* -1: it is not known without a search. */
+/* The offset of the next record to deliver; -1 if that would need a search. */
 static int64_t next_offset(struct share_partition *sp)
 {
     const struct share_span *span = share_state_next(&sp->state, SHARE_RECORD_AVAILABLE);

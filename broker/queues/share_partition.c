@@ -1,7 +1,7 @@
 /* broker/queues/share_partition.c: the settings, the timer and the waiting fetches of a share group on a partition.
  *
- * WAKING   New records wake one fetch. When it has come back, it wakes the next if records are left. So one record costs one
- *          visit however many members wait.
+ * WAKING   New records wake one fetch. After that fetch has retried, the next is woken if records are left. So one record costs one
+ *          acquire operation however many members wait.
  * TIMER    One timer serves the next lock expiry, the next due time and the next sweep. It is never postponed, because firing
  *          early costs less than moving it for every fetch.
  */
@@ -17,9 +17,9 @@
 
 enum {
     SWEEP_US = US_PER_S,
-    WALL_WAIT_MS_MAX = 60 * 1000, /* the wall clock may be set meanwhile */
+    WALL_WAIT_MS_MAX = 60 * 1000, /* limits a wait, because the wall clock may jump */
     TIMEOUTS_PER_TURN = 512,
-    SAVE_PENDING_MIN = 512, /* unsaved entries that are saved although nobody waits for them */
+    SAVE_PENDING_MIN = 512, /* this many unsaved entries trigger a save without a waiter */
     BACKLOG_US = 10 * US_PER_MS,
 };
 
@@ -59,7 +59,7 @@ static void follow_filter(struct share_partition *sp)
     record_filter_free(sp->filter);
     sp->filter = NULL;
     buf_reset(&sp->filter_text);
-    /* The text was checked when it was set, so only memory can be short. */
+    /* The filter was validated when it was set, so this fails only if memory runs out. */
     if (text.len > 0 &&
         (record_filter_parse(text, &sp->filter) != OK || buf_add(&sp->filter_text, text) != OK)) {
         sp->state.failed = true;
@@ -216,9 +216,9 @@ void share_partition_changed(struct share_partition *sp)
     set_timer(sp);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
-/* Fetches that wait only for the disk must hear of it even if there is no record. */
+/* Fetches that wait only for the disk must be woken even if there is no record, so that they can end. */
 void share_partition_resume(struct share_partition *sp)
 {
     if (sp->leader->phase != SHARE_LEADER_ACTIVE) {
@@ -312,7 +312,7 @@ void share_partition_free(struct share_partition *sp)
     mem_free(sp);
 }
 
-/* ---- figures ---- */
+/* ---- lag and depth ---- */
 
 /* Unfinished records that the lanes have yielded and that are due. */
 static int64_t unfinished(const struct share_state *s)

@@ -1,7 +1,7 @@
 /* broker/queues/share_partition.h: one share group on a partition that this node leads.
  *
- * It joins the group's unfinished records (share_state.h) with its place in the log (lanes.h), the clock, and the fetches that
- * wait. Every operation on it has this form, on the partition's core:
+ * It combines the group's unfinished records (share_spans.h) with its position in the log (lanes.h), the clock, and the waiting
+ * fetches. Every operation on it has this form, on the partition's core:
  *
  *     share_partition_refresh();  change the state;  share_partition_changed()
  */
@@ -31,46 +31,46 @@ struct share_partition {
     struct map_link link;      /* leader->groups */
     struct list_link unsaved;  /* leader->unsaved */
     struct list_link saving;   /* leader->saving */
-    int64_t saving_generation; /* of the state, while it is in that list */
-    bool replaces_stored;      /* the next save first removes what is stored */
+    int64_t saving_generation; /* the generation being saved, while in leader->saving */
+    bool replaces_stored;      /* the next save first deletes the old stored state */
     bool has_skipped; /* the lanes have passed records since the last save; the sweep saves that */
     int32_t state_epoch;
     struct share_fence fence; /* the leader's newest deletion when this state was created */
     bool is_fence_unsaved;
 
     struct share_settings settings;
-    uint64_t image_number;        /* for which the settings were resolved */
+    uint64_t image_number;        /* the image from which `settings` were resolved */
     struct record_filter *filter; /* NULL: none */
     struct buf filter_text;
 
     struct share_state state;
     struct lanes_reader *lanes;  /* NULL until the start offset is chosen */
     int64_t start_generation;    /* nothing is delivered before this save is committed */
-    struct share_search *search; /* for the start offset; share_start.c */
+    struct share_search *search; /* a pending lookup of the start offset; share_start.c */
     struct lanes_reader
         *scan_lanes;          /* while a search for the next record of a key waits for the index */
     bool scan_is_interrupted; /* that search waits for the index or the disk */
     struct share_schedule *schedule; /* NULL: none is needed; share_schedule.c */
     uint64_t schedule_warned_us;
     struct share_reader reader;
-    struct share_read_failure read_failure; /* of the last fetch or sweep */
+    struct share_read_failure read_failure; /* from the last fetch or sweep */
     struct dead_letters dead_letters;
     struct share_rights rights;
     bool is_corrupt;   /* its stored state is invalid: it delivers and saves nothing */
-    int64_t log_start; /* as last seen */
+    int64_t log_start; /* the log start offset at the last refresh */
     struct share_removal removal;
 
     struct list parked;  /* struct share_part: fetches that wait, oldest first */
     uint64_t fetched_us; /* time of the last fetch; 0: none */
-    bool has_woken;      /* one of them was woken and has not come back */
+    bool has_woken;      /* a parked fetch was woken and has not retried yet */
 
     struct timer timer;
     int64_t next_due_ms; /* wall clock: a delayed record becomes ready; INT64_MAX: none */
     /* A sweep looks at the next records without a fetch (broker/queues/share_acquire.h). */
-    uint64_t sweep_us;         /* when; 0: none is planned */
-    bool sweep_is_interrupted; /* the last one has to wait for the disk */
-    int64_t head_expires_ms;   /* wall clock; INT64_MAX: never */
-    int64_t oldest_ready_ms;   /* wall clock; 0: not known */
+    uint64_t sweep_us;         /* time of the next sweep; 0: none is planned */
+    bool sweep_is_interrupted; /* the last sweep is waiting for the disk */
+    int64_t head_expires_ms;   /* when the next record expires (wall clock), or INT64_MAX */
+    int64_t oldest_ready_ms;   /* since when a record is ready (wall clock); 0: unknown */
 
     /* The backlog as last measured, for the depth limit. */
     int64_t backlog_base, taken;
@@ -85,38 +85,38 @@ static inline struct bytes share_partition_group(const struct share_partition *s
     return (struct bytes){sp->group, sp->group_len};
 }
 
-/* Without a start offset, and in no list of the leader. NULL: out of memory. */
+/* The new group has no start offset, and is in none of the leader's lists. NULL: out of memory. */
 struct share_partition *share_partition_new(struct share_leader *leader, struct bytes group);
-/* Wakes the fetches that wait. */
+/* Also wakes the waiting fetches. */
 void share_partition_free(struct share_partition *sp);
 /* Opens the lanes at a new or stored position. Sets state.failed if memory is short. */
 void share_partition_open(struct share_partition *sp, const struct lanes_position *position);
 /* Opens sp->scan_lanes, which yield the same records again from this offset on. ERR_NOMEM. */
 enum err share_partition_open_scan(struct share_partition *sp, int64_t offset);
 
-/* Follows the settings and the log start offset. */
+/* Applies any change of the settings or of the log start offset. */
 void share_partition_refresh(struct share_partition *sp);
-/* Asks for a save, wakes a fetch, writes dead letters and sets the timer, as far as needed. */
+/* Requests a save, wakes a fetch, writes dead letters and sets the timer, each only if needed. */
 void share_partition_changed(struct share_partition *sp);
-/* The disk, the index or the schedule has something new. Outside an operation. */
+/* Call it when a disk read, the index or the schedule has made progress. It is a complete operation, from refresh to changed. */
 void share_partition_resume(struct share_partition *sp);
-/* Plans a sweep, because the next ready record may be another one now. */
+/* Schedules a sweep, because the next ready record may have changed. */
 void share_partition_plan_sweep(struct share_partition *sp);
-/* The same outside an operation. The group is not refreshed before the sweep. */
+/* Schedules a sweep from outside an operation. The group is not refreshed until the sweep runs. */
 void share_partition_wake_later(struct share_partition *sp);
 
 struct share_time share_partition_time(const struct share_partition *sp);
 /* The offset up to which the group may read. */
 int64_t share_partition_end(const struct share_partition *sp);
-/* The order of lanes that the settings ask for. */
+/* The order of lanes that the settings require. */
 enum lanes_order share_partition_order(const struct share_partition *sp);
-/* The start offset is chosen and committed. */
+/* Is the start offset chosen and committed? */
 bool share_partition_is_started(const struct share_partition *sp);
 
 void share_partition_describe(struct share_partition *sp, struct share_summary *out);
 /* Is the lag at least `limit`, including records that are not committed yet? Cheap enough for every produced batch. */
 bool share_partition_is_deeper(struct share_partition *sp, int64_t limit);
 
-/* Parks a fetch in a list, or sends all fetches of a list back for another visit. */
+/* The first parks a fetch in a list. The second wakes all fetches of a list, so that they try to acquire again. */
 void share_part_park(struct list *parked, struct share_part *part);
 void share_parts_wake(struct core *c, struct list *parked);

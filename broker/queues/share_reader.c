@@ -1,6 +1,6 @@
 /* broker/queues/share_reader.c: batches from the log's cache, and records from the core's open batches.
  *
- * An open batch keeps its decompressed records and two marks: where the current user began, and where it last looked. So taking
+ * An open batch keeps its decompressed records and two saved positions: where the current reader began, and its last seek. So taking
  * the records of a large batch one fetch at a time decompresses it once and does not walk it from the start each time.
  */
 #include "broker/queues/share_reader.h"
@@ -300,7 +300,7 @@ void share_reader_copy(struct share_reader *r, const struct share_range *ranges,
         out->len += r->batch.bytes.len;
         return;
     }
-    /* Like a compacted batch, it keeps its offsets and timestamps. */
+    /* The partial batch keeps its offsets and timestamps, like a compacted batch. */
     h.length = (int32_t)(len - BATCH_OVERHEAD_BYTES);
     h.attributes &= (uint16_t)~BATCH_CODEC_MASK;
     h.record_count = (int32_t)records;

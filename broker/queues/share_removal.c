@@ -22,7 +22,7 @@ static bool has_workers(const struct share_partition *sp)
     return sp->partition->core->now_us - MAX(sp->fetched_us, sp->leader->loaded_us) < ABSENT_US;
 }
 
-/* A first attempt holds nothing: a group that is slower than its producers would otherwise turn retention off. */
+/* Does this span block retention? A first attempt does not: a group slower than its producers would otherwise disable retention. */
 static bool holds(const struct share_partition *sp, const struct share_span *span)
 {
     if (span->state == SHARE_RECORD_AVAILABLE) {

@@ -58,7 +58,7 @@ static struct buf *consumer_cleared(struct share_rights *r)
     return &r->consumer;
 }
 
-/* A principal that is too long to be stored is replaced by one without rights. */
+/* A principal that is too long to be stored is replaced by one without permissions. */
 static void consumer_written(struct share_partition *sp, enum err e)
 {
     if (e == ERR_LIMIT) {
@@ -74,7 +74,7 @@ void share_rights_fetched(struct share_partition *sp, const struct caller *calle
     if (caller != NULL && (r->consumer.len == 0 || !current(sp)->consumer_reads)) {
         consumer_written(sp, owner_write(consumer_cleared(r), caller));
         r->is_consumer_unsaved = true;
-        /* A fetch is authorized when it arrives, so one that has waited may have lost its right. */
+        /* A fetch is authorized when it arrives, so one that has waited may have lost Read since. */
         if (current(sp)->consumer_reads) {
             sp->state.wants_save = true;
             share_partition_plan_sweep(sp);
@@ -103,7 +103,7 @@ static struct access_control_entry_record filter_for(enum acl_resource type, str
                                                 .permission_type = ACL_PERMISSION_ANY};
 }
 
-/* A caller that the ACL applies to. The host "*" gives one that only other ACLs for all hosts apply to. */
+/* Builds a caller that the ACL matches. For the host "*", the caller matches only ACLs that are also for all hosts. */
 static struct caller caller_named_by(const struct config *config,
                                      const struct access_control_entry_record *acl)
 {
@@ -184,7 +184,7 @@ bool share_rights_lack_owner(const struct share_partition *sp)
            access_is_enabled(sp->partition->core->config);
 }
 
-/* May expired records be copied, as far as that depends on a user who is not known? */
+/* May expired records be copied into dead letters although the group's owner or consumer is unknown? */
 static enum share_denial check_unknown_users(struct share_partition *sp)
 {
     const struct share_settings *s = &sp->settings;

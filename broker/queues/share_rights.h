@@ -4,12 +4,12 @@
  *           the dead-letter topic. The group's time to live and filter need its Read, unless a worker is fetching anyway.
  * CONSUMER  The user who attached the group to this partition, by a fetch or by setting its offsets. Records expire or are filtered
  *           without a fetch only while that user has Read; otherwise a user who once had Read could leave a topic attached to the
- *           group of a more powerful owner. Whoever fetches next replaces a consumer that has lost Read.
+ *           group of a more powerful owner. If the consumer has lost Read, the next user to fetch replaces it.
  * NO OWNER  Settings from before feature level 2. Rejected and exhausted records are copied unchecked, because a worker with Read
- *           has had them. Expired records are not copied while a user of the group could read the copies but not the topic.
- * NO CONSUMER  State from before feature level 2, which a mere subscription could attach. The same holds until its next fetch.
+ *           has received them. Expired records are not copied while a user of the group could read the copies but not the topic.
+ * NO CONSUMER  State from before feature level 2, which a mere subscription could create. The same rules apply until its next fetch.
  *
- * Answers are cached until the next metadata image. The partition's core; the group must be refreshed.
+ * Results are cached until the next metadata image. Runs on the partition's core, after share_partition_refresh().
  */
 #pragma once
 
@@ -23,12 +23,12 @@ struct share_partition;
 
 /* Part of a share_partition; all zero at first. */
 struct share_rights {
-    struct buf consumer; /* as owner_write() makes it; empty: not known */
+    struct buf consumer; /* encoded by owner_write(); empty: unknown */
     bool is_consumer_unsaved;
     /* Private to share_rights.c. */
-    uint64_t image_number; /* for which the rest is valid, plus one */
+    uint64_t image_number; /* 1 + the image for which the fields below are cached */
     bool owner_reads, consumer_reads, knows_outsider;
-    struct bytes outsider; /* a principal in the image; null: there is none */
+    struct bytes outsider; /* a user who can read the dead letters but not the topic, or null */
 };
 
 enum share_denial {
@@ -43,20 +43,20 @@ enum share_denial {
 
 void share_rights_deinit(struct share_rights *r);
 
-/* A caller with Read on the topic fetches. NULL: a node. Sets state.failed if memory is short. */
+/* Call it for each fetch; it may make `caller` (NULL: a broker) the consumer. Sets state.failed if memory runs out. */
 void share_rights_fetched(struct share_partition *sp, const struct caller *caller);
-/* The consumer of a state that was just created or is being loaded. An empty text changes nothing. */
+/* Sets the consumer of a state that was just created or is being loaded. An empty text changes nothing. */
 void share_rights_set_consumer(struct share_partition *sp, struct bytes text);
 
 /* May records expire and be filtered now, without a fetch? */
 enum share_denial share_rights_of_sweep(struct share_partition *sp);
 /* May the dead letter of a record that died of this cause be written now? */
 enum share_denial share_rights_of_letter(struct share_partition *sp, enum share_cause cause);
-/* True: the group has no owner, although it needs one on this cluster. */
+/* Does the group lack an owner although its settings and this cluster need one? */
 bool share_rights_lack_owner(const struct share_partition *sp);
 
-/* Who lacks which right, and what to do, in at most `size` bytes with the terminator. SHARE_ALLOWED: how to set an owner. */
+/* Names the user, the missing permission and the remedy, in at most `size` bytes with the NUL. SHARE_ALLOWED: how to set an owner. */
 void share_rights_explain(struct share_partition *sp, enum share_denial denial, char *out,
                           size_t size);
-/* Records a denial of the owner's or the consumer's right in the audit trail. */
+/* Records a denial of the owner or the consumer in the audit log. */
 void share_rights_audit(const struct share_partition *sp, enum share_denial denial);

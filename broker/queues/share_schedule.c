@@ -17,18 +17,17 @@ enum {
     WARN_US = 60 * US_PER_S,
     MEMORY_PAGES = 16,
     MEMORY_PAGES_AFTER_FAILURE = 768, /* about 60,000 records */
-    CLOCK_BACK_MS_MAX = 1000,         /* beyond it the schedule would release too early */
+    CLOCK_BACK_MS_MAX = 1000, /* a larger backward jump forces a rebuild, to avoid early releases */
 };
 
 struct share_schedule {
     struct plog_task task;
     struct share_partition *group; /* NULL: discarded */
     struct schedule schedule;
-    int64_t
-        read_from; /* the postponed records from here on are not in it yet; INT64_MAX: all are */
+    int64_t read_from; /* the next postponed offset to read in; INT64_MAX: fully built */
     bool uses_keys, uses_delays, is_running;
-    size_t counted_bytes; /* in the memory of the core's groups */
-    uint64_t retry_us;    /* not 0: a step has failed */
+    size_t counted_bytes; /* its share of share_core.memory */
+    uint64_t retry_us;    /* when to rebuild after a failed step; 0: no failure */
 };
 
 static bool is_built(const struct share_schedule *x)
@@ -115,7 +114,7 @@ void share_schedule_run(struct share_partition *sp)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static bool needs_delays(const struct share_partition *sp)
 {
@@ -134,7 +133,7 @@ static void create(struct share_partition *sp, int64_t read_from)
         x->read_from = read_from;
         x->uses_keys = share_verdict_uses_keys(sp);
         x->uses_delays = needs_delays(sp);
-        /* Not in the log's directory, which does not exist until the log is first flushed. */
+        /* The file is not put in the log's directory, which does not exist until the log is first flushed. */
         schedule_init(&x->schedule, c->env, c->node->data_dir,
                       sp->schedule_warned_us == 0 ? MEMORY_PAGES : MEMORY_PAGES_AFTER_FAILURE);
     }
@@ -190,7 +189,7 @@ void share_schedule_refresh(struct share_partition *sp)
         s->has_scheduled = false;
     }
     s->schedule_is_outdated = false;
-    /* A key's search misses a record that the group would now skip. The schedule then finishes it. */
+    /* A key's search misses records that the group would now skip. Once no key is blocked, the schedule finishes those. */
     s->has_scheduled = s->postponed.count > 0 && (s->has_scheduled || s->keys.blocked == 0);
     s->has_delayed = s->has_delayed && s->has_scheduled;
     if (s->has_scheduled && sp->schedule == NULL) {
@@ -302,7 +301,7 @@ enum err share_schedule_rebuild(struct share_partition *sp, int64_t work_max)
         enum err e = read_entry(sp, &entry);
 
         if (e == ERR_NOT_FOUND) {
-            /* It is finished here. A key may still list its offset, and must not share it with the schedule. */
+            /* Finish the record here, not in the schedule: a key may still list its offset, and it must not be in both. */
             (void)offset_set_remove(&sp->state.postponed, entry.offset, entry.offset + 1);
             sp->has_skipped = true;
         } else if (e != OK) {
@@ -316,7 +315,7 @@ enum err share_schedule_rebuild(struct share_partition *sp, int64_t work_max)
     return OK;
 }
 
-/* ---- figures ---- */
+/* ---- status ---- */
 
 enum lanes_index_state share_schedule_state(const struct share_partition *sp)
 {

@@ -1,37 +1,37 @@
-/* broker/queues/share_schedule.h: the scheduled records of a group with order per key. The partition's core.
+/* broker/queues/share_schedule.h: the delayed records of a group with per-key ordering. Runs on the partition's core.
  *
- * A delayed record, and every later record of its key, is postponed: the stored state has one bit for it (share_state.h), and a
- * schedule (schedule.h) releases it when its time has come. The schedule is derived data. It is built again from the bits and the
+ * A delayed record, and every later record of its key, is postponed: the stored state has one bit for it (share_spans.h), and a
+ * schedule (schedule.h) releases it when it is due. The schedule is derived data. It is rebuilt from the bits and the
  * log after a change of leader or any failure, and new records wait for that.
  */
 #pragma once
 
 #include "broker/queues/share_verdict.h"
 
-/* Creates, replaces or frees the schedule, as the state and the settings ask. */
+/* Creates, replaces or frees the schedule to match the state and the settings. */
 void share_schedule_refresh(struct share_partition *sp);
-/* Starts the next step if there is one, and lowers sp->next_due_ms. share_partition_resume() follows a step. */
+/* Starts the next step if there is one, and lowers sp->next_due_ms. share_partition_resume() is called when a step ends. */
 void share_schedule_run(struct share_partition *sp);
 void share_schedule_close(struct share_partition *sp);
 
-/* Is a record that the lanes have yielded to be postponed, instead of following its verdict? */
+/* Must this record from the lanes be postponed, overriding the decision `v`? */
 bool share_schedule_wants(const struct share_partition *sp, const struct share_verdict *v,
                           int64_t now_ms);
-/* Postpones it. Sets state.failed if memory is short. */
+/* Postpones the record. Sets state.failed if memory runs out. */
 void share_schedule_add(struct share_partition *sp, int64_t offset, const struct share_verdict *v);
-/* False: the lanes must yield nothing until share_partition_resume(). */
+/* If false, take nothing from the lanes until share_partition_resume() is called. */
 bool share_schedule_has_room(const struct share_partition *sp);
 
-/* The next released records. ERR_AGAIN: some may follow without a wait for the clock. ERR_NOT_FOUND. */
+/* Finds the next released records. ERR_AGAIN: none yet, but pending work may release some. ERR_NOT_FOUND: none is due. */
 enum err share_schedule_peek(const struct share_partition *sp, struct lanes_run *out);
 void share_schedule_take(struct share_partition *sp, int64_t count);
 
-/* Can share_schedule_rebuild() get further now? */
+/* Can share_schedule_rebuild() make progress now? */
 bool share_schedule_can_rebuild(const struct share_partition *sp);
 /* Reads postponed records into a new schedule until sp->reader.work has reached `work_max`. The errors of share_reader_batch(). */
 enum err share_schedule_rebuild(struct share_partition *sp, int64_t work_max);
 
-/* BEHIND while it is built. */
+/* LANES_INDEX_BEHIND while the schedule is being rebuilt; LANES_INDEX_FAILED after a failed step. */
 enum lanes_index_state share_schedule_state(const struct share_partition *sp);
 
 /* Until the schedule is built, the records that it lacks count as ready. */

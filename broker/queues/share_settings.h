@@ -8,7 +8,7 @@ enum share_reset { SHARE_RESET_LATEST, SHARE_RESET_EARLIEST, SHARE_RESET_BY_DURA
 struct share_settings {
     int64_t lock_ms;        /* share.record.lock.duration.ms */
     int32_t delivery_limit; /* share.delivery.count.limit, or 1 with weir.share.attempts=once */
-    bool is_unlimited;      /* weir.share.attempts=unlimited: delivery_limit ends no record */
+    bool is_unlimited;      /* weir.share.attempts=unlimited: retry beyond delivery_limit */
     int32_t locks_max;      /* share.partition.max.record.locks */
     bool may_renew;         /* share.renew.acknowledge.enable */
     bool read_committed;    /* share.isolation.level */
@@ -31,6 +31,6 @@ struct share_settings {
         owner; /* who changed the settings last (broker/security/owner.h); empty: unknown */
 };
 
-/* The values in force. Texts point into the image or the configuration. Any core. */
+/* Resolves the effective values. Texts point into the image or the configuration. Any core may call it. */
 void share_settings_resolve(const struct config *config, const struct image *image,
                             struct bytes group, struct share_settings *out);

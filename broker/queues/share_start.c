@@ -11,7 +11,7 @@ struct share_search {
     struct plog_find find;
     struct list_link link;
     struct partition *partition;
-    struct share_partition *group; /* NULL: nobody waits for it any more */
+    struct share_partition *group; /* NULL: the group was freed */
 };
 
 struct share_start share_start_after(struct share_partition *old, int64_t offset,
@@ -27,7 +27,7 @@ struct share_start share_start_after(struct share_partition *old, int64_t offset
     int64_t lowest =
         MIN(lanes_backlog(old->lanes, end).lowest_offset, share_state_lowest(&old->state));
 
-    /* Keeping them takes a position with priorities, which order per key can follow only from FEATURE_LEVEL_2 on. */
+    /* Keeping scheduled records needs a position with priorities, which per-key ordering supports only from FEATURE_LEVEL_2 on. */
     if (reset == QUEUE_RESET_DROP || (reset != QUEUE_RESET_KEEP && offset >= end) ||
         lowest >= MIN(offset, end) ||
         (old->settings.key_order && p->core->feature_level < FEATURE_LEVEL_2)) {

@@ -1,9 +1,9 @@
-/* broker/queues/share_start.h: chooses where a share group starts in a partition. The partition's core. */
+/* broker/queues/share_start.h: chooses the start offset of a share group in a partition. Runs on the partition's core. */
 #pragma once
 
 #include "broker/queues/share_partition.h"
 
-/* Where a group starts. Of the records from `scheduled_from` up to `offset` it gets those that are not due yet. */
+/* A group gets every record from `offset` on, and those from `scheduled_from` up to `offset` that are not due yet. */
 struct share_start {
     int64_t scheduled_from, offset;
 };
@@ -11,13 +11,14 @@ struct share_start {
 /* Where a group starts after a reset to `offset`. `old` is its state before the reset; NULL: it had none. */
 struct share_start share_start_after(struct share_partition *old, int64_t offset,
                                      enum queue_reset reset);
-/* Nothing is delivered before the start is committed. */
+/* Sets the start offset. Nothing is delivered before it is committed. */
 void share_start_at(struct share_partition *sp, struct share_start start);
-/* Starts it as share.auto.offset.reset says. For by_duration that may happen later; then the waiting fetches are woken. Does
- * nothing if the group is started or the search is under way. The errors of plog_find_start(). */
+/* Chooses the start offset by share.auto.offset.reset. by_duration may finish later, and then wakes the waiting fetches. Does
+ * nothing if the group has a start offset or is searching for one. The errors of plog_find_start(). */
 enum err share_start(struct share_partition *sp);
-/* The group is about to be freed. */
+/* Detaches a pending search from a group that is about to be freed. */
 void share_start_cancel(struct share_partition *sp);
-/* No core runs any more. The searches that are under way give up their partitions, and are freed once the store is closed. */
+/* At shutdown, after all cores have stopped: the first releases the partitions of pending searches. The second frees the searches,
+ * once storage is closed. */
 void share_searches_close(struct share_core *sc);
 void share_searches_free(struct share_core *sc);

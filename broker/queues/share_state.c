@@ -1,7 +1,7 @@
 /* broker/queues/share_state.c: spans and their transitions.
  *
  * Each span is in two ordered sets: by offset, and in the set of its state. So every step takes logarithmic time in the number of
- * spans, whatever the number of records. A span keeps its first offset for life, because that is the key of its stored entry.
+ * spans, whatever the number of records. A span's first offset never changes, because that is the key of its stored entry.
  */
 #include "broker/queues/share_state.h"
 
@@ -515,7 +515,7 @@ static void apply_ack(struct share_state *s, struct bytes member, const struct s
                                              (span = share_state_from(s, offset)) != NULL &&
                                              span_first(span) <= ack->last_offset;) {
         if (span->member == NULL || !is_member(&span->member->link, &member)) {
-            offset = span->last + 1; /* below the start offset */
+            offset = span->last + 1; /* not held by the member, so it is below the start offset */
         } else if (span_first(span) < offset) {
             (void)share_state_cut(s, span, offset - 1);
         } else {
@@ -553,7 +553,7 @@ void share_state_release_all(struct share_state *s, struct bytes member, struct 
     const struct share_member *m = member_find(s, member);
     struct share_span *span = share_state_next(s, SHARE_RECORD_LOCKED);
 
-    /* The member is freed with its last lock. */
+    /* Count down, because the member is freed with its last lock. */
     for (size_t left = m == NULL ? 0 : m->span_count; left > 0;) {
         struct share_span *next = share_state_after(s, span);
 

@@ -1,4 +1,4 @@
-/* broker/queues/share_state.h: the unfinished records of one share group on one partition. No I/O and no clock.
+/* broker/queues/share_state.h: the unfinished records of one share group on one partition, in memory. No I/O and no clock.
  *
  * Records that the group has not reached yet have no state here (broker/queues/lanes.h), and finished records are forgotten.
  * The others form spans: ranges of offsets that are in the same state. Spans are split as needed and never joined.
@@ -9,10 +9,10 @@
  *               +----- WAITING <-----+  the same, with a back-off
  *                         DEAD <-----+  reject or delivery limit; finished once its dead letter is written
  *
- * POSTPONED With order per key, a record that the lanes have yielded may have to wait without a span. It then has a bit in
+ * POSTPONED With per-key ordering, a record that the lanes have yielded may have to wait without a span. It then has a bit in
  *          `postponed`, and is either deferred by its key (share_keys.h) or in the group's schedule (share_schedule.h).
- * SAVING   share_stored.h writes what has changed. Saves are numbered by `generation`. Whatever must not happen before a change
- *          is durable waits for share_state_committed(): the next record of a key, and a dead letter.
+ * SAVING   share_format.h encodes what has changed. Saves are numbered by `generation`. Two actions need a change to be durable, and
+ *          so wait for share_spans_committed(): delivering the next record of a key, and writing a dead letter.
  * MEMORY   If an allocation fails, `failed` is set and the operation stops half-way. The owner must then discard the state
  *          without saving it.
  */
@@ -24,7 +24,7 @@
 #include "broker/queues/share_settings.h"
 #include "schema/errors.h"
 
-/* The protocol's numbers. */
+/* The values are those of the Kafka protocol. */
 enum share_ack_type {
     SHARE_ACK_GAP,
     SHARE_ACK_ACCEPT,
@@ -44,8 +44,8 @@ struct share_ack {
 enum share_record_state {
     SHARE_RECORD_AVAILABLE, /* can be acquired */
     SHARE_RECORD_LOCKED,
-    SHARE_RECORD_WAITING, /* for its back-off or delay to end */
-    SHARE_RECORD_DEAD,    /* for its dead letter to be written */
+    SHARE_RECORD_WAITING, /* waits for its back-off or delay to end */
+    SHARE_RECORD_DEAD,    /* waits for its dead letter to be written */
 };
 enum { SHARE_RECORD_STATE_COUNT = SHARE_RECORD_DEAD + 1 };
 
@@ -75,7 +75,7 @@ struct share_time {
     int64_t monotonic_ms, wall_ms;
 };
 
-/* Exists while it holds a lock. */
+/* A group member. It exists only while it holds a lock. */
 struct share_member {
     struct map_link link;
     size_t span_count;
@@ -94,34 +94,34 @@ struct share_key; /* broker/queues/share_keys.h */
 
 struct share_span {
     struct ordered_node by_offset; /* `major` is the first offset */
-    /* `major` is minus the priority, the end of the lock, the end of the wait, or the generation in which it died. */
+    /* `major` is the sort key: minus the priority (AVAILABLE), the deadline (LOCKED, WAITING), or the save generation (DEAD). */
     struct ordered_node by_state;
     struct list_link unsaved;
     int64_t last;
     struct share_member *member; /* while it is locked */
     struct share_key *key;       /* the key that it blocks; then it is a single record */
     char *history;               /* its failed attempts as text; NULL: none */
-    int32_t first_size;          /* of the span in which its records were first delivered */
+    int32_t first_size;          /* size of the span when its records were first delivered */
     int16_t delivery_count;
     uint8_t state; /* enum share_record_state */
     uint8_t cause; /* enum share_cause */
     uint8_t priority;
-    bool has_entry; /* it is stored under its own key */
+    bool has_entry; /* stored as its own map entry, not inside the head entry */
 };
 
 struct share_keys {
     struct map all;
-    struct list freed;          /* their record is finished, but that is not committed yet */
-    struct ordered_set starved; /* their next record must be searched in the log */
+    struct list freed;          /* keys whose record is finished, but not committed yet */
+    struct ordered_set starved; /* keys whose next record must be searched in the log */
     struct list unsaved;
     int64_t blocked, deferred; /* keys with deferred records, and the number of those records */
-    int64_t unmarked; /* of those keys, the ones whose records have no bit in `postponed` */
-    uint64_t scan;    /* number of the current search */
+    int64_t unmarked;          /* blocked keys whose records have no bit in `postponed` */
+    uint64_t scan;             /* number of the current search */
 };
 
 struct share_state {
     const struct share_settings *settings;
-    size_t *memory; /* the sum in which allocations are counted */
+    size_t *memory; /* a counter to which allocated bytes are added */
     uint64_t seed, random;
     struct ordered_set spans, by_state[SHARE_RECORD_STATE_COUNT];
     int64_t records[SHARE_RECORD_STATE_COUNT];
@@ -129,19 +129,19 @@ struct share_state {
     struct map members;
     struct share_keys keys;
     struct offset_set postponed;
-    bool may_postpone;  /* set by the owner; needs FEATURE_LEVEL_2 */
-    bool has_scheduled; /* some postponed records may not be deferred by their key */
-    bool has_delayed; /* some of those were delayed, which holds even if weir.queue is turned off */
-    int8_t stored_scheduled;   /* those two, as share_stored.c has saved them */
-    bool schedule_is_outdated; /* which those are has changed; the owner resets it */
+    bool may_postpone;       /* set by share_partition.c; needs FEATURE_LEVEL_2 */
+    bool has_scheduled;      /* some postponed records may belong in the schedule */
+    bool has_delayed;        /* some have a delay, which applies even if weir.queue is turned off */
+    int8_t stored_scheduled; /* those two flags as last saved by share_format.c */
+    bool schedule_is_outdated; /* the scheduled records changed; share_schedule.c clears it */
     uint64_t outcomes[SHARE_OUTCOME_COUNT];
 
     struct list unsaved;     /* spans that have changed or have no entry */
-    struct buf removed;      /* uint64_t keys of entries */
+    struct buf removed;      /* uint64_t: map keys that the next save removes */
     int64_t log_start;       /* as given to share_state_trim() */
-    int64_t generation;      /* of the next save, from 1 */
+    int64_t generation;      /* the number of the next save, from 1 */
     int64_t committed;       /* the last generation that is durable */
-    bool wants_save, failed; /* acquiring alone does not ask for a save */
+    bool wants_save, failed; /* acquiring records does not set wants_save */
     bool needs_trim;         /* share_state_trim() has stopped because too much is unsaved */
 };
 
@@ -164,43 +164,43 @@ void share_state_deinit(struct share_state *s);
 
 /* The first span that ends at or after `offset`. */
 struct share_span *share_state_from(const struct share_state *s, int64_t offset);
-/* The next one to deliver, to time out, to become available, or to get a dead letter. */
+/* The first span in this state: the next to be delivered, to time out, to become available, or to get a dead letter. */
 struct share_span *share_state_next(const struct share_state *s, enum share_record_state state);
 /* The one after `span` in that order. */
 struct share_span *share_state_after(const struct share_state *s, const struct share_span *span);
 /* The lowest offset that is unfinished here; INT64_MAX if there is none. */
 int64_t share_state_lowest(const struct share_state *s);
 
-/* ---- steps of the leader ---- */
+/* ---- changes made by the leader ---- */
 
-/* A new available span, which must overlap no other. NULL: failed. */
+/* Adds an available span, which must overlap no other. NULL: out of memory. */
 struct share_span *share_state_add(struct share_state *s, int64_t first, int64_t last,
                                    int priority);
-/* Makes the span end at `last` at the latest; the rest becomes a span of its own. False: failed. */
+/* Splits the span after `last`, if it extends beyond that offset. False: out of memory. */
 bool share_state_cut(struct share_state *s, struct share_span *span, int64_t last);
-/* `order` is the span's by_state.major. A lock is given up. This alone neither saves nor counts anything. */
+/* Changes the span's state and releases its lock. `order` becomes by_state.major. It requests no save and counts no outcome. */
 void share_state_move(struct share_state *s, struct share_span *span, enum share_record_state state,
                       int64_t order);
 /* Locks an available span and counts the delivery. */
 void share_state_lock(struct share_state *s, struct share_span *span,
                       const struct share_holder *holder);
-/* Adds the following new records to a span that was just added and locked. */
+/* Extends a span that was just added and locked up to `last`. */
 void share_state_extend(struct share_state *s, struct share_span *span, int64_t last);
-/* An available span waits until this wall-clock time. */
+/* Makes an available span wait until this wall-clock time. */
 void share_state_delay(struct share_state *s, struct share_span *span, int64_t due_ms);
-/* The span becomes dead, or finished if the group has no dead-letter topic. */
+/* Makes the span dead, or finishes it if the group has no dead-letter topic. */
 void share_state_give_up(struct share_state *s, struct share_span *span, enum share_cause cause);
-/* Its records were deleted from the log. It becomes dead if it was delivered and there is a dead-letter topic; else finished. */
+/* For a span that was deleted from the log: makes it dead if it was delivered and there is a dead-letter topic, else finishes it. */
 void share_state_drop(struct share_state *s, struct share_span *span);
 /* Frees the span. */
 void share_state_finish(struct share_state *s, struct share_span *span);
 
-/* Ends up to `max` locks and waits whose time has come. */
+/* Ends up to `max` locks and waits whose deadline has passed. */
 void share_state_advance(struct share_state *s, struct share_time now, int max);
-/* The log starts here now. Locked and dead records stay until they are acknowledged or written.
+/* Drops the records below the new log start. Locked and dead records stay until they are acknowledged or dead-lettered.
  * Call it again after the next save if it sets `needs_trim`. */
 void share_state_trim(struct share_state *s, int64_t log_start);
-/* The log has lost the records from `end` on. */
+/* Forgets the records from `end` on, which the log has lost. */
 void share_state_truncate(struct share_state *s, int64_t end);
 void share_state_committed(struct share_state *s, int64_t generation);
 
@@ -214,8 +214,8 @@ struct share_acks {
         start_offset; /* offsets below it that the member does not hold are ignored, as in Kafka */
 };
 
-/* Applies all or none. INVALID_RECORD_STATE: *message is a literal that says why. */
+/* Applies all acknowledgements or none. After INVALID_RECORD_STATE, *message is a string literal with the reason. */
 enum kafka_error share_state_acknowledge(struct share_state *s, const struct share_acks *acks,
                                          struct share_time now, const char **message);
-/* Ends all locks of the member. The attempts count, but there is no back-off. */
+/* Releases all locks of the member. The delivery counts stay raised, but there is no back-off. */
 void share_state_release_all(struct share_state *s, struct bytes member, struct share_time now);

@@ -1,6 +1,6 @@
-/* broker/queues/share_stop.c: asks each part of a share group whether it is blocked.
+/* broker/queues/share_stop.c: checks each component of a share group for a reason that blocks it.
  *
- * A group is stopped only if work is waiting. A missing right or dead-letter topic alone is not reported.
+ * A group is stopped only if work is waiting. A missing permission or dead-letter topic alone is not reported.
  */
 #include "broker/queues/share_stop.h"
 
@@ -25,7 +25,7 @@ static enum share_denial denial_of(struct share_partition *sp)
     return summary.depth.ready > 0 ? denial : SHARE_ALLOWED;
 }
 
-/* The other limits end by themselves, or are reported as a state that is unavailable. */
+/* The other limits clear by themselves, or are reported as QUEUE_STOP_STATE_UNAVAILABLE. */
 static enum queue_stop limit_of(struct share_partition *sp)
 {
     switch ((int)share_limit_reached(sp)) {
@@ -40,7 +40,7 @@ static enum queue_stop limit_of(struct share_partition *sp)
     }
 }
 
-/* The group's own, or that of the index for which it waits. */
+/* The group's own read failure, or that of the index for which it waits. */
 static struct share_read_failure read_failure_of(struct share_partition *sp)
 {
     if (sp->read_failure.err != OK && sp->read_failure.offset >= sp->log_start) {

@@ -1,4 +1,4 @@
-/* broker/queues/share_stored.h: a share_state as entries of a map from 64-bit keys to bytes (broker/queues/queue_state.h).
+/* broker/queues/share_stored.h: encodes a group's share_spans as entries of the durable map (durable_map.h), and decodes them.
  *
  * Locks are not stored: a locked span is stored as it was before it was acquired. No I/O.
  */
@@ -6,7 +6,7 @@
 
 #include "broker/queues/share_state.h"
 
-/* Lower keys are the first offsets of spans. The first two kinds need FEATURE_LEVEL_2. */
+/* Map keys. Keys below these are the first offsets of spans. SCHEDULED and POSTPONED need FEATURE_LEVEL_2. */
 #define SHARE_ENTRY_SCHEDULED ((UINT64_C(1) << 62) + 1)
 #define SHARE_ENTRY_POSTPONED ((UINT64_C(1) << 62) + 2) /* plus the number of a page */
 #define SHARE_ENTRY_KEYS      (UINT64_C(2) << 62)       /* plus the hash of a record key */
@@ -14,13 +14,13 @@
 
 enum { SHARE_POSITION_BYTES_MAX = 512, SHARE_HEAD_SPANS_MAX = 128 };
 
-/* Of share_stored_pending(). A save has a limited size, so work that can wait stops here until the next one. */
+/* The limit of share_format_pending(). A save has a limited size, so at this limit optional work waits for the next save. */
 enum { SHARE_PENDING_MAX = 4096 };
 
-/* What is stored together with the state. */
+/* The fields of the head entry, which every save writes. */
 struct share_head {
     int32_t state_epoch;
-    struct bytes position; /* of the lanes; empty while the start offset is not chosen */
+    struct bytes position; /* the encoded lanes_position; empty until the start offset is chosen */
 };
 
 struct share_output {
@@ -34,12 +34,12 @@ int64_t share_stored_save(struct share_state *s, const struct share_head *head,
                           const struct share_output *out);
 /* About how many entries the next save will write. */
 size_t share_stored_pending(const struct share_state *s);
-/* The next save removes this entry. */
+/* Makes the next save remove this entry. */
 void share_stored_remove(struct share_state *s, uint64_t key);
 
 /* Loads one entry into a new state, in any order. For SHARE_ENTRY_HEAD it fills *head with views into `value`. ERR_CORRUPT,
  * ERR_NOMEM: discard the state. */
 enum err share_stored_load(struct share_state *s, uint64_t key, struct bytes value,
                            struct share_head *head);
-/* All entries are loaded. */
+/* Call it once all entries are loaded. */
 void share_stored_loaded(struct share_state *s);

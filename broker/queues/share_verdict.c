@@ -1,4 +1,4 @@
-/* broker/queues/share_verdict.c: the filter, order per key, delay and time to live, in that order.
+/* broker/queues/share_verdict.c: applies the filter, per-key ordering, the time to live and the delay, in that order.
  *
  * A deferred record is found again by its key and the filter alone (broker/queues/share_keys.h). So a record that must wait for
  * its key is deferred even if it has expired; otherwise it would expire a second time.

@@ -1,4 +1,4 @@
-/* broker/queues/share_verdict.h: what a share group does with one record, by its key, headers and time. Changes nothing. */
+/* broker/queues/share_verdict.h: decides what a share group does with one record, from its key, headers and time. Read-only. */
 #pragma once
 
 #include "broker/queues/share_partition.h"
@@ -9,7 +9,7 @@ enum share_action {
     SHARE_FILTER, /* the record is not for this group */
     SHARE_DEFER,  /* an earlier record of its key is unfinished */
     SHARE_DELAY,
-    SHARE_POSTPONE, /* only share_schedule_wants() says so */
+    SHARE_POSTPONE, /* set by the caller if share_schedule_wants() the record */
     SHARE_EXPIRE,
 };
 
@@ -21,11 +21,11 @@ struct share_verdict {
     int64_t expires_ms; /* INT64_MAX: never */
 };
 
-/* False: all records are delivered, so none has to be read. */
+/* If false, all records are delivered, so none has to be decoded. */
 bool share_verdict_is_needed(const struct share_partition *sp);
 /* Do new records wait for earlier ones with the same key? */
 bool share_verdict_uses_keys(const struct share_partition *sp);
-/* What a verdict adds to share_reader.work. A long filter over long headers costs much more than reading the record. */
+/* The cost of a decision in share_reader.work. A long filter over long headers costs much more than reading the record. */
 int64_t share_verdict_work(const struct share_partition *sp, const struct share_record *record);
 /* `span` is the available span that has the record; NULL for a record that the lanes yield. */
 struct share_verdict share_verdict_of(const struct share_partition *sp,

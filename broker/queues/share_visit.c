@@ -1,7 +1,7 @@
 /* broker/queues/share_visit.c: acknowledgements and fetches on the partition's core.
  *
- * A leader that was replaced without knowing must not deliver a record that its successor has seen accepted. So records leave
- * only after a majority has confirmed the leader. If the same call also acknowledges records, their commit proves as much,
+ * A deposed leader that does not know it yet must not deliver a record that its successor has seen accepted. So records are sent
+ * only after a majority has confirmed the leadership. If the same call also acknowledges records, their commit is proof enough,
  * because a successor fences the stored state before it accepts anything.
  */
 #include "broker/queues/share_visit.h"
@@ -59,7 +59,7 @@ void share_visit_acknowledge(struct partition_op *op, struct partition *p)
     struct share_leader *l = share_leader_active(p);
     struct share_partition *sp = l == NULL ? NULL : share_leader_find(l, part->call->group);
 
-    /* Without a loaded state nobody holds a lock. */
+    /* Locks exist only in memory, so if the group is not loaded, no member holds one. */
     if (sp == NULL) {
         bool leads = p != NULL && partition_check_epoch(p, -1) == KAFKA_NONE;
 
@@ -190,7 +190,7 @@ void share_visit_recall(struct partition_op *op, struct partition *p)
     if (part->did_unpark) {
         list_remove(part->parked_in, &part->parked);
     } else if (l != NULL && (sp = share_leader_find(l, part->call->group)) != NULL) {
-        /* It was woken for records that it will not take, so another fetch is woken instead. */
+        /* This fetch was woken for records that it will not take, so wake another one instead. */
         sp->has_woken = false;
         share_partition_changed(sp);
     }

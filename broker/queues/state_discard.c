@@ -1,4 +1,4 @@
-/* broker/queues/state_discard.c: writes the marks of lost state.
+/* broker/queues/state_discard.c: writes the markers that record lost state.
  *
  * They go into a new segment before the log start moves there. So a crash in between leaves the log corrupt, but never empty
  * without them.
@@ -17,7 +17,7 @@ enum { MARKS_BYTES_MAX = 32 << 20 };
 struct marks {
     struct core *core;
     const struct state_table
-        *table; /* its marks are not written again; NULL: all state is discarded */
+        *table; /* markers that it already has are skipped; NULL: all state is discarded */
     struct batch_builder builder;
     struct buf record, batch;
 };
@@ -66,7 +66,7 @@ static enum err build(struct marks *m, const struct partition *p)
     return m->builder.count == 0 ? OK : batch_builder_finish(&m->builder, &options, &m->batch);
 }
 
-/* *start is the offset of the first mark. */
+/* Sets *start to the offset of the first marker. */
 static enum err append_marks(struct partition *p, const struct state_table *table, int64_t *start)
 {
     struct marks m = {.core = p->core, .table = table};

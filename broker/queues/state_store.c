@@ -1,12 +1,12 @@
-/* broker/queues/state_store.c: serves the requests about queue state, as a state machine on __share_group_state.
+/* broker/queues/state_store.c: serves the requests of durable maps, as a state machine on __share_group_state.
  *
  * WRITING  Each request becomes one batch, so it is atomic. Its records go into the table while the batch is built. If the batch
- *          then cannot be appended, the table is ahead of the log and is loaded again.
- * FENCING  OPEN stores a new random session id and is answered after its commit. Every earlier write is committed by then, and
+ *          then cannot be appended, the table is ahead of the log and is reloaded.
+ * FENCING  OPEN stores a new random session id and responds after its commit. Every earlier write is committed by then, and
  *          no later one of the old session is accepted. So READ returns committed state only.
- * REPEATS  The sequence number is stored with each write, so a request that arrives late undoes nothing, also after a failover.
- * GARBAGE  Tombstones for deleted topics and dropped groups are written in batches of SWEEP_RECORDS, one batch at a time. A topic
- *          counts as deleted only in an image that is newer than its creation: this node's image may lag.
+ * RETRIES  The sequence number is stored with each write, so a delayed duplicate is not applied again, even after a failover.
+ * GARBAGE  Tombstones for deleted topics and dropped groups are written in batches of SWEEP_RECORDS, one batch at a time. A missing
+ *          topic is treated as deleted only in an image that is newer than its creation, because this node's image may lag.
  */
 #include "broker/queues/state_store.h"
 
@@ -20,7 +20,7 @@ enum {
     BATCH_BYTES_MAX = 32 << 20,
     BUFFER_BYTES_KEPT = 4 << 10,
     PAGE_BYTES = 256 << 10,
-    GROWTH_MAX = 3, /* a batch is rarely more than this times as large as its request */
+    GROWTH_MAX = 3, /* a batch is rarely more than this many times the size of its request */
     SWEEP_RECORDS = 512,
     SWEEP_BYTES = 64 << 10,
     SWEEP_RETRY_US = 1000 * 1000,
@@ -39,7 +39,7 @@ struct state_store {
     struct state_table table;
     struct list waiters; /* by end_offset */
     int64_t end_offset, committed_offset, swept_offset;
-    bool topics_changed; /* some may be deleted */
+    bool topics_changed; /* a topic may have been deleted since the last sweep */
     struct timer sweep_timer;
     struct batch_builder builder;
     struct buf record, batch;
@@ -88,7 +88,7 @@ static enum err emit(struct state_store *s, const struct state_record *r)
     return state_table_apply(&s->table, r);
 }
 
-/* Appends what was emitted, unless `e` says that emitting failed. After an error the store is loaded again. */
+/* Appends the emitted records to the log, unless `e` is an error. After any error the store is reloaded. */
 static enum err append(struct state_store *s, enum err e)
 {
     if (e == OK && s->builder.count > 0) {
@@ -109,7 +109,7 @@ static enum err append(struct state_store *s, enum err e)
     return e;
 }
 
-/* ---- garbage ---- */
+/* ---- garbage collection ---- */
 
 static enum err emit_group(struct state_store *s, const struct stored_partition *p,
                            struct bytes name, uint64_t id)
@@ -269,7 +269,7 @@ static void serve_open(struct state_store *s, const struct state_request *rq,
                           &(struct state_answer){.session = session.id, .log = session.log});
 }
 
-/* *g is the group that `name` has now; NULL: it has no entries. */
+/* *g is the current group of that name, or NULL if it has no entries. It is updated. */
 static enum err emit_change(struct state_store *s, const struct stored_partition *p,
                             struct bytes name, struct stored_group **g,
                             const struct state_change *change)
@@ -349,7 +349,7 @@ static enum err page_add(const struct stored_group *g, const struct map_link *li
     return OK;
 }
 
-/* ERR_NOT_FOUND: `after` is no entry of the partition. */
+/* ERR_NOT_FOUND: `after` is not an entry of the partition. */
 static enum err page_fill(const struct state_store *s, const struct stored_partition *p,
                           struct state_page_mark after, struct buf *page)
 {
@@ -378,7 +378,7 @@ static enum err page_fill(const struct state_store *s, const struct stored_parti
     return OK;
 }
 
-/* The order of entries holds only in one table, and while they do not change. */
+/* Paging relies on hash map order, which is stable only until the table is reloaded or the entries change. Hence `readable`. */
 static void serve_read(struct state_store *s, const struct stored_partition *p,
                        const struct state_request *rq, struct state_reply reply)
 {
@@ -451,7 +451,7 @@ const char *state_store_check(const struct machine *m)
     return s->builder.count > 0 ? "the table has records that were not appended" : NULL;
 }
 
-/* ---- the machine ---- */
+/* ---- state machine callbacks ---- */
 
 static enum err create(struct machine *m, void **state)
 {

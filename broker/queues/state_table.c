@@ -1,6 +1,6 @@
-/* broker/queues/state_table.c: the queue state of many partitions in memory.
+/* broker/queues/state_table.c: the durable maps of many partitions, in the store's memory.
  *
- * Compaction leaves the newest record of each key, so a load may meet a group before its partition, and entries whose group
+ * Compaction leaves the newest record of each key, so a load may see a group before its partition, and entries whose group
  * record is gone.
  */
 #include "broker/queues/state_table.h"
@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "protocol/wire.h"
 
-enum { VALUE_VERSION = 0, FIXED_BYTES_MAX = 80 /* of a record, beside its name or value */ };
+enum { VALUE_VERSION = 0, FIXED_BYTES_MAX = 80 /* per record, without its name or value */ };
 
 /* ---- records ---- */
 
@@ -63,7 +63,7 @@ enum err state_record_encode(const struct state_record *in, struct buf *memory, 
     return OK;
 }
 
-/* Bytes after the last field of a value are left to newer versions. */
+/* Trailing bytes are ignored, so that newer versions can add fields. */
 static bool take_value(struct bytes value, struct state_record *out)
 {
     struct wire_reader r = wire_reader_of(value);
@@ -198,7 +198,7 @@ static struct stored_partition *partition_get(struct state_table *t, const struc
     return p;
 }
 
-/* `p` NULL: an orphan. */
+/* If `p` is NULL, the group is created as an orphan. */
 static struct stored_group *group_new(struct state_table *t, struct stored_partition *p,
                                       uint64_t id, struct bytes name)
 {
@@ -323,7 +323,7 @@ enum err state_table_apply(struct state_table *t, const struct state_record *r)
     return r->type == STATE_RECORD_GROUP ? apply_group(t, r) : apply_partition(t, r);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void state_table_init(struct state_table *t, uint64_t seed, size_t *bytes)
 {

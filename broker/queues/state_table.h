@@ -1,14 +1,14 @@
-/* broker/queues/state_table.h: the records of a partition of __share_group_state, and the table that they add up to.
+/* broker/queues/state_table.h: the record format of __share_group_state, and the store's in-memory table built from it.
  *
  *     record     key after its type (2)              value
- *     PARTITION  topic id (16), partition (4)        version (2), struct state_session
+ *     PARTITION  topic id (16), partition (4)        version (2), struct durable_map_session
  *     GROUP      topic id (16), partition (4), name  version (2), group id (8)
- *     ENTRY      group id (8), key (8)               the user's bytes
+ *     ENTRY      group id (8), key (8)               opaque bytes
  *
  * A null value is a tombstone. Entries name their group by a random id, so one tombstone drops a group at once. Its entries are
  * orphans from then on, and get their own tombstones later. The types are not Kafka's; records of other types are skipped.
  *
- * The table changes only by state_table_apply(), both while the log is loaded and while it is written. No I/O; one owner.
+ * Only durable_map_table_apply() changes the table, both while the log is loaded and while it is written. No I/O; not thread-safe.
  */
 #pragma once
 
@@ -16,7 +16,7 @@
 #include "base/list.h"
 #include "broker/queues/state_wire.h"
 
-/* The newest opening of a partition's state. */
+/* The newest session of a partition's map. Each OPEN starts one. */
 struct state_session {
     uint64_t id, sequence;
     int32_t leader_epoch;
@@ -29,13 +29,13 @@ struct stored_partition {
     struct uuid topic_id;
     int32_t partition;
     struct state_session session;
-    bool readable;      /* not stored: opened in this table, and not written since */
+    bool readable;      /* in memory only: opened since the load, and not written since */
     struct list groups; /* struct stored_group */
 };
 
 struct stored_group {
     struct map_link by_id, by_name;
-    struct list_link link;              /* its partition's groups, or the table's orphans */
+    struct list_link link;              /* in its partition's `groups`, or the table's `orphans` */
     struct stored_partition *partition; /* NULL: dropped */
     uint64_t id;
     struct map entries;
@@ -59,7 +59,7 @@ struct state_table {
 void state_table_init(struct state_table *t, uint64_t seed, size_t *bytes);
 void state_table_deinit(struct state_table *t);
 
-/* NULL: there is none. */
+/* These lookups return NULL if there is no match. */
 struct stored_partition *state_table_partition(const struct state_table *t, struct uuid topic_id,
                                                int32_t partition);
 struct stored_group *state_table_group(const struct state_table *t,
@@ -87,8 +87,8 @@ struct state_record {
 /* Replaces the content of `memory`, into which *key and *value point. ERR_LIMIT, ERR_NOMEM. */
 enum err state_record_encode(const struct state_record *in, struct buf *memory, struct bytes *key,
                              struct bytes *value);
-/* ERR_NOT_FOUND: another type. ERR_CORRUPT. */
+/* ERR_NOT_FOUND: the record has an unknown type. ERR_CORRUPT. */
 enum err state_record_decode(struct bytes key, struct bytes value, struct state_record *out);
 
-/* May free the partition, group or entry that a tombstone names. ERR_NOMEM, ERR_CORRUPT: the table is of no further use. */
+/* May free the partition, group or entry that a tombstone names. After ERR_NOMEM or ERR_CORRUPT the table must be discarded. */
 enum err state_table_apply(struct state_table *t, const struct state_record *r);

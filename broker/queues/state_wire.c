@@ -1,6 +1,6 @@
-/* broker/queues/state_wire.c: encodes and decodes the messages about queue state. The layout is in the header.
+/* broker/queues/state_wire.c: encodes and decodes the messages of a durable map. The layout is in the header.
  *
- * A message is checked whole when it is parsed, so that a write is never applied in part.
+ * The whole message is validated when it is parsed, so that a write is never applied in part.
  */
 #include "broker/queues/state_wire.h"
 

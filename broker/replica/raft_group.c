@@ -1,7 +1,7 @@
-/* broker/replica/raft_group.c: the life of a replica among others, and its steps.
+/* broker/replica/raft_group.c: creates and frees a Raft group, and feeds events to its Raft core.
  *
- * STEPS      One event, all actions, and what these ask for in turn.
- * NEWS       Whatever the user is to hear goes into a message to this core, so that it never comes inside a call.
+ * STEPS      A step gives one event to the Raft core, executes the resulting actions, and handles the events that those cause.
+ * CALLBACKS  The owner's callbacks are deferred with a message to this core, so they never run inside one of its own calls.
  * OWNER      The partition's core.
  */
 #include "broker/replica/raft_group_internal.h"
@@ -11,11 +11,11 @@
 #include "broker/replica/replica_id.h"
 
 enum {
-    AGAIN_US = 200 * 1000, /* a log that is not ready to begin with */
+    AGAIN_US = 200 * 1000, /* retry interval while the log is not ready for Raft to start */
     YIELD_MS = 1800,       /* time for two elections among the intact replicas */
 };
 
-/* ---- news ---- */
+/* ---- callbacks to the owner ---- */
 
 static void group_destroy(struct raft_group *g)
 {
@@ -88,7 +88,7 @@ static bool may_answer(const struct raft_group *g)
     return g->serving && (!g->config.remembers || g->noted_commit >= g->serve_from);
 }
 
-/* What the user acts upon is noted first, and nothing is noted that this disk does not have. */
+/* Persists the commit index before the owner acts on it. The saved index never exceeds what is durable on this disk. */
 static void note_commit(struct raft_group *g)
 {
     uint64_t index = MIN(g->commit, plog_durable_index(g->log));
@@ -102,7 +102,7 @@ static void note_commit(struct raft_group *g)
     if (g->noting_commit == 0 && index > g->noted_commit) {
         g->noting_commit = index;
         if (raft_group_save_hard_state(g, &g->noting_ticket) != OK) {
-            g->noting_commit = 0; /* with the next news of the log */
+            g->noting_commit = 0; /* retried at the log's next on_durable() */
         }
     }
 }
@@ -120,7 +120,7 @@ void raft_group_commit_moved(struct raft_group *g)
 
 static void timer_fired(struct timer *t);
 
-/* A replica campaigns only when it is given RAFT_IN_TIME, so a corrupt one gets that late. */
+/* The Raft core campaigns only on RAFT_IN_TIME. A corrupt replica gets that event late, so that an intact one wins. */
 static uint64_t deadline_ms(const struct raft_group *g)
 {
     uint64_t due_ms = raft_deadline(g->raft);
@@ -129,7 +129,7 @@ static uint64_t deadline_ms(const struct raft_group *g)
     return is_election && raft_group_yields(g, true) ? due_ms + YIELD_MS : due_ms;
 }
 
-/* A timer that fires too early is set anew then; that costs less than moving it with every message. */
+/* A timer that is set too early is left alone and rearmed when it fires. That is cheaper than moving it for every message. */
 void raft_group_follow_deadline(struct raft_group *g)
 {
     uint64_t due_ms = deadline_ms(g);
@@ -190,7 +190,7 @@ static void step_once(struct raft_group *g, struct raft_in *in)
     raft_group_clock_advance(g);
     in->now_ms = raft_group_now_ms(g);
     if (!make_room(g, in)) {
-        return; /* a message is lost; the next one comes */
+        return; /* out of memory: drop the message, the sender will retry */
     }
     raft_step(g->raft, in);
     while (raft_next(g->raft, &out)) {
@@ -198,7 +198,7 @@ static void step_once(struct raft_group *g, struct raft_in *in)
     }
 }
 
-/* Retention has moved the beginning of the log. */
+/* Informs the Raft core if retention has moved the start of the log. */
 static void see_start(struct raft_group *g)
 {
     struct plog_bound first = plog_bound_first(g->log);
@@ -261,7 +261,7 @@ void raft_group_read_start(struct raft_group *g, struct raft_group_read *r)
     }
 }
 
-/* What followers need and memory does not have. */
+/* Starts the reads and snapshots that the Raft core requested for followers during the step. */
 static void serve_asked(struct raft_group *g)
 {
     struct list_link *link;
@@ -290,15 +290,15 @@ static void drop_reads(struct raft_group *g)
     while ((link = list_take_first(&g->reading)) != NULL) {
         struct raft_group_read *r = CONTAINER_OF(link, struct raft_group_read, link);
 
-        r->group = NULL; /* one that waits for its pace is freed when that lets it go */
-        if (r->open) {   /* a store that closes would never say that it is done */
+        r->group = NULL; /* a throttled read is freed when the throttle releases it */
+        if (r->open) {   /* cancel it: a closing store would never call done() */
             raft_group_read_end(r);
             mem_free(r);
         }
     }
 }
 
-/* The replica is silent, and its memory of the others is gone. */
+/* Stops the Raft core and discards its volatile state. The replica is out of the group until raft_group_begin(). */
 static void fall_silent(struct raft_group *g)
 {
     raft_group_quiesce_leave(g);
@@ -313,7 +313,7 @@ static void fall_silent(struct raft_group *g)
     raft_group_outbox_drop(g);
     drop_reads(g);
     raft_group_read_end(&g->hot);
-    if (!g->core->node->closing) { /* else the requests that wait are freed already */
+    if (!g->core->node->closing) { /* at shutdown the waiting requests are already freed */
         raft_group_confirmed(g, UINT64_MAX, false);
     }
     timer_wheel_cancel(&g->core->timers, &g->timer);
@@ -328,7 +328,7 @@ void raft_group_begin_later(struct raft_group *g)
     }
 }
 
-/* Such a message alone does not end a rest: it was on its way, or others are not at rest yet. */
+/* An append or its response does not by itself end quiescence: it was in flight, or its sender has not quiesced yet. */
 static bool is_about_appends(const struct raft_in *in)
 {
     return in->kind == RAFT_IN_RECV &&
@@ -390,7 +390,7 @@ void raft_group_step(struct raft_group *g, struct raft_in *in)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static bool is_in(const uint64_t *members, int count, uint64_t id)
 {
@@ -405,7 +405,7 @@ static bool is_in(const uint64_t *members, int count, uint64_t id)
 static enum err keep_members(struct raft_group *g, const uint64_t *members, int count)
 {
     if (!is_in(members, count, g->config.replica_id)) {
-        return OK; /* a leader will tell */
+        return OK; /* this replica joins later, and gets the members from a leader */
     }
     g->first = mem_zalloc(1, sizeof(*g->first));
     if (g->first == NULL) {
@@ -437,7 +437,7 @@ enum err raft_group_new(const struct raft_group_config *config, struct raft_grou
         group_destroy(g);
         return e;
     }
-    g->config.members = NULL; /* the caller's */
+    g->config.members = NULL; /* the array belongs to the caller */
     if (config->was_alone) {
         g->commit = g->noted_commit = plog_bound_last(g->log).index;
     }
@@ -480,7 +480,7 @@ void raft_group_free(struct raft_group *g)
     raft_group_clock_stop(g);
     if (!g->news_waits) {
         group_destroy(g);
-    } else if (g->core->node->closing) { /* the core's queue still leads over it */
+    } else if (g->core->node->closing) { /* the core's message queue still points to the group */
         list_add_last(&g->core->raft_groups_gone, &g->gone_link);
     }
 }
@@ -558,7 +558,7 @@ enum err raft_group_append(struct raft_group *g, struct bytes batches, struct pl
     return OK;
 }
 
-/* ---- looking ---- */
+/* ---- queries ---- */
 
 struct raft_group_role raft_group_role(const struct raft_group *g)
 {

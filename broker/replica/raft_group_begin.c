@@ -1,18 +1,18 @@
-/* broker/replica/raft_group_begin.c: a replica begins, with what its log holds.
+/* broker/replica/raft_group_begin.c: starts the Raft core of a replica from the contents of its log.
  *
- * WHY        The core wants to be told only what is durable (raft/raft.h, H7). So a replica writes down what it is, waits
- *            until its log has nothing on its way to the disk, and begins then. The same path leads out of every failure.
- * DAMAGE     What a replica has called durable, others count on. When its disk has lost some of that and cannot tell how much, it
- *            begins all the same, but neither votes nor leads before a leader has brought it up to date. What the damage hides
- *            stays on the disk until there is a leader (group_take.c): it may be the only copy. Where the others are no majority
- *            without it, the replica stays silent. So do all, when the ends of a majority are damaged at the same start: none can
- *            tell what had been acknowledged.
- * FORGOT     A replica that has lost its term and vote never speaks again. When it hears a leader, it wants to be replaced by one
- *            of another name (broker/partition/reassignment_apply.h); until then its files may be the only copy. So does one that
- *            lacks a segment: as a leader it would have the others delete theirs.
- * FIRST      All first members of a new group write the same first entry, which names them: from then on the log knows who
- *            is in, whatever metadata say later. The first of them is to lead. It asks the others at once, but they may hear
- *            of the partition later, and what came before is lost. So it asks again, until one answers.
+ * WHY        The Raft core must be initialized from durable state only. So the replica saves its term and vote, waits until all
+ *            writes of its log are durable, and then starts. It restarts the same way after every failure.
+ * DAMAGE     Other replicas rely on the entries that this one has acknowledged. If its disk has lost an unknown number of them, it
+ *            still starts, but neither votes nor leads until a leader has brought it up to date. The data after the corruption
+ *            may be the only copy, so it stays on disk until there is a leader (raft_group_take.c). If the others are no majority
+ *            without this replica, it stays offline. If a majority restarts with corrupt log ends, no leader is elected, because
+ *            none of them knows what was acknowledged.
+ * LOST VOTE  A replica that has lost its term and vote never takes part again. Once it receives a leader's append, it requests a
+ *            replacement with a new replica id (broker/partition/reassignment_apply.h); until then its files may be the only copy.
+ *            The same applies to a replica with a missing segment: as a leader it would make the others delete theirs.
+ * NEW GROUP  All initial members write the same first entry, which lists them. From then on the log defines the membership,
+ *            whatever the metadata says. The first member campaigns at once. The others may not know the partition yet and drop
+ *            its vote requests, so it retries until one responds.
  */
 #include "broker/replica/raft_group_internal.h"
 #include "broker/replica/replica_id.h"
@@ -24,13 +24,15 @@
 #include "storage/reserve.h"
 
 enum {
-    ELECTION_MS = 450, /* a leader that is cut off gives up within twice that: less than a second */
+    ELECTION_MS =
+        450, /* a partitioned leader steps down within twice this time: less than a second */
     BEAT_MS = 100,
     WINDOW_BYTES = 2 << 20,
     WINDOW_MESSAGES = 64,
     FIRST_TERM = 1,
-    ASK_AGAIN_MS = 5, /* then twice as long each time */
-    LIVES_BITS = 12,  /* of a boot number; the rest are starts of the node */
+    ASK_AGAIN_MS = 5, /* doubles with each retry */
+    LIVES_BITS =
+        12, /* low bits of the boot number count Raft restarts; the high bits count node startups */
     LOG_EVERY_US = 60 * 1000 * 1000,
 };
 
@@ -66,7 +68,7 @@ static uint32_t configurations_of(const struct raft_group *g, struct raft_config
     return (uint32_t)count;
 }
 
-/* What the log holds, and all that was remembered beside it, is on the disk. */
+/* Are all entries, the term and the vote durable, and can the log take further writes? */
 static bool is_settled(const struct raft_group *g)
 {
     return (plog_takes_internal_entries(g->log) || (g->damaged && plog_end_is_hidden(g->log))) &&
@@ -74,7 +76,7 @@ static bool is_settled(const struct raft_group *g)
            plog_is_durable(g->log, g->note_ticket);
 }
 
-/* Groups of a partition need no more room than they have had; others are moved to more (broker/replica/raft_group.c). */
+/* Initial member capacity of the Raft core. It always suffices for a partition; make_room() in raft_group.c grows it for others. */
 static uint32_t room_of(const struct raft_configuration known[2])
 {
     return MIN(MAX(known[0].count + known[1].count, PARTITION_REPLICA_COUNT_MAX), RAFT_MEMBER_MAX);
@@ -84,7 +86,7 @@ void raft_group_ask_to_lead(struct raft_group *g)
 {
     g->ask_at_ms = raft_group_now_ms(g) + g->ask_pause_ms;
     g->ask_pause_ms *= 2;
-    if (g->ask_pause_ms > ELECTION_MS) { /* time-outs do the rest */
+    if (g->ask_pause_ms > ELECTION_MS) { /* from now on the election timeout retries */
         g->ask_at_ms = g->ask_pause_ms = 0;
     }
     raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CAMPAIGN});
@@ -120,7 +122,7 @@ static void start_raft(struct raft_group *g)
     g->lives++;
     raft_group_clock_advance(g);
     g->start_index = first.index;
-    /* What a majority has may be more than what is left here. */
+    /* The known commit index may be past the end of the local log. */
     g->commit = MIN(MAX(MAX(g->commit, g->noted_commit), first.index), last.index);
     plog_committed_set(g->log, g->commit);
     g->raft = raft_init(
@@ -144,13 +146,15 @@ static void start_raft(struct raft_group *g)
                              .previous_index = count > 1 ? index[1] : index[0],
                              .member_max = room_of(known)});
     if (g->config.remembers) {
-        raft_group_commit_moved(g); /* a note on its way was lost, and Raft tells of it once */
+        raft_group_commit_moved(
+            g); /* saving the commit index may have failed, and Raft reports each index only once */
     }
     g->ask_at_ms = 0;
     if (g->ask_pause_ms > 0) {
         raft_group_ask_to_lead(g);
     } else if (is_only_voter(g, &known[0])) {
-        raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CAMPAIGN}); /* no other to wait for */
+        raft_group_step(
+            g, &(struct raft_in){.kind = RAFT_IN_CAMPAIGN}); /* no need to wait for a timeout */
     } else {
         raft_group_follow_deadline(g);
     }
@@ -158,7 +162,7 @@ static void start_raft(struct raft_group *g)
     raft_group_stall_look(g);
 }
 
-/* What a cut needs to know of the log is in memory after this. */
+/* The read has loaded the truncation point into memory, so plog_truncate_index() can now find it. */
 static void cut_read(struct plog_read *read)
 {
     struct raft_group_read *r = CONTAINER_OF(read, struct raft_group_read, read);
@@ -172,7 +176,7 @@ static void cut_read(struct plog_read *read)
 static void read_for_cut(struct raft_group *g)
 {
     if (g->hot.open) {
-        return; /* it is on its way */
+        return; /* the read is already in flight */
     }
     g->hot.read.done = cut_read;
     raft_group_read_begin(g, &g->hot, g->cut_at, 1);
@@ -181,7 +185,7 @@ static void read_for_cut(struct raft_group *g)
     }
 }
 
-/* The first entry of a new group; a log that has one was interrupted in the middle of this. */
+/* Appends the first entry of a new group, which lists its members. Skipped if an interrupted earlier attempt wrote it. */
 static enum err name_members(struct raft_group *g, int32_t term)
 {
     uint8_t memory[RAFT_WIRE_BYTES_MAX];
@@ -195,7 +199,7 @@ static enum err name_members(struct raft_group *g, int32_t term)
     if (plog_configurations(g->log, known) > 0) {
         return OK;
     }
-    /* The same bytes on all of them: without a time. */
+    /* The entry has no timestamp, so that its bytes are the same on all replicas. */
     const struct plog_internal entry = {
         .kind = INTERNAL_CONFIGURATION,
         .payload = {memory, raft_wire_write_configuration(g->first, memory)},
@@ -204,8 +208,8 @@ static enum err name_members(struct raft_group *g, int32_t term)
     return plog_append_internal(g->log, &entry, &at);
 }
 
-/* A log without a note has never been a replica among others; one without members may have voted for others. Terms go on after
- * the epochs that clients have seen. */
+/* Initializes a log for Raft. A log without a saved term was never replicated; one without members may already have voted.
+ * Terms continue after the leader epochs that clients have seen. */
 static enum err become_replica(struct raft_group *g)
 {
     int32_t newest = MAX(plog_bound_last(g->log).term, g->config.epoch);
@@ -225,10 +229,10 @@ static bool lacks_first(const struct raft_group *g)
     return g->first != NULL && (!g->first_given || plog_configurations(g->log, known) == 0);
 }
 
-/* ---- what the disk has lost ---- */
+/* ---- lost data ---- */
 
-/* Can the others get a leader without this replica, by a majority or by a takeover? Then it may forget what it had, and gets
- * it back from that leader. */
+/* Can the others get a leader without this replica, by a majority or by a takeover? Then it may discard its data and copy it
+ * from that leader. */
 static bool others_suffice(const struct raft_group *g)
 {
     struct raft_configuration known[2] = {0};
@@ -244,7 +248,7 @@ static bool others_suffice(const struct raft_group *g)
     return !g->config.remembers && voters > others_min;
 }
 
-/* It has taken over, and the replica that was left out still has a log. */
+/* True if this replica has taken over, and the replica that was left out still has a log. */
 static bool leads_for_another(const struct raft_group *g)
 {
     struct raft_configuration known[2] = {0};
@@ -264,7 +268,7 @@ static bool lacks_entries(const struct raft_group *g)
     return plog_end_is_hidden(g->log) || (g->lives == 0 && plog_end_was_lost(g->log));
 }
 
-/* That must be durable before the log takes entries again, for then its end looks like any other. */
+/* Saves the `damaged` flag. It must be durable before the log takes entries again, because they hide that its end was lost. */
 static enum err note_damage(struct raft_group *g)
 {
     bool before = g->damaged;
@@ -275,8 +279,8 @@ static enum err note_damage(struct raft_group *g)
     return e;
 }
 
-/* A term is noted before anything of it is in the log. So a later one there is a bit that the disk has turned: the checksum of a
- * batch does not cover its epoch. */
+/* A term is saved before any of its entries is appended. So a higher term in the log is a flipped bit: the checksum of a batch
+ * does not cover its leader epoch. */
 static bool ends_in_unknown_term(const struct raft_group *g)
 {
     return plog_bound_last(g->log).term > (int32_t)g->term && others_suffice(g);
@@ -296,7 +300,7 @@ static enum err give_up_unknown_term(struct raft_group *g)
     return e;
 }
 
-/* ---- beginning ---- */
+/* ---- starting ---- */
 
 /* A failure that is retried can last until the broker restarts. A fatal one is not retried, so it is always logged. */
 static void log_failure(struct raft_group *g, enum err e)
@@ -314,13 +318,13 @@ void raft_group_begin(struct raft_group *g)
 
     if (plog_is_deferred(g->log)) {
         g->fatal =
-            true; /* its term, vote and entries are unknown; a new group follows when they are */
+            true; /* term, vote and entries are unknown; a new group is created once the log is open */
     }
     if (g->fatal) {
         return;
     }
     if (lacks_note(g)) {
-        g->fatal = true; /* it may have voted, and would vote again */
+        g->fatal = true; /* it could vote twice in one term */
         g->forgot = plog_is_known(g->log) && others_suffice(g);
         e = fail(ERR_CORRUPT, "the replica's term and vote are missing from the disk");
     } else if (g->lives == 0 && plog_file_was_lost(g->log) && others_suffice(g)) {

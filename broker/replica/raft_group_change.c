@@ -1,11 +1,11 @@
-/* broker/replica/raft_group_change.c: which replicas are members, and which of them leads, changed on request.
+/* broker/replica/raft_group_change.c: membership changes and leadership transfers.
  *
- * WHY      The Raft core makes one change at a time, and forgets it with the lead or when a new member is too slow. So the
- *          leader keeps what is wished for, and asks again after each step until the members are so.
- * LEAD     A replica that hands over takes nothing new, and waits until all it has is committed: then no append that a client
- *          waits for is left between two leaders. It is handing over until the next one serves.
- * DISK     A replica whose disk is full or broken can lead, since others make a majority, but takes nothing new. So it hands
- *          over, and tries again while no other can take it.
+ * MEMBERS  The Raft core makes one change at a time, and abandons it when leadership is lost or a new member is too slow. So the
+ *          leader keeps the target membership, and requests the change again after each step until it is reached.
+ * TRANSFER The leader refuses new appends and first waits until its whole log is committed, so that no client's append is left
+ *          undecided between two leaders. The transfer lasts until the next leader serves.
+ * DISK     A leader whose disk is full or broken cannot accept appends, although the others are a majority. So it transfers
+ *          leadership, and retries while no other replica can take over.
  * OWNER    The partition's core.
  */
 #include "broker/replica/raft_group_internal.h"
@@ -16,8 +16,9 @@
 #include "broker/replica/replica_id.h"
 
 enum {
-    HAND_OVER_MS = 500, /* until what is under way is committed, and then until one has the lead */
-    HAND_TRY_MS = 100,  /* before another one is to take it */
+    HAND_OVER_MS =
+        500, /* timeout for committing pending appends, and again for the transfer itself */
+    HAND_TRY_MS = 100, /* timeout for one target, if any follower will do */
     DISK_LOOK_US = 500 * 1000,
 };
 
@@ -30,7 +31,7 @@ void raft_group_change_forget(struct raft_group *g)
     g->hand_to = 0;
 }
 
-/* Members of now and later. */
+/* Counts the replicas that are in either configuration. */
 static uint32_t count_both(const struct raft_configuration *now,
                            const struct raft_configuration *wanted)
 {
@@ -133,7 +134,7 @@ static bool wish_lacks_majority(const struct raft_group *g)
     return 2 * absent >= voters;
 }
 
-/* The next change, when the one before has ended. */
+/* Starts the next membership change, once the previous one has ended. */
 static void change(struct raft_group *g)
 {
     struct raft_configuration now;
@@ -153,7 +154,7 @@ static void change(struct raft_group *g)
     if (wish_pairs_with_full_disk(g) || wish_lacks_majority(g)) {
         return;
     }
-    struct raft_configuration target = *g->wish; /* the wish may go during the step */
+    struct raft_configuration target = *g->wish; /* a copy: the step may free the original */
     raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CHANGE, .change.target = &target});
 }
 
@@ -180,7 +181,7 @@ void raft_group_members(const struct raft_group *g, struct raft_configuration *o
     *settled = !v.changing && !v.joint && v.configuration_committed && g->wish == NULL;
 }
 
-/* ---- the lead ---- */
+/* ---- leadership transfer ---- */
 
 static bool is_better(const struct raft_group *g, const struct raft_peer_view *a,
                       const struct raft_peer_view *b)
@@ -191,7 +192,8 @@ static bool is_better(const struct raft_group *g, const struct raft_peer_view *a
     if (a->replica_id == g->hand_missed) {
         return false;
     }
-    if (a->unconfirmed != b->unconfirmed) { /* it may have stopped, to be rebuilt */
+    if (a->unconfirmed !=
+        b->unconfirmed) { /* an unconfirmed follower may have stopped to be rebuilt */
         return b->unconfirmed;
     }
     return a->match != b->match ? a->match > b->match : a->heard_at_ms > b->heard_at_ms;
@@ -251,7 +253,7 @@ void raft_group_transfer_leadership_ended(struct raft_group *g, enum raft_reason
 {
     if (reason == RAFT_NOT_CAUGHT_UP && g->hand_to_any && raft_group_now_ms(g) < g->hand_until_ms) {
         g->hand_missed = g->hand_to;
-        return; /* after this step another one is to take it */
+        return; /* another follower is tried after this step */
     }
     if (reason != RAFT_DONE && reason != RAFT_LOST) {
         log_info("leadership transfer failed", "topic=%s partition=%d reason=%s",
@@ -281,7 +283,7 @@ static void hand_over(struct raft_group *g)
     }
 }
 
-/* ---- a disk that takes nothing ---- */
+/* ---- a disk that refuses appends ---- */
 
 static void leave_disk(struct timer *t)
 {
@@ -305,17 +307,18 @@ static void leave_disk(struct timer *t)
 void raft_groups_disk_refuses(struct core *c)
 {
     if (c->groups.len > 0 && !timer_pending(&c->raft_groups_timer)) {
-        c->raft_groups_timer.fire = leave_disk; /* not inside the append that was refused */
+        c->raft_groups_timer.fire =
+            leave_disk; /* deferred, so that it does not run inside the refused append */
         core_timer(c, &c->raft_groups_timer, 0);
     }
 }
 
-/* ---- both ---- */
+/* ---- after each step ---- */
 
 void raft_group_change_go_on(struct raft_group *g)
 {
     if (g->changing || g->fetched != NULL) {
-        return; /* at the end of a step that was made here, or that sends what was read for it */
+        return; /* called from a step that this function started, or from one that sends fetched entries */
     }
     g->changing = true;
     if (g->hand_to != 0) {

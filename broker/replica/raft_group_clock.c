@@ -17,7 +17,8 @@
 
 enum {
     AWAKE_PER_STEP = 1000,
-    LOOK_US = 500 * 1000, /* a slowed timer fires this often, because the load may be gone */
+    LOOK_US =
+        500 * 1000, /* a slowed timer fires at least this often, because the load may have ended */
 };
 
 static uint8_t slowdown_of_core(const struct raft_group *g)

@@ -1,8 +1,8 @@
-/* broker/replica/raft_group_confirm.c: does this replica still lead?
+/* broker/replica/raft_group_confirm.c: confirms with a majority that this replica is still the leader.
  *
- * WHY      A leader that is cut off keeps serving for a while from state that a newer leader has replaced. It must not give a
- *          client a fatal answer from that state. Raft's read barrier asks a majority and needs no clock.
- * ORDER    Answers are delivered in the order of the requests, in a later turn.
+ * WHY      A partitioned leader keeps serving for a while from state that a newer leader has replaced. It must not send a client
+ *          a fatal error based on that state. Raft's read barrier checks with a majority and needs no clock.
+ * ORDER    Results are delivered in the order of the requests, in a later turn of the event loop.
  */
 #include "broker/replica/raft_group_internal.h"
 #include "broker/replica/replica.h"
@@ -48,7 +48,7 @@ void raft_group_confirmed(struct raft_group *g, uint64_t ticket, bool leads)
 
 void raft_group_confirmed_tell(struct raft_group *g)
 {
-    /* Those that are there now, and `g` is not looked at after the last one, which may be the end of the group. */
+    /* Counts first, so that `g` is not read after the last callback, which may free the group. */
     for (size_t left = g->confirmed.len; left > 0; left--) {
         struct list_link *link = list_take_first(&g->confirmed);
 

@@ -16,7 +16,7 @@
 #include "storage/scrub.h"
 
 enum {
-    TICK_US = 500 * 1000,       /* and up to as much again, at random */
+    TICK_US = 500 * 1000,       /* plus a random jitter of up to the same length */
     VALID_US = 5 * 1000 * 1000, /* longer than the pause between two rounds of repair requests */
     INSISTED_US = 1000 * 1000,  /* longer than a transfer */
 };
@@ -105,7 +105,7 @@ static void tick(struct timer *t)
     tell_members(g, c->is_own ? RAFT_NOTICE_CORRUPT : RAFT_NOTICE_INTACT);
     /* A replica that has not started may have lost its vote, and must not write a new one. */
     if (g->raft != NULL && offset != raft_group_saved_corrupt_offset(g)) {
-        (void)raft_group_save_hard_state(g, &ticket); /* or with the next tick */
+        (void)raft_group_save_hard_state(g, &ticket); /* on failure the next tick retries */
     }
     if (c->is_own) {
         core_timer(g->core, t, TICK_US + env_random(g->core->env) % TICK_US);
@@ -223,7 +223,7 @@ void raft_groups_corruption_take(struct core *on, const struct peer_message *m)
         note_peer(g, notice.replica_id, on->now_us + VALID_US);
     } else if (notice.kind == RAFT_NOTICE_INTACT) {
         note_peer(g, notice.replica_id, 0);
-        raft_group_tell_moved(g, OK); /* a reassignment may wait for it */
+        raft_group_tell_moved(g, OK); /* a reassignment may be waiting for this replica */
     } else if (g->corruption != NULL && notice.replica_id == g->leader) {
         g->corruption->insisted_until_us = on->now_us + INSISTED_US;
         g->rebuild.transferred_us = on->now_us; /* so leadership is not given back at once */

@@ -12,23 +12,23 @@
 
 /* ---- this replica ---- */
 
-/* At startup: resumes the corruption that the replica knew of when it stopped. */
+/* At startup: marks the segment as corrupt that was known to be corrupt before the restart. */
 void raft_group_corruption_open(struct raft_group *g);
-/* The log may have found or lost corruption. May be called inside a step. */
+/* Call when corruption may have been found or repaired. May be called inside a step. */
 void raft_group_corruption_changed(struct raft_group *g);
-/* That node has connected. */
+/* Call when a node has connected. If this replica is corrupt, sends that node a notice. */
 void raft_group_corruption_greet(struct raft_group *g, int32_t node);
 void raft_group_corruption_close(struct raft_group *g);
 
 /* True: this replica is corrupt, and another voter is not known to be. With `if_alive`, that voter's node must be alive. */
 bool raft_group_yields(const struct raft_group *g, bool if_alive);
-/* The leader on `node` has told this replica to campaign. True: it must not. */
+/* Call when the leader on `node` transfers leadership to this replica. True: the replica must not campaign. */
 bool raft_group_declines_leadership(struct raft_group *g, int32_t node);
 
 /* ---- any member ---- */
 
 bool raft_group_is_corrupt(const struct raft_group *g, uint64_t replica_id);
-/* The replica on this node has asked for a repair or a rebuild. Older versions send no other sign of corruption. */
+/* Marks the replica on this node as corrupt because it requested a repair or rebuild. Older versions send no notices. */
 void raft_group_corruption_infer(struct raft_group *g, int32_t node);
 
 /* ---- the leader ---- */

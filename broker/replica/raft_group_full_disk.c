@@ -1,17 +1,17 @@
 /* broker/replica/raft_group_full_disk.c: a replicated partition whose disks are full.
  *
  * ENTRIES  A full replica still writes its vote and Raft's internal entries, so it takes part in elections. It refuses records.
- * REPORT   A full follower tells the leader so, again and again. When no majority has space the leader refuses records, because
- *          each uncommitted record stands between the partition and its next election or DeleteRecords.
- * ADVICE   The leader answers each report. If it cannot commit its log without that follower, the follower copies records into
- *          the space that its reserve has freed. The answer also has the log start: a follower that lags cannot reach the entry
- *          that would give it space.
- * STUCK    A new leader may have more uncommitted records than the full followers can copy. It would never serve. So it falls
- *          silent for a moment, and they elect one of themselves. The uncommitted records are lost, as in any failover.
- * PAIRS    Of two voters a full follower counts as absent, so the leader continues alone (replica_takeover.c). The follower votes
- *          again when it has space.
- * LIMITS   A follower that lags by more than that space cannot catch up, and does not count for a majority until space is freed.
- * FORMAT   u8 type. An advice goes on: u64 receiving replica, u32 term, u8 needed, u64 log start. Feature level 1.
+ * REPORT   A full follower reports that to the leader repeatedly. When no majority has space the leader refuses records, because
+ *          every uncommitted record must be replicated before the next election or DeleteRecords can complete.
+ * ADVICE   The leader responds to each report. If it cannot commit its log without that follower, the follower copies records into
+ *          the space that its reserve has freed. The response also has the log start offset, because a lagging follower cannot
+ *          reach the entry that would let it delete old segments.
+ * STUCK    A new leader may have more uncommitted records than the full followers can copy, and would never serve. So it stops
+ *          for a moment, and the followers elect one of themselves. The uncommitted records are lost, as in any failover.
+ * PAIRS    With two voters, a full follower is treated as absent, so the leader continues alone (replica_takeover.c). The follower
+ *          becomes a voter again when it has space.
+ * LIMITS   A follower that lags by more than the freed reserve cannot catch up, and is part of no majority until space is freed.
+ * FORMAT   u8 type. An advice continues with: u64 receiving replica, u32 term, u8 needed, u64 log start. Feature level 1.
  */
 #include "broker/replica/raft_group_full_disk.h"
 
@@ -25,8 +25,9 @@ enum { TYPE_REPORT = 1, TYPE_ADVICE = 2 };
 enum {
     ADVICE_BYTES = 22,
     REPORT_EVERY_US = 200 * 1000,
-    VALID_US = 1000 * 1000,      /* of a report and of an advice */
-    STUCK_US = 5 * 1000 * 1000,  /* without progress of any follower */
+    VALID_US = 1000 * 1000, /* how long a report or an advice is valid */
+    STUCK_US =
+        5 * 1000 * 1000, /* time without progress of any follower until a new leader steps down */
     SILENT_US = 3 * 1000 * 1000, /* time for a few elections */
 };
 
@@ -37,14 +38,14 @@ struct raft_group_full_disks {
         uint64_t until_us;
     } peers[PARTITION_REPLICA_COUNT_MAX];
 
-    /* Of this replica as a leader that does not serve yet: since when the followers' logs have this total length. */
+    /* As a leader that does not serve yet: the sum of the followers' match indexes, and since when it is unchanged. */
     uint32_t stuck_term;
     uint64_t stuck_match_sum, stuck_us;
 
-    /* Of this replica as a follower. */
+    /* As a follower. */
     int32_t reported_to;
     uint64_t reported_us, needed_until_us;
-    uint32_t matched_term; /* in which the leader was told how far the logs match */
+    uint32_t matched_term; /* term and match index last reported to the leader */
     uint64_t matched_index;
 };
 
@@ -107,8 +108,8 @@ static bool follows_log(const struct raft_group *g, const struct raft_message_ap
             (uint32_t)plog_term_at(g->log, a->prev.index) == a->prev.term);
 }
 
-/* "Busy" tells the leader nothing about this log, and moves no commit index. So when there is such news the append is taken as
- * a heartbeat; the leader sends its entries again. */
+/* A "busy" response carries no match index, and the commit index is not taken from a refused append. So if either would advance,
+ * the append is processed as a heartbeat. The leader sends its entries again. */
 static bool take_as_heartbeat(struct raft_group *g, struct raft_message *m, struct raft_in *in)
 {
     struct raft_group_full_disks *f = g->full_disks;
@@ -158,7 +159,7 @@ static void take_advice(struct raft_group *g, int32_t node, struct wire_reader *
     g->full_disks->needed_until_us = needed ? g->core->now_us + VALID_US : 0;
     start = MIN(start, MIN(raft_group_committed(g), plog_written_end(g->log)));
     if (start > plog_start(g->log) && !g->config.remembers) {
-        (void)plog_start_set(g->log, start, &ticket); /* or with the next advice */
+        (void)plog_start_set(g->log, start, &ticket); /* on failure the next advice retries */
     }
 }
 
@@ -178,10 +179,10 @@ bool raft_group_peer_is_full(const struct raft_group *g, uint64_t replica_id)
 
 /* The voters other than the leader. */
 struct census {
-    int majority;              /* of all voters */
-    int full;                  /* they have reported it */
-    int with_space;            /* and alive */
-    int full_and_ahead;        /* alive, and with more than the index asked about */
+    int majority;              /* size of a majority of all voters */
+    int full;                  /* have reported a full disk */
+    int with_space;            /* alive and not full */
+    int full_and_ahead;        /* alive, full, and with a match index above the given one */
     uint64_t best, best_match; /* of those with space, the one with the longest log; 0: none */
 };
 
@@ -291,7 +292,7 @@ static void step_aside(struct raft_group *g)
         "the followers' disks are too full to copy this replica's uncommitted records; giving up "
         "leadership",
         "topic=%s partition=%d", plog_topic(g->log), g->config.key.partition);
-    g->broken = true; /* the step silences the replica, and sets the timer that restarts it */
+    g->broken = true; /* the step stops Raft, and sets the timer that restarts it */
     raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_TIME});
     ASSERT(g->raft == NULL && timer_pending(&g->timer));
     timer_wheel_cancel(&g->core->timers, &g->timer);

@@ -7,10 +7,10 @@
 
 #include "broker/replica/raft_group.h"
 
-/* For any Raft message from `node`, also while the replica is silent: tells that node if this disk is full. */
+/* Call for every Raft message from `node`, even while Raft is stopped. If the local disk is full, reports that to the node. */
 void raft_group_report_full_disk(struct raft_group *g, int32_t node);
-/* Before a follower steps with an append whose entries are g->body. True: it must answer "busy". It may remove the entries from
- * the message instead. */
+/* Call before a follower processes an append whose entries are in g->body. True: it must respond "busy". The function may instead
+ * remove the entries from the message. */
 bool raft_group_refuses_append(struct raft_group *g, struct raft_message *m, struct raft_in *in);
 /* Has this other replica reported a full disk within the last second? */
 bool raft_group_peer_is_full(const struct raft_group *g, uint64_t replica_id);

@@ -1,10 +1,10 @@
-/* broker/replica/raft_group_in_sync.c: which replicas keep up with their leader, and how many have each record.
+/* broker/replica/raft_group_in_sync.c: computes the in-sync replicas, and how many replicas have each record on disk.
  *
  * WHY      Raft commits with any majority. Operators and min.insync.replicas need more: which replicas could take over now.
  *          Nothing here affects what is committed.
  * IN SYNC  A voter is in sync if it recently had the leader's whole log, its disk keeps up, its node is alive, and it has
- *          answered since that node last connected. The last rule matters for idle partitions: a node may come back with an
- *          empty disk, and what its old replica reported says nothing about that disk.
+ *          responded since that node last connected. The last rule matters for idle partitions: a node may come back with an
+ *          empty disk, and then the position that its old replica reported is wrong.
  */
 #include "broker/replica/raft_group_internal.h"
 #include "broker/replica/replica.h"

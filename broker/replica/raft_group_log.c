@@ -1,8 +1,8 @@
-/* broker/replica/raft_group_log.c: the log as the Raft core wants to see it.
+/* broker/replica/raft_group_log.c: implements struct raft_log, through which the Raft core reads the log.
  *
- * WHY      The core asks for the place of entries, and at once for a message with them: what was read for the question is
- *          kept for the message.
- * TERMS    A batch of before there were replicas has epoch 0, which counts as term 1 (storage/plog_raft.h).
+ * WHY      The Raft core first looks up a span of entries, and then sends a message with them. So the entries read for the lookup
+ *          are kept for the message.
+ * TERMS    Batches written before replication existed have leader epoch 0, which is treated as term 1 (storage/plog_raft.h).
  */
 #include "broker/replica/raft_group_internal.h"
 
@@ -28,7 +28,7 @@ static uint64_t internal_index(const void *context)
     return plog_bound_last(g->log).index + 1;
 }
 
-/* ---- walking ---- */
+/* ---- iterating ---- */
 
 enum err raft_group_walk_next(struct raft_group_walk *w)
 {
@@ -69,7 +69,7 @@ void raft_group_read_begin(struct raft_group *g, struct raft_group_read *r, uint
     r->open = true;
 }
 
-/* One more entry of the span; false: it must end before it. */
+/* Adds one entry to the span. False: the span has no room for another term. */
 static bool span_add(struct raft_span *s, struct raft_bound at, uint32_t bytes)
 {
     if (s->run_count == 0 || s->runs[s->run_count - 1].term != at.term) {
@@ -112,23 +112,24 @@ enum raft_read raft_group_span(struct raft_group_read *r, struct raft_span *out)
 static enum raft_read after(const void *context, uint64_t prev, uint32_t bytes_max,
                             struct raft_span *out)
 {
-    struct raft_group *g = (struct raft_group *)(uintptr_t)context; /* what is read is kept there */
+    struct raft_group *g =
+        (struct raft_group *)(uintptr_t)context; /* not const: the read is kept in g->hot */
 
     if (g->broken) {
-        return RAFT_READ_COLD; /* the log lacks what the core has decided: nothing is read or sent any more */
+        return RAFT_READ_COLD; /* an action of this step failed, so nothing more is read or sent */
     }
     if (prev < plog_bound_first(g->log).index) {
         return RAFT_READ_GONE;
     }
     if (raft_group_throttle_is_at(g, prev)) {
-        return RAFT_READ_COLD; /* so it is asked for by name */
+        return RAFT_READ_COLD; /* forces a RAFT_OUT_FETCH, which identifies the follower to throttle */
     }
     if (!g->hot.open || g->hot.after != prev) {
         raft_group_read_begin(g, &g->hot, prev, bytes_max);
         g->hot.read.at_once = true;
         (void)plog_read_start(&g->hot.read);
         if (g->hot.read.err != OK && g->hot.read.err != ERR_NOT_FOUND) {
-            raft_group_read_end(&g->hot); /* there is no memory now, or only the disk knows */
+            raft_group_read_end(&g->hot); /* out of memory, or the entries are only on disk */
             return RAFT_READ_COLD;
         }
     }

@@ -1,9 +1,9 @@
-/* broker/replica/raft_group_out.c: what the Raft core wants done.
+/* broker/replica/raft_group_out.c: executes the actions that the Raft core outputs.
  *
- * TICKETS  The core waits for numbers, the log knows ends and the store tickets of its own; a table of RAFT_GROUP_TICKETS rows
- *          leads from one to the other. What a cut takes away is not waited for any more.
- * FAILURE  An action cannot fail softly: the core has decided already. So when the log does not take it, nothing of the step
- *          leaves any more, and the replica begins anew (raft_group_begin()).
+ * TICKETS  The Raft core waits for its own ticket numbers, while storage reports durable indexes and store tickets. A table of
+ *          RAFT_GROUP_TICKETS rows maps one to the other. Entries that are truncated are no longer waited for.
+ * FAILURE  The Raft core cannot undo an action. So if the log refuses one, the remaining actions of the step are dropped and the
+ *          replica restarts (raft_group_begin()).
  */
 #include "broker/replica/raft_group_internal.h"
 
@@ -16,17 +16,17 @@
 
 enum {
     NOTE_VERSION = 1,
-    NOTE_VERSION_DAMAGED = 2, /* the same fields; a build that does not know it stays silent */
+    NOTE_VERSION_DAMAGED = 2, /* the same fields; an older build rejects it, so it cannot vote */
     NOTE_BYTES = 29,
     NOTE_BYTES_MAX = 37, /* with the offset of a corrupt segment, which older versions ignore */
     HEAVY_BYTES =
-        32
-        << 10, /* a message with so much makes its group's appends go by the channel of large ones ... */
+        32 << 10, /* a message of this size switches the group's appends to the bulk channel */
     CHOKES = 32,
-    HEAVY_MS = 1000, /* ... for so long: one channel would overtake the other */
+    HEAVY_MS =
+        1000, /* appends stay on the bulk channel this long, because switching reorders them */
 };
 
-/* ---- what must be durable ---- */
+/* ---- writes ---- */
 
 static void broken(struct raft_group *g, const char *what, enum err e)
 {
@@ -38,7 +38,7 @@ static void broken(struct raft_group *g, const char *what, enum err e)
     g->broken = true;
 }
 
-/* Up to `index` of the log, and what the store gave `written` for. */
+/* Gives the Raft core a ticket that is durable when the log is durable up to `index` and the store ticket `written` is. */
 static void give_ticket(struct raft_group *g, uint64_t index, uint64_t written)
 {
     struct raft_group_ticket *t;
@@ -108,7 +108,8 @@ static void hard_state(struct raft_group *g, const struct raft_out *out)
 
     g->term = out->hard_state.term;
     g->vote = out->hard_state.vote;
-    g->ask_at_ms = g->ask_pause_ms = 0; /* enough of the others are there */
+    g->ask_at_ms = g->ask_pause_ms =
+        0; /* the election has begun, so the first campaign needs no retry */
     enum err e = raft_group_save_hard_state(g, &written);
     if (e != OK) {
         broken(g, "save the vote", e);
@@ -171,7 +172,8 @@ static void append(struct raft_group *g, const struct raft_out *out)
         g->cut_at = e == ERR_AGAIN ? out->append.from : 0;
         cut_tickets(g, out->append.from);
     }
-    if (e == OK && out->append.source != RAFT_ENTRY_PROPOSAL) { /* that one is in the log already */
+    if (e == OK &&
+        out->append.source != RAFT_ENTRY_PROPOSAL) { /* a proposal is in the log already */
         e = append_entries(g, out);
     }
     if (e != OK) {
@@ -235,13 +237,13 @@ void raft_group_outbox_open(struct raft_group *g, uint64_t ticket)
         if (l->ticket > ticket) {
             return;
         }
-        (void)peers_send(g->core, PEER_CONTROL, &m); /* lost, as messages may be */
+        (void)peers_send(g->core, PEER_CONTROL, &m); /* Raft tolerates lost messages */
         list_remove(&g->outbox, link);
         mem_free(l);
     }
 }
 
-/* What waits has no entries: appends are never gated once their term is durable, and lost before. */
+/* Holds a message until `ticket` is durable. One with entries is dropped: that happens only before its term is durable. */
 static void keep(struct raft_group *g, const struct peer_message *m, uint64_t ticket)
 {
     struct raft_group_letter *l = mem_zalloc(1, sizeof(*l) + m->head.len);
@@ -260,7 +262,7 @@ static void keep(struct raft_group *g, const struct peer_message *m, uint64_t ti
     list_add_last(&g->outbox, &l->link);
 }
 
-/* The entries that a message announces: what was shown to the core last, or what it had fetched. */
+/* Fills `body` with the entries of an append message, from the fetched read or from g->hot. Returns the number of ranges. */
 static int entries_of(struct raft_group *g, const struct raft_message_append *a,
                       struct bytes body[PLOG_READ_RANGES], int64_t *delta)
 {
@@ -302,8 +304,8 @@ static uint32_t choke_of(const struct raft_message *m)
     return 1U << (uint32_t)replica_node(m->to) % CHOKES;
 }
 
-/* Entries whose predecessors found no room on the way would be refused one by one, each with a new beginning: none is sent
- * until the core asks that follower again where it is. */
+/* After an append was dropped on a full queue, the follower would reject each later one and restart replication every time. So
+ * no entries are sent to it until the Raft core probes its position with an empty message. */
 static void send_now(struct raft_group *g, const struct raft_message *message,
                      enum peer_channel channel, const struct peer_message *m)
 {
@@ -347,7 +349,7 @@ static void deliver(struct raft_group *g, const struct raft_out *out)
     }
 }
 
-/* ---- the rest ---- */
+/* ---- other actions ---- */
 
 static void role(struct raft_group *g, const struct raft_out *out)
 {
@@ -362,7 +364,7 @@ static void role(struct raft_group *g, const struct raft_out *out)
     raft_group_tell_role(g);
 }
 
-/* It has all again that it may have promised. If the note cannot be written now, it catches up once more after its next start. */
+/* The replica has caught up with all it may have acknowledged. If saving that fails, it catches up again after a restart. */
 static void unfenced(struct raft_group *g)
 {
     uint64_t written;
@@ -371,13 +373,14 @@ static void unfenced(struct raft_group *g)
     (void)raft_group_save_hard_state(g, &written);
 }
 
-/* Answered after the step; after 0 bytes: with a snapshot. */
+/* Queues a read for a follower, which starts after the step. bytes_max 0 requests a snapshot. */
 static void ask(struct raft_group *g, uint64_t to, uint64_t after, uint32_t bytes_max)
 {
     struct raft_group_read *r = mem_zalloc(1, sizeof(*r));
 
     if (r == NULL) {
-        broken(g, "read for a follower", ERR_NOMEM); /* who asks waits for an answer */
+        broken(g, "read for a follower",
+               ERR_NOMEM); /* the Raft core would wait for the result for ever */
         return;
     }
     r->to = to;
@@ -386,7 +389,7 @@ static void ask(struct raft_group *g, uint64_t to, uint64_t after, uint32_t byte
     list_add_last(&g->asked, &r->link);
 }
 
-/* The log is not what the core takes it for: nothing of this step counts any more. */
+/* Drops an action after an earlier one of the step has failed. Writes still need their ticket. */
 static void ignore(struct raft_group *g, const struct raft_out *out)
 {
     if (out->kind == RAFT_OUT_HARD_STATE || out->kind == RAFT_OUT_APPEND ||

@@ -1,21 +1,21 @@
 /* broker/replica/raft_group_quiesce.c: stops the heartbeats of idle groups.
  *
- * WHY       With thousands of idle partitions, heartbeats are most of a node's work. The nodes already watch each other
+ * WHY       With thousands of idle partitions, heartbeats are most of a node's work. The nodes already monitor each other
  *           (broker/peers/peers.h), so an idle group can rely on that.
- * HOW       When every live member has the whole log, the leader asks them to quiesce. When all have agreed, it quiesces too.
- * RULE      No traffic repairs the state of a quiesced group. So a group quiesces only when nothing is left to learn:
+ * HOW       When every live member has the whole log, the leader requests them to quiesce. When all have agreed, it quiesces too.
+ * RULE      No traffic repairs the state of a quiesced group. So a group quiesces only when all members are up to date:
  *           raft_group_quiesce_check() has the conditions. In particular every member on a live node must have responded
  *           since that node last connected.
- * CLOCK     The clock of a quiesced replica stands still, so no timeout has expired when it wakes.
+ * CLOCK     The clock of a quiesced replica is paused, so no timeout has expired when it wakes.
  * WAKING    Any event wakes a replica: an append, a vote, or a node that connects or fails. A follower watches only its leader's
  *           node, and a leader ignores the loss of a minority.
- * STOPPING  A replica that stops on a running node says so, and again whenever it reconnects to a node that must know.
- * BACKSTOP  The leader asks again after AGAIN_US, and a follower that receives nothing campaigns after PATIENCE_US. Safety never
- *           depends on any of this.
- * NOT       The metadata log never quiesces.
+ * STOPPING  A replica that stops on a running node notifies its leader or followers, and again whenever their nodes reconnect.
+ * BACKSTOP  The leader repeats its request after AGAIN_US, and a follower that receives nothing campaigns after PATIENCE_US.
+ *           Safety never depends on any of this.
+ * METADATA  The metadata log never quiesces.
  * PRE-VOTE  A replica that cannot reach the leader wakes the other followers with its pre-votes. They wake the leader in turn,
  *           or they would take its silence for a failure and elect the replica that is cut off.
- * BYTES     u8 enum rest_word, u32 term, u64 index. GO_ON from a follower with index LEFT: it has stopped replicating.
+ * FORMAT    u8 enum quiesce_kind, u32 term, u64 index. QUIESCE_WAKE from a follower with index LEFT: it has stopped replicating.
  */
 #include "broker/replica/raft_group_internal.h"
 
@@ -24,10 +24,12 @@
 #include "protocol/wire.h"
 
 enum {
-    IDLE_MS = 2000, /* without an append, before a leader asks */
+    IDLE_MS = 2000, /* time without an append until a leader quiesces the group */
     AGAIN_US = 60 * 1000 * 1000,
     PATIENCE_US = 180 * 1000 * 1000,
-    TOGETHER_US = 4 * 1000 * 1000, /* rests end at multiples of it, so that many share a frame */
+    TOGETHER_US =
+        4 * 1000 *
+        1000, /* wake-ups are aligned to multiples of this, so that many share a network frame */
     WORD_BYTES = 13,
 };
 
@@ -44,7 +46,7 @@ static void say(const struct raft_group *g, int32_t node, enum rest_word word,
     wire_put_u8(&w, (uint8_t)word);
     wire_put_u32(&w, v->term);
     wire_put_u64(&w, v->last.index);
-    /* One that is lost is said again, or missed by nobody. */
+    /* A lost message is repeated later, or does no harm. */
     (void)peers_send(g->core, PEER_CONTROL,
                      &(struct peer_message){.node = node,
                                             .kind = PEER_REST,
@@ -53,7 +55,7 @@ static void say(const struct raft_group *g, int32_t node, enum rest_word word,
                                             .head = {head, sizeof(head)}});
 }
 
-/* ---- who may ---- */
+/* ---- conditions ---- */
 
 static bool is_settled(const struct raft_group *g, const struct raft_view *v)
 {
@@ -81,7 +83,7 @@ static bool has_work(const struct raft_group *g, const struct raft_view *v)
            !list_empty(&g->confirming);
 }
 
-/* `all`: the members that must rest with it, one bit for each. */
+/* May the leader quiesce? *all gets a bit for each member that must quiesce with it. */
 static bool leader_may(const struct raft_group *g, const struct raft_view *v, uint32_t *all)
 {
     struct raft_peer_view p;
@@ -154,7 +156,7 @@ const char *raft_group_quiesce_check(const struct raft_group *g)
     return v.role == RAFT_FOLLOWER && v.leader != 0 ? NULL : "a quiesced follower has no leader";
 }
 
-/* ---- resting ---- */
+/* ---- quiescing and waking ---- */
 
 static void time_came(struct timer *t)
 {
@@ -162,7 +164,8 @@ static void time_came(struct timer *t)
 
     raft_group_quiesce_end(g);
     if (g->serving) {
-        raft_group_quiesce_look(g); /* now, with the others, and not at its next beat */
+        raft_group_quiesce_look(
+            g); /* now, together with the other groups, not at the next heartbeat */
     }
     if (!g->resting) {
         raft_group_follow_deadline(g);
@@ -224,7 +227,7 @@ void raft_group_quiesce_wake_leader(struct raft_group *g)
     }
 }
 
-/* ---- a leader asks ---- */
+/* ---- the leader's request ---- */
 
 void raft_group_quiesce_look(struct raft_group *g)
 {
@@ -281,7 +284,7 @@ void raft_group_quiesce_repeat_leave(struct raft_group *g, int32_t node)
     }
 }
 
-/* ---- what is said ---- */
+/* ---- incoming messages ---- */
 
 static void heard_resting(struct raft_group *g, const struct raft_view *v, int32_t node)
 {
@@ -296,7 +299,7 @@ static void heard_resting(struct raft_group *g, const struct raft_view *v, int32
     }
 }
 
-/* The follower on this node has stopped replicating: it is out of sync until it answers again. */
+/* The follower on this node has stopped replicating. It is out of sync until it responds again. */
 static void follower_left(struct raft_group *g, int32_t node)
 {
     struct raft_peer_view p;

@@ -1,13 +1,13 @@
 /* broker/replica/raft_group_rebuild.c: replaces a replica whose corrupt data cannot be repaired in place.
  *
- * WHEN     Only after peers have sent data that did not fit, for UNFIT_US. A peer that is away or lags is no reason to copy a
+ * WHEN     Only after peers have sent data that did not fit, for UNFIT_US. A peer that is down or lags is no reason to copy a
  *          whole partition.
  * CONSENT  A rebuild deletes a copy, and the other copies may be corrupt too. So the leader decides. It agrees if it knows of no
  *          corruption in its own log, all other voters are in sync, the members are not changing, and it has not just agreed to
  *          another replica's rebuild.
- * HOW      The replica falls silent and asks for a new replica id, as one that has lost its vote does (raft_group_begin.c). If the
- *          broker restarts before the controller has decided, the replica continues unchanged.
- * FORMAT   Request: u64 replica, u32 term. Answer: u8, 1 for consent. Feature level 1.
+ * HOW      The replica stops and requests a new replica id, like one that has lost its vote (raft_group_begin.c). If the broker
+ *          restarts before the controller has decided, the replica continues unchanged.
+ * FORMAT   Request: u64 replica, u32 term. Response: u8, 1 for consent. Feature level 1.
  */
 #include "broker/replica/raft_group_rebuild.h"
 
@@ -19,9 +19,11 @@
 enum {
     REQUEST_BYTES = 12,
     UNFIT_US = 2 * 1000 * 1000,
-    TRANSFER_EVERY_US = 5 * 1000 * 1000, /* all replicas may be corrupt */
+    TRANSFER_EVERY_US = 5 * 1000 * 1000, /* limits transfers when all replicas are corrupt */
     ANSWER_US = 2 * 1000 * 1000,
-    GRANT_US = 60 * 1000 * 1000, /* until the members are seen to change */
+    GRANT_US =
+        60 * 1000 *
+        1000, /* no other rebuild is allowed for this long, until the membership change is visible */
 };
 
 /* ---- the corrupt replica ---- */
@@ -46,7 +48,7 @@ static void give_up(struct raft_group *g)
              replica_node(g->leader));
     g->core->stats.replica_rebuilds++;
     g->fatal = g->forgot = g->wants_new_name = true;
-    g->broken = true; /* the step does nothing but silence the replica */
+    g->broken = true; /* the step only stops the Raft core */
     raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_TIME});
 }
 
@@ -81,7 +83,7 @@ static void ask_leader(struct raft_group *g)
                ANSWER_US);
 }
 
-/* At random, so that consumers get past damage that each replica has in another place. 0: none is alive. */
+/* Picks a live voter at random, so that consumers get past corruption that is at a different offset on each replica. 0: none. */
 static uint64_t any_other_voter(const struct raft_group *g)
 {
     struct raft_peer_view p;

@@ -11,22 +11,23 @@
 /* Part of struct raft_group. Times are the core's; 0: never. */
 struct raft_group_rebuild {
     uint64_t unfit_first_us,
-        unfit_last_us;               /* a peer's data could not be used, since the last repair */
-    uint64_t transferred_us;         /* this replica tried to give up leadership */
-    uint64_t granted_us, granted_to; /* as the leader, it let that replica be rebuilt */
+        unfit_last_us; /* first and last time since the last repair that a peer's data was unusable */
+    uint64_t transferred_us; /* when this replica last tried to transfer leadership */
+    uint64_t granted_us,
+        granted_to; /* as leader: when it last allowed a rebuild, and of which replica */
     uint32_t asked_in_term;
     bool asking;
     struct peer_call call;
 };
 
-/* A peer's data did not fit or could not be written. */
+/* Records that a peer's repair data did not fit or could not be written. */
 void raft_group_rebuild_note_unfit(struct raft_group *g);
-/* The corruption is gone. */
+/* Records that the corruption is gone. */
 void raft_group_rebuild_note_repaired(struct raft_group *g);
 /* Call it repeatedly while the replica is corrupt. If peers' data did not fit, a leader gives up leadership and a follower asks for
  * a rebuild. True: a rebuild is due or may be soon, so the next round of repair requests should not wait long. */
 bool raft_group_rebuild_consider(struct raft_group *g);
-/* Before the group is freed. */
+/* Cancels a pending request. Call it before the group is freed. */
 void raft_group_rebuild_stop(struct raft_group *g);
 
 /* Handler of PEER_REBUILD. */

@@ -1,10 +1,10 @@
-/* broker/replica/raft_group_repair.c: bytes that this disk has lost come from another replica.
+/* broker/replica/raft_group_repair.c: repairs corrupt log data with a copy from another replica.
  *
- * WHY        What is committed has the same bytes on all replicas, so any of them may give them, the leader or not. The log
- *            finds the damage, and puts them in place (storage/plog_raft.h, plog_repair()).
- * MEANWHILE  The replica goes on. Readers of that place are sent away, to ask again soon.
- * FAILURE    A replica that cannot help (away, too far behind, compacted otherwise) is followed by the next one; after all of
- *            them there is a pause of AGAIN_US. If their data did not fit, the replica is rebuilt (raft_group_rebuild.h).
+ * WHY        Committed entries have the same bytes on all replicas, so any replica can supply them, leader or not. Storage finds
+ *            the corrupt range and overwrites it (plog_repair() in storage/plog_raft.h).
+ * MEANWHILE  The replica keeps working. Reads of the corrupt range get a retriable error.
+ * FAILURE    If a peer cannot help (it is down, lags, or compacted differently), the next one is tried. After all of them there is
+ *            a pause of AGAIN_US. If their data did not fit, the replica is rebuilt (raft_group_rebuild.h).
  * OWNER      The partition's core, on both sides.
  */
 #include "broker/replica/raft_group_internal.h"
@@ -20,11 +20,11 @@ enum {
     ANSWER_US = 10 * 1000 * 1000,
     AGAIN_US = 30 * 1000 * 1000,
     AGAIN_SOON_US = 3 * 1000 * 1000, /* while a rebuild is considered */
-    GIVEN_BYTES = 256 << 10,         /* no read after so much */
+    GIVEN_BYTES = 256 << 10,         /* no further read once a response has this size */
     GIVEN_BYTES_MAX = 16 << 20,
 };
 
-/* ---- the replica that has lost bytes ---- */
+/* ---- the corrupt replica ---- */
 
 static void ask_next(struct raft_group *g);
 
@@ -55,8 +55,8 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
     }
 }
 
-/* The next other member, in the configuration's order. A node that mends its metadata may not know where the members are, and
- * asks every address that it has. False: all have been asked. */
+/* Picks the next live member, in the configuration's order. A node that is repairing its metadata log may not know the members,
+ * so it tries every known peer. False: all have been tried. */
 static bool next_to_ask(struct raft_group *g, int32_t *node)
 {
     int32_t known[PEER_NODE_COUNT_MAX];
@@ -117,7 +117,8 @@ static void ask_next(struct raft_group *g)
 void raft_group_log_damaged(struct raft_group *g, enum err e)
 {
     raft_group_corruption_changed(g);
-    if (e == ERR_CORRUPT && !g->repairing) { /* else a silent node would be asked for ever */
+    if (e == ERR_CORRUPT &&
+        !g->repairing) { /* not during a request, or an unresponsive node would be retried for ever */
         timer_wheel_cancel(&g->core->timers, &g->repair_timer);
         g->repair_asked = 0;
     }
@@ -131,14 +132,15 @@ void raft_group_log_damaged(struct raft_group *g, enum err e)
     }
 }
 
-/* ---- the one that has them ---- */
+/* ---- the replica that supplies the data ---- */
 
 struct giving {
-    struct list_link link; /* group->giving */
+    struct list_link link; /* in group->repair_reads */
     struct plog_read read;
     struct raft_group *group;
     struct peer_request *question;
-    uint64_t after, commit; /* only what is committed is the same everywhere */
+    uint64_t after,
+        commit; /* index range to send; only committed entries are the same on all replicas */
     struct buf entries;
 };
 
@@ -149,7 +151,7 @@ static void giving_free(struct giving *v)
     mem_free(v);
 }
 
-/* Takes what a read has brought. False: that is all. */
+/* Adds the entries of a finished read to the response. False: the response is complete. */
 static bool take_entries(struct giving *v)
 {
     struct raft_group_walk w = {.delta = (int64_t)v->after - plog_offset_at(v->read.log, v->after)};
@@ -176,7 +178,7 @@ static void give(struct giving *v)
 
 static void read_done(struct plog_read *read);
 
-/* The other side must see what follows the lost bytes: so it gets more than one piece of the cache. */
+/* Reads until the response is complete. The requester must also see the entry after its corrupt range, so one chunk may not do. */
 static void read_on(struct giving *v)
 {
     do {

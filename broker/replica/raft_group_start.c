@@ -1,16 +1,16 @@
-/* broker/replica/raft_group_start.c: where the log of a group begins.
+/* broker/replica/raft_group_start.c: replicates the log start offset.
  *
- * WHY      A start that only the leader knows would go back with the next leader, and deleted records would be there again. So
- *          it is an entry of the log: once that is committed no replica leads without it. Each replica moves its own start when
- *          it has the entry (storage/plog_raft.h).
- * OTHERS   Every replica also deletes what is too old or too much by its own clock and files: one with a full disk could not
- *          take the leader's word. So a start may lie further on than that of the leader, never the other way round for long.
+ * WHY        If only the leader knew the log start, deleted records would reappear after a failover. So the start is a log entry:
+ *            once it is committed, every future leader has it. Each replica moves its own start when it has the entry
+ *            (storage/plog_raft.h).
+ * RETENTION  Every replica also applies retention by its own clock and file sizes, because one with a full disk may be unable to
+ *            copy that entry. So a follower's start may be ahead of the leader's, but never lags it for long.
  */
 #include "broker/replica/raft_group_internal.h"
 
 #include "protocol/record_batch.h"
 
-enum { ENTRY_BYTES = BATCH_HEADER_BYTES + 32 }; /* for the windows to followers */
+enum { ENTRY_BYTES = BATCH_HEADER_BYTES + 32 }; /* approximate entry size, for flow control */
 
 enum err raft_group_start_set(struct raft_group *g, int64_t offset, uint64_t *mark)
 {
@@ -39,6 +39,7 @@ void raft_group_start_tell(struct raft_group *g)
 
     if (start > plog_start_said(g->log) && start <= raft_group_committed(g) &&
         raft_group_role(g).serving) {
-        (void)raft_group_start_set(g, start, &mark); /* refused: with the next round */
+        (void)raft_group_start_set(g, start,
+                                   &mark); /* on failure the next retention check retries */
     }
 }

@@ -1,8 +1,8 @@
-/* broker/replica/raft_group_take.c: what other replicas say, on its way to the core.
+/* broker/replica/raft_group_take.c: validates messages from other replicas and passes them to the Raft core.
  *
- * WHY        The core never sees entries. That they are what the message says of them is looked at here, before it decides
- *            anything; their checksums when they are appended.
- * FAILURE    What makes no sense is dropped with a line in the log: the sender will come again.
+ * WHY        The Raft core never sees the entries themselves. So this file checks that they match the message header before the
+ *            core acts on it. Their checksums are verified when they are appended.
+ * FAILURE    A malformed message is logged and dropped. The sender will retry.
  */
 #include "broker/replica/raft_group_internal.h"
 
@@ -24,7 +24,7 @@ static bool is_group(const struct map_link *link, const void *key)
            uuid_equal(g->config.key.topic_id, wanted->topic_id);
 }
 
-/* Do the entries make up what the message says of them? Collects the configurations among them. */
+/* Checks that the entries match the indexes and terms in the message header. Collects the configurations among them. */
 static enum err look_through(const struct raft_message_append *a, struct bytes body, int64_t delta,
                              struct raft_configuration_entry *found, uint32_t *count)
 {
@@ -57,8 +57,8 @@ static enum err look_through(const struct raft_message_append *a, struct bytes b
                : fail(ERR_MALFORMED, "the message has fewer entries than its header says");
 }
 
-/* There is a leader, elected without this replica: what is committed is in its log, and comes from there. Until now the bytes
- * behind the damage may have been the only copy. */
+/* Truncates a corrupt log end. A leader was elected without this replica, so all committed entries can be copied from it. Until
+ * now the bytes after the corruption may have been the only copy. */
 static void give_up_hidden(struct raft_group *g, const struct raft_message *m)
 {
     uint64_t ticket;
@@ -81,7 +81,7 @@ static enum err receive(struct raft_group *g, const struct peer_message *m)
 
     TRY(raft_wire_read(m->head, &message, &note, &snapshot));
     if (message.to != g->config.replica_id || replica_node(message.from) != m->node) {
-        return OK; /* for a replica that was here before */
+        return OK; /* addressed to an earlier replica on this node, or the sender does not match */
     }
     if (raft_group_is_fenced_off(g, message.from)) {
         return OK;
@@ -120,7 +120,8 @@ struct raft_group *raft_group_of_key(struct core *on, const struct plog_key *key
     return link == NULL ? NULL : CONTAINER_OF(link, struct raft_group, link);
 }
 
-/* Thousands of replicas take many turns to begin after startup, and a leader repeats a lost message only with its next heartbeat. */
+/* After startup, thousands of replicas take a while to start, and a leader repeats a lost message only with its next heartbeat.
+ * So a replica that receives a message starts at once. */
 static void begin_if_overdue(struct raft_group *g)
 {
     if (g->raft == NULL && timer_pending(&g->timer) && g->timer.due_us < g->core->now_us) {
@@ -165,7 +166,7 @@ void raft_groups_peer_changed(struct core *on, int32_t node, bool alive)
         if (g->raft == NULL && alive) {
             raft_group_quiesce_repeat_leave(g, node);
         }
-        /* A follower at rest looks at its leader's node alone. */
+        /* A quiesced follower watches only its leader's node. */
         if (g->raft != NULL && (!g->resting || g->serving || replica_node(g->leader) == node)) {
             raft_configuration_get(g->raft, &c);
         }

@@ -17,7 +17,7 @@ void raft_group_throttle_set(struct raft_group *g, bool throttled)
     g->config.throttled = throttled;
 }
 
-/* The newest configuration is the one that has let the new replicas in. */
+/* Were these entries in the log before the new replicas were added? The newest configuration is the one that added them. */
 static bool is_old(const struct raft_group *g, uint64_t after)
 {
     struct plog_entry_note newest[2];

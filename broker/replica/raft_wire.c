@@ -1,9 +1,8 @@
-/* broker/replica/raft_wire.c: the bytes of Raft's messages.
+/* broker/replica/raft_wire.c: the wire format of Raft messages.
  *
- * FORMAT   Numbers are big-endian. A version, the kind, term, from, to; then the fields of the kind in the order of
- *          raft/raft.h. A number of another build that is not known here is ERR_MALFORMED: nodes agree on features before
- *          they send what only some understand.
- * FAILURE  The reader stops at the first wrong byte. That indexes and terms fit each other is the core's to judge.
+ * FORMAT   Numbers are big-endian. Version, kind, term, from, to; then the fields of that kind in the order of raft/raft.h. An
+ *          unknown version or kind is ERR_MALFORMED: nodes agree on a feature level before they send anything new.
+ * FAILURE  Decoding stops at the first invalid byte. The Raft core validates that indexes and terms are consistent.
  */
 #include "broker/replica/raft_wire.h"
 
@@ -138,7 +137,7 @@ static struct raft_bound take_bound(struct wire_reader *r)
     return (struct raft_bound){index, wire_u32(r)};
 }
 
-/* 0 or 1; another byte is no truth value. */
+/* Any byte other than 0 or 1 is malformed. */
 static bool take_bool(struct wire_reader *r)
 {
     uint8_t v = wire_u8(r);

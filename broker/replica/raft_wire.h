@@ -1,7 +1,7 @@
-/* broker/replica/raft_wire.h: messages of the Raft core as bytes between nodes.
+/* broker/replica/raft_wire.h: encodes and decodes the Raft messages between nodes.
  *
- * What a peer says is not trusted: raft_wire_read() gives a message that the core may be told (raft/raft.h, H3), or
- * ERR_MALFORMED. Entries and a snapshot's state travel behind it, as the message's body.
+ * A peer's bytes are not trusted: raft_wire_read() returns a message that is well-formed enough for the Raft core, or
+ * ERR_MALFORMED. Entries and a snapshot's producer state are not encoded here; they follow as the body of the peer message.
  */
 #pragma once
 
@@ -10,24 +10,23 @@
 
 enum { RAFT_WIRE_BYTES_MAX = 1024, RAFT_WIRE_SLOWDOWN_MAX = 10 };
 
-/* What the host adds to a message. */
+/* Fields that the broker adds to an append message. The Raft core does not see them. */
 struct raft_wire_note {
-    int64_t delta; /* of an append: internal entries before its first one */
-    int64_t
-        append_ms; /* of an append: plog_stamp_at() of its entries; 0: not sent (needs feature level 1) */
-    /* Of an append: raft_group_clock.c. 0 and 1 are not sent; more needs feature level 1. */
+    int64_t delta; /* number of internal entries in the log before the first entry of the append */
+    int64_t append_ms; /* plog_stamp_at() of the entries; 0: not sent (needs feature level 1) */
+    /* The leader's clock slowdown (raft_group_clock.c). 0 and 1 are not sent; higher values need feature level 1. */
     uint8_t slowdown;
 };
 
-/* Encodes into `at`, RAFT_WIRE_BYTES_MAX bytes; returns how many it took. */
+/* Encodes into `at`, which has room for RAFT_WIRE_BYTES_MAX bytes. Returns the length. */
 size_t raft_wire_write(const struct raft_message *m, const struct raft_wire_note *note,
                        uint8_t *at);
 
-/* `snapshot` is what out->install.snapshot points to afterwards. */
+/* A snapshot message is decoded into *snapshot, and out->install.snapshot points to it. */
 enum err raft_wire_read(struct bytes from, struct raft_message *out, struct raft_wire_note *note,
                         struct raft_snapshot *snapshot);
 
-/* What replicas tell each other about corruption (raft_group_corruption.c). A number keeps its meaning. */
+/* Notices about corruption between replicas (raft_group_corruption.c). The values are on the wire and must not change. */
 enum raft_notice_kind {
     RAFT_NOTICE_CORRUPT = 1,
     RAFT_NOTICE_INTACT = 2,
@@ -43,7 +42,7 @@ void raft_wire_write_notice(const struct raft_wire_notice *n, uint8_t at[RAFT_WI
 /* Ignores bytes after the known fields. ERR_MALFORMED also for an unknown kind. */
 enum err raft_wire_read_notice(struct bytes from, struct raft_wire_notice *out);
 
-/* A configuration as the log keeps it: payload of an INTERNAL_CONFIGURATION. */
+/* Encodes a configuration as the payload of an INTERNAL_CONFIGURATION entry. Returns the length. */
 size_t raft_wire_write_configuration(const struct raft_configuration *c, uint8_t *at);
-/* ERR_MALFORMED also for one that is not valid (raft_configuration_valid()). */
+/* ERR_MALFORMED also if raft_configuration_valid() rejects the configuration. */
 enum err raft_wire_read_configuration(struct bytes from, struct raft_configuration *out);

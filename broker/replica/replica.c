@@ -1,14 +1,14 @@
-/* broker/replica/replica.c: one way to append, whether there are other replicas or not.
+/* broker/replica/replica.c: one append path for replicated and unreplicated logs.
  *
- * WHY      How safe is safe enough is decided in one place: nothing above asks the log how far it is durable.
- * RELAXED  acks=all is answered when the kernel has the bytes. Only an unreplicated log does this: with replicas, the disks of a
- *          majority decide. A changed setting also applies to producers that are already waiting.
- * LEASE    acks=1 is answered before the commit only while an append of the last REPLICA_LEASE_US is committed. The time counts
- *          from that append, not from the followers' replies, which may have waited in a socket while this process was
+ * WHY      Only this file decides when a record may be acknowledged. Higher layers never query the log for its durable end.
+ * RELAXED  acks=all is acknowledged when the kernel has the bytes. Only an unreplicated log does this: with replicas, the disks of
+ *          a majority decide. A changed setting also applies to producers that are already waiting.
+ * LEASE    acks=1 is acknowledged before the commit only while an append of the last REPLICA_LEASE_US is committed. The lease runs
+ *          from that append, not from the followers' responses, which may have waited in a socket while this process was
  *          stopped. So a leader that is stalled or cut off stops acknowledging, and a failover loses at most the records
  *          acknowledged in one such period.
- * EPOCH    A start that found the disk full could not write down that it raises the epochs (broker/node_life.c). The log
- *          may have batches of its epoch, and takes none of a lower one: the next start goes on with it.
+ * EPOCH    A startup on a full disk cannot record that it has raised the leader epochs (broker/node_life.c). The log may then have
+ *          batches of that epoch, and refuses lower ones. So the next startup uses at least the log's last epoch.
  * OWNER    The core it was opened on.
  */
 #include "broker/replica/replica.h"
@@ -101,10 +101,10 @@ static void log_damaged(void *context, enum err e)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
-/* A node that comes back into a group has another log than the time before: traces of that one, on disk or in the journal,
- * must not be taken for its own after a crash. The node's own logs have no second time: their names are of a disk. */
+/* Mixes the replica's nonce into the storage key. A node that rejoins a group gets a new log, and after a crash must not mistake
+ * files or journal entries of the old one for it. The metadata log needs no nonce: its replica id changes only with the disk. */
 static struct plog_key log_key(const struct replica_config *config)
 {
     struct plog_key key = config->key;
@@ -152,7 +152,7 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
                                       .member_count = config->member_count,
                                       .node_count = config->node_count};
     enum err e = replica_join(r, &group);
-    /* Not config->epoch: that may be larger than any term, and news of the leader would be taken for old. */
+    /* Not config->epoch: it may exceed every Raft term, and updates about the leader would then be ignored as stale. */
     r->role = (struct replica_role){-1, 0, false};
     if (e != OK) {
         replica_close(r);
@@ -234,7 +234,7 @@ void replica_retained(struct replica *r)
 void replica_write_soon(struct replica *r)
 {
     if (r->acks.flush_messages !=
-        1) { /* else neither producers nor readers get ahead of the sync */
+        1) { /* with flush.messages=1, producers and consumers wait for the fsync */
         plog_want_written(r->log);
     }
 }
@@ -286,7 +286,7 @@ int64_t replica_promised(const struct replica *r)
     return r->group == NULL ? plog_durable_end(r->log) : raft_group_committed(r->group);
 }
 
-/* What the kernel has, but fewer than flush.messages records past the last sync. */
+/* The end of the records written to the kernel, limited to fewer than flush.messages records past the last fsync. */
 static int64_t written_end(const struct replica *r)
 {
     int64_t written = plog_written_end(r->log), durable = plog_durable_end(r->log);

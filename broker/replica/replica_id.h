@@ -1,21 +1,23 @@
-/* broker/replica/replica_id.h: names of replicas.
+/* broker/replica/replica_id.h: replica ids, which consist of a node id and a nonce.
  *
- * One id is one membership of one disk in one group of replicas, for ever: a node that leaves a group and comes back, or
- * that has lost its disk, is another replica. Raft counts votes by these ids, so a vote that was forgotten with a disk
- * cannot be given again. The node is known from the id; the nonce tells its memberships in one group apart. The first
- * replicas of a new partition have the nonce 0: nothing was there before them. Each one that is added later draws its own.
+ * An id identifies one membership of one disk in one group, and is never reused. A node that leaves a group and comes back, or
+ * that has lost its disk, is a different replica. Raft counts votes by these ids, so a vote that was lost with a disk cannot be
+ * cast a second time. The nonce distinguishes a node's memberships in one group. The initial replicas of a new partition have
+ * nonce 0; each replica that is added later gets a random one.
  */
 #pragma once
 
 #include "base/base.h"
 
 enum {
-    REPLICA_COUNT_MAX = 63, /* of one log */
-    NODE_COUNT_MAX = 60, /* each has a replica of the metadata, and may be about to get another */
-    PARTITION_REPLICA_COUNT_MAX = 15, /* of one partition, those that join and leave included */
+    REPLICA_COUNT_MAX = 63, /* replicas of one log */
+    NODE_COUNT_MAX =
+        60, /* every node has a replica of the metadata log, and a few may be replacing theirs */
+    PARTITION_REPLICA_COUNT_MAX =
+        15, /* replicas of one partition, including those being added or removed */
 };
 
-/* Never 0. */
+/* The result is never 0. */
 static inline uint64_t replica_id_make(int32_t node, uint32_t nonce)
 {
     return ((uint64_t)(uint32_t)node + 1) << 32 | nonce;

@@ -1,10 +1,10 @@
-/* broker/replica/replica_internal.h: what the files of a replica know of each other. */
+/* broker/replica/replica_internal.h: functions that replica.c and replica_members.c share. */
 #pragma once
 
 #include "broker/replica/raft_group.h"
 #include "broker/replica/replica.h"
 
-/* It is one of a group from now on. The names and ends in `config` are the caller's, the rest is filled in. */
+/* Creates the replica's Raft group. The caller sets the members, node_count, was_alone and epoch; the rest is filled in here. */
 enum err replica_join(struct replica *r, struct raft_group_config *config);
-/* r->awaited is set: the group begins, if the disk has all by now. */
+/* With r->awaited set: turns an unreplicated log into a Raft group. Does nothing until all its appends are durable. */
 enum err replica_found_group(struct replica *r);

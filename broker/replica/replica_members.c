@@ -1,14 +1,14 @@
-/* broker/replica/replica_members.c: a replica gets other members, also one that was alone.
+/* broker/replica/replica_members.c: membership changes and leadership transfers, for replicated and unreplicated logs.
  *
- * ALONE    It takes no appends until its disk has all: then everything in its log is committed, and it begins as the only
- *          member of a group, which the others join.
- * OWNER    The core it was opened on.
+ * UNREPLICATED  Such a log first refuses appends until all earlier ones are durable, and thus committed. Then it starts a Raft
+ *               group as the only member, and the others join.
+ * OWNER         The core it was opened on.
  */
 #include "base/mem.h"
 #include "broker/replica/replica_internal.h"
 #include "storage/plog_raft.h"
 
-/* ---- from alone to a group ---- */
+/* ---- from unreplicated to a Raft group ---- */
 
 static void await_no_more(struct replica *r)
 {
@@ -16,7 +16,6 @@ static void await_no_more(struct replica *r)
     r->awaited = NULL;
 }
 
-/* When its disk has all. */
 enum err replica_found_group(struct replica *r)
 {
     if (plog_state(r->log) != OK || plog_durable_index(r->log) != plog_bound_last(r->log).index) {
@@ -31,7 +30,7 @@ enum err replica_found_group(struct replica *r)
         raft_group_wish(r->group, r->awaited);
         r->awaited = NULL;
     } else {
-        await_no_more(r); /* it goes on alone */
+        await_no_more(r); /* the log stays unreplicated */
     }
     return e;
 }
@@ -107,7 +106,7 @@ void replica_throttle_set(struct replica *r, bool throttled)
     }
 }
 
-/* Also while news of the group have not been told yet. */
+/* Also true while a role change of the group has not been reported to the owner yet. */
 bool replica_lead_is_open(const struct replica *r)
 {
     return r->awaited != NULL ||

@@ -1,6 +1,6 @@
-/* broker/replica/replica_progress.c: what the Raft core knows of its peers, in offsets and on the wall clock.
+/* broker/replica/replica_progress.c: converts the Raft core's view of its peers to offsets and wall-clock times.
  *
- * WHY      People and tools count in offsets; and a monotone clock means nothing to them.
+ * WHY      Raft indexes and the monotonic clock mean nothing to operators and tools.
  * OWNER    The replica's core.
  */
 #include "broker/replica/replica_progress.h"
@@ -21,7 +21,7 @@ static int64_t wall_ms(const struct raft_group *g, uint64_t at_ms)
     return at_ms == 0 ? -1 : g->core->wall_ms - (int64_t)(raft_group_now_ms(g) - at_ms);
 }
 
-/* A node that reconnected may have an empty disk, so its old position is void until the replica answers. */
+/* A node that reconnected may have an empty disk, so its old position is invalid until the replica responds. */
 static bool end_is_known(const struct raft_group *g, const struct raft_peer_view *p)
 {
     return p->heard_at_ms != 0 &&
@@ -42,7 +42,8 @@ int replica_progress(const struct replica *r, struct replica_progress out[REPLIC
     for (uint32_t at = 0; g != NULL && g->raft != NULL && count < REPLICA_COUNT_MAX &&
                           raft_peer_get(g->raft, at, &peer);
          at++) {
-        if (peer.roles != 0) { /* else it is to hear that it is no member any more */
+        if (peer.roles !=
+            0) { /* a peer without roles has been removed, and only waits to learn that */
             out[count++] = (struct replica_progress){
                 .id = peer.replica_id,
                 .voter = (peer.roles & (RAFT_VOTER | RAFT_OUTGOING)) != 0,

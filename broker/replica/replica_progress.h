@@ -1,5 +1,5 @@
-/* broker/replica/replica_progress.h: how far each replica of a log has come, as the one that leads knows it. For those who
- * look: operators and metrics.
+/* broker/replica/replica_progress.h: the replication progress of each replica, as the leader sees it. For admin requests and
+ * metrics.
  */
 #pragma once
 
@@ -8,11 +8,11 @@
 
 struct replica_progress {
     uint64_t id; /* replica_id.h */
-    bool voter;  /* it counts for a majority, or did before the change under way */
-    int64_t end; /* the offset behind its last record; -1: not known yet */
-    /* Wall clock: when it answered last, and when it last had all that the leader had; -1: not since this one leads. */
+    bool voter;  /* it is a voter, or was one before the membership change in progress */
+    int64_t end; /* its log end offset; -1: not known yet */
+    /* Wall-clock times of its last response, and of when it was last caught up; -1: not under this leader. */
     int64_t heard_ms, caught_up_ms;
 };
 
-/* Returns how many; 0: another replica leads, or none does. On the replica's core. */
+/* Returns the number of replicas in `out`; 0: this replica is not the leader. Call it on the replica's core. */
 int replica_progress(const struct replica *r, struct replica_progress out[REPLICA_COUNT_MAX]);

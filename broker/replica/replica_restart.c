@@ -37,7 +37,7 @@ enum err replica_restart_as_only_voter(struct replica *r, uint32_t term, int64_t
     const struct raft_configuration only = {
         .count = 1, .members = {{.replica_id = r->id, .roles = RAFT_VOTER, .priority = 1}}};
     uint8_t memory[RAFT_WIRE_BYTES_MAX];
-    uint64_t index = (uint64_t)offset + 1; /* the configuration counts as an entry */
+    uint64_t index = (uint64_t)offset + 1; /* the configuration takes one index */
     const struct plog_origin origin = {
         .offset = offset,
         .index = index,

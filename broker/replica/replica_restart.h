@@ -6,11 +6,11 @@
 
 #include "broker/replica/replica.h"
 
-/* The highest term that the replica has seen. It is one of a group. */
+/* The highest term that the replica has seen. Only for a replicated log. */
 uint32_t replica_highest_term(const struct replica *r);
 
-/* The log is empty and has no members; a leader of `term` or later fills it. After a crash the log is the old one or the new one.
- * Errors as plog_reset(). */
+/* Empties the log and removes its members; a leader of `term` or later refills it. The reset is atomic across a crash. Errors as
+ * plog_reset(). */
 enum err replica_restart_empty(struct replica *r, uint32_t term);
 /* The same, but the log begins at `offset` in `term`, with this replica as its only member. */
 enum err replica_restart_as_only_voter(struct replica *r, uint32_t term, int64_t offset);

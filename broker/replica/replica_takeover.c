@@ -1,12 +1,12 @@
 /* broker/replica/replica_takeover.c: detects a stalled group, and passes the controller's order to the Raft core.
  *
- * STALLED  A replica that knows no leader is stalled. So is an essential leader whose other voter is absent or does not
- *          acknowledge, for example because its disk is full. The time counts from the last commit that this replica saw.
- * HUNG     One of two cannot commit without its own disk. A leader whose disk has lagged behind the other's for HUNG_US falls
- *          silent until its writes are durable, so that the other replica takes over. So does a controller, which acts only on what
- *          its own disk has (raft_group_config.remembers).
- * ORDERS   The group keeps the newest order and gives it to the core again after each start. The core ignores an order that
- *          it has carried out or that has expired (raft/takeover.c).
+ * STALLED  A replica that knows no leader is stalled. So is an essential leader (raft_view.essential) whose other voter is absent
+ *          or does not acknowledge, for example because its disk is full. The stall is timed from the last commit seen here.
+ * HUNG     With two replicas, nothing commits without the leader's disk. A leader whose disk has lagged the other's for HUNG_US
+ *          stops until its writes are durable, so that the other replica takes over. So does a controller, which acts only on
+ *          what its own disk has (raft_group_config.persists_commit).
+ * ORDERS   The group keeps the newest order and gives it to the Raft core again after each restart. The core ignores an order
+ *          that it has carried out or that has expired (raft/takeover.c).
  * OWNER    The core of the replica.
  */
 #include "broker/replica/replica_takeover.h"
@@ -64,7 +64,7 @@ bool raft_group_is_fenced_off(const struct raft_group *g, uint64_t sender)
 
 /* ---- stalls ---- */
 
-/* Of an essential replica. */
+/* Fills in what depends on the other voter. Only for an essential replica. */
 static void look_at_voters(const struct raft_group *g, const struct raft_view *v,
                            struct replica_stall *out)
 {
@@ -140,7 +140,7 @@ static bool pair_disk_hangs(struct raft_group *g)
            s.lasted_us >= HUNG_US;
 }
 
-/* The other voters commit, and this leader's disk does not record it. */
+/* True if the other voters have been committing for HUNG_US while this leader could not save the commit index. */
 static bool controller_disk_hangs(struct raft_group *g)
 {
     struct raft_view v;

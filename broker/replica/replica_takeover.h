@@ -12,18 +12,18 @@
 
 /* Both get replica.context. They are called inside Raft steps and must not call the replica. */
 struct replica_watcher {
-    /* The replica has no leader, or leads and cannot commit: look at replica_stall() soon. */
+    /* The replica has no leader, or is a leader that cannot commit. The owner should call replica_stall() soon. */
     void (*stalled)(void *context);
     /* Do the metadata list this replica id for the partition? */
     bool (*is_assigned)(void *context, uint64_t replica_id);
 };
 
-/* What the metadata say about takeovers of the partition. */
+/* The partition's takeover state, from the metadata. */
 struct replica_orders {
-    const struct replica_watcher *watcher; /* static */
+    const struct replica_watcher *watcher; /* must have static lifetime */
     bool enabled;                          /* the feature level allows takeovers */
-    uint32_t term;                         /* this replica is to take over in it; 0: it is not */
-    /* Of the last forced recovery, whichever replica it chose; 0: there was none. From then on messages of replicas that
+    uint32_t term; /* the term in which this replica must take over; 0: none */
+    /* The term of the last forced recovery, whichever replica it chose; 0: there was none. From then on messages from replicas that
      * are not assigned are dropped. */
     uint32_t forced_term;
 };
@@ -43,17 +43,16 @@ struct replica_stall {
     bool yields;         /* it is corrupt, and the other voter is not known to be */
     bool disk_lags;      /* it leads, and the other voter has more on disk */
     uint32_t term;
-    uint32_t log_term; /* of its last durable entry */
+    uint32_t log_term; /* term of its last durable entry */
 };
 
-/* False: the group has a leader that commits, as far as this replica knows, or the replica is silent. */
+/* False: the group has a leader that commits, as far as this replica knows, or Raft is stopped on this replica. */
 bool replica_stall(struct replica *r, struct replica_stall *out);
 
-/* A number keeps its meaning: it is sent to other nodes. */
+/* The values are sent to other nodes and must not change. */
 enum replica_condition {
     REPLICA_UNREACHABLE = 0,
-    REPLICA_FAILED =
-        1, /* it takes no part: its disk has failed, or it has lost its term and vote */
+    REPLICA_FAILED = 1, /* offline: its disk has failed, or it has lost its term and vote */
     REPLICA_STARTING = 2,
     REPLICA_DAMAGED = 3, /* it has lost the end of its log, and does not vote */
     REPLICA_READY = 4,

@@ -4,17 +4,17 @@
 #include "broker/core/request.h"
 
 enum {
-    ACL_CHANGES_MAX = 10000, /* created or deleted by one request, as in Kafka */
-    ACL_COUNT_MAX = 200000,  /* in a cluster: every change rebuilds their index */
+    ACL_CHANGES_MAX = 10000, /* ACLs that one request may create or delete, as in Kafka */
+    ACL_COUNT_MAX = 200000,  /* ACLs per cluster; limited because every change rebuilds the index */
 };
 
 /* An error for every element of the request. */
 struct acl_refusal {
-    enum kafka_error error; /* NONE: the request may go on */
+    enum kafka_error error; /* KAFKA_NONE if the request may proceed */
     struct bytes message;
 };
 
 /* Checks the caller's access, the authorizer and the feature level. */
 struct acl_refusal acl_change_check(const struct request *rq);
-/* Why a metadata change failed. */
+/* Returns the error and message for a failed metadata change. */
 struct acl_refusal acl_change_failure(enum err e);

@@ -29,11 +29,11 @@ struct run {
 };
 
 struct tree_node {
-    const uint8_t *name; /* every name below starts with its first `len` bytes */
+    const uint8_t *name; /* all names in this subtree start with the first `len` bytes of this */
     uint32_t len;
     int32_t first_child, child_count;
     struct run literal, prefixed; /* the rules with exactly that name */
-    struct run below;             /* these, and the rules of all descendants */
+    struct run below;             /* those rules, and the rules of all descendants */
 };
 
 struct acl_index {
@@ -91,7 +91,7 @@ int acl_compare(const struct access_control_entry_record *a,
     return compare_rules(&x, &y, BY_ALL);
 }
 
-/* The first rule whose comparison with the probe is at least `least`. */
+/* Binary search. Returns the first rule whose comparison with the probe is at least `least`. */
 static int32_t bound(const struct acl_index *index, const struct rule *probe, enum depth depth,
                      int least)
 {
@@ -140,7 +140,7 @@ static void add_node(struct acl_index *index, struct run below, uint8_t label)
         (struct tree_node){.name = first.at, .len = len, .below = below};
 }
 
-/* The rules from *at on that have the node's name and this pattern type. */
+/* Consumes the rules from *at on that have the node's name and this pattern type. */
 static struct run take_own(const struct acl_index *index, const struct tree_node *node, int32_t *at,
                            enum acl_pattern pattern)
 {
@@ -254,7 +254,7 @@ struct check {
     const struct caller *caller;
     struct bytes principal;
     uint64_t principal_hash;
-    bool has_address; /* it is parsed only if a rule names a host */
+    bool has_address; /* the caller's address is parsed only if a rule names a host */
     struct acl_network address;
     struct acl_verdict verdict;
 };

@@ -14,7 +14,7 @@ struct acl_index;
 /* NULL: out of memory. */
 const struct acl_index *acl_index_of(const struct image *image);
 
-/* What the ACLs say about one caller and one resource. */
+/* The combined effect of the ACLs for one caller and one resource. */
 struct acl_verdict {
     uint32_t allowed, denied; /* sets of operations */
     bool has_acls;            /* some ACL covers the resource, for any principal */
@@ -30,13 +30,13 @@ bool acl_index_allows_any(const struct acl_index *index, const struct caller *ca
 int acl_compare(const struct access_control_entry_record *a,
                 const struct access_control_entry_record *b);
 
-/* In that order. */
+/* Access to the ACLs in the order of acl_compare(). */
 int32_t acl_index_count(const struct acl_index *index);
 const struct access_control_entry_record *acl_index_at(const struct acl_index *index, int32_t at);
 bool acl_index_contains(const struct acl_index *index,
                         const struct access_control_entry_record *acl);
 
-/* Iterates over the ACLs that match a filter. A filter is a record whose numbers may be ANY and whose texts may be null. The pattern
+/* Iterates over the ACLs that match a filter. A filter is a record whose enums may be ANY and whose strings may be null. The pattern
  * type MATCH selects every pattern that covers the name. A filter with a resource type and an exact name costs O(log n) to start. */
 struct acl_cursor {
     const struct acl_index *index;
@@ -44,7 +44,7 @@ struct acl_cursor {
     int32_t next, end;
 };
 
-/* False: one of its numbers is unknown. */
+/* Returns false if any enum field of the filter has an unknown value. */
 bool acl_filter_is_valid(const struct access_control_entry_record *filter);
 struct acl_cursor acl_cursor_of(const struct acl_index *index,
                                 const struct access_control_entry_record *filter);

@@ -1,8 +1,8 @@
 /* broker/security/audit.c: one core's queue of audit records.
  *
- * FLOW     Event -> `queue` -> after at most LINGER_US one batch in `batch` -> audit_writer.h. One batch is under way at a time, and
+ * FLOW     Event -> `queue` -> after at most LINGER_US one batch in `batch` -> audit_writer.h. One batch is in flight at a time, and
  *          is retried until it is written, so a record may appear twice but the order of a core's records is kept.
- *          A change that does not fit moves the queue, as a batch, to the end of `backlog`, which is written first.
+ *          If the record of a change does not fit, the queue is moved as a batch to the end of `backlog`, which is written first.
  * STARTUP  The startup record creates the topic only if it reports a gap. Otherwise it waits until the topic exists.
  */
 #include "broker/security/audit.h"
@@ -27,16 +27,16 @@ enum {
     SHUTDOWN_US = 1000 * 1000,
 };
 
-/* An event of the current window. */
+/* A distinct event of the current window, and how often it was repeated. */
 struct seen {
     uint64_t hash;
     uint64_t repeats;
-    struct buf fields; /* as JSON; from the first repeat on */
+    struct buf fields; /* the event as JSON; filled at the first repeat */
 };
 
 struct audit {
     struct core *core;
-    struct audit_json json; /* the record being made */
+    struct audit_json json; /* the record being built */
     struct batch_builder queue;
     struct buf backlog; /* whole batches */
     struct buf batch;   /* not empty: being written, or waiting for a retry */
@@ -47,9 +47,9 @@ struct audit {
     uint64_t seed;
     struct seen seen[AUDIT_KIND_COUNT][AUDIT_DISTINCT_MAX];
     int seen_count[AUDIT_KIND_COUNT];
-    uint64_t dropped;        /* since the last overflow record */
-    uint64_t dropped_logged; /* of those */
-    uint64_t shutdown_us;    /* 0: the node is not stopping */
+    uint64_t dropped;        /* events dropped since the last overflow record */
+    uint64_t dropped_logged; /* how many of those were logged already */
+    uint64_t shutdown_us;    /* when shutdown began; 0 before that */
 
     /* Core 0 only. */
     struct audit_copy copy;
@@ -179,7 +179,8 @@ static struct audit_json *record_begin(struct audit *a, const char *event)
     return &a->json;
 }
 
-/* False: there is no room. An urgent record may use the reserved half of the queue and the backlog, and does not linger. */
+/* Queues the record, or returns false if there is no room. An urgent one may use the reserved half of the queue and the backlog,
+ * and is written without delay. */
 static bool record_queue(struct audit *a, bool urgent)
 {
     const struct batch_builder_record r = {.timestamp_ms = a->core->wall_ms,
@@ -394,7 +395,7 @@ static void report_startup(struct audit *a)
     }
 }
 
-/* Of all cores, none of which runs any more. */
+/* Counts the unwritten events of all cores. No core may be running. */
 static uint64_t unwritten_events(const struct node *n)
 {
     uint64_t count = 0;
@@ -412,7 +413,7 @@ static uint64_t unwritten_events(const struct node *n)
     return count;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static bool authenticates(const struct core *c, struct bytes listener)
 {
@@ -505,7 +506,8 @@ bool audit_is_flushed(struct core *c)
         a->shutdown_us = c->now_us;
         close_window(a);
         timer_wheel_cancel(&c->timers, &a->window_timer);
-        core_timer(c, &a->window_timer, SHUTDOWN_US); /* so that the core asks again */
+        core_timer(c, &a->window_timer,
+                   SHUTDOWN_US); /* wakes the core at the deadline, so that it calls this again */
         if (c->stats.audit_records_queued > 0) {
             write_within(a, 0);
         }

@@ -1,6 +1,6 @@
 /* broker/security/audit_change.c: wraps a handler's metadata change in one that adds the audit record.
  *
- * SEQUENCE A stored record's key is its offset in the metadata log.
+ * A stored record's key, `sequence`, is its offset in the metadata log.
  */
 #include "broker/security/audit_change.h"
 
@@ -21,7 +21,7 @@ struct audited_change {
     struct metadata_change *inner;
     struct request *rq;
     int64_t stored_bytes_max;
-    struct bytes refusal; /* null: none */
+    struct bytes refusal; /* the error message if the change was refused here, otherwise null */
     bool is_stored;
 };
 
@@ -68,7 +68,7 @@ static void store(struct metadata *m, const struct request *rq)
     buf_deinit(&j.text);
 }
 
-/* An error of the writer fails the whole change. */
+/* Runs the handler's decide(), then adds the audit record. An error in m->writer fails the whole change. */
 static void decide(struct metadata *m, struct metadata_change *change)
 {
     struct audited_change *a = CONTAINER_OF(change, struct audited_change, change);

@@ -3,10 +3,10 @@
  * Both are one batch of the metadata log, so neither exists without the other, whichever node fails and whether or not the audit
  * topic has a leader. The record stays in the image and in snapshots (RECORDS_AUDIT) until audit_copy.h has copied it to the topic.
  *
- * BOUND    While stored records wait, changes are refused with POLICY_VIOLATION, in three steps. The last step leaves room for an
- *          administrator to repair the cluster after other users have filled theirs. Elections, reassignments and changes to
- *          the set of nodes do not come this way, and are never refused.
- * LEVEL    Below FEATURE_LEVEL_2 nothing is stored, and the record goes through the core's queue (audit.h). So does that of a
+ * LIMITS   If uncopied records pile up, changes are refused with POLICY_VIOLATION, at three thresholds. The highest leaves room for an
+ *          administrator to repair the cluster after other users are blocked. Elections, reassignments and changes to the set of
+ *          nodes do not use this path, and are never refused.
+ * FALLBACK Below FEATURE_LEVEL_2 nothing is stored, and the record goes through the core's queue (audit.h). So does the record of a
  *          request that changed no metadata or whose outcome is unknown.
  */
 #pragma once
@@ -14,13 +14,13 @@
 #include "broker/core/request.h"
 #include "broker/metadata/metadata.h"
 
-/* Bytes of stored records from which changes are refused. */
+/* Changes are refused once this many bytes of audit records are stored in the metadata. */
 enum {
     AUDIT_STORED_BYTES_FOR_LARGE = 8 << 20, /* requests above AUDIT_SMALL_REQUEST_BYTES */
     AUDIT_STORED_BYTES_FOR_USERS = 12 << 20,
-    AUDIT_STORED_BYTES_FOR_ADMINS = 16 << 20, /* with Alter on the cluster */
+    AUDIT_STORED_BYTES_FOR_ADMINS = 16 << 20, /* callers with Alter on the cluster */
 };
 
-/* metadata_submit() for the change that a request asks for. When decide() returns, rq->out must be the response for the case that
- * the change commits. The caller holds the request until done(). */
+/* Like metadata_submit(), for a change that a request makes. When decide() returns, rq->out must hold the response for a successful
+ * commit. The caller holds the request until done(). */
 void audit_change_submit(struct request *rq, struct metadata_change *change);

@@ -1,6 +1,6 @@
-/* broker/security/audit_copy.c: one step at a time: write a batch, remove its records, and look at the image again.
+/* broker/security/audit_copy.c: the copy loop: write a batch to the topic, remove its records from the metadata, and repeat.
  *
- * A step that fails is repeated after RETRY_US. A batch is made again for each attempt, so an idle controller holds no copy.
+ * A step that fails is retried after RETRY_US. The batch is rebuilt for each attempt, so an idle controller holds no copy.
  */
 #include "broker/security/audit_copy.h"
 
@@ -61,7 +61,7 @@ static void written(struct audit_writer *w, bool is_written)
     step_ended(p, is_written);
 }
 
-/* The first stored records, as many as fit. */
+/* Builds a batch from the oldest stored records, as many as fit. */
 static enum err make_batch(struct audit_copy *p)
 {
     const struct batch_builder_options options = batch_builder_options_default();
@@ -86,7 +86,7 @@ static void take_step(struct timer *t)
     const struct audit_record *first = stored_at(p->core->image, 0);
 
     if (first == NULL || !metadata_decides(p->core)) {
-        return; /* a change of either brings a new image */
+        return; /* a new record or a new controller brings a new image, which restarts the loop */
     }
     p->is_busy = true;
     if (first->sequence < p->copied_end) {
@@ -99,7 +99,7 @@ static void take_step(struct timer *t)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void audit_copy_init(struct audit_copy *p, struct core *zero)
 {

@@ -16,13 +16,14 @@ struct audit_copy {
     struct audit_writer writer;
     struct buf batch;
     int32_t batch_records;
-    int64_t batch_end, copied_end; /* sequences: after the batch, and after all that was copied */
+    int64_t batch_end,
+        copied_end; /* sequence numbers after the current batch, and after the last copied record */
     struct metadata_change removal;
-    bool is_busy; /* with a write or a removal */
+    bool is_busy; /* a write or a removal is in progress */
 };
 
 void audit_copy_init(struct audit_copy *p, struct core *zero);
 /* Call it at startup and for every new image. */
 void audit_copy_review(struct audit_copy *p);
-/* No core runs any more. */
+/* Call at shutdown, when no core runs. */
 void audit_copy_deinit(struct audit_copy *p);

@@ -1,7 +1,7 @@
 /* broker/security/audit_json.c: writes events and Kafka messages as JSON.
  *
- * WHY      The schema's tables drive the walk over a message, so an API needs no code here. protocol/message_json.h does not fit: it
- *          has no bound and hides nothing.
+ * The schema's tables drive the walk over a message, so an API needs no code here. protocol/message_json.h is not used because it has
+ * no size limit and does not hide secrets.
  */
 #include "broker/security/audit_json.h"
 
@@ -92,7 +92,7 @@ struct walk {
     int16_t version;
     size_t end_bytes;
     bool is_response;
-    int depth; /* of arrays */
+    int depth; /* current nesting of arrays */
     struct audit_position
         at; /* while `seeks`, where the part begins; after `is_full`, where the next one does */
     bool seeks, is_full;
@@ -133,7 +133,7 @@ static size_t element_bytes(const struct field_info *f)
     return f->kind == FIELD_STRUCT ? f->of->bytes : bytes[f->kind];
 }
 
-/* The value of a setting, next to its name. */
+/* True if the field is the value of a setting that is a password or is unknown. */
 static bool is_secret(const struct struct_info *s, const struct field_info *f,
                       const uint8_t *object)
 {
@@ -152,7 +152,7 @@ static bool is_secret(const struct struct_info *s, const struct field_info *f,
            group_config_find(*name) == GROUP_CONFIG_KEY_COUNT && !bytes_equal(*name, BYTES("root"));
 }
 
-/* The response to CreateTopics lists every setting of the topic. */
+/* "configs" is left out of responses, because CreateTopics returns every setting of the topic. */
 static bool is_shown(const struct walk *w, const struct field_info *f)
 {
     return is_present(f, w->version) && f->kind != FIELD_BYTES && f->kind != FIELD_RECORDS &&
@@ -343,7 +343,7 @@ bool audit_json_fits(const struct request *rq, const struct api_info *api)
 
 enum outcome { OUTCOME_UNSAID, OUTCOME_REFUSED, OUTCOME_PERHAPS_DONE };
 
-/* After these the change may be in a log although the client was told of an error. */
+/* After these errors the change may still have been written to a log. */
 static bool is_uncertain(enum kafka_error e)
 {
     return e == KAFKA_REQUEST_TIMED_OUT || e == KAFKA_NOT_CONTROLLER || e == KAFKA_STORAGE_ERROR ||
@@ -351,7 +351,7 @@ static bool is_uncertain(enum kafka_error e)
            e == KAFKA_NOT_COORDINATOR || e == KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
 
-/* An error of a struct covers its parts. Without an error its parts decide, if any has an error code. */
+/* A struct's error applies to all its nested results. If it has none, the nested error codes decide. */
 static enum outcome outcome_of(const struct struct_info *s, const uint8_t *object)
 {
     const enum kafka_error *error = member(s, object, "errorCode");

@@ -8,16 +8,17 @@
 #include "broker/security/audit.h"
 
 enum {
-    /* Longer strings are cut, counted after escaping. Kafka's strings have at most 32 KiB before it. */
+    /* Longer strings are truncated. The limits apply after escaping; Kafka's strings have at most 32 KiB before that. */
     AUDIT_EVENT_TEXT_BYTES_MAX = 1 << 10,
     AUDIT_MESSAGE_TEXT_BYTES_MAX = 40 << 10,
-    AUDIT_PART_BYTES = 128 << 10,       /* of array elements, after which a new record begins */
+    AUDIT_PART_BYTES =
+        128 << 10, /* a large change is split: a new record begins after this many bytes */
     AUDIT_RECORD_BYTES_MAX = 896 << 10, /* a part, and the strings around its elements */
-    AUDIT_REQUEST_BYTES_MAX = 8 << 20,  /* of the text of one request */
+    AUDIT_REQUEST_BYTES_MAX = 8 << 20,  /* limit for the JSON text of one request */
     AUDIT_NESTING_MAX = 8,
 };
 
-/* The array element with which the next part begins. Zero: the beginning. */
+/* The path to the array element at which the next part begins. All zero means the start of the request. */
 struct audit_position {
     int depth;
     struct {
@@ -28,11 +29,11 @@ struct audit_position {
 
 struct audit_json {
     struct buf text;
-    bool failed; /* out of memory: the text is of no use */
+    bool failed; /* out of memory: the text is incomplete */
     bool truncated;
 };
 
-/* The records of one change. */
+/* An iterator over the records (parts) of one change. */
 struct audit_parts {
     const struct request *rq;
     int64_t time_ms;
@@ -48,24 +49,24 @@ void audit_json_reset(struct audit_json *j);
 void audit_json_begin(struct audit_json *j, const char *event, int64_t time_ms, int32_t node);
 void audit_json_add(struct audit_json *j, struct bytes raw);
 void audit_json_number(struct audit_json *j, const char *name, int64_t number);
-/* Nothing for a null text. */
+/* Adds a string member, unless `text` is null. */
 void audit_json_text(struct audit_json *j, const char *name, struct bytes text);
-/* The fields of the event, without its kind. */
+/* Adds the fields of the event, except its kind. */
 void audit_json_event(struct audit_json *j, const struct audit_event *event);
 
-/* "request" and "response", with Kafka's field names. Left out: binary fields, which hold keys and salted passwords; error messages,
- * which may quote a value; values of settings that are passwords or unknown.
- * Writes the part that begins at *at, and moves *at. True: another part follows. A part has the same structure as the whole, without
- * the array elements of other parts. */
+/* Adds "request" and "response", with Kafka's field names. It omits binary fields, which hold keys and salted passwords; error messages,
+ * which may quote a value; and the values of password settings and unknown settings.
+ * Writes the part that begins at *at, and advances *at. Returns true if another part follows. A part has the same structure as the
+ * whole, without the array elements of other parts. */
 bool audit_json_exchange(struct audit_json *j, const struct request *rq, const struct api_info *api,
                          struct audit_position *at);
 /* `c` is the calling core, which need not be the request's. */
 struct audit_parts audit_parts_of(const struct core *c, const struct request *rq);
 /* Replaces the text with the next whole record. False: there is none left. */
 bool audit_json_next_part(struct audit_json *j, struct audit_parts *parts);
-/* Is the text of the request within the limits, so that nothing of it would be cut? False also without memory. */
+/* True if the request's JSON text is within the limits, so that nothing would be truncated. False also if memory runs out. */
 bool audit_json_fits(const struct request *rq, const struct api_info *api);
-/* Is it a dry run, or has every part of it been refused for good? */
+/* True if the request was a dry run, or every part of it was definitely refused. */
 bool audit_changed_nothing(const struct request *rq, const struct api_info *api);
 /* Wherever the response has the error `of`, replaces it with POLICY_VIOLATION and this message. */
 void audit_explain_refusal(struct request *rq, enum kafka_error of, struct bytes message);

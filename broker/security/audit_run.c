@@ -25,14 +25,15 @@ static enum err save(const struct node *n, struct bytes content)
     return e;
 }
 
-/* Needs no free space. An old "clean" must not describe this run. */
+/* Deletes the file, which works on a full disk. Otherwise the last run's clean shutdown would be attributed to this run. */
 static void forget(const struct node *n)
 {
     char path[ENV_PATH_BYTES + sizeof("/" FILE_NAME)];
 
     (void)snprintf(path, sizeof(path), "%s/" FILE_NAME, n->data_dir);
     if (env_unlink(n->env, path) == OK) {
-        (void)env_sync_dir(n->env, n->data_dir); /* the failure before it has been logged */
+        (void)env_sync_dir(n->env,
+                           n->data_dir); /* best effort: save() has already logged a warning */
     }
 }
 

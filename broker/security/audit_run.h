@@ -15,10 +15,10 @@ enum audit_shutdown {
 
 struct audit_last_run {
     enum audit_shutdown shutdown;
-    int64_t unwritten; /* events, after a clean shutdown */
+    int64_t unwritten; /* number of unwritten events; valid after a clean shutdown */
 };
 
-/* B. While n->recovery is set. */
+/* Returns how the last run ended, and marks this one as running. Call while n->recovery is set. */
 struct audit_last_run audit_run_begin(const struct node *n);
-/* B. No core runs any more, and the directory is still locked. */
+/* Records a clean shutdown. Call when no core runs, while the data directory is still locked. */
 void audit_run_end(const struct node *n, uint64_t unwritten);

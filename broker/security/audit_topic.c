@@ -10,7 +10,7 @@
 
 #define RETENTION_MS BYTES("retention.ms")
 
-/* These cannot lose a record. Reassignment tools set the first two. */
+/* Changing these settings cannot lose a record. Reassignment tools set the first two. */
 static const struct bytes harmless[] = {BYTES("follower.replication.throttled.replicas"),
                                         BYTES("leader.replication.throttled.replicas"),
                                         BYTES("compression.type"), BYTES("segment.ms")};
@@ -20,7 +20,7 @@ bool caller_is_audit(const struct caller *caller)
     return caller->is_node && bytes_equal(caller->principal, CALLER_AUDIT.principal);
 }
 
-/* A separate controller may have no security settings, and then it knows of them only by the caller. */
+/* A dedicated controller may have no security settings, and then only the caller's principal shows that the cluster has them. */
 bool audit_topic_is_secured(const struct request *rq)
 {
     struct bytes who = caller_principal(&rq->caller);
@@ -68,7 +68,9 @@ static bool may_change(const struct config *config, struct bytes key, struct byt
 struct bytes audit_topic_check_configs(const struct config *config, struct own_configs old,
                                        struct own_configs next, struct arena *arena)
 {
-    if (!topic_is_internal(AUDIT_TOPIC, old)) { /* its records must not pass as an audit trail */
+    if (!topic_is_internal(
+            AUDIT_TOPIC,
+            old)) { /* an ordinary topic with this name must not be made to look like the audit topic */
         return topic_is_internal(AUDIT_TOPIC, next)
                    ? BYTES("This combination of settings is reserved for the audit trail.")
                    : BYTES_NULL;

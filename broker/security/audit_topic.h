@@ -24,10 +24,10 @@
 struct request;
 
 bool caller_is_audit(const struct caller *caller);
-/* Do this node or the request's caller show that the cluster uses security? */
+/* True if this node's settings or the request's caller show that the cluster uses security. */
 bool audit_topic_is_secured(const struct request *rq);
-/* The topic's name, or a name that would collide with it because '.' and '_' count as equal. Only on a
- * cluster with security, and not for CALLER_AUDIT. */
+/* True if the caller may not create a topic with this name: the audit topic's, or one that differs only in '.' and '_'. Names are
+ * reserved only in a cluster with security, and not against CALLER_AUDIT. */
 bool audit_topic_reserves(const struct request *rq, struct bytes name);
 /* False only for the audit topic, unless the audit trail is switched off. */
 bool audit_topic_allows_deletion(const struct config *config, const struct image_topic *topic);
@@ -42,6 +42,6 @@ struct audit_topic_plan {
     struct image_config configs[AUDIT_TOPIC_CONFIG_COUNT];
 };
 
-/* How the topic is to be created now. */
+/* Fills in the partition count, replication factor and settings for creating the topic now. */
 void audit_topic_plan(struct audit_topic_plan *plan, const struct config *config,
                       const struct image *image);

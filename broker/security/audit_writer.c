@@ -7,8 +7,10 @@
 #include "base/log.h"
 
 enum {
-    WRITE_US = 5 * 1000 * 1000,          /* after which the topic is planned again */
-    FAILURE_QUIET_US = 10 * 1000 * 1000, /* a new cluster or a change of leader needs no warning */
+    WRITE_US = 5 * 1000 * 1000, /* timeout of one attempt */
+    FAILURE_QUIET_US =
+        10 * 1000 *
+        1000, /* no warning for short failures, as in a new cluster or a leader change */
     FAILURE_LOG_US = 60 * 1000 * 1000,
 };
 

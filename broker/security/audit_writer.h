@@ -1,9 +1,7 @@
-/* broker/security/audit_writer.h: one attempt to write a batch to the audit topic, which it creates if need be.
+/* broker/security/audit_writer.h: one attempt to write a batch to the audit topic, creating the topic if necessary.
  *
- * Failures that last are logged once a minute. Below feature level 1 nothing is written, because older nodes would not protect the
- * topic.
- *
- * OWNER  The core.
+ * Persistent failures are logged once a minute. Below feature level 1 nothing is written, because older nodes would not protect the
+ * topic. A writer is used on one core only.
  */
 #pragma once
 
@@ -22,8 +20,8 @@ struct audit_writer {
     uint64_t warn_us; /* when a failure is logged next; 0: the last write succeeded */
 };
 
-/* The batch must stay until done() or the cancellation. */
+/* The batch must stay valid until done() or audit_writer_cancel(). */
 void audit_writer_start(struct audit_writer *w, struct bytes batch);
-/* In place of audit_writer_start(): reports a failure of the caller's. */
+/* Call instead of audit_writer_start() if the caller could not build a batch. Handles that like a failed write. */
 void audit_writer_fail(struct audit_writer *w, const char *reason);
 void audit_writer_cancel(struct audit_writer *w);

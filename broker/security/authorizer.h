@@ -15,10 +15,10 @@ bool access_is_enabled(const struct config *config);
 /* Sets caller->checks from the settings. request_enter() does that for every request. */
 void access_classify(const struct config *config, struct caller *caller);
 
-/* On any core, for a classified caller; NULL is unchecked. Without an image, only unchecked callers are allowed. A denial is not
- * audited. */
+/* Checks one operation, on any core. The caller must have passed access_classify(); a NULL caller is always allowed. Without an image,
+ * only CALLER_UNCHECKED callers are allowed. A denial is not audited. */
 bool caller_allowed(const struct caller *caller, const struct image *image,
                     enum acl_operation operation, enum acl_resource type, struct bytes name);
-/* The same for all operations at once, as a set. */
+/* Like caller_allowed(), but returns the bit set of all allowed operations. */
 uint32_t caller_operations(const struct caller *caller, const struct image *image,
                            enum acl_resource type, struct bytes name);

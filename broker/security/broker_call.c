@@ -20,7 +20,8 @@ void broker_call_cancel(struct broker_call *call)
     }
     timer_wheel_cancel(&call->core->timers, &call->timer);
     peers_call_cancel(call->core, &call->remote);
-    if (call->served != NULL && !call->core->node->closing) { /* else it may be freed already */
+    if (call->served != NULL &&
+        !call->core->node->closing) { /* at shutdown the served call may be freed already */
         served_call_abandon(call->served);
     }
     call->served = NULL;
@@ -156,7 +157,7 @@ static void send_call(struct broker_call *call)
     } else if (node < 0 && call->node == BROKER_CALL_ANY) {
         retry(call);
     } else {
-        send_remote(call, node); /* to the controller's core 0, also on this node */
+        send_remote(call, node); /* the controller's core 0 is reached this way even on this node */
     }
 }
 

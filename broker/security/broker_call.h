@@ -7,7 +7,7 @@
  *     broker_call_start(core, leader, &w->call);
  *
  * ORDER    Calls from one core to one node, with the same topic_id and partition, reach their handlers in order.
- * OWNER    The calling core. A call that has not ended must be cancelled before its memory is freed, also when the node is taken apart.
+ * OWNER    The calling core. A pending call must be cancelled before its memory is freed, even at shutdown.
  */
 #pragma once
 
@@ -17,8 +17,8 @@
 #include "broker/peers/peers.h"
 
 enum {
-    /* In place of a node id: the controller for the APIs that it decides, otherwise this node. While there is no controller, or it
-     * changes, the request is sent again until the timeout, so a change may be applied twice. */
+    /* A special node id: the controller for controller APIs, otherwise this node. While there is no controller, or it changes, the
+     * request is resent until the timeout, so a change may be applied twice. */
     BROKER_CALL_ANY = -2,
     BROKER_CALL_US = 30 * 1000 * 1000,
     BROKER_CALL_SERVED_MAX = 4096, /* calls that one core serves at a time */
@@ -27,18 +27,18 @@ enum {
 struct login;
 struct served_call;
 
-/* A request that a client of the HTTP API makes. Quotas apply to it, and the caller encodes and decodes, so that a core need not. */
+/* A request on behalf of an HTTP API client. Quotas apply. The caller does the encoding and decoding, to keep that work off the cores. */
 struct client_request {
     int16_t version;
     struct bytes request;     /* without a header; it lives until the call ends */
-    struct env_address local; /* where the client has reached this node */
+    struct env_address local; /* the local address that the client connected to */
     struct login *login;      /* for the SASL APIs, on this node; may be NULL */
     /* Set if done() gets OK. */
     struct bytes response; /* without a header, in the call's arena */
     uint32_t throttle_ms;
 };
 
-/* Their client id, for quotas and the audit trail. */
+/* The client id of such requests, for quotas and the audit trail. */
 #define BROKER_CALL_CLIENT_ID BYTES("weir-http")
 
 struct broker_call {
@@ -53,9 +53,9 @@ struct broker_call {
     struct uuid topic_id;
     int32_t partition;
     /* Called once, never inside broker_call_start(). It may free or restart the call.
-     * OK: the handler has answered; Kafka's error codes are in `out`.
+     * OK: the handler has responded; Kafka's error codes are in `out`.
      * Not served: ERR_NOT_FOUND (no such node), ERR_UNSUPPORTED (that node lacks the API, or the cluster is below feature level 1),
-     * ERR_LIMIT (too many calls). Perhaps served: ERR_AGAIN (timeout), ERR_CLOSED (the connection broke, or the handler refused the
+     * ERR_LIMIT (too many calls). Possibly served: ERR_AGAIN (timeout), ERR_CLOSED (the connection broke, or the handler refused the
      * request), ERR_NOMEM. */
     void (*done)(struct broker_call *call, enum err e);
 

@@ -1,7 +1,7 @@
-/* broker/security/broker_produce.c: one attempt after another, each planned from the core's newest image.
+/* broker/security/broker_produce.c: the retry loop of an internal write. Each attempt uses the core's latest image.
  *
- * ATTEMPT  The topic is missing: CreateTopics. It has no known leader: wait. Otherwise Produce. An attempt is limited to ATTEMPT_US,
- *          so that a leader that hangs does not use up the whole timeout.
+ * An attempt sends CreateTopics if the topic is missing, waits if the partition has no known leader, and otherwise sends Produce.
+ * It is limited to ATTEMPT_US, so that a hung leader does not use up the whole timeout.
  */
 #include "broker/security/broker_produce.h"
 

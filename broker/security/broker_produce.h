@@ -3,7 +3,7 @@
  * The batch goes through the Produce handler with acks=all (broker/security/broker_call.h). Retriable errors, such as a change of
  * leader, are retried until the timeout. Delivery is at least once: a batch whose acknowledgement was lost is written again.
  *
- * OWNER    The calling core. A write that has not ended must be cancelled before its memory is freed, also when the node is taken apart.
+ * OWNER    The calling core. A pending write must be cancelled before its memory is freed, even at shutdown.
  */
 #pragma once
 
@@ -20,11 +20,11 @@ struct broker_produce_topic {
     int32_t config_count;
 };
 
-/* Everything that it points to must stay until done() or the cancellation. */
+/* One write. Everything that it points to must stay valid until done() or broker_produce_cancel(). */
 struct broker_produce {
     const struct caller *caller; /* NULL: CALLER_NODE */
     struct bytes topic;
-    uint32_t partition; /* modulo the topic's number of partitions */
+    uint32_t partition; /* taken modulo the topic's partition count */
     struct bytes batch; /* as protocol/batch_builder.h makes it */
     const struct broker_produce_topic
         *create;         /* NULL: a missing topic is UNKNOWN_TOPIC_OR_PARTITION at once */

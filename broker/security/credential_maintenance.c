@@ -1,8 +1,8 @@
-/* broker/security/credential_maintenance.c: two tasks, each computed from the image again after every attempt.
+/* broker/security/credential_maintenance.c: both tasks recompute their work from the image after every attempt.
  *
- * USERS   They are sent as a request, because a separate controller does not have the brokers' settings.
+ * USERS   Initial users are sent in a request, because a dedicated controller does not have the brokers' settings.
  * TOKENS  Every controller runs the timer, and only the active one writes. A login checks a token's expiry itself, so deleting
- *         late is harmless. Deletion uses the guarded clock, so that a clock that is briefly wrong deletes nothing.
+ *         late is harmless. Deletion uses the lower bound from store_now(), so that a briefly wrong clock deletes nothing.
  */
 #include "broker/security/credential_maintenance.h"
 
@@ -151,7 +151,7 @@ static void tokens_check(struct timer *t)
     metadata_submit(cm->core, &cm->change);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 enum err credential_maintenance_new(struct node *n)
 {

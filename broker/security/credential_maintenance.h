@@ -1,6 +1,6 @@
-/* broker/security/credential_maintenance.h: a node has its initial SCRAM users stored, and the controller deletes expired tokens.
+/* broker/security/credential_maintenance.h: background tasks that store a node's initial SCRAM users and delete expired tokens.
  *
- * Both run on core 0, and have a timer only while there is something to do.
+ * Both run on core 0, and have a timer only while there is something to do. Only the controller deletes tokens.
  */
 #pragma once
 

@@ -20,7 +20,7 @@ struct principal {
 struct principal principal_split(struct bytes text);
 
 bool delegation_tokens_enabled(const struct config *config);
-/* Why this caller cannot use the token APIs at all, or KAFKA_NONE. */
+/* Returns the error that bars this caller from all token APIs, or KAFKA_NONE. */
 enum kafka_error delegation_tokens_refusal(const struct request *rq);
 
 /* NULL if there is none. `image` may be NULL. */
@@ -29,16 +29,16 @@ const struct delegation_token_record *delegation_token_find(const struct image *
 enum err delegation_token_hmac(const struct config *config, struct bytes id, struct arena *a,
                                struct bytes *out);
 bool delegation_token_expired(const struct delegation_token_record *token, int64_t now_ms);
-/* Is it the owner, the requester or a renewer? */
+/* True if the principal is the token's owner, its requester or a renewer. */
 bool delegation_token_names(const struct delegation_token_record *token, struct principal who);
 
 /* now + period, without overflow. */
 int64_t delegation_token_time(int64_t now_ms, int64_t period_ms);
 
-/* RenewDelegationToken and ExpireDelegationToken. */
+/* The parameters and results of RenewDelegationToken and ExpireDelegationToken. */
 struct token_expiry_change {
     struct bytes hmac;
-    int64_t period_ms; /* from now on; negative: delete the token */
+    int64_t period_ms; /* new lifetime, counted from now; negative deletes the token */
     enum kafka_error *error;
     int64_t *expiry_ms;
 };

@@ -1,6 +1,6 @@
-/* broker/security/entry.c: checks what an API declares, then calls its handler.
+/* broker/security/entry.c: checks the permissions that an API's schema declares, then calls its handler.
  *
- * The generated dispatch table says where the resource name is in the request, and where the error code is in the response.
+ * The generated dispatch table gives the offsets of the resource name in the request and of the error code in the response.
  */
 #include "broker/security/entry.h"
 
@@ -16,7 +16,7 @@ static struct bytes resource_name(const struct request *rq, const struct dispatc
     return *(const struct bytes *)(const void *)((const uint8_t *)rq->in + need->name_offset);
 }
 
-/* False: the response says what is denied. */
+/* Returns false, and sets the response's error code, if a required permission is denied. */
 static bool check_needs(struct request *rq, const struct dispatch_row *row)
 {
     for (int i = 0; i < row->need_count; i++) {

@@ -1,9 +1,9 @@
 /* broker/security/handshake.c: schedules the steps of handshakes.
  *
- *     WAITING (for the socket) -> QUEUED (for its turn) -> RUNNING (a job) -> WAITING ... -> OVER
+ *     WAITING (for the socket) -> QUEUED (for a job slot) -> RUNNING (a job) -> WAITING ... -> OVER
  *
- * ORDER   Handshakes that have begun go before new ones, so that a storm finishes some instead of starting all. Connections to other
- *         nodes have a pool of their own and are never queued.
+ * ORDER   Handshakes in progress go before new ones, so that a connection storm finishes some instead of starting all. Connections to
+ *         other nodes use a separate thread pool and are never queued.
  * MEMORY  TLS state is created by the first step, so a connection that sends nothing costs only this struct. The struct is freed
  *         by a timer, because an event of the same poll may still point to it.
  */
@@ -19,8 +19,8 @@
 #include <stdio.h>
 
 enum {
-    HANDSHAKE_BYTES = 64 << 10, /* that OpenSSL holds in the middle of one */
-    MEMORY_PART = 4,            /* of a core's memory for requests */
+    HANDSHAKE_BYTES = 64 << 10, /* memory that OpenSSL holds during one handshake */
+    MEMORY_PART = 4,            /* handshakes may use 1/4 of a core's request memory */
     BEGUN_MIN = 16,
     BEGUN_MAX = 1024,
     REASON_BYTES = 256,
@@ -31,16 +31,16 @@ enum handshake_state { WAITING, QUEUED, RUNNING, OVER };
 struct handshake {
     struct core_socket socket;
     struct core *core;
-    struct handshake_plan plan; /* with its own reference to the context */
-    char host[ENV_HOST_BYTES];  /* "": accepted */
+    struct handshake_plan plan; /* holds its own reference to the TLS context */
+    char host[ENV_HOST_BYTES];  /* empty for an accepted connection */
     enum handshake_state state;
     bool has_begun, is_cancelled;
     uint64_t waits_since_us;
-    struct list_link link; /* handshakes->all */
+    struct list_link link; /* in handshakes->all */
     struct list_link state_link;
-    struct list *state_list; /* the one that state_link is in, or NULL */
+    struct list *state_list; /* the list that state_link is in, or NULL */
 
-    /* The job's, while RUNNING. */
+    /* While RUNNING, these belong to the helper thread. */
     struct core_job job;
     struct transport transport;
     struct sasl_dialog dialog;
@@ -50,15 +50,15 @@ struct handshake {
     struct buf subject, principal;
 };
 
-/* Apart from `all` and `over`, this is about accepted connections only. */
+/* The handshakes of one core. Except for `all` and `over`, the fields cover only accepted connections. */
 struct handshakes {
     struct core *core;
     struct list all, over;
-    struct timer release_timer;                          /* pending while some are over */
+    struct timer release_timer;                          /* pending while `over` is not empty */
     struct list queued_begun, queued_new, waiting_begun; /* oldest first */
     size_t begun, begun_max;
     int running;
-    struct timer timer; /* pending while new ones wait for a silent one to be closed */
+    struct timer timer; /* pending while new handshakes wait for a stalled one to be closed */
 };
 
 static bool is_accepted(const struct handshake *h)
@@ -262,7 +262,7 @@ static void step_done(struct core *c, struct core_job *job)
     submit_queued(c->handshakes);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static enum err handshakes_open(struct core *c)
 {

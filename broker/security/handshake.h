@@ -1,11 +1,11 @@
 /* broker/security/handshake.h: secures a new connection on helper threads, so that no core computes a signature.
  *
  * For an accepted connection this is the TLS handshake. For one to another node it is the TLS handshake, the SASL login, or both.
- * The handshake owns the socket meanwhile. The core waits for the socket, and each step runs as a job.
+ * The handshake owns the socket meanwhile. The core polls the socket, and each step runs as a job on a thread pool.
  *
- * BOUNDS  Each core has at most HANDSHAKE_STEPS_MAX steps for accepted connections on the pool. It keeps TLS state for a limited
- *         number of them, by its memory budget; the others wait their turn. While some wait, one that has been silent for
- *         HANDSHAKE_SILENT_US in the middle of its handshake is closed. The caller sets the overall time limit.
+ * LIMITS  Each core runs at most HANDSHAKE_STEPS_MAX steps for accepted connections at a time. Its memory budget limits how many of them
+ *         may have TLS state; the others are queued. While any are queued, a handshake that has been silent for HANDSHAKE_SILENT_US
+ *         is closed. The caller sets the overall timeout.
  * OWNER   The core that started it.
  */
 #pragma once
@@ -22,34 +22,34 @@ struct sasl_credentials;
 /* Valid during the call of `done`. */
 struct handshake_result {
     enum err err;       /* as in base/transport.h and protocol/sasl/sasl_client.h */
-    const char *reason; /* for an error */
+    const char *reason; /* the error message, if err is not OK */
     struct transport
-        transport;          /* OK: the receiver's now, and not watched. Otherwise it is closed */
+        transport; /* on success the callback owns it, and it is not being polled; otherwise it is closed */
     struct bytes subject;   /* of the client's certificate, if `rules` is set; else empty */
-    struct bytes principal; /* what the rules make of it; empty: no certificate */
+    struct bytes principal; /* the subject after the mapping rules; empty without a certificate */
 };
 
 struct handshake_plan {
-    int socket;                  /* connected, and not watched */
+    int socket;                  /* connected, and not registered with the poller */
     struct tls_context *context; /* NULL: no TLS */
 
     /* For an accepted connection. */
     const struct principal_rules *rules; /* may be NULL */
-    bool is_urgent;                      /* it goes before the others that wait */
+    bool is_urgent;                      /* goes to the front of the queue */
 
-    /* For a dialed one. */
+    /* For an outbound connection. */
     const char *host;
-    const struct sasl_credentials *credentials; /* NULL: no SASL. They live as long as the node */
+    const struct sasl_credentials *credentials; /* NULL: no SASL. Must live as long as the node */
 
-    /* Once, and never inside handshake_start(). The handshake is gone afterwards. */
+    /* Called once, never inside handshake_start(). The handshake is freed afterwards. */
     void (*done)(void *owner, const struct handshake_result *result);
     void *owner;
 };
 
 /* ERR_NOMEM, or an error of env_watch(): the socket is still the caller's. */
 enum err handshake_start(struct core *c, const struct handshake_plan *plan, struct handshake **out);
-/* `done` is not called. The socket is closed as soon as no job uses it. */
+/* Cancels the handshake without calling `done`. The socket is closed as soon as no job uses it. */
 void handshake_cancel(struct handshake *h);
 
-/* Part of a core's life, before node_tls_free(). */
+/* Call at core shutdown, before node_tls_free(). */
 void handshakes_free(struct core *c);

@@ -12,7 +12,7 @@
 /* Immutable, so any thread may use it. */
 struct kerberos_names;
 
-/* `rules` is separated by commas. The result is allocated in the arena and borrows both texts. Free it also after ERR_USAGE. */
+/* Parses the comma-separated `rules`. The result is allocated in the arena and borrows both strings. Free it even after ERR_USAGE. */
 enum err kerberos_names_new(struct arena *a, struct bytes rules, struct bytes default_realm,
                             struct kerberos_names **out);
 /* NULL is allowed. */

@@ -7,7 +7,7 @@
 #include "broker/config/listener_protocol.h"
 #include "broker/image/listener_settings.h"
 
-/* Settings that are passed on as text, and where in struct tls_settings. */
+/* The string settings, and their offsets in struct tls_settings. */
 static const struct {
     enum config_key key;
     size_t offset;

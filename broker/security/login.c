@@ -21,7 +21,7 @@ void login_begin(struct login *l, int16_t handshake_version)
 
 enum err login_succeed(struct login *l, struct bytes principal, bool by_token, uint64_t expires_us)
 {
-    struct buf copy; /* `principal` may point into the current one */
+    struct buf copy; /* copied first, because `principal` may point into l->principal */
 
     ASSERT(l->state != LOGIN_FAILED);
     buf_init(&copy, LOGIN_PRINCIPAL_BYTES_MAX);

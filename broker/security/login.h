@@ -25,12 +25,12 @@ enum login_state { LOGIN_DONE, LOGIN_AWAITED, LOGIN_UNDER_WAY, LOGIN_FAILED };
 struct login {
     enum security_protocol protocol;
     enum login_state state;
-    struct buf principal; /* "User:alice"; empty: not authenticated, or anonymous */
+    struct buf principal; /* for example "User:alice"; empty if not authenticated or anonymous */
     bool by_token;        /* authenticated with a delegation token */
-    bool bare_tokens;     /* the handshake had version 0 */
-    bool never_waits;     /* a throttled login (login_throttle.h) ends the connection at once */
-    uint64_t expires_us;  /* on the core's clock; 0: never */
-    /* The SASL handlers' own. session_free() is called when the connection ends, if session is not NULL. */
+    bool bare_tokens;    /* SaslHandshake had version 0, so tokens are sent without Kafka framing */
+    bool never_waits;    /* a throttled login (login_throttle.h) ends the connection at once */
+    uint64_t expires_us; /* on the core's clock; 0: never */
+    /* Private to the SASL handlers. session_free() is called when the connection ends, if session is not NULL. */
     void *session;
     void (*session_free)(void *session);
 };
@@ -38,7 +38,7 @@ struct login {
 /* "User:ANONYMOUS" if there is none. Valid until the login changes. */
 struct bytes login_principal(const struct login *l);
 
-/* A SaslHandshake of this version was accepted. */
+/* Call when a SaslHandshake of this version is accepted. */
 void login_begin(struct login *l, int16_t handshake_version);
 
 /* Authentication is complete. The principal, with its type, is copied. From expires_us on the connection is closed at its next
@@ -49,10 +49,10 @@ enum err login_succeed(struct login *l, struct bytes principal, bool by_token, u
  * it, and closes. */
 void login_fail(struct login *l);
 
-/* Why a request of this API must not be served now, or NULL. The text is a literal. */
+/* Returns why a request of this API must not be served now, as a string literal, or NULL if it may be. */
 const char *login_refusal(const struct login *l, int16_t api_key, uint64_t now_us);
 
-/* Is the response to this request needed before the connection's next request can be validated? */
+/* True if this request may change the login state, so that the connection's next request must wait for its response. */
 bool login_changes_with(const struct login *l, int16_t api_key);
 
 void login_deinit(struct login *l);

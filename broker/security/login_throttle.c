@@ -14,7 +14,7 @@
 enum {
     NS_PER_US = 1000,
     IPV6_NETWORK_BYTES = 8,
-    OVERDRAFT_FAILURES = 256, /* beyond the burst, that are remembered */
+    OVERDRAFT_FAILURES = 256, /* failures beyond the burst that still add to the debt */
     NO_MEMORY_US = 1000 * 1000,
 };
 #define SECOND_NS   UINT64_C(1000000000)
@@ -128,7 +128,7 @@ void login_throttle_failed(struct core *c, const struct login_attempt *a)
     struct limits all;
 
     if (!limits_of(c, a, &all)) {
-        return; /* and no login is checked until there is memory */
+        return; /* safe: no login is checked until there is memory */
     }
     for (const struct limit *l = all.of; l < all.of + LIMIT_KIND_COUNT; l++) {
         (void)quota_bucket_charge(all.failures, l->key, all.now_ns, l->cost_ns,

@@ -1,7 +1,7 @@
 /* broker/security/login_throttle.h: limits how fast an address can guess passwords, on all cores, listeners and HTTP together.
  *
  * Only failures are counted. While a limit is used up, credentials are not checked at all: the login waits first, whether it will
- * succeed or not. So neither parallel connections nor the time of an answer give a client more guesses.
+ * succeed or not. So neither parallel connections nor response timing give a client more guesses.
  *
  *     limit for                  failures                                  applies to
  *     address and user name      weir.sasl.failures.per.minute             passwords
@@ -10,11 +10,11 @@
  *
  * SHARED   Many clients can have one address. One with a wrong password uses up only the limit of its user name. One that tries
  *          many names delays only users that have not logged in from that address in the last day.
- * NODES    A name that a node may log in with is not held up by the failures of other names; the quota applies to it separately.
+ * NODES    A name that a node may log in with is not delayed by the failures of other names; the quota applies to it separately.
  *          Listeners that are reserved for nodes have their own limits.
- * ADDRESS  An IPv6 address counts with its /64 network.
+ * IPV6     All addresses of one /64 network share their limits.
  * RACES    Cores that check at the same moment may each allow one more guess. All are counted, and the next ones wait longer.
- * MEMORY   Two fixed tables (quota_buckets.h). When they are full, the entries with the fewest failures are forgotten.
+ * MEMORY   Two fixed tables (quota_buckets.h). When they are full, the entries with the fewest failures are evicted.
  * OWNER    Any core.
  */
 #pragma once
@@ -28,10 +28,10 @@ struct login_attempt {
     const struct env_address *peer;
     struct bytes listener;
     struct bytes
-        user; /* the name that it claims; null for OAuth and Kerberos, which cannot be guessed */
+        user; /* the claimed user name; null for OAuth and Kerberos, whose credentials cannot be guessed */
 };
 
-/* Microseconds until the credentials may be checked; 0: now. Ask again afterwards. Without memory it is never 0. */
+/* Returns the microseconds to wait before calling this again, or 0 if the credentials may be checked now. Never 0 if out of memory. */
 uint64_t login_throttle_wait_us(struct core *c, const struct login_attempt *a);
 void login_throttle_failed(struct core *c, const struct login_attempt *a);
 void login_throttle_succeeded(struct core *c, const struct login_attempt *a);

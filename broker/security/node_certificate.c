@@ -57,7 +57,7 @@ static bool is_allowed(const struct node_certificate_change *c, struct caller ca
     return caller_allowed(&caller, c->image, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
 }
 
-/* The address that other nodes see is not known, so an ACL for any host counts. */
+/* This node's address as other nodes see it is unknown, so an ACL for any host is accepted. */
 static bool has_cluster_action(const struct node_certificate_change *c, struct bytes principal)
 {
     const struct acl_index *acls = c->image == NULL ? NULL : acl_index_of(c->image);
@@ -122,7 +122,7 @@ enum err node_certificate_check(const struct node_certificate_change *c)
 
     TRY(is_opened && !c->settings->any_host_name ? check_hosts(c) : OK);
     bool is_ssl = listener_protocol(c->node->config, c->listener) == SECURITY_SSL;
-    /* A broker's file need not say whether the controllers' SSL listener asks for a certificate. */
+    /* A broker's settings may not show whether the controllers' SSL listener requires a certificate, so assume that it does. */
     if (c->settings->client_auth == TLS_CLIENT_AUTH_NONE && (is_opened || !is_ssl)) {
         return OK;
     }

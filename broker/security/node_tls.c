@@ -1,12 +1,12 @@
 /* broker/security/node_tls.c: loads and reloads TLS contexts.
  *
  * RELOAD   timer -> job: hash each listener's settings and files, and load those that differ -> round: every core takes the new
- *          contexts -> timer. Only one of the three is under way at a time, so `loaded` needs no lock.
+ *          contexts -> timer. Only one of the three is active at a time, so `loaded` needs no lock.
  * FILES    Content is compared, not modification times, because Kubernetes and most certificate managers swap symbolic links.
  * FAILURE  Rejected content is logged once, and the old contexts stay. It is tried again every RETRY_CHECKS checks, because a
- *          certificate may become valid later, or its principal may get an ACL. Until then it is the listener's problem.
+ *          certificate may become valid later, or its principal may get an ACL. Until then node_tls_problem() reports it.
  * STARTUP  An expired certificate is only a warning at startup. If dynamic settings cannot be used, the static ones are, because
- *          the dynamic ones can only be corrected while the node runs. The start fails instead if that would admit more clients.
+ *          the dynamic ones can only be corrected while the node runs. Startup fails instead if that would admit more clients.
  */
 #include "broker/security/node_tls.h"
 
@@ -22,7 +22,9 @@
 #include <stdio.h>
 
 enum {
-    ENTRIES_MAX = LISTENER_COUNT_MAX + 2, /* and the two that are only dialed */
+    ENTRIES_MAX =
+        LISTENER_COUNT_MAX +
+        2, /* plus the inter-broker and controller listeners, which this node may only dial */
     WAITING_POOL_WIDTH = 4,
     RETRY_CHECKS = 5,
     PROBLEM_BYTES = 512,
@@ -60,7 +62,7 @@ struct node_tls {
     struct timer timer; /* not pending while a job or a round is under way */
     bool check_again;   /* settings changed meanwhile */
     struct core_round round;
-    /* The job's, while it runs. */
+    /* These belong to the helper thread while the job runs. */
     struct core_job job;
     const struct image *image;
     bool is_clustered;
@@ -245,7 +247,7 @@ static enum err apply_to_open_connections(struct tls_pair next, struct tls_pair 
     return next.client != NULL ? tls_context_replaces(next.client, old.client) : OK;
 }
 
-/* `what` is NULL if there is none. */
+/* Sets the text for node_tls_problem(). A NULL `what` clears it. */
 static void set_problem(struct node_tls *t, int i, const char *what, const char *why)
 {
     char text[PROBLEM_BYTES] = "";
@@ -518,7 +520,7 @@ void node_tls_free(struct core *c)
     core_jobs_drop(c);
     tls_validations_free(c);
     if (c->index < c->node->core_count - 1) {
-        return; /* every core must drop its jobs first */
+        return; /* the last core frees the shared state, after all have dropped their jobs */
     }
     timer_wheel_cancel(&t->zero->timers, &t->timer);
     for (int i = 0; i < t->count; i++) {

@@ -23,29 +23,29 @@ struct tls_pair {
     struct tls_context *server, *client;
 };
 
-/* What this core uses for a listener now. Borrowed until the end of the turn. */
+/* Returns this core's current contexts for a listener. They are borrowed until the end of the event loop iteration. */
 struct tls_pair node_tls_pair(const struct core *c, struct bytes listener);
-/* What an operator must repair on the TLS listener with this index: rejected files or settings, or an expired revocation list.
- * Empty: nothing. Null: there are no more listeners. Borrowed until the end of the turn. */
+/* Describes what an operator must fix on the TLS listener with this index: rejected files or settings, or an expired revocation list.
+ * Empty if nothing is wrong; null after the last listener. Borrowed until the end of the event loop iteration. */
 struct bytes node_tls_problem(const struct core *c, int at);
-/* NULL unless it is an SSL listener of this node. */
+/* Returns the listener's principal mapping rules, or NULL unless it is an SSL listener of this node. */
 const struct principal_rules *node_tls_rules(const struct node *n, struct bytes listener);
 
-/* The pool for handshakes with clients, which only compute, and the one for work that may wait for a file or a server. */
+/* The thread pool for CPU-bound client handshakes, and the one for work that may block on a file or a server. */
 struct env_pool *node_tls_handshake_pool(const struct node *n);
 struct env_pool *node_tls_waiting_pool(const struct node *n);
-/* B. Waits for the jobs on both pools, and frees the pools. No core runs any more. */
+/* Blocks until the jobs of both thread pools are done, and frees the pools. Call when no core runs. */
 void node_tls_end_pools(struct node *n);
 
-/* B. Any thread. Would a reload accept these settings for the listener, and do they keep the subject and the names of the `current`
- * certificate, as ssl.allow.dn.changes and ssl.allow.san.changes demand? ERR_USAGE: no, and the reason says why. */
+/* Checks that a reload would accept these settings, and that they keep the subject and names of the `current` certificate, as
+ * ssl.allow.dn.changes and ssl.allow.san.changes demand. Otherwise ERR_USAGE with a reason. Blocks; runs on any thread. */
 enum err node_tls_validate(const struct node *n, const struct image *image,
                            const struct config_view *next, struct bytes listener,
                            struct tls_pair current);
-/* The validations that are under way on this core: tls_validation.h. */
+/* This core's pending validations; see tls_validation.h. */
 struct list *node_tls_validations(const struct core *c);
 
-/* Parts of a core's life. node_tls_open() fails with ERR_USAGE if a listener's settings cannot be used. */
+/* Core lifecycle hooks. node_tls_open() fails with ERR_USAGE if a listener's settings cannot be used. */
 enum err node_tls_open(struct core *c);
 void node_tls_image_changed(struct core *c, const struct image *old);
 void node_tls_free(struct core *c);

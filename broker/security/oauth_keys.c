@@ -1,7 +1,7 @@
-/* broker/security/oauth_keys.c: a shared source on the keys pool, and a cache on each core.
+/* broker/security/oauth_keys.c: one shared key source, read on a helper thread, and a cache on each core.
  *
- * The pool has width 1, so its jobs can share `struct source` without a lock. A job that reads a new key set parses a copy for
- * every core, and leaves it in that core's `offered`. A core looks there before each use of its keys.
+ * The keys pool has one thread, so its jobs can share `struct source` without a lock. A job that reads a new key set parses a copy for
+ * every core, and leaves it in that core's `offered`. A core checks there before each use of its keys.
  */
 #include "broker/security/oauth_keys.h"
 
@@ -25,7 +25,7 @@ struct source {
 struct cache {
     struct oauth_keys *keys;
     struct jwks *set;
-    _Atomic(struct jwks *) offered; /* newer than `set`; whoever takes it out owns it */
+    _Atomic(struct jwks *) offered; /* newer than `set`; the thread that swaps it out owns it */
     uint64_t due_us;
     bool failing, reading;
     struct list waiters;
@@ -45,7 +45,7 @@ struct oauth_keys {
     struct cache caches[];
 };
 
-/* ---- on the pool ---- */
+/* ---- on the helper thread ---- */
 
 static enum err fetch(const struct oauth_keys *k, struct buf *text)
 {
@@ -176,7 +176,7 @@ void oauth_keys_refresh(struct oauth_keys *keys, struct core *c, struct oauth_wa
     begin_read(keys, c);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static enum err read_interval(const struct sasl_offer *offer, enum config_key key, int64_t max_ms,
                               uint64_t *us)
@@ -213,7 +213,7 @@ static enum err configure_http(const struct sasl_offer *offer, struct oauth_keys
     return OK;
 }
 
-/* An empty set may be meant, but one with only unusable keys is a mistake. */
+/* An empty key set may be intentional, but one with only unusable keys is a mistake. */
 static enum err read_first_file(struct oauth_keys *k)
 {
     TRY(source_read(k));

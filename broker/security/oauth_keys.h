@@ -9,15 +9,15 @@
 
 #include "broker/security/sasl_internal.h"
 
-/* B. A file is read now, and must be valid. ERR_USAGE. */
+/* Blocks. If the URL is a file, it is read now and must be valid. ERR_USAGE. */
 enum err oauth_keys_new(const struct sasl_offer *offer, struct bytes url, struct oauth_keys **out);
-/* After the pool has ended. NULL is allowed. */
+/* Call after the keys thread pool has ended. NULL is allowed. */
 void oauth_keys_free(struct oauth_keys *keys);
 
 /* The newest set that has been read; NULL if there is none yet. Valid until this core calls a function here again. */
 const struct jwks *oauth_keys_current(struct oauth_keys *keys, const struct core *c);
-/* Should a login wait for oauth_keys_refresh() before it uses the keys? While the source is failing, this refreshes in the
- * background instead, so that logins do not wait for its time-outs. */
+/* True if a login should wait for oauth_keys_refresh() before it uses the keys. While the source is failing, this refreshes in the
+ * background instead, so that logins do not wait for its timeouts. */
 bool oauth_keys_due(struct oauth_keys *keys, struct core *c);
 /* Calls w->ready later on this core, whether or not the keys have changed. */
 void oauth_keys_refresh(struct oauth_keys *keys, struct core *c, struct oauth_wait *w);

@@ -27,7 +27,7 @@ static const struct {
     {CONFIG_SASL_OAUTHBEARER_SUB_CLAIM_NAME, "oauth.username.claim"},
 };
 
-/* Unless they are empty or false, these options reject tokens, change the user's name, or limit whom to trust. */
+/* Unless they are empty or false, these options reject tokens, change the user's name, or restrict which servers are trusted. */
 static const char *const unsupported_options[] = {
     "oauth.check.access.token.type",    "oauth.custom.claim.check",
     "oauth.introspection.endpoint.uri", "oauth.ssl.truststore.certificates",
@@ -57,7 +57,7 @@ static struct bytes option(const struct jaas_module *module, const char *name)
     return name == NULL ? BYTES_NULL : bytes_trim(jaas_option(module, name));
 }
 
-/* The most specific value that is set and not empty, so that an empty override cannot turn a check off. Defaults do not count. */
+/* Returns the most specific value that is set and not empty, so that an empty override cannot turn a check off. Ignores defaults. */
 static struct bytes given_setting(const struct sasl_scope *scope, enum config_key key)
 {
     const struct config *c = scope->node->config;
@@ -67,7 +67,7 @@ static struct bytes given_setting(const struct sasl_scope *scope, enum config_ke
     return either(own, config_is_set(c, key) ? bytes_trim(config_text(c, key)) : BYTES_NULL);
 }
 
-/* The setting, or else the JAAS option that stands for it. */
+/* Returns the setting, or else the equivalent JAAS option. */
 static struct bytes given(const struct sasl_scope *scope, const struct jaas_module *module,
                           enum config_key key)
 {
@@ -273,7 +273,7 @@ static enum err read_verified(struct sasl_offer *offer, struct bytes handler)
     return check_options(offer);
 }
 
-/* ---- both ---- */
+/* ---- choosing between the two ---- */
 
 enum err oauth_settings_read(struct sasl_offer *offer)
 {

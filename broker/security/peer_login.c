@@ -19,29 +19,29 @@
 
 enum { CREDENTIALS_BYTES_MAX = 8 << 20 };
 
-/* A listener of other nodes. */
+/* How this node logs in to one listener of other nodes. */
 struct route {
     struct bytes listener; /* empty: this node's settings name none */
     enum security_protocol protocol;
     struct sasl_credentials credentials;
-    struct bytes problem; /* why there are no credentials; else null */
-    bool is_super_user;   /* this node's principal on that listener, at startup */
+    struct bytes problem; /* why there are no credentials, or null */
+    bool is_super_user;   /* this node's principal on that listener was a super user at startup */
 };
 
-/* Tells core 0 of a refusal, and returns to the core that owns it. Refusals in between are not reported; a node tries again. */
+/* Reports a refusal to core 0, and returns to its own core. Refusals in the meantime go unreported, but a refused node retries. */
 struct refusal_note {
     struct message message;
     int home;
     bool is_away;
 };
 
-/* Immutable after startup, except for the last two. */
+/* Immutable after startup, except for `notes` and `refusals`. */
 struct peer_login {
     struct peer_guard guard;
     struct route to_broker, to_controller;
     struct arena arena;
     struct refusal_note notes[CORE_COUNT_MAX];
-    uint32_t refusals; /* core 0 */
+    uint32_t refusals; /* used only on core 0 */
 };
 
 static struct peer_login *login_of(const struct core *c)
@@ -74,7 +74,7 @@ static bool is_configured_controller(const struct node *n, const struct env_endp
     return false;
 }
 
-/* Null if no node has registered the address. */
+/* Returns the name of the listener that a node has registered at this address, or null. */
 static struct bytes registered_listener(const struct image *image, const struct env_endpoint *at)
 {
     for (int32_t i = 0; image != NULL && i < image_broker_count(image); i++) {
@@ -276,7 +276,7 @@ static bool may_control(const struct core *c, int32_t node)
     return b == NULL || !b->never_controls;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static enum err route_open(struct node *n, struct peer_login *p, struct route *r,
                            struct bytes listener)
@@ -299,7 +299,7 @@ static enum err route_open(struct node *n, struct peer_login *p, struct route *r
                : OK;
 }
 
-/* False also if the principal is not known here, as with OAuth and Kerberos. */
+/* True if this node's own principal on the route is a super user. False if the principal is unknown here, as with OAuth and Kerberos. */
 static bool is_super_user_on(const struct core *c, const struct route *r)
 {
     const struct principal_rules *rules = node_tls_rules(c->node, r->listener);

@@ -196,7 +196,8 @@ static enum err add_replacement(const struct match *m, struct buf *out)
 
         text = after(text, 1);
         int group = c == '$' ? take_group(m, &text) : -1;
-        if (group >= 0) { /* one that took no part has bounds beyond the subject */
+        if (group >=
+            0) { /* a group that did not match has bounds beyond the subject, and adds nothing */
             size_t from = bounds[2 * group];
             TRY(buf_add(out, bytes_slice(m->subject, from, bounds[2 * group + 1] - from)));
         } else if (c == '\\' && text.len > 0) {

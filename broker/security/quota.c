@@ -104,7 +104,7 @@ static bool is_subject(const struct request *rq)
     return quotas_exist(rq->image) && !rq->caller.is_node;
 }
 
-/* Older versions of some responses have no such field. */
+/* Sets the response's throttle_time_ms, if this version has the field. */
 static void report_throttle(const struct request *rq, const struct dispatch_row *row)
 {
     const struct struct_info *body = row->api->response->body;
@@ -181,7 +181,8 @@ static uint32_t charge_bytes(struct request *rq, const struct dispatch_row *row)
     return ms;
 }
 
-/* ApiVersions comes before the login, when the user is not known. Responses without a throttle time belong to logins and to nodes. */
+/* Charges the request quota. Exempt are ApiVersions, which precedes the login, and the login and inter-node APIs, which have no
+ * throttle time. */
 static uint32_t charge_time(struct request *rq, const struct dispatch_row *row)
 {
     if (rq->api_key == API_API_VERSIONS || row->throttle_offset < 0 || rq->no_reply) {
@@ -215,8 +216,8 @@ void quota_request_ends(struct request *rq, const struct dispatch_row *row)
 
 static const struct mutation_api {
     int16_t key;
-    int16_t throttle_from; /* the response begins with throttle_time_ms */
-    int16_t refuses_from;  /* it knows THROTTLING_QUOTA_EXCEEDED (KIP-599) */
+    int16_t throttle_from; /* first version whose response begins with throttle_time_ms */
+    int16_t refuses_from;  /* first version that supports THROTTLING_QUOTA_EXCEEDED (KIP-599) */
 } mutation_apis[] = {
     {API_CREATE_TOPICS, 2, 6}, {API_CREATE_PARTITIONS, 0, 3}, {API_DELETE_TOPICS, 1, 5}};
 

@@ -2,7 +2,7 @@
  *
  * WHY      The connections of one client land on different cores, and its quota is per broker. Messages to an owning core would
  *          delay every response or let the cores overspend, so this is one of the few places with atomics.
- * RACES    Key and time of a bucket are two words. While a place changes hands, one charge may be lost or go to the new key.
+ * RACES    A bucket's key and time are two words. While a slot is being reassigned, one charge may be lost or go to the new key.
  *          That misplaces the cost of one request, and only when the bucket had the least debt of its set.
  */
 #include "broker/security/quota_buckets.h"
@@ -59,7 +59,7 @@ static struct bucket *bucket_find(struct bucket *set, uint64_t key)
     return NULL;
 }
 
-/* Takes the place with the least debt. */
+/* Evicts the bucket with the least debt in the set, and assigns its slot to `key`. */
 static struct bucket *bucket_claim(struct bucket *set, uint64_t key)
 {
     struct bucket *least = set;

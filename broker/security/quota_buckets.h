@@ -1,10 +1,10 @@
-/* broker/security/quota_buckets.h: what clients have used of their quotas, for all cores of a node.
+/* broker/security/quota_buckets.h: the quota usage of clients, shared by all cores of a node.
  *
  * A bucket is a token bucket kept as one number: the time at which everything used so far is paid for at the quota's rate. The
  * distance from now to that time is the bucket's debt. A client is over its quota while the debt exceeds the allowed burst.
  *
- * MEMORY   Fixed tables, allocated when one is first needed. A bucket without debt is the same as no bucket, so its place is
- *          free again. If more buckets have debt than fit, those with the least debt are forgotten.
+ * MEMORY   Fixed tables, allocated when one is first needed. A bucket without debt is the same as no bucket, so its slot is
+ *          free again. If more buckets have debt than fit, those with the least debt are evicted.
  * OWNER    Any core, without locks.
  */
 #pragma once

@@ -1,6 +1,6 @@
 /* broker/security/quota_rules.c: quota lookups.
  *
- * INDEX    It says which levels are in use for each kind, so a lookup searches the tree only for those. It also holds the
+ * INDEX    The index records which precedence levels are in use for each kind, so a lookup searches only those. It also holds the
  *          addresses in binary and sorted, because one IPv6 address has several spellings.
  * FAILURE  Without memory for the index, all levels are searched, and an address is found only as the kernel spells it.
  */

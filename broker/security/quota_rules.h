@@ -21,9 +21,9 @@ enum quota_kind {
     QUOTA_KIND_COUNT,
 };
 
-/* By Kafka's name, such as "producer_byte_rate". QUOTA_KIND_COUNT: there is none. */
+/* Looks up a kind by Kafka's name, such as "producer_byte_rate". Returns QUOTA_KIND_COUNT for an unknown name. */
 enum quota_kind quota_kind_find(struct bytes key);
-/* The largest value, which must then be a whole number. 0: any finite number. */
+/* Returns the maximum for a kind whose values must be whole numbers, or 0 if any finite number is allowed. */
 double quota_whole_max(enum quota_kind kind);
 /* An IPv4 or IPv6 address, or "localhost" for both loopback addresses. */
 bool quota_address_is_valid(struct bytes name);
@@ -37,7 +37,7 @@ static inline bool quotas_exist(const struct image *image)
 
 struct quota_match {
     double rate; /* 0: there is no quota */
-    /* Who shares it: all clients that agree in the names that are not null. */
+    /* Clients share one quota if they agree in those of these names that are not null. */
     struct bytes user, client_id;
 };
 

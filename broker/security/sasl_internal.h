@@ -39,11 +39,11 @@ struct sasl_server {
     int listener_count;
     const struct initial_user *initial_users;      /* scram_users.c */
     uint8_t decoy_secret[SASL_DECOY_SECRET_BYTES]; /* scram_users.c */
-    struct env_pool *login_pool;                   /* Kerberos and key derivation */
-    struct env_pool *keys_pool;                    /* oauth_keys.c; its width is 1 */
-    struct list waiting[CORE_COUNT_MAX];           /* each core's sessions that are in a step */
-    size_t throttled[CORE_COUNT_MAX];              /* those of them that login_throttle.h delays */
-    struct credential_maintenance *maintenance;    /* core 0 */
+    struct env_pool *login_pool;                /* helper threads for Kerberos and key derivation */
+    struct env_pool *keys_pool;                 /* one helper thread for oauth_keys.c */
+    struct list waiting[CORE_COUNT_MAX];        /* each core's sessions that are in a step */
+    size_t throttled[CORE_COUNT_MAX];           /* how many of those login_throttle.h is delaying */
+    struct credential_maintenance *maintenance; /* core 0 */
 };
 
 /* One connection's authentication. A step receives a token and ends, at once or later, with exactly one call of
@@ -56,11 +56,12 @@ struct sasl_session {
     bool is_repeated;   /* this is a re-authentication */
     bool changes_mechanism;
     bool failure_reported;
-    bool began_behind; /* at the first token, when SCRAM looks up the credential */
+    bool
+        began_behind; /* the node's metadata was stale at the first token, when SCRAM looks up the credential */
 
     /* The mechanism sets these. */
     struct bytes user;  /* without "User:"; until the login succeeds, only what the client claims */
-    int64_t expires_ms; /* of the credential; 0: never */
+    int64_t expires_ms; /* when the credential expires; 0: never */
     bool by_token;
 
     /* The current step. The request is held, so the token stays valid; a job must use a copy. */
@@ -71,10 +72,10 @@ struct sasl_session {
     bool closed; /* the connection has ended */
 
     /* login_throttle.h */
-    bool is_counted;           /* it has passed the throttle, which is told the outcome */
-    struct bytes claimed_user; /* in the token or the arena */
+    bool is_counted;           /* it has passed the throttle, so its outcome is reported there */
+    struct bytes claimed_user; /* points into the token or the arena */
     struct timer throttle_timer;
-    uint64_t throttled_until_us; /* when it gives up; 0: it is not throttled */
+    uint64_t throttled_until_us; /* when the throttled login is aborted; 0 if it is not throttled */
 
     struct core_job job;
     enum err (*work)(struct sasl_session *s);
@@ -101,7 +102,7 @@ void sasl_session_continue(struct sasl_session *s, struct bytes reply);
 void sasl_session_succeed(struct sasl_session *s, struct bytes reply);
 /* The client gets `message`, or a general one if it is null. Only the log and the audit trail get `cause`. */
 void sasl_session_reject(struct sasl_session *s, struct bytes message, const char *cause);
-/* The fault is the server's: closes the connection, which makes clients retry. `why` is a literal. */
+/* For a server-side failure. Closes the connection, which makes clients retry. `why` must be a string literal. */
 void sasl_session_abort(struct sasl_session *s, const char *why);
 /* Aborts after ERR_NOMEM, and rejects after any other error. */
 void sasl_session_fail(struct sasl_session *s, enum err e);

@@ -59,7 +59,7 @@ static void validate(struct sasl_session *s, const struct oauth_message *message
         sasl_session_reject(s, BYTES("Authentication failed: a user cannot act as another one"),
                             "the authorization id differs from the token's subject");
     } else {
-        /* A token that only the clock skew keeps valid lasts until that is used up. */
+        /* A token that is valid only thanks to the allowed clock skew expires when that allowance ends. */
         s->expires_ms = claims.expires_ms +
                         (claims.expires_ms <= s->core->wall_ms ? offer->rules.clock_skew_ms : 0);
         sasl_session_succeed(s, BYTES(""));

@@ -1,6 +1,6 @@
-/* broker/security/sasl_server.c: builds the offers of every SASL listener at startup, and frees them.
+/* broker/security/sasl_server.c: configures the mechanisms of every SASL listener at startup, and frees them.
  *
- * Everything that can be checked without the network is checked here, so that a mistake stops the start instead of every login.
+ * Everything that can be checked without the network is checked here, so that a mistake fails startup instead of every login.
  */
 #include "broker/security/sasl_server.h"
 
@@ -37,7 +37,7 @@ enum err sasl_check_class(const struct sasl_offer *offer, enum config_key key,
                         config_info(key)->name, BYTES_ARG(name));
 }
 
-/* Kafka starts if a JAAS section has modules only for other mechanisms, and then fails every login with this one. */
+/* True if the JAAS section has modules only for other mechanisms. Kafka starts in that case, and fails every login with this one. */
 static bool lacks_module(const struct sasl_offer *offer, const struct jaas_module *jaas)
 {
     const struct sasl_scope *scope = &offer->scope;

@@ -6,9 +6,9 @@
 
 #include "broker/core/node.h"
 
-/* B. Reads and checks the settings of all SASL listeners, before any core runs. ERR_USAGE says what to change. */
+/* Reads and checks the settings of all SASL listeners. Blocks; call before any core runs. After ERR_USAGE, err_reason() has advice. */
 enum err sasl_start(struct node *n);
-/* No core runs any more. Waits for the jobs on its helper pools. */
+/* Waits for the jobs on the SASL thread pools. Call when no core runs. */
 void sasl_stop(struct node *n);
 /* After sasl_stop() and core_deinit(). */
 void sasl_free(struct node *n);

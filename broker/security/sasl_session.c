@@ -1,9 +1,9 @@
 /* broker/security/sasl_session.c: one connection's authentication, apart from the mechanisms themselves.
  *
- * LIFETIME The connection owns its session. If it ends during a step, the end of that step frees the session.
- * AGAIN    A session that can expire may authenticate again (KIP-368), with the same mechanism and as the same user.
- * THROTTLE A step that would check credentials first asks login_throttle.h, and waits for at most THROTTLE_US. Then the connection
- *          is closed without an answer, which makes clients retry.
+ * LIFETIME The connection owns its session. If the connection closes during a step, the session is freed when that step ends.
+ * REAUTH   A session that can expire may authenticate again (KIP-368), with the same mechanism and as the same user.
+ * THROTTLE A step that would check credentials must first pass login_throttle.h, and waits for at most THROTTLE_US. Then the connection
+ *          is closed without a response, which makes clients retry.
  */
 #include "broker/security/sasl_session.h"
 
@@ -29,7 +29,7 @@ enum {
 };
 #define SESSION_MS_MAX (INT64_C(1) << 40) /* 34 years; clients convert it to nanoseconds */
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void exchange_reset(struct sasl_session *s)
 {
@@ -141,7 +141,7 @@ void sasl_session_report_failure(struct sasl_session *s, const char *cause)
     }
 }
 
-/* ---- the ends of a step ---- */
+/* ---- ending a step ---- */
 
 void sasl_session_continue(struct sasl_session *s, struct bytes reply)
 {

@@ -15,18 +15,18 @@ struct sasl_scope {
 
 /* The most specific value, trimmed. Null if there is none. */
 struct bytes sasl_setting(const struct sasl_scope *scope, enum config_key key);
-/* The same as a number; 0 if there is none. Negative numbers count as 0. */
+/* Like sasl_setting(), as a number. A missing or negative value gives 0. */
 enum err sasl_setting_number(const struct sasl_scope *scope, enum config_key key, int64_t *out);
 bool sasl_setting_flag(const struct sasl_scope *scope, enum config_key key);
 
-/* B. The JAAS entries, or NULL if there are none. The first source that exists wins:
+/* Reads the JAAS entries; *out is NULL if there are none. Blocks. The first source that exists wins:
  *     listener.name.LISTENER.MECHANISM.sasl.jaas.config
  *     the sections listener.KafkaServer and KafkaServer of weir.sasl.jaas.file
  *     sasl.jaas.config without a mechanism, which Kafka ignores */
 enum err sasl_jaas(const struct sasl_scope *scope, struct arena *a, const struct jaas_module **out);
 
-/* The mechanism with which this node logs in at others. SASL_MECHANISM_COUNT if the setting names none. */
+/* The mechanism with which this node logs in to other nodes. SASL_MECHANISM_COUNT if the setting names none. */
 enum sasl_mechanism sasl_node_mechanism(const struct config *config, bool to_controller);
-/* B. What this node logs in with at that listener of other nodes. It does not need sasl_start(). */
+/* Reads this node's credentials for that listener of other nodes. Blocks. It does not need sasl_start(). */
 enum err sasl_node_credentials(const struct node *n, struct bytes listener, bool to_controller,
                                struct arena *a, struct sasl_credentials *out);

@@ -47,7 +47,7 @@ struct user_fields {
     struct bytes name, password, salt, salted_password, iterations;
 };
 
-/* Of two entries for one name and mechanism, the first counts. */
+/* If two entries have the same name and mechanism, the first wins. */
 static enum err initial_add(const struct node *n, enum sasl_mechanism mechanism,
                             const struct user_fields *f)
 {
@@ -285,7 +285,7 @@ static int32_t stored_count(const struct image *image)
     return image == NULL ? 0 : image_record_count(image, RECORDS_SCRAM);
 }
 
-/* Most clusters use one iteration count for everybody, so a few credentials show it. */
+/* Guesses the iteration count for a decoy. Most clusters use one count for all users, so a few credentials are enough. */
 static int32_t usual_iterations(const struct image *image, enum sasl_mechanism mechanism)
 {
     for (int32_t i = 0; i < MIN(stored_count(image), SAMPLED_RECORDS_MAX); i++) {

@@ -20,12 +20,12 @@ enum { SCRAM_NAME_BYTES_MAX = 1024, SCRAM_SALT_BYTES_MAX = 1024 };
 
 bool scram_user_name_is_valid(struct bytes name);
 
-/* B, at startup. Reads weir.sasl.scram.initial.users. ERR_USAGE. */
+/* Reads weir.sasl.scram.initial.users. Blocks; for startup. ERR_USAGE. */
 enum err scram_users_start(struct node *n);
-/* B, at startup. Adds the entry's username and password, if nodes log in with this listener and mechanism. */
+/* Adds the JAAS entry's user as an initial user, if nodes log in with this listener and mechanism. Blocks; for startup. */
 enum err scram_users_add_node(const struct sasl_scope *scope, const struct jaas_module *module);
 
-/* Both set x->credential for x->username and x->mechanism. `image` may be NULL. */
+/* This function and the next set x->credential for x->username and x->mechanism. `image` may be NULL. */
 bool scram_users_find(const struct node *n, const struct image *image, struct scram_exchange *x);
 /* A credential that no password matches. Its salt is the same at every attempt and on every node, like a real one. */
 enum err scram_users_decoy(const struct node *n, const struct image *image,
@@ -34,11 +34,11 @@ enum err scram_users_decoy(const struct node *n, const struct image *image,
 /* The stored credential, or NULL. */
 const struct user_scram_credential_record *scram_user_stored(const struct image *image,
                                                              struct bytes name, int8_t type);
-/* Inside decide(). */
+/* Stores a credential. Call from a metadata change's decide(). */
 void scram_user_put(struct metadata *m, struct bytes name, enum sasl_mechanism mechanism,
                     const struct scram_credential *credential);
 
-/* Inside decide(): stores the credential unless it exists or has existed as an initial one. */
+/* Like scram_user_put(), but does nothing if the credential exists or was stored as an initial one before. */
 void scram_user_put_initial(struct metadata *m, struct bytes name, enum sasl_mechanism mechanism,
                             const struct scram_credential *credential);
 

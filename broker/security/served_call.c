@@ -18,12 +18,12 @@ enum { SERVED_ARENA_BYTES = 256 << 20 };
 
 struct served_call {
     struct request rq;
-    struct list_link link; /* core->broker_calls */
+    struct list_link link; /* in core->broker_calls */
     struct message message;
     struct arena arena;
     const struct dispatch_row *row;
     bool is_of_client;
-    /* Who waits: another node, or a call of this core, or nobody any more. */
+    /* The recipient of the response: another node or a call on this core. Both are NULL if the call was abandoned. */
     struct peer_request *remote;
     struct broker_call *local;
     void (*answer)(struct broker_call *call, struct bytes bytes);
@@ -40,7 +40,7 @@ static void served_free(struct served_call *s)
     mem_free(s);
 }
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
 /* Copies the content of one records field: the ranges that the handler attached, or what the field points to. */
 static void put_records(struct wire_writer *w, struct bytes field, const struct reply_range **range)

@@ -1,8 +1,8 @@
-/* broker/security/served_call.h: the serving side of broker/security/broker_call.h, and the bytes between the two sides.
+/* broker/security/served_call.h: the serving side of broker/security/broker_call.h, and the wire format between the two sides.
  *
- * FORMAT   The head of a call: u8 call_flags, i16 API key, i16 version, the caller. Its body is the
- *          request without a header. The answer: u8 status, then for CALL_ANSWERED u32 throttle milliseconds (only with
- *          CALL_OF_CLIENT) and the response without a header.
+ * FORMAT   The head of a call: u8 call_flags, i16 API key, i16 version, the caller. Its body is the Kafka request without a header.
+ *          The reply: u8 status, then for CALL_ANSWERED u32 throttle milliseconds (only with CALL_OF_CLIENT) and the Kafka response
+ *          without a header.
  */
 #pragma once
 
@@ -18,8 +18,8 @@ enum call_status {
     CALL_REFUSED = 4, /* malformed, or the handler would close a client's connection */
 };
 
-/* Copies call->head and call->body, and serves them on this core, later. `answer` is then called once, unless the call was
- * abandoned; its bytes are there during the call only. CALL_ANSWERED: call->served is set. Otherwise nothing will happen. */
+/* Copies call->head and call->body, and serves the request asynchronously on this core. The callback runs once, unless the call is
+ * abandoned; its bytes are valid only while it runs. Returns CALL_ANSWERED and sets call->served if the call was started. */
 enum call_status served_call_start(struct broker_call *call,
                                    void (*answer)(struct broker_call *call, struct bytes bytes));
 void served_call_abandon(struct served_call *s);

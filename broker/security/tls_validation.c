@@ -15,7 +15,7 @@
 enum { SETTINGS_BYTES_MAX = 16 << 20, REASON_BYTES = 512 };
 
 struct validation {
-    struct list_link link; /* node_tls_validations() */
+    struct list_link link; /* in node_tls_validations() */
     struct core_job job;
     struct node *node;
     tls_validated *done;
@@ -23,7 +23,8 @@ struct validation {
     const struct image *image;
     struct arena arena;
     struct config_view next;
-    struct tls_pair current[LISTENER_COUNT_MAX]; /* of the listeners to validate; else empty */
+    struct tls_pair current
+        [LISTENER_COUNT_MAX]; /* the contexts of the listeners to validate; zero for the others */
     enum err err;
     char reason[REASON_BYTES];
 };

@@ -4,14 +4,14 @@
 #include "broker/core/core.h"
 #include "broker/image/config_view.h"
 
-/* Validations of one core that may be under way. */
+/* The limit for concurrent validations on one core. */
 enum { TLS_VALIDATIONS_MAX = 16 };
 
 /* `reason` starts with the listener, and is valid during the call. */
 typedef void tls_validated(void *owner, enum err e, const char *reason);
 
-/* `puts` are copied; a null value removes a setting. `done` is called once on this core, unless the node stops first, and never
- * inside this call. ERR_LIMIT, ERR_NOMEM. */
+/* `puts`, the changed settings, are copied; a null value removes a setting. `done` is called once on this core, unless the node stops
+ * first, and never inside this call. ERR_LIMIT, ERR_NOMEM. */
 enum err tls_validation_start(struct core *c, struct own_configs puts, tls_validated *done,
                               void *owner);
 

@@ -12,7 +12,7 @@ struct sasl_credentials {
     struct bytes username, password;
     bool delegation_token;
 
-    /* OAUTHBEARER uses `token` if it is set, else asks `token_url`, else makes an unsecured token from `options`. */
+    /* OAUTHBEARER uses `token` if it is set, else requests one from `token_url`, else makes an unsecured token from `options`. */
     struct bytes token;
     struct bytes
         token_url; /* http(s): the client_credentials grant. file: a file that holds the token. */

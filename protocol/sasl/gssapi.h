@@ -9,7 +9,7 @@
 /* Set `kerberos` to an open context of the right side, and clear the rest. The caller closes it. */
 struct gssapi_exchange {
     struct kerberos *kerberos;
-    bool layers_offered;      /* server */
+    bool layers_offered;      /* server only */
     bool complete;            /* the step's output, if any, is this side's last token */
     struct bytes client_name; /* server, once complete; in the arena of the last step */
 };

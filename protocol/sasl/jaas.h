@@ -29,7 +29,7 @@ enum err jaas_parse_file(struct arena *a, struct bytes text, struct bytes sectio
 
 /* The first entry of the list with that class, or NULL. */
 const struct jaas_module *jaas_find(const struct jaas_module *list, const char *class_name);
-/* Null if the option is absent or `module` is NULL. Of two options with one name, the later one counts. */
+/* Null if the option is absent or `module` is NULL. If the option appears twice, the later value is used. */
 struct bytes jaas_option(const struct jaas_module *module, const char *name);
 /* Is the option "true", in any case? */
 bool jaas_flag(const struct jaas_module *module, const char *name);

@@ -17,6 +17,6 @@ enum err oauth_message_read(struct arena *a, struct bytes message, struct oauth_
 enum err oauth_message_write(struct arena *a, struct bytes token, const struct jaas_module *options,
                              struct bytes *out);
 
-/* B. The token that the credentials describe. The errors are those of sasl_client_step(). */
+/* Blocks. Gets the token that the credentials describe. The errors are those of sasl_client_step(). */
 enum err oauth_token_get(struct env *env, const struct sasl_credentials *credentials,
                          struct arena *a, struct bytes *out);

@@ -1,6 +1,6 @@
 /* protocol/sasl/oauth_token.c: the sources of a client's token: a file, a token endpoint, or JAAS options.
  *
- * Nothing is cached: each login asks the endpoint again, so a token is never used after it has expired.
+ * Nothing is cached: each login requests a new token, so a token is never used after it has expired.
  */
 #include "protocol/sasl/oauth.h"
 

@@ -7,12 +7,12 @@
 
 enum { SASL_CONNECT_TIMEOUT_MS = 5000, SASL_READ_TIMEOUT_MS = 10000 };
 
-/* B. Appends the whole file. ERR_LIMIT if it does not fit into `out`. */
+/* Blocks. Appends the whole file. ERR_LIMIT if it does not fit into `out`. */
 enum err sasl_file_read(struct env *env, struct bytes path, struct buf *out);
 
 bool sasl_url_is_file(struct bytes url);
 bool sasl_url_is_http(struct bytes url);
-/* B. The same as sasl_file_read(), for file:/path or file:///path. */
+/* Blocks. The same as sasl_file_read(), for file:/path or file:///path. */
 enum err sasl_url_read_file(struct env *env, struct bytes url, struct buf *out);
-/* B. http_send() for an OAuth endpoint: it follows redirects, and uses the proxy of $KAFKA_OPTS or of the environment. */
+/* Blocks. http_send() for an OAuth endpoint: it follows redirects, and uses the proxy of $KAFKA_OPTS or of the environment. */
 enum err sasl_http_send(struct http_call call, struct http_client_response *response);

@@ -1,6 +1,6 @@
 /* protocol/sasl/sasl_client.c: wraps the tokens of each mechanism in SaslHandshake and SaslAuthenticate.
  *
- * Every token is answered by the server. A mechanism is done when it has read its last answer and has nothing more to send.
+ * The server responds to every token. A mechanism is done when it has read the last response and has nothing more to send.
  */
 #include "protocol/sasl/sasl_client.h"
 
@@ -18,7 +18,7 @@ enum {
     VERSION = 1,
     ARENA_BYTES_MAX = 2 << 20,
     ROUNDS_MAX = 8,
-    FIRST_CORRELATION_ID = INT32_MAX - ROUNDS_MAX, /* apart from those of ordinary requests */
+    FIRST_CORRELATION_ID = INT32_MAX - ROUNDS_MAX, /* far from the ids of ordinary requests */
     QUOTED_BYTES_MAX = 200,
 };
 

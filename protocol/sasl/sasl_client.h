@@ -26,8 +26,8 @@ enum err sasl_client_new(struct env *env, const struct sasl_credentials *credent
 /* NULL is allowed. */
 void sasl_client_free(struct sasl_client *c);
 
-/* B. `response` is the last response without its size, or BYTES_NULL at first. `request` gets the next frame with its size, valid
- * until the client is freed, or BYTES_NULL when the login has succeeded. After an error, close the connection. err_reason()
+/* Blocks. `response` is the last response without its size, or BYTES_NULL at first. `request` gets the next frame with its size,
+ * valid until the client is freed, or BYTES_NULL when the login has succeeded. After an error, close the connection. err_reason()
  * explains it and holds no secret.
  *   ERR_USAGE        the credentials or the mechanism were rejected; trying again will not help
  *   ERR_UNSUPPORTED  libcurl or Kerberos is not available

@@ -16,7 +16,7 @@
 enum {
     SCRAM_ITERATIONS_MIN = 4096,
     SCRAM_ITERATIONS_MAX = 16384,
-    SCRAM_RANDOM_BYTES = 25, /* of a nonce or salt that we make; Java's have the same form */
+    SCRAM_RANDOM_BYTES = 25, /* length of a generated nonce or salt, as in Java */
 };
 
 /* What a server stores for one user and mechanism. */
@@ -37,7 +37,7 @@ void scram_make_printable(uint8_t *at, size_t len);
 /* A new nonce or salt. BYTES_NULL if the arena is exhausted. */
 struct bytes scram_random(struct env *env, struct arena *a);
 
-/* Set the two keys. The second needs `salt` and `iterations`, and is as slow as crypto_pbkdf2(). */
+/* These set stored_key and server_key. The second needs `salt` and `iterations`, and is as slow as crypto_pbkdf2(). */
 enum err scram_keys_from_salted(enum sasl_mechanism mechanism, struct bytes salted_password,
                                 struct scram_credential *c);
 enum err scram_keys_from_password(enum sasl_mechanism mechanism, struct bytes password,

@@ -1,23 +1,21 @@
-/* storage/compaction/clean.c: which records stay, and the files that they go to.
+/* storage/compaction/clean.c: decides which records compaction keeps, and writes them to new segment files.
  *
- * PASS     1 the map takes the newest offset of every key from dirty_from on, until it is full: there clean_to is
- *          2 all segments before clean_to are written anew, oldest first, without what the map knows better. When keys
- *          are more than fit, the next pass goes on at clean_to; so any number of keys needs a map of one size.
- * STAYS    A record that no younger one of its key follows, at its offset, in a batch of its first and last offset and
- *          sequence. A record without value (tombstone) stays until delete.retention.ms after the pass that first met it;
- *          that wall-clock time is in the batch, as in Kafka (the delete horizon). Records without key go. The last record
- *          that consumers can see stays until there is a younger one, or they would never come to the end.
- * HOLES    Batches that lost all records leave one without any: so offsets go on without a gap, a missing batch is
- *          damage as ever, and consumers pass over it. One of a remembered producer keeps its sequences.
- * TRANSACTIONS  What is aborted goes, and so do markers in time: clean_transactions.h.
- * ORDER    Older segments first: when a tombstone goes, nothing older of its key is left in any file.
- * CRASH    The file is written under another name, synced, renamed, and its name synced. From then on it stands for all
- *          that it was made of (segment_name). Before that it is removed by the next start.
- * PACE     What was written is synced soon, a little at a time: a whole segment at once would keep the disk from the syncs
- *          that producers wait for.
- * CACHE    Large files are read and written past the page cache. Filling it costs more processor time than all the rest, and
- *          pushes out what consumers read.
- * LIMITS   A batch that unpacks to more than UNPACKED_BYTES_MAX stays as it is.
+ * PASS     1. The key map collects the latest offset of every key from dirty_from on. clean_to is where the map became full.
+ *          2. All segments before clean_to are rewritten, oldest first, without the records that the map shows to be outdated.
+ *          If the keys do not all fit, the next pass continues at clean_to. So a map of fixed size handles any number of keys.
+ * KEPT     The latest record of each key keeps its offset, and its batch keeps its first and last offset and sequence. A tombstone
+ *          stays until delete.retention.ms after the pass that first saw it; that wall-clock time is stored in the batch, as in
+ *          Kafka (the delete horizon). Records without a key are dropped. The last record that consumers can see is kept until
+ *          there is a newer one, or they would never reach the end of the log.
+ * HOLES    Batches that lose all records are replaced by one empty batch, which consumers skip. So offsets have no gaps, and a
+ *          missing batch always means corruption. A batch that producer state refers to keeps its sequence numbers.
+ * TRANSACTIONS  Aborted records are dropped, and later their markers (clean_transactions.h).
+ * ORDER    Older segments come first, so that no older value of a key is left in any file when its tombstone is dropped.
+ * CRASH    The new file is written under a temporary name, synced and renamed, and the directory is synced. From then on it replaces
+ *          all its sources (struct segment_name). Before that, the next startup removes it.
+ * SYNC     Output is synced in small pieces. Syncing a whole segment at once would delay the fsyncs that producers wait for.
+ * CACHE    Large files use direct I/O. Filling the page cache costs more CPU time than all the rest, and evicts what consumers read.
+ * LIMITS   A batch that decompresses to more than UNPACKED_BYTES_MAX is kept unchanged.
  */
 #include "storage/compaction/clean.h"
 
@@ -83,7 +81,7 @@ void clean_deinit(struct cleaning *c)
 
 /* -- records -- */
 
-/* ERR_LIMIT: too large to look into. */
+/* Returns the batch's records, decompressed. ERR_LIMIT: they are too large. */
 static enum err unpack(struct cleaning *c, const struct batch *b, struct bytes *out)
 {
     int codec = batch_codec(&b->header);
@@ -104,17 +102,17 @@ static enum err unpack(struct cleaning *c, const struct batch *b, struct bytes *
     return OK;
 }
 
-/* Some records at a time, so that the map's slots for their keys come from memory together. */
+/* Records are parsed several at a time, so that their map slots can be prefetched together. */
 enum { LOOKED_MAX = 32 };
 
 struct looked {
     struct record record;
-    struct bytes raw; /* with the length in front */
+    struct bytes raw; /* including the length prefix */
     struct key_place place;
     bool has_place;
 };
 
-/* *count is 0 behind the last. Without a map they get no places. */
+/* Parses up to LOOKED_MAX records; *count is 0 at the end. With a map, also hashes their keys and prefetches the slots. */
 static enum err look_at_next(const struct key_map *map, struct record_reader *reader,
                              struct looked out[LOOKED_MAX], int *count)
 {
@@ -195,7 +193,8 @@ static enum err next_batch(struct cleaning *c, struct batch *b)
         TRY(open_source(c));
     }
     if (c->scan.position >=
-        c->sources[c->at].bytes) { /* the file may be longer: cut, and not shortened yet */
+        c->sources[c->at]
+            .bytes) { /* the file may be longer, if a truncation has not reached it yet */
         segment_scan_close(&c->scan);
         c->scanning = false;
         c->at++;
@@ -217,7 +216,7 @@ static void map_ends(struct cleaning *c, int64_t at)
     c->at = 0;
 }
 
-/* The first batch alone has more keys than the map takes: without all of them there is no way on. */
+/* Doubles the map and starts over. The first batch alone has more keys than fit, so the pass could make no progress. */
 static enum err grow(struct cleaning *c)
 {
     bool starved = c->map.starved;
@@ -291,7 +290,7 @@ static enum err write_piece(struct cleaning *c, struct env_slice piece)
     return sync_once(env_sync(c->env, c->out_file));
 }
 
-/* The first bytes of c->out. */
+/* Writes and removes the first `len` bytes of c->out. */
 static enum err write_out(struct cleaning *c, size_t len)
 {
     if (len == 0) {
@@ -305,7 +304,7 @@ static enum err write_out(struct cleaning *c, size_t len)
     return OK;
 }
 
-/* A batch of this header was added to c->out. */
+/* Call after a batch with this header was added to c->out. */
 static enum err emitted(struct cleaning *c, const struct batch_header *h)
 {
     if (!batch_is_internal(h) && h->max_timestamp > c->group.max_timestamp) {
@@ -324,7 +323,7 @@ static enum err emit(struct cleaning *c, const struct batch_header *h, struct by
     return emitted(c, h);
 }
 
-/* A batch without records that has this header. */
+/* Emits a batch with this header and no records. */
 static enum err emit_empty(struct cleaning *c, struct batch_header h)
 {
     uint8_t at[BATCH_HEADER_BYTES];
@@ -414,7 +413,7 @@ static int64_t horizon_of(const struct cleaning *c, const struct batch_header *h
 
 struct verdict {
     int32_t kept;
-    bool tombstones; /* among them */
+    bool tombstones; /* the kept records include a tombstone */
     int64_t max_timestamp;
 };
 
@@ -440,12 +439,12 @@ static int64_t time_of(const struct batch_header *h, const struct record *r)
     return (int64_t)((uint64_t)h->base_timestamp + (uint64_t)r->timestamp_delta);
 }
 
-/* What lies between the records that go is copied to c->records as it is. When none goes, nothing is. */
+/* Copies the records that are kept to c->records. Copies nothing if all of them are kept. */
 static enum err filter(struct cleaning *c, const struct batch_header *h, struct bytes records,
                        struct verdict *v)
 {
     struct looked looked[LOOKED_MAX];
-    const uint8_t *from = records.at; /* not copied yet */
+    const uint8_t *from = records.at; /* first byte that is not copied yet */
     struct record_reader reader;
     int count = 1;
     bool set;
@@ -477,7 +476,7 @@ static enum err filter(struct cleaning *c, const struct batch_header *h, struct 
                : buf_add(&c->records, (struct bytes){from, (size_t)(reader.end - from)});
 }
 
-/* The same records with times that count from another moment, in c->rebased. */
+/* Writes the records to c->rebased, with timestamp deltas relative to a new base timestamp. */
 static enum err rebase(struct cleaning *c, const struct batch_header *h, int64_t base_timestamp,
                        struct bytes records, int32_t count)
 {
@@ -495,7 +494,7 @@ static enum err rebase(struct cleaning *c, const struct batch_header *h, int64_t
     return OK;
 }
 
-/* Puts header and records behind c->out, packed as the header says. */
+/* Appends a batch to c->out, compressed with the codec in the header. */
 static enum err build(struct cleaning *c, struct batch_header *h, struct bytes records)
 {
     enum codec codec = (enum codec)batch_codec(h);
@@ -515,7 +514,7 @@ static enum err build(struct cleaning *c, struct batch_header *h, struct bytes r
     return OK;
 }
 
-/* The batch with the records that stay: `records`, with times as they were. */
+/* Emits the batch with only the kept `records`, whose timestamp deltas are still relative to the old base. */
 static enum err emit_rest(struct cleaning *c, const struct batch *b, const struct verdict *v,
                           struct bytes records)
 {
@@ -546,7 +545,7 @@ static enum err emit_rest(struct cleaning *c, const struct batch *b, const struc
     return emitted(c, &h);
 }
 
-/* It may hold values that a tombstone above it deletes. */
+/* Keeps a batch unchanged. It may hold values that later tombstones delete, so those must be kept too. */
 static enum err keep_old(struct cleaning *c, const struct batch *b)
 {
     c->keeps_old = true;
@@ -586,7 +585,7 @@ static enum err clean_records(struct cleaning *c, const struct batch *b)
     return e == ERR_LIMIT ? keep_old(c, b) : e;
 }
 
-/* Markers have one record, and go like tombstones. That of a remembered producer has its epoch. */
+/* Transaction markers expire like tombstones. One that producer state refers to is kept, because it carries the epoch. */
 static enum err clean_control(struct cleaning *c, const struct batch *b)
 {
     const struct batch_header *h = &b->header;
@@ -609,7 +608,7 @@ static enum err clean_control(struct cleaning *c, const struct batch *b)
 
 static enum err clean_batch(struct cleaning *c, const struct batch *b)
 {
-    if (batch_is_internal(&b->header) && c->scan.position == b->bytes.len) { /* opens its segment */
+    if (batch_is_internal(&b->header) && c->scan.position == b->bytes.len) { /* a segment header */
         return c->at == c->group.first ? emit_whole(c, b) : OK;
     }
     if (b->header.base_offset >= c->clean_to) {
@@ -620,7 +619,7 @@ static enum err clean_batch(struct cleaning *c, const struct batch *b)
 
 /* -- groups -- */
 
-/* As many segments as make one of ordinary size. */
+/* Starts an output file for as many source segments as fit into group_bytes_max. */
 static enum err begin_group(struct cleaning *c)
 {
     struct clean_group *g = &c->group;
@@ -645,7 +644,7 @@ static enum err begin_group(struct cleaning *c)
     c->out_direct = bytes >= c->direct_bytes;
     buf_reset(&c->out);
     if (bytes >= MEM_HUGE_PAGE_BYTES &&
-        c->out.cap < MEM_HUGE_PAGE_BYTES) { /* written without a copy */
+        c->out.cap < MEM_HUGE_PAGE_BYTES) { /* a huge page, so that direct writes are fast */
         mem_free(c->out.at);
         c->out.at = mem_table(MEM_HUGE_PAGE_BYTES);
         c->out.cap = c->out.at == NULL ? 0 : MEM_HUGE_PAGE_BYTES;

@@ -1,9 +1,9 @@
-/* storage/compaction/clean.h: segments are written anew with the last value of each key: compaction as a helper sees it.
+/* storage/compaction/clean.h: the file work of compaction. It rewrites segments with the latest value of each key.
  *
- *     clean_step() again and again: CLEAN_MORE ... CLEAN_REPLACED (a file took the place of some) ... CLEAN_DONE
+ *     call clean_step() repeatedly: CLEAN_MORE ... CLEAN_REPLACED (a new file replaces some segments) ... CLEAN_DONE
  *
- * Works with files only, in steps that take some milliseconds each; what the log makes of it is storage/compaction/compaction.c's.
- * Storage's own.
+ * It runs on a helper thread and touches only files, in steps of a few milliseconds. compaction.c updates the log in memory.
+ * Internal to storage. Functions marked B block.
  */
 #pragma once
 
@@ -17,10 +17,10 @@ struct compression;
 struct clean_source {
     struct segment_name name;
     uint64_t bytes;
-    int64_t end; /* where the next one begins */
+    int64_t end; /* base offset of the next segment */
 };
 
-/* The file that took the place of sources[first..end). */
+/* The new file that replaces sources[first..end). */
 struct clean_group {
     uint32_t first, end;
     struct segment_name name;
@@ -30,53 +30,55 @@ struct clean_group {
 
 enum clean_next { CLEAN_MORE, CLEAN_REPLACED, CLEAN_DONE };
 
-/* The upper part is the caller's to fill in, zeroes in the rest. */
+/* One compaction pass. After clean_init(), the caller fills in the fields up to `transactions`. */
 struct cleaning {
     struct env *env;
     char dir[ENV_PATH_BYTES];
-    struct clean_source *sources; /* without a gap; owned */
+    struct clean_source *sources; /* consecutive segments; owned */
     uint32_t count;
-    int64_t dirty_from;     /* before it each key stands once */
-    int64_t limit;          /* the record before it stays in any case */
+    int64_t dirty_from;     /* below this offset each key appears only once */
+    int64_t limit;          /* the record just before this offset is always kept */
     struct expiry_time now; /* when the pass began */
     int64_t delete_retention_ms;
     size_t map_bytes_max;
     uint64_t group_bytes_max;
-    uint64_t direct_bytes; /* files are read and written past the page cache from this size on */
-    size_t piece_bytes;    /* of a step, a read, a write: whole blocks; may change between steps */
+    uint64_t direct_bytes; /* files of at least this size use direct I/O */
+    size_t
+        piece_bytes; /* size of a step, read or write, in whole blocks; may change between steps */
     uint64_t secret[2];
     struct buf
-        remembered; /* int64_t last offsets of batches that must stay, if only empty; rising */
+        remembered; /* sorted int64_t last offsets of batches that producer state needs, even if emptied */
     struct clean_transactions transactions;
-    bool trims; /* clean_trim() */
+    bool trims; /* set by clean_trim() */
 
     uint64_t step_bytes; /* read and written by the last step */
     struct clean_group group;
-    int64_t clean_to; /* known with the first group: before it each key will stand once */
+    int64_t
+        clean_to; /* below this offset each key will appear only once; valid from the first CLEAN_REPLACED */
 
-    /* clean.c's own. */
+    /* Private to clean.c. */
     struct key_map map;
     bool mapped;
-    uint32_t at; /* the source that is read */
+    uint32_t at; /* index of the source being read */
     struct segment_scan scan;
     bool scanning;
-    bool keeps_old; /* a batch could not be looked into, or a replica lacks some */
+    bool keeps_old; /* keep tombstones: a batch was too large to inspect, or a replica lags */
     int out_file;
     uint64_t unsynced;
     bool writing, out_direct;
-    struct buf out; /* not written yet */
+    struct buf out; /* output that is not written yet */
     struct buf plain, records, rebased;
     struct compression *compression;
     struct {
-        int64_t base, next; /* equal: none */
+        int64_t base, next; /* equal: there is no hole */
         int32_t epoch;
     } hole; /* offsets that lost all records, not written yet */
 };
 
 void clean_init(struct cleaning *c);
-/* Before the first step: no compaction by key. All records below `offset` go, and all others stay as they are. */
+/* Call before the first step to drop the records below `offset` and keep all others, instead of compacting by key. */
 void clean_trim(struct cleaning *c, int64_t offset);
-/* B. Closes and removes what is unfinished. */
+/* B. Closes the files, and removes an unfinished output file. */
 void clean_deinit(struct cleaning *c);
 /* B. After an error nothing may be called but clean_deinit(). */
 enum err clean_step(struct cleaning *c, enum clean_next *next);

@@ -1,5 +1,5 @@
-/* storage/compaction/clean_transactions.c: a pass of compaction reads the log from its beginning, so what was kept of a transaction is
- * known when its marker comes. At any time there are as many to remember as transactions were open there.
+/* storage/compaction/clean_transactions.c: tracks transactions during compaction. A pass reads the log from its start, so at each
+ * marker it knows whether batches of that transaction were kept. It needs one entry for each transaction open at that offset.
  */
 #include "storage/compaction/clean_transactions.h"
 
@@ -54,7 +54,7 @@ static bool has_id(const struct map_link *link, const void *id)
     return CONTAINER_OF(link, const struct left_producer, link)->id == *(const int64_t *)id;
 }
 
-/* Ids are those that the log took, so many as it knows: no seed is needed. */
+/* The ids come from the log and their number is limited, so the hash needs no random seed. */
 static uint64_t hash_of(int64_t id)
 {
     return map_hash_u64((uint64_t)id, 0);

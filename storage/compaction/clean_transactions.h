@@ -1,11 +1,11 @@
-/* storage/compaction/clean_transactions.h: which batches of transactions a compaction keeps. Part of struct cleaning; storage's own.
+/* storage/compaction/clean_transactions.h: decides which transactional batches compaction keeps. Internal to storage.
  *
- * RECORDS  of an aborted transaction go at once, whatever their keys.
- * MARKERS  stay as long as any batch of their transaction does. Then the first pass that finds them so notes when they may go
- *          (delete.retention.ms, as with tombstones), and a later one removes them.
- * ORDER    When its records are gone the log forgets that a transaction was aborted (`gone`), and only when a checkpoint has
- *          that too does its marker go. Else a consumer that is told of the abort would wait for the marker, and pass over
- *          what the producer committed later.
+ * RECORDS  Records of an aborted transaction are dropped at once, whatever their keys.
+ * MARKERS  A marker is kept as long as any batch of its transaction is. The first pass that finds none sets its delete horizon
+ *          (delete.retention.ms, as for tombstones), and a later pass removes it.
+ * ORDER    When its records are gone, the log forgets an aborted transaction (`gone`). The marker is removed only after a checkpoint
+ *          has forgotten it too. Otherwise a consumer could get the abort in a fetch response, never see the marker, and skip what
+ *          the producer committed later.
  */
 #pragma once
 
@@ -13,18 +13,20 @@
 #include "storage/producers/transactions.h"
 
 struct clean_transactions {
-    struct buf aborted; /* struct aborted_transaction: those of the log when the pass began */
-    struct buf gone;    /* int64_t: markers of aborted ones that have no records any more; rising */
-    bool keeps_markers; /* a checkpoint may know more aborted ones than the log */
-    /* Its own. */
-    struct map left; /* producers with a batch that stays and no marker behind it yet */
+    struct buf aborted; /* struct aborted_transaction: the log's list when the pass began */
+    struct buf
+        gone; /* sorted int64_t marker offsets of aborted transactions that have no records left */
+    bool
+        keeps_markers; /* a checkpoint may still list aborted transactions that the log has forgotten */
+    /* Private. */
+    struct map left; /* producers with a kept batch whose marker has not been seen yet */
 };
 
 void clean_transactions_init(struct clean_transactions *x);
 void clean_transactions_deinit(struct clean_transactions *x);
 /* Do the records of this batch belong to an aborted transaction? */
 bool clean_is_aborted(const struct clean_transactions *x, const struct batch_header *h);
-/* A batch was kept, perhaps without records. ERR_NOMEM. */
+/* Records that a batch was kept, even if emptied. ERR_NOMEM. */
 enum err clean_kept(struct clean_transactions *x, const struct batch_header *h);
-/* The marker of a transaction comes: *needed when it must stay in any case. To be called once for each. ERR_NOMEM. */
+/* Call once for each transaction marker. *needed: it must be kept, whatever its delete horizon. ERR_NOMEM. */
 enum err clean_marker(struct clean_transactions *x, const struct batch_header *h, bool *needed);

@@ -1,21 +1,20 @@
-/* storage/compaction/compaction.c: a log is compacted while it works: when, from which segments, and how new files take their place.
+/* storage/compaction/compaction.c: schedules compaction of a live log, and swaps the new files in for the old segments.
  *
- * WHEN     Enough of it is dirty (not compacted yet), or the oldest dirty segment is older than allowed. One log of a core
- *          at a time; a step of clean.c is a job.
- * PACE     Unless it is told to hurry, steps are small, because a sync may have to wait for one, and
- *          after each the core waits REST times as long as it took. Otherwise they are large and follow at once, which costs
- *          less processor time.
- * MEMORY   The map of keys takes from what chunks may have, so that the store as a whole stays within its bound. Each
- *          pass reads and writes the log again, so one compaction at a time may get a larger map from the caller.
- * SWAP     The new file is durable when the core hears of it. Its segment takes the place of the old ones in memory, and
- *          their files go. Readers that hold an old one go on with it; a load under way starts over.
- * PLACES   `at` of what lies before the swapped segments moves, so that the log has no gap there. All of it is in files, and
- *          only the cache in memory is lost.
- * GUARDS   While a pass runs the log keeps its old segments, and never is cut below what was compacted: only committed
- *          offsets are. When replicas have to agree on that, `limit` says how far.
- * START    Names tell what is compacted (segment_name). A checkpoint from before a swap is put right at a start, which
- *          needs one that ends behind the segments: so that is written first. The next segment, too, must be one that a start
- *          finds: where the journals say that the log ends in a file which is gone, they say nothing of the new one.
+ * WHEN     When enough of the log is dirty (not compacted yet), or the oldest dirty segment is too old. Each core compacts one log
+ *          at a time. Each step of clean.c is a helper job.
+ * THROTTLE Steps are small, because an fsync may have to wait for one, and each is followed by a pause of PAUSE_FACTOR times its
+ *          duration. After store_compaction_hurry() they are large and have no pauses, which costs less CPU time.
+ * MEMORY   The key map is charged to the chunk cache's budget, so that the store stays within its limit. Each pass reads and writes
+ *          the log again, so one compaction at a time may get a larger map from the caller.
+ * SWAP     The new file is durable when the job returns. Its segment replaces the old ones in memory, and their files are removed.
+ *          Readers that hold an old segment keep using it; a load in flight starts over.
+ * POSITIONS  The byte positions (`at`) of the new and all earlier segments are shifted, so that the log has no gap. These segments
+ *          are fully on disk, so only their cached chunks are lost.
+ * SAFETY   During a pass the log keeps its old segments. Only committed offsets (below `limit`) are compacted, so the log is never
+ *          truncated below them.
+ * RECOVERY File names show what is compacted (struct segment_name). Startup can correct a checkpoint from before a swap only if it
+ *          ends after the swapped segments, so such a checkpoint is written first. Recovery must also be able to find the next
+ *          segment: if the journal ends the log in a file that was replaced, it has no position in the new file.
  */
 #include "base/log.h"
 #include "base/mem.h"
@@ -38,11 +37,12 @@ struct compaction {
     struct plog *log;
     struct cleaning cleaning;
     enum clean_next next;
-    uint64_t due_us;  /* of the next step */
-    uint64_t took_us; /* the last one */
+    uint64_t due_us;  /* when the next step may start */
+    uint64_t took_us; /* duration of the last step */
     double io_bytes_per_second;
     bool running, hurries;
-    size_t large_map_bytes; /* 0: it needs none, or has asked */
+    size_t
+        large_map_bytes; /* size of the larger map to request; 0: not needed, or already requested */
     bool *large_map_taken;
     bool has_large_map;
     uint64_t bytes_before, bytes_after;
@@ -74,11 +74,11 @@ int64_t compaction_clean_to(const struct plog *l)
 
 struct survey {
     uint32_t count; /* segments that may be compacted */
-    int64_t end;    /* of them */
-    int64_t limit;  /* up to where they might have been */
+    int64_t end;    /* end offset of those segments */
+    int64_t limit;  /* highest offset that may be compacted */
     uint64_t clean_bytes, dirty_bytes;
-    bool trims;        /* compaction_erase_trimmed() */
-    int64_t oldest_ms; /* first append to the oldest dirty one */
+    bool trims;        /* only erase the records below the log start */
+    int64_t oldest_ms; /* time of the first append to the oldest dirty segment */
 };
 
 static bool can_rewrite(const struct plog *l, const struct segment *g, const struct segment *next)
@@ -122,7 +122,7 @@ static bool is_enough(const struct plog *l, const struct plog_compaction *c, con
             (double)v->dirty_bytes > c->dirty_ratio * (double)(v->dirty_bytes + v->clean_bytes));
 }
 
-/* -- life of a pass -- */
+/* -- the end of a pass -- */
 
 static void release(struct compaction *x)
 {
@@ -135,7 +135,7 @@ static void release(struct compaction *x)
     x->log->compacting = x->log->compact_stop = false;
     if (!x->log->gone && s != NULL) {
         plog_drop_old(x->log);
-        flush_durable(x->log); /* a cut may have waited for this */
+        flush_durable(x->log); /* a truncation may have waited for the pass */
     }
     plog_unuse(x->log);
     mem_free(x);
@@ -170,7 +170,7 @@ static struct env_pool *pool_of(const struct store *s)
     return s->config.slow_pool != NULL ? s->config.slow_pool : s->flush_pool;
 }
 
-/* Files are closed and memory is given back by a helper. */
+/* Ends the pass. A helper closes its files and frees its memory. */
 static void finish(struct compaction *x)
 {
     struct store *s = x->log->store;
@@ -186,7 +186,7 @@ static void finish(struct compaction *x)
 
 /* -- the swap -- */
 
-/* Everything before `next` moves up to it. A stream's goal there is set anew. */
+/* Shifts the positions of all segments before `next`, so that they end where it begins. A bypass goal among them is dropped. */
 static void close_ranks(struct plog *l, const struct segment *next)
 {
     uint64_t at = next->at;
@@ -234,7 +234,7 @@ static enum err swap(struct plog *l, struct compaction *x)
     while (old != next) {
         struct segment *after = segment_after(l, old);
 
-        (void)removal_add(l, old, 0); /* else the next start removes it */
+        (void)removal_add(l, old, 0); /* on failure the next startup removes the file */
         segment_drop(old);
         old = after;
     }
@@ -261,7 +261,7 @@ void store_compaction_hurry(struct store *s, bool hurry)
     }
 }
 
-/* On the pool, before the first step. */
+/* Takes the larger map if no other compaction has it. Runs on the helper pool, before the first step. */
 static void ask_for_large_map(struct compaction *x)
 {
     if (x->large_map_bytes > x->cleaning.map_bytes_max && !*x->large_map_taken) {
@@ -280,12 +280,12 @@ static void step_work(struct store_job *j)
     ask_for_large_map(x);
     j->err = clean_step(&x->cleaning, &x->next);
     if (x->cleaning.map.bytes / TRIM_EVERY_BYTES > before / TRIM_EVERY_BYTES) {
-        mem_trim(); /* the allocator keeps what chunks and smaller slots have given up */
+        mem_trim(); /* the allocator would keep the memory of evicted chunks and outgrown slots */
     }
     x->took_us = env_now_us(j->env) - begin_us;
 }
 
-/* Between the begin of the last step and that of the next. */
+/* The pause before the next step. */
 static uint64_t pause_us(const struct compaction *x)
 {
     double io_us = x->io_bytes_per_second <= 0
@@ -297,7 +297,7 @@ static uint64_t pause_us(const struct compaction *x)
     return MAX(rest_us, (uint64_t)MIN(io_us, (double)PAUSE_US_MAX));
 }
 
-/* As much as the map may have after the next step. */
+/* Takes as much memory from the chunk cache as the map may need after the next step. */
 static void lend(struct store *s, const struct compaction *x)
 {
     size_t grown = MAX(x->cleaning.map.bytes, key_map_bytes(0)) * KEY_MAP_GROWTH_MAX;
@@ -305,7 +305,7 @@ static void lend(struct store *s, const struct compaction *x)
     store_memory_lend(s, x->has_large_map ? grown : MIN(x->cleaning.map_bytes_max, grown));
 }
 
-/* The scrubber finds the exact place and has it repaired. */
+/* After an error, has the scrubber verify the source segment, so that corruption is located and repaired. */
 static void suspect_source(const struct compaction *x)
 {
     const struct cleaning *c = &x->cleaning;
@@ -421,7 +421,7 @@ static enum err fill(struct plog *l, const struct plog_compaction *c, const stru
         const struct segment *g = CONTAINER_OF(link, const struct segment, link);
         const struct segment *next = segment_after(l, g);
 
-        if (to->count == v->count || next == NULL) { /* the survey took none that is the last */
+        if (to->count == v->count || next == NULL) { /* the active segment is never a source */
             break;
         }
         to->sources[to->count++] = (struct clean_source){
@@ -465,7 +465,7 @@ static enum err begin_after_checkpoint(struct plog *l, const struct plog_compact
         l->must_checkpoint = true;
         l->taken_covers = false;
         flush_want(l);
-        return OK; /* with the next call */
+        return OK; /* a later call starts the pass */
     }
     return begin(l, c, v);
 }
@@ -510,10 +510,10 @@ enum err plog_compact(struct plog *l, const struct plog_compaction *c, int64_t l
     const struct segment *last = plog_last_segment(l);
     if (last->summary.base_offset < l->end.offset &&
         is_older(l, last->summary.created_ms, c->max_lag_ms)) {
-        TRY(plog_roll(l)); /* only then it may be compacted */
+        TRY(plog_roll(l)); /* the active segment cannot be compacted */
     }
     if (last->at > l->flushed_at) {
-        flush_want(l); /* whole segments are in memory alone: for the next call */
+        flush_want(l); /* sealed segments are not on disk yet; a later call can compact them */
     }
     look(l, c, MIN(limit, plog_durable_end(l)), &v);
     return is_enough(l, c, &v) ? begin_after_checkpoint(l, c, &v) : OK;

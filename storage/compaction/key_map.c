@@ -1,12 +1,12 @@
-/* storage/compaction/key_map.c: open addressing with linear probing, filled to seven eighths.
+/* storage/compaction/key_map.c: a hash table with open addressing and linear probing, filled to seven eighths.
  *
- * GROWTH   How many keys there are is known at the end only: a log may have ten records of each or one. So the map begins small.
- *          It has parts that grow one by one, because old and new slots of what grows are there together.
- * SPEED    With millions of keys each look is a miss of all caches, some 100 ns. So a caller fetches the slots of several
- *          keys first, and finds them in the cache when it comes to them.
- * MARKS    A key that is put again sets a bit for its former offset. Those bits are read in order, which saves the second look.
- * WHY      The hash is the only thing that tells keys apart, so it must be one for which nobody can make two that collide.
- *          SipHash-2-4 with 128 bits is made for that, and quick with short keys.
+ * GROWTH   The number of distinct keys is not known in advance, so the map starts small. It is split into parts that grow one at
+ *          a time, because a resize needs the old and the new slots at once.
+ * SPEED    With millions of keys each lookup misses all CPU caches, which takes about 100 ns. So the caller prefetches the slots
+ *          of several keys before it uses them.
+ * MARKS    Putting a key again sets a bit for its previous offset. The rewrite reads those bits in order and needs no second lookup.
+ * HASH     Only the hash distinguishes keys, so clients must be unable to construct collisions. SipHash-2-4 with 128 bits is
+ *          designed for that, and is fast for short keys.
  */
 #include "storage/compaction/key_map.h"
 
@@ -94,7 +94,7 @@ enum { OFFSET_BITS = 40, PART_BITS = 4, PART_SLOTS_FIRST = 128, MARKS_MEMORY_PAR
 
 static_assert(KEY_MAP_PARTS == 1 << PART_BITS, "the upper bits of a hash choose the part");
 
-/* Of one part, with something more: keys do not fall evenly. */
+/* The slots that one part needs, with some slack because keys are not spread evenly. */
 static uint64_t part_slots(uint64_t keys)
 {
     uint64_t each = keys / KEY_MAP_PARTS;
@@ -108,7 +108,7 @@ size_t key_map_bytes(uint64_t keys)
            sizeof(struct key_slot) * KEY_MAP_PARTS;
 }
 
-/* By the bits that follow those of the part. */
+/* The first slot to probe, from the hash bits after those that select the part. */
 static size_t home_of(const struct key_part *p, uint64_t hash)
 {
     return (size_t)(((unsigned __int128)(hash << PART_BITS) * p->slot_count) >> 64);
@@ -124,7 +124,7 @@ static struct key_slot *find(const struct key_part *p, uint64_t hash, uint64_t r
     return slot;
 }
 
-/* The part gets so many slots. False: there is no memory, and it stays as it was. */
+/* False: out of memory, and the part is unchanged. */
 static bool resize(struct key_map *m, struct key_part *p, size_t slots)
 {
     struct key_part old = *p;
@@ -196,7 +196,7 @@ void key_map_fetch(const struct key_map *m, const struct key_place *place)
     __builtin_prefetch(&p->slots[home_of(p, place->hash)]);
 }
 
-/* It is filled to seven eighths. The last doublings are made at once, since fresh memory costs as much as filling it. */
+/* Grows the part when it is seven eighths full. The last doublings are done in one step, because fresh memory is expensive. */
 static bool has_room(struct key_map *m, struct key_part *p)
 {
     size_t more = p->slot_count * KEY_MAP_GROWTH_MAX < m->part_slots_max ? p->slot_count * 2

@@ -1,7 +1,7 @@
-/* storage/compaction/key_map.h: the newest offset of each key, in bounded memory: what compaction goes by.
+/* storage/compaction/key_map.h: maps each key to its latest offset, in bounded memory. For compaction; one owner, no I/O.
  *
- * Keys are not kept, only 88 bits of a keyed hash (SipHash with 128 bits). So a key of any length takes 16 bytes. Two keys with the same hash would cost one of them its value: that
- * can't be planned without the random key, and chance finds them never. One owner; no I/O.
+ * Only 88 bits of a keyed hash (SipHash-128) are stored, so a key of any length takes 16 bytes. A collision would lose one key's
+ * value. An attacker cannot construct one without the random secret, and the chance of an accidental one is negligible.
  *
  *     struct key_place p = key_map_place(&m, key);
  *     if (!key_map_put(&m, &p, offset)) full
@@ -12,10 +12,11 @@
 
 struct key_slot {
     uint64_t hash;
-    uint64_t rest; /* 24 bits more of it; offset - base + 1 in the lower 40, 0: free */
+    uint64_t
+        rest; /* upper 24 bits: more of the hash; lower 40: offset - base + 1. 0: the slot is free */
 };
 
-/* What a key is to one map. */
+/* The hash of a key. Valid only for the map that computed it. */
 struct key_place {
     uint64_t hash, rest;
 };
@@ -25,35 +26,35 @@ struct key_part {
     size_t slot_count, count;
 };
 
-enum { KEY_MAP_PARTS = 16, KEY_MAP_GROWTH_MAX = 8 /* times its size, at once */ };
+enum { KEY_MAP_PARTS = 16, KEY_MAP_GROWTH_MAX = 8 /* largest growth factor of one resize */ };
 
 struct key_map {
     struct key_part parts[KEY_MAP_PARTS];
     size_t part_slots_max;
-    size_t bytes; /* of all slots now */
-    bool starved; /* it is full because there was no memory */
+    size_t bytes; /* current size of all slots */
+    bool starved; /* growing failed for lack of memory */
     bool any;
     int64_t base;   /* the first offset that was put */
-    uint8_t *marks; /* a bit for each offset from base on: its key was put again */
+    uint8_t *marks; /* a bit for each offset from `base` on, set when its key is put again */
     uint64_t mark_count;
     uint64_t secret[2];
 };
 
-/* What a map with room for so many keys takes at most. */
+/* The most memory that a map for this many keys takes. */
 size_t key_map_bytes(uint64_t keys);
-/* Room for `keys` keys, or for as many as fit into bytes_max; a sixteenth more for marks. ERR_NOMEM. */
+/* Makes room for `keys` keys, or as many as fit into bytes_max. `marks` takes up to a sixteenth more. ERR_NOMEM. */
 enum err key_map_init(struct key_map *m, uint64_t keys, size_t bytes_max, const uint64_t secret[2]);
 void key_map_deinit(struct key_map *m);
 
 struct key_place key_map_place(const struct key_map *m, struct bytes key);
-/* Only for speed: its slot begins to come from memory. Slots that are asked for in a row come together. */
+/* Prefetches the key's slot into the CPU cache. Several prefetches in a row overlap. */
 void key_map_fetch(const struct key_map *m, const struct key_place *p);
-/* The key stands at this offset, which is larger than all before. False: it is new, and there is no room; or the offset is
- * 2^40 from the first. */
+/* Sets the key's offset, which must exceed all earlier ones. False: the key is new and the map is full, or the offset is 2^40 or
+ * more past the first. */
 bool key_map_put(struct key_map *m, const struct key_place *p, int64_t offset);
-/* -1: it has none. */
+/* The key's latest offset; -1: it is not in the map. */
 int64_t key_map_get(const struct key_map *m, const struct key_place *p);
-/* Can key_map_is_outdated() tell of this offset? */
+/* Is this offset in the range that key_map_is_outdated() covers? */
 bool key_map_has_mark(const struct key_map *m, int64_t offset);
-/* The key that was put at this offset was put again later. Much cheaper than key_map_get(). */
+/* Was the key at this offset put again later? Much cheaper than key_map_get(). */
 bool key_map_is_outdated(const struct key_map *m, int64_t offset);

@@ -1,12 +1,12 @@
-/* storage/journal/commit.c: the group commit of a core: what was appended becomes durable, or is taken back.
+/* storage/journal/commit.c: the group commit of a core. Appends either become durable or are rolled back.
  *
- * WHY      One write and one sync for everything of a turn. The group that flies and the one that collects are
- *          lists of logs; marks in each log (storage_internal.h) say how far it is safe.
- * WRITTEN  Once write() has returned, the kernel has the bytes and the death of the process loses none of them.
- *          A log that wants to hear of that (plog_want_written) is told before the sync. The helper goes on to the
- *          sync without waiting, and a group in which no log wants it is one job as ever.
- * FAILURE  What was not durable goes back to the last durable mark, and the logs hear of it. But what a log was told
- *          to be written stays: readers may have it.
+ * GROUPS   All appends of one turn of the event loop share one write and one fsync. One group is in flight (`flying`) while the
+ *          next one collects (`open`). Each has a list of logs, and marks in each log (storage_internal.h) track its progress.
+ * WRITTEN  Once write() has returned, the bytes survive a crash of the process. A log that requested it (plog_want_written) is
+ *          notified then, before the fsync. The helper starts the fsync without waiting for that. If no log requested it, write
+ *          and fsync are a single job.
+ * FAILURE  Each affected log is rolled back to its last durable mark, and its owner is notified. Records that were already reported
+ *          as written are kept, because consumers may have read them.
  * RETRY    The failed file is never written or synced again. The journal continues in another file: first with the group that was
  *          reported as written, if there is one, then with the start, end and note of every log that lost entries. So a failed
  *          group that did reach the disk is truncated again at the next startup. Appends are accepted when that is durable.
@@ -21,7 +21,7 @@
 
 enum { ERRORS_MAX = 16, ERRORS_FORGOTTEN_US = 60 * 1000 * 1000 };
 
-/* The log's end goes back to what it holds whatever becomes of the group. Its files are cut when the journal has its state. */
+/* Rolls the log's end back to l->flying. Its files are truncated later, when the journal has recorded the new end. */
 static void take_back(struct store *s, struct plog *l)
 {
     if (!list_linked(&l->failed_link)) {
@@ -31,14 +31,14 @@ static void take_back(struct store *s, struct plog *l)
         list_add_last(&s->told_logs, &l->told_link);
     }
     l->wants_written = false;
-    ASSERT(l->flying.at >= l->stable.at); /* nothing that is durable is taken back */
+    ASSERT(l->flying.at >= l->stable.at); /* nothing durable is rolled back */
     plog_take_back(l, &l->flying);
     if (l->cut.pending) {
         l->cut.ticket = UINT64_MAX;
     }
 }
 
-/* No callback before everything is in order. A group that is kept will fly again with all its logs. */
+/* Rolls back all affected logs before any callback runs. A `kept` group will be written again, so its entries stay. */
 static void take_back_all(struct store *s, bool kept)
 {
     while (!kept && !list_empty(&s->flying_logs)) {
@@ -67,7 +67,7 @@ bool commit_will_retry(const struct store *s)
     return s->journal_err != OK && s->journal_errors.count < ERRORS_MAX;
 }
 
-/* Before journal_err is set. */
+/* Call it before journal_err is set. */
 static void count_io_error(struct store *s)
 {
     struct journal_errors *x = &s->journal_errors;
@@ -91,7 +91,7 @@ static void count_io_error(struct store *s)
 
 void store_journal_failed(struct store *s, enum err e)
 {
-    /* They have heard of it, and since then nothing came; but of a group that was kept they think that it flies. */
+    /* After a failed retry the owners already know, and have appended nothing since. But those of a kept group still wait for it. */
     bool known = s->trying && !s->told_written;
 
     s->trying = s->journal_errors.switching = false;
@@ -129,7 +129,7 @@ static void write_work(struct store_job *j)
 
 static void sync_work(struct store_job *j)
 {
-    if (j->store->journal.write.err == OK) { /* else the write has reported it */
+    if (j->store->journal.write.err == OK) { /* otherwise the write has reported the error */
         j->err = journal_sync(&j->store->journal.write);
     }
 }
@@ -142,7 +142,7 @@ static void write_and_sync_work(struct store_job *j)
 
 static void journal_drop(struct store_job *j)
 {
-    (void)j; /* it is a part of the store */
+    (void)j; /* the job is embedded in the store */
 }
 
 static void accept_again(struct store *s)
@@ -156,7 +156,7 @@ static void accept_again(struct store *s)
     store_state_changed(s, "journal");
 }
 
-/* Before the sync. A failure is dealt with when the sync's job comes back. */
+/* The group is written but not synced yet. A write error is handled when the sync job returns. */
 static void write_done(struct store *s, struct store_job *j)
 {
     if (j->err != OK) {
@@ -178,7 +178,7 @@ static void write_done(struct store *s, struct store_job *j)
 
 static void journal_done(struct store *s, struct store_job *j)
 {
-    bool kept = s->trying && s->told_written; /* the group had failed before */
+    bool kept = s->trying && s->told_written; /* this was the retry of a failed group */
 
     (void)j;
     if (s->journal.write.err != OK) {
@@ -198,7 +198,7 @@ static void journal_done(struct store *s, struct store_job *j)
     ASSERT(s->ticket_flying >= s->ticket_durable);
     s->ticket_durable = s->ticket_flying;
     if (kept && !list_empty(&s->failed_logs)) {
-        s->trying = false; /* their state comes next, at once */
+        s->trying = false; /* the state of the failed logs is written next, without a pause */
         s->retry_us = s->now_us;
     } else if (s->trying) {
         accept_again(s);
@@ -218,7 +218,7 @@ static void journal_done(struct store *s, struct store_job *j)
     }
 }
 
-/* The open group's logs fly. True: one of them wants to hear when it is written. */
+/* Moves the logs of the open group to the in-flight list. True: one of them wants a callback before the fsync. */
 static bool logs_take_off(struct store *s)
 {
     bool wanted = false;
@@ -244,7 +244,7 @@ void commit_start(struct store *s)
         return;
     }
     if (journal_begin(&s->journal, &begun) != OK || !begun) {
-        return; /* no memory, or no free file: with a later turn */
+        return; /* nothing to write, no memory or no free file: a later turn retries */
     }
     s->ticket_flying = s->ticket_next;
 
@@ -272,7 +272,7 @@ static enum err restate_failed_logs(struct store *s)
     return e;
 }
 
-/* A new file, whose first groups say what the logs are. */
+/* Retries after a journal failure, in a new file whose first groups record the state of the affected logs. */
 void commit_try_again(struct store *s)
 {
     if (!commit_will_retry(s) || s->now_us < s->retry_us) {
@@ -280,7 +280,7 @@ void commit_try_again(struct store *s)
     }
     s->retry_us = s->now_us + RETRY_US;
     if (s->trying) {
-        return; /* for memory or a file */
+        return; /* the attempt is waiting for memory or a file */
     }
     if (s->journal.kept) {
         s->trying = true;

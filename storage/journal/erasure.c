@@ -21,7 +21,7 @@ void erasure_init(struct store *s)
 {
     struct erasure *e = &s->erasure;
 
-    /* The process before may have stopped with trimmed records in its segments. */
+    /* The previous process may have stopped with trimmed records still in its segments. */
     *e = (struct erasure){
         .trimmed_us = s->config.erases_trimmed ? env_now_us(s->env) + s->config.erase_delay_us : 0};
     buf_init(&e->deleted_keys, KEYS_BYTES_MAX);
@@ -51,7 +51,7 @@ static void remember_keys(struct store *s, struct bytes keys)
 
 void erasure_log_deleted(const struct plog *l)
 {
-    if (l->failure != OK) { /* only these are in quarantine files */
+    if (l->failure != OK) { /* only failed logs are in quarantine files */
         remember_keys(l->store, (struct bytes){(const uint8_t *)&l->key, sizeof(l->key)});
     }
     erasure_schedule(l->store);

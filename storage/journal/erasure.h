@@ -13,11 +13,11 @@
 #include "storage/plog.h"
 
 struct erasure {
-    uint64_t due_us;         /* of the next round; 0: nothing was deleted since the last one */
-    uint64_t poll_us;        /* next check whether the retired files are gone; 0: they are */
-    uint64_t trimmed_us;     /* next call of trimmed_erase_due(); 0: never */
-    bool retire_wanted;      /* retire all journal files as soon as the open group is empty */
-    bool busy;               /* a job works on corrupt journal files and quarantine files */
+    uint64_t due_us;     /* when the next round starts; 0: nothing was deleted since the last one */
+    uint64_t poll_us;    /* next check whether the retired files are gone; 0: they are */
+    uint64_t trimmed_us; /* next call of trimmed_erase_due(); 0: never */
+    bool retire_wanted;  /* retire all journal files as soon as the open group is empty */
+    bool busy;           /* a job is cleaning corrupt journal files and quarantine files */
     struct buf deleted_keys; /* struct plog_key of failed logs that were deleted */
 };
 

@@ -1,15 +1,15 @@
-/* storage/journal/journal_scan.c: what journal files hold: where each log's entries lie, in the order in which they count.
+/* storage/journal/journal_scan.c: reads journal files, and lists each log's entries in replay order.
  *
- * WHY      A start reads all journals of earlier starts; when a log fails, its core reads its own (failure.c).
- *          Only the places of the entries are remembered, not their bytes.
- * ORDER    Within an incarnation a log has one core, so its entries are in one journal; the incarnations
- *          follow each other. Cores may be as many as they like this time.
- * DAMAGE   Groups are synced one by one. So a bad group before a good one of the same use, a file that ends
- *          before what its successor's header calls durable, and a header that does not verify before good
- *          groups are damage. The good groups are used; the file is kept as .damaged; the logs notice gaps
- *          by their positions. What only the bad group named cannot be known: the report says so.
- * TWICE    A payload is read again when it is redone, and may be another then: after a failed sync the kernel shows
- *          bytes that the disk never got, until it needs their memory. So each is compared with the checksum that it had.
+ * WHEN     Startup reads the journals of all earlier runs. When a log fails, its core reads its own journal (failure.c).
+ *          Only the positions of the entries are kept in memory, not their payloads.
+ * ORDER    Within one run (incarnation) a log belongs to one core, so its entries are in one journal. Runs are replayed in order.
+ *          The number of cores may differ between runs.
+ * DAMAGE   Groups are synced one by one. So these are corruption and not torn writes: a bad group before a good one of the same
+ *          generation, a file that ends before what the next file's header calls durable, and a bad header before good groups.
+ *          The good groups are replayed, the file is kept as .damaged, and the logs detect gaps by position. Entries that were
+ *          only in the bad group cannot be identified, which the error message states.
+ * REREAD   A payload is read again for replay, and may have changed: after a failed fsync the page cache shows bytes that never
+ *          reached the disk, until it evicts them. So each payload is compared with its checksum from the scan.
  */
 #include "base/crc32c.h"
 #include "base/log.h"
@@ -166,13 +166,13 @@ static enum err entry_add(struct store_recovery *r, const struct recovered_entry
 struct journal_scan {
     struct store_recovery *r;
     struct recovered_file *file;
-    uint32_t index; /* of file */
+    uint32_t index; /* index of `file` in r->files */
     int handle;
     uint64_t size, position, generation, expected;
     struct buf piece;
 };
 
-/* All entries of a good group. `from`: where its entries lie in the file. */
+/* Adds all entries of the valid group at c->position to their logs. */
 static enum err take_group(struct journal_scan *c, const struct journal_group *g)
 {
     struct bytes rest = g->entries;
@@ -198,7 +198,7 @@ static enum err take_group(struct journal_scan *c, const struct journal_group *g
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* The group at c->position, read whole. ERR_CORRUPT: none. */
+/* Reads the whole group at c->position. ERR_CORRUPT: no valid group begins there. */
 static enum err read_group(struct journal_scan *c, struct journal_group *out)
 {
     size_t want = JOURNAL_BLOCK_BYTES, got;
@@ -226,7 +226,7 @@ static bool is_of_use(const struct journal_scan *c, const struct journal_group *
            g->sequence >= c->expected;
 }
 
-/* Every good group of this use. One after a bad one shows that the bad one was acknowledged. */
+/* Takes every valid group of the file's current generation. One after an invalid group proves that the latter was acknowledged. */
 static enum err scan_groups(struct journal_scan *c)
 {
     struct journal_group g;
@@ -296,7 +296,7 @@ static void take_header(struct recovered_file *f, const char *name,
     (void)snprintf(f->name, sizeof(f->name), "%s", name);
 }
 
-/* Notes a file by its header. One that was never written is empty; a damaged header is reported. */
+/* Registers a file from its header. A file that was never written is empty; a corrupt header marks it as damaged. */
 static enum err note_file(struct store_recovery *r, const char *name, uint64_t incarnation)
 {
     struct journal_scan c = {.r = r};
@@ -333,8 +333,8 @@ enum err recovery_add_file(struct store_recovery *r, const char *name,
     return OK;
 }
 
-/* The page cache alone may have the newest groups, and forget them between two reads. Then something older stands there, perhaps a
- * good group of an earlier use of the file. */
+/* The newest groups may exist only in the page cache, and be evicted between two reads. The second read then finds older data,
+ * perhaps a valid group of an earlier generation, so the scan is repeated. */
 static enum err read_last_group(struct journal_scan *c, struct journal_group *out)
 {
     const uint64_t first = c->expected;
@@ -359,7 +359,7 @@ static enum err read_last_group(struct journal_scan *c, struct journal_group *ou
 enum err recovery_last_group(const struct store_recovery *r, uint32_t file, struct buf *bytes,
                              struct journal_group *out)
 {
-    struct store_recovery nothing = {.env = r->env, .choosy = true}; /* no entry is wanted */
+    struct store_recovery nothing = {.env = r->env, .choosy = true}; /* collects no entries */
     struct recovered_file f = r->files[file];
     struct journal_scan c = {
         .r = &nothing, .file = &f, .generation = f.generation, .expected = f.first_sequence};
@@ -377,7 +377,7 @@ enum err recovery_last_group(const struct store_recovery *r, uint32_t file, stru
     return e != OK ? e : closed;
 }
 
-/* Up to position `end` in the file. */
+/* Scans a file up to position `end`. */
 static enum err scan_file(struct store_recovery *r, uint32_t index, uint64_t end)
 {
     struct recovered_file *f = &r->files[index];
@@ -414,7 +414,7 @@ static int compare_files(const void *a, const void *b)
                : (x->first_sequence < y->first_sequence ? -1 : 1);
 }
 
-/* A successor knows how far its predecessor was durable. */
+/* Detects truncated files: each header records the last sequence that was durable in the previous file. */
 static void check_ends(struct store_recovery *r)
 {
     struct recovered_file *before = NULL;
@@ -442,7 +442,7 @@ static void check_ends(struct store_recovery *r)
     }
 }
 
-/* What the newest header of a journal says is no longer needed is not read. */
+/* Skips the files that a newer header of the same journal declares obsolete (live_from). */
 static void skip_obsolete(struct store_recovery *r)
 {
     uint64_t live_from = 0;
@@ -467,7 +467,7 @@ static void sort_files(struct store_recovery *r)
     skip_obsolete(r);
 }
 
-/* What was written for a new file and never got its name. */
+/* Removes a temporary journal file that was never renamed into place. */
 static void remove_unfinished(struct store_recovery *r, const char *name)
 {
     char path[ENV_PATH_BYTES];
@@ -562,7 +562,7 @@ static enum err read_payload(struct store_recovery *r, const struct recovered_en
     return OK;
 }
 
-/* The log ends before this entry; what is behind it in the file was in the same group. */
+/* Truncates the log before this entry. Its later entries in the same file were in the same lost group. */
 static void end_before(struct recovered_log *l, size_t entry)
 {
     const struct recovered_entry first = l->entries[entry];
@@ -601,7 +601,7 @@ enum err recovery_payload(struct store_recovery *r, struct recovered_log *log, s
     if (e->at > f->last_group_at && !f->last_durable) {
         if (e->kind != JOURNAL_NOTE) {
             end_before(log, entry);
-        } else { /* the note before it holds: an entry that says nothing */
+        } else { /* the previous note stays valid; the entry becomes a no-op */
             log->entries[entry] =
                 (struct recovered_entry){.kind = JOURNAL_LOGSTART, .file = e->file};
         }

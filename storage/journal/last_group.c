@@ -1,24 +1,23 @@
-/* storage/journal/last_group.c: the last group of each journal that an earlier start left is made durable.
+/* storage/journal/last_group.c: at startup, makes the last group of each old journal durable.
  *
- * WHY      Every group but the last one was synced before the next one was written. The last one may stand in the page cache
- *          alone, where the death of the process left it. This start redoes it, and clients are told that its records are
- *          there. Should the old journals stay, because the disk refuses to remove them, a power cut would take the group,
- *          and what is left of the journal would cut its records off again.
- * COPY     To write it where it stands would prove nothing: a block whose write-back failed may stay marked as never
- *          written (plog_redo.c). So it goes into a journal file of its own, of a core that does not exist (CORE_LAST and
- *          the real one's number): any start, also that of an earlier release, reads it behind the journal of the core.
- * TWICE    Where both are found, the group is redone twice. For each of its logs it holds the last entries, and all of them
- *          since the group before, so the second time ends where the first one did.
- * FULL     Without room for the copy the journal file itself is synced. That suffices where the journal bypasses the page cache,
- *          because the group was then read from the device.
- * NAME     The copy has another name until it is synced: one that is found is whole.
+ * WHY      Every group but the last was synced before the next one was written. After a crash of the process, the last one may
+ *          exist only in the page cache. Startup replays it, and clients then see its records. If the old journals cannot be
+ *          removed, a power failure could lose the group, and replaying the rest of the journal would truncate those records.
+ * COPY     Rewriting it in place proves nothing: a block whose writeback failed may stay marked as unwritten (plog_redo.c). So it
+ *          is copied to a separate journal file with a pseudo core number (CORE_LAST | core). Every startup, even of an earlier
+ *          release, replays that file after the core's journal.
+ * TWICE    If both exist, the group is replayed twice. For each of its logs it holds all entries since the previous group, so the
+ *          second replay has the same result.
+ * FULL     Without room for the copy, the journal file itself is synced. That suffices if the journal uses direct I/O, because the
+ *          group was then read from the device.
+ * ATOMIC   The copy has a temporary name until it is synced, so a copy that is found is complete.
  */
 #include "base/crc32c.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
 
-enum { TRIES_MAX = 3 }; /* each with a new file */
+enum { TRIES_MAX = 3 }; /* each attempt uses a new file */
 
 static enum err write_copy(const struct store_recovery *r, int file,
                            const struct journal_file_header *h, const struct journal_group *g)
@@ -59,7 +58,7 @@ static enum err write_file(const struct store_recovery *r, const char *path,
     return e;
 }
 
-/* It is known before it is there: what a failure leaves of it must go with the other journals. */
+/* The copy is registered before it is written, so that what a failure leaves behind is removed with the other journals. */
 static enum err copy_group(struct store_recovery *r, const struct recovered_file *of,
                            const struct journal_group *g)
 {
@@ -114,7 +113,7 @@ static bool has_copy(const struct store_recovery *r, const struct recovered_file
     return false;
 }
 
-/* The newest group of the journal whose last file is this one. */
+/* Saves the newest group of the journal whose last file is r->files[last]. */
 static enum err save_last(struct store_recovery *r, uint32_t last)
 {
     const struct recovered_file of = r->files[last];
@@ -144,7 +143,8 @@ static enum err save_last(struct store_recovery *r, uint32_t last)
 
 enum err recovery_save_last(struct store_recovery *r)
 {
-    uint32_t count = r->file_count; /* copies are added behind them */
+    uint32_t count =
+        r->file_count; /* copies are appended to the array, and must not be copied again */
     enum err first = OK;
 
     for (uint32_t i = 0; i < count; i++) {

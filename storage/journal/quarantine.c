@@ -1,10 +1,9 @@
-/* storage/journal/quarantine.c: a journal file with the entries of failed logs alone.
+/* storage/journal/quarantine.c: writes a journal file that holds only the entries of failed logs.
  *
- * FORMAT   An ordinary journal file, of a core that does not exist (CORE_ASIDE and the real one's number): any start,
- *          also that of an earlier release, reads it behind the journal of the core and redoes it like all others.
- * TWICE    Until the originals go both are there, and entries are redone twice: the second time in full, so the result
- *          is the same. Half a copy would not do, for a cut could come last: the file has another name until all of it
- *          is synced.
+ * FORMAT   An ordinary journal file with a pseudo core number (CORE_ASIDE | core). Every startup, even of an earlier release,
+ *          replays it after the core's journal.
+ * TWICE    Until the original files are recycled, the entries are replayed twice. The copy is complete, so the result is the same.
+ *          A partial copy could end with a truncation and lose later records, so the file has a temporary name until it is synced.
  */
 #include "storage/journal/quarantine.h"
 
@@ -16,7 +15,7 @@
 
 enum { GROUP_BYTES = 1 << 20, NAMES_BYTES_MAX = 1 << 20, KEYS_FIRST = 8 };
 
-/* -- the order -- */
+/* -- describing a copy -- */
 
 void quarantine_order_init(struct quarantine_order *o, const char *journal_dir)
 {
@@ -125,7 +124,7 @@ static enum err write_entry(struct writer *w, struct store_recovery *r, struct r
     buf_reset(&w->payload);
     enum err there = recovery_payload(r, log, entry, &w->payload);
     if (there == ERR_CORRUPT && !r->choosy) {
-        return OK; /* reported, and its file is kept, at a start */
+        return OK; /* at startup the corruption has been logged, and the file is kept */
     }
     TRY(there == ERR_NOT_FOUND ? OK : there);
     size_t bytes = journal_entry_bytes(e->len);

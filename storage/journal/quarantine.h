@@ -1,6 +1,6 @@
-/* storage/journal/quarantine.h: the entries of failed logs get a journal file of their own, so that the others may go.
+/* storage/journal/quarantine.h: copies the entries of failed logs to a separate journal file, so that the shared files can be reused.
  *
- * Storage's own. Any thread; calls marked B block.
+ * Internal to storage. Any thread may call these functions; those marked B block.
  */
 #pragma once
 
@@ -11,29 +11,30 @@ struct journal;
 struct journal_file;
 struct store_recovery;
 
-/* What to copy, and to where. The core fills it, a helper carries it out. */
+/* Describes one copy. The core fills it in, and a helper thread executes it. */
 struct quarantine_order {
     char journal_dir[ENV_PATH_BYTES];
     struct plog_key *keys;
     size_t key_count, key_cap;
     struct buf files; /* names in journal_dir, oldest first, each with a NUL */
-    struct buf ends;  /* a uint64_t for each: groups after it have failed, or are being written */
+    struct buf
+        ends; /* a uint64_t end position for each file; later groups have failed or are in flight */
     uint64_t incarnation;
-    uint32_t core, number; /* of the file that is made: each number once */
-    uint64_t bytes_max;    /* ERR_IO: it would be larger */
-    uint64_t bytes;        /* out */
+    uint32_t core, number; /* name the new file; each number is used only once */
+    uint64_t bytes_max;    /* a larger file fails with ERR_IO */
+    uint64_t bytes;        /* out: size of the new file */
 };
 
 void quarantine_order_init(struct quarantine_order *o, const char *journal_dir);
 void quarantine_order_deinit(struct quarantine_order *o);
-/* ERR_NOMEM. */
+/* These add a log to copy, and a journal file to read. ERR_NOMEM. */
 enum err quarantine_order_key(struct quarantine_order *o, const struct plog_key *key);
 enum err quarantine_order_file(struct quarantine_order *o, const struct journal *j,
                                const struct journal_file *f);
 
-/* B. Reads the files and copies what the logs have there. */
+/* B. Reads the listed files, and copies the entries of the listed logs. */
 enum err quarantine_copy(struct env *env, struct quarantine_order *o);
-/* B. The same with what a start has read: the entries of every log that is marked failed. */
+/* B. The same from journals that are already scanned: copies the entries of every log that is marked `failed`. */
 enum err quarantine_write(struct store_recovery *r, struct quarantine_order *o);
 
 /* Is this journal file a quarantine file, by its name? */

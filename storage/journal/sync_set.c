@@ -1,14 +1,13 @@
-/* storage/journal/sync_set.c: many written files become durable, and each says for itself whether it did.
+/* storage/journal/sync_set.c: syncs many files, with a separate result for each.
  *
- * WHY      The kernel writes in the background, and what it fails to write it reports once to each descriptor that
- *          was open then, at that descriptor's next fdatasync(2). A later descriptor may hear nothing, and
- *          syncfs(2) hears only of what failed after its own descriptor was opened, on some file systems not even
- *          that. So the one proof is a sync of every file by the descriptor that wrote it.
- * QUICK    Hundreds of files would wait for a commit of the file system each, one after the other. One syncfs() before
- *          them does nearly all of the work at once; its answer counts for nothing. Then many wait at the same time, so
- *          that they share what the disk is asked for.
- * NAMES    A file is there after a power loss if the directories on its way were synced. Each is synced once, however
- *          many of the files it holds; if that fails, all of them failed.
+ * WHY      The kernel reports a failed background write once to each descriptor that was open at the time, in its next
+ *          fdatasync(2). A descriptor opened later may get no error. syncfs(2) reports only failures since its own descriptor was
+ *          opened, and on some file systems not even those. So the only proof is to sync each file through the descriptor that
+ *          wrote it.
+ * SPEED    Synced one by one, hundreds of files would each wait for a file system commit. One syncfs() beforehand does nearly all
+ *          of the work; its result is ignored. The files are then synced concurrently, so that they share disk flushes.
+ * NAMES    A new file survives a power failure only if the directories on its path were synced. Each directory is synced once. If
+ *          that fails, all of its files fail.
  */
 #include "storage/journal/sync_set.h"
 
@@ -67,7 +66,7 @@ static enum err reserve(struct sync_set *y)
     return OK;
 }
 
-/* The log's directory, the topic's, that of all topics. */
+/* Adds up to three directories: the log's, the topic's and <data>/topics. */
 static enum err names_add(struct sync_set *y, const char *dir, int levels)
 {
     size_t at = y->paths.len, len = strlen(dir);
@@ -103,7 +102,7 @@ static char *copy(const char *text)
     return at == NULL ? NULL : memcpy(at, text, len);
 }
 
-/* The first error of a file is the one that counts. */
+/* Keeps only the first error of a file. */
 static void note(struct sync_file *f, enum err e, const char *why)
 {
     if (e != OK && f->err == OK) {
@@ -148,12 +147,12 @@ static void hurry(const struct sync_set *y, struct env *env)
     }
 }
 
-/* -- names -- */
+/* -- directories -- */
 
 struct sorted_name {
     struct bytes path;
     uint32_t file;
-    enum err err; /* of the first of equal ones */
+    enum err err; /* set only in the first of equal paths */
     char *why;
 };
 
@@ -187,7 +186,7 @@ static void sync_name(void *context, uint32_t i)
     }
 }
 
-/* What a directory said goes to every file that has its name there. */
+/* Copies each directory's result to all files that depend on it. */
 static void tell(struct run *r, uint32_t count)
 {
     const struct sorted_name *first = r->names;
@@ -213,7 +212,7 @@ static void sync_names(struct run *r)
         if (r->names != NULL) {
             r->names[i] = (struct sorted_name){.path = path, .file = n->file};
             continue;
-        } /* no memory to bring equal ones together: some are synced more than once */
+        } /* Without memory for sorting, some directories are synced more than once. */
         enum err e = sync_dir(r->env, path);
         note_name(&y->files[n->file], e, e == OK ? NULL : err_crumb());
     }

@@ -1,22 +1,22 @@
-/* storage/journal/sync_set.h: files that were written become durable together, each by the descriptor that wrote it.
+/* storage/journal/sync_set.h: syncs many files together, each through the descriptor that wrote it.
  *
- * Storage's own. Filled and judged by its owner; sync_set_run() blocks and touches nothing but the set.
+ * Internal to storage. The owner fills the set and checks the results. sync_set_run() blocks and touches nothing but the set.
  */
 #pragma once
 
 #include "base/env.h"
 
 struct sync_file {
-    int file; /* open since before the first write that is not synced yet; -1: directories alone */
-    void *owner;      /* the caller's */
-    enum err err;     /* after the run: of the file, or of a directory that holds its name */
-    char *why;        /* of that error; may be NULL */
-    bool name_failed; /* a directory did, whatever the file said */
+    int file;     /* open since before the first unsynced write; -1: sync only the directories */
+    void *owner;  /* for the caller's use */
+    enum err err; /* result of syncing the file and its directories */
+    char *why;    /* text of that error; may be NULL */
+    bool name_failed; /* the sync of a directory failed, whatever the file's own result */
 };
 
 struct sync_name {
-    size_t at, len; /* of a directory's path in sync_set.paths */
-    uint32_t file;  /* whose name it holds */
+    size_t at, len; /* a directory's path, in sync_set.paths */
+    uint32_t file;  /* index of the file that needs this directory synced */
 };
 
 struct sync_set {
@@ -30,12 +30,12 @@ struct sync_set {
 void sync_set_init(struct sync_set *y);
 void sync_set_deinit(struct sync_set *y);
 
-/* ERR_NOMEM: the set is as it was. `dir`: the directory of a log, when the file's name in it is new; NULL: the name is
- * durable already. `dir_is_new`: that of the directory and of the topic's as well. */
+/* Adds a file. `dir`: the log's directory, if the file is new in it; NULL: its directory entry is already durable. `dir_is_new`:
+ * also sync the two parent directories. ERR_NOMEM: the set is unchanged. */
 enum err sync_set_add(struct sync_set *y, int file, void *owner, const char *dir, bool dir_is_new);
 
-/* B. Each file gets its own answer. */
+/* Syncs everything, and sets the result of each file. */
 void sync_set_run(struct sync_set *y, struct env *env);
 
-/* Empty again. The descriptors are the caller's to close. */
+/* Empties the set. The caller closes the descriptors. */
 void sync_set_reset(struct sync_set *y);

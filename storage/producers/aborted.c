@@ -1,5 +1,5 @@
-/* storage/producers/aborted.c: markers are written in the order of their offsets, so the list is sorted by itself and a search halves
- * it. Elements are copied out: a buf's bytes need not lie where a struct may.
+/* storage/producers/aborted.c: markers are appended in offset order, so the array is sorted and allows a binary search. Elements
+ * are copied out, because a buf's bytes may not be aligned for the struct.
  */
 #include "storage/producers/aborted.h"
 

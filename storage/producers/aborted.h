@@ -1,18 +1,18 @@
-/* storage/producers/aborted.h: a list of aborted transactions in the order of their markers, as bytes in a buf.
+/* storage/producers/aborted.h: an array of aborted transactions, sorted by the offsets of their markers.
  *
- * A struct buf holds it, so that it can be copied, handed to other cores and cut like any bytes. No I/O, no memory of its own.
+ * It is stored in a struct buf, so that it can be copied, sent to other cores and truncated like any bytes. No I/O or allocation.
  */
 #pragma once
 
 #include "base/bytes.h"
 
-/* Records of this producer from first_offset on, up to its marker at last_offset, are not to be delivered. */
+/* read_committed consumers skip this producer's records from first_offset up to its abort marker at last_offset. */
 struct aborted_transaction {
     int64_t producer_id, first_offset, last_offset;
-    int64_t next_first; /* all that were aborted after it begin here or later */
+    int64_t next_first; /* all transactions aborted later begin at this offset or after it */
 };
 
 size_t aborted_count(const struct buf *list);
 struct aborted_transaction aborted_at(const struct buf *list, size_t i);
-/* The first whose marker stands at this offset or behind; the count, when there is none. */
+/* The index of the first transaction whose marker is at or after this offset; aborted_count() if there is none. */
 size_t aborted_find(const struct buf *list, int64_t offset);

@@ -19,7 +19,7 @@ struct refused {
     uint16_t count, capacity;
 };
 
-/* This batch was refused at `now_ms`, and its producer will send it again. */
+/* Records that this batch was refused at `now_ms`, and that its producer will retry it. */
 void refused_add(struct refused *r, const struct batch_header *header, int64_t now_ms);
 /* True if an earlier batch of the same producer and epoch was refused. */
 bool refused_before(const struct refused *r, const struct batch_header *header);

@@ -1,27 +1,24 @@
 /* storage/producers/transactions.c: open, ended and aborted transactions of a log.
  *
- * WHY      A consumer that reads committed records only may read up to the first record of the oldest transaction that is
- *          not decided. Decided means: its marker lies below the high watermark; a marker above it may still be lost with
- *          a leader.
- * SHAPE    Open ones in the order of their first offsets, and by producer id: a producer has one at a time. With its marker
- *          a transaction moves to the ended ones, which stand in the order of their markers. Each of these remembers the
- *          first offset of the oldest transaction that was open behind its marker (`open_behind`): so the answer for a
- *          high watermark is that of the last marker below it, whatever has ended since.
- * NONE OPEN  behind a marker: then the next transaction that begins is the oldest, and its first offset is noted there.
- * ABORTED  An array in the order of markers. A search for a range of offsets begins at the first marker in or behind it and
- *          ends where all later transactions begin behind the range (`next_first`).
+ * WHY      A read_committed consumer may read up to the first record of the oldest undecided transaction. A transaction is decided
+ *          when its marker is below the high watermark; a marker above it may still be lost in a failover.
+ * DATA     Open transactions are sorted by first offset and indexed by producer id; a producer has one at a time. A marker moves
+ *          its transaction to the ended list, which is in marker order. Each ended one stores the first offset of the oldest
+ *          transaction still open after its marker (`open_after`). So the last stable offset for any high watermark is found at the
+ *          last marker below it, whatever has ended since. If none was open, the next transaction to begin sets that field.
+ * ABORTED  An array in marker order. A search for an offset range starts at the first marker in or after the range, and stops where
+ *          all later transactions begin after the range (`next_first`).
  * FORMAT   Numbers big-endian, offsets and ids 8 bytes each.
  *
  *          | at | size | field                                                                          |
  *          |  0 |    4 | open transactions                                                              |
  *          |  4 |    4 | ended ones                                                                     |
  *          |  8 |    4 | aborted ones                                                                   |
- *          | 12 |    8 | first offset of the oldest one open behind the last marker that is forgotten;  |
- *          |    |      | 2^63 - 1: none                                                                 |
- *          | 20 |    8 | offset behind the newest batch that was noted                                  |
+ *          | 12 |    8 | `open_after` of the last marker that was forgotten; 2^63 - 1: none was open    |
+ *          | 20 |    8 | offset after the newest batch that was recorded                                |
  *          | 28 |   16 | each open one: producer id, first offset                                       |
- *          |  … |   33 | each ended one: producer id, first offset, marker's offset, as at 12 but behind|
- *          |    |      | this marker; 1 byte: 1 when aborted                                            |
+ *          |  … |   33 | each ended one: producer id, first offset, marker's offset, `open_after`;      |
+ *          |    |      | 1 byte: 1 if aborted                                                           |
  *          |  … |   32 | each aborted one: producer id, first offset, marker's offset, `next_first`     |
  */
 #include "storage/producers/transactions.h"
@@ -37,17 +34,17 @@ enum { ABORTED_BYTES_MAX = 1 << 30 };
 #define NONE_OPEN INT64_MAX
 
 struct transaction {
-    struct map_link by_id; /* open */
+    struct map_link by_id; /* only while it is open */
     struct list_link link; /* in `open` or in `ended` */
     int64_t producer_id, first_offset;
-    int64_t last_offset, open_behind; /* ended */
+    int64_t last_offset, open_behind; /* only when it has ended */
     bool aborted;
 };
 
 struct transactions {
     struct map by_id;
     struct list open, ended;
-    int64_t open_behind; /* of the last one that is not remembered any more */
+    int64_t open_behind; /* the value of the last ended transaction that was forgotten */
     int64_t noted_end;
     struct buf aborted; /* struct aborted_transaction */
     uint64_t seed;
@@ -157,9 +154,9 @@ int64_t transactions_begun_at(const struct transactions *t, int64_t producer_id)
     return one == NULL ? -1 : one->first_offset;
 }
 
-/* ---- the log goes on ---- */
+/* ---- appends ---- */
 
-/* What stands behind the newest marker. */
+/* The `open_after` field of the newest marker. */
 static int64_t *newest_open_behind(struct transactions *t)
 {
     struct transaction *last = last_of(&t->ended);
@@ -167,7 +164,7 @@ static int64_t *newest_open_behind(struct transactions *t)
     return last == NULL ? &t->open_behind : &last->open_behind;
 }
 
-/* It is the youngest. */
+/* Adds a transaction that began after all other open ones. */
 static void open_one(struct transactions *t, struct transaction *one)
 {
     int64_t *behind = newest_open_behind(t);
@@ -226,12 +223,13 @@ enum err transactions_end(struct transactions *t, const struct batch_header *mar
                                     .first_offset = one->first_offset,
                                     .last_offset = one->last_offset,
                                     .next_first = MIN(one->open_behind, one->last_offset + 1)};
-    return buf_add(&t->aborted, (struct bytes){(const uint8_t *)&a, sizeof(a)}); /* there is room */
+    return buf_add(&t->aborted, (struct bytes){(const uint8_t *)&a,
+                                               sizeof(a)}); /* cannot fail: reserved above */
 }
 
-/* ---- it is cut ---- */
+/* ---- truncation ---- */
 
-/* To its place among the open ones. */
+/* Inserts a transaction into the open list, in the order of first offsets. */
 static void reopen(struct transactions *t, struct transaction *one)
 {
     struct list_link *before = &t->open.head;
@@ -277,7 +275,7 @@ void transactions_start_moved(struct transactions *t, int64_t start)
 {
     size_t gone = aborted_find(&t->aborted, start) * sizeof(struct aborted_transaction);
 
-    /* Only when it pays: what stays is moved. */
+    /* The remaining entries must be moved, so wait until more than half can be dropped. */
     if (gone > t->aborted.len / 2) {
         t->aborted.len -= gone;
         memmove(t->aborted.at, t->aborted.at + gone, t->aborted.len);

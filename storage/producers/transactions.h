@@ -1,14 +1,14 @@
-/* storage/producers/transactions.h: which transactions a partition's log holds (KIP-98): the open ones, which bound what a
- * read_committed consumer may see, and the aborted ones, whose records it must pass over. Rebuilt from the log.
+/* storage/producers/transactions.h: the transactions in a partition's log (KIP-98). Open ones determine the last stable offset, and
+ * read_committed consumers must skip the records of aborted ones. The state can be rebuilt from the log.
  *
- * USE      transactions_add() for every transactional batch, transactions_end() for every marker, in the order of the log;
- *          transactions_truncate() when the log's end is cut. Part of struct producers, which keeps them in its snapshot.
- * CUTS     A marker that is cut off makes its transaction open again, exactly as it was. For that what has ended is
- *          remembered until transactions_forget_ended() is told that no cut will reach it.
- * MEMORY   An open or just ended transaction takes about 100 bytes, an aborted one 32 as long as the log has its marker.
- * LIMIT    A log remembers TRANSACTIONS_REMEMBERED_MAX of the open and the aborted ones. What was aborted is never forgotten while its
- *          records are there, or consumers would be shown them: so past the limit no transaction begins (transactions_may_begin()),
- *          and those that are open end as ever. Deletion of old records makes room, and so does compaction.
+ * USE      In log order, call transactions_add() for every transactional batch and transactions_end() for every marker. Call
+ *          transactions_truncate() when the log is truncated. The state is part of struct producers and of its snapshot.
+ * TRUNCATE Truncating a marker reopens its transaction exactly as it was. So ended transactions are remembered until
+ *          transactions_forget_ended() declares that no truncation can reach them.
+ * MEMORY   An open or recently ended transaction takes about 100 bytes, an aborted one 32 as long as the log has its marker.
+ * LIMIT    A log tracks TRANSACTIONS_REMEMBERED_MAX open and aborted transactions. An aborted one is never forgotten while its records
+ *          exist, or consumers would see them. So at the limit no transaction may begin (transactions_may_begin()), but open ones
+ *          can end. Retention and compaction make room.
  * OWNER    The log, hence its core. No I/O.
  */
 #pragma once
@@ -21,52 +21,50 @@ struct transactions;
 
 enum { TRANSACTIONS_REMEMBERED_MAX = 1 << 20 };
 
-/* seed: a random number, for clients choose the ids. ERR_NOMEM. */
+/* seed: a random hash seed, because clients choose the producer ids. ERR_NOMEM. */
 enum err transactions_new(uint64_t seed, struct transactions **out);
 void transactions_free(struct transactions *t);
 void transactions_clear(struct transactions *t);
 size_t transactions_bytes(const struct transactions *t);
-/* Nothing is known, and nothing would be lost without a snapshot. */
+/* True if there is no state to save in a snapshot. */
 bool transactions_is_empty(const struct transactions *t);
 
-/* A batch of records within a transaction, as it stands in the log. Batches that are known already are skipped. ERR_NOMEM:
+/* Records a transactional batch, whose header has its final offset. Batches that are already known are skipped. ERR_NOMEM:
  * nothing changed. */
 enum err transactions_add(struct transactions *t, const struct batch_header *header);
-/* For a leader to ask before it appends the first batch of one. Replicas and restarts take what the log has. */
+/* A leader checks this before it appends a transaction's first batch. Followers and recovery accept whatever the log has. */
 bool transactions_may_begin(const struct transactions *t);
-/* The marker of the producer's open transaction stands at this offset. Without an open one nothing happens. ERR_NOMEM:
- * nothing changed. */
+/* Records the marker that ends the producer's open transaction. Does nothing if none is open. ERR_NOMEM: nothing changed. */
 enum err transactions_end(struct transactions *t, const struct batch_header *marker, bool commit);
-/* Forgets what came from offset `end` on, a batch boundary. Exact if transactions_forget_ended() was told of no higher offset.
- * Cannot fail. */
+/* Undoes everything from offset `end` on, which is a batch boundary. The result is exact if transactions_forget_ended() never got
+ * a higher offset. Cannot fail. */
 void transactions_truncate(struct transactions *t, int64_t end);
-/* Forgets aborted ones whose markers lie below the log's start. */
+/* Forgets aborted transactions whose markers are below the log start offset. */
 void transactions_start_moved(struct transactions *t, int64_t start);
 
 /* Offset of the first record of the producer's open transaction; -1: it has none. */
 int64_t transactions_begun_at(const struct transactions *t, int64_t producer_id);
-/* The producer whose open transaction began first, which holds readers back; -1: none is open. */
+/* The producer id of the oldest open transaction, which holds back the last stable offset; -1: none is open. */
 int64_t transactions_oldest(const struct transactions *t);
 
-/* The last stable offset: below it every transaction is decided, by a marker below `committed`. It does not fall when
- * `committed` does not. */
+/* The last stable offset for the high watermark `committed`: every transaction below it has a marker below `committed`. It never
+ * decreases unless `committed` does. */
 int64_t transactions_stable_end(const struct transactions *t, int64_t committed);
-/* What lies below `end` will never be cut off: what is committed AND on this disk. What other replicas have committed may still be
- * cut off here, when this disk refuses it, and comes again later. */
+/* Declares that nothing below `end` will be truncated, because it is committed AND durable on this disk. Entries that only other
+ * replicas have on disk may still be rolled back here if a write fails, and are then copied again. */
 void transactions_forget_ended(struct transactions *t, int64_t end);
 
-/* Appends a struct aborted_transaction for each that may have records in from..end, in the order of their markers.
+/* Appends a struct aborted_transaction for each aborted transaction that may have records in from..end, in marker order.
  * ERR_LIMIT, ERR_NOMEM. */
 enum err transactions_aborted(const struct transactions *t, int64_t from, int64_t end,
                               struct buf *out);
-/* The end, or where a reader from `from` on should stop, so that there are not many more of them than `count`: behind a
- * marker. */
+/* Limits a read of from..end to about `count` aborted transactions. Returns `end`, or an earlier offset just after a marker. */
 int64_t transactions_read_end(const struct transactions *t, int64_t from, int64_t end,
                               size_t count);
-/* Aborted ones that have no records any more. `markers`: int64_t offsets, rising; there may be others among them. */
+/* Forgets the aborted transactions that have no records left. `markers`: their sorted int64_t offsets; others may be included. */
 void transactions_forget_aborted(struct transactions *t, struct bytes markers);
 
-/* The whole state as bytes (format: table in the .c file). ERR_NOMEM, ERR_LIMIT. */
+/* Serializes the state (the format is in transactions.c). ERR_NOMEM, ERR_LIMIT. */
 enum err transactions_write(const struct transactions *t, struct buf *out);
-/* Back, into an empty one; all bytes must be used up. ERR_CORRUPT, ERR_NOMEM: clear it. */
+/* Restores the state into an empty `t`, and must consume all of `in`. After ERR_CORRUPT or ERR_NOMEM, call transactions_clear(). */
 enum err transactions_read(struct transactions *t, struct bytes in);

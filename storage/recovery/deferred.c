@@ -1,11 +1,11 @@
-/* storage/recovery/deferred.c: opens logs on a helper when the disk has room for their journal entries.
+/* storage/recovery/deferred.c: opens deferred logs on a helper thread when the disk has room for their journal entries.
  *
- * KEEP     The entries stay in the journal files of earlier runs. The next startup would redo those for all logs, which is right only
- *          if every later entry follows them. So no journal file of this run is recycled or removed before the old ones are gone.
- *          Meanwhile the disk counts as full, and only the node's own logs and Raft's entries are written.
+ * KEEP     The entries stay in the journal files of earlier runs. The next startup would replay those for all logs, which is correct
+ *          only if every later entry follows them. So no journal file of this run is recycled or removed before the old ones.
+ *          Meanwhile the disk is treated as full, and only the node's own logs and Raft's internal entries are written.
  * OPEN     A job opens some logs as startup does, in a scratch store, and syncs their files. The core moves them into its store and
- *          tells the owners, which replace their placeholders.
- * SHARED   All stores use the recovery state of the startup. Only jobs touch it, and they run one at a time on the slow pool. The job
+ *          notifies the owners, which replace their placeholders.
+ * SHARED   All stores share the recovery state from startup. Only jobs touch it, and they run one at a time on the slow pool. The job
  *          that finds no store waiting any more removes the old files. Each store learns of that with its next job.
  */
 #include "storage/recovery/deferred.h"
@@ -38,8 +38,8 @@ struct attempt {
 struct deferred_job {
     struct store_job job;
     struct store scratch;
-    bool reports;       /* that the store waits for nothing any more */
-    bool journals_left; /* out: the old files are still there. job.err: they will stay */
+    bool reports;       /* the job records that this store has no deferred logs left */
+    bool journals_left; /* out: the old journal files still exist; with job.err they will stay */
     int count;
     struct attempt attempts[JOB_LOGS_MAX];
 };
@@ -167,7 +167,7 @@ void deferred_forget(struct plog *l)
     stop_waiting(d, one);
     map_remove(&d->logs, &one->link);
     if (one->opened != NULL) {
-        l->dir_made = false; /* the files go with that one */
+        l->dir_made = false; /* deleting the opened log removes the files */
         plog_delete(one->opened);
     }
     mem_free(one);
@@ -253,7 +253,7 @@ static void deferred_drop(struct store_job *j)
     mem_free(x);
 }
 
-/* A log that was just opened is in no other list of its store. */
+/* Moves a log from the scratch store. It was just opened, so it is in no other list of that store. */
 static void move_log(struct plog *l, struct store *to)
 {
     struct store *from = l->store;
@@ -274,7 +274,7 @@ static void move_log(struct plog *l, struct store *to)
     }
 }
 
-/* True: the log waits no longer. */
+/* True: the log is no longer deferred. */
 static bool take_result(struct store *s, struct attempt *a)
 {
     struct plog *l = a->placeholder;

@@ -1,13 +1,13 @@
-/* storage/recovery/header_repair.c: the header of a segment is written anew when the disk has lost it.
+/* storage/recovery/header_repair.c: rebuilds a corrupt segment header.
  *
- * WHY      It is this log's own, so no other replica has it. But all that it says is known: from the segment before it at a
- *          start, from memory later. Only the time of its creation is not, which is for people.
- * FITS     Its length depends on the configuration that was in force, and older ones are forgotten. So the file's first batch
- *          must follow it. When that is lost, too, the header is believed only if the configuration is known.
+ * WHY      Each replica writes its own headers, so no peer has a copy. But the content is known: at startup from the previous
+ *          segment, and later from memory. Only the creation time is lost, which is informational.
+ * LENGTH   It depends on the Raft configuration in force at the time, and older ones are forgotten. So a rebuilt header must end where
+ *          the file's first batch begins. If that batch is corrupt too, the header is used only if the configuration is known.
  */
 #include "storage/storage_internal.h"
 
-/* The newest one that was in force at the beginning of the segment. NULL: there was none, or it is forgotten. */
+/* The configuration in force at this index. NULL: there was none, or it is forgotten. */
 static const struct raft_entry *configuration_at(const struct plog *l, uint64_t index)
 {
     const struct raft_entry *found = NULL;

@@ -1,7 +1,7 @@
-/* storage/recovery/opening.h: a log while it is being opened: what plog_open.c and its parts share. Storage's own.
+/* storage/recovery/opening.h: the state of a log while it is being opened. Internal to storage.
  *
- *     plog_open.c   the steps, names and checkpoint      opening_scan.c   what files hold past the checkpoint
- *     plog_redo.c   journals into files
+ *     plog_open.c   the steps, file names and checkpoint      opening_scan.c   scans the files past the checkpoint
+ *     plog_redo.c   replays the journal into the files
  */
 #pragma once
 
@@ -11,20 +11,21 @@
 struct opening {
     struct plog *log;
     struct store_recovery *recovery;
-    struct recovered_log *entries; /* NULL: the journals do not mention it */
+    struct recovered_log *entries; /* NULL: the journals have no entries for this log */
     struct env *env;
     char dir[ENV_PATH_BYTES];
-    struct buf names; /* struct segment_name of every segment file, rising */
+    struct buf names; /* struct segment_name of every segment file, sorted */
     struct checkpoint checkpoint;
     struct buf checkpoint_bytes;
-    bool there; /* a checkpoint is */
+    bool there; /* a checkpoint file exists */
     bool believed;
-    bool control; /* the journals hold a cut or a log start, or all is written anew */
+    bool control; /* the journals hold entries other than appends, or the log is being rewritten */
     int64_t start;
     struct redo_floor floor;
-    int64_t now_ms;               /* the stamp for data whose time is unknown */
-    int64_t append_ms, header_ms; /* of the segment being scanned: its last append, its header */
-    const struct segment *headed; /* its header was written anew */
+    int64_t now_ms; /* the stamp for data whose time is unknown */
+    int64_t append_ms,
+        header_ms; /* for the segment being scanned: times of its last append and of its header */
+    const struct segment *headed; /* the segment whose header was just rebuilt */
 };
 
 static inline size_t opening_name_count(const struct opening *o)
@@ -38,7 +39,7 @@ static inline const struct segment_name *opening_name(const struct opening *o, s
     return (const struct segment_name *)(const void *)o->names.at + i;
 }
 
-/* Does the checkpoint speak of nothing past this place? */
+/* Does the checkpoint end at or before this position of this segment? */
 static inline bool opening_is_within(const struct checkpoint *c, int64_t base, uint64_t position)
 {
     const struct segment_summary *last =
@@ -49,14 +50,14 @@ static inline bool opening_is_within(const struct checkpoint *c, int64_t base, u
 }
 
 /* recovery.c */
-/* B. For a log that the journals mention: this checkpoint durably replaces the old one before the journals go. If that fails,
- * the log fails. ERR_NOMEM. */
+/* B. For a log with journal entries: queues a checkpoint that durably replaces the old one before the journals are removed. If
+ * that fails, the log fails. ERR_NOMEM. */
 enum err recovery_checkpoint(const struct opening *o, struct bytes content);
 
 /* opening_scan.c */
-/* Damage: it is kept, and counted. */
+/* Logs and counts corruption. The bytes are kept. */
 void opening_report(struct opening *o, int64_t base, uint64_t position, const char *what);
-/* The next batch of segment `g`, which is the last one so far. ERR_CORRUPT: it can't be; ERR_NOMEM. */
+/* Adds the next batch to `g`, the last segment so far. ERR_CORRUPT: the batch does not continue the log. ERR_NOMEM. */
 enum err opening_take(struct opening *o, struct segment *g, const struct batch *b);
-/* B. From the checkpoint to the end of the files, with all checks. */
+/* B. Scans and verifies the files from the checkpoint to their end. */
 enum err opening_scan(struct opening *o);

@@ -1,10 +1,9 @@
-/* storage/recovery/opening_scan.c: what the files of a log hold past its checkpoint, at a start.
+/* storage/recovery/opening_scan.c: at startup, scans and verifies a log's files past its checkpoint.
  *
- * FLOOR    Up to the end of the last APPEND of the journals every byte must be good (all of the file, when no
- *          journal says where the log ends). A bad batch there is damage: in a segment that is not the last, or
- *          before an entry whose place the journal knows, the scan goes on behind it, and reading it says
- *          ERR_CORRUPT. Else the log's end is unknown: it opens with ERR_CORRUPT, readable up to there.
- *          Past the floor a bad batch is a torn tail and is cut off.
+ * FLOOR    Every byte up to the end of the last APPEND in the journals must be valid; without such an entry, the whole file.
+ *          A bad batch below this floor is corruption. If a later segment or journal entry gives a position to resume at, the scan
+ *          continues there, and reads of the range get ERR_CORRUPT. Otherwise the log's end is unknown: it opens with ERR_CORRUPT,
+ *          and is readable up to the bad batch. A bad batch past the floor is a torn write and is truncated.
  */
 #include "base/log.h"
 #include "storage/recovery/opening.h"
@@ -64,11 +63,13 @@ enum err opening_take(struct opening *o, struct segment *g, const struct batch *
     }
     enum err e = plog_note_batch(l, g, b, o->append_ms);
     g->summary.created_ms = MIN(g->summary.created_ms, o->header_ms);
-    l->stamps_unsaved = l->stamps_unsaved || !batch_is_internal(h); /* the journals will go */
+    l->stamps_unsaved =
+        l->stamps_unsaved ||
+        !batch_is_internal(h); /* the journal entries with these times will be removed */
     return e == ERR_MALFORMED ? ERR_CORRUPT : e;
 }
 
-/* An entry of the journal that begins at or past the position, in the same segment. */
+/* The first journal entry of this segment that begins after the position; NULL: none. */
 static const struct recovered_entry *entry_behind(const struct opening *o, int64_t base,
                                                   uint64_t position)
 {
@@ -105,8 +106,8 @@ static bool below_floor(const struct opening *o, int64_t base, uint64_t position
            (base == o->floor.base && position < o->floor.position);
 }
 
-/* The journal says nothing of what follows, but the damaged batch may: a good one stands where it ends. Only for records of the
- * same epoch, whose loss leaves nothing unknown. */
+/* Without a journal entry to resume at, tries the length in the corrupt batch's header. True: a valid batch begins there. Only for
+ * a data batch of the current epoch, whose loss hides no state. */
 static bool is_followed(const struct opening *o, const struct segment *g,
                         struct recovered_entry *out)
 {
@@ -135,7 +136,7 @@ static bool is_followed(const struct opening *o, const struct segment *g,
     return follows;
 }
 
-/* All that it says is known, unless it is the first one of a log that does not begin at 0. */
+/* Rebuilds the segment header. Not possible for the first segment of a log that does not begin at offset 0. */
 static bool repair_header(struct opening *o, struct segment *g, uint64_t size)
 {
     struct plog *l = o->log;
@@ -161,20 +162,21 @@ static bool repair_header(struct opening *o, struct segment *g, uint64_t size)
     return e == OK;
 }
 
-/* No good batch at the end of what was taken. True: go on behind it. */
+/* Handles a missing or invalid batch at the scan position. *resumes: the scan can continue in this segment. */
 static enum err bad_batch(struct opening *o, struct segment *g, struct segment_scan *c,
                           int64_t next_base, bool *go_on)
 {
     struct plog *l = o->log;
     uint64_t position = g->summary.bytes;
     char path[ENV_PATH_BYTES];
-    bool cleaned = g->name.end != 0; /* the journals know nothing of its positions */
+    bool cleaned = g->name.end != 0; /* compacted, so the positions in the journal do not apply */
     struct recovered_entry after;
     const struct recovered_entry *behind =
         cleaned ? NULL : entry_behind(o, g->summary.base_offset, position);
 
     *go_on = false;
-    if (o->entries != NULL) { /* was it written a moment ago, and the kernel lost it? */
+    if (o->entries !=
+        NULL) { /* the replay may just have written it, and the kernel may have lost that write */
         TRY(recovery_proved(o->recovery, o->entries));
     }
     if (next_base < 0 && !cleaned && !below_floor(o, g->summary.base_offset, position)) {
@@ -243,7 +245,7 @@ static enum err scan_segment(struct opening *o, struct segment *g, int64_t next_
             (next_base < 0
                  ? !o->floor.known || !below_floor(o, g->summary.base_offset, g->summary.bytes)
                  : next_base == o->log->end.offset)) {
-            break; /* the end, where it must be */
+            break; /* the file ends where it should */
         }
         if (e == ERR_CORRUPT || e == ERR_NOT_FOUND) {
             e = bad_batch(o, g, &c, next_base, &go_on);
@@ -285,7 +287,7 @@ enum err opening_scan(struct opening *o)
             l->end.max_timestamp = BATCH_NO_TIMESTAMP;
         }
         TRY(scan_segment(o, g, next));
-        g->sealed = g->name.end != 0; /* nothing is appended to what compaction made */
+        g->sealed = g->name.end != 0; /* nothing is appended to a compacted segment */
     }
     return OK;
 }

@@ -1,17 +1,16 @@
-/* storage/recovery/plog_redo.c: what the journals hold of one log goes into its files, at a start.
+/* storage/recovery/plog_redo.c: at startup, replays one log's journal entries into its segment files.
  *
- * WHY ALWAYS  Every entry is written, also where the file reads the same already. After a failed sync the kernel calls
- *          pages clean that never reached the disk, and a process that is started again is shown them; only a
- *          new write makes them go there. Nothing is believed that was written by another process.
- * CUT FIRST  On ext4 that is not enough. Blocks whose write-back failed stay marked as never written; writing the same
- *          pages again puts the bytes there and leaves the mark, the sync says yes, and with the page cache they are gone.
- *          So what the journals hold up to the end of a file is cut off first, and gets blocks anew.
- * SYNC     The files stay open and are synced in portions by the descriptors that wrote them (recovery.c), before the
- *          journals go.
- * SYNCED   What a log's newest SYNCED entry covers is in its files for good and not written again. The files may hold
- *          more than that and the entries behind it, which was never acknowledged and is cut off.
- * CUTS     A TRUNCATE removes later segments and shortens its own, and the directory is synced even if no file was
- *          written: what was removed must not come back when its entry has gone.
+ * ALWAYS    Every entry is written, even if the file already reads the same. After a failed fsync the kernel marks pages clean that
+ *           never reached the disk, and a restarted process still reads them. Only a new write gets them to the disk.
+ * EXT4      There that is not enough. Blocks whose writeback failed stay marked as unwritten. Rewriting them stores the bytes but
+ *           leaves the mark, so fsync succeeds and the data is lost with the page cache. So if the journals cover the end of a file,
+ *           that part is truncated first and gets new blocks.
+ * SYNC      The files stay open, and are synced in batches through the descriptors that wrote them (portion.h) before the journals
+ *           are removed.
+ * SYNCED    Data that the log's newest SYNCED entry covers is durable and not rewritten. The files may hold more than that entry and
+ *           the later ones cover; it was never acknowledged and is truncated.
+ * TRUNCATE  This entry removes later segments and shortens its own. The directory is synced even if no file was written, so that
+ *           removed files cannot reappear after the entry is gone.
  */
 #include "storage/storage_internal.h"
 
@@ -25,14 +24,14 @@ struct redo {
     struct recovered_log *entries;
     struct env *env;
     const char *dir;
-    struct buf payload; /* of adjacent entries, not written yet; it ends at the floor */
-    int file;           /* of `base`; -1: none */
+    struct buf payload; /* payloads of adjacent entries, not written yet; they end at the floor */
+    int file;           /* descriptor of segment `base`; -1: none */
     int64_t base;
     struct redo_floor *floor;
-    bool exact; /* the journals know where the log ends */
+    bool exact; /* the journals record where the log ends */
 };
 
-/* Was `b` made of this file, among others? */
+/* Is `b` a compacted file that replaces `a`? */
 static bool is_replaced_by(const struct segment_name *a, const struct segment_name *b)
 {
     if (b->end == 0 || a->base < b->base || a->base >= b->end) {
@@ -55,7 +54,7 @@ static enum err remove_replaced(struct env *env, const char *dir, struct buf *na
         if (replaced) {
             TRY(segment_remove(env, dir, &all[i]));
         } else {
-            all[kept++] = all[i]; /* replaced ones replaced nothing else */
+            all[kept++] = all[i]; /* dropping a replaced file hides no other replacement */
         }
     }
     names->len = kept * sizeof(*all);
@@ -109,7 +108,7 @@ enum err segment_remove_index(struct env *env, const char *dir, int64_t base)
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-/* The recovery syncs it with others. */
+/* Passes the open file to the recovery, which syncs it together with others. */
 static enum err leave_file(struct redo *o)
 {
     int file = o->file;
@@ -138,7 +137,7 @@ static enum err take_file(struct redo *o, int64_t base)
     return OK;
 }
 
-/* How far the entries from this one on reach in its segment, without a gap. */
+/* The segment position up to which the entries from `e` on cover the file without a gap. */
 static uint64_t reach(const struct redo *o, const struct recovered_entry *e)
 {
     const struct recovered_entry *end = o->entries->entries + o->entries->count;
@@ -155,7 +154,7 @@ static uint64_t reach(const struct redo *o, const struct recovered_entry *e)
     return most;
 }
 
-/* Bytes past all entries are in no journal (one is damaged): then the file stays as it is. */
+/* Truncates the file at the entry before it is rewritten. Not if it has bytes that no entry covers, as after a corrupt journal. */
 static enum err cut_first(struct redo *o, const struct recovered_entry *e)
 {
     uint64_t size;
@@ -181,7 +180,7 @@ static enum err write_gathered(struct redo *o)
     return all.len == 0 ? OK : env_write(o->env, o->file, &all, 1, o->floor->position - all.len);
 }
 
-/* Its payload is the last of those that are gathered. */
+/* The entry's payload is already at the end of o->payload. */
 static enum err redo_append(struct redo *o, const struct recovered_entry *e)
 {
     bool follows = is_adjacent(o, e);
@@ -197,7 +196,7 @@ static enum err redo_append(struct redo *o, const struct recovered_entry *e)
     return OK;
 }
 
-/* What compaction made stays: it looks only at what is committed, so the cut is older. */
+/* Removes the later segments, except compacted ones: only committed records are compacted, so the truncation predates them. */
 static enum err remove_later(struct redo *o, int64_t than)
 {
     struct buf names;
@@ -218,15 +217,15 @@ static enum err remove_later(struct redo *o, int64_t than)
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-/* Like one that was written, the file is synced with others. A segment that ends where it begins is made, empty: it shows
- * where the one before it must end. */
+/* The truncated file is synced like a written one. A segment that is truncated to position 0 is created empty, because its name
+ * shows where the previous one must end. */
 static enum err redo_cut(struct redo *o, const struct recovered_entry *e)
 {
     char path[ENV_PATH_BYTES];
     uint64_t size;
     int file;
 
-    ASSERT(o->payload.len == 0); /* earlier appends are written before they are cut */
+    ASSERT(o->payload.len == 0); /* earlier appends are written before they are truncated */
     if (e->position == 0 && e->segment_base > 0) {
         TRY(take_file(o, e->segment_base));
     }
@@ -248,7 +247,7 @@ static enum err redo_cut(struct redo *o, const struct recovered_entry *e)
     return OK;
 }
 
-/* Nothing of the log before it stays. */
+/* Removes all segment files of the log. */
 static enum err redo_reset(struct redo *o)
 {
     struct buf names;
@@ -272,13 +271,14 @@ static bool is_before(const struct recovered_entry *a, const struct recovered_en
            (a->segment_base == b->segment_base && a->position < b->position);
 }
 
-/* Does the newest SYNCED entry speak of the log as this one left it? It may name a place from before a cut behind that place. */
+/* Does the SYNCED entry describe the log after this truncation or reset? It may instead refer to a position from before a
+ * truncation that lies after that position. */
 static bool is_cut_covered(const struct recovered_entry *cut, const struct recovered_entry *synced)
 {
     return cut->kind == JOURNAL_RESET || (cut->kind == JOURNAL_TRUNCATE && !is_before(synced, cut));
 }
 
-/* The newest SYNCED entry: what it covers is done, with the cuts before it. NULL: none. */
+/* Marks the entries that the newest SYNCED entry covers as done, with the truncations before it. Returns that entry, or NULL. */
 static const struct recovered_entry *mark_done(struct recovered_log *l)
 {
     size_t synced = l->count, cut;
@@ -322,7 +322,7 @@ static enum err redo_all(struct redo *o)
             }
             enum err there = recovery_payload(o->recovery, o->entries, i, &o->payload);
             if (there == ERR_CORRUPT) {
-                continue; /* reported; the scan finds the gap */
+                continue; /* already logged; the scan finds the gap */
             }
             TRY(there == ERR_NOT_FOUND ? OK : there);
         }

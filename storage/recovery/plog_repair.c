@@ -1,16 +1,15 @@
-/* storage/recovery/plog_repair.c: a damaged part of a file gets its bytes back from another replica.
+/* storage/recovery/plog_repair.c: overwrites a corrupt range of a segment with a copy from another replica.
  *
- * WHY      A byte that the disk has lost is met by a read (plog_read.c) and never served. Other replicas have the same
- *          entries, and an entry has the same bytes on all of them: so they are written where they stood, and nothing of the
- *          log moves.
- * FOUND    A read goes by the lengths in headers and may stumble far behind the damage. So a job looks at each checksum
- *          from the last good place on.
- * FITS     What follows the new bytes in the file must be what follows them in the log, or the end of the file. A file that
- *          compaction has put together from other parts than the peer's does not fit. The broker then rebuilds the replica.
- * CRASH    Half of it on disk is damage as before.
- * HEADER   That of a segment is this log's own, and is written anew (header_repair.c), also where there is no other replica. In a
- *          sector that cannot be read it must be written with the entries there.
- * LIMITS   One place of a log at a time.
+ * WHY      A read (plog_read.c) detects corruption and never serves it. An entry has the same bytes on all replicas, so a peer's
+ *          copy can be written in place, and nothing else in the log moves.
+ * LOCATE   A read follows the lengths in batch headers, and may fail far after the corrupt byte. So a job verifies every checksum
+ *          from the last good position on.
+ * FIT      In the file, the new bytes must be followed by the log's next entry or by the end of the file. That fails if the peer
+ *          has compacted its log differently. The broker then rebuilds the replica.
+ * CRASH    A partly written repair is still corruption, and is repaired again.
+ * HEADER   A segment header is rebuilt locally (header_repair.c), even without other replicas. In an unreadable sector it must be
+ *          written together with the entries there.
+ * LIMITS   One range per log at a time.
  */
 #include "base/log.h"
 #include "base/mem.h"
@@ -24,18 +23,18 @@ struct repairing {
     struct segment *segment;
     char path[ENV_PATH_BYTES];
     struct damage_place place;
-    int64_t target;       /* looking ends past it, and past what one read takes */
-    uint64_t limit;       /* the file has so much of the log */
-    uint64_t limit_index; /* the boundary there; 0: not known */
+    int64_t target;       /* the search covers at least this offset, and READ_BYTES_MAX */
+    uint64_t limit;       /* bytes of the log in the file */
+    uint64_t limit_index; /* Raft index at `limit`; 0: unknown */
     int64_t delta;        /* internal entries before `entries` */
     struct segment_header_anew header;
-    bool headed;          /* it was written */
-    struct bytes entries; /* allocated; null: the damage is looked for */
+    bool headed;          /* the segment header was rewritten */
+    struct bytes entries; /* the peer's copy, owned; null: the job only locates the corruption */
 };
 
 /* ---- on a helper ---- */
 
-/* A piece cannot be read because of one bad sector somewhere in it: so batch after batch. */
+/* One bad sector fails a whole large read. So this reads batch by batch, to advance to the unreadable one. */
 static void pass_readable(struct repairing *m, struct segment_scan *scan)
 {
     uint8_t header[BATCH_HEADER_BYTES];
@@ -64,7 +63,7 @@ static bool is_suspect(const struct repairing *m, uint64_t begin)
            (m->place.offset <= m->target || m->place.position - begin < READ_BYTES_MAX);
 }
 
-/* OK: place is that of the first bad batch. ERR_NOT_FOUND: there is none. */
+/* OK: m->place is the first bad batch. ERR_NOT_FOUND: there is none. */
 static enum err look_for_damage(struct repairing *m)
 {
     struct segment_scan scan;
@@ -73,7 +72,7 @@ static enum err look_for_damage(struct repairing *m)
     uint64_t begin = m->place.position;
 
     enum err e = segment_scan_open(&scan, m->job.env, m->path, begin);
-    if (e != OK) { /* all of a file that is missing or cannot be opened is damaged */
+    if (e != OK) { /* a file that is missing or cannot be opened is corrupt as a whole */
         return e == ERR_NOT_FOUND || e == ERR_IO ? OK : e;
     }
     while (is_suspect(m, begin) && (e = segment_scan_next(&scan, &b)) == OK &&
@@ -89,7 +88,7 @@ static enum err look_for_damage(struct repairing *m)
     return e == ERR_NOMEM ? e : m->place.exact ? OK : ERR_NOT_FOUND;
 }
 
-/* Does the file go on with this entry? Its checksum stands in its header. */
+/* Is this batch at this position of the file? Comparing the headers suffices, because they contain the checksum. */
 static bool goes_on(const struct repairing *m, int file, uint64_t position, const struct batch *b)
 {
     uint8_t header[BATCH_HEADER_BYTES];
@@ -99,7 +98,7 @@ static bool goes_on(const struct repairing *m, int file, uint64_t position, cons
            got == sizeof(header) && memcmp(header, b->bytes.at, sizeof(header)) == 0;
 }
 
-/* Does a batch with this offset begin there? */
+/* Does a batch with this offset begin at this position? */
 static bool goes_on_at(const struct repairing *m, int file, uint64_t position, int64_t offset)
 {
     uint8_t header[BATCH_HEADER_BYTES];
@@ -110,13 +109,13 @@ static bool goes_on_at(const struct repairing *m, int file, uint64_t position, i
            batch_header_read((struct bytes){header, got}, &h) == OK && h.base_offset == offset;
 }
 
-/* What is lost with the first entries. */
+/* The segment header to write before the entries, if the corruption is at position 0. */
 static struct bytes header_before(const struct repairing *m)
 {
     return m->place.position == 0 ? header_believed(&m->header) : BYTES_NULL;
 }
 
-/* The most of the entries that fits between the damage and what follows it. Null: nothing does. */
+/* The longest prefix of the entries that ends where the file continues correctly. Null: none does. */
 static struct bytes part_that_fits(const struct repairing *m, int file, struct bytes entries,
                                    int64_t delta)
 {
@@ -124,7 +123,7 @@ static struct bytes part_that_fits(const struct repairing *m, int file, struct b
     uint64_t at = m->place.position + header_before(m).len;
     size_t fits = 0;
     bool records_only =
-        true; /* internal entries share offsets, so an offset would not say enough */
+        true; /* internal entries share offsets, so an offset alone does not identify them */
     struct batch b;
 
     while (at < m->limit && batch_next(&rest, &b) == OK && batch_crc_ok(b.bytes)) {
@@ -139,13 +138,13 @@ static struct bytes part_that_fits(const struct repairing *m, int file, struct b
         records_only = records_only && !batch_is_internal(&b.header);
         if (fits == 0 && rest.len == 0 && records_only && at < m->limit &&
             goes_on_at(m, file, at, batch_next_offset(&b.header))) {
-            fits = entries.len; /* the peer's next entry may be damaged, too */
+            fits = entries.len; /* the peer's next entry may be corrupt too */
         }
     }
     return fits == 0 ? BYTES_NULL : (struct bytes){entries.at, fits};
 }
 
-/* Internal entries at the offset of the damage may stand before it: then fewer of the peer's are wanted. */
+/* Internal entries at the corrupt offset may precede the corruption and be intact. So this retries without each leading one. */
 static struct bytes choose(const struct repairing *m, int file)
 {
     struct bytes rest = m->entries, found = part_that_fits(m, file, rest, m->delta);
@@ -244,7 +243,7 @@ static void repair_done(struct store *s, struct store_job *j)
     repair_release(m);
 }
 
-/* The boundary at which this segment's file ends, if all of it is there. */
+/* The Raft index at the end of this segment; 0: the segment is not completely flushed. */
 static uint64_t index_behind(const struct plog *l, const struct segment *g)
 {
     struct list_link *next = list_next(&l->segments, &g->link);
@@ -293,7 +292,7 @@ static enum err repair_start(struct plog *l, struct segment *g, const struct dam
     return OK;
 }
 
-/* NULL: the file is not what it was, and a read will tell whether it still has damage. */
+/* NULL: the segment was deleted or replaced. A later read finds any remaining corruption. */
 static struct segment *damaged_segment(const struct plog *l)
 {
     struct segment *g = plog_segment_of(l, l->met.segment.base);
@@ -311,7 +310,7 @@ void plog_damage_met(struct plog *l, struct segment *g, const struct damage_plac
     if (l->met.busy || (l->on_damage == NULL && (from->exact || from->position > 0))) {
         return;
     }
-    /* Readers retry, and each one would start the repair over before all peers were asked. */
+    /* Readers retry, and each retry would restart the repair before all peers were tried. */
     if (l->met.known && damaged_segment(l) == g && from->position <= l->met.place.position &&
         target >= l->met.place.offset && l->store->now_us < l->met.known_us + RETRY_US) {
         return;
@@ -321,7 +320,7 @@ void plog_damage_met(struct plog *l, struct segment *g, const struct damage_plac
     if (from->exact) {
         l->on_damage(l->context, ERR_CORRUPT);
     } else {
-        (void)repair_start(l, g, from, target, BYTES_NULL); /* else the next read will */
+        (void)repair_start(l, g, from, target, BYTES_NULL); /* on failure the next read retries */
     }
 }
 

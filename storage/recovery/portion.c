@@ -103,7 +103,8 @@ static void write_checkpoint(struct env *env, struct portion_checkpoint *c, stru
     int file;
     enum err e = checkpoint_prepare(env, c->dir, (struct bytes){c->content, c->len}, &file);
 
-    if (e == OK && sync_set_add(y, file, c, NULL, false) != OK) { /* no memory: it goes alone */
+    if (e == OK &&
+        sync_set_add(y, file, c, NULL, false) != OK) { /* out of memory: sync it separately */
         e = env_sync(env, file);
         e = e == OK ? checkpoint_publish(env, c->dir) : e;
         (void)env_close(env, file);
@@ -161,7 +162,7 @@ void portion_sync_begin(struct portion *p)
 
 void portion_wait(struct portion *p)
 {
-    struct env_event events[2]; /* the least that a poll takes */
+    struct env_event events[2]; /* the smallest array that env_poll() accepts */
 
     if (p->pool == NULL) {
         return;

@@ -1,7 +1,7 @@
-/* storage/recovery/portion.h: the files that startup has written for some logs. They become durable together, on a helper
- * thread while the next logs are opened.
+/* storage/recovery/portion.h: a portion is a batch of files that startup has written for several logs. They are synced together,
+ * on a helper thread while the next logs are opened.
  *
- * Storage's own. The owner of every file is a struct recovered_log.
+ * Internal to storage. The owner of every file is a struct recovered_log. Functions marked B block.
  */
 #pragma once
 
@@ -12,7 +12,7 @@
 struct portion_checkpoint {
     struct list_link link;
     void *owner;
-    enum err err; /* after the sync: of its write, sync or rename */
+    enum err err; /* result of its write, fsync and rename */
     char why[160];
     char dir[ENV_PATH_BYTES];
     size_t len;
@@ -21,15 +21,15 @@ struct portion_checkpoint {
 
 struct portion {
     struct env *env;
-    struct sync_set files;   /* segments, checkpoints that have their name, and directories */
+    struct sync_set files;   /* segments, checkpoints that are already renamed, and directories */
     struct list checkpoints; /* struct portion_checkpoint */
     size_t checkpoint_bytes;
-    size_t descriptors; /* that the files and checkpoints need */
+    size_t descriptors; /* descriptors that the files and checkpoints need */
     struct env_job job;
-    struct env_pool *pool; /* while the job runs */
+    struct env_pool *pool; /* NULL unless the job runs */
 };
 
-enum { PORTION_DESCRIPTORS_BESIDE = 2 }; /* of a running job's poller */
+enum { PORTION_DESCRIPTORS_BESIDE = 2 }; /* descriptors that a running job's poller needs */
 
 /* NULL: no memory. */
 struct portion *portion_new(struct env *env);
@@ -44,9 +44,9 @@ enum err portion_add_checkpoint(struct portion *p, struct bytes content, void *o
 
 /* B. Syncs everything. Afterwards each file and checkpoint has its result. */
 void portion_sync(struct portion *p);
-/* The same on a helper thread; without one, here and now. Do not touch the portion before portion_wait(). */
+/* Starts portion_sync() on a helper thread, or runs it inline if none can be created. Do not touch `p` before portion_wait(). */
 void portion_sync_begin(struct portion *p);
-/* B. Returns at once if no job runs. */
+/* B. Waits for the job. Returns at once if none runs. */
 void portion_wait(struct portion *p);
-/* Empty again. */
+/* Closes the files and empties the portion. */
 void portion_reset(struct portion *p);

@@ -1,4 +1,4 @@
-/* storage/recovery/recovered.h: the journal files as a scan has found them, with each log's entries. Internal to storage.
+/* storage/recovery/recovered.h: the result of scanning the journal files: the files, and each log's entries. Internal to storage.
  *
  * Startup owns the state, and after it the jobs that open deferred logs. Calls marked B block.
  */
@@ -16,7 +16,7 @@
 #define JOURNAL_DAMAGED    ".journal.damaged"
 #define SEGMENT_UNFINISHED ".new" /* a segment that compaction is writing */
 
-/* Journal files of cores that do not exist. They have their name only when all of them is synced. */
+/* Flags in the core number of special journal files. Such a file is renamed into place only after it is synced. */
 enum {
     CORE_ASIDE = 1 << 16, /* quarantine.c */
     CORE_LAST = 1 << 17,  /* last_group.c */
@@ -24,11 +24,11 @@ enum {
 
 struct recovered_entry {
     enum journal_kind kind;
-    bool done;     /* a later entry says that the files have it, synced */
-    uint32_t file; /* number in recovery.files */
+    bool done;     /* a later SYNCED entry covers it, so it needs no replay */
+    uint32_t file; /* index in recovery.files */
     uint32_t len;
-    uint32_t crc; /* of the payload */
-    uint64_t at;  /* of the payload in that file */
+    uint32_t crc; /* checksum of the payload */
+    uint64_t at;  /* position of the payload in that file */
     int64_t segment_base, offset;
     int64_t append_ms;
     uint64_t position;
@@ -39,89 +39,92 @@ struct recovered_log {
     struct plog_key key;
     struct recovered_entry *entries;
     size_t count, cap;
-    struct plog *log; /* while it is open */
-    bool failed;      /* its entries must outlive the journals they are in */
-    bool unproved;    /* a sync of its files failed: they are to be written anew, once */
-    bool anew;        /* that was begun: the next failure is final */
-    bool is_deferred; /* there was no room for its entries */
-    struct room need; /* for them and a checkpoint: measured, or an upper estimate */
+    struct plog *log; /* NULL unless the log is open */
+    bool failed;      /* its entries must be quarantined before the journals are removed */
+    bool unproved;    /* an fsync of its files failed, so they will be rewritten once */
+    bool anew;        /* that rewrite has begun; the next failure is final */
+    bool is_deferred; /* the disk had no room to replay its entries */
+    struct room
+        need; /* disk space for the replay and a checkpoint: measured, or an upper estimate */
 };
 
 struct recovered_file {
     char name[96];
     uint64_t incarnation, generation, live_from, salt, first_sequence, durable_before,
         last_sequence;
-    uint64_t last_group_at, groups_end; /* in the file */
+    uint64_t last_group_at, groups_end; /* file positions */
     uint32_t core;
     bool damaged;
-    bool last_durable; /* its successor says so of the last group */
+    bool last_durable; /* the next file's header shows that the last group was synced */
 };
 
 struct store_recovery {
     struct env *env;
     char data_dir[ENV_PATH_BYTES], journal_dir[ENV_PATH_BYTES];
-    uint64_t incarnation; /* of this start */
+    uint64_t incarnation; /* number of this run */
     int lock;
-    struct recovered_file *files; /* in the order of their entries */
+    struct recovered_file *files; /* in replay order */
     uint32_t file_count, file_cap;
     struct map logs;  /* struct recovered_log of every key in the journals */
     struct map known; /* the same struct for every log that was opened */
-    bool choosy;      /* entries of other logs than those in `logs` are passed over */
+    bool choosy;      /* ignore the entries of logs that are not already in `logs` */
     struct store *stores[STORE_GROUP_MAX];
     int store_count;
-    int open_file; /* of files[open_index], for payloads; -1: none */
+    int open_file; /* descriptor of files[open_index], for reading payloads; -1: none */
     uint32_t open_index;
-    uint32_t damaged_count; /* journal files */
-    bool last_unsaved; /* the last groups of the journals are perhaps in the page cache alone */
+    uint32_t damaged_count; /* number of corrupt journal files */
+    bool last_unsaved;      /* the last groups of the journals may exist only in the page cache */
     char unsaved_why[160];
-    bool metadata_seen;                /* a log of the node itself was opened and was not empty */
-    struct portion *filling, *syncing; /* files that were written from the journals */
-    size_t spare_files;                /* store_recover_lend_files() */
-    bool lacks_room;                   /* the entries of all logs may not fit (redo_room.c) */
+    bool metadata_seen; /* the metadata log was opened and was not empty */
+    struct portion *filling,
+        *syncing;       /* replayed files: the batch being collected, and the one being synced */
+    size_t spare_files; /* extra descriptors from store_recover_lend_files() */
+    bool lacks_room;    /* the disk may be too full to replay all logs (redo_room.c) */
     uint32_t quarantine_core,
-        quarantine_number; /* of the file for failed logs; number 0: it is written */
+        quarantine_number; /* name the quarantine file for failed logs; number 0: it is already written */
 
-    /* When startup has ended with the journal files still there (deferred.c). */
+    /* For a startup that ended with the journal files still in place (deferred.c). */
     bool is_late;
-    uint32_t stores_waiting; /* that may need them */
-    enum err removal;        /* ERR_NOSPACE: still to be done; ERR_IO: it has failed for good */
+    uint32_t stores_waiting; /* stores that may still need those files */
+    enum err
+        removal; /* result of removing them. ERR_NOSPACE: still to be done; ERR_IO: failed permanently */
     char full_why[160];
 };
 
-/* B. All journals of the data directory. */
+/* B. Scans all journals of the data directory. */
 enum err recovery_scan(struct store_recovery *r);
-/* B. One file more, by its name, up to position `end`, where all groups are whole. ERR_IO: they are not. */
+/* B. Scans one more file, up to position `end`. ERR_IO: a group before that is corrupt. */
 enum err recovery_scan_file(struct store_recovery *r, const char *name, uint64_t end);
-/* A file that is not read, but goes with the others; out->generation != 0 has it read as well. ERR_NOMEM. */
+/* Registers a file to be removed with the others. It is scanned only if the caller sets (*out)->generation. ERR_NOMEM. */
 enum err recovery_add_file(struct store_recovery *r, const char *name,
                            const struct journal_file_header *h, struct recovered_file **out);
-/* B. The last good group in a file; a view into `bytes`, which the caller frees. ERR_NOT_FOUND: it has none. */
+/* B. Reads the last valid group of a file. *out points into `bytes`, which the caller frees. ERR_NOT_FOUND: there is none. */
 enum err recovery_last_group(const struct store_recovery *r, uint32_t file, struct buf *bytes,
                              struct journal_group *out);
-/* ERR_NOMEM. From now on only entries of such logs are taken. */
+/* Marks a log as failed, and restricts later scans to the logs marked this way. ERR_NOMEM. */
 enum err recovery_want(struct store_recovery *r, const struct plog_key *key);
 void recovery_maps_free(struct store_recovery *r);
 
-/* NULL: no journal mentions it. */
+/* NULL: no journal has entries for this log. */
 struct recovered_log *recovery_log(const struct store_recovery *r, const struct plog_key *key);
-/* ERR_NOMEM. The directory of this key is not a stray one. */
+/* Records that this log was opened, so that its directory is not removed as a stray. ERR_NOMEM. */
 enum err recovery_known(struct store_recovery *r, const struct plog_key *key);
 bool recovery_is_known(const struct store_recovery *r, const struct plog_key *key);
 /* B. Appends the directory of every log that was not opened, each with a NUL. */
 enum err recovery_find_strays(const struct store_recovery *r, struct buf *strays);
-/* The key in the name of a log's directory. False: it is no such name. */
+/* Parses the name of a log's directory into its key. False: the name has another form. */
 bool recovery_parse_dir(const char *name, struct plog_key *key);
-/* The log is freed while the node starts. No recovery: nothing to do. */
+/* Call when a log is freed during startup. Does nothing if `r` is NULL. */
 void recovery_forget(struct store_recovery *r, const struct plog *l);
-/* B. Appends the payload of an entry of this log. ERR_NOT_FOUND: the disk never had it, and it is a TRUNCATE now, as what
- * follows it in its file (a NOTE: one that says nothing); ERR_CORRUPT: damage, which is reported. */
+/* B. Appends the payload of one of the log's entries. ERR_NOT_FOUND: it never reached the disk; the entry and the later ones in its
+ * file have been turned into a TRUNCATE (a NOTE into a no-op). ERR_CORRUPT: corruption, which has been logged. */
 enum err recovery_payload(struct store_recovery *r, struct recovered_log *log, size_t entry,
                           struct buf *out);
-/* The first entries are of no account any more. */
+/* Drops the first `count` entries of the log. */
 void recovery_skip(struct recovered_log *log, size_t count);
 
-/* raft_state.c: B. Takes the newest note of checkpoint and journals. NULL: they have none. ERR_IO, ERR_NOMEM. */
+/* raft_state.c: B. Restores the newest note from the checkpoint and the journal entries (NULL: none). ERR_IO, ERR_NOMEM. */
 enum err raft_recover_note(struct plog *l, const struct checkpoint *c, struct recovered_log *from);
 
-/* last_group.c: B. Of every journal that was noted. After an error some of them may be lost with the power; ERR_NOMEM. */
+/* last_group.c: B. Makes the last group of every journal durable. After an error a power failure may still lose some. ERR_NOMEM. */
 enum err recovery_save_last(struct store_recovery *r);

@@ -1,9 +1,9 @@
-/* storage/recovery/redo_room.c: decides whether the disk has room to redo a log, and makes room in the old journal files.
+/* storage/recovery/redo_room.c: decides whether the disk has room to replay a log, and frees unused space in old journal files.
  *
- * PLAN     If all logs fit, nothing more is checked: the old journal files go afterwards, and that frees space.
- *          Otherwise each log is measured before its first write, and must leave the floor (room.h). So a log is redone whole or
- *          not at all, and the metadata can still be written.
- * SHRINK   Journal files are preallocated. On a full disk, the blocks after their last group are given back.
+ * PLAN     If all logs fit, nothing more is checked: the old journal files are removed afterwards, which frees space.
+ *          Otherwise each log is measured before its first write, and must leave the floor (room.h) free. So a log is replayed
+ *          completely or not at all, and the metadata can still be written.
+ * SHRINK   Journal files are preallocated. On a full disk they are truncated after their last group.
  */
 #include "storage/recovery/portion.h"
 #include "storage/storage_internal.h"
@@ -12,8 +12,8 @@
 
 enum {
     NAMES_BYTES_MAX = 256 << 20,
-    DIRECTORIES = 2,   /* of the topic and of the log */
-    FILES_PER_LOG = 4, /* those, a checkpoint and a witness */
+    DIRECTORIES = 2,   /* the topic's and the log's */
+    FILES_PER_LOG = 4, /* the two directories, a checkpoint and a witness file */
     NODE_FILES = 16,   /* meta.properties, the clock and the like */
 };
 
@@ -72,7 +72,7 @@ static void shrink_journals(struct store_recovery *r)
         if (f->generation != 0) {
             shorten(r, path, MAX(f->groups_end, (uint64_t)JOURNAL_BLOCK_BYTES));
         } else if (journal_remove(r->env, r->journal_dir, path) != OK) {
-            return; /* no newer file may go before it */
+            return; /* no newer file may be removed before this one */
         }
     }
 }
@@ -100,7 +100,7 @@ static void add_growth(struct env *env, const char *dir, int64_t base, uint64_t 
 static struct room growth_of(struct env *env, const struct recovered_log *log, const char *dir,
                              bool has_dir)
 {
-    const struct recovered_entry *first = NULL; /* of the appends to one segment */
+    const struct recovered_entry *first = NULL; /* first append to the current segment */
     struct room need = {0};
     uint64_t end = 0;
 
@@ -164,7 +164,7 @@ enum err recovery_room_for(const struct plog *l, struct recovered_log *log, cons
 
 /* -- all logs -- */
 
-/* No log is open yet, so every directory is listed. One that cannot be keeps its estimate. */
+/* No log is open yet, so all directories are listed as strays. A log whose directory is not found keeps its estimate. */
 static void measure_all(struct store_recovery *r)
 {
     struct plog_key key;

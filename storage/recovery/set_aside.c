@@ -54,7 +54,8 @@ enum err store_recover_set_aside(struct store_recovery *r, const char *folder)
 {
     struct buf strays;
 
-    r->metadata_seen = false; /* what cannot be moved stays */
+    r->metadata_seen =
+        false; /* so that directories that cannot be moved are not deleted as strays */
     buf_init(&strays, NAMES_BYTES_MAX);
     enum err e = recovery_find_strays(r, &strays);
     for (size_t at = 0; e == OK && at < strays.len;

@@ -1,18 +1,18 @@
-/* storage/recovery/witness.h: an empty file outside of a log's directory says that the directory has been there.
+/* storage/recovery/witness.h: a witness is an empty file outside a log's directory that proves that the directory once existed.
  *
- * Operators remove the folder of a partition to have it copied again. Without a witness, its replica would look like a new one:
- * it would vote again, and call its log complete.
+ * Operators remove the directory of a partition to have it copied again. Without a witness, its replica would look like a new one:
+ * it could vote twice, and would report its log as complete.
  *
- * Storage's own. All functions block, and take the path of the log's directory.
+ * Internal to storage. All functions block, and take the path of the log's directory.
  */
 #pragma once
 
 #include "base/env.h"
 
-/* Only after the directory and a checkpoint in it are durable. The witness is not synced, and a failure is not told: the next
- * start makes it again. */
+/* Call only after the directory and a checkpoint in it are durable. The witness is not synced and errors are ignored, because the
+ * next startup creates it again. */
 void witness_make(struct env *env, const char *dir);
-/* For a log without files. A witness that is found is synced, because no start can make it again. */
+/* For a log without files. A witness that is found is synced, because no later startup could create it again. */
 bool witness_is_there(struct env *env, const char *dir);
-/* One that stays does no harm, since no later replica has the same directory. */
+/* Errors are ignored. A leftover witness is harmless, because no later replica has the same directory. */
 void witness_remove(struct env *env, const char *dir);

@@ -14,7 +14,7 @@ enum { ACLS = 10000, ROUNDS = 200, ARENA_BYTES = 64 << 20, STRIDE = 7919 };
 
 struct shape {
     const char *name;
-    int topics, principals; /* different ones among the ACLs */
+    int topics, principals; /* distinct values among the ACLs */
     enum acl_pattern pattern;
     const char *host;
 };

@@ -32,7 +32,7 @@ struct probe_topic {
 
 struct probe {
     struct load load;
-    struct arena arena; /* of the topics */
+    struct arena arena; /* holds the topics */
     const char *only;
     struct env_endpoint brokers[LOAD_BROKERS_MAX];
     int broker_count;

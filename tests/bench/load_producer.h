@@ -28,7 +28,7 @@ struct load_producer {
     struct load_share share;
     int index;
     uint64_t sent, acknowledged; /* batches */
-    uint64_t *start_us;          /* of batch n at n % depth */
+    uint64_t *start_us;          /* batch n's start time is at index n % depth */
     int64_t *end_offsets; /* for each partition of the share, after this producer's last batch */
     struct buf stamped;   /* open loop: its own copy of the batch */
 };

@@ -18,7 +18,7 @@ struct load_topic {
 /* The partitions of one connection. They have the same leader. */
 struct load_share {
     const struct env_endpoint *broker;
-    int32_t *partitions; /* for mem_free() */
+    int32_t *partitions; /* the caller frees it with mem_free() */
     int count;
 };
 

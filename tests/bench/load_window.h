@@ -31,7 +31,7 @@ void load_window_init(struct load_window *w, uint64_t begin_us, uint64_t length_
                       uint64_t produced_bytes_max);
 void load_window_deinit(struct load_window *w);
 
-/* Moves to the next phase when it is time. With `finish`, it is time now. */
+/* Advances to the next phase when it is due, or immediately with `finish`. */
 void load_window_advance(struct load_window *w, uint64_t now_us, bool finish);
 /* Counts a batch if the window is open. */
 void load_window_count(struct load_window *w, enum load_flow flow, size_t bytes);

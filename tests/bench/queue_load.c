@@ -150,7 +150,7 @@ static void send_fetch(struct load_link *l)
     struct share_fetch_request_partition partition = {0};
     struct share_fetch_request_topic topic = {.topic_id = r->topic_id,
                                               .partitions = {&partition, 1}};
-    /* Kafka visits every batch within max_bytes, so it gets little more than is asked for. */
+    /* Kafka scans every batch within max_bytes, so keep max_bytes close to what is needed. */
     struct share_fetch_request rq = {.group_id = r->name,
                                      .member_id = bytes_of(worker_of(l)->id),
                                      .share_session_epoch = worker_of(l)->session_epoch++,

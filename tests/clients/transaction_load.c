@@ -1,9 +1,9 @@
-/* tests/clients/transaction_load.c: producers that commit one transaction after the other (tools/bench/transactions.py).
+/* tests/clients/transaction_load.c: producers that commit transactions back to back (tools/bench/transactions.py).
  *
  *     weir_transaction_load BOOTSTRAP TOPIC PRODUCERS RECORDS SECONDS
  *
- * Each of the producers has a thread and a transactional id of its own, and commits RECORDS records of 100 bytes each time. What
- * ends in the first two seconds is not counted. Prints how many were committed, and the slowest one percent, as JSON.
+ * Each producer has its own thread and transactional id, and commits RECORDS records of 100 bytes per transaction. The first
+ * two seconds are warm-up. Prints the number of commits and the 99th percentile latency as JSON.
  */
 #include <librdkafka/rdkafka.h>
 #include <pthread.h>

@@ -1,6 +1,6 @@
-/* tests/data/audit_double.c: the audit trail of these tests.
+/* tests/data/audit_double.c: a stub for the audit trail.
  *
- * Their requests are unchecked, so no handler may report a denial.
+ * Requests in these tests are not authorized, so no handler may report a denial.
  */
 #include "broker/security/audit.h"
 #include "broker/security/audit_topic.h"

@@ -1,7 +1,7 @@
-/* tests/data/fake_group.c: what a replica among others would need.
+/* tests/data/fake_group.c: stubs for the replication code.
  *
- * WHY      The replicas of these tests are alone: the data path is linked without Raft and without other nodes. A call that
- *          comes here is a bug.
+ * WHY      These tests use unreplicated partitions, and link the data path without Raft or peers. Reaching a Raft stub
+ *          is a bug.
  */
 #include "broker/controller/controller_call.h"
 #include "broker/coordinators/transactions/transaction_check.h"
@@ -126,7 +126,7 @@ enum err replica_found_group(struct replica *r)
     UNREACHABLE();
 }
 
-/* Nothing is to change about them. */
+/* These tests never reassign replicas. */
 void reassignment_apply_follow(struct partition *p, const struct image_partition *now)
 {
     ASSERT(now->memberships == NULL);

@@ -1,4 +1,4 @@
-/* tests/data/relaxed_test.c: what is synced before it counts, even with weir.durability=relaxed. */
+/* tests/data/relaxed_test.c: writes that must be fsynced before they commit, even with weir.durability=relaxed. */
 #include "tests/data/rig.h"
 
 #include "broker/partition/machine.h"
@@ -35,7 +35,7 @@ TEST(a_marker_in_a_relaxed_topic_waits_for_the_sync)
     rig_end(rig);
 }
 
-/* A coordinator whose whole state is the offset that it was told is committed. */
+/* A state machine that only remembers the last committed offset reported to it. */
 static enum err create(struct machine *m, void **state)
 {
     struct rig *rig = CONTAINER_OF(machine_core(m), struct rig, cores[0]);

@@ -1,11 +1,11 @@
-/* tests/data/transactions_test.c: what readers of committed records get, and when. */
+/* tests/data/transactions_test.c: what read_committed consumers receive, and when. */
 #include "tests/data/rig.h"
 
 #include "base/mem.h"
 #include "broker/coordinators/transactions/marker_sender.h"
 #include "broker/partition/marker.h"
 
-/* As a coordinator or a producer within a transaction would; not durable yet. */
+/* Appends a batch as a coordinator or a transactional producer would, without syncing it. */
 static void put(struct rig *rig, struct bytes batch)
 {
     struct partition *p = rig_partition(rig, "t", 0);
@@ -83,7 +83,7 @@ TEST(readers_of_committed_records_stop_at_the_oldest_open_transaction)
         CHECK_EQ(batches_of(rig, s), isolation == 0 ? 4 : 2);
         served_end(s);
     }
-    struct served *s = fetch(rig, 3, 1, 0); /* past it: right, and nothing there */
+    struct served *s = fetch(rig, 3, 1, 0); /* a later offset is valid but has no data */
     CHECK_EQ(served_fetched(s, 0)->error_code, KAFKA_NONE);
     CHECK_EQ(served_fetched(s, 0)->records.len, 0);
     served_end(s);
@@ -98,7 +98,7 @@ TEST(a_fetch_waits_for_the_marker_to_be_durable)
     sync_all(rig);
     struct served *s = fetch(rig, 0, 1, 500);
     CHECK(!s->finished);
-    rig_fill(rig, "t", 0, 1); /* something else */
+    rig_fill(rig, "t", 0, 1); /* an unrelated append */
     rig_run(rig);
     CHECK(!s->finished);
     put_marker(rig, 5, true);
@@ -175,7 +175,7 @@ TEST(many_aborted_transactions_are_told_in_pieces)
     rig_end(rig);
 }
 
-/* The log's memory of aborted transactions, filled behind its back. */
+/* Fills the log's list of aborted transactions directly. */
 static struct transactions *filled(struct rig *rig)
 {
     struct transactions *t = producers_transactions(plog_producers(rig_log(rig, "t", 0)));
@@ -214,7 +214,7 @@ TEST(no_transaction_begins_that_could_not_be_remembered_as_aborted)
     CHECK(bytes_find(served_produced(s)->error_message, '.') > 0);
     CHECK_EQ(plog_end(rig_log(rig, "t", 0)), 0);
     served_end(s);
-    transactions_start_moved(t, TRANSACTIONS_REMEMBERED_MAX + 2); /* more than half of them go */
+    transactions_start_moved(t, TRANSACTIONS_REMEMBERED_MAX + 2); /* drops more than half of them */
     s = produce_in_transaction(rig);
     CHECK_EQ(served_produced(s)->error_code, KAFKA_NONE);
     served_end(s);
@@ -229,7 +229,7 @@ TEST(a_batch_that_a_marker_overtook_is_to_come_again)
     struct produce_request *in = rig_produce_one(rig, "t", 0, -1, b);
 
     rig_topic(rig, "t", 1, NULL);
-    put_marker(rig, 9, true); /* since the partition was looked at */
+    put_marker(rig, 9, true); /* written after the partition was checked */
     sync_all(rig);
     int64_t end = plog_end(rig_log(rig, "t", 0));
     in->transactional_id = BYTES("open");
@@ -329,7 +329,7 @@ TEST(markers_of_older_epochs_and_coordinators_are_refused)
     rig_end(rig);
 }
 
-/* Its sender gave it up, sent another one, and the producer has begun its next transaction, with the same epoch. */
+/* The sender timed out and resent the marker, and the producer has begun its next transaction in the same epoch. */
 TEST(a_marker_that_comes_late_ends_no_other_transaction)
 {
     struct rig *rig = rig_with_topic(arena);
@@ -341,7 +341,7 @@ TEST(a_marker_that_comes_late_ends_no_other_transaction)
     late.only_at = true;
     late.stand = (struct producer_fence){-1, -1};
     marker_submit(&rig->cores[0], &late);
-    CHECK_EQ(late.error, KAFKA_CONCURRENT_TRANSACTIONS); /* and says where it stands */
+    CHECK_EQ(late.error, KAFKA_CONCURRENT_TRANSACTIONS); /* and reports the current state */
 
     struct marker again = late;
     marker_submit(&rig->cores[0], &again);
@@ -371,7 +371,7 @@ TEST(a_marker_that_is_lost_is_not_called_written)
     CHECK(done);
     CHECK_EQ(m.error, KAFKA_STORAGE_ERROR);
     CHECK_EQ(partition_last_stable(rig_partition(rig, "t", 0)), 0);
-    marker_submit(&rig->cores[0], &m); /* it takes nothing now */
+    marker_submit(&rig->cores[0], &m); /* the log rejects appends now */
     rig_run(rig);
     CHECK_EQ(m.error, KAFKA_STORAGE_ERROR);
     m = marker_for(rig, &done, 0, 0);
@@ -424,7 +424,7 @@ TEST(a_transaction_has_ended_when_every_partition_has_its_marker)
     const struct marker_sender_order order = {4, ended, &e};
 
     rig_topic(rig, "t", 3, NULL);
-    rig_log(rig, "t", 1)->full = true; /* takes nothing now */
+    rig_log(rig, "t", 1)->full = true; /* the log rejects appends now */
     CHECK(marker_sender_start(&rig->cores[0], &m, &order));
     rig_wait(rig, 1000);
     sync_three(rig);
@@ -439,7 +439,7 @@ TEST(a_transaction_has_ended_when_every_partition_has_its_marker)
     rig_wait(rig, 1000);
     CHECK_EQ(e.count, 1);
     for (int i = 0; i < 3; i++) {
-        CHECK_EQ(plog_end(rig_log(rig, "t", i)), 1); /* none twice */
+        CHECK_EQ(plog_end(rig_log(rig, "t", i)), 1); /* no marker is written twice */
     }
     CHECK_EQ(rig->cores[0].markings.len, 0);
     rig_end(rig);
@@ -451,7 +451,8 @@ TEST(a_coordinator_that_is_gone_hears_of_no_marker)
 
     for (int when = 0; when < 3; when++) {
         struct rig *rig = rig_new(arena, 2);
-        struct txn_marking m = decision(topics, when < 2 ? 1 : 0); /* 2: done, and not said yet */
+        struct txn_marking m =
+            decision(topics, when < 2 ? 1 : 0); /* case 2: finished, but not yet reported */
         struct ended e = {0};
         const struct marker_sender_order order = {4, ended, &e};
 
@@ -491,7 +492,7 @@ TEST(a_coordinator_that_was_replaced_ends_nothing)
     rig_end(rig);
 }
 
-/* The marker has epoch 1. A transaction that is open in epoch 0 is its own, in epoch 1 the next one; in epoch 2 it is refused. */
+/* The marker has epoch 1. It ends a transaction of epoch 0, leaves one of epoch 1 open, and is rejected in epoch 2. */
 TEST(a_marker_with_a_new_epoch_ends_only_its_own_transaction)
 {
     static const struct txn_topic topics[] = {{BYTES("t"), first_three, 1}};

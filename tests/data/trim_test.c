@@ -38,7 +38,7 @@ TEST(records_are_deleted_when_no_crash_can_show_them_again)
     rig_run(rig);
     answers(first, KAFKA_NONE, 2);
     answers(second, KAFKA_NONE, 5);
-    answers(ask(rig, "t", 1, 3), KAFKA_NONE, 5); /* they are gone already */
+    answers(ask(rig, "t", 1, 3), KAFKA_NONE, 5); /* those records are already deleted */
     CHECK_EQ(plog_start(rig_log(rig, "t", 1)), 5);
     rig_end(rig);
 }

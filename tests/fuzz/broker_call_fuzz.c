@@ -1,8 +1,8 @@
-/* tests/fuzz/broker_call_fuzz.c: any call of another node, served by a node that has the quota APIs.
+/* tests/fuzz/broker_call_fuzz.c: arbitrary calls from another node, served by a node that has the quota APIs.
  *
- * FORMAT   Calls one after the other: a length and so many bytes of head, a length and so many bytes of body. A head of length 0
- *          stands for a correct one of AlterClientQuotas.
- * PASSES   Every call that was taken is answered once, and quota lookups work on whatever was stored.
+ * FORMAT   A sequence of calls, each a length-prefixed header and a length-prefixed body. An empty header is replaced by a
+ *          valid AlterClientQuotas header.
+ * PASSES   Every accepted call gets exactly one response, and quota lookups work on whatever was stored.
  */
 #include "broker/security/served_call.h"
 

@@ -1,6 +1,6 @@
-/* tests/fuzz/cli_words_fuzz.c: what people type for positions, moments, spans of time, partitions, and as -o of consume.
+/* tests/fuzz/cli_words_fuzz.c: command-line values: positions, timestamps, durations, partitions, and the -o option of consume.
  *
- * FORMAT   Byte 0 chooses the kind; the rest is the word.
+ * FORMAT   Byte 0 chooses the kind; the rest is the value.
  */
 #include "tools/cli/cli_position.h"
 #include "tools/cli/partition_list.h"

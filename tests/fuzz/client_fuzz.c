@@ -1,10 +1,10 @@
-/* tests/fuzz/client_fuzz.c: anything that a server may answer to our own client.
+/* tests/fuzz/client_fuzz.c: arbitrary server responses to Weir's own client.
  *
- * WHY      A command line is pointed at wrong ports and at servers of other versions; it ends with words, and in time.
- * FORMAT   Byte 0: whether ApiVersions is answered as a server does that knows everything, and how the answers are cut
- *          into pieces; byte 1 the API to call at the end. Then an answer after the other: a byte of length, so many
- *          bytes. Lengths and correlation ids are made right, or nothing behind them would ever be reached.
- * ENV      A network of one server, in which a clock runs on with each look at it.
+ * WHY      Users point the CLI at wrong ports and at other server versions. It must exit in time with an error message.
+ * FORMAT   Byte 0 chooses whether ApiVersions gets a valid response with all APIs, and how responses are fragmented. Byte 1
+ *          is the API to call last. Then come responses, each after a length byte. Frame sizes and correlation ids are
+ *          fixed up so that the input reaches the decoders.
+ * ENV      A network with one server, and a clock that advances on every read.
  */
 #include "protocol/frame.h"
 #include "schema/api_versions.h"
@@ -25,11 +25,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 struct server {
     struct env env;
-    struct bytes rest; /* of the input */
+    struct bytes rest; /* the unread input */
     struct buf answers;
-    size_t taken, piece; /* of the answers; most that one receive gives */
+    size_t taken, piece; /* bytes of the responses consumed; the limit per receive */
     uint64_t now_us;
-    void *tag; /* of the socket that is watched; NULL: none */
+    void *tag; /* the watched socket's tag, or NULL */
     uint32_t interest;
     bool honest;
 };
@@ -108,7 +108,7 @@ static void answer(struct server *s, int32_t correlation_id)
     ASSERT(e == OK);
 }
 
-/* A request comes in one piece. */
+/* The client sends each request in a single call. */
 static enum err send_(struct env *e, int socket, const struct env_slice *slices, int count,
                       size_t *sent)
 {
@@ -143,7 +143,7 @@ static enum err receive(struct env *e, int socket, void *to, size_t len, size_t 
 
 static enum err poller_new(struct env *e, struct env_poller **out)
 {
-    *out = (struct env_poller *)e; /* there is one, and nothing in it */
+    *out = (struct env_poller *)e; /* the only poller, which has no state */
     return OK;
 }
 
@@ -171,7 +171,7 @@ static void unwatch(struct env *e, struct env_poller *poller, int socket)
     CONTAINER_OF(e, struct server, env)->tag = NULL;
 }
 
-/* Writable at once; readable when there is something; else the time-out passes. */
+/* Reports writable at once, and readable if a response is queued. Otherwise it times out. */
 static int poll_(struct env *e, struct env_poller *poller, struct env_event *events, int max,
                  int64_t timeout_us)
 {

@@ -1,7 +1,7 @@
-/* tests/fuzz/config_fuzz.c: what people write into server.properties, the environment and lists of listeners.
+/* tests/fuzz/config_fuzz.c: server.properties, environment variables and listener lists.
  *
- * WHY      Files come from other systems and other decades; each is taken or refused in words.
- * FORMAT   Byte 0 chooses the reader; the rest is the text. A file is read twice: the second reading changes nothing.
+ * WHY      Config files come from many systems. Each must be accepted, or rejected with an error message.
+ * FORMAT   Byte 0 chooses the parser; the rest is the text. A file is parsed twice, and the second pass must change nothing.
  */
 #include "broker/config/config.h"
 #include "broker/config/ip_overrides.h"

@@ -1,8 +1,8 @@
-/* tests/fuzz/copy_fuzz.c: any bytes as entries of another replica's log.
+/* tests/fuzz/copy_fuzz.c: arbitrary bytes as log entries replicated from another node.
  *
- * FORMAT   Pieces: one byte of kind, two of length, so many bytes of a batch. Unless the kind is odd, its length, magic, place in
- *          the log and checksum are made right, or nothing behind them would ever be reached.
- * PASSES   They are refused and nothing has changed, or they stand at the end of the log as they came.
+ * FORMAT   A sequence of batches, each after a kind byte and two length bytes. Unless the kind is odd, the batch's length, magic,
+ *          offset and checksum are fixed up so that it passes the first checks.
+ * PASSES   The entries are either rejected without changing the log, or appended unchanged.
  */
 #include "base/log.h"
 #include "protocol/wire.h"
@@ -51,7 +51,7 @@ static void build(struct bytes rest, struct buf *out)
     }
 }
 
-/* Everything is in memory, in one piece or two around a segment's header. */
+/* The whole log is in memory, in one range or in two separated by a segment header. */
 static void compare(struct plog *l, struct bytes want)
 {
     struct plog_read r = {

@@ -1,16 +1,16 @@
-/* tests/fuzz/data_dir_fuzz.c: any files as those of a log and of the journals, opened as a start does.
+/* tests/fuzz/data_dir_fuzz.c: arbitrary log and journal files, opened as at startup.
  *
- * WHY      Disks, other programs and people change files. A start opens the log or says what is wrong, and a read gives
- *          verified batches only.
- * FORMAT   Pieces: one byte of kind, two of length, so many bytes.
- *            0 SEGMENT      of the log, with the base offset 0
- *            1 CHECKPOINT   beside it
- *            2 INDEX        of the segment
- *            3 JOURNAL      begins a journal file with this header
- *            4 GROUP        follows in that file, at the next block; belongs to the header and to the group before it
- *            5 STRAY        the same as it is
- *          Checksums are made right, except in a STRAY, or nothing behind them would ever be reached.
- * PASSES   What one start opens without complaint and closes, the next one finds: the same beginning and end.
+ * WHY      Disks, other programs and people change files. Startup must open the log or report an error, and reads must return
+ *          only verified batches.
+ * FORMAT   A sequence of items, each a kind byte, two length bytes and the data. The kinds:
+ *            0 SEGMENT      the log's segment with base offset 0
+ *            1 CHECKPOINT   the log's checkpoint
+ *            2 INDEX        the segment's index
+ *            3 JOURNAL      starts a journal file with this header
+ *            4 GROUP        the next block of that file, linked to the header and the previous group
+ *            5 STRAY        like GROUP, but written unchanged
+ *          Checksums are fixed up, except in a STRAY, so that the input reaches the parsers.
+ * PASSES   If a startup opens and closes the log without errors, the next startup finds the same log start and end.
  */
 #include "base/crc32c.h"
 #include "base/log.h"
@@ -26,7 +26,7 @@ enum {
     FILE_BYTES_MAX = 1 << 20,
     TURNS = 200,
     PIECE_HEAD = 3,
-    CRC_AT = 4, /* of all but batches; over all that follows CRC_FROM */
+    CRC_AT = 4, /* in everything but batches; covers the bytes from CRC_FROM on */
     CRC_FROM = 8,
     BATCH_CRC_AT = 17,
     HEADER_BYTES = 72, /* of a journal file */
@@ -68,7 +68,7 @@ static void journal_end(struct journals *j)
     }
 }
 
-/* A piece at the next block. */
+/* Writes an item at the next block boundary. */
 static uint8_t *block(struct journals *j, struct bytes piece)
 {
     static const uint8_t zeroes[JOURNAL_BLOCK_BYTES];
@@ -91,7 +91,7 @@ static void journal_begin(struct journals *j, struct bytes piece)
     }
 }
 
-/* A file system refuses positions past its largest file; the simulated one takes them as a bug of ours. */
+/* A real file system rejects positions beyond its maximum file size, but the simulated one treats them as a bug. */
 static void keep_positions_small(uint8_t *at, size_t len)
 {
     while (len >= JOURNAL_ENTRY_HEADER_BYTES) {
@@ -165,7 +165,7 @@ static void fill(struct sim_disk *disk, struct bytes rest)
     buf_deinit(&j.file);
 }
 
-/* ---- a start ---- */
+/* ---- startup ---- */
 
 struct opened {
     struct sim *sim;
@@ -254,7 +254,7 @@ static enum err start(struct opened *o)
     return e;
 }
 
-/* Ends the process, cleanly if it may be. Is everything on disk, and nothing damaged? */
+/* Stops the process, cleanly if requested. Returns true if everything is on disk and undamaged. */
 static bool stop(struct opened *o, struct sim_node *n, bool cleanly)
 {
     struct store_stats stats = {.corrupt_ranges = 0};

@@ -1,9 +1,9 @@
-/* tests/fuzz/group_records_fuzz.c: any records in a partition of __consumer_offsets, loaded by the group coordinator.
+/* tests/fuzz/group_records_fuzz.c: arbitrary records in a partition of __consumer_offsets, loaded by the group coordinator.
  *
- * WHY      Clients may write there, and so do newer versions and Apache Kafka.
- * FORMAT   A record after the other: its kind, who it is about, its version, two bytes of length, so many bytes. Keys
- *          are made well, of few names, so that records meet; now and then one is cut short.
- * PASSES   The log is refused, or the coordinator lives with it: sessions end, offsets expire, and no timer is left.
+ * WHY      Clients can write to that topic, and so do newer versions and Apache Kafka.
+ * FORMAT   A sequence of records: kind, subject, version, two length bytes, and the value. Keys are well-formed and use few
+ *          names, so that records interact; some are truncated.
+ * PASSES   The log is rejected, or the coordinator runs with it: sessions end, offsets expire, and no timer is left.
  */
 #include "base/log.h"
 #include "broker/coordinators/groups/groups.h"
@@ -170,7 +170,7 @@ static size_t put_key(uint8_t *key, uint8_t kind, uint8_t who)
     return (who & 128) != 0 ? len - 1 : len;
 }
 
-/* Returns the bytes taken. */
+/* Returns the number of input bytes consumed. */
 static size_t add(struct batch_builder *b, struct bytes from)
 {
     static const uint8_t kinds[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 16};

@@ -1,6 +1,6 @@
-/* tests/fuzz/group_undo_fuzz.c: the file that undoes `group seek`, after people had their hands on it.
+/* tests/fuzz/group_undo_fuzz.c: the undo file of `group seek`, after manual editing.
  *
- * PASSES   What was understood is written as a new file, which says the same.
+ * PASSES   A file that parses has the same meaning after being written out and parsed again.
  */
 #include "tests/sim/env_sim.h"
 #include "tools/admin/group_plan.h"

@@ -1,7 +1,7 @@
-/* tests/fuzz/identity_fuzz.c: any bytes as meta.properties of a data directory.
+/* tests/fuzz/identity_fuzz.c: arbitrary bytes as the meta.properties of a data directory.
  *
- * FORMAT   Byte 0: whether a line with the right checksum is added, or nothing behind it would ever be reached.
- * PASSES   The directory is refused, or what it says of the node holds together.
+ * FORMAT   Byte 0 chooses whether a valid checksum line is added, so that the input reaches the parser.
+ * PASSES   The directory is rejected, or the node identity read from it is consistent.
  */
 #include "base/crc32c.h"
 #include "base/log.h"

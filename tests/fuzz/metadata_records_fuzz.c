@@ -1,8 +1,8 @@
-/* tests/fuzz/metadata_records_fuzz.c: any records in the metadata log.
+/* tests/fuzz/metadata_records_fuzz.c: arbitrary records in the metadata log.
  *
- * WHY      They come from disk, and one day from other nodes and newer versions.
- * FORMAT   Records one after the other: kind, version, length, so many bytes; 0xff ends a batch.
- * PASSES   The log is refused, or gives an image in which every topic is found by its id and by its name, and every keyed
+ * WHY      They come from disk, from other nodes and from newer versions.
+ * FORMAT   A sequence of records: kind, version, length and data. 0xff ends a batch.
+ * PASSES   The log is rejected, or gives an image in which every topic is found by its id and by its name, and every keyed
  *          record by its key.
  */
 #include "base/log.h"
@@ -30,10 +30,10 @@ static enum err replay(struct metadata_writer *w, struct batch_builder *b)
     return e;
 }
 
-/* Returns the bytes taken. */
+/* Returns the number of input bytes consumed. */
 static size_t add(struct batch_builder *b, struct bytes from)
 {
-    /* Those that we write; others come by chance. */
+    /* The record types that Weir writes. Other types occur only by chance. */
     static const uint8_t kinds[] = {2,  3,  4,  9,  15, 0,  1,  5,   17,
                                     10, 11, 14, 18, 19, 22, 26, 100, 101};
     uint8_t value[HEAD + UINT8_MAX];

@@ -1,6 +1,6 @@
-/* tests/fuzz/peer_bytes_fuzz.c: greetings and messages of other nodes, as bytes.
+/* tests/fuzz/peer_bytes_fuzz.c: the encoding of handshakes and messages between nodes.
  *
- * PASSES   Whatever is read lies within the input; a greeting that is taken is written back as the same bytes.
+ * PASSES   Everything decoded lies within the input, and an accepted handshake encodes to the same bytes.
  */
 #include "broker/peers/peer_frame.h"
 #include "broker/peers/peer_hello.h"

@@ -1,10 +1,10 @@
-/* tests/fuzz/peer_connection_fuzz.c: a node that says anything, to a node that is in a cluster.
+/* tests/fuzz/peer_connection_fuzz.c: arbitrary bytes on a peer connection to a cluster node.
  *
- * WHY      Greeting, frames, cores and questions meet here; no bytes may crash, hang or bloat the process, and when the
- *          connection has gone nothing of it may be left.
- * FORMAT   Byte 0: how many cores there are, and what is made right: the greeting, then the heads of frames (or nothing
- *          behind the first checksum would ever be looked at). Then pieces: one byte of length, so many bytes to send.
- * LIMITS   INPUT_MAX bytes; memory stays under LOAD_MAX after every piece.
+ * WHY      This covers the handshake, framing, cross-core delivery and requests together. No input may crash, hang or bloat the
+ *          process, and a closed connection must leak nothing.
+ * FORMAT   Byte 0 chooses the number of cores, and whether the handshake and the frame headers are fixed up so that the input
+ *          gets past the checksums. Then come chunks to send, each after a length byte.
+ * LIMITS   INPUT_MAX bytes; memory stays under LOAD_MAX after every chunk.
  */
 #include "base/crc32c.h"
 #include "broker/peers/peers_internal.h"

@@ -1,6 +1,6 @@
-/* tests/fuzz/raft_wire_fuzz.c: messages between replicas, from a node that is not what it should be.
+/* tests/fuzz/raft_wire_fuzz.c: Raft messages from a misbehaving node.
  *
- * PASSES   What is understood is written again as the same bytes.
+ * PASSES   A message that decodes encodes to the same bytes.
  */
 #include "broker/replica/raft_wire.h"
 

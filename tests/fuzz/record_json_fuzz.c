@@ -1,6 +1,6 @@
 /* tests/fuzz/record_json_fuzz.c: a line of `produce --input jsonl`.
  *
- * PASSES   What was understood is printed, and read again it is the same record.
+ * PASSES   A record that parses is unchanged after being printed and parsed again.
  */
 #include "tools/records/record_json.h"
 

@@ -1,7 +1,7 @@
-/* tests/fuzz/segment_file_fuzz.c: any file as a segment, walked as `log dump` and `log verify` do.
+/* tests/fuzz/segment_file_fuzz.c: an arbitrary segment file, scanned as by `log dump` and `log verify`.
  *
- * FORMAT   Byte 0: whether the checksum of what looks like a batch is made right; the rest is the file.
- * PASSES   The walk ends, each step goes on, and behind damage only a batch that verifies is believed.
+ * FORMAT   Byte 0 chooses whether batch checksums are fixed up; the rest is the file.
+ * PASSES   The scan terminates, each step advances, and after damage only a batch that verifies is accepted.
  */
 #include "protocol/wire.h"
 #include "tests/sim/env_sim.h"

@@ -1,8 +1,8 @@
-/* tests/fuzz/sidecar_fuzz.c: any bytes as what stands beside a log's segments: checkpoint, index, producers.
+/* tests/fuzz/sidecar_fuzz.c: arbitrary bytes as a log's checkpoint, index or producer state file.
  *
- * FORMAT   Byte 0 chooses the kind, byte 1 whether checksums are made right, or nothing behind them would ever be
- *          reached; the rest is the file.
- * PASSES   It is refused, or what it says is written and read again: the same.
+ * FORMAT   Byte 0 chooses the kind. Byte 1 chooses whether checksums are fixed up, so that the input reaches the
+ *          parser. The rest is the file.
+ * PASSES   The file is rejected, or its contents are unchanged after being written and read again.
  */
 #include "base/crc32c.h"
 #include "protocol/wire.h"
@@ -13,9 +13,9 @@ enum {
     HEAD = 2,
     FILE_BYTES_MAX = 1 << 16,
     WRITTEN_BYTES_MAX = 1 << 20,
-    CRC_AT = 4, /* of checkpoint and index, over all behind it */
+    CRC_AT = 4, /* in checkpoint and index; covers all later bytes */
     CRC_FROM = 8,
-    PRODUCERS_CRC_AT = 12, /* over all but itself */
+    PRODUCERS_CRC_AT = 12, /* covers everything but the checksum itself */
     PRODUCERS_CRC_END = 16,
     PRODUCERS_MAX = 100,
     SEGMENT_BYTES = 1 << 20,

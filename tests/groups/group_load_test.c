@@ -1,9 +1,9 @@
-/* tests/groups/group_load_test.c: of commits that replace each other only the newest counts, however many there are. */
+/* tests/groups/group_load_test.c: after loading, the newest offset commit of each partition wins, however many there are. */
 #include "tests/groups/offsets_rig.h"
 
 enum { PARTITIONS = 1500, ROUNDS = 4 };
 
-/* More keys than fit at first; rounds in one order, which is guessed, and in others. */
+/* Uses more keys than the initial table holds, committed both in the order that the loader predicts and in other orders. */
 TEST(the_newest_commit_of_every_partition_is_there_after_a_restart)
 {
     static const int32_t strides[ROUNDS] = {1, 1, 7, 1};

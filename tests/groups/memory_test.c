@@ -1,4 +1,4 @@
-/* tests/groups/memory_test.c: past the memory for groups nobody new comes in, and those that are there go on. */
+/* tests/groups/memory_test.c: at the group memory limit, new groups and members are rejected while existing ones keep working. */
 #include "tests/groups/classic_rig.h"
 #include "tests/groups/consumer_rig.h"
 #include "tests/groups/offsets_rig.h"
@@ -48,5 +48,5 @@ TEST(what_groups_hold_is_counted_and_given_back)
           h->memory.bytes - before < 2 * sizeof(long_text));
     CHECK_EQ(rig_commit(h, COMMIT(.group = "g", .topic = "t", .offset = 3)), KAFKA_NONE);
     CHECK(h->memory.bytes < before + 100);
-    fake_host_end(h); /* which looks that nothing is left */
+    fake_host_end(h); /* also checks for leaks */
 }

@@ -50,7 +50,7 @@ static void plain_commit(struct fake_host *h, int32_t partition, int64_t offset)
     CHECK_EQ(out->topics.at[0].partitions.at[0].error_code, KAFKA_NONE);
 }
 
-/* NOT_STABLE: a transaction has something; -1: none. */
+/* Returns the offset, NOT_STABLE if a transaction has a pending commit, or -1 if there is none. */
 static int64_t fetched(struct fake_host *h, int32_t partition, bool stable)
 {
     struct offset_fetch_request_group_topic t = {.name = BYTES("t"),
@@ -70,7 +70,7 @@ static int64_t fetched(struct fake_host *h, int32_t partition, bool stable)
     return p->error_code == KAFKA_NONE ? p->committed_offset : NOT_STABLE;
 }
 
-/* The marker is in the log, and the coordinator hears of it. */
+/* Appends the marker and notifies the coordinator. */
 static void end(struct fake_host *h, int64_t producer_id, bool commit)
 {
     struct batch_end_transaction m = {.commit = commit, .producer_id = producer_id};
@@ -122,7 +122,7 @@ TEST(the_youngest_record_of_a_partition_counts)
         struct fake_host *h = host_with_topic(arena);
 
         CHECK_EQ(txn_commit(h, 9, 0, 10), KAFKA_NONE);
-        plain_commit(h, 0, 20); /* younger than the pending one */
+        plain_commit(h, 0, 20); /* newer than the pending commit */
         CHECK_EQ(txn_commit(h, 9, 1, 11), KAFKA_NONE);
         CHECK_EQ(txn_commit(h, 8, 1, 12), KAFKA_NONE);
         end(h, 8, true);

@@ -60,7 +60,7 @@ static beat_answer beat(struct fake_host *h, const char *member, int32_t epoch, 
     return fake_answer(send_beat(h, member, epoch, topics, work_new(h)));
 }
 
-/* These operations use no request, so any serves. */
+/* These operations ignore the request, so any request will do. */
 static enum kafka_error run_work(struct fake_host *h, group_operation *operation,
                                  struct share_work *work)
 {
@@ -119,7 +119,7 @@ static enum kafka_error delete_group(struct fake_host *h)
     return out->results.at[0].error_code;
 }
 
-/* All that a restart must bring back, as text. */
+/* Formats all state that must survive a restart. */
 static struct bytes shown(struct fake_host *h)
 {
     const struct group *group = group_find(h->groups, BYTES("g"));

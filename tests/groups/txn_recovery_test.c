@@ -11,7 +11,7 @@ static struct txn_given open_in(struct txn_rig *r, int16_t epoch)
     struct txn_given p = txn_init(r, "id");
     struct txn *one = txn_find(r->txns, BYTES("id"));
 
-    one->value.producer_epoch = p.epoch = epoch; /* the next record has it */
+    one->value.producer_epoch = p.epoch = epoch; /* the next record stores this epoch */
     CHECK_EQ(txn_add(r, "id", p, "t", 2), KAFKA_NONE);
     return p;
 }
@@ -119,7 +119,7 @@ TEST(a_producer_recovers_from_a_timeout_by_an_abort)
         CHECK_EQ(txn_finish(r, "id", &p, false), KAFKA_NONE);
         CHECK_EQ(p.id != old.id, old.epoch == TXN_EPOCH_LAST);
         fake_restart(r->host);
-        CHECK_EQ(txn_finish(r, "id", &old, false), KAFKA_NONE); /* the answer was lost */
+        CHECK_EQ(txn_finish(r, "id", &old, false), KAFKA_NONE); /* the response was lost */
         CHECK(old.id == p.id && old.epoch == p.epoch);
         check_commits(r, p);
         txn_rig_end(r);

@@ -1,6 +1,6 @@
-/* tests/groups/txn_rig.c: calls as clients make them.
+/* tests/groups/txn_rig.c: sends requests to the coordinator as clients do.
  *
- * Decisions are kept until a test says that they have arrived.
+ * Markers stay pending until the test calls txn_marked().
  */
 #include "tests/groups/txn_rig.h"
 
@@ -91,7 +91,7 @@ static struct fake_call *call(struct txn_rig *r, txn_operation *operation,
     return fake_run(r->host, request);
 }
 
-/* What a handler does before it goes to the coordinator. */
+/* Does the handler's work before the request reaches the coordinator. */
 static void init_with_id(struct txns *t, struct coordinator_call *c)
 {
     struct txn_rig *r = rig_of(t->host.base.context);

@@ -1,11 +1,11 @@
-/* tests/groups/txn_rig.h: a transaction coordinator on the fake host, and partitions that are told of decisions.
+/* tests/groups/txn_rig.h: a transaction coordinator on the fake host, with markers captured instead of sent.
  *
  *     struct txn_rig *r = txn_rig_new(arena);
- *     struct txn_given p = txn_init(r, "id");                        an epoch
+ *     struct txn_given p = txn_init(r, "id");          gets a producer id and epoch
  *     CHECK_EQ(txn_add(r, "id", p, "t", 2), KAFKA_NONE);
  *     CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE);
- *     CHECK_EQ(r->marker_sender_count, 1);                                 r->markings[0] is what partitions hear
- *     txn_marked(r);                                                 they have it
+ *     CHECK_EQ(r->marker_sender_count, 1);             r->markings[0] has the markers to send
+ *     txn_marked(r);                                   reports them as written
  *     txn_rig_end(r);
  */
 #pragma once
@@ -22,12 +22,12 @@ enum { TXN_MARKINGS_MAX = 64 };
 struct txn_rig {
     struct fake_host *host;
     struct txns *txns;
-    txn_operation *operation; /* of the next call */
+    txn_operation *operation; /* run by the next call */
     int64_t fresh_id;
     struct txn_marking *markings[TXN_MARKINGS_MAX];
     int marker_sender_count;
     txn_operation *add;  /* txn_add_partitions or txn_add_for_batch */
-    int16_t end_version; /* of EndTxn: from 5 on each end gives a new epoch */
+    int16_t end_version; /* EndTxn version; from 5, each end bumps the epoch */
 };
 
 struct txn_given {
@@ -36,26 +36,26 @@ struct txn_given {
     int16_t epoch;
 };
 
-/* Topics "t" with 4 partitions and __consumer_offsets with 50. */
+/* Creates topic "t" with 4 partitions and __consumer_offsets with 50. */
 struct txn_rig *txn_rig_new(struct arena *arena);
 void txn_rig_end(struct txn_rig *r);
 
 struct txn_given txn_init(struct txn_rig *r, const char *id);
-/* By a producer that recovers (KIP-360). */
+/* InitProducerId with the producer's current id and epoch, as in a recovery (KIP-360). */
 struct txn_given txn_init_again(struct txn_rig *r, const char *id, struct txn_given had);
 struct fake_call *txn_init_call(struct txn_rig *r, const char *id, struct txn_given had);
-/* The call may wait for markers. txn_add_error() reads its answer. */
+/* The call may wait for markers. txn_add_error() reads its response. */
 struct fake_call *txn_add_call(struct txn_rig *r, const char *id, struct txn_given p,
                                int32_t partition);
 enum kafka_error txn_add_error(const struct fake_call *c);
-/* Lets time pass if the call waits. */
+/* Advances the clock if the call waits. */
 enum kafka_error txn_add(struct txn_rig *r, const char *id, struct txn_given p, const char *topic,
                          int32_t partition);
 enum kafka_error txn_verify(struct txn_rig *r, const char *id, struct txn_given p,
                             const char *topic, int32_t partition);
-/* *p gets the next epoch where the version has it. */
+/* Updates *p with the new epoch if the EndTxn version returns one. */
 enum kafka_error txn_finish(struct txn_rig *r, const char *id, struct txn_given *p, bool commit);
-/* All partitions have all markers. */
+/* Reports all pending markers as written. */
 void txn_marked(struct txn_rig *r);
-/* The state, by its number in the log; -1: not known. */
+/* Returns the transaction's enum txn_state, or -1 for an unknown id. */
 int txn_state_of(const struct txn_rig *r, const char *id);

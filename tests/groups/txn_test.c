@@ -55,7 +55,7 @@ TEST(nobody_hears_of_a_decision_before_it_is_durable)
                                                  .in = &in});
     CHECK(!fake_answered(c));
     CHECK_EQ(r->marker_sender_count, 0);
-    fake_restart(r->host); /* it never was */
+    fake_restart(r->host); /* the decision was not durable, so it is lost */
     CHECK_EQ(c->refused, KAFKA_NOT_COORDINATOR);
     CHECK_EQ(txn_state_of(r, "id"), TXN_ONGOING);
     CHECK_EQ(txn_verify(r, "id", p, "t", 2), KAFKA_NONE);
@@ -119,7 +119,7 @@ TEST(a_transaction_that_takes_too_long_is_aborted)
 
     CHECK_EQ(txn_add(r, "id", p, "t", 2), KAFKA_NONE);
     fake_wait(r->host, 40 * 1000);
-    CHECK_EQ(txn_add(r, "id", p, "t", 1), KAFKA_NONE); /* no longer for that */
+    CHECK_EQ(txn_add(r, "id", p, "t", 1), KAFKA_NONE); /* does not extend the timeout */
     fake_restart(r->host);
     fake_wait(r->host, 19 * 1000);
     CHECK_EQ(r->marker_sender_count, 0);
@@ -159,12 +159,12 @@ TEST(a_producer_that_recovers_gets_the_next_epoch_and_the_same_when_it_asks_agai
     struct txn_given again = txn_init_again(r, "id", first);
     CHECK_EQ(again.error, KAFKA_NONE);
     CHECK_EQ(again.epoch, second.epoch);
-    fake_restart(r->host); /* the next coordinator knows it, too */
+    fake_restart(r->host); /* the state survives a coordinator restart */
     CHECK_EQ(txn_init_again(r, "id", first).epoch, second.epoch);
     struct txn_given third = txn_init_again(r, "id", second);
     CHECK_EQ(third.epoch, second.epoch + 1);
     CHECK_EQ(txn_init_again(r, "id", first).error, KAFKA_PRODUCER_FENCED);
-    (void)txn_init(r, "id"); /* somebody else */
+    (void)txn_init(r, "id"); /* another producer takes over the id */
     fake_restart(r->host);
     CHECK_EQ(txn_init_again(r, "id", third).error, KAFKA_PRODUCER_FENCED);
     CHECK_EQ(txn_init_again(r, "id", (struct txn_given){KAFKA_NONE, 5, 0}).error,
@@ -172,7 +172,7 @@ TEST(a_producer_that_recovers_gets_the_next_epoch_and_the_same_when_it_asks_agai
     txn_rig_end(r);
 }
 
-/* The producer has the answer already, and has gone on with its epoch. */
+/* The producer already has the response and is using its new epoch. */
 TEST(a_late_copy_of_a_recovery_changes_nothing)
 {
     struct txn_rig *r = txn_rig_new(arena);
@@ -185,7 +185,7 @@ TEST(a_late_copy_of_a_recovery_changes_nothing)
     CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE);
     txn_marked(r);
     CHECK_EQ(txn_init_again(r, "id", first).error, KAFKA_PRODUCER_FENCED);
-    CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE); /* that answer was lost */
+    CHECK_EQ(txn_finish(r, "id", &p, true), KAFKA_NONE); /* a retry after a lost response */
     txn_rig_end(r);
 }
 
@@ -203,7 +203,7 @@ TEST(a_producer_id_whose_epochs_are_used_up_is_replaced)
     struct txn_given next = txn_init_again(r, "id", p);
     CHECK(next.id != p.id);
     CHECK_EQ(next.epoch, 0);
-    struct txn_given again = txn_init_again(r, "id", p); /* the answer was lost */
+    struct txn_given again = txn_init_again(r, "id", p); /* the response was lost */
     CHECK_EQ(again.id, next.id);
     CHECK_EQ(again.epoch, 0);
     CHECK_EQ(txn_init_again(r, "id", before).error, KAFKA_PRODUCER_FENCED);
@@ -233,12 +233,12 @@ TEST(the_end_of_a_transaction_may_use_up_the_epochs)
     txn_rig_end(r);
 }
 
-/* What EndTxn says in each state; the state machine of both flows. */
+/* The result of EndTxn in each state, for both transaction protocols. */
 TEST(ends_are_answered_by_state_and_epoch)
 {
     static const struct {
         int16_t version;
-        enum txn_state in; /* with its own producer */
+        enum txn_state in; /* the state, for the same producer */
         enum kafka_error commit, abort;
     } rows[] = {
         {4, TXN_EMPTY, KAFKA_INVALID_TXN_STATE, KAFKA_INVALID_TXN_STATE},
@@ -310,7 +310,7 @@ TEST(partitions_are_verified_and_unknown_ones_refused)
     CHECK_EQ(txn_add(r, "other", p, "t", 2), KAFKA_INVALID_PRODUCER_ID_MAPPING);
     CHECK_EQ(txn_add(r, "", p, "t", 2), KAFKA_INVALID_REQUEST);
     int32_t records = fake_record_count(r->host);
-    CHECK_EQ(txn_add(r, "id", p, "t", 2), KAFKA_NONE); /* nothing new: nothing written */
+    CHECK_EQ(txn_add(r, "id", p, "t", 2), KAFKA_NONE); /* already added, so nothing is written */
     CHECK_EQ(fake_record_count(r->host), records);
     txn_rig_end(r);
 }
@@ -359,7 +359,7 @@ TEST(timeouts_are_bounded_and_ids_have_a_name)
     txn_rig_end(r);
 }
 
-/* Whatever allocation fails: the state is the log's afterwards. */
+/* Whichever allocation fails, the state in memory matches the log afterwards. */
 TEST(running_out_of_memory_loses_nothing_that_was_answered)
 {
     for (uint64_t nth = 1; nth < 40; nth++) {

@@ -1,8 +1,8 @@
 /* tests/sim/agreement.c: compares a replica with what any replica of its log has committed.
  *
- * WHY      Clients notice a lost entry only if a further fault makes the replica without it the leader. Looking into the
+ * WHY      Clients notice a lost entry only if another fault makes the replica that lacks it the leader. Inspecting the
  *          replicas finds the first wrong step.
- * DOUBT    A voter that cannot be looked at (down, replaced, damaged) counts as having the entry.
+ * UNKNOWN  A voter that cannot be inspected (down, replaced, damaged) is assumed to have the entry.
  */
 #include "tests/sim/agreement.h"
 
@@ -59,7 +59,8 @@ static void add(struct agreement *a, const struct raft_group *g, agreement_find 
     struct raft_view v;
 
     raft_view(g->raft, &v);
-    if (g->serving && v.configuration_index <= e.index) { /* else other voters may have decided */
+    if (g->serving && v.configuration_index <=
+                          e.index) { /* otherwise an earlier configuration may have committed it */
         check_majority(g, &e, RAFT_VOTER, find);
         check_majority(g, &e, RAFT_OUTGOING, find);
     }

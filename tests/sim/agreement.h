@@ -1,8 +1,8 @@
-/* tests/sim/agreement.h: what the replicas of one log have committed, and what must hold of each of them ever after.
+/* tests/sim/agreement.h: tracks what the replicas of one log have committed, and checks Raft's safety properties.
  *
  * CHECKED  What a leader commits is durable on a majority of each set of voters. A committed index has one term and one offset
- *          on every replica, and every later leader has it. While a leader serves, commit index and log start never go back.
- *          A violation ends the seed.
+ *          on every replica, and every later leader has it. While a leader serves, commit index and log start never decrease.
+ *          A violation fails the seed.
  */
 #pragma once
 
@@ -14,21 +14,21 @@ struct agreed {
     int32_t term;
 };
 
-/* Zeroes are a log of which nothing is known. */
+/* Zero-initialize for a new log. */
 struct agreement {
-    struct agreed *at; /* each commit index that was the highest when it was seen */
+    struct agreed *at; /* every new highest commit index observed */
     size_t count, cap;
-    uint32_t seen_in_term; /* of the replica that showed the last of them */
+    uint32_t seen_in_term; /* the term of the replica that reported the last one */
     struct {
         uint32_t term;
         uint64_t commit;
         int64_t start;
-    } served; /* by the newest leader */
+    } served; /* as reported by the newest leader */
 };
 
-/* The replica of the same log on that node; NULL: the node is down, or has none. */
+/* Returns that node's replica of the log, or NULL if the node is down or has none. */
 typedef const struct raft_group *agreement_find(const struct plog_key *key, int32_t node);
 
-/* Between two steps of the replica. */
+/* Checks a replica. Call between two of its steps. */
 void agreement_look(struct agreement *a, const struct raft_group *g, agreement_find *find);
 void agreement_deinit(struct agreement *a);

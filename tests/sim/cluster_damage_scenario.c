@@ -1,7 +1,7 @@
-/* tests/sim/cluster_damage_scenario.c: clusters whose disks lose what was durable.
+/* tests/sim/cluster_damage_scenario.c: clusters whose disks lose durable data.
  *
- * PROMISE  It is repaired from the other nodes and never served, also where nothing on the disk shows any more how far the log
- *          went.
+ * PROMISE  Damaged data is repaired from other nodes and never served, even if the disk no longer shows where the log
+ *          ended.
  */
 #include "tests/sim/cluster_stage.h"
 
@@ -27,7 +27,7 @@ enum {
     READ_US = 60 * 1000 * 1000,
 };
 
-/* The files of this partition's segments, in order. */
+/* Lists the partition's segment files in order. */
 static void list_segments(const struct sim_disk *disk, int32_t partition, struct buf *out)
 {
     struct buf files;
@@ -56,7 +56,7 @@ static void flip(struct cluster_stage *s, int broker, const char *path, uint64_t
              lost ? "is damaged" : "cannot be damaged");
 }
 
-/* One bit or one sector of a sealed segment of this partition, its header included. */
+/* Damages one bit or one sector of a sealed segment, possibly in its header. */
 static void damage_segment(struct cluster_stage *s, int broker, int32_t partition)
 {
     struct sim_disk *disk = sim_node_disk(s->brokers[broker].machine);
@@ -101,14 +101,14 @@ SCENARIO(clusters_repair_what_a_disk_has_lost, SIM_FEW_SEEDS)
 
     cluster_stage_set(&s);
     cluster_stage_check(&s);
-    for (int i = 0; i < s.count; i++) { /* a start leaves nothing in the journals */
+    for (int i = 0; i < s.count; i++) { /* a restart empties the journals */
         cluster_stage_power_cut(&s, i);
         sim_run_for(run->sim, 1000 * 1000);
     }
-    for (int i = 0; i < s.count; i++) { /* the other two have what one has lost */
+    for (int i = 0; i < s.count; i++) { /* each broker loses data of a different partition */
         damage_segment(&s, i, i);
     }
-    for (int i = 0; i < POWER_CUTS; i++) { /* nothing is left in memory, and others lead */
+    for (int i = 0; i < POWER_CUTS; i++) { /* empties the caches and moves leadership */
         cluster_stage_power_cut(&s, i % s.count);
         cluster_stage_read_again(&s);
         cluster_stage_check(&s);
@@ -116,7 +116,7 @@ SCENARIO(clusters_repair_what_a_disk_has_lost, SIM_FEW_SEEDS)
     cluster_stage_strike(&s);
 }
 
-/* One bit of one of the last batches, behind what `before` says was damaged elsewhere: the others have it. */
+/* Flips a bit in one of the last batches, avoiding those damaged on other brokers (`before`), so that it can be repaired. */
 static void damage_end(struct cluster_stage *s, int broker, int32_t partition, int64_t *before)
 {
     struct sim_disk *disk = sim_node_disk(s->brokers[broker].machine);
@@ -162,7 +162,7 @@ static bool all_is_read(void *context)
     return true;
 }
 
-/* Without one of the others it is needed for a majority. */
+/* Stops another broker, so that this one is needed for a majority. */
 static void check_use_of(struct cluster_stage *s, int broker)
 {
     int away = (broker + 1) % s->count;
@@ -182,7 +182,7 @@ static void check_use_of(struct cluster_stage *s, int broker)
     sim_net_heal_all(s->run->sim);
 }
 
-/* Power goes before it has its end again, perhaps, and one write of the journal may find no room. */
+/* May cut power before the log's end is repaired, and may fail one journal write for lack of space. */
 static void disturb_repairing(struct cluster_stage *s, int broker)
 {
     struct sim_disk *d = sim_node_disk(s->brokers[broker].machine);
@@ -199,8 +199,8 @@ static void disturb_repairing(struct cluster_stage *s, int broker)
     cluster_stage_power_cut(s, broker);
 }
 
-/* Each time other records are the last. Once a start has written a checkpoint, the next one leaves a log that nothing but its own
- * bytes speaks of: when the last ones are damaged then, it cannot be told how far it went. */
+/* Each round damages different final records. After one startup has written a checkpoint, the next leaves only the segment as
+ * evidence of the log's end. If its last bytes are then damaged, the replica cannot tell where the log ended. */
 SCENARIO(clusters_repair_the_ends_of_logs, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {.run = run,
@@ -225,7 +225,7 @@ SCENARIO(clusters_repair_the_ends_of_logs, SIM_FEW_SEEDS)
         }
     }
     cluster_stage_check(&s);
-    sim_run_for(run->sim, ELECTED_US); /* the last one has to catch up */
+    sim_run_for(run->sim, ELECTED_US); /* the last broker has to catch up */
     for (int i = 0; i < s.count; i++) {
         check_use_of(&s, i);
         cluster_stage_check(&s);
@@ -275,8 +275,8 @@ static void lose_files(struct cluster_stage *s, int broker, enum loss loss)
     buf_deinit(&files);
 }
 
-/* After a clean stop the checkpoint alone has term and vote. promises.h notices a replica that takes part without them, or
- * without its entries. */
+/* After a clean shutdown, only the checkpoint has the term and vote. promises.h detects a replica that participates without them,
+ * or without its entries. */
 SCENARIO(clusters_replace_what_a_replica_has_forgotten, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {.run = run, .count = 3, .pause_us_max = PAUSE_US_MAX};
@@ -290,7 +290,7 @@ SCENARIO(clusters_replace_what_a_replica_has_forgotten, SIM_FEW_SEEDS)
     enum loss loss = (enum loss)sim_random_below(s.random, LOSSES);
     lose_files(&s, broker, loss);
     (void)cluster_stage_up(&s, broker);
-    /* A second start accepts that a first segment is gone. */
+    /* A second startup would accept the missing first segment. */
     if (loss != FIRST_SEGMENT_GONE && sim_random_below(s.random, 2) == 0) {
         disturb_repairing(&s, broker);
     }
@@ -306,7 +306,7 @@ SCENARIO(clusters_replace_what_a_replica_has_forgotten, SIM_FEW_SEEDS)
 
 struct rebuilding {
     struct cluster_stage *stage;
-    int count; /* of corrupt replicas: those of partition 0 on the first brokers */
+    int count; /* corrupt replicas of partition 0, on the first brokers */
 };
 
 static bool are_rebuilt(void *context)
@@ -361,7 +361,7 @@ SCENARIO(clusters_rebuild_replicas_that_cannot_be_repaired, SIM_FEW_SEEDS)
 
 /* ---- metadata ---- */
 
-/* One bit of each file that has these texts in its path. Not of a leader epoch, which no checksum covers. */
+/* Flips one bit in each file whose path matches. Avoids leader epochs, which no checksum covers. */
 static void damage_files(struct cluster_stage *s, int broker, const char *folder,
                          const char *suffix)
 {
@@ -400,7 +400,7 @@ static bool has_stopped(void *node)
     return node_stopped(node);
 }
 
-/* As broker/broker_main.c does it, but power may go meanwhile. */
+/* Restarts the broker until its metadata is repaired, as broker/broker_main.c does. Power may fail meanwhile. */
 static void start_until_whole(struct cluster_stage *s, int broker)
 {
     struct cluster_broker *b = &s->brokers[broker];
@@ -421,8 +421,8 @@ static void start_until_whole(struct cluster_stage *s, int broker)
     }
 }
 
-/* After a power loss the journals have records and votes of partitions that the damaged metadata do not name. promises.h
- * notices when they are lost. */
+/* After a power loss, the journals hold records and votes of partitions that are missing from the damaged metadata. promises.h
+ * detects if they are lost. */
 SCENARIO(clusters_repair_the_metadata_of_a_node, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {.run = run, .count = 3, .pause_us_max = LONG_PAUSE_US_MAX};

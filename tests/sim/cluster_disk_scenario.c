@@ -1,6 +1,6 @@
 /* tests/sim/cluster_disk_scenario.c: a cluster in which one disk at a time is full, fails or is slow.
  *
- * PROMISE  The others go on: clients get on with their work while the disk is as it is, and lose nothing.
+ * PROMISE  The other brokers keep serving: clients make progress during the fault, and lose nothing.
  */
 #include "tests/sim/cluster_stage.h"
 

@@ -75,7 +75,7 @@ static struct partition *leader_of_partition(const struct cluster_stage *s, int3
     return NULL;
 }
 
-/* A trim to offset 0 takes the way of any other, and leaves the readers their records. */
+/* DeleteRecords at offset 0 runs the normal code path without deleting what the readers need. */
 static bool trim_is_committed(struct cluster_stage *s, int32_t partition)
 {
     struct partition *p = leader_of_partition(s, partition);

@@ -1,7 +1,7 @@
 /* tests/sim/cluster_scenario.c: clusters under load while machines, processes, links and clocks fail.
  *
- * PROMISE  What was acknowledged is there, once, at its offset, whichever minority is down or cut off, and also when all have
- *          lost power at once. Clients hear nothing but errors that tell them to try again.
+ * PROMISE  Every acknowledged record exists exactly once, at its offset, whichever minority is down or partitioned, and also after
+ *          all nodes lose power at once. Clients see only retriable errors.
  */
 #include "tests/sim/cluster_stage.h"
 #include "tests/sim/nemesis.h"
@@ -13,7 +13,7 @@ enum {
     GAP_US_MAX = 4 * 1000 * 1000,
     LAST_US_MAX = 4 * 1000 * 1000,
     PAUSE_US_MAX = 400 * 1000,
-    LIGHT_US_MAX = 5 * 1000 * 1000, /* between two failures of all power */
+    LIGHT_US_MAX = 5 * 1000 * 1000, /* between two total power failures */
     MOVE_US_MAX = 3 * 1000 * 1000,
     STUCK_US = 2 * 1000 * 1000,
     SETTLED_US = 120 * 1000 * 1000,
@@ -32,12 +32,13 @@ SCENARIO(clusters_serve_when_all_is_well, SIM_FEW_SEEDS)
 
     cluster_stage_set(&s);
     cluster_stage_check(&s);
-    for (int i = 0; i < POWER_CUTS; i++) { /* one that starts often still knows who leads */
+    for (int i = 0; i < POWER_CUTS;
+         i++) { /* a broker that restarts often still learns the leaders */
         cluster_stage_power_cut(&s, 0);
         sim_run_for(run->sim, 1000 * 1000);
     }
     cluster_stage_check(&s);
-    for (int i = 0; i < s.count; i++) { /* replicas are at rest by now, and notice all the same */
+    for (int i = 0; i < s.count; i++) { /* quiesced replicas must notice the failure too */
         sim_run_for(run->sim, REST_US);
         cluster_stage_power_cut(&s, i);
         cluster_stage_check(&s);
@@ -54,7 +55,8 @@ SCENARIO(clusters_restart_one_by_one, SIM_FEW_SEEDS)
                    "there is no topic");
     sim_run_for(run->sim, 3000 * 1000);
     for (int i = 0; i < s.count; i++) {
-        if (sim_random_below(s.random, 2) == 0) { /* whichever is asked to lead may not hear it */
+        if (sim_random_below(s.random, 2) ==
+            0) { /* the target of a leadership transfer may be paused */
             sim_node_pause(
                 s.brokers[(i + 1 + (int)sim_random_below(s.random, 2)) % s.count].machine,
                 STUCK_US);
@@ -108,7 +110,7 @@ SCENARIO(clusters_fill_empty_disks_again, SIM_FEW_SEEDS)
 
     cluster_stage_set(&s);
     cluster_stage_check(&s);
-    for (int i = 0; i < s.count; i++) { /* at the end no disk is left of the first ones */
+    for (int i = 0; i < s.count; i++) { /* eventually replaces every original disk */
         cluster_stage_empty(&s, i);
         SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, SETTLED_US),
                        "broker %d does not get its replicas again", i);

@@ -1,7 +1,7 @@
-/* tests/sim/cluster_stage.c: brokers that know each other from their settings, and clients that go to any of them.
+/* tests/sim/cluster_stage.c: brokers with a static voter list, and clients that may connect to any of them.
  *
- * HOW      Each writer has a partition of its own, so what a reader of it must see at the end is known exactly. A client that
- *          is told to ask elsewhere goes to the next broker.
+ * HOW      Each writer has its own partition, so the expected contents are known exactly. A client that reaches a
+ *          non-leader tries the next broker.
  */
 #include "tests/sim/cluster_stage.h"
 
@@ -28,12 +28,12 @@ enum {
     STOP_US_MAX = 20 * 1000 * 1000,
 };
 
-/* Asked of one broker. */
+/* A reassignment request submitted to one broker. */
 struct move {
     struct metadata_change change;
     struct cluster_stage *stage;
     struct arena arena;
-    int32_t brokers[CLUSTER_BROKERS_MAX], count; /* of cluster_stage_move_first() */
+    int32_t brokers[CLUSTER_BROKERS_MAX], count; /* the arguments of cluster_stage_move_first() */
 };
 
 static void set(struct config *c, const char *key, const char *value)
@@ -54,7 +54,7 @@ void cluster_stage_down(struct cluster_stage *s, int broker)
     promises_leave(s->promises, s->brokers[broker].node);
     node_free(s->brokers[broker].node);
     s->brokers[broker].node = NULL;
-    s->moves[broker]->stage = NULL; /* whatever became of it */
+    s->moves[broker]->stage = NULL; /* abandon the pending request */
 }
 
 bool cluster_stage_up(struct cluster_stage *s, int broker)
@@ -107,7 +107,7 @@ void cluster_stage_blackout(struct cluster_stage *s)
     }
 }
 
-/* The partitions that it serves, one bit for each. */
+/* Returns a bitmap of the partitions that the node leads. */
 static uint32_t served_by(struct node *n)
 {
     const struct image_topic *topic =
@@ -133,10 +133,10 @@ static bool has_stalls(const struct sim_profile *p)
 struct stopping {
     const struct cluster_stage *stage;
     int broker;
-    uint32_t owed; /* partitions that it served, and that no other broker has served since */
+    uint32_t owed; /* partitions that it led and that no other broker has led since */
 };
 
-/* One of its cores hears no other broker, and this seed's stalls can be the cause. No hand-over is possible then. */
+/* True if one of its cores reaches no other broker, possibly because of this seed's stalls. It cannot transfer leadership then. */
 static bool is_cut_off(const struct stopping *x)
 {
     struct node *n = x->stage->brokers[x->broker].node;
@@ -196,7 +196,7 @@ void cluster_stage_stop(struct cluster_stage *s, int broker)
                    x.owed);
 }
 
-/* ---- trouble ---- */
+/* ---- faults ---- */
 
 static void down(void *context, struct sim_node *machine)
 {
@@ -237,9 +237,9 @@ struct nemesis *cluster_stage_nemesis_of(struct cluster_stage *s, uint32_t kinds
                                                              .context = s});
 }
 
-/* ---- moving ---- */
+/* ---- reassignments ---- */
 
-/* Those that scenarios use; most have the first alone. */
+/* The topics to reassign. Most scenarios have only the first. */
 static const struct bytes moving[] = {
     BYTES(NODE_TOPIC),           BYTES(LEDGER_TOPIC), BYTES("__transaction_state"),
     BYTES("__consumer_offsets"), BYTES(QUEUE_TOPIC),  BYTES(QUEUE_DEAD_TOPIC),
@@ -266,7 +266,7 @@ static void move_topic(struct metadata *m, struct move *move, const struct image
                                                     .brokers = back ? NULL : brokers,
                                                     .count = back ? -1 : count},
                              &move->arena, &message);
-        /* Not all have registered yet, or there is nothing to take back. */
+        /* Some brokers may not have registered yet, or there may be nothing to cancel. */
         SCENARIO_CHECK(e == KAFKA_NONE || e == KAFKA_INVALID_REPLICA_ASSIGNMENT ||
                            e == KAFKA_NO_REASSIGNMENT_IN_PROGRESS,
                        "partition %d cannot move: %d", i, e);
@@ -301,7 +301,7 @@ static void decide_first(struct metadata *m, struct metadata_change *change)
     SCENARIO_CHECK(reassignment_put(m, &r, &move->arena, &message) == KAFKA_NONE, "it cannot move");
 }
 
-/* It is decided when the world goes on. NULL: no controller can be asked now. */
+/* Submits a change, which is decided when the simulation next runs. Returns NULL if no controller is available. */
 static struct move *ask_controller(struct cluster_stage *s, metadata_decide *decide)
 {
     for (int i = 0; i < s->count; i++) {
@@ -358,7 +358,7 @@ void cluster_stage_empty(struct cluster_stage *s, int broker)
     (void)cluster_stage_up(s, broker);
 }
 
-/* Their replicas of the metadata log, and their registrations. */
+/* Checks that the metadata log's members and the registrations match the brokers' current disks. */
 static bool knows_all_disks(const struct cluster_stage *s, const struct core *zero)
 {
     uint64_t members[REPLICA_COUNT_MAX];

@@ -1,13 +1,13 @@
-/* tests/sim/cluster_stage.h: a whole cluster of brokers with writers and readers, and what must hold of them.
+/* tests/sim/cluster_stage.h: a test fixture: a simulated cluster with producers (writers), consumers (readers) and their checks.
  *
  *     struct cluster_stage s = {.run = run, .count = 3};
  *     cluster_stage_set(&s);
- *     ... run the world, make trouble; cluster_stage_down(), cluster_stage_up() for a nemesis ...
+ *     ... run the simulation and inject faults; a nemesis calls cluster_stage_down() and cluster_stage_up() ...
  *     cluster_stage_check(&s);
- *     cluster_stage_strike(&s);
+ *     cluster_stage_teardown(&s);
  *
- * CHECKED  As in node_stage.h: what was acknowledged is there, once, at its offset and in order, whichever broker is asked;
- *          and when the trouble is over all writers come to their end, and all brokers name the same leaders.
+ * CHECKED  As in node_stage.h: every acknowledged record exists once, at its offset and in order, on whichever broker is read.
+ *          After the faults end, all writers finish and all brokers report the same leaders.
  */
 #pragma once
 
@@ -21,22 +21,21 @@ enum {
     CLUSTER_BROKERS_MAX = 5,
     CLUSTER_WRITERS = 3,
     CLUSTER_READERS = NODE_TOPIC_PARTITIONS,
-    CLUSTER_VALUES_EACH = 150, /* that each writer sends */
+    CLUSTER_VALUES_EACH = 150, /* values that each writer sends */
 };
 
 struct cluster_stage {
     struct scenario_run *run;
-    int count;    /* of brokers */
-    int replicas; /* of each partition; 0: one on each broker */
-    const char *const
-        *settings;           /* more of them for all brokers: name, value, ..., NULL; may be NULL */
-    uint32_t pause_us_max;   /* of the writers, after each batch */
-    int32_t value_bytes_max; /* 0: up to 50 */
-    const char *user; /* as whom the writers, readers and a script log in; NULL: they do not */
+    int count;                   /* number of brokers */
+    int replicas;                /* replication factor; 0: one replica on each broker */
+    const char *const *settings; /* extra broker settings: name, value, ..., NULL; may be NULL */
+    uint32_t pause_us_max;       /* the writers' longest pause after a batch */
+    int32_t value_bytes_max;     /* 0: up to 50 */
+    const char *user;            /* the login of writers, readers and scripts; NULL: no login */
     /* Before each startup of a broker, to change its settings or its files; may be NULL. */
     void (*starting)(struct cluster_stage *s, int broker);
 
-    bool at_rest; /* no partition is moved any more */
+    bool at_rest; /* reassignments have stopped */
 
     struct sim_random *random;
     struct promises *promises;
@@ -45,55 +44,56 @@ struct cluster_stage {
         struct sim_node *machine;
         struct config *config;
         struct node *node; /* NULL: down */
-        int disks;         /* that it has had */
-        int starts;        /* so far */
+        int disks;         /* disks used so far */
+        int starts;        /* startups so far */
     } brokers[CLUSTER_BROKERS_MAX];
-    struct sim_node *victims[CLUSTER_BROKERS_MAX]; /* of a nemesis */
-    struct move *moves[CLUSTER_BROKERS_MAX];       /* one at a time from each broker */
+    struct sim_node *victims[CLUSTER_BROKERS_MAX]; /* the machines that a nemesis may fail */
+    struct move
+        *moves[CLUSTER_BROKERS_MAX]; /* at most one pending reassignment request per broker */
     struct node_writer *writers[CLUSTER_WRITERS];
     struct sim_node *reading; /* the machine of the readers */
     struct node_reader *readers[CLUSTER_READERS];
 };
 
 void cluster_stage_set(struct cluster_stage *s);
-/* While the broker is down or starting. */
+/* Changes a setting. The broker must be down or starting. */
 void cluster_stage_configure(struct cluster_stage *s, int broker, const char *key,
                              const char *value);
-/* The process is gone. */
+/* Frees the broker's state after its process has died. */
 void cluster_stage_down(struct cluster_stage *s, int broker);
-/* False: the machine went down meanwhile. */
+/* Starts the broker. Returns false if the machine went down during startup. */
 bool cluster_stage_up(struct cluster_stage *s, int broker);
-/* It loses power and starts again. It is up, and no crash is planned. */
+/* Cuts the broker's power and restarts it. It must be up, with no crash scheduled. */
 void cluster_stage_power_cut(struct cluster_stage *s, int broker);
-/* All lose power in the same moment, and start again. All are up, and no crash is planned. */
+/* Cuts power to all brokers at once and restarts them. All must be up, with no crash scheduled. */
 void cluster_stage_blackout(struct cluster_stage *s);
-/* A clean end: others lead at once, without an election time-out. */
+/* A clean shutdown. Checks that leadership moves without waiting for an election timeout. */
 void cluster_stage_stop(struct cluster_stage *s, int broker);
-/* The rest of a clean end after node_stop_begin(), without a check of who leads. */
+/* Completes a clean shutdown after node_stop_begin(), without checking leadership. */
 void cluster_stage_stop_end(struct cluster_stage *s, int broker);
-/* Makes trouble of all kinds for all brokers. The caller frees it. */
+/* Starts a nemesis that injects all kinds of faults into all brokers. The caller frees it. */
 struct nemesis *cluster_stage_nemesis(struct cluster_stage *s, uint64_t gap_us_max,
                                       uint64_t last_us_max);
 /* The same with only these kinds: bits 1 << enum nemesis_kind. */
 struct nemesis *cluster_stage_nemesis_of(struct cluster_stage *s, uint32_t kinds,
                                          uint64_t gap_us_max, uint64_t last_us_max);
-/* Asks the controller, if there is one, to give every partition other brokers, of those drawn. */
+/* Requests a reassignment of every partition to random brokers, if there is a controller. */
 void cluster_stage_move(struct cluster_stage *s);
-/* The same for partition 0 alone, to these brokers; NULL: its move is called off. There is a controller. */
+/* Reassigns only partition 0, to these brokers; NULL cancels its reassignment. There must be a controller. */
 void cluster_stage_move_first(struct cluster_stage *s, const int32_t *brokers, int32_t count);
-/* The same; false: no controller can be asked now. */
+/* The same, but returns false if no controller is available. */
 bool cluster_stage_try_move_first(struct cluster_stage *s, const int32_t *brokers, int32_t count);
-/* It comes back with an empty disk. */
+/* Restarts the broker with an empty disk. */
 void cluster_stage_empty(struct cluster_stage *s, int broker);
-/* All replicas of the metadata and of the topic are as metadata want them. */
+/* True if the Raft membership of the metadata log and of the topic matches the metadata. */
 bool cluster_stage_is_settled(void *stage);
 int cluster_stage_number(const struct cluster_stage *s, const struct sim_node *machine);
-/* As sim_run_until(). No progress is promised while networks or disks keep stalling for as long as an election takes: where a
- * seed has such stalls and the time is up, they end, and it is given once more. */
+/* Like sim_run_until(). Progress is not guaranteed while networks or disks keep stalling for as long as an election takes. If such
+ * a seed times out, the stalls are turned off and the wait is repeated once. */
 bool cluster_stage_wait(struct cluster_stage *s, bool (*done)(void *stage), uint64_t us);
-/* Has no client seen anything wrong? Ends the seed otherwise. */
+/* Fails the seed if any client has seen an error. */
 void cluster_stage_look(const struct cluster_stage *s);
 void cluster_stage_check(struct cluster_stage *s);
-/* All readers begin again with the first offset. */
+/* Restarts all readers from the first offset. */
 void cluster_stage_read_again(struct cluster_stage *s);
 void cluster_stage_strike(struct cluster_stage *s);

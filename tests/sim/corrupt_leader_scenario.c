@@ -27,10 +27,10 @@ enum {
 struct corrupt_cluster {
     struct cluster_stage stage;
     struct script_client *client;
-    int brokers[REPLICAS]; /* of the replicas; the first is preferred, and corrupt */
+    int brokers[REPLICAS]; /* the replicas' brokers; the first is preferred, and corrupt */
     uint64_t corrupt_id;
     char paths[REPLICAS][ENV_PATH_BYTES]; /* of the corrupt files */
-    bool may_lead;                        /* the corrupt replica */
+    bool may_lead;                        /* whether the corrupt replica may lead */
     /* What a node does with PEER_REBUILD messages. */
     bool refuses_rebuilds, ignores_notices;
 };
@@ -251,7 +251,7 @@ static void silence_leader(struct corrupt_cluster *c)
     scenario_core_leave(p->core);
 }
 
-/* As a leader of an older version does. */
+/* Transfers leadership to the corrupt replica, as a leader of an older version would. */
 static void transfer_regardless(struct corrupt_cluster *c)
 {
     const struct partition *p = script_replica(c->client, leader(c), NODE_TOPIC, 0);
@@ -268,7 +268,7 @@ static void drain_leader(struct corrupt_cluster *c)
     cluster_stage_move_first(&c->stage, stay, COUNT_OF(stay));
 }
 
-/* For longer than the others remember its notices. */
+/* Keeps the node down until the other replicas have forgotten its corruption notices. */
 static void restart_corrupt_node(struct corrupt_cluster *c)
 {
     takeover_power_off(&c->stage, c->brokers[0]);

@@ -1,8 +1,8 @@
-/* tests/sim/empty_node_scenario.c: a broker loses its disk, and takes long to join again.
+/* tests/sim/empty_node_scenario.c: a broker loses its disk, and takes a long time to rejoin.
  *
  * PROMISE  Meanwhile no reassignment makes a partition depend on it.
- *          It has no ACLs, so it neither allows nor denies a request. Clients take a denial as final, and go to another broker only
- *          if the connection closes. Likewise it does not say that share groups are unsupported, and answers nothing when it stops.
+ *          It has no ACLs, so it neither allows nor denies a request. Clients treat a denial as final, and try another broker only
+ *          if the connection closes. Likewise it does not report share groups as unsupported, and sends no responses at shutdown.
  */
 #include "broker/clients/admission.h"
 #include "schema/share_fetch.h"

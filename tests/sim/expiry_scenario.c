@@ -186,7 +186,7 @@ SCENARIO(records_expire_on_time_across_elections_moves_and_crashes, SIM_FEW_SEED
     cluster_stage_strike(&w.stage);
 }
 
-/* To a broker, a week switched off and a clock that is a week ahead look the same at first. */
+/* At first, a broker cannot tell a week of downtime from a clock that is a week ahead. */
 SCENARIO(time_switched_off_counts_once_the_clock_has_held, SIM_FEW_SEEDS)
 {
     struct watch w = {.stage = {.run = run, .count = 1}};

@@ -29,7 +29,7 @@ struct operator_call {
     struct arena *arena;
     int8_t type;
     int32_t partition;
-    int32_t survivor; /* confirmed; -1: any */
+    int32_t survivor; /* the confirmed survivor; -1: any */
     bool asked, answered;
     struct elect_leaders_response_partition result;
 };
@@ -162,7 +162,7 @@ static void check_resynchronised(struct cluster_stage *s, struct before *b)
         SCENARIO_CHECK(g == NULL || plog_end(g->log) == b->end, "broker %d has another log", i);
     }
     sim_net_heal_all(s->run->sim);
-    takeover_power_off(s, takeover_leader(s, 0)); /* the copies are of use */
+    takeover_power_off(s, takeover_leader(s, 0)); /* proves that the new copies can serve */
     cluster_stage_read_again(s);
     SCENARIO_CHECK(sim_run_until(s->run->sim, is_read, b, TAKEOVER_PATIENCE_US), "nothing is read");
     for (int32_t n = 0; n < b->end; n++) {

@@ -1,10 +1,10 @@
-/* tests/sim/formation_scenario.c: nodes begin a cluster together, whatever happens to them meanwhile.
+/* tests/sim/formation_scenario.c: nodes form a new cluster under faults.
  *
- * PROMISE  There is one cluster. Nodes are killed, cut off, lose power and get empty disks while it begins, and sometimes a
- *          second node has the founder's number: all logs of metadata begin with the same members, unless each of those has
- *          lost its disk, or most of them while there is that second node. A disk's name is never given to another.
- * THE END  When the trouble is over there is a cluster; or disks were lost at the wrong moment, the log says that all are to be
- *          emptied, and then there is one.
+ * PROMISE  Only one cluster forms. Nodes are killed, partitioned, lose power or get empty disks, and sometimes a duplicate node has
+ *          the founder's node id. All metadata logs start with the same members, unless all of those members have lost their disks,
+ *          or a majority has while the duplicate exists. A replica id is never reused for another disk.
+ * FINALLY  After the faults end, a cluster exists. If disks were lost at the wrong moment, the nodes instead log that all disks
+ *          must be wiped, and a cluster forms after that.
  */
 #include "broker/config/config.h"
 #include "broker/core/node.h"
@@ -20,7 +20,7 @@
 
 enum {
     NODES = 3,
-    PLACES = NODES + 1, /* the last one is the founder's double */
+    PLACES = NODES + 1, /* the last one duplicates the founder's node id */
     PORT = 9092,
     LIVES_MAX = 64,
     TROUBLE_US = 12 * 1000 * 1000,
@@ -34,7 +34,7 @@ struct place {
     struct config *config;
     struct node *node; /* NULL: down */
     int disk;          /* number of its data directory */
-    uint64_t name;     /* of the replica on that disk; 0: not known yet */
+    uint64_t name;     /* the replica id of that disk; 0: not known yet */
 };
 
 struct world {
@@ -42,13 +42,13 @@ struct world {
     struct sim_random *random;
     struct node_voter voters[NODES];
     struct place places[PLACES];
-    int count; /* of places: with a double or without */
+    int count; /* places in use, including the duplicate if any */
     bool emptying;
-    bool too_much; /* disks were lost while there was a double: there may be two clusters */
+    bool too_much; /* disks were lost while the duplicate existed, so two clusters may form */
     bool grown;    /* one node ran alone, and the others join it */
-    uint64_t lost[LIVES_MAX]; /* names whose disks are gone */
+    uint64_t lost[LIVES_MAX]; /* replica ids of lost disks */
     int lost_count;
-    uint64_t members[REPLICA_COUNT_MAX]; /* with which the cluster began; none: 0 */
+    uint64_t members[REPLICA_COUNT_MAX]; /* the cluster's initial members */
     int member_count;
 };
 
@@ -74,14 +74,14 @@ static int lost_members(const struct world *w)
     return lost;
 }
 
-/* The founder alone may know then that there was a cluster, and another node speaks in its name. */
+/* In this case only the founder may know that a cluster existed, while the duplicate uses its node id. */
 static bool is_too_much(const struct world *w)
 {
     return w->count > NODES && lost_members(w) > w->member_count / 2;
 }
 
-/* The members with which the metadata log begins; 0: it is empty, or has gone on since. Before that is on the disk no other
- * node hears of it. */
+/* Gets the metadata log's initial members. Returns 0 if the log is empty or has later entries. No other node learns of the
+ * members before they are on disk. */
 static int first_members(const struct core *zero, uint64_t out[REPLICA_COUNT_MAX])
 {
     struct plog_entry_note newest[2];
@@ -139,7 +139,7 @@ static void look(void *context)
     }
 }
 
-/* ---- lives ---- */
+/* ---- processes ---- */
 
 static struct place *place_of(struct world *w, const struct sim_node *machine)
 {
@@ -202,7 +202,7 @@ static void start(struct world *w, struct place *p)
     }
 }
 
-/* Is one disk of the cluster that has grown more than it can lose? */
+/* True if the grown cluster cannot afford to lose this disk. */
 static bool is_needed(const struct world *w, const struct place *p)
 {
     struct replica_member members[REPLICA_COUNT_MAX];
@@ -256,9 +256,9 @@ static void place_add(struct world *w, int at)
     w->count++;
 }
 
-/* ---- the end ---- */
+/* ---- final checks ---- */
 
-/* One node decides, and all of them vote, with the disks that they have now. */
+/* True if there is one controller, and all nodes are voters with their current disks. */
 static bool is_whole(void *context)
 {
     struct world *w = context;
@@ -352,7 +352,7 @@ SCENARIO(a_cluster_begins_once, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
 
     set_up(&w, run->seed % 3 == 0);
     struct nemesis *m = make_trouble(&w, machines);
-    if (w.count > NODES) { /* it was a mistake */
+    if (w.count > NODES) { /* the operator removes the duplicate */
         sim_node_kill(w.places[NODES].machine);
         down(&w, w.places[NODES].machine);
         new_disk(&w, &w.places[NODES]);

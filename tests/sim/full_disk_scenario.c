@@ -1,9 +1,9 @@
-/* tests/sim/full_disk_scenario.c: a disk that is full again and again, and each of the ways to make room.
+/* tests/sim/full_disk_scenario.c: a disk that fills up repeatedly, and each way to free space.
  *
- * PROMISE  Producers are refused with KAFKA_STORAGE_ERROR. Retention, DeleteRecords and the end of a topic work meanwhile, also
- *          after a kill, a power cut or an orderly stop on the full disk. Soon afterwards producers are served, without
- *          help, and everything that was asked for is answered without an error.
- * CLIENT   One actor with one connection and one request at a time; what a broken connection lost is asked again.
+ * PROMISE  Producers get KAFKA_STORAGE_ERROR. Retention, DeleteRecords and topic deletion still work, also after a kill, a power
+ *          cut or a clean shutdown on the full disk. Soon afterwards producers succeed without operator action, and every
+ *          request completes without an error.
+ * CLIENT   One actor with one connection and one request at a time. It resends a request after a disconnect.
  */
 #include "broker/config/config.h"
 #include "broker/node_life.h"
@@ -20,7 +20,7 @@ enum {
     PORT = 9092,
     TOPIC_RESOURCE = 2,
     STEP_US = 5000,
-    RETRY_US = 200000, /* of a producer that was refused */
+    RETRY_US = 200000, /* a producer's backoff after an error */
     ARENA_BYTES = 16 << 20,
     VALUE_BYTES = 300000,
     DISK_BYTES_MIN = 48 << 20,
@@ -46,7 +46,7 @@ struct client {
     uint64_t pause_until_us;
 };
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
 static void ask_topic(struct client *c)
 {
@@ -167,7 +167,7 @@ static void go_on(struct client *c)
     }
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void produced(struct client *c, enum kafka_error e)
 {
@@ -222,7 +222,7 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
         produced(c, e);
         return;
     }
-    /* The first answer may have been lost with its connection. */
+    /* The first response may have been lost in a disconnect. */
     bool again = (asked->api == API_CREATE_TOPICS && e == KAFKA_TOPIC_ALREADY_EXISTS) ||
                  (asked->api == API_DELETE_TOPICS && e == KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
     SCENARIO_CHECK(e == KAFKA_NONE || again, "on a full disk api %d gets %s", asked->api,
@@ -303,7 +303,7 @@ static void restart(struct world *w)
     if (how == 2) {
         node_stop_begin(w->node);
         SCENARIO_CHECK(sim_run_until(w->sim, has_stopped, w, SERVED_US_MAX), "it does not stop");
-        enum err e = node_stop(w->node); /* what the files lack stays in the journals */
+        enum err e = node_stop(w->node); /* unflushed data stays in the journals */
         SCENARIO_CHECK(e == OK || e == ERR_NOSPACE, "a clean stop: %s", err_crumb());
     }
     if (how == 1) {
@@ -359,7 +359,7 @@ SCENARIO(a_full_disk_is_emptied_by_each_means_of_kafka, SIM_WITH_NET_ERRORS | SI
                    "config");
     struct sim_profile p = *sim_profile_of(w.sim);
     p.reserves_nothing = p.copies_on_write = p.full_at_sync =
-        false; /* else nothing can be kept back */
+        false; /* otherwise no space can be reserved */
     sim_profile_set(w.sim, &p);
     sim_disk_capacity_set(sim_node_disk(w.machine),
                           sim_random_range(w.random, DISK_BYTES_MIN, DISK_BYTES_MAX));

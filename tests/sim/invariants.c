@@ -1,6 +1,6 @@
-/* tests/sim/invariants.c: looks into a core between two turns.
+/* tests/sim/invariants.c: inspects a core between two event loop iterations.
  *
- * WHY      A client sees a wrong offset only if it asks in that very moment.
+ * WHY      A client would see a wrong offset only if its request arrived at that exact moment.
  */
 #include "tests/sim/invariants.h"
 

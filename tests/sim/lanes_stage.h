@@ -24,7 +24,7 @@ enum {
 
 struct lanes_stage;
 
-/* What is stored. */
+/* The state that is stored. */
 struct lanes_model {
     struct {
         int64_t version, log_end;
@@ -50,12 +50,12 @@ struct lanes_stage {
     struct cluster_stage cluster;
     int32_t replicas;     /* 0: one on each broker */
     int64_t record_count; /* appended up to this offset */
-    int64_t delay_ms_max; /* counted from lanes_stage_begin() */
+    int64_t delay_ms_max; /* measured from lanes_stage_begin() */
     enum lanes_order order;
     bool takes, deletes, loses_records;
     bool reorders;           /* the reader changes between PRIORITY and IN ORDER */
-    bool has_short_segments; /* and so many blocks */
-    bool stays_open;         /* else it closes and opens again now and then */
+    bool has_short_segments; /* which gives the index many blocks */
+    bool stays_open;         /* if false, the state is closed and reopened at random */
 
     struct script_client *client;
     struct sim_random *random;

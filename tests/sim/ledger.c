@@ -1,7 +1,7 @@
-/* tests/sim/ledger.c: what transactions promise, as comparisons.
+/* tests/sim/ledger.c: checks the guarantees of transactions against the model.
  *
- * ORDER    Transactions of one owner never overlap, and their numbers rise; so of all that are there the highest number is what
- *          its group must say.
+ * ORDER    Transactions of one owner never overlap, and their numbers increase. So a group's committed offset must be the highest
+ *          number among its committed transactions.
  */
 #include "tests/sim/ledger.h"
 
@@ -84,7 +84,7 @@ int32_t ledger_committed(const struct ledger *l, int32_t owner, int32_t key)
     return 0;
 }
 
-/* The newest that is there and has this key; 0: none. */
+/* Returns the newest transaction that is present in the log and includes this key, or 0. */
 static int32_t newest(const struct ledger *l, int32_t owner, int32_t key)
 {
     for (int32_t i = l->count; i > 0; i--) {

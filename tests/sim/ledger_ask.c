@@ -1,7 +1,7 @@
-/* tests/sim/ledger_ask.c: requests of a transactional producer, and what their answers say.
+/* tests/sim/ledger_ask.c: builds the transactional producer's requests and decodes the responses.
  *
- * VERSIONS Drawn for each request among those that clients of the producer's protocol use.
- * LATE     Now and then a request does not leave: the producer waits in vain and goes on, and it arrives later
+ * VERSIONS Each request uses a random version among those of the producer's transaction protocol.
+ * LATE     Some requests are held back: the producer times out and continues, and the request arrives later
  *          (ledger_clients.h).
  */
 #include "tests/sim/ledger_producer_internal.h"
@@ -52,7 +52,7 @@ int *ledger_server(struct ledger_producer *p)
     return &p->servers[PLACE_TRANSACTIONS];
 }
 
-/* False: it is delayed. No broker can keep the order of an old producer's first batches if it never sees one of them. */
+/* Returns false if the request is held back. A broker cannot order an old producer's first batches if it never sees one of them. */
 static bool send_tagged(struct ledger_producer *p, int16_t api, int16_t v, const void *request,
                         uint64_t tag)
 {
@@ -146,7 +146,7 @@ static void ask_partition(struct ledger_producer *p)
     send(p, API_ADD_PARTITIONS_TO_TXN, version(p, 0, 3), &rq);
 }
 
-/* Records of the batches before this one that are not booked yet. */
+/* Counts the records in earlier batches that are not yet in the ledger. */
 static int32_t records_before(const struct ledger_producer *p, int32_t index)
 {
     int32_t count = 0;
@@ -273,7 +273,7 @@ void ledger_ask(struct ledger_producer *p)
     questions[p->want](p);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static struct ledger_answer read_topic(struct arena *a, int16_t v, struct bytes body)
 {
@@ -282,7 +282,7 @@ static struct ledger_answer read_topic(struct arena *a, int16_t v, struct bytes 
     ASSERT(create_topics_response_read(a, body, v, &rs) == OK && rs.topics.len == 1);
     enum kafka_error e = rs.topics.at[0].error_code;
     e = e == KAFKA_INVALID_REPLICATION_FACTOR ? KAFKA_COORDINATOR_NOT_AVAILABLE
-                                              : e; /* not all yet */
+                                              : e; /* some partitions are not ready yet */
     return (struct ledger_answer){.error = e == KAFKA_TOPIC_ALREADY_EXISTS ? KAFKA_NONE : e};
 }
 
@@ -303,7 +303,7 @@ static struct ledger_answer read_id(struct arena *a, int16_t v, struct bytes bod
         .error = rs.error_code, .producer_id = rs.producer_id, .epoch = rs.producer_epoch};
 }
 
-/* The error of any part is that of the whole. */
+/* An error in any partition is reported as the error of the response. */
 static struct ledger_answer read_committed(struct arena *a, int16_t v, struct bytes body)
 {
     struct ledger_answer out = {.error = KAFKA_NONE};

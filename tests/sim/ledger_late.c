@@ -1,7 +1,7 @@
-/* tests/sim/ledger_late.c: a connection on which requests come late.
+/* tests/sim/ledger_late.c: a connection that delivers requests late.
  *
- * WHY      TCP delivers what a client that gave up had sent, and it may lie in a queue for long. For the broker that is a
- *          connection like any other; its answers are not looked at.
+ * WHY      TCP may deliver a request long after its client has given up. To the broker this is an ordinary connection.
+ *          The responses are ignored.
  */
 #include "base/list.h"
 #include "protocol/frame.h"
@@ -59,7 +59,7 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
     (void)body;
 }
 
-/* NULL: none. */
+/* Returns a request that is due, or NULL. */
 static struct late_request *due(const struct ledger_late *l, uint64_t now_us)
 {
     list_for_each (&l->requests, link) {

@@ -1,15 +1,15 @@
-/* tests/sim/ledger_producer.c: what a transactional producer does next.
+/* tests/sim/ledger_producer.c: the state machine of a transactional producer.
  *
- * LIFE     InitProducerId, then transactions. When it is fenced it is over; after a pause another process has the same id.
- * DOUBT    A request that was not answered is sent again, as it was; or the transaction is given up. Either may come late, and
- *          could then become part of the next transaction. So the next one gets a new epoch: with transaction version 2 each
- *          does anyway, else the producer asks for one (KIP-360).
- * JAVA     Half of the lives behave like Kafka's Java producer. They go from one request to the next without a pause, and send the
- *          batches of a transaction to the next partition, or always the same, in a pipeline (ledger_pipeline.c). When a batch is refused for its
- *          epoch, they abort and continue. Most start in one of the last epochs, so that the producer id is soon replaced and
- *          every partition is new to them. At peace they let a transaction time out, and must recover.
- * REFUSED  Being fenced is right when another process came, when the time was up, or when an old InitProducerId came late.
- *          ledger.at_peace says that none of that is so.
+ * LIFE     A "life" is one process: InitProducerId, then transactions, until it is fenced. After a pause a new one uses the same id.
+ * TIMEOUTS A request without a response is resent unchanged, or the transaction is abandoned. Either way the request may arrive late
+ *          and join the next transaction. So the next one needs a new epoch: transaction version 2 always bumps it, and
+ *          otherwise the producer requests one (KIP-360).
+ * JAVA     Half of the lives behave like Kafka's Java producer. They never pause, and pipeline a transaction's batches
+ *          to the next partition, or always to the same one (ledger_pipeline.c). When a batch is rejected for its epoch, they abort
+ *          and continue. Most start near the maximum epoch, so that the producer id is soon replaced and no partition knows it.
+ *          After the faults end, they let a transaction time out and must recover.
+ * FENCING  Fencing is legitimate after another process has started, a timeout, or a late InitProducerId. ledger.at_peace
+ *          rules out all three.
  */
 #include "tests/sim/ledger_producer_internal.h"
 
@@ -21,7 +21,7 @@
 enum {
     STEP_US = 50000,
     ARENA_BYTES = 64 << 20,
-    STREAM = 800, /* of randomness */
+    STREAM = 800, /* the random number stream */
     DROP_PPM = 2000,
     AGAIN_US_MAX = 80000,
     DEAD_US_MAX = 1500000,
@@ -61,7 +61,7 @@ static bool is_pipelined(const struct ledger_producer *p)
     return p->java && p->want == WANT_RECORDS;
 }
 
-/* ---- lives ---- */
+/* ---- process lifecycle ---- */
 
 static void life_begin(struct ledger_producer *p)
 {
@@ -79,7 +79,7 @@ static void life_begin(struct ledger_producer *p)
     p->want = WANT_TOPIC;
 }
 
-/* What it has begun will not be committed, unless that was asked and not answered. */
+/* The open transaction will not commit, unless a commit was requested and got no response. */
 static void life_end(struct ledger_producer *p)
 {
     if (p->number > 0) {
@@ -103,13 +103,13 @@ static void want_next_batch(struct ledger_producer *p)
     }
 }
 
-/* 0: it does not. */
+/* Returns the number of steps until the producer crashes or stalls, or 0 for never. */
 static int32_t steps_to_stumble(struct ledger_producer *p)
 {
     if (p->java && p->finishing) {
         p->times_out = !p->has_timed_out && one_in(p, p->epoch == EPOCH_LAST ? 2 : 8);
         p->has_timed_out = p->has_timed_out || p->times_out;
-        return p->times_out ? 2 * LEDGER_BATCHES_MAX : 0; /* before its end */
+        return p->times_out ? 2 * LEDGER_BATCHES_MAX : 0; /* just before EndTxn */
     }
     return one_in(p, p->finishing ? 2 : 5)
                ? (int32_t)sim_random_range(&p->random, 1, 2 * LEDGER_BATCHES_MAX)
@@ -162,7 +162,7 @@ static void transaction_end(struct ledger_producer *p, enum ledger_outcome outco
     }
 }
 
-/* The coordinator has aborted it. With the old protocol only InitProducerId gives the producer its next epoch. */
+/* The coordinator has aborted the transaction. With the old protocol, only InitProducerId gives the producer its next epoch. */
 static void recover(struct ledger_producer *p)
 {
     p->commits = false;
@@ -173,7 +173,7 @@ static void recover(struct ledger_producer *p)
     }
 }
 
-/* No answer came to what it asked: the transaction may end at once, while the request is still on its way. */
+/* After a request times out, may end the transaction at once, while that request is still in flight. */
 static void give_up_perhaps(struct ledger_producer *p)
 {
     if (p->want >= WANT_PARTITION && p->want <= WANT_OFFSETS && !p->finishing && one_in(p, 3)) {
@@ -182,7 +182,7 @@ static void give_up_perhaps(struct ledger_producer *p)
     }
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static enum verdict verdict_of(enum kafka_error e)
 {
@@ -277,7 +277,7 @@ static void go_on(struct ledger_producer *p, const struct ledger_answer *a)
     }
 }
 
-/* Nothing was changed: the same may be asked again, and no doubt is left. */
+/* True if the error guarantees that the request had no effect, so that it can be retried safely. */
 static bool is_refusal(enum kafka_error e)
 {
     return e == KAFKA_CONCURRENT_TRANSACTIONS || e == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
@@ -310,7 +310,7 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
 {
     struct ledger_producer *p = context;
     struct ledger_answer a = ledger_answer_read(p, asked, body);
-    /* It ends what perhaps never began. */
+    /* The producer is aborting a transaction that may never have started. */
     bool nothing_there =
         p->want == WANT_END && !p->commits && p->added == 0 && a.error == KAFKA_INVALID_TXN_STATE;
 
@@ -376,8 +376,8 @@ static void down(void *context)
     }
 }
 
-/* It dies in the middle, or says nothing until its time is up, or nearly. At peace it rests for longer than any producer before it
- * could, and its own time is not up. */
+/* Crashes midway, or stalls until about the transaction timeout. After the faults end, it stalls for longer than any earlier
+ * producer's timeout, but less than its own. */
 static void stumble(struct ledger_producer *p)
 {
     if (p->times_out) {
@@ -394,7 +394,7 @@ static void stumble(struct ledger_producer *p)
     }
 }
 
-/* As it was told: this life is over, whatever the answers would have been. */
+/* Carries out ledger_producer_finish(): ends this life without waiting for responses. */
 static void finish(struct ledger_producer *p)
 {
     p->told = false;
@@ -408,11 +408,11 @@ static void finish(struct ledger_producer *p)
     }
 }
 
-/* What is to stumble does so at the latest before its end. */
+/* A planned crash or stall happens at the latest just before EndTxn. */
 static void go_on_asking(struct ledger_producer *p)
 {
     if (is_pipelined(p) && p->batches[p->batch].state != BATCH_NEW) {
-        ledger_pipeline_send(p); /* a retry is no step */
+        ledger_pipeline_send(p); /* a retry does not count as a step */
         return;
     }
     if (p->number > 0 && p->steps_left > 0 && (--p->steps_left == 0 || p->want == WANT_END)) {
@@ -449,7 +449,7 @@ static bool step(void *context)
         finish(p);
     }
     if (sim_random_chance(&p->random, DROP_PPM) && p->link.connected) {
-        kafka_link_drop(&p->link); /* out of patience, for no reason */
+        kafka_link_drop(&p->link); /* a random disconnect */
     }
     if (p->asked && is_pipelined(p)) {
         ledger_pipeline_send(p);

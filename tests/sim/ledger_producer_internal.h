@@ -1,5 +1,5 @@
-/* tests/sim/ledger_producer_internal.h: what the files of the transactional producer share: ledger_producer.c decides what
- * it wants, ledger_ask.c puts that into a request and reads the answer, ledger_pipeline.c sends batches as Java's producer does.
+/* tests/sim/ledger_producer_internal.h: state shared by the files of the transactional producer. ledger_producer.c picks the next
+ * step, ledger_request.c sends it and decodes the response, and ledger_pipeline.c pipelines batches as Java's producer does.
  */
 #pragma once
 
@@ -9,13 +9,13 @@
 
 enum ledger_want {
     WANT_TOPIC,
-    WANT_COORDINATORS, /* first that of transactions, then that of groups: their topics come to be */
+    WANT_COORDINATORS, /* find the transaction coordinator, then the group's; creates their topics */
     WANT_GROUPS,
     WANT_ID,
-    WANT_COMMITTED, /* what the group says */
-    WANT_PARTITION, /* to be part of the transaction */
+    WANT_COMMITTED, /* fetch the group's offsets */
+    WANT_PARTITION, /* add the partition to the transaction */
     WANT_RECORDS,
-    WANT_GROUP, /* to be part of the transaction */
+    WANT_GROUP, /* add the group to the transaction */
     WANT_OFFSETS,
     WANT_END,
     WANT_NOTHING,
@@ -23,25 +23,25 @@ enum ledger_want {
 
 enum { LEDGER_BATCHES_MAX = 6 };
 
-/* Which each have a broker that answers for them. */
+/* The destinations of requests. Each is served by one broker. */
 enum ledger_place {
-    PLACE_TRANSACTIONS, /* their coordinator */
+    PLACE_TRANSACTIONS, /* the transaction coordinator */
     PLACE_GROUPS,
-    PLACE_PARTITIONS, /* and the others of LEDGER_PARTITIONS */
+    PLACE_PARTITIONS, /* the first of LEDGER_PARTITIONS leaders */
     PLACE_COUNT = PLACE_PARTITIONS + LEDGER_PARTITIONS,
 };
 
 enum ledger_batch_state {
     BATCH_NEW,
     BATCH_IN_FLIGHT,
-    BATCH_LOST, /* it did not reach this broker, and the producer knows that only at due_us */
+    BATCH_LOST, /* never reached this broker; the producer finds out at due_us */
     BATCH_REFUSED,
     BATCH_ACKNOWLEDGED,
 };
 
 struct ledger_batch {
     int32_t partition, count;
-    /* Of a Java producer. */
+    /* Only for a Java-like producer. */
     enum ledger_batch_state state;
     uint64_t backoff_us, due_us;
 };
@@ -54,15 +54,15 @@ struct ledger_producer {
     struct arena arena;
     enum ledger_want want;
     bool asked, stopping;
-    bool told, finishing; /* ledger_producer_finish() */
+    bool told, finishing; /* set through ledger_producer_finish() */
     enum ledger_task task;
-    int32_t to_commit; /* before it is done */
-    uint64_t wait_us;  /* nothing before */
+    int32_t to_commit; /* transactions left to commit */
+    uint64_t wait_us;  /* send nothing before this time */
     char name[16], group[16];
-    int servers[PLACE_COUNT]; /* that are asked: 0 is 10.0.0.1 */
-    uint64_t served_us;       /* when a connection last stood */
+    int servers[PLACE_COUNT]; /* the broker for each place; 0 is 10.0.0.1 */
+    uint64_t served_us;       /* when it was last connected */
 
-    /* of this life */
+    /* State of the current process. */
     bool new_protocol;  /* transaction version 2 (KIP-890) */
     bool java;          /* no pauses, batches in a pipeline, recovery from a timeout */
     bool stays;         /* a Java producer that begins each transaction in the same partition */
@@ -71,26 +71,26 @@ struct ledger_producer {
     int64_t producer_id;
     int16_t epoch;
     int32_t sequence[LEDGER_PARTITIONS];
-    bool renews; /* WANT_ID: names the id and epoch that it has */
+    bool renews; /* WANT_ID sends the current id and epoch (KIP-360) */
 
-    /* of this transaction */
+    /* State of the current transaction. */
     int32_t number; /* 0: none */
     struct ledger_batch batches[LEDGER_BATCHES_MAX];
     int32_t batch_count, batch;
-    uint32_t keys;  /* whose offsets it will commit */
-    uint32_t added; /* partitions */
+    uint32_t keys;  /* bitmap of the keys whose offsets it will commit */
+    uint32_t added; /* bitmap of the added partitions */
     bool commits;
-    bool doubts; /* a request got no answer, and may come late */
+    bool doubts; /* a request got no response, and may arrive late */
     int32_t ends_asked;
-    int32_t steps_left; /* until it dies or falls silent; 0: it does not */
+    int32_t steps_left; /* until it crashes or stalls; 0: never */
     bool falls_silent;
-    bool times_out; /* on purpose */
+    bool times_out; /* lets the transaction time out on purpose */
     enum kafka_error failed,
-        oldest_error; /* of the batches in flight: the first fatal one; the oldest batch's */
-    int32_t committed_before[LEDGER_KEYS]; /* WANT_COMMITTED: when it asked */
+        oldest_error; /* errors of in-flight batches: the first fatal one, and the oldest batch's */
+    int32_t committed_before[LEDGER_KEYS]; /* ledger_committed() when OffsetFetch was sent */
 };
 
-/* What a client knows of an answer. */
+/* The decoded fields of a response. */
 struct ledger_answer {
     enum kafka_error error;
     int64_t producer_id; /* InitProducerId, EndTxn */
@@ -98,11 +98,11 @@ struct ledger_answer {
     int64_t offsets[LEDGER_KEYS]; /* OffsetFetch */
 };
 
-/* Where p->want is served: one of servers[]. */
+/* Returns the entry of servers[] that serves p->want. */
 int *ledger_server(struct ledger_producer *p);
-/* Asks for p->want. The link can send. */
+/* Sends the request for p->want. The link must be ready to send. */
 void ledger_ask(struct ledger_producer *p);
-/* Sends p->batches[index]; those from p->batch on are of the same partition. False: it is delayed, and no answer will come. */
+/* Sends p->batches[index]; batches from p->batch on share a partition. Returns false if it is held back and will get no response. */
 bool ledger_ask_batch(struct ledger_producer *p, int32_t index);
 struct ledger_answer ledger_answer_read(struct ledger_producer *p,
                                         const struct kafka_link_waiting *asked, struct bytes body);
@@ -111,7 +111,7 @@ struct ledger_answer ledger_answer_read(struct ledger_producer *p,
 
 /* Sends the batches that may leave now. */
 void ledger_pipeline_send(struct ledger_producer *p);
-/* Takes the answer for one batch. True: none is in flight any more, and *error is the answer for all of them. */
+/* Handles the response for one batch. Returns true when none is left in flight; *error is then the result for all of them. */
 bool ledger_pipeline_answer(struct ledger_producer *p, int32_t index, enum kafka_error *error);
 /* The connection broke. */
 void ledger_pipeline_down(struct ledger_producer *p);

@@ -1,9 +1,9 @@
-/* tests/sim/ledger_reader.c: a consumer of committed records, as Kafka's clients do it.
+/* tests/sim/ledger_reader.c: a read_committed consumer that works like Kafka's clients.
  *
- * HOW      The broker sends all batches below the last stable offset and says which transactions among them were aborted; the
- *          consumer leaves their records out, from the first one up to the abort marker. A position moves over markers too.
- * WRONG    What a reader of everything would not stand either (node_reader.c); a batch behind the last stable offset; a last
- *          stable offset or a high watermark that goes back on one connection, or lies before what was read from a leader.
+ * HOW      The broker sends all batches below the last stable offset, with a list of aborted transactions. The consumer skips
+ *          their records from the first offset to the abort marker. The position also advances over markers.
+ * ERRORS   Everything that node_reader.c rejects; a batch past the last stable offset; a last stable offset or high watermark
+ *          that decreases on one connection, or is below what was read from a leader.
  */
 #include "protocol/batch_builder.h"
 #include "protocol/record.h"
@@ -17,10 +17,10 @@ enum {
     STEP_US = 100000,
     ARENA_BYTES = 64 << 20,
     NOTHING_NEW_US = 50000,
-    STREAM = 700, /* of randomness */
+    STREAM = 700, /* the random number stream */
     WAIT_MS_MAX = 800,
     BYTES_MAX = 20000,
-    FROM_ANY_REPLICA = 11, /* version of Fetch */
+    FROM_ANY_REPLICA = 11, /* the first Fetch version that followers serve */
 };
 
 struct ledger_reader {
@@ -33,10 +33,10 @@ struct ledger_reader {
     int16_t fetch_version;
     bool asked, stopping;
     int64_t next, last_stable, high_watermark;
-    uint64_t ask_us; /* not before */
+    uint64_t ask_us; /* send no fetch before this time */
 };
 
-/* Of one answer: an aborted transaction holds from its first batch to its marker. */
+/* An aborted transaction in one response. It lasts from its first batch to its marker. */
 struct aborted {
     int64_t producer_id, first_offset;
     bool begun, ended;
@@ -89,7 +89,7 @@ static void take_value(struct ledger_reader *r, int64_t offset, struct bytes val
     ledger_read(r->options.ledger, &r->got, (int32_t)number, (int32_t)n);
 }
 
-/* Are this batch's records left out? */
+/* True if this batch's records must be skipped. */
 static bool is_aborted(const struct batch *b, struct aborted_list *all)
 {
     struct batch_end_transaction end;
@@ -162,7 +162,7 @@ static void take_partition(struct ledger_reader *r, const struct fetch_response_
     struct batch b;
     enum err e = OK;
 
-    /* A partition may leave a broker and come back while the connection lasts: then a new follower answers, which knows less. */
+    /* A partition may be reassigned away and back during one connection. A new follower then responds, and it may lag. */
     bool same_replica = !r->options.ledger->moves || r->fetch_version < FROM_ANY_REPLICA;
     if (same_replica &&
         (p->last_stable_offset < r->last_stable || p->high_watermark < r->high_watermark)) {
@@ -177,8 +177,8 @@ static void take_partition(struct ledger_reader *r, const struct fetch_response_
     if (e != OK && e != ERR_NOT_FOUND) {
         is_wrong(r, "batches that do not parse after", r->next, 0);
     }
-    /* A replica that follows may not know yet of the marker that let it read so far elsewhere, nor does a leader that was paused
-     * while another took its place. */
+    /* A follower may not have the marker yet that let the reader advance on another broker. Neither may a leader that was
+     * paused and replaced. */
     bool behind = r->last_stable < r->next && r->fetch_version < FROM_ANY_REPLICA &&
                   r->options.ledger->at_peace;
     if (behind || r->high_watermark < r->last_stable) {
@@ -195,7 +195,7 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
     r->asked = false;
     ASSERT(fetch_response_read(&r->arena, body, asked->version, &rs) == OK);
     if (rs.error_code == KAFKA_NONE && rs.throttle_time_ms > 0 && rs.responses.len == 0) {
-        return; /* over its quota */
+        return; /* throttled by a quota */
     }
     if (rs.error_code != KAFKA_NONE || rs.responses.len != 1 ||
         rs.responses.at[0].partitions.len != 1) {
@@ -212,11 +212,11 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
     if (p->error_code == KAFKA_NONE) {
         take_partition(r, p);
     } else if (r->options.server_count > 1) {
-        kafka_link_drop(&r->link); /* another broker leads */
+        kafka_link_drop(&r->link); /* try another broker */
     }
 }
 
-/* Another connection, perhaps to another broker. */
+/* Resets the state for a new connection, which may go to another broker. */
 static void anew(void *context)
 {
     struct ledger_reader *r = context;
@@ -244,7 +244,7 @@ struct ledger_reader *ledger_reader_new(struct env *e, const struct ledger_reade
     r->options = *options;
     r->got.partition = options->partition;
     r->random = sim_random_of(options->seed, (uint64_t)options->partition + STREAM);
-    /* All name topics. */
+    /* These versions all identify topics by name. */
     r->fetch_version = (int16_t)sim_random_range(
         &r->random, 4, options->from_leader ? FROM_ANY_REPLICA - 1 : FROM_ANY_REPLICA + 1);
     arena_init(&r->arena, ARENA_BYTES);

@@ -1,6 +1,6 @@
-/* tests/sim/ledger_stage.c: the clients of transactions, and their end in order.
+/* tests/sim/ledger_stage.c: starts the transactional clients, and shuts them down in phases.
  *
- * HOW      First every producer dies where it is, and what it had sent arrives. What is open then has nothing left but its time-out.
+ * HOW      First every producer crashes, and its in-flight requests arrive. Transactions that are still open can end only by timeout.
  *          Then each transactional id gets one new producer, which must succeed.
  */
 #include "tests/sim/ledger_stage.h"
@@ -68,7 +68,7 @@ static struct txn *find_txn(const struct ledger_stage *l, const char *id, const 
     return one;
 }
 
-/* 32,000 requests would take too long, so the coordinator's memory is changed. Its next record has the epoch. */
+/* 32,000 requests would take too long, so this sets the epoch in the coordinator's memory. Its next record stores it. */
 static void use_epochs(void *context, const char *transactional_id, int16_t epoch)
 {
     const struct txns *at;
@@ -137,7 +137,7 @@ void ledger_stage_look(const struct ledger_stage *l)
     SCENARIO_CHECK(l->ledger->wrong == NULL, "%s", l->ledger->wrong);
 }
 
-/* ---- the end ---- */
+/* ---- final checks ---- */
 
 static bool producers_done(void *context)
 {
@@ -177,7 +177,7 @@ static bool all_read(void *context)
     return true;
 }
 
-/* New readers get everything that there is. */
+/* Reads all partitions from the start with new readers. */
 static void read_all(struct ledger_stage *l)
 {
     readers_free(l);
@@ -206,7 +206,7 @@ static void wait_for_producers(struct ledger_stage *l)
     SCENARIO_CHECK(false, "a new producer is not served");
 }
 
-/* What dead producers had sent is there by now, or never comes: it could fence the new ones. */
+/* Makes sure that no request of a crashed producer is still in flight, because it could fence the new producers. */
 static void forget_old_connections(struct ledger_stage *l)
 {
     struct sim *sim = l->options.sim;
@@ -237,7 +237,7 @@ void ledger_stage_finish(struct ledger_stage *l)
                    "late requests do not arrive");
     forget_old_connections(l);
     if (sim_random_below(l->random, 2) == 0) {
-        read_all(l); /* the time-outs alone */
+        read_all(l); /* open transactions must end by timeout alone */
     }
     l->ledger->at_peace = true;
     for (int i = 0; i < l->owner_count; i++) {

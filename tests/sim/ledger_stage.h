@@ -1,13 +1,13 @@
-/* tests/sim/ledger_stage.h: transactions at one broker or a cluster, from the first request to the last comparison.
+/* tests/sim/ledger_stage.h: a fixture that runs transactional clients against one broker or a cluster, and checks the results.
  *
- *     ledger_stage_set(&l, &(struct ledger_stage_options){...});   the brokers run, or will soon
- *     ... trouble; ledger_stage_look(&l) now and then ...
- *     ledger_stage_finish(&l);      the trouble is over: what was begun ends, and new producers are served
- *     ledger_stage_check(&l);       everything is read again and compared; also after a restart, any number of times
- *     ledger_stage_strike(&l);
+ *     ledger_stage_set(&l, &(struct ledger_stage_options){...});   the brokers are running or about to start
+ *     ... inject faults, and call ledger_stage_check_clients(&l) now and then ...
+ *     ledger_stage_finish(&l);      after the faults: open transactions end, and new producers must succeed
+ *     ledger_stage_check(&l);       rereads and compares everything; may be repeated, also after a restart
+ *     ledger_stage_teardown(&l);
  *
- * CHECKED  What ledger.h says; and that nothing hangs: within SETTLED_US after the trouble no transaction is open, whether its
- *          producer comes back or not, and groups say what was committed.
+ * CHECKED  Everything in ledger.h, and liveness: within SETTLED_US after the faults, no transaction is open, whether or not its
+ *          producer returns, and groups report the committed offsets.
  */
 #pragma once
 
@@ -23,10 +23,11 @@ struct ledger_stage_options {
     struct sim *sim;
     uint64_t seed;
     uint16_t port;
-    int server_count;                              /* at 10.0.0.1 and up */
-    bool steady;                                   /* struct ledger */
-    uint32_t pause_us_max;                         /* of producers */
-    struct node *const *nodes[LEDGER_SERVERS_MAX]; /* where each is kept; NULL there: it is down */
+    int server_count;      /* at 10.0.0.1 and up */
+    bool steady;           /* see struct ledger */
+    uint32_t pause_us_max; /* the producers' longest pause */
+    struct node *const *nodes
+        [LEDGER_SERVERS_MAX]; /* points to each broker's node pointer, which is NULL while it is down */
 };
 
 struct ledger_stage {
@@ -41,7 +42,7 @@ struct ledger_stage {
 };
 
 void ledger_stage_set(struct ledger_stage *l, const struct ledger_stage_options *options);
-/* Has no client seen anything wrong? Ends the seed otherwise. */
+/* Fails the seed if any client has seen an error. */
 void ledger_stage_look(const struct ledger_stage *l);
 /* For sim_run_until(): a batch is acknowledged although its coordinator has no durable record of its transaction. */
 bool ledger_stage_is_ahead(void *stage);

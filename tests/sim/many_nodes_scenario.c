@@ -1,8 +1,8 @@
-/* tests/sim/many_nodes_scenario.c: three controllers that know each other by address alone, and as many brokers as join them.
+/* tests/sim/many_nodes_scenario.c: three controllers that know only each other's addresses, and many brokers that join them.
  *
- * PROMISE  There is one cluster, whatever happens to the controllers while it begins. All nodes follow its metadata, the
- *          controllers alone vote about them, and partitions are on brokers only. One node more than there is room for is
- *          turned away, and takes no other's place. A broker may come back at another address, with its disk or without.
+ * PROMISE  Only one cluster forms, whatever happens to the controllers meanwhile. All nodes replicate its metadata, only the
+ *          controllers are voters, and only brokers host partitions. A node beyond the cluster's size limit is rejected and
+ *          displaces no other. A broker may restart at another address, with or without its disk.
  */
 #include "base/mem.h"
 #include "broker/config/config.h"
@@ -26,8 +26,8 @@ enum {
     NODES = 20,
     FEW_NODES = 6,
     CREATE_VERSION = 7,
-    ASKED = 4, /* a broker with one core */
-    ROOM = 5,  /* where one node is too many */
+    ASKED = 4, /* the broker that the client uses; it has one core */
+    ROOM = 5,  /* a node limit that leaves one node out */
     PORT = 9092,
     TROUBLE_US = 6 * 1000 * 1000,
     GAP_US_MAX = 800 * 1000,
@@ -49,7 +49,7 @@ struct place {
 struct world {
     struct scenario_run *run;
     struct uuid cluster;
-    int count, inside; /* of nodes; those that there is room for */
+    int count, inside; /* all nodes, and those within the limit */
     struct place places[NODES];
 };
 
@@ -138,7 +138,7 @@ static void up(void *context, struct sim_node *machine)
     start(context, place_of(context, machine));
 }
 
-/* ---- the end ---- */
+/* ---- final checks ---- */
 
 /* Does this node know all others, and that the controllers vote? */
 static bool knows_all(const struct world *w, const struct core *zero)
@@ -311,7 +311,7 @@ SCENARIO(a_broker_comes_back_at_another_address, SIM_FEW_SEEDS)
     end_process(w, last);
     if (run->seed % 2 == 0) {
         w->places[last].data_dir = "/empty";
-    } else { /* its metadata name a controller that is none any more */
+    } else { /* its metadata names a former controller */
         end_process(w, controller);
         sim_run_for(run->sim, TROUBLE_US);
         start(w, controller);

@@ -1,7 +1,7 @@
-/* tests/sim/move_scenario.c: a move is called off while a leader of the partition knows old things.
+/* tests/sim/move_scenario.c: a reassignment is cancelled while a leader of the partition has stale state.
  *
- * PROMISE  The metadata never drop a replica that votes (invariants.h): its node would delete the log. Chance needs thousands of
- *          seeds to get here, so these play it step by step.
+ * PROMISE  The metadata never drops a replica that is a voter (invariants.h), because its node would delete the log. Random faults
+ *          need thousands of seeds to reach this case, so these scenarios script it.
  */
 #include "broker/controller/reassignment_complete.h"
 #include "broker/partition/partition.h"
@@ -14,7 +14,7 @@ enum {
     SETTLED_US = 60 * 1000 * 1000,
 };
 
-/* The five brokers, by what they are to partition 0. */
+/* The roles of the five brokers for partition 0. */
 struct cast {
     int32_t controller; /* has no replica */
     int32_t leader, followers[2];
@@ -84,7 +84,7 @@ static void end(struct cluster_stage *s)
     cluster_stage_strike(s);
 }
 
-/* It sleeps through the move, and wakes with the members that are wanted again. It hears the controller and no other replica. */
+/* The leader is paused during the reassignment, and resumes when its members are the target again. It reaches only the controller. */
 SCENARIO(a_replaced_leader_does_not_finish_a_move, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {.run = run, .count = BROKERS};
@@ -94,13 +94,14 @@ SCENARIO(a_replaced_leader_does_not_finish_a_move, SIM_FEW_SEEDS)
     sim_net_cut_both(machine(&s, c.leader), machine(&s, c.followers[0]));
     sim_net_cut_both(machine(&s, c.leader), machine(&s, c.followers[1]));
     sim_run_for(run->sim, STEP_US);
-    move(&s, (const int32_t[]){c.leader, c.newcomer}, 2); /* it cannot end without the old leader */
+    move(&s, (const int32_t[]){c.leader, c.newcomer},
+         2); /* cannot complete without the old leader */
     move(&s, NULL, 0);
     sim_run_for(run->sim, STEP_US);
     end(&s);
 }
 
-/* A follower and the newcomer do not hear that the move is called off. Then that follower is elected. */
+/* A follower and the new replica miss the cancellation. Then that follower is elected. */
 SCENARIO(a_leader_with_old_metadata_does_not_go_on_with_a_move, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {.run = run, .count = BROKERS};
@@ -147,7 +148,7 @@ static enum err ask_epoch(const struct cluster_stage *s, int32_t controller)
     return q.reassigned.change.err;
 }
 
-/* Another controller may have called a move off meanwhile. */
+/* Another controller may have cancelled a reassignment meanwhile. */
 SCENARIO(a_controller_that_is_cut_off_names_no_epoch, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {.run = run, .count = BROKERS};

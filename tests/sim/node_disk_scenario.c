@@ -1,9 +1,9 @@
-/* tests/sim/node_disk_scenario.c: a whole broker on a disk that fails.
+/* tests/sim/node_disk_scenario.c: a broker on a failing disk.
  *
- * PROMISE  What was acknowledged had been synced, and a sync that said OK is believed; so a disk may refuse whatever it
- *          likes, lose what it was not yet asked to sync, and be full, together with kills and power cuts: when it
- *          works again and the broker has been started anew, everything acknowledged is there. Meanwhile a client may
- *          hear errors that tell it to try again, and nothing that is wrong.
+ * PROMISE  Acknowledged records were fsynced, and a successful fsync is trusted. The disk may fail any operation, lose unsynced
+ *          data or be full, in combination with kills and power cuts. Once it works again and the broker has restarted,
+ *          every acknowledged record is present. Meanwhile clients may get retriable errors, but never
+ *          wrong data.
  */
 #include "tests/sim/node_trouble.h"
 
@@ -12,7 +12,7 @@ enum {
     TROUBLE_EVERY_US = 2000000,
     THROTTLE_US_MAX = 300000,
     VALUE_BYTES_MAX = 12000,
-    LAST_US_MIN = 2500000, /* by then it has started */
+    LAST_US_MIN = 2500000, /* long enough for the broker to start */
     LAST_US_MAX = 8000000,
     HEALTHY_US_MAX = 120000000,
     SICK_PARTITION = 3,
@@ -37,7 +37,7 @@ SCENARIO(a_node_on_a_failing_disk_keeps_what_it_acknowledged, SIM_WITH_NET_ERROR
     node_stage_strike(&s);
 }
 
-/* -- the disk is too full for a start to note how the one before it ended -- */
+/* -- the disk is too full at startup to record how the previous run ended -- */
 
 SCENARIO(a_start_that_cannot_raise_its_epochs_leaves_partitions_that_take_records, 0)
 {
@@ -62,9 +62,9 @@ SCENARIO(a_start_that_cannot_raise_its_epochs_leaves_partitions_that_take_record
     node_stage_strike(&s);
 }
 
-/* -- the disk refuses what belongs to one partition, and that alone -- */
+/* -- the disk fails only for the files of one partition -- */
 
-static const char sick_part[] = "-3/"; /* of every path there */
+static const char sick_part[] = "-3/"; /* part of every path of that partition */
 
 static bool healthy_done(void *context)
 {

@@ -1,7 +1,7 @@
-/* tests/sim/node_stage.c: the life of a simulated broker, its clients, and the comparison at the end.
+/* tests/sim/node_stage.c: the lifecycle of a simulated broker and its clients, and the final comparison.
  *
- * HOW      Two writers share a partition, the others have none. Readers read from the start on, all the time; when
- *          everything has come to its end, a second set of readers on another machine must see the same.
+ * HOW      Writers share partitions in pairs, and the other partitions stay empty. Readers consume continuously from the start.
+ *          At the end, a second set of readers on another machine must see the same records.
  */
 #include "tests/sim/node_stage.h"
 
@@ -28,7 +28,7 @@ static void broker_gone(struct node_stage *s)
     start_later(s);
 }
 
-/* The disk says no, or the machine went down meanwhile: what is left of the process ends. */
+/* Cleans up after a startup that hit a disk error or a power loss. */
 static void start_failed(struct node_stage *s, enum err e)
 {
     bool crashed = sim_node_crashed(s->machine);
@@ -93,7 +93,7 @@ void node_stage_power_off(struct node_stage *s)
     }
 }
 
-/* One clean stop. The power may go meanwhile: then the stage has another broker, or none. */
+/* One clean shutdown. If power fails during it, the stage has a different node afterwards, or none. */
 struct stop {
     const struct node_stage *stage;
     struct node *node;
@@ -117,7 +117,7 @@ void node_stage_stop(struct node_stage *s)
     node_stop_begin(n);
     bool stopped = sim_run_until(s->sim, stop_is_over, &(struct stop){s, n}, STOP_US_MAX);
     if (s->node != n) {
-        return; /* the power went meanwhile */
+        return; /* power failed during the shutdown */
     }
     SCENARIO_CHECK(stopped, "the broker does not stop");
     enum err e = node_stop(n);
@@ -214,7 +214,7 @@ static void set(struct node_stage *s, const char *key, const char *value)
 
 void node_stage_set(struct node_stage *s)
 {
-    /* Everything streams, or much of it, or nothing. */
+    /* Varies whether all, many or no appends are written directly to segments. */
     static const char *const stream_bytes[] = {"1", "2000", "1048576"};
 
     s->random = sim_random(s->sim);
@@ -248,7 +248,7 @@ void node_stage_set(struct node_stage *s)
     readers_new(s, "10.0.2.1");
 }
 
-/* Every value of every writer once, in its order, and nothing else. */
+/* Checks that the partition has every value of every writer once, in order, and nothing else. */
 static void check_partition(const struct node_stage *s, int32_t partition)
 {
     const struct node_reader *r = s->readers[partition];
@@ -272,7 +272,7 @@ static void check_partition(const struct node_stage *s, int32_t partition)
     }
 }
 
-/* What an earlier reader saw is what this one sees. */
+/* Checks that this reader sees what an earlier reader saw. */
 static void check_same(const struct node_reader *old, const struct node_reader *now)
 {
     for (int64_t at = 0; at < node_reader_end(old); at++) {

@@ -1,16 +1,15 @@
-/* tests/sim/node_stage.h: one machine with a whole broker on it, writers and readers, and what must hold of them.
+/* tests/sim/node_stage.h: a test fixture: one simulated broker with producers (writers), consumers (readers) and their checks.
  *
  *     struct node_stage s = {.sim = run->sim, .seed = run->seed};
  *     node_stage_set(&s);
- *     ... run the world; node_stage_kill(&s) and the like, trouble with the machine's disk ...
- *     node_stage_check(&s);      the trouble is over: all goes on to its end, and is right
- *     node_stage_strike(&s);
+ *     ... run the simulation; call node_stage_kill(&s) and the like, or inject disk faults ...
+ *     node_stage_check(&s);      after the faults: waits for the clients to finish, and verifies the data
+ *     node_stage_teardown(&s);
  *
- * CHECKED  What was acknowledged is readable, at the offset it was acknowledged at, once, in the order in which it
- *          was written, nothing else in between (an idempotent producer sends again what is in doubt). What a
- *          reader saw once is what every later reader sees. And when the trouble is over, all of it goes on to
- *          its end within TROUBLE_FREE_US.
- * LIVES    A broker that went down comes up again by itself after a while, with another number of cores.
+ * CHECKED  Every acknowledged record is readable exactly once, at its acknowledged offset and in the order written, with
+ *          nothing else in between (the idempotent producers resend when in doubt). Every later reader sees what an
+ *          earlier one saw. After the faults end, all clients finish within TROUBLE_FREE_US.
+ * RESTARTS A broker that goes down restarts automatically after a while, with a different number of cores.
  */
 #pragma once
 
@@ -24,12 +23,12 @@ enum { NODE_STAGE_WRITERS_MAX = 4, NODE_STAGE_READERS = NODE_TOPIC_PARTITIONS };
 struct node_stage {
     struct sim *sim;
     uint64_t seed;
-    int writer_count;        /* 0: node_stage_set() draws it */
-    int32_t value_bytes_max; /* of the writers; 0: small ones */
+    int writer_count;        /* 0: node_stage_set() picks it at random */
+    int32_t value_bytes_max; /* the largest record value; 0: small values */
     uint32_t
-        pause_us_max; /* of the writers, after each batch: so that they are not done before the trouble */
-    bool stop_may_fail;  /* what belongs to some log cannot be written */
-    bool start_may_fail; /* nor what belongs to all; the broker is started again */
+        pause_us_max; /* the writers' longest pause after a batch, so that they outlast the faults */
+    bool stop_may_fail;  /* shutdown may fail because a log's files cannot be written */
+    bool start_may_fail; /* startup may fail on shared files; it is then retried */
 
     struct sim_random *random;
     struct sim_node *machine;
@@ -44,9 +43,9 @@ void node_stage_set(struct node_stage *s);
 void node_stage_kill(struct node_stage *s);
 void node_stage_power_off(struct node_stage *s);
 void node_stage_stop(struct node_stage *s);
-/* Has no client seen anything wrong? Ends the seed otherwise. */
+/* Fails the seed if any client has seen an error. */
 void node_stage_look(struct node_stage *s);
-/* Does this writer have all its answers? */
+/* True if all of this writer's records are acknowledged. */
 bool node_stage_writer_done(const struct node_stage *s, int writer);
 int32_t node_stage_partition_of(int writer);
 void node_stage_check(struct node_stage *s);

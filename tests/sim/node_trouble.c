@@ -1,6 +1,6 @@
-/* tests/sim/node_trouble.c: what happens to a simulated machine, drawn.
+/* tests/sim/node_trouble.c: random faults for a simulated machine.
  *
- * RATES    Small ones are as likely as large ones: a disk that fails now and then finds other mistakes than one that hardly works.
+ * RATES    Low error rates are as likely as high ones: an occasional failure finds different bugs than a nearly dead disk.
  */
 #include "tests/sim/node_trouble.h"
 
@@ -12,7 +12,7 @@ enum {
     FAULT_OPS_MAX = 30,
     ROOM_BYTES_MAX = 1 << 20,
     RATE_PPM_MAX = 100000,
-    LAST_US_MIN = 2500000, /* by then it has started */
+    LAST_US_MIN = 2500000, /* long enough for the broker to start */
     LAST_US_MAX = 8000000,
 };
 
@@ -55,7 +55,7 @@ static uint32_t rate(struct node_stage *s)
     return sim_random_below(s->random, 2) == 0 ? 0 : (uint32_t)sim_random_below(s->random, most);
 }
 
-/* Every kind of operation fails at a rate of its own, none included. */
+/* Gives each kind of disk operation its own error rate, which may be zero. */
 static void errors_change(struct node_stage *s)
 {
     struct sim_profile p = *sim_profile_of(s->sim);
@@ -161,7 +161,7 @@ void node_trouble_heal(struct node_stage *s)
         node_stage_kill(s);
     }
     s->start_may_fail = s->stop_may_fail = false;
-    /* What the new broker wrote again must last. */
+    /* What the restarted broker rewrote must be durable. */
     sim_run_for(s->sim, sim_random_range(s->random, LAST_US_MIN, LAST_US_MAX));
     node_stage_power_off(s);
 }

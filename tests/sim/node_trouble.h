@@ -1,15 +1,14 @@
-/* tests/sim/node_trouble.h: one thing that goes wrong, drawn, for a machine of tests/sim/node_stage.h.
- */
+/* tests/sim/node_trouble.h: injects one random fault into the machine of tests/sim/node_stage.h. */
 #pragma once
 
 #include "tests/sim/node_stage.h"
 
-/* The disk works: the broker is killed or stopped, the power goes (also in the middle of a disk operation), the machine sleeps.
- * Nothing happens while the broker is down. */
+/* A fault that leaves the disk working: a kill, a shutdown, a power loss (also during a disk operation) or a pause.
+ * Does nothing while the broker is down. */
 void node_trouble(struct node_stage *s);
-/* The disk fails in some way, is full, or the broker starts anew meanwhile. The stage has start_may_fail and stop_may_fail. */
+/* Makes the disk fail or fill up, or restarts the broker. The stage must have start_may_fail and stop_may_fail set. */
 void node_trouble_disk(struct node_stage *s);
-/* Killed, without power, or stopped. */
+/* Restarts the broker by a kill, a power loss or a clean shutdown. */
 void node_trouble_restart(struct node_stage *s);
-/* The disk works from now on, and the broker is started anew; then the power goes once more. */
+/* Ends all disk faults and restarts the broker, then cuts power once more. */
 void node_trouble_heal(struct node_stage *s);

@@ -1,7 +1,7 @@
-/* tests/sim/pair_stage.h: two whole nodes, of which each takes the second for the controller, and a client of the first. For
- * unit tests.
+/* tests/sim/pair_stage.h: a unit test fixture: two nodes that both treat the second as the controller, and a client of the
+ * first.
  *
- * Their metadata are two logs here, so it shows where a change was made.
+ * Each node has its own metadata log here, so a test can see on which node a change was made.
  */
 #pragma once
 
@@ -38,7 +38,7 @@ struct place {
     struct env *client;
     int socket, answers;
     int16_t asked;
-    void *out; /* response struct, filled with the answer */
+    void *out; /* the struct that the response is decoded into */
 };
 
 static inline void node_up(struct place *p, int id)
@@ -54,7 +54,7 @@ static inline void node_up(struct place *p, int id)
     CHECK_OK(node_start(n->node));
 }
 
-/* Every core of this node takes the second node for the controller, and knows where it is. */
+/* Makes every core of this node treat the second node as the controller, and gives it the addresses. */
 static inline void meet(struct place *p, int id)
 {
     const struct peer_cluster cluster = {.cluster_id = BYTES("c"),

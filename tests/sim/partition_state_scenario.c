@@ -14,7 +14,7 @@ enum {
     POLL_US = 20 * 1000,
     POLLS_MAX = 1000,
     LAG_US = 30 * 1000 * 1000,    /* replica.lag.time.max.ms */
-    FENCED_US = 11 * 1000 * 1000, /* broker.session.timeout.ms and a little */
+    FENCED_US = 11 * 1000 * 1000, /* slightly more than broker.session.timeout.ms */
 };
 
 static const struct script_batch one_record = {"t", 0, -1, 10, 1};
@@ -54,7 +54,7 @@ SCENARIO(an_empty_disk_is_never_in_sync, SIM_FEW_SEEDS)
     kill_broker(&s, replaced);
     s.brokers[replaced].disks++;
     start_broker(&s, replaced);
-    (void)script_leader(c, "t", 0); /* until then the dead leader's list is all there is */
+    (void)script_leader(c, "t", 0); /* until the failover, only the dead leader's ISR is known */
     for (bool in_sync = false; !in_sync; polls++) {
         sim_run_for(run->sim, POLL_US);
         in_sync = has(script_describe(c, asked, "t", 0).isr_nodes, replaced);
@@ -89,7 +89,7 @@ SCENARIO(a_new_partition_starts_with_all_replicas_in_sync, SIM_FEW_SEEDS)
     script_client_end(c);
 }
 
-/* It keeps answering the leader, and holds the record in memory. */
+/* The follower keeps responding to the leader, and holds the record in memory. */
 SCENARIO(a_follower_whose_disk_hangs_falls_out_of_sync, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {.run = run, .count = REPLICAS};

@@ -1,9 +1,9 @@
-/* tests/sim/peers_scenario.c: nodes that talk all the time, on a network that fails, with processes that die and stop.
+/* tests/sim/peers_scenario.c: nodes exchange messages constantly while the network fails and processes crash or pause.
  *
- * HOW      Every core of three nodes has a chore that tells and asks others at random. Each message has a number, and
- *          content that follows from it. When the trouble is over all must be well within PEER_HEAL_US.
- * CHECKED  What arrives is what was sent, on the right core, in order and once; a question is answered or fails, once;
- *          memory stays within its bounds; all are alive in the end and every channel works; nothing is left.
+ * HOW      Every core of three nodes sends random messages and requests to the others. Each message has a sequence number that
+ *          determines its content. After the faults end, everything must recover within PEER_HEAL_US.
+ * CHECKED  Messages arrive intact, on the right core, in order and at most once. Each request gets one response or one error.
+ *          Memory stays within bounds. In the end all nodes are alive, every channel works, and nothing leaks.
  */
 #include "broker/peers/peers_internal.h"
 #include "tests/sim/nemesis.h"
@@ -15,7 +15,7 @@ enum {
     CORES_MAX = 4,
     LIVES_MAX = 256,
     PARTITIONS = 64,
-    CALLS = 8, /* of a core at the same time */
+    CALLS = 8, /* concurrent requests per core */
     BODY_BYTES_MAX = 300 << 10,
     PATTERN_SPAN = 251,
     SECOND_US = 1000 * 1000,
@@ -51,14 +51,14 @@ struct talk {
     uint8_t pattern[BODY_BYTES_MAX + PATTERN_SPAN];
     uint32_t lives[NODES];
     struct speaker speakers[NODES][CORES_MAX];
-    /* Newest number that came, by: to, core there, life of the sender, from, core there, channel. */
+    /* The last sequence number received, by receiving node and core, sender incarnation, sending node and core, and channel. */
     uint32_t newest[NODES][CORES_MAX][LIVES_MAX][NODES][CORES_MAX][PEER_CHANNELS];
     uint32_t heard[NODES][NODES][CORES_MAX][PEER_CHANNELS];
     uint64_t answers;
     bool calm;
 };
 
-/* Takers have no context of their own. */
+/* Global, because message handlers have no context argument. */
 static struct talk *talk;
 
 static uint64_t below(uint64_t n)
@@ -71,7 +71,7 @@ static struct bytes body_of(uint32_t number, size_t len)
     return (struct bytes){talk->pattern + number % PATTERN_SPAN, len};
 }
 
-/* ---- what comes ---- */
+/* ---- receiving ---- */
 
 static struct letter letter_of(const struct core *on, const struct peer_message *m)
 {
@@ -105,7 +105,7 @@ static void take(struct core *on, const struct peer_message *m)
 static void asked(struct core *on, const struct peer_message *m, struct peer_request *q)
 {
     (void)letter_of(on, m);
-    if (below(20) > 0) { /* else the asker runs out of time */
+    if (below(20) > 0) { /* otherwise the request times out */
         peers_answer(on, q, m->head);
     }
 }
@@ -118,7 +118,7 @@ static void changed(struct core *on, int32_t node, bool alive)
 static const struct peer_handler takers[] = {
     {.kind = PEER_RAFT, .take = take, .asked = asked, .changed = changed}};
 
-/* ---- what goes ---- */
+/* ---- sending ---- */
 
 static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes answer)
 {
@@ -151,7 +151,7 @@ static void check_bounds(const struct core *c)
                    p->load_bytes);
 }
 
-/* To any node, this one included. */
+/* Sends to a random node, possibly this one. */
 static void speak(struct core *c, struct speaker *s)
 {
     int32_t to = (int32_t)below(NODES), here = c->node->broker_id;
@@ -235,7 +235,7 @@ static void up(void *context, struct sim_node *machine)
     begin(node);
 }
 
-/* The network is in order as well from now on. */
+/* Ends the network faults too. */
 static void calm(struct sim *sim)
 {
     struct sim_profile profile = sim_profile_calm();

@@ -1,11 +1,11 @@
-/* tests/sim/peers_stage.h: nodes that keep nothing and know each other, in a simulated world. For tests and scenarios.
+/* tests/sim/peers_stage.h: a fixture for tests and scenarios: simulated nodes without storage, connected as peers.
  *
  *     struct peers_stage s = {.sim = sim, .takers = takers, .taker_count = 1};
  *     stage_add(&s, 2);  stage_add(&s, 4);        nodes 0 and 1, with 2 and 4 cores
- *     stage_meet(&s);                             every core knows every node, half of them by name
- *     struct core *c = stage_enter(&s, 0, 1);     in the name of core 1 of node 0 ...
+ *     stage_meet(&s);                             gives every core all addresses, half of them as host names
+ *     struct core *c = stage_enter(&s, 0, 1);     acts as core 1 of node 0
  *     ... peers_send(c, ...);
- *     stage_leave(c);                             ... which then has a turn
+ *     stage_leave(c);                             wakes that core
  *     stage_free(&s);
  */
 #pragma once
@@ -25,8 +25,8 @@ struct peers_stage {
     const struct peer_handler *takers;
     int taker_count;
     const char *cluster_id;      /* NULL: "stage" */
-    uint64_t memory_bytes;       /* of nodes added from now on; 0: the least */
-    const char *connections_max; /* likewise; NULL: any number */
+    uint64_t memory_bytes;       /* for nodes added from now on; 0: the minimum */
+    const char *connections_max; /* for nodes added from now on; NULL: no limit */
     struct stage_node {
         struct sim_node *machine;
         struct config *config;
@@ -51,7 +51,7 @@ static inline struct env_endpoint stage_address(int node)
     return at;
 }
 
-/* Its clock is read: what follows takes place now. */
+/* Acts as this core until stage_leave(), and updates its clock. */
 static inline struct core *stage_enter(struct peers_stage *s, int node, int core)
 {
     struct core *c = node_core(s->nodes[node].node, core);
@@ -67,7 +67,7 @@ static inline void stage_leave(struct core *c)
     env_wake(c->env, c->poller);
 }
 
-/* A new process on the machine; it is in the cluster and knows no node. False: it could not start. */
+/* Starts a process that is in the cluster but has no peer addresses yet. Returns false if startup fails. */
 static inline bool stage_up(struct peers_stage *s, int node)
 {
     struct stage_node *n = &s->nodes[node];
@@ -108,7 +108,7 @@ static inline void stage_know(struct peers_stage *s, int node, int other)
     }
 }
 
-/* Every core of this node knows every node. */
+/* Gives every core of this node the addresses of all nodes. */
 static inline void stage_know_all(struct peers_stage *s, int node)
 {
     for (int other = 0; other < s->count; other++) {
@@ -152,7 +152,7 @@ static inline int stage_add(struct peers_stage *s, int cores)
     return at;
 }
 
-/* What the process had; it does not run any more. */
+/* Frees the state of a process that has stopped. */
 static inline void stage_down(struct peers_stage *s, int node)
 {
     node_free(s->nodes[node].node);
@@ -174,7 +174,7 @@ static inline bool stage_core_sees_all(struct peers_stage *s, int node, int core
     return true;
 }
 
-/* Does every core of every node that is up take every such node for alive? */
+/* True if every core of every running node considers all running nodes alive. */
 static inline bool stage_all_alive(void *context)
 {
     struct peers_stage *s = context;
@@ -188,7 +188,7 @@ static inline bool stage_all_alive(void *context)
     return all;
 }
 
-/* Stops all nodes in order and frees all but the world. */
+/* Stops all nodes cleanly and frees everything except the simulator. */
 static inline void stage_free(struct peers_stage *s)
 {
     for (int i = 0; i < s->count; i++) {

@@ -1,8 +1,8 @@
-/* tests/sim/promises.c: listens to what replicas say, and compares it with what they know.
+/* tests/sim/promises.c: intercepts Raft messages, and compares them with the sender's state.
  *
- * HOW      It stands before the product's own taker of Raft messages. What a replica said is compared with its group and its
- *          log when the message arrives, and again whenever that replica is about to hear something: so a start that has
- *          forgotten a promise is noticed before it can do harm. A part of its own looks at all replicas of a core after each turn.
+ * HOW      It wraps the broker's Raft message handler. A replica's messages are compared with its Raft state and its log on
+ *          arrival, and again before that replica receives anything. So a restart that has lost a promise is detected before
+ *          it can do harm. An extra core_part checks all replicas of a core after each event loop iteration.
  */
 #include "tests/sim/promises.h"
 
@@ -18,13 +18,13 @@
 
 enum { NODES_MAX = 8, TAKERS_MAX = 32, PARTS_MAX = 64, TERMS_KEPT = 64 };
 
-/* What one replica has said. */
+/* The promises that one replica has sent. */
 struct speaker {
     struct map_link link;
     struct plog_key key;
     uint64_t id;
     uint32_t term;
-    uint32_t vote_term, durable_term; /* in which it said this: */
+    uint32_t vote_term, durable_term; /* the terms in which it sent the next two fields */
     uint64_t vote, durable;
 };
 
@@ -32,12 +32,12 @@ struct speaker {
 struct ballot {
     uint64_t replica_id, vote;
     uint32_t lives, term;
-    uint64_t ticket_last; /* the store's newest then */
+    uint64_t ticket_last; /* the store's newest ticket at that time */
     uint64_t
-        ticket_before; /* the newest before the turn that wrote the vote; 0: it was read from the disk */
+        ticket_before; /* the newest ticket before the vote was written; 0: the vote was read from disk */
 };
 
-/* Who led the newest terms of a group. */
+/* The leaders of a Raft group's most recent terms. */
 struct reign {
     struct map_link link;
     struct plog_key key;
@@ -45,7 +45,7 @@ struct reign {
         uint32_t term;
         uint64_t leader;
     } terms[TERMS_KEPT];
-    uint32_t forced_term; /* of the newest forced recovery that a replica knows */
+    uint32_t forced_term; /* the term of the newest forced recovery that any replica knows */
     struct agreement agreement;
     struct shown shown;
     struct ballot ballots[NODES_MAX];
@@ -120,14 +120,14 @@ static const struct raft_group *group_on(const struct core *c, const struct plog
     return link == NULL ? NULL : CONTAINER_OF(link, const struct raft_group, link);
 }
 
-/* Does the replica still know what it has said? */
+/* Checks that the replica's state still matches what it has sent. */
 static void compare(struct speaker *s, const struct raft_group *g)
 {
     int node = replica_node(s->id);
     uint64_t durable = plog_durable_index(g->log);
 
     if (g->config.replica_id != s->id || (g->lives == 0 && plog_note(g->log).len == 0)) {
-        return; /* one without a note is looked at if it ever begins */
+        return; /* a replica without a stored term and vote is checked if it ever starts */
     }
     SCENARIO_CHECK(g->term >= s->term,
                    "node %d has forgotten term %u of partition %d: it is in term %u", node, s->term,
@@ -136,7 +136,7 @@ static void compare(struct speaker *s, const struct raft_group *g)
                    "node %d has forgotten its vote in term %u of partition %d", node, g->term,
                    s->key.partition);
     if (durable < plog_bound_first(g->log).index) {
-        return; /* a snapshot takes the place of all that was there: on its way to the disk */
+        return; /* a snapshot that replaces the whole log is being written */
     }
     if (g->damaged || plog_end_is_hidden(g->log) || (g->lives == 0 && plog_end_was_lost(g->log))) {
         struct raft_view v = {.fenced = true};
@@ -146,7 +146,7 @@ static void compare(struct speaker *s, const struct raft_group *g)
         }
         SCENARIO_CHECK(v.fenced, "node %d has lost entries of partition %d, and would vote", node,
                        s->key.partition);
-        s->durable = 0; /* leaders count anew */
+        s->durable = 0; /* leaders reset their progress for this replica */
     }
     SCENARIO_CHECK(g->term != s->durable_term || durable >= s->durable,
                    "node %d called %llu of partition %d durable and has %llu", node,
@@ -202,7 +202,7 @@ static void ballot_follow(struct ballot *b, const struct raft_group *g)
     b->ticket_last = g->core->store->ticket_next;
 }
 
-/* Without this only a power loss in the same millisecond would show a vote that left too early. */
+/* Checks that a vote is durable before it is sent. Otherwise only a power loss in the same millisecond would reveal the bug. */
 static void ballot_check(const struct ballot *b, const struct raft_group *g,
                          const struct raft_message *m)
 {
@@ -232,7 +232,7 @@ static void hear(struct promises *p, const struct plog_key *key, const struct ra
     switch (m->kind) {
     case RAFT_PRE_VOTE:
     case RAFT_PRE_VOTE_REPLY:
-        return; /* they promise nothing, and name a term that may never be */
+        return; /* pre-votes promise nothing, and their term may never start */
     case RAFT_VOTE:
         voted(s, m->term, m->from);
         break;
@@ -265,7 +265,7 @@ static const struct raft_group *group_of(const struct plog_key *key, int32_t nod
     return NULL;
 }
 
-/* A forced recovery gives up what was committed. Replicas that have not heard of it yet belong to the history before it. */
+/* A forced recovery discards committed entries. Returns false for a replica that has not learned of the recovery yet. */
 static bool is_current(struct reign *r, const struct raft_group *g)
 {
     if (g->orders.forced_term > r->forced_term) {
@@ -364,7 +364,7 @@ void promises_follow(struct promises *p, struct node *n)
     n->parts = followed->parts;
 }
 
-/* The tickets of its next process begin anew. */
+/* Tickets restart with the node's next process. */
 static void forget_ballots(struct promises *p, const struct node *n)
 {
     map_for_each(&p->reigns, link)

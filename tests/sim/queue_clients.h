@@ -24,7 +24,7 @@ struct queue_worker;
  * partition's producers it is. */
 struct queue_producer *queue_producer_new(struct env *e, const struct queue_client_options *o);
 void queue_producer_free(struct queue_producer *p);
-/* It has its producer id. Faults must wait for that: a late request for one would fence it. */
+/* True once it has a producer id. Faults must wait for that, because a late InitProducerId would fence it. */
 bool queue_producer_is_ready(const struct queue_producer *p);
 bool queue_producer_is_done(const struct queue_producer *p);
 

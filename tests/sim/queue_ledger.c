@@ -1,7 +1,7 @@
-/* tests/sim/queue_ledger.c: draws the jobs and checks the promises of a work queue.
+/* tests/sim/queue_ledger.c: generates the jobs and checks the guarantees of a work queue.
  *
- * TIMES    A client sees an event later than it happened. So each check compares the moment at which a request was sent with
- *          the moment at which an earlier answer had arrived.
+ * TIMES    A client sees an event later than it happened. So each check compares the time at which a request was sent with
+ *          the time at which an earlier response arrived.
  */
 #include "tests/sim/queue_ledger.h"
 
@@ -102,7 +102,7 @@ void queue_ledger_stored(struct queue_ledger *l, int64_t partition, int64_t job,
     j->offset = offset;
 }
 
-/* A job may run out of attempts unseen, so one that is overtaken is judged in the end. */
+/* A job may exhaust its attempts unobserved, so an overtaken job is checked only at the end. */
 static void check_key_order(struct queue_ledger *l, const struct delivery *d)
 {
     struct job *jobs = l->jobs[d->partition];
@@ -178,7 +178,7 @@ void queue_ledger_verdict_confirmed(struct queue_ledger *l, const struct deliver
     struct job *j = job_at(l, d->partition, d->job);
 
     if (d->verdict != JOB_RELEASE) {
-        /* As with Kafka, a late verdict on a job that has ended otherwise succeeds without effect. */
+        /* As in Kafka, a late acknowledgement of a job that has already ended succeeds without effect. */
         bool in_time = sim_now(l->sim) < d->asked_us + (uint64_t)QUEUE_LOCK_MS * US_PER_MS;
 
         j->is_accepted = j->is_accepted || (in_time && d->verdict == JOB_ACCEPT);
@@ -262,7 +262,7 @@ void queue_ledger_close(const struct queue_ledger *l)
         for (int n = 0; n < l->job_count; n++) {
             const struct job *j = &l->jobs[p][n];
 
-            /* An accept without an answer may have come after the job was dropped. */
+            /* An accept without a response may have arrived after the job was dropped. */
             bool is_missing = !is_skipped(l, j) && j->accepts == 0 && !j->is_dead;
             bool is_trimmed = j->offset < l->trimmed[p];
             bool may_be_dropped =

@@ -20,8 +20,8 @@
 
 enum {
     QUEUE_PARTITIONS = 2,
-    QUEUE_JOBS_MAX = 160,    /* of each partition */
-    QUEUE_PRODUCERS_MAX = 2, /* of each partition */
+    QUEUE_JOBS_MAX = 160,    /* per partition */
+    QUEUE_PRODUCERS_MAX = 2, /* per partition */
     QUEUE_DELIVERY_LIMIT = 4,
     QUEUE_LOCK_MS = 2000,
 };
@@ -54,25 +54,25 @@ enum job_kind {
     JOB_EXPIRED,
 };
 
-/* The protocol's numbers; JOB_ABANDON sends nothing. */
+/* The protocol's acknowledge types; JOB_ABANDON sends nothing. */
 enum job_verdict { JOB_ABANDON, JOB_ACCEPT, JOB_RELEASE, JOB_REJECT };
 
 struct job {
     enum job_kind kind;
     int32_t key, priority, delay_ms;
-    int32_t producer;       /* all jobs of a key have the same */
-    bool is_aborted;        /* its transaction will be */
+    int32_t producer;       /* all jobs of a key have the same producer */
+    bool is_aborted;        /* its transaction will be aborted */
     bool is_uncommitted;    /* it is in a transaction whose commit was not requested yet */
     int64_t offset;         /* -1: not known yet */
-    uint64_t due_us;        /* set when it is first sent; 0: it was not */
+    uint64_t due_us;        /* set when it is first sent; 0 until then */
     uint64_t asked_us;      /* when the latest fetch that got it was sent */
-    uint64_t ended_us;      /* an accept or reject was confirmed then; 0: none was */
+    uint64_t ended_us;      /* when an accept or reject was confirmed; 0 until then */
     uint64_t retry_us;      /* the end of the back-off of the last confirmed release */
     uint64_t released_us;   /* when that release was confirmed */
     uint64_t held_until_us; /* the lock of its holder lasts at least until then */
     int32_t delivery_count;
     int32_t holder;   /* the worker that got it last */
-    int32_t accepts;  /* that were sent and not clearly refused */
+    int32_t accepts;  /* accepts that were sent and not definitely rejected */
     bool rejected;    /* a reject was sent */
     bool overtaken;   /* a later job of its key was delivered although this one had not ended */
     bool is_accepted; /* an accept was confirmed before its lock could expire */
@@ -82,37 +82,38 @@ struct job {
 struct queue_ledger {
     struct sim *sim;
     uint32_t features;                 /* enum queue_feature */
-    int32_t job_count, producer_count; /* of each partition */
+    int32_t job_count, producer_count; /* per partition */
     int32_t backoff_ms, ttl_ms;        /* 0: none */
     bool is_calm;                      /* no process, disk or connection fails */
     bool may_be_denied;                /* workers lose Read on the topic now and then */
     bool is_ending;                    /* producers send their remaining jobs without pauses */
     struct job jobs[QUEUE_PARTITIONS][QUEUE_JOBS_MAX];
-    int32_t epochs[QUEUE_PARTITIONS][CLUSTER_BROKERS_MAX]; /* the last in which each has served */
-    uint64_t dropped[QUEUE_PARTITIONS];                    /* as the leaders have counted */
-    int64_t trimmed[QUEUE_PARTITIONS]; /* a request to delete the records below it was sent */
+    int32_t epochs[QUEUE_PARTITIONS]
+                  [CLUSTER_BROKERS_MAX]; /* the last epoch in which each broker led */
+    uint64_t dropped[QUEUE_PARTITIONS];  /* as the leaders have counted */
+    int64_t trimmed[QUEUE_PARTITIONS];   /* a request to delete the records below it was sent */
 };
 
-/* Draws the jobs. The other fields are set. */
+/* Generates the random jobs. The other fields must already be set. */
 void queue_ledger_fill(struct queue_ledger *l);
 
 struct delivery {
     int32_t worker, broker, partition, count;
     int64_t job, offset;
     uint64_t asked_us;   /* when the fetch was sent */
-    int32_t asked_epoch; /* queue_ledger_epoch() then */
+    int32_t asked_epoch; /* queue_ledger_epoch() at that time */
     enum job_verdict verdict;
-    uint64_t verdict_us; /* when the verdict was sent */
+    uint64_t verdict_us; /* when the acknowledgement was sent */
 };
 
 /* The newest epoch in which a leader has served. */
 int32_t queue_ledger_epoch(const struct queue_ledger *l, int32_t partition);
-/* A broker has named the job's offset. */
+/* Records the offset that a broker has reported for the job. */
 void queue_ledger_stored(struct queue_ledger *l, int64_t partition, int64_t job, int64_t offset);
 void queue_ledger_delivered(struct queue_ledger *l, const struct delivery *d);
 void queue_ledger_verdict_sent(struct queue_ledger *l, const struct delivery *d);
 void queue_ledger_verdict_confirmed(struct queue_ledger *l, const struct delivery *d);
-/* The broker has said that the verdict had no effect. */
+/* The broker has responded that the acknowledgement had no effect. */
 void queue_ledger_verdict_refused(struct queue_ledger *l, const struct delivery *d);
 /* The worker's connection has closed, which releases its locks. */
 void queue_ledger_session_ended(struct queue_ledger *l, int32_t worker);

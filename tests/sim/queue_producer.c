@@ -40,7 +40,7 @@ struct queue_producer {
     int64_t producer_id;
     int16_t epoch;
     int32_t sequence;
-    int32_t acked, built; /* its first job that is not acknowledged, and not in a batch */
+    int32_t acked, built; /* its first unacknowledged job, and its first job not yet in a batch */
     uint64_t pause_until_us;
     bool stopping;
 };
@@ -165,7 +165,7 @@ static void send_end(struct queue_producer *p)
     kafka_link_send(&p->link, API_END_TXN, TRANSACTION_VERSION, &rq, 0);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 /* Each step starts at the broker that served it last. */
 static void advance(struct queue_producer *p, enum step next)
@@ -241,7 +241,7 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
     kafka_link_drop(&p->link);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 bool queue_producer_is_ready(const struct queue_producer *p)
 {

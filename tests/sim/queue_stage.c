@@ -219,7 +219,7 @@ void queue_stage_start(struct queue_stage *q, const char *user)
     repeat(q, producers_are_ready, "a producer gets no id");
 }
 
-/* ---- looking inside ---- */
+/* ---- inspecting the brokers ---- */
 
 static void count_dropped(void *context, const struct share_metrics *m)
 {
@@ -264,7 +264,7 @@ void queue_stage_watch(struct queue_stage *q)
     }
 }
 
-/* ---- the end ---- */
+/* ---- final checks ---- */
 
 static const char *pending_in(struct queue_stage *q,
                               const struct describe_share_group_offsets_response_partition *p)

@@ -17,24 +17,24 @@
 
 enum { QUEUE_WORKERS = 2 * QUEUE_PARTITIONS };
 
-/* The caller zeroes it, and fills the upper part and the ledger's options. */
+/* The caller zero-initializes it, and sets the fields before `ledger` and the ledger's options. */
 struct queue_stage {
     struct cluster_stage *cluster;
     struct script_client *admin, *owner; /* the owner changes the group's settings */
-    int32_t replicas, dead_replicas;     /* the latter from broker 0 on; 0: as many */
-    bool is_queue_topic;                 /* weir.queue */
-    int32_t depth_max;                   /* 0: no limit */
-    int32_t history;                     /* records in each partition before the group's start */
-    uint32_t pause_us_max;               /* of producers */
-    uint32_t rest_ppm;                   /* of workers */
+    int32_t replicas,
+        dead_replicas; /* the dead-letter topic's replicas start at broker 0; 0: same as `replicas` */
+    bool is_queue_topic;   /* weir.queue */
+    int32_t depth_max;     /* 0: no limit */
+    int32_t history;       /* records in each partition before the group's start */
+    uint32_t pause_us_max; /* the producers' longest pause */
+    uint32_t rest_ppm;     /* see queue_client_options */
     struct queue_ledger ledger;
 
     struct uuid topic_id;
     struct queue_producer *producers[QUEUE_PARTITIONS * QUEUE_PRODUCERS_MAX];
     struct queue_worker *workers[QUEUE_WORKERS];
     int64_t dead_end; /* dead letters were read up to this offset */
-    uint64_t dropped[QUEUE_PARTITIONS]
-                    [CLUSTER_BROKERS_MAX]; /* each broker's count at the last look */
+    uint64_t dropped[QUEUE_PARTITIONS][CLUSTER_BROKERS_MAX]; /* each broker's last observed count */
 };
 
 void queue_stage_set(struct queue_stage *q);

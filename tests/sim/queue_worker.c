@@ -1,7 +1,7 @@
 /* tests/sim/queue_worker.c: a share consumer of one partition.
  *
- * HOW      Fetch, work, acknowledge. Verdicts travel with the next fetch or in a ShareAcknowledge, as with Java's client. Any
- *          error of the session or the partition ends the connection, and the next broker gets a new session.
+ * HOW      Fetch, work, acknowledge. Acknowledgements go with the next fetch or in a ShareAcknowledge, as in Java's client. Any
+ *          session or partition error closes the connection, and the next broker gets a new session.
  */
 #include "tests/sim/queue_clients.h"
 
@@ -23,7 +23,7 @@ enum {
     SLOW_PPM = 30 * 1000, /* the work takes longer than the lock lasts */
     REST_US_MAX = 2 * 1000 * 1000,
     NO_JOB = -1,
-    MARKER = -2, /* of a transaction: acknowledged as a gap, which has the number of JOB_ABANDON */
+    MARKER = -2, /* a transaction marker; acknowledged as a gap, whose type equals JOB_ABANDON */
     MEMORY_BYTES = 1 << 20,
 };
 
@@ -112,7 +112,7 @@ static void send_acknowledge(struct queue_worker *w)
     kafka_link_send(&w->link, API_SHARE_ACKNOWLEDGE, VERSION, &rq, 0);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void settle(struct queue_worker *w, enum kafka_error e)
 {
@@ -247,7 +247,7 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 /* The broker releases every lock of the session, also of jobs that this worker has abandoned. */
 static void forget_session(void *context)

@@ -19,7 +19,7 @@ enum {
     REFRESH_US = 35 * SECOND_US,
     ABSENT_US_MAX = 12 * SECOND_US,
     SHORT_ABSENT_US_MAX = 2 * SECOND_US,
-    AWAKE_MS_MAX = 200, /* of REFRESH_US */
+    AWAKE_MS_MAX = 200, /* out of REFRESH_US */
     LATENCY_US = 5000,
     ROUNDS = 4,
 };

@@ -178,7 +178,7 @@ static void topic_created(struct metadata_change *change)
     p->creating = -1;
 }
 
-/* At each node that takes itself for the controller. */
+/* Submits a topic creation on each node that considers itself the controller. */
 static void create_topics(struct world *w)
 {
     for (int i = 0; i < NODES && w->topic_count < TOPICS_MAX; i++) {

@@ -1,11 +1,11 @@
-/* tests/sim/relaxed_scenario.c: records that were acknowledged before they were durable, and power that goes.
+/* tests/sim/relaxed_scenario.c: power loss with records that were acknowledged before they were durable.
  *
- * A log may lose such records, and their offsets are given again. What must hold: a consumer that follows KIP-320 notices
- * it by the leader epoch, goes back to where the lost part began, and in the end has seen exactly what the log holds.
- * Before each power cut a sync fails, so that there is something to lose.
+ * A log may lose such records and reuse their offsets. A consumer that follows KIP-320 must detect this from the leader epoch,
+ * seek back to the truncation point, and in the end have seen exactly what the log holds.
+ * An fsync fails before each power cut, so that there is something to lose.
  *
- * CLIENT   One actor with one connection: it produces with acks=1, fetches with the epoch it knows, asks Metadata when
- *          it connects or is fenced, and OffsetForLeaderEpoch when the epoch has risen.
+ * CLIENT   One actor with one connection. It produces with acks=1 and fetches with its known epoch. It requests Metadata when
+ *          it connects or is fenced, and OffsetForLeaderEpoch when the epoch has increased.
  */
 #include "broker/config/config.h"
 #include "broker/node_life.h"
@@ -40,13 +40,12 @@ struct client {
 
     bool topic_there, producing, asking; /* one request of each kind at a time */
     int32_t sent;
-    int64_t acked_end; /* of the last answer */
+    int64_t acked_end; /* from the last Produce response */
 
-    int32_t epoch, epoch_read;         /* of Metadata; of the last batch seen; -1: none */
+    int32_t epoch, epoch_read;         /* from Metadata, and from the last batch read; -1: none */
     bool epoch_known, epoch_validated; /* since the last connection or fence */
     int64_t position;
-    int64_t
-        sum[OFFSETS_MAX]; /* the base timestamp of the batch at each offset: no two have the same */
+    int64_t sum[OFFSETS_MAX]; /* each offset's batch base timestamp, which is unique */
     int went_back;
 };
 
@@ -132,7 +131,7 @@ static void produce(struct client *c)
     c->producing = true;
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void go_back_to(struct client *c, int64_t end)
 {
@@ -208,7 +207,7 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
 
     arena_reset(&c->arena);
     if (asked->api == API_PRODUCE) {
-        c->producing = false; /* acknowledged or not: the next value */
+        c->producing = false; /* continue with the next value, acknowledged or not */
         return;
     }
     c->asking = false;

@@ -1,7 +1,7 @@
-/* tests/sim/replica_scenario.c: replicas that agree while everything goes wrong around them.
+/* tests/sim/replica_scenario.c: replication of one partition under faults.
  *
- * PROMISE  What was called committed stays, at its offset, on every replica, whichever minority is down, cut off or without
- *          power, and also when all lose power at once. When the trouble is over they go on by themselves.
+ * PROMISE  Committed records stay at their offsets on every replica, whichever minority is down, partitioned or without
+ *          power, and also when all lose power at once. After the faults end, the replicas recover by themselves.
  */
 #include "broker/replica/raft_group_internal.h"
 #include "tests/sim/nemesis.h"
@@ -13,7 +13,7 @@ enum {
     LAST_US_MAX = 3 * 1000 * 1000,
     HEAVY_BYTES = 24 << 10,
     BLACKOUTS = 4,
-    LIGHT_US_MAX = 2500 * 1000, /* between two of them: enough for an election, or not */
+    LIGHT_US_MAX = 2500 * 1000, /* between two power failures; may be too short for an election */
     DEPOSED = 6,
     ELECTED_US = 1500 * 1000,
     SYNC_US_MAX = 500 * 1000,
@@ -21,8 +21,8 @@ enum {
     FAR_US_MAX = 150 * 1000, /* one way */
     RESTING_US = 20 * 1000 * 1000,
     APART_US_MAX = 50 * 1000,
-    AT_ONCE_US = 150 * 1000,  /* no election time-out has passed */
-    TAKEOVER_US = 950 * 1000, /* leaves a client some of its second */
+    AT_ONCE_US = 150 * 1000,  /* shorter than an election timeout */
+    TAKEOVER_US = 950 * 1000, /* leaves the client some margin within one second */
     BEFORE_TROUBLE_US_MAX = 500 * 1000,
     CROWD = 10000,
     CROWDED_BEATS_MAX = 6, /* an idle core sends 20 before it quiesces */
@@ -89,7 +89,7 @@ static bool one_serves(void *context)
     return false;
 }
 
-/* Nodes hear of a new partition one after the other, and the first to hear of it may be the one that is to lead. */
+/* Nodes learn of a new partition at different times, and the preferred leader may be the first. */
 SCENARIO(new_replicas_have_a_leader_at_once, SIM_FEW_SEEDS)
 {
     struct replica_world w = {.run = run, .count = 3, .bare = true};
@@ -97,7 +97,7 @@ SCENARIO(new_replicas_have_a_leader_at_once, SIM_FEW_SEEDS)
 
     sim_profile_set(run->sim, &calm);
     replica_world_set(&w);
-    sim_run_for(run->sim, ELECTED_US); /* they reach each other */
+    sim_run_for(run->sim, ELECTED_US); /* lets the nodes connect */
     for (int i = 0; i < w.count; i++) {
         struct core *c = replica_world_enter(&w.nodes[i]);
 
@@ -195,7 +195,7 @@ static void silence(struct replica_world *w, struct replica_node_of *leader, enu
     }
 }
 
-/* No connection ends, so only time-outs can tell. A leader that still runs must also give up: its clients wait until then. */
+/* No connection closes, so only timeouts detect the failure. A running leader must step down, as its clients wait until then. */
 SCENARIO(a_silent_leader_is_replaced_within_a_second, SIM_FEW_SEEDS)
 {
     struct replica_world w = {.run = run, .count = 3};
@@ -216,14 +216,14 @@ SCENARIO(a_silent_leader_is_replaced_within_a_second, SIM_FEW_SEEDS)
     sim_run_for(run->sim, TAKEOVER_US);
     SCENARIO_CHECK(newest_leader(&w) != old, "no other replica leads");
     SCENARIO_CHECK(how == PAUSED || rests || !old->replica.role.serving, "the old one still leads");
-    if (!rests) { /* else the writers have ended */
+    if (!rests) { /* otherwise the writers have finished */
         sim_net_heal_all(run->sim);
         replica_world_check(&w);
     }
     replica_world_strike(&w);
 }
 
-/* As if so many other replicas were awake on the node's core, until the node restarts. */
+/* Simulates `others` more active replicas on the node's core, until the node restarts. */
 static void crowd(struct replica_node_of *n, uint32_t others)
 {
     n->core->raft_groups_awake += others;
@@ -268,7 +268,7 @@ SCENARIO(a_crowded_leader_sends_few_heartbeats_and_keeps_its_followers, SIM_FEW_
     replica_world_strike(&w);
 }
 
-/* The delay stands for the queues of saturated cores. It grows slowly, so that the nodes keep hearing each other. */
+/* The delay models the queues of saturated cores. It grows slowly, so that no node considers another dead. */
 SCENARIO(crowded_replicas_hold_no_election_because_of_delays, SIM_FEW_SEEDS)
 {
     struct replica_world w = {.run = run, .count = 3};
@@ -411,7 +411,7 @@ static int serving_in(const struct replica_world *w)
     return leader;
 }
 
-/* The journal is slow, or has no room for one write of the next few. */
+/* Makes the journal slow, or fails one of its next writes for lack of space. */
 static void hinder(struct replica_world *w, struct sim_disk *d)
 {
     struct sim_disk_fault f = {.path_part = "/journal/"};
@@ -429,7 +429,7 @@ static void hinder(struct replica_world *w, struct sim_disk *d)
     sim_disk_fault_add(d, &f);
 }
 
-/* A leader that is alone with its last entries starts anew, hears of the next one while its disk has trouble, and loses
+/* A leader with unreplicated entries restarts, learns of the new leader while its disk is failing, and then loses
  * power. */
 static void depose(struct replica_world *w, int leader)
 {

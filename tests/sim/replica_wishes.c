@@ -1,7 +1,7 @@
-/* tests/sim/replica_wishes.c: wishes for members, and what nodes do about them.
+/* tests/sim/replica_wishes.c: picks target memberships, and drives the nodes towards them.
  *
- * HOW      Every few milliseconds each node that is up compares what it has with what is wished for, as the product does with
- *          its metadata: it opens a replica, asks for a change where it leads, deletes what is out.
+ * HOW      Every few milliseconds, each running node compares its state with the target, as a broker does with its metadata.
+ *          It opens a replica, requests a membership change if it leads, or deletes a removed replica.
  */
 #include "tests/sim/replica_wishes.h"
 
@@ -11,7 +11,7 @@ enum {
     LOOK_US_MAX = 100 * 1000,
     PAUSE_US_MAX = 1500 * 1000,
     FULFILLED_US = 60 * 1000 * 1000,
-    CANCEL_ONE_IN = 60, /* looks: another wish comes before the last is fulfilled */
+    CANCEL_ONE_IN = 60, /* checks, on average, until an unfinished target is replaced */
 };
 
 struct replica_wishes {
@@ -31,9 +31,9 @@ static bool is_wished(const struct replica_wishes *s, uint64_t id)
     return false;
 }
 
-/* ---- what is wished for ---- */
+/* ---- target membership ---- */
 
-/* A machine comes back with an empty disk. Only one at a time, and never one of fewer than three. */
+/* Restarts a machine with an empty disk. Only one at a time, and only with at least three members. */
 static void lose_disk(struct replica_world *w, int node)
 {
     struct replica_node_of *n = &w->nodes[node];
@@ -157,7 +157,7 @@ static void look_at_all(void *context)
     (void)sim_after(w->run->sim, 1 + sim_random_below(w->random, LOOK_US_MAX), look_at_all, w);
 }
 
-/* ---- from outside ---- */
+/* ---- public functions ---- */
 
 void replica_wishes_start(struct replica_world *w)
 {
@@ -179,8 +179,7 @@ static bool is_fulfilled(void *context)
 bool replica_wishes_end(struct replica_world *w)
 {
     w->wishes->ended = true;
-    w->seldom =
-        true; /* a new member never has all where the network carries less than is written */
+    w->seldom = true; /* a new member never catches up if writes exceed the network's bandwidth */
     return sim_run_until(w->run->sim, is_fulfilled, w, FULFILLED_US);
 }
 

@@ -1,14 +1,14 @@
-/* tests/sim/replica_wishes.h: members that change, in a replica_world: what metadata and their controller do for a partition.
+/* tests/sim/replica_wishes.h: random reassignments in a replica_world. It stands in for the controller and the metadata.
  *
- * At drawn times other nodes are wished for as members: more or fewer, or others for a majority of them. Nodes that come in
- * open an empty replica, those that are out delete theirs. A member may lose its disk; then a new replica takes its place.
- * A new wish comes only when the last one is fulfilled, as the replicas themselves tell.
+ * At random times it picks a new target membership: more nodes, fewer, or a different majority. Added nodes open an empty
+ * replica, and removed nodes delete theirs. A member may lose its disk, and is then replaced by a new replica.
+ * A new target is normally picked only after the replicas report that the last one is reached.
  */
 #pragma once
 
 #include "tests/sim/replica_world.h"
 
 void replica_wishes_start(struct replica_world *w);
-/* No more wishes; true when the last one is fulfilled within a minute. */
+/* Stops picking new targets. Returns true if the last one is reached within a minute. */
 bool replica_wishes_end(struct replica_world *w);
 int replica_wishes_fulfilled(const struct replica_world *w);

@@ -1,7 +1,7 @@
-/* tests/sim/replica_world.c: replicas of one partition on real nodes, and the comparison of what they say.
+/* tests/sim/replica_world.c: runs the replicas of one partition on full nodes, and compares their logs.
  *
- * HOW      The partition is opened by a part of its own in the life of a core, without metadata. Whatever a replica calls
- *          committed is read from its log at once and compared with what all others have called committed there.
+ * HOW      An extra core_part opens the partition without metadata. Whatever a replica reports as committed is read from its
+ *          log at once, and compared with what the other replicas have committed at those offsets.
  */
 #include "tests/sim/replica_world.h"
 
@@ -23,7 +23,7 @@ enum {
     RETAIN_BYTES = 256 << 10,
     KEYS = 20,
     SEGMENT_BYTES = 64 << 10,
-    SEGMENT_BYTES_COMPACTED = 4 << 10, /* the last one is not compacted */
+    SEGMENT_BYTES_COMPACTED = 4 << 10, /* small, because the active segment is not compacted */
 };
 
 static struct env_endpoint address_of(int node)
@@ -150,13 +150,13 @@ static void read_done(struct plog_read *r)
     look(n);
 }
 
-/* ---- what replicas say ---- */
+/* ---- replica callbacks ---- */
 
 static void moved(void *context, enum err e)
 {
     struct replica_node_of *n = context;
     struct replica_world *w = n->world;
-    int64_t committed = replica_promised(&n->replica); /* of a replica alone that is less */
+    int64_t committed = replica_promised(&n->replica); /* can be lower for an unreplicated log */
     size_t kept = 0;
 
     for (size_t i = 0; i < n->claim_count; i++) {
@@ -187,7 +187,7 @@ static void role_changed(void *context)
 
     sim_note(w->run->sim, "node %d: leader %d in epoch %d%s", n->number, now->leader, now->epoch,
              now->serving ? ", serves" : "");
-    n->claim_count = 0; /* what becomes of them is not known */
+    n->claim_count = 0; /* their outcome is unknown */
     n->trim = 0;
     if (!now->serving) {
         return;
@@ -238,7 +238,7 @@ static void write_one(struct replica_node_of *n)
     sim_release(bytes);
 }
 
-/* By a client's wish, or as retention does it. */
+/* Advances the log start, as DeleteRecords or retention would. */
 static void trim_some(struct replica_node_of *n)
 {
     struct replica_world *w = n->world;
@@ -298,7 +298,7 @@ static void write_some(void *context)
     }
 }
 
-/* ---- lives ---- */
+/* ---- lifecycle ---- */
 
 enum err replica_world_open(struct replica_node_of *n, bool is_new)
 {
@@ -337,7 +337,7 @@ void replica_world_close(struct replica_node_of *n, bool for_ever)
     n->open = false;
 }
 
-static struct replica_world *the_world; /* a part of a core has no context of its own */
+static struct replica_world *the_world; /* global, because a core_part has no context argument */
 
 static struct replica_node_of *node_of(const struct core *c)
 {
@@ -498,7 +498,7 @@ void replica_world_set(struct replica_world *w)
     write_some(w);
 }
 
-/* ---- the end ---- */
+/* ---- final checks ---- */
 
 static bool all_have_it(void *context)
 {
@@ -523,7 +523,7 @@ static bool one_more(void *context)
     return w->end > w->goal;
 }
 
-/* Raft's names of places: the same on all, wherever each has compacted. */
+/* Checks that Raft indexes and terms match on both replicas, however each has compacted. */
 static void compare_places(const struct replica_world *w, const struct plog *a,
                            const struct plog *b)
 {

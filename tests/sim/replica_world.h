@@ -1,16 +1,16 @@
-/* tests/sim/replica_world.h: one partition with replicas on several nodes, writers that go to any of them, and what must
- * hold: broker/replica, broker/peers, storage and the Raft core together, without metadata and clients.
+/* tests/sim/replica_world.h: a fixture with one replicated partition and writers on every node. It tests broker/replica,
+ * broker/peers, storage and the Raft core together, without metadata or clients.
  *
  *     struct replica_world w = {.run = run, .count = 3};
  *     replica_world_set(&w);
  *     ... sim_run_for(run->sim, ...), a nemesis, replica_world_down() and _up() ...
- *     replica_world_check(&w);    the trouble is over: all replicas agree, and have what was acknowledged
- *     replica_world_strike(&w);
+ *     replica_world_check(&w);    after the faults: all replicas agree, and have what was acknowledged
+ *     replica_world_teardown(&w);
  *
- * MEMBERS  Change when replica_wishes_start() is called (replica_wishes.c): then nodes come in, go, and lose their disks.
- * CHECKED  At most one replica serves in a term, and it knows all that was called committed before, and where the log begins. An offset has one value
- *          for ever, whichever replica is asked. What was called committed is there when the trouble is over, on every
- *          replica. Then a value is committed within TROUBLE_FREE_US, and all replicas have it.
+ * MEMBERS  After replica_changes_start() (replica_changes.c), nodes are added and removed, and lose their disks.
+ * CHECKED  At most one replica leads in a term, and it has all earlier commits and the committed log start. The value at an offset
+ *          never changes and is the same on every replica. After the faults, every replica has all committed values, and a new
+ *          value is committed and fully replicated within TROUBLE_FREE_US.
  */
 #pragma once
 
@@ -27,7 +27,7 @@ enum { REPLICA_NODES_MAX = 5, REPLICA_VALUES_MAX = 20000 };
 
 struct replica_world;
 
-/* A value that a leader took and has not called committed yet. */
+/* A value that a leader has appended but not yet reported as committed. */
 struct replica_claim {
     int64_t offset;
     uint64_t value;
@@ -36,24 +36,24 @@ struct replica_claim {
 struct replica_node_of {
     struct replica_world *world;
     int number;  /* its node id */
-    uint64_t id; /* of its replica; 0: it has none */
-    int disks;   /* that it has had */
+    uint64_t id; /* its replica id; 0: it has no replica */
+    int disks;   /* disks used so far */
     int starts;
     struct sim_node *machine;
     struct config *config;
     struct node *node; /* NULL: down */
-    struct core *core; /* that owns the partition */
+    struct core *core; /* the core that owns the partition */
     struct replica replica;
     bool open;
     struct replica_claim *claims;
     size_t claim_count;
-    int64_t trim;       /* a log start that it was asked for and has not called done; 0: none */
-    uint64_t trim_mark; /* replica_start_set() */
+    int64_t trim;       /* a requested log start that is not yet confirmed; 0: none */
+    uint64_t trim_mark; /* from replica_start_set() */
     uint64_t durable;   /* what its log had on disk when it went down */
-    int64_t read_to;    /* what was compared with the others */
+    int64_t read_to;    /* the offset up to which its log was verified */
     struct plog_read read;
     bool reading;
-    struct core_part *parts; /* the product's, and the replica */
+    struct core_part *parts; /* the broker's parts, plus one for the replica */
 };
 
 struct replica_world {
@@ -61,9 +61,9 @@ struct replica_world {
     int count;
     int first_count;          /* nodes that have a replica at first; 0: all */
     bool bare;                /* no node has a replica until the scenario opens one */
-    uint32_t value_bytes_max; /* 0: small ones */
-    bool trims;               /* logs lose their first records */
-    bool compacts;            /* and old values of keys, each replica in its own time */
+    uint32_t value_bytes_max; /* 0: small values */
+    bool trims;               /* the log start advances at random */
+    bool compacts;            /* each replica compacts independently */
 
     struct replica_node_of nodes[REPLICA_NODES_MAX];
     struct promises *promises;
@@ -71,31 +71,31 @@ struct replica_world {
     struct sim_random *random;
     uint64_t next_value;
     uint64_t *values;                   /* by offset; 0: not seen committed yet */
-    bool *promised;                     /* a leader called it committed */
-    int64_t end;                        /* of what was promised */
-    int64_t start;                      /* no replica may lead and begin before it */
+    bool *promised;                     /* by offset: a leader reported it as committed */
+    int64_t end;                        /* the end of the committed offsets */
+    int64_t start;                      /* no leader may have a lower log start */
     uint64_t served[REPLICA_NODES_MAX]; /* newest term in which each served */
     int64_t goal;
-    bool seldom; /* values come */
-    bool calm;   /* no more values */
+    bool seldom; /* write values only rarely */
+    bool calm;   /* stop writing values */
     struct replica_wishes *wishes;
     struct sim_node *machines[REPLICA_NODES_MAX]; /* for a nemesis */
 };
 
 void replica_world_set(struct replica_world *w);
-/* The process is gone, however that came; its machine may be on or off. */
+/* Frees the node's state after its process has died. The machine may be on or off. */
 void replica_world_down(struct replica_world *w, int node);
-/* False: the machine went down meanwhile. */
+/* Starts the node. Returns false if the machine went down during startup. */
 bool replica_world_up(struct replica_world *w, int node);
-/* It loses power and starts again. It is up, and no crash is planned. */
+/* Cuts the node's power and restarts it. It must be up, with no crash scheduled. */
 void replica_world_power_cut(struct replica_world *w, int node);
-/* All lose power in the same moment, and start again. All are up, and no crash is planned. */
+/* Cuts power to all nodes at once and restarts them. All must be up, with no crash scheduled. */
 void replica_world_blackout(struct replica_world *w);
 void replica_world_check(struct replica_world *w);
-/* In the name of the core that owns the partition there. */
+/* Acts as the node's core that owns the partition, until replica_world_leave(). */
 struct core *replica_world_enter(struct replica_node_of *n);
 void replica_world_leave(struct core *c);
-/* The replica that `n->id` names, as metadata would have it. */
+/* Opens the replica with id `n->id`, as a metadata change would. */
 enum err replica_world_open(struct replica_node_of *n, bool is_new);
 void replica_world_close(struct replica_node_of *n, bool for_ever);
 void replica_world_strike(struct replica_world *w);

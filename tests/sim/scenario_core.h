@@ -9,7 +9,7 @@ static inline void scenario_core_enter(struct core *c)
     c->now_us = env_now_us(c->env);
 }
 
-/* The core gets a turn for what the calls have left to do. */
+/* Wakes the core, so that it finishes any work that the calls have queued. */
 static inline void scenario_core_leave(struct core *c)
 {
     (void)core_act_as(NULL);

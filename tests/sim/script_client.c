@@ -1,6 +1,6 @@
-/* tests/sim/script_client.c: an actor that sends the one pending request and keeps its answer.
+/* tests/sim/script_client.c: an actor that sends the one pending request and stores its response.
  *
- * HOW      The scenario sets the request, wakes the actor, and runs the world until the actor is idle again.
+ * HOW      The scenario sets the request, wakes the actor, and runs the simulation until the actor is idle again.
  */
 #include "tests/sim/script_client.h"
 
@@ -20,7 +20,7 @@ enum {
     WAIT_US = 30 * 1000 * 1000,
     CONNECTED_US = 1000 * 1000, /* every core has reached every node by then */
     TIMEOUT_MS = 5000,
-    PRODUCE_VERSION = 12, /* the last that names topics */
+    PRODUCE_VERSION = 12, /* the last version with topic names */
     BROKER_RESOURCE = 4,
     BATCH_BYTES_MAX = 1 << 20,
 };
@@ -37,7 +37,7 @@ struct script_client {
     struct script_request request;
     struct bytes response; /* null: there is none */
     bool tries_once;
-    uint32_t drops; /* of the link, when it began */
+    uint32_t drops; /* the link's disconnect count when the call began */
 };
 
 static void up(void *context)
@@ -93,7 +93,7 @@ static bool is_idle(void *context)
     return ((const struct script_client *)context)->state == IDLE;
 }
 
-/* False: it has not ended in time. */
+/* Returns false on timeout. */
 static bool exchange(struct script_client *c, int broker, struct script_request request)
 {
     c->host = c->stage->voters[broker].at.host;
@@ -157,7 +157,7 @@ bool script_try(struct script_client *c, int broker, int16_t api, const void *re
                   response);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct script_client *script_client_new(struct cluster_stage *s, const char *host, const char *user)
 {
@@ -396,7 +396,7 @@ struct metadata_response_partition script_describe(struct script_client *c, int 
     metadata_request_init(&rq);
     rq.topics = metadata_request_topics_new(c->arena, 1);
     rq.topics.at[0].name = bytes_of(topic);
-    /* A node that is cut off from most others answers only on a new connection. */
+    /* A node that is cut off from most others responds only on a new connection. */
     bool answered = script_call(c, broker, API_METADATA, &rq, &rs);
 
     answered = answered || script_call(c, broker, API_METADATA, &rq, &rs);

@@ -20,9 +20,9 @@ struct script_client;
 
 enum { SCRIPT_TRY_US = 1000 * 1000 };
 
-/* Sets the stage in a world without random faults, and waits until the cluster has formed. */
+/* Sets up the cluster without random faults, and waits until it has formed. */
 struct script_client *script_client_begin(struct cluster_stage *s);
-/* Also strikes the stage. */
+/* Also tears down the cluster. */
 void script_client_end(struct script_client *c);
 
 /* A further client, on a new machine with this address. `user` NULL: it does not log in. */
@@ -35,7 +35,7 @@ struct arena *script_client_arena(const struct script_client *c);
 int64_t script_wall_ms(const struct script_client *c);
 void script_sleep(const struct script_client *c, uint64_t us);
 
-/* False: the connection broke, or there was no answer in time. */
+/* Returns false on a disconnect or a timeout. */
 bool script_call(struct script_client *c, int broker, int16_t api, const void *request,
                  void *response);
 
@@ -49,7 +49,7 @@ struct script_request {
     struct bytes body;
     uint64_t wait_us;
 };
-/* The same with messages that are encoded, without their headers. Null: no answer. */
+/* The same with encoded messages, without headers. Returns null if there was no response. */
 struct bytes script_try_bytes(struct script_client *c, int broker, struct script_request request);
 
 enum {
@@ -60,14 +60,15 @@ enum {
 struct script_topic {
     const char *name;
     int32_t partitions;
-    int32_t brokers[CLUSTER_BROKERS_MAX], replicas;    /* of every partition; the first leads */
+    int32_t brokers[CLUSTER_BROKERS_MAX],
+        replicas; /* the assignment of every partition; the first broker leads */
     const char *settings[2 * SCRIPT_SETTINGS_MAX + 1]; /* name, value, ..., NULL */
 };
 /* Returns when every partition has a leader. */
 void script_create(struct script_client *c, const struct script_topic *t);
 void script_set_broker_config(struct script_client *c, int broker, const char *name,
                               const char *value);
-/* `settings`: name, value, ..., NULL. NETWORK_EXCEPTION: no answer. */
+/* `settings` is name, value, ..., NULL. Returns NETWORK_EXCEPTION if there was no response. */
 enum kafka_error script_try_set_group(struct script_client *c, int broker, const char *group,
                                       const char *const *settings);
 /* Starts to reassign all partitions of the topic to t->brokers. */
@@ -81,21 +82,21 @@ struct script_batch {
     int records;
 };
 struct script_ack {
-    enum kafka_error error; /* NETWORK_EXCEPTION: no answer */
+    enum kafka_error error; /* NETWORK_EXCEPTION: no response */
     int64_t offset;
 };
 struct script_ack script_produce(struct script_client *c, int broker, const struct script_batch *b);
-/* What this broker's Metadata answer says. */
+/* Returns the partition from this broker's Metadata response. */
 struct metadata_response_partition script_describe(struct script_client *c, int broker,
                                                    const char *topic, int32_t partition);
 
-/* These look inside the brokers. */
+/* The remaining functions inspect the brokers' memory. */
 /* NULL: the broker is down or has no such replica. */
 const struct partition *script_replica(const struct script_client *c, int broker, const char *topic,
                                        int32_t partition);
 /* The broker whose replica serves in the newest epoch; -1: none serves. */
 int script_serving(const struct script_client *c, const char *topic, int32_t partition);
-/* Of a topic that a running broker knows. Zeroes: none does. */
+/* Returns the topic's id from any running broker, or all zeros if none knows it. */
 struct uuid script_topic_id(const struct script_client *c, const char *topic);
 /* Waits for a replica that serves; returns its broker. */
 int script_leader(struct script_client *c, const char *topic, int32_t partition);

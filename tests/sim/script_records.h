@@ -23,8 +23,8 @@ struct script_reader {
     int32_t partition;
     void (*take)(void *context, const struct script_record *r);
     void *context;
-    int64_t next;                  /* the offset to read from; it moves */
-    int64_t start, high_watermark; /* as the last successful fetch has named them */
+    int64_t next;                  /* the offset to read from; advanced by each fetch */
+    int64_t start, high_watermark; /* from the last successful fetch */
 };
 /* One Fetch, with read_uncommitted. Below the start of the log, it moves `next` there instead. */
 enum kafka_error script_try_fetch(struct script_client *c, int broker, struct script_reader *r);

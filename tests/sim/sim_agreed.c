@@ -1,8 +1,8 @@
-/* tests/sim/sim_agreed.c: what a leader's and a follower's log go through, without Raft.
+/* tests/sim/sim_agreed.c: runs the log operations of a leader and a follower, without Raft.
  *
- * WHY      Raft decides what is cut off and copied; whether the log then holds what it must, after a crash at any moment, is
- *          storage's part alone. Here the decisions are simple, and the logs get more of them in a second than a cluster would.
- * MATCH    Terms are given out once, so a boundary of the same index and term in both logs has the same entries before it.
+ * WHY      Raft decides what to truncate and copy, but crash safety of those operations is up to storage alone. The decisions
+ *          here are simple, so the logs see far more of them per second than in a cluster.
+ * MATCH    Terms are unique, so if both logs have the same index and term at a boundary, all earlier entries are equal.
  */
 #include "tests/sim/sim_agreed.h"
 
@@ -94,7 +94,7 @@ static void model_cut(struct agreed_model *m, uint64_t index)
     m->acked = MIN(m->acked, index);
 }
 
-/* The log begins later now: files of old segments went. */
+/* Advances the model's start after old segments were deleted. */
 static void model_begin(struct agreed_model *m, uint64_t first)
 {
     size_t gone = 0;
@@ -174,7 +174,7 @@ static bool read_entries(struct agreed_pair *p, const struct agreed_log *a, uint
     return true;
 }
 
-/* What is in memory. NULL: as the model says, else what differs. */
+/* Compares the log's in-memory state with the model. Returns the difference, or NULL. */
 static const char *compare_places(const struct agreed_log *a, const struct agreed_model *m)
 {
     const struct plog *l = plog_of(a);
@@ -221,7 +221,7 @@ static void check(struct agreed_pair *p, const struct agreed_log *a)
     buf_deinit(&got);
 }
 
-/* Old files whose removal was not durable are there again: what they hold comes before the model's entries. */
+/* Segments whose deletion was not durable may reappear. Prepends their entries to the model. */
 static bool take_older(struct agreed_pair *p, const struct agreed_log *a, struct agreed_model *m)
 {
     const struct plog *l = plog_of(a);
@@ -249,8 +249,8 @@ static bool take_older(struct agreed_pair *p, const struct agreed_log *a, struct
     return same;
 }
 
-/* Is the log this model, perhaps without its last entries, which were not acknowledged, and its first? Then it becomes
- * exactly that. */
+/* True if the log matches this model, except for unacknowledged entries at the end and deleted ones at the start. The model is
+ * then trimmed to match. */
 static bool adopt(struct agreed_pair *p, const struct agreed_log *a, struct agreed_model *m)
 {
     const struct plog *l = plog_of(a);
@@ -316,7 +316,7 @@ static bool is_excused(enum err e)
     return e == OK || e == ERR_LIMIT || e == ERR_IO || e == ERR_NOSPACE;
 }
 
-/* What goes on in the background: durable ends, removed segments. */
+/* Updates the model with background progress: the durable end and deleted segments. */
 static void observe(struct agreed_log *a)
 {
     const struct plog *l = plog_of(a);
@@ -332,7 +332,7 @@ static void observe(struct agreed_log *a)
     }
 }
 
-/* The end goes back: the host's own checks know nothing of it. False: the last time is not durable yet. */
+/* Saves the model before a truncation, which the host's own checks do not track. False if the previous one is not durable yet. */
 static bool keep_before(struct agreed_log *a)
 {
     struct model *m = &a->host->logs[a->log].model;
@@ -346,7 +346,7 @@ static bool keep_before(struct agreed_log *a)
     return true;
 }
 
-/* Of some producers that always send within transactions. */
+/* Builds a batch from one of a few transactional producers. */
 static void build_transactional(struct agreed_pair *p, struct buf *out)
 {
     struct batch_end_transaction end = {.commit = below(p, 2) == 0, .producer_id = below(p, 4)};
@@ -444,7 +444,7 @@ static enum err append_internal(struct agreed_pair *p, struct agreed_log *a, int
     return e;
 }
 
-/* Raft has one at a time that is not committed. */
+/* Raft allows only one uncommitted configuration at a time. */
 static bool may_configure(const struct agreed_pair *p, const struct agreed_model *m)
 {
     for (size_t i = m->count; i > 0 && m->entries[i - 1].end > p->committed; i--) {
@@ -455,7 +455,7 @@ static bool may_configure(const struct agreed_pair *p, const struct agreed_model
     return true;
 }
 
-/* A leader begins its term before anything else. */
+/* A leader's first entry starts its term. */
 static void lead(struct agreed_pair *p, int leader)
 {
     p->leader = leader;
@@ -535,7 +535,7 @@ static bool cut_back(struct agreed_pair *p, struct agreed_log *a, uint64_t index
     return runs(p);
 }
 
-/* The last boundary that both have; UINT64_MAX: none. */
+/* Returns the last boundary that both logs share, or UINT64_MAX. */
 static uint64_t match(const struct agreed_model *leader, const struct agreed_model *follower)
 {
     for (size_t i = follower->count; i > 0; i--) {
@@ -604,12 +604,12 @@ bool agreed_catch_up(struct agreed_pair *p)
         check(p, &p->logs[i]);
     }
     if (runs(p) && MIN(from->now.acked, to->now.acked) == last_of(&from->now)) {
-        p->committed = last_of(&from->now); /* else the disk is slow */
+        p->committed = last_of(&from->now); /* otherwise the disk is just slow */
     }
     return runs(p);
 }
 
-/* Only what both have may go. */
+/* Advances the log start, but only over entries that both logs have. */
 static void move_start(struct agreed_pair *p, struct agreed_log *a)
 {
     struct plog *l = plog_of(a);
@@ -655,7 +655,7 @@ void agreed_step(struct agreed_pair *p)
     }
 }
 
-/* -- life -- */
+/* -- lifecycle -- */
 
 void agreed_init(struct agreed_pair *p, struct storage_host *h, const int logs[2])
 {
@@ -663,7 +663,7 @@ void agreed_init(struct agreed_pair *p, struct storage_host *h, const int logs[2
     for (int i = 0; i < 2; i++) {
         p->logs[i].host = h;
         p->logs[i].log = logs[i];
-        h->logs[logs[i]].damaged = true; /* the host's own model knows no index */
+        h->logs[logs[i]].damaged = true; /* disables the host's model, which has no Raft indexes */
         buf_init(&p->logs[i].now.bytes, BYTES_MAX);
         buf_init(&p->logs[i].before.bytes, BYTES_MAX);
     }

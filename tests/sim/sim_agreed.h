@@ -1,9 +1,9 @@
-/* tests/sim/sim_agreed.h: two logs that are to hold the same, as a leader's and a follower's do, and a model of each.
+/* tests/sim/sim_agreed.h: a leader's and a follower's log that must converge, with a model of each.
  *
- * MODEL    The entries with their bytes, where the log begins, and its note. A cut, or a new beginning, has two outcomes until it
- *          is durable: so the model from before is kept as long.
- * WORK     One of the two leads and appends in terms of its own, the other copies: it cuts off what the leader does not have,
- *          or begins anew when the leader has not kept what it lacks.
+ * MODEL    The entries with their bytes, the log start, and the log's note. Until a truncation or reset is durable, a crash may
+ *          leave either state, so the previous model is kept until then.
+ * WORK     One log leads and appends in its own terms. The other copies: it truncates entries that the leader does not have,
+ *          or resets if the leader has deleted entries that it needs.
  */
 #pragma once
 
@@ -11,11 +11,11 @@
 #include "tests/sim/sim_storage.h"
 
 struct agreed_entry {
-    uint64_t end; /* index */
+    uint64_t end; /* the Raft index at its end */
     int64_t next_offset;
     int32_t term;
     bool configuration;
-    size_t at, len; /* in the model's bytes */
+    size_t at, len; /* its position in the model's bytes */
 };
 
 struct agreed_model {
@@ -30,25 +30,25 @@ struct agreed_model {
 struct agreed_log {
     struct storage_host *host;
     int log;
-    struct agreed_model now, before; /* before: of use until the ticket is durable */
-    uint64_t before_ticket;          /* 0: it is */
-    int64_t note, note_acked;        /* counts; as text it is the log's note */
+    struct agreed_model now, before; /* `before` is valid until before_ticket is durable */
+    uint64_t before_ticket;          /* 0: already durable */
+    int64_t note, note_acked;        /* a counter, stored as text in the log's note */
     uint64_t note_ticket;
 };
 
 struct agreed_pair {
     struct agreed_log logs[2];
     int leader;
-    int32_t term;       /* the newest of both */
-    uint64_t committed; /* both had it durable once */
+    int32_t term;       /* the highest term of both logs */
+    uint64_t committed; /* the index that has been durable on both */
     int32_t sequence;
 };
 
 void agreed_init(struct agreed_pair *p, struct storage_host *h, const int logs[2]);
 void agreed_deinit(struct agreed_pair *p);
-/* Something random. Errors of storage that are to be expected are passed over. */
+/* Runs one random operation. Expected storage errors are ignored. */
 void agreed_step(struct agreed_pair *p);
-/* After a start: each log is one that it may be. */
+/* Call after a restart. Checks that each log matches one of its allowed models. */
 void agreed_reopened(struct agreed_pair *p);
-/* The follower catches up; then both hold the same. False: the machine died meanwhile. */
+/* Lets the follower catch up, and checks that the logs are equal. Returns false if the machine crashed. */
 bool agreed_catch_up(struct agreed_pair *p);

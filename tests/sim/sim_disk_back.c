@@ -1,11 +1,10 @@
-/* tests/sim/sim_disk_back.c: a simulated disk: writing back, and which descriptors hear when it fails.
+/* tests/sim/sim_disk_back.c: the simulated disk's writeback, and which file descriptors see its errors.
  *
- * WHY      Between write() and the medium lies the page cache. What fails there fails when no call waits for
- *          it, and Linux has its own rules for passing the news on (errseq_t): each descriptor hears once, at
- *          its next sync, of what failed since it was opened; and a failure that was told to none is
- *          kept for the next one to be opened, unless the kernel has dropped the inode from memory.
- * HOW      Failures are counted, for each file and for the whole file system (syncfs). A descriptor remembers
- *          up to which number it has heard; a new one begins with the last number that was told to any.
+ * WHY      Writeback from the page cache can fail while no system call is waiting. Linux reports this through errseq_t: each
+ *          descriptor gets the error once, at its next fsync, if it occurred after the descriptor was opened. An error
+ *          that no descriptor has seen is kept for the next one opened, unless the kernel evicts the inode.
+ * HOW      Errors are counted per file and per file system (syncfs). A descriptor remembers the count that it has seen.
+ *          A new descriptor starts at the last count reported to any descriptor.
  */
 #include "tests/sim/sim_disk_internal.h"
 
@@ -32,7 +31,7 @@ static void failed(struct sim_failures *f, enum err e)
 void sim_disk_lose(struct sim_disk *d, struct sim_inode *i, enum err e)
 {
     if (i->syncing > 0) {
-        sim_file_sync(&i->file); /* that sync has its answer already: yes */
+        sim_file_sync(&i->file); /* that fsync has already been decided to succeed */
     }
     if (i->file.unsynced_count == 0 && !i->file.diverged) {
         return;
@@ -74,7 +73,7 @@ void sim_disk_close(struct sim_disk *d, struct sim_inode *i)
     struct sim_failures *f = &i->file.failures;
 
     if (i->opens == 1 && f->told != f->count && sim_random_below(&d->random, 4) == 0) {
-        f->told = f->count; /* the inode leaves memory, and the news with it */
+        f->told = f->count; /* the inode is evicted, and its error is lost */
     }
     if (i == d->syncing) {
         sim_disk_sync_over(sim_disk_job_over(d));

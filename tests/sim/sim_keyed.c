@@ -12,13 +12,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { TRANSACTIONAL_ID = 100 }; /* of the first such producer */
+enum { TRANSACTIONAL_ID = 100 }; /* the first transactional producer's id */
 enum { TEXT_BYTES = 4096, BATCH_BYTES_MAX = 8 << 20, SETTLE_MAX = 100000, TOMBSTONE_PERCENT = 15 };
 
 void keyed_log_init(struct keyed_log *k, struct storage_host *h, int log, int keys)
 {
     *k = (struct keyed_log){.host = h, .log = log, .keys = keys};
-    h->logs[log].damaged = true; /* its model does not look */
+    h->logs[log].damaged = true; /* disables the host's model for this log */
     STORAGE_CHECK(compression_new(&k->compression) == OK, "no compression");
 }
 
@@ -167,9 +167,9 @@ void keyed_log_reopened(struct keyed_log *k)
 
 struct looking {
     struct keyed_log *keyed;
-    bool aborted[KEYED_TRANSACTIONAL]; /* what comes of them now is passed over */
+    bool aborted[KEYED_TRANSACTIONAL]; /* the producer's records are being skipped */
     struct buf list;                   /* struct aborted_transaction, by first offset */
-    int64_t *newest;                   /* offset found for each key, -1 */
+    int64_t *newest;                   /* the offset found for each key, or -1 */
     int64_t next, found, end;
 };
 
@@ -207,7 +207,7 @@ static int by_first_offset(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* What a client gets with the bytes from `from` to `end`. */
+/* Gets the aborted transactions that a fetch from `from` to `end` would return. */
 static void take_list(struct looking *x, int64_t from, int64_t end)
 {
     struct plog *l = x->keyed->host->logs[x->keyed->log].log;
@@ -223,7 +223,7 @@ static void take_list(struct looking *x, int64_t from, int64_t end)
     }
 }
 
-/* As Java's consumer does it. */
+/* Skips markers and aborted batches, as Java's consumer does. */
 static bool is_passed_over(struct looking *x, const struct batch *b)
 {
     struct batch_end_transaction end;
@@ -324,7 +324,7 @@ static void read_from(struct looking *x, int64_t *at)
 /* For each key its newest record before `end`, unless that was aborted, must have been found. */
 static void check_newest(struct looking *x, int64_t start)
 {
-    bool committed[KEYED_TRANSACTIONAL] = {false}; /* by the next marker */
+    bool committed[KEYED_TRANSACTIONAL] = {false}; /* according to the producer's next marker */
 
     for (int64_t i = x->keyed->count - 1; i >= start; i--) {
         const struct keyed_record *r = &x->keyed->records[i];
@@ -341,10 +341,10 @@ static void check_newest(struct looking *x, int64_t start)
         }
         int64_t newest = x->newest[r->key];
 
-        /* A tombstone may have gone, and everything older of its key with it. */
+        /* A tombstone may have been removed, together with all older records of its key. */
         STORAGE_CHECK(newest == i || newest == -2 || (r->tombstone && newest == -1),
                       "key %d has its value of %" PRId64 ", not of %" PRId64, r->key, newest, i);
-        x->newest[r->key] = -2; /* older ones may be there or not */
+        x->newest[r->key] = -2; /* older records of this key are optional */
     }
 }
 

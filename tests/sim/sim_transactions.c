@@ -1,8 +1,8 @@
-/* tests/sim/sim_transactions.c: what a log must know of its transactions, found out from its batches.
+/* tests/sim/sim_transactions.c: derives a log's expected transaction state from its batches.
  *
- * HOW      For every check the batches are read from the first to the last, as no index would.
- * START    A transaction may have begun before the first batch. What is left of it counts, from the log's start or from its
- *          first batch that is left: a log that was opened anew has not seen the others.
+ * HOW      Each check scans all batches, without using any index.
+ * START    A transaction may have begun before the first batch. It may then start at the log start or at its first remaining
+ *          batch, because a reopened log has not seen the deleted ones.
  */
 #include "tests/sim/sim_storage.h"
 
@@ -40,13 +40,13 @@ enum err storage_end_transaction(struct storage_host *h, int log,
 
 struct seen {
     int64_t offset, next_offset, producer_id;
-    bool records, marker, commit; /* records: of a transaction */
+    bool records, marker, commit; /* `records`: a transactional data batch */
 };
 
 struct seen_log {
     struct seen *at;
     size_t count;
-    int64_t start; /* first offset that is there */
+    int64_t start; /* the first offset present */
 };
 
 static void see(struct seen_log *s, struct bytes batches)
@@ -71,7 +71,7 @@ static void see(struct seen_log *s, struct bytes batches)
     }
 }
 
-/* How the transaction of this batch ends before `end`; NULL: it does not. */
+/* Returns the marker that ends this batch's transaction before `end`, or NULL. */
 static const struct seen *marker_of(const struct seen_log *s, size_t at, int64_t end)
 {
     for (size_t i = at + 1; i < s->count && s->at[i].offset < end; i++) {
@@ -82,7 +82,7 @@ static const struct seen *marker_of(const struct seen_log *s, size_t at, int64_t
     return NULL;
 }
 
-/* Of the transactions that have batches from `from` on. */
+/* Computes the last stable offset from the transactions that have batches at or after `from`. */
 static int64_t stable_end(const struct seen_log *s, int64_t from, int64_t committed)
 {
     for (size_t i = 0; i < s->count && s->at[i].offset < committed; i++) {

@@ -216,7 +216,7 @@ SCENARIO(a_corrupt_replica_that_led_alone_is_repaired, SIM_FEW_SEEDS)
     lose_data_on_one(run, true);
 }
 
-/* As a leader it would start its log after the gap, and the other replica would delete the only copy. */
+/* As leader it would start its log after the gap, and the other replica would delete the only copy. */
 SCENARIO(a_replica_that_led_alone_does_not_restart_without_a_segment, SIM_FEW_SEEDS)
 {
     struct cluster_stage s;

@@ -25,5 +25,5 @@ void takeover_check_leaderless(struct cluster_stage *s);
 /* The machine loses power, and stays off. */
 void takeover_power_off(struct cluster_stage *s, int broker);
 void takeover_power_on(struct cluster_stage *s, int broker);
-/* No other broker reaches it, nor does it reach them. */
+/* Cuts the broker's links to all other brokers, in both directions. */
 void takeover_isolate(struct cluster_stage *s, int broker);

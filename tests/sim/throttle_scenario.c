@@ -38,7 +38,9 @@ SCENARIO(the_throttle_holds_for_any_number_of_partitions, SIM_FEW_SEEDS)
 {
     static const int32_t partition_counts[] = {15, 1, 5};
     int32_t partitions = partition_counts[run->seed % COUNT_OF(partition_counts)];
-    bool by_follower = run->seed % 2 == 0; /* then from two leaders, else from one */
+    bool by_follower =
+        run->seed % 2 ==
+        0; /* a follower throttle copies from two leaders, a leader throttle from one */
     struct cluster_stage s = {.run = run, .count = BROKERS};
     struct script_client *c = script_client_begin(&s);
     struct script_topic topics[TOPICS];

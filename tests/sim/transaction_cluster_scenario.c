@@ -1,7 +1,7 @@
-/* tests/sim/transaction_cluster_scenario.c: transactions at a cluster while machines, processes, links and clocks fail.
+/* tests/sim/transaction_cluster_scenario.c: transactions in a cluster while machines, processes, links and clocks fail.
  *
- * PROMISE  The same as at one node (tests/sim/ledger.h), with the coordinator of the transaction, that of the group and each partition
- *          led by any broker, and by another one soon.
+ * PROMISE  The same as on one node (tests/sim/ledger.h). The transaction coordinator, the group coordinator and the partition
+ *          leaders may be on any broker, and move often.
  */
 #include "base/log.h"
 #include "tests/sim/cluster_stage.h"

@@ -1,8 +1,8 @@
-/* tests/sim/transaction_node_scenario.c: transactions at one broker that is killed, loses power, is stopped, sleeps, and whose disk
- * fails.
+/* tests/sim/transaction_node_scenario.c: transactions on one broker under kills, power loss, shutdowns, pauses and disk
+ * faults.
  *
- * PROMISE  A transaction is there whole or not at all, in every partition and with its offsets; one that was answered as committed
- *          is there; none stays open for ever (tests/sim/ledger.h).
+ * PROMISE  A transaction is atomic across its partitions and offsets, an acknowledged commit is durable, and no transaction
+ *          stays open forever (tests/sim/ledger.h).
  */
 #include "base/log.h"
 #include "tests/sim/ledger_stage.h"
@@ -43,7 +43,7 @@ static void check(struct node_stage *s, struct ledger_stage *l)
     node_stage_strike(s);
 }
 
-/* Cores have journals of their own: what one has written may last, and what it rests on, in the journal of another, may not. */
+/* Each core has its own journal, so a write may survive a crash while one that it depends on, in another journal, is lost. */
 static void slow_down_one_journal(struct node_stage *s)
 {
     static const char *const journals[] = {"-0-1.journal", "-1-1.journal"};

@@ -1,4 +1,4 @@
-/* tests/sim/trio_stage.h: a cluster of three whole nodes, or one single node, driven by calls of the brokers themselves. For unit tests. */
+/* tests/sim/trio_stage.h: a unit test fixture: a cluster of three nodes, or a single node, driven through broker_call requests. */
 #pragma once
 
 #include "base/log.h"
@@ -117,7 +117,7 @@ static inline void trio_free(struct trio *t)
     sim_free(t->sim);
 }
 
-/* What follows is done in the name of this core, until trio_leave(). */
+/* Acts as this core until trio_leave(). */
 static inline struct core *trio_enter(struct trio *t, int id, int core)
 {
     struct core *c = node_core(t->at[id].node, core);
@@ -195,7 +195,7 @@ static inline struct fetch_request trio_fetch_request(struct trio *t, struct uui
     return in;
 }
 
-/* The values in partition 0 of the topic, by offset, as node `from` gets them from the leader. Gives their number. */
+/* Fetches the values of partition 0 from its leader, through node `from`. Returns their count. */
 static inline int trio_read(struct trio *t, int from, struct bytes name, struct bytes *values,
                             int room)
 {

@@ -1,4 +1,4 @@
-/* tests/unit/admission_test.c: clients of a node that its cluster does not know yet. */
+/* tests/unit/admission_test.c: clients of a node that has not joined its cluster yet. */
 #include "broker/clients/admission.h"
 #include "broker/core/node.h"
 #include "tests/harness/test.h"
@@ -33,7 +33,9 @@ TEST(clients_are_sent_away_for_as_long_as_others_serve)
     engine_run(&e, A_WHILE_US);
     CHECK(client_replies(&waits) == 0 && waits.closed);
 
-    engine_run(&e, 2 * (uint64_t)ADMISSION_US); /* as long as others have a cluster without it */
+    engine_run(
+        &e, 2 * (uint64_t)
+                    ADMISSION_US); /* it keeps waiting while the others have a cluster without it */
     struct client late = client_connect(&e);
     client_send(&late, engine_later(&e, 2));
     engine_run(&e, A_WHILE_US);

@@ -186,7 +186,7 @@ TEST(audit_writes_its_queue_at_a_clean_shutdown)
         wait_s(&t, 5);
         CHECK(count_records(&t, 0, "User:last", "") >= 2);
         record(&t, 0, AUDIT_LOGIN, BYTES("User:lost"));
-        sim_run_for(t.sim, 200 * 1000 + 50); /* taken apart in the middle of the write */
+        sim_run_for(t.sim, 200 * 1000 + 50); /* frees the cluster in the middle of the write */
         trio_free(&t);
     }
 }

@@ -1,4 +1,4 @@
-/* tests/unit/bootstrap_config_test.c: whom a node meets first, by Kafka's settings and ours. 198.51.100.1 is the address of no machine. */
+/* tests/unit/bootstrap_config_test.c: the bootstrap addresses, from Kafka's settings and Weir's. 198.51.100.1 is unassigned. */
 #include "broker/cluster/bootstrap_config.h"
 
 #include "base/env_linux.h"

@@ -1,4 +1,4 @@
-/* tests/unit/cluster_records_test.c: registrations of brokers and memberships of replicas, written, replayed, kept. */
+/* tests/unit/cluster_records_test.c: broker registrations and replica memberships survive writing, replay and snapshots. */
 #include "base/mem.h"
 #include "broker/metadata/metadata_records.h"
 #include "broker/metadata/metadata_snapshot_file.h"
@@ -95,7 +95,7 @@ static void check_all(const struct image *i)
     CHECK(image_replica_joins(&p[1], 2) && !image_replica_leaves(&p[1], 2));
     CHECK(!image_replica_joins(&p[1], 0) && !image_replica_leaves(&p[1], 0));
     CHECK_EQ(p[1].leader, 2);
-    CHECK_EQ(p[1].leader_epoch, 1); /* another leader, another epoch */
+    CHECK_EQ(p[1].leader_epoch, 1); /* a leader change bumps the epoch */
     CHECK_EQ(p[1].epoch, 1);
 }
 
@@ -140,7 +140,8 @@ TEST(a_snapshot_keeps_registrations_and_memberships)
     sim_disk_put_dir(sim_node_disk(machine), "/data");
     CHECK_OK(metadata_writer_begin(&w, config, NULL));
     write_all(&w);
-    metadata_write_broker(&w, &(struct image_broker){.id = 9, .epoch = -1}); /* has none */
+    metadata_write_broker(
+        &w, &(struct image_broker){.id = 9, .epoch = -1}); /* an unregistered broker */
     CHECK_OK(metadata_writer_finish(&w, 1000, 0, &batch, &written));
     metadata_writer_drop(&w);
     struct metadata_snapshot s = {.id = {42, 3}, .image = written, .broker_id = 1};

@@ -32,7 +32,7 @@ static void append(struct keyed_log *k, int batches)
     k->acked = k->count;
 }
 
-/* Until nothing is left to do. */
+/* Compacts until nothing is left to do. */
 static void compact(struct keyed_log *k, const struct plog_compaction *how)
 {
     struct plog *l = k->host->logs[k->log].log;
@@ -67,7 +67,7 @@ TEST(a_compacted_log_has_the_last_value_of_each_key)
     append(&k, 150);
     compact(&k, &eager);
     (void)keyed_log_check(&k);
-    CHECK(h->logs[LOG].log->segments.len <= 4); /* small ones became one */
+    CHECK(h->logs[LOG].log->segments.len <= 4); /* small segments were merged */
     CHECK_OK(storage_stop(h));
     CHECK_OK(storage_start(h, 2));
     keyed_log_reopened(&k);
@@ -77,14 +77,14 @@ TEST(a_compacted_log_has_the_last_value_of_each_key)
     work_end(h, sim);
 }
 
-/* Milliseconds that it takes. */
+/* Returns the duration in milliseconds. */
 static int64_t compact_once(struct keyed_log *k, const struct plog_compaction *how, bool hurry)
 {
     struct storage_host *h = k->host;
     struct store *s = h->stores[0];
     struct plog *l = h->logs[k->log].log;
 
-    for (int i = 0; i < 10; i++) { /* at first it wants everything in files, and a checkpoint */
+    for (int i = 0; i < 10; i++) { /* the first calls only trigger a flush and a checkpoint */
         CHECK_OK(plog_compact(l, how, plog_durable_end(l)));
         if (store_is_compacting(s)) {
             store_compaction_hurry(s, hurry);
@@ -171,11 +171,11 @@ TEST(tombstones_go_after_their_time_and_nothing_comes_back)
     CHECK(k.tombstones > 20); /* of some 200 keys */
     sim_run_for(sim, 2LL * HOUR_MS * 1000);
     storage_settle(h);
-    append(&k, 150); /* something to do */
+    append(&k, 150); /* gives compaction something to do */
     struct plog *l = h->logs[LOG].log;
     int64_t clean_to = l->clean_to;
     struct plog_compaction careful = eager;
-    careful.keeps_ends = true; /* a replica has not seen them */
+    careful.keeps_ends = true; /* a replica has not seen the tombstones yet */
     compact(&k, &careful);
     CHECK(l->clean_to > clean_to);
     (void)keyed_log_check(&k);
@@ -191,7 +191,7 @@ TEST(tombstones_go_after_their_time_and_nothing_comes_back)
     work_end(h, sim);
 }
 
-/* For more keys than the least map takes. */
+/* Counts the passes needed for more keys than the smallest key map holds. */
 static int passes_with(struct plog_compaction how)
 {
     struct sim *sim;
@@ -231,7 +231,7 @@ TEST(one_compaction_at_a_time_gets_the_large_map)
 
     how.large_map_bytes = 1 << 20;
     how.large_map_taken = &taken;
-    CHECK(passes_with(how) <= 2); /* the second one for what was in memory alone */
+    CHECK(passes_with(how) <= 2); /* the second pass is for data that was only in memory */
     CHECK(!taken);
     taken = true;
     CHECK(passes_with(how) > 5);
@@ -278,7 +278,7 @@ static void remove_file(const struct plog *l, const char *name)
     CHECK_OK(env_unlink(l->store->env, path));
 }
 
-/* As power lost in the middle of a stream can leave it. */
+/* A power loss during direct writes can leave this state. */
 TEST(a_log_may_end_with_a_file_that_compaction_made)
 {
     struct plog_compaction how = eager;
@@ -354,7 +354,7 @@ TEST(a_reader_looks_again_when_its_file_has_gone)
     origin.offset = origin.log_start = base;
     origin.index = (uint64_t)base;
     origin.term = 1;
-    h->logs[LOG].damaged = true; /* the model does not know this */
+    h->logs[LOG].damaged = true; /* disables the model, which cannot follow this */
     h->logs[LOG].model.acked = h->logs[LOG].model.written = 0;
     CHECK_OK(plog_reset(l, &origin, &ticket)); /* the log begins and ends there now */
     buf_deinit(&memory);
@@ -367,7 +367,7 @@ TEST(a_reader_looks_again_when_its_file_has_gone)
     work_end(h, sim);
 }
 
-/* Work, compaction and a power loss at one disk operation after the other. */
+/* Runs appends and compaction, with a power loss at each disk operation in turn. */
 TEST(a_power_loss_at_any_moment_of_a_compaction_loses_nothing)
 {
     struct sim_profile profile = work_rough();
@@ -414,7 +414,7 @@ TEST(a_file_of_many_pieces_is_compacted_sooner_in_a_hurry)
         struct storage_host *h = host_of(&sim, 3, NULL);
         struct keyed_log k;
 
-        h->stream_bytes = 6000; /* such files pass by the page cache */
+        h->stream_bytes = 6000; /* these files bypass the page cache */
         h->logs[LOG].settings.segment_bytes = 3 << 20;
         CHECK_OK(storage_start(h, 1));
         keyed_log_init(&k, h, LOG, 5000);

@@ -29,7 +29,7 @@ static void finish(struct client *c)
     engine_run(c->engine, STEP_US);
 }
 
-/* Requests for partitions of these cores. Returns the core that has served the last one. */
+/* Sends requests for partitions of these cores. Returns the core that served the last one. */
 static int use(struct client *c, uint64_t cores, int count)
 {
     int core = -1;
@@ -109,7 +109,8 @@ TEST(a_connection_with_several_cores_or_large_requests_stays)
 
 TEST(a_move_waits_for_requests_in_flight_and_loses_no_bytes)
 {
-    for (size_t part = 0; part < 12; part++) { /* of the size, or of the frame */
+    for (size_t part = 0; part < 12;
+         part++) { /* how much of the size field or the frame has arrived */
         struct engine e = two_cores(arena);
         struct client c = client_connect(&e);
         struct bytes split = engine_later(&e, ENOUGH);
@@ -206,7 +207,7 @@ TEST(a_moved_connection_is_closed_when_it_is_idle)
     end(&c);
 }
 
-/* The id of the state is the core that has it. A leak check finds one that is not put. */
+/* The state's id is the core that holds it. The leak check catches a state that is not handed back. */
 static void *state_take(struct core *from, int32_t id)
 {
     CHECK_EQ(from->index, id);

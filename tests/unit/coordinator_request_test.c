@@ -14,7 +14,7 @@ struct bench {
     struct request rq;
 };
 
-/* Without metadata: there is no __consumer_offsets, and no request has asked for it. */
+/* Sets up a node without metadata, so __consumer_offsets does not exist and has not been requested. */
 static void bench_init(struct bench *b, struct arena *arena, const char *protocols)
 {
     *b = (struct bench){.node = ARENA_NEW(arena, struct node),

@@ -85,7 +85,7 @@ TEST(a_key_without_a_default_is_shown_where_it_is_set)
     config_free(c);
 }
 
-/* All that is no key, a '|' between. */
+/* Lists all settings that are not in config.def, separated by '|'. */
 static struct bytes others(struct arena *arena, const struct config_view *v, bool for_all)
 {
     struct bytes text = BYTES("");

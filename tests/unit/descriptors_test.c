@@ -1,4 +1,4 @@
-/* tests/unit/descriptors_test.c: files have their descriptors before clients get any. */
+/* tests/unit/descriptors_test.c: file descriptors are reserved for files first, and clients get the rest. */
 #include "broker/config/descriptors.h"
 #include "tests/harness/test.h"
 

@@ -1,5 +1,5 @@
-/* tests/unit/direct_test.c: pieces of any length, lying anywhere in memory, on the simulated disk, which allows neither
- * unaligned direct writes nor such to bytes that are in the page cache.
+/* tests/unit/direct_test.c: direct I/O for buffers of any length and alignment. The simulated disk rejects direct writes
+ * that are unaligned or overlap the page cache.
  */
 #include "storage/direct.h"
 
@@ -15,12 +15,12 @@ enum {
     FILE_MAX = ROUNDS * PIECES_MAX * PIECE_BYTES_MAX
 };
 
-/* A log's file as it should be, and as it grows. */
+/* A growing log file and its expected contents. */
 struct growing {
     struct world w;
     struct sim_random *random;
     int file;
-    uint8_t *memory, *want; /* the stage; what is written */
+    uint8_t *memory, *want; /* the staging buffer, and the expected bytes */
     uint64_t end;
 };
 
@@ -45,7 +45,7 @@ static void growing_free(struct growing *g)
     sim_free(g->w.sim);
 }
 
-/* The next pieces, through a stage that is smaller than they are. */
+/* Writes the next buffers through a staging buffer that is smaller than they are. */
 static enum err grow(struct growing *g)
 {
     struct env_slice s[PIECES_MAX];

@@ -1,7 +1,7 @@
-/* tests/unit/disk_failure_test.c: disks that refuse, fill up, or lose writes in the background.
+/* tests/unit/disk_failure_test.c: disks that fail, fill up, or lose writes in the background.
  *
- * Whatever fails: what was acknowledged is there after the next start, also if the power goes, and one log's trouble is
- * one log's. A failed sync is never repeated without writing anew, whatever the reason it gives; a full disk is left when
+ * Whatever fails, acknowledged records survive the next restart and a power loss, and a fault in one log affects only that
+ * log. A failed fsync is never retried without rewriting the data, whatever its error. After a full disk, writes resume when
  * there is space.
  */
 #include "storage/storage_internal.h"
@@ -22,7 +22,7 @@ static enum err append_one(struct storage_host *h, int log)
                                                  .producer = -1});
 }
 
-/* How many logs take nothing, for this reason. */
+/* Counts the logs that reject appends with this error. */
 static int refusing(struct storage_host *h, enum err with)
 {
     int count = 0;
@@ -71,7 +71,7 @@ static void restart_and_go_on(struct storage_host *h, int cores, bool power_off)
     storage_check(h);
 }
 
-/* -- the journal: the core's trouble -- */
+/* -- a journal fault affects its core -- */
 
 static bool journal_fails(enum sim_disk_op op, const char *path_part, uint64_t nth, enum err with)
 {
@@ -110,7 +110,7 @@ TEST(appends_resume_after_any_single_failure_of_the_journal)
     }
 }
 
-/* -- a file of a log: that log's trouble -- */
+/* -- a log file fault affects only that log -- */
 
 static bool log_file_fails(enum sim_disk_op op, const char *path_part, uint64_t nth, enum err with)
 {
@@ -124,7 +124,7 @@ static bool log_file_fails(enum sim_disk_op op, const char *path_part, uint64_t 
     CHECK_SAYS(refusing(h, ERR_IO) == (hit && final),
                "nth %" PRIu64 " of %d on %s says %s: %d refuse", nth, (int)op, path_part,
                err_name(with), refusing(h, ERR_IO));
-    for (int i = 0; i < 4; i++) { /* the journal is used up again and again */
+    for (int i = 0; i < 4; i++) { /* cycles through the journal files several times */
         work_script(h);
     }
     pass_seconds(h, 2);
@@ -172,7 +172,7 @@ TEST(a_checkpoint_or_directory_that_fails_is_the_trouble_of_its_log_alone)
     each_log_file_fails(kinds, COUNT_OF(kinds));
 }
 
-/* -- writes that the kernel loses after it took them -- */
+/* -- writeback errors -- */
 
 static void lose_write_backs(uint64_t seed)
 {
@@ -187,7 +187,7 @@ static void lose_write_backs(uint64_t seed)
 
         sim_disk_write_back_fail_set(sim_node_disk(h->node), 60000);
         work_script(h);
-        if (how < 2) { /* stopped in order; writes fail then as well */
+        if (how < 2) { /* a clean shutdown, during which writes also fail */
             sim_run_until_idle(h->sim);
             (void)storage_stop(h);
             if (how == 0) {
@@ -212,7 +212,7 @@ TEST(write_backs_that_fail_cost_nothing_that_was_acknowledged)
     }
 }
 
-/* The page cache shows what the disk never got. */
+/* The page cache has data that never reached the disk. */
 TEST(a_process_that_is_started_again_after_a_failed_sync_writes_everything_again)
 {
     int hits = 0;
@@ -245,7 +245,7 @@ TEST(a_process_that_is_started_again_after_a_failed_sync_writes_everything_again
     CHECK_EQ(hits, 40);
 }
 
-/* What the page cache alone had of the journal's last group is there after a kill, and was told to clients. */
+/* After a kill, the journal's last group exists only in the page cache, but clients have already seen it. */
 TEST(journals_that_cannot_be_removed_keep_what_a_start_has_found)
 {
     for (uint64_t seed = 1; seed <= 200; seed++) {
@@ -265,7 +265,7 @@ TEST(journals_that_cannot_be_removed_keep_what_a_start_has_found)
                                                        .for_ever = true,
                                                        .err = ERR_IO});
         h->logs_may_fail = true;
-        CHECK_OK(storage_crash_and_restart(h, 1, false)); /* what it finds must stay */
+        CHECK_OK(storage_crash_and_restart(h, 1, false)); /* whatever recovery finds must stay */
         h->logs_may_fail = false;
         sim_disk_faults_clear(d);
         CHECK_OK(storage_crash_and_restart(h, 1, true));
@@ -274,7 +274,7 @@ TEST(journals_that_cannot_be_removed_keep_what_a_start_has_found)
     }
 }
 
-/* The page cache forgets a group of the journal, which the disk never had, between its check and its redo. */
+/* A journal group that never reached the disk is evicted from the page cache between verification and replay. */
 TEST(a_journal_that_changes_while_it_is_read_ends_before_what_was_never_durable)
 {
     int hits = 0;
@@ -306,7 +306,7 @@ TEST(a_journal_that_changes_while_it_is_read_ends_before_what_was_never_durable)
     CHECK_SAYS(hits >= 100, "%d", hits);
 }
 
-/* A durable group that reads otherwise the second time is damage: said, and its file is kept. */
+/* A durable group that reads differently the second time is damage: it is reported, and its file is kept. */
 TEST(a_durable_journal_entry_that_changes_while_it_is_read_is_damage)
 {
     struct sim_profile profile = work_forgetful();
@@ -338,9 +338,9 @@ TEST(a_durable_journal_entry_that_changes_while_it_is_read_is_damage)
     work_end(h, sim);
 }
 
-/* -- at a start -- */
+/* -- at startup -- */
 
-/* The kernel keeps the news of a lost write for the next descriptor, which may be another process's. */
+/* The kernel reports a writeback error to the next descriptor, which may belong to another process. */
 TEST(what_failed_before_a_process_died_does_not_cost_the_next_one_its_logs)
 {
     int hits = 0;
@@ -358,7 +358,7 @@ TEST(what_failed_before_a_process_died_does_not_cost_the_next_one_its_logs)
         sim_disk_write_back_fail_set(d, 0);
         hits += sim_disk_fault_count(d) > 0;
         h->logs_may_fail = false;
-        if (seed % 2 == 0) { /* the first sync of the next one fails for a reason of its own */
+        if (seed % 2 == 0) { /* the next process's first fsync fails for an unrelated reason */
             sim_disk_fault_add(
                 d, &(struct sim_disk_fault){
                        .op = SIM_DISK_SYNC, .path_part = ".log", .nth = 1, .err = ERR_IO});
@@ -400,7 +400,7 @@ static bool start_with_fault(const struct sim_disk_fault *f, bool final)
     return hit;
 }
 
-/* All files of one log: the fault lasts, or its first sync is that of a directory. */
+/* The fault affects all files of one log: it persists, or the log's first fsync is of a directory. */
 TEST(a_log_whose_sync_fails_twice_at_a_start_waits_for_the_next_one_and_the_others_go_on)
 {
     static const char *const files[] = {"A-1/", "A-2/", "A-3/"};
@@ -497,7 +497,7 @@ TEST(journals_of_earlier_starts_that_cannot_go_end_appends_to_all_logs)
     work_end(h, sim);
 }
 
-/* -- cuts -- */
+/* -- truncation -- */
 
 static void append_many(struct storage_host *h, int log, int count)
 {
@@ -525,7 +525,7 @@ static void cut_and_fail(enum err with)
     h->logs[1].settings.segment_bytes = 1 << 20;
     CHECK_OK(storage_start(h, 1));
     append_many(h, 1, 20);
-    CHECK_OK(storage_stop(h)); /* all of it stands in the segment file, synced */
+    CHECK_OK(storage_stop(h)); /* flushes and syncs everything to the segment file */
     CHECK_OK(storage_start(h, 1));
     for (int64_t at = 0; at < 40; at = next) {
         CHECK_OK(storage_read(h, 1, at, 1 << 20, &next));
@@ -536,7 +536,7 @@ static void cut_and_fail(enum err with)
     pass_seconds(h, 8);
     CHECK_EQ(sim_disk_fault_count(d), 1);
     CHECK_ERR(plog_state(h->logs[1].log), ERR_IO);
-    append_many(h, 2, 600); /* until the journal file with the cut was used again */
+    append_many(h, 2, 600); /* until the journal file with the truncation is reused */
     CHECK_OK(plog_state(h->logs[2].log));
     CHECK_OK(storage_crash_and_restart(h, 1, true));
     storage_check(h);
@@ -550,7 +550,7 @@ TEST(a_cut_whose_sync_fails_stays_cut)
     cut_and_fail(ERR_NOSPACE);
 }
 
-/* A byte past the end, which the kernel takes and loses after the process has gone. */
+/* Writes a byte past the end, whose writeback fails after the process has exited. */
 static void lose_a_byte(struct storage_host *h, const char *path)
 {
     struct sim_disk *d = sim_node_disk(h->node);
@@ -618,7 +618,7 @@ TEST(a_cut_over_a_segments_boundary_after_a_restart_ends)
     work_end(h, sim);
 }
 
-/* -- anything -- */
+/* -- random faults -- */
 
 static void faults_and_crashes(uint64_t seed)
 {

@@ -1,10 +1,10 @@
-/* tests/unit/endpoints_test.c: which listeners are opened for clients, and what each of them is told. */
+/* tests/unit/endpoints_test.c: which listeners are opened for clients, and which addresses they advertise. */
 #include "broker/config/endpoints.h"
 #include "tests/harness/test.h"
 
 struct setting {
     const char *listeners, *advertised, *controllers;
-    const char *roles; /* NULL: both */
+    const char *roles; /* NULL: broker and controller */
 };
 
 static struct config *config_with(const struct setting *s)
@@ -27,7 +27,7 @@ static struct config *config_with(const struct setting *s)
     return c;
 }
 
-/* What clients are told, as "IN=host:port OUT=host:port"; behind a bar, those who ask controllers. */
+/* Formats the advertised addresses as "IN=host:port OUT=host:port", with controller listeners after a '|'. */
 static struct bytes told(struct arena *arena, const struct endpoints *e)
 {
     struct bytes text = BYTES("");
@@ -56,19 +56,19 @@ TEST(each_listener_has_its_own_address)
         {{"PLAINTEXT://localhost:9092", NULL, NULL, NULL}, "PLAINTEXT=localhost:9092"},
         {{"IN://:1,OUT://:2", "OUT://example.com:9,IN://inner:1", NULL, NULL},
          "IN=inner:1 OUT=example.com:9"},
-        /* those of controllers are not for clients, advertised or not */
+        /* controller listeners are not for clients, even if advertised */
         {{"C://:3,IN://:1", "IN://inner:1,C://inner:3", "C", NULL}, "IN=inner:1|C=inner:3"},
         {{"IN://:1,C://:3,D://:4", NULL, "D, C", NULL}, "IN=:1|C=:3 D=:4"},
         {{"IN://:1", "IN://a:1,C://a:3", "C", "broker"}, "IN=a:1"},
         {{"C://:3", "C://a:3", "C", "controller"}, "|C=a:3"},
         {{"PLAINTEXT://:3", NULL, NULL, "controller"}, "|PLAINTEXT=:3"},
-        /* left out of the advertised ones: as it listens */
+        /* a listener missing from advertised.listeners advertises its own address */
         {{"IN://10.0.0.1:1,OUT://:2", "OUT://example.com:9", NULL, NULL},
          "IN=10.0.0.1:1 OUT=example.com:9"},
-        /* one and one belong together */
+        /* a single listener uses a single advertised address, whatever its name */
         {{"PLAINTEXT://:9092", "OUT://example.com:9", NULL, NULL}, "PLAINTEXT=example.com:9"},
         {{"PLAINTEXT://:9092", "PLAINTEXT://:9", NULL, NULL}, "PLAINTEXT=:9"},
-        /* two of one name: each client stays where it is */
+        /* two listeners with one name advertise the address that the client used */
         {{"PLAINTEXT://a:1,PLAINTEXT://b:2", NULL, NULL, NULL}, "PLAINTEXT=:0 PLAINTEXT=:0"},
         {{"IN://:1,OUT://:2", "IN://first:1,IN://second:2", NULL, NULL}, "IN=first:1 OUT=:2"},
     };

@@ -1,4 +1,4 @@
-/* tests/unit/formation_wire_test.c: what nodes say before they are in one cluster comes back as it was, and nothing else does. */
+/* tests/unit/formation_wire_test.c: cluster formation messages round-trip, and malformed ones are rejected. */
 #include "broker/cluster/formation_wire.h"
 
 #include "tests/harness/test.h"
@@ -54,7 +54,7 @@ TEST(a_message_that_ends_early_or_counts_too_much_is_refused)
     }
     len = formation_write(&none, at);
     size_t voters = 1 + 1 + 4 + 16 + 8;
-    for (size_t i = 0; i < 2; i++) { /* of voters, then of members */
+    for (size_t i = 0; i < 2; i++) { /* the voter count, then the member count */
         at[voters + i] = UINT8_MAX;
         CHECK_ERR(formation_read((struct bytes){at, len}, &out), ERR_MALFORMED);
         at[voters + i] = 0;

@@ -1,4 +1,4 @@
-/* tests/unit/forward_test.c: a client of one node gets what only another one can decide. */
+/* tests/unit/forward_test.c: a node forwards its client's requests to the controller. */
 #include "broker/controller/auto_create.h"
 #include "broker/controller/controller_call.h"
 #include "broker/controller/topic_plan.h"
@@ -10,7 +10,7 @@
 #include "schema/init_producer_id.h"
 #include "tests/sim/pair_stage.h"
 
-/* A frame with its size. */
+/* Builds a request frame, including its size field. */
 static struct bytes frame_of(struct arena *arena, int16_t key, const void *request)
 {
     const struct api_info *api = api_find(key);
@@ -38,7 +38,7 @@ static void ask(struct place *p, int16_t key, const void *request, void *out)
     p->out = out;
 }
 
-/* Takes the answer, if it came in this time. */
+/* Runs for this long, and decodes the response if one arrived. */
 static void run(struct place *p, uint64_t us)
 {
     const struct api_info *api = api_find(p->asked);
@@ -88,7 +88,8 @@ TEST(a_topic_asked_for_at_any_node_is_made_by_the_controller)
     place_init(p, arena);
     for (int again = 0; again < 2; again++) {
         ask(p, API_CREATE_TOPICS, &in, &out);
-        run(p, 3 * SECOND_US); /* the first node waits for the change, which never comes here */
+        run(p,
+            3 * SECOND_US); /* the first node waits for the change, which its own log never gets */
         CHECK_EQ(p->answers, 1 + again);
         CHECK_EQ(out.topics.len, 1);
         CHECK_EQ(out.topics.at[0].error_code, again ? KAFKA_TOPIC_ALREADY_EXISTS : KAFKA_NONE);
@@ -216,7 +217,8 @@ TEST(settings_are_changed_by_the_controller_and_loggers_by_the_node_itself)
     in = alteration(arena, RESOURCE_BROKER, BYTES("1"), BYTES("background.threads"), BYTES("9"));
     ask(p, API_INCREMENTAL_ALTER_CONFIGS, &in, &out);
     run(p, 3 * SECOND_US);
-    CHECK_EQ(out.responses.at[0].error_code, KAFKA_NONE); /* of broker 1, decided by broker 2 */
+    CHECK_EQ(out.responses.at[0].error_code,
+             KAFKA_NONE); /* broker 1's setting, changed on broker 2 */
     CHECK_EQ(image_resource_count(node_core(p->at[CONTROLLER].node, 0)->image), 2);
     in = alteration(arena, 8, BYTES("1"), BYTES("root"), BYTES("ERROR"));
     ask(p, API_INCREMENTAL_ALTER_CONFIGS, &in, &out);
@@ -265,14 +267,14 @@ TEST(a_node_that_stops_gives_up_what_it_has_asked_the_controller)
     (void)core_act_as(NULL);
     env_wake(c->env, c->poller);
     sim_run_for(p->sim, SECOND_US / 2);
-    place_free(p); /* the sanitizers see what is left */
+    place_free(p); /* the sanitizers check for leaks */
 }
 
 /* ---- what another node sends ---- */
 
 struct question {
     struct peer_call call;
-    int status; /* -1: none yet */
+    int status; /* -1 until the response arrives */
 };
 
 static void told(struct core *on, struct peer_call *call, enum err e, struct bytes answer)

@@ -1,4 +1,4 @@
-/* tests/unit/group_begin_test.c: a replica whose disk has lost some of its log begins only where the others can do without it. */
+/* tests/unit/group_begin_test.c: a replica that has lost part of its log starts only if the other replicas can do without it. */
 #include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "broker/replica/raft_group_internal.h"
@@ -11,7 +11,7 @@
 
 enum { LOG = 1, TERM = 2, TRIES = 10 };
 
-/* One replica on a disk; the others are names. */
+/* One real replica on a disk; the other members exist only as ids. */
 struct stage {
     struct sim *sim;
     struct storage_host *host;
@@ -28,7 +28,7 @@ static void append(struct stage *s, int32_t term)
         &(struct storage_sent){.records = 2, .value_bytes = 50, .epoch = term, .producer = -1}));
 }
 
-/* What a start of the process knows. */
+/* Initializes the Raft group as at process startup. */
 static void group_set(struct stage *s)
 {
     struct plog *l = s->host->logs[LOG].log;
@@ -48,7 +48,7 @@ static void group_set(struct stage *s)
     }
 }
 
-/* A log with the names of so many members and four records, the last two in this term. */
+/* Creates a log with `voters` members and four records, the last two in `last_term`. */
 static struct stage *stage_new(struct arena *arena, int voters, int32_t last_term)
 {
     struct stage *s = ARENA_NEW(arena, struct stage);
@@ -62,7 +62,7 @@ static struct stage *stage_new(struct arena *arena, int voters, int32_t last_ter
     s->node.starts = 1;
     s->host = storage_host_new(s->sim, sim_node_add(s->sim, "10.0.0.1"));
     CHECK_OK(storage_start(s->host, 1));
-    s->host->logs[LOG].damaged = true; /* its model knows no index */
+    s->host->logs[LOG].damaged = true; /* disables the host's model, which has no Raft indexes */
     for (int i = 0; i < voters; i++) {
         members.members[i] =
             (struct raft_member){.replica_id = replica_id_make(i, 1), .roles = RAFT_VOTER};
@@ -92,7 +92,8 @@ static void stage_free(struct stage *s)
 static bool begins(struct stage *s)
 {
     for (int i = 0; i < TRIES && s->group.raft == NULL; i++) {
-        s->host->logs[LOG].model.acked = s->host->logs[LOG].model.written = 0; /* it may be cut */
+        s->host->logs[LOG].model.acked = s->host->logs[LOG].model.written =
+            0; /* the log may be truncated */
         timer_wheel_cancel(&s->core.timers, &s->group.timer);
         raft_group_begin(&s->group);
         storage_settle(s->host);
@@ -131,7 +132,7 @@ TEST(a_replica_without_its_end_neither_votes_nor_forgets_that)
     stage_free(s);
 }
 
-/* An append without entries. */
+/* Delivers an empty append from a leader. */
 static void hear_leader(struct stage *s, uint32_t term)
 {
     const struct raft_message beat = {.kind = RAFT_APPEND,
@@ -155,10 +156,10 @@ TEST(a_hidden_end_stays_until_there_is_a_leader_and_the_log_can_be_cut)
     CHECK_OK(storage_hide_end(s->host, LOG, path));
     group_set(s);
     CHECK(begins(s));
-    s->group.news_waits = true; /* there is no one to tell */
+    s->group.news_waits = true; /* there are no peers to notify */
     map_add(&s->core.groups, raft_group_hash(&s->group.config.key), &s->group.link);
     (void)core_act_as(&s->core);
-    hear_leader(s, TERM - 1); /* of before */
+    hear_leader(s, TERM - 1); /* a stale term */
     CHECK(plog_end_is_hidden(s->group.log));
     s->group.log->failure = ERR_IO;
     hear_leader(s, TERM);

@@ -1,4 +1,4 @@
-/* tests/unit/header_repair_test.c: damage that a log mends itself, and that hides no more than it must. */
+/* tests/unit/header_repair_test.c: damage that a log repairs locally, losing no more data than necessary. */
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"
 #include "tests/sim/sim_storage.h"
@@ -18,7 +18,7 @@ static struct plog *log_of(const struct stage *s)
     return s->host->logs[LOG].log;
 }
 
-/* Two files with BATCHES / 2 batches each; all of it is in them, and nothing in memory. */
+/* Creates two segments of BATCHES / 2 batches each, with everything on disk and nothing in memory. */
 static struct stage stage_new(bool replica)
 {
     const struct plog_internal named = {
@@ -100,7 +100,8 @@ TEST(a_segment_gets_its_header_again_when_a_read_finds_it_damaged)
             for (int64_t base = 0; base <= RECORDS * BATCHES / 2; base += RECORDS * BATCHES / 2) {
                 flip(&s, base, position);
                 enum err e = read_at(&s, base);
-                CHECK(e == ERR_CORRUPT || position < 16); /* those may be passed over */
+                CHECK(e == ERR_CORRUPT ||
+                      position < 16); /* damage in these bytes may go unnoticed */
                 CHECK_OK(read_at(&s, base));
             }
             start_without_checkpoint(&s);
@@ -139,7 +140,7 @@ TEST(a_damaged_batch_hides_no_good_one_behind_it)
 
         segment_path(s.dir, &(struct segment_name){.base = last_file}, ".log", path);
         CHECK(sim_disk_size(sim_node_disk(s.host->node), path, &size));
-        flip(&s, last_file, size / 2); /* in the second of three */
+        flip(&s, last_file, size / 2); /* in the second of three batches */
         start_without_checkpoint(&s);
         CHECK_EQ(s.host->stores[0]->stats.corrupt_ranges, 1);
         CHECK_OK(plog_state(log_of(&s)));

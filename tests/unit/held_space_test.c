@@ -67,7 +67,7 @@ static uint64_t preallocated(const struct storage_host *h, int log)
     return MAX(last_file_bytes(h, log), used) - used;
 }
 
-/* Leaves so much free, as if another program had taken the rest. */
+/* Leaves `free_bytes` free, as if another program had taken the rest. */
 static void squeeze(struct storage_host *h, uint64_t free_bytes)
 {
     struct sim_disk *d = sim_node_disk(h->node);

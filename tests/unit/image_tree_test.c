@@ -1,5 +1,5 @@
-/* tests/unit/image_tree_test.c: trees say the same as a plain array, whatever is done to them, and older versions
- * stay as they were.
+/* tests/unit/image_tree_test.c: trees match a plain array under random operations, and older versions never
+ * change.
  */
 #include "broker/image/image_tree.h"
 
@@ -108,7 +108,7 @@ static void check_differences(const struct image_tree *a, const struct model *in
     for (int key = 0; key < KEYS; key++) {
         differ += in_a->value[key] != in_b->value[key];
     }
-    CHECK_EQ(s.count, differ); /* values are never used twice: equal ones are one block */
+    CHECK_EQ(s.count, differ); /* values are unique, so equal values mean the same block */
 }
 
 TEST(every_version_keeps_what_it_had_and_differences_are_what_differs)
@@ -165,7 +165,7 @@ TEST(without_memory_a_tree_says_what_it_said)
     image_tree_unref(base);
 }
 
-/* Counts comparisons: what is shared is not looked at. */
+/* Counts comparisons, to check that shared subtrees are skipped. */
 static int comparisons;
 
 static int counting_compare(const struct image_block *b, const void *key)

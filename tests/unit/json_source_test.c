@@ -33,13 +33,13 @@ TEST(space_between_parts_goes_and_space_in_strings_stays)
         BYTES("{\"a b\":[1,2.50],\"c\":\"\\\" d\"}"));
 }
 
-/* Only good JSON is given here; what is not must not be read past its end all the same. */
+/* Callers pass only valid JSON, but invalid text must still not be read past its end. */
 TEST(text_that_is_cut_anywhere_is_not_read_past_its_end)
 {
     static const char whole[] = "{\"a\\\"\":[{\"b\":1.5},\"c\\\\\"],\"d\":true}";
 
     for (size_t len = 0; len < sizeof(whole); len++) {
-        char *cut = mem_zalloc(1, MAX(len, 1u)); /* a sanitizer sees its end */
+        char *cut = mem_zalloc(1, MAX(len, 1u)); /* exact size, so that ASan detects an overread */
         CHECK(cut != NULL);
         memcpy(cut, whole, len);
         struct bytes text = {(const uint8_t *)cut, len};

@@ -35,13 +35,13 @@ TEST(the_newest_offset_of_each_key_is_found_until_the_map_is_full)
         i++;
     }
     CHECK(m.bytes <= 256 << 10);
-    CHECK_SAYS(i > 16384 / 8 * 6, "%d keys", (int)i); /* each part takes seven eighths */
+    CHECK_SAYS(i > 16384 / 8 * 6, "%d keys", (int)i); /* each part fills to seven eighths */
     for (uint64_t k = 0; k < i; k++) {
         CHECK_EQ(get(&m, key_of(&k)), (int64_t)k);
     }
     CHECK_EQ(get(&m, key_of(&i)), -1);
     uint64_t old = 7;
-    CHECK(put(&m, key_of(&old), 1 << 30)); /* needs no room */
+    CHECK(put(&m, key_of(&old), 1 << 30)); /* updating a key needs no new slot */
     CHECK_EQ(get(&m, key_of(&old)), 1 << 30);
     CHECK(get(&m, BYTES("")) == -1);
     key_map_deinit(&m);
@@ -56,7 +56,7 @@ TEST(a_small_log_costs_a_small_map)
     key_map_deinit(&m);
     CHECK_OK(key_map_init(&m, 1 << 30, SIZE_MAX, secret));
     CHECK_EQ(m.bytes, key_map_bytes(0));
-    for (uint64_t i = 0; i < 100000; i++) { /* of few keys */
+    for (uint64_t i = 0; i < 100000; i++) { /* many updates of few keys */
         uint64_t key = i % 10000;
         CHECK(put(&m, key_of(&key), (int64_t)i));
     }
@@ -77,7 +77,7 @@ TEST(a_map_that_gets_no_memory_is_full_and_keeps_what_it_has)
         i++;
     }
     CHECK(m.starved && i > 0 && m.bytes == key_map_bytes(0));
-    CHECK(put(&m, key_of(&i), (int64_t)i)); /* there is some again */
+    CHECK(put(&m, key_of(&i), (int64_t)i)); /* memory is available again */
     for (uint64_t k = 0; k <= i; k++) {
         CHECK_EQ(get(&m, key_of(&k)), (int64_t)k);
     }
@@ -95,7 +95,7 @@ TEST(the_hash_is_siphash)
     }
     CHECK_OK(key_map_init(&m, 10, SIZE_MAX, secret));
     CHECK(put(&m, (struct bytes){text, sizeof(text)}, 1));
-    const struct key_part *p = &m.parts[1]; /* the hash begins with it */
+    const struct key_part *p = &m.parts[1]; /* chosen by the first bits of the hash */
     CHECK_EQ(p->count, 1);
     for (size_t i = 0; i < p->slot_count; i++) {
         if (p->slots[i].rest != 0) {

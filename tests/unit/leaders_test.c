@@ -1,4 +1,4 @@
-/* tests/unit/leaders_test.c: leaders are heard of beside the images, and all images of a topic know them. */
+/* tests/unit/leaders_test.c: the leader table is updated outside the images, and shared by all images of a topic. */
 #include "broker/image/leaders.h"
 
 #include "broker/image/image_edit.h"
@@ -6,7 +6,7 @@
 
 static const struct uuid topic_id = {{1}};
 
-/* The topic with so many partitions, made from `base`, which is given back. */
+/* Returns an image in which the topic has this many partitions. Releases `base`. */
 static const struct image *with(const struct image *base, int32_t partitions)
 {
     static const struct image_partition some[300];
@@ -56,7 +56,8 @@ TEST(a_leader_that_steps_down_is_named_no_more_unless_another_has_followed)
     const struct image_topic *t = image_topic_by_id(i, topic_id);
 
     leader_heard(t, 0, (struct leader){3, 5});
-    leader_stepped_down(t, 0, (struct leader){4, 6}); /* of others it knows nothing */
+    leader_stepped_down(t, 0,
+                        (struct leader){4, 6}); /* ignored, because broker 4 is not the leader */
     leader_stepped_down(t, 0, (struct leader){3, 4});
     check(i, 0, 3, 5);
     leader_stepped_down(t, 0, (struct leader){3, 6});

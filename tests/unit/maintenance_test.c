@@ -1,4 +1,4 @@
-/* tests/unit/maintenance_test.c: what compaction may take away depends on what is known of the other replicas. */
+/* tests/unit/maintenance_test.c: what compaction may remove depends on the known state of the other replicas. */
 #include "broker/partition/maintenance.h"
 
 #include "base/mem.h"
@@ -45,16 +45,16 @@ TEST(a_replica_may_lack_records_until_it_is_known_that_none_does)
     p->core = core;
     p->key = (struct plog_key){topic_id, PARTITION};
 
-    CHECK(!maintenance_may_lack(p)); /* there is no other */
+    CHECK(!maintenance_may_lack(p)); /* there are no other replicas */
     p->replica.group = group;
-    CHECK(maintenance_may_lack(p)); /* news of one that is behind may be on its way */
+    CHECK(maintenance_may_lack(p)); /* a report of a lagging replica may be in flight */
     core->now_us += 2 * LAG_MS * 1000 - 1;
     CHECK(maintenance_may_lack(p));
     core->now_us++;
     CHECK(!maintenance_may_lack(p));
 
     replicas_behind_heard(topic, 0, 1, THIRD_REPLICA);
-    CHECK(!maintenance_may_lack(p)); /* of another partition */
+    CHECK(!maintenance_may_lack(p)); /* that report was for another partition */
     replicas_behind_heard(topic, PARTITION, 1, THIRD_REPLICA);
     CHECK(maintenance_may_lack(p));
     replicas_behind_heard(topic, PARTITION, 1, 0);

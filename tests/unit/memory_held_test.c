@@ -1,4 +1,4 @@
-/* tests/unit/memory_held_test.c: buffers make room for what partitions and groups hold. */
+/* tests/unit/memory_held_test.c: buffer budgets shrink to make room for the memory of partitions and groups. */
 #include "broker/core/memory_held.h"
 
 #include "base/log.h"

@@ -1,11 +1,11 @@
-/* tests/unit/memory_shares_test.c: the bounds of all parts fit into what the process may use. */
+/* tests/unit/memory_shares_test.c: the memory limits of all components fit within the process's limit. */
 #include "broker/config/memory_shares.h"
 
 #include "tests/harness/test.h"
 
 enum { MIB = 1 << 20, JOURNAL_BYTES = 8 * MIB, PROGRAM_BYTES = 6 * MIB };
 
-/* Replies lend as much as requests hold. */
+/* Responses may use as much memory as requests. */
 static uint64_t sum_of(struct memory_shares s, int cores)
 {
     return PROGRAM_BYTES +

@@ -1,4 +1,4 @@
-/* tests/unit/metadata_cluster_test.c: metadata of three nodes: one decides, all follow, and another takes over. */
+/* tests/unit/metadata_cluster_test.c: metadata on three nodes: replication and controller failover. */
 #include "base/log.h"
 #include "broker/config/config.h"
 #include "broker/image/image_edit.h"
@@ -15,7 +15,7 @@ enum { NODES = 3, CORES = 2, SECOND_US = 1000 * 1000, PATIENCE_S = 30 };
 
 struct place {
     struct sim *sim;
-    const char *snapshot_every; /* bytes of the log; NULL: the default */
+    const char *snapshot_every; /* log bytes between snapshots; NULL: the default */
     struct node_voter voters[NODES];
     struct node_at {
         struct sim_node *machine;
@@ -97,7 +97,7 @@ static void place_free(struct place *p)
     sim_free(p->sim);
 }
 
-/* ---- who decides ---- */
+/* ---- the controller ---- */
 
 static int decider(const struct place *p)
 {
@@ -117,7 +117,7 @@ static const struct image *image_of(const struct place *p, int id, int core)
     return node_core(p->at[id].node, core)->image;
 }
 
-/* Do all nodes that are up have the same world, with the one that decides as its controller? */
+/* True if all running nodes have the same metadata, and name the active controller. */
 static bool agree(const struct place *p)
 {
     int controller = decider(p);
@@ -150,7 +150,7 @@ static int settle(struct place *p)
 
 struct wish {
     struct metadata_change change;
-    struct bytes topic; /* null: a producer id */
+    struct bytes topic; /* null: allocate a producer id instead */
     int64_t producer_id;
     int answers;
 };
@@ -210,7 +210,7 @@ TEST(one_node_decides_and_every_core_of_every_node_follows)
         CHECK(image_topic_by_name(image_of(&p, id, 1), BYTES("t")) != NULL);
         CHECK(image_topic_by_name(image_of(&p, id, 1), BYTES("u")) == NULL);
         CHECK_EQ(image_broker_count(image_of(&p, id, 1)), NODES);
-        for (int b = 0; b < NODES; b++) { /* as they have registered, not as settings say */
+        for (int b = 0; b < NODES; b++) { /* from their registrations, not from the settings */
             const struct image_broker *broker = image_broker_find(image_of(&p, id, 1), b);
             CHECK(broker->epoch >= 0 && !broker->fenced);
             CHECK_EQ(broker->rack.at[0], '0' + b);
@@ -231,7 +231,7 @@ TEST(the_next_controller_goes_on_where_the_last_one_stopped)
         CHECK_OK(ask(&p, controller, &id));
         CHECK(id.producer_id > last);
         last = id.producer_id;
-        CHECK_OK(ask(&p, controller, &topic)); /* there once, whoever is asked */
+        CHECK_OK(ask(&p, controller, &topic)); /* the topic is created only once */
         CHECK_EQ(image_topic_count(image_of(&p, controller, 0)), 1);
         node_down(&p, controller);
         CHECK(settle(&p) != controller);
@@ -284,7 +284,7 @@ TEST(what_a_controller_alone_has_begun_ends_with_an_error_and_is_no_draft_any_mo
     CHECK(image_topic_by_name(zero->image, BYTES("lost")) == NULL);
     node_again(&p, one);
     node_again(&p, two);
-    CHECK_OK(ask(&p, settle(&p), &again)); /* it may have come into the log all the same */
+    CHECK_OK(ask(&p, settle(&p), &again)); /* the failed change may still have reached the log */
     (void)settle(&p);
     for (int id = 0; id < NODES; id++) {
         CHECK_EQ(image_topic_count(image_of(&p, id, 0)), 1);
@@ -292,7 +292,7 @@ TEST(what_a_controller_alone_has_begun_ends_with_an_error_and_is_no_draft_any_mo
     place_free(&p);
 }
 
-/* ---- a log that is kept short ---- */
+/* ---- snapshots ---- */
 
 enum { TOPICS = 40, POWER_CUTS = 12 };
 
@@ -315,8 +315,7 @@ static void check_topics(struct place *p, int count)
 
         CHECK_EQ(image_topic_count(i), count);
         CHECK_EQ(image_broker_count(i), NODES);
-        for (int t = 0; t < count;
-             t++) { /* whoever leads is known although nothing was told again */
+        for (int t = 0; t < count; t++) { /* leaders are still known without new announcements */
             const struct image_topic *topic = image_topic_at(i, t);
 
             CHECK_EQ(leader_of(topic, 0).broker,
@@ -338,7 +337,7 @@ TEST(a_node_that_was_away_too_long_goes_on_from_a_snapshot)
     place_init_with(&p, "1000");
     int controller = settle(&p), late = (controller + 1) % NODES;
     make_topics(&p, controller, 0, TOPICS);
-    CHECK(plog_start(log_of(&p, late)) > 0); /* each keeps its own short */
+    CHECK(plog_start(log_of(&p, late)) > 0); /* each node trims its own log */
     int64_t end = plog_end(log_of(&p, late));
     node_down(&p, late);
     make_topics(&p, controller, TOPICS, TOPICS);
@@ -370,7 +369,7 @@ TEST(a_snapshot_that_a_crash_interrupts_is_fetched_again)
     place_free(&p);
 }
 
-/* ---- who looks at it ---- */
+/* ---- quorum queries ---- */
 
 struct asked {
     struct quorum_question question;

@@ -1,5 +1,5 @@
-/* tests/unit/metadata_log_test.c: changes of metadata on a whole node with a simulated disk: how many it takes, what
- * is told when the log fails under them, and that snapshots keep it short without losing any.
+/* tests/unit/metadata_log_test.c: metadata changes on one node with a simulated disk: batching, errors when the log
+ * fails, and snapshots that shorten the log without losing changes.
  */
 #include "base/log.h"
 #include "broker/config/config.h"
@@ -37,7 +37,7 @@ static struct place place_new(const char *key, const char *value)
 {
     struct place p = {.sim = sim_new(1, NULL)};
 
-    log_level_set(LOG_OFF); /* failures are what this is about */
+    log_level_set(LOG_OFF); /* these tests cause errors on purpose */
     p.machine = sim_node_add(p.sim, "10.0.0.1");
     CHECK_OK(config_new(&p.config));
     CHECK_OK(config_set(p.config, BYTES("listeners"), BYTES("PLAINTEXT://10.0.0.1:9092"),
@@ -69,7 +69,7 @@ static void place_free(struct place *p)
 
 struct wish {
     struct metadata_change change;
-    const char *topic; /* NULL: a producer id */
+    const char *topic; /* NULL: allocate a producer id instead */
     int64_t producer_id;
     int answers;
 };
@@ -167,7 +167,7 @@ TEST(all_new_topics_that_a_request_names_are_one_change)
     use_first(&p, AUTO_CREATE_PENDING_MAX + 100);
     CHECK_EQ(image_topic_count(node_core(p.node, 0)->image), AUTO_CREATE_PENDING_MAX);
     CHECK_EQ(appends(&p), before + 1);
-    use_first(&p, AUTO_CREATE_PENDING_MAX); /* they are there */
+    use_first(&p, AUTO_CREATE_PENDING_MAX); /* the topics exist already */
     CHECK_EQ(appends(&p), before + 1);
     place_free(&p);
 }
@@ -222,7 +222,7 @@ TEST(a_full_disk_refuses_changes_and_gives_no_producer_id_twice)
     place_free(&p);
 }
 
-/* The same for a sync and a write, for a lack of space and for a broken disk. */
+/* Covers failed fsyncs and writes, each with a full disk and an I/O error. */
 TEST(every_change_is_answered_when_the_metadata_log_fails_and_no_core_sees_it)
 {
     static const struct sim_disk_fault faults[] = {
@@ -250,7 +250,7 @@ TEST(every_change_is_answered_when_the_metadata_log_fails_and_no_core_sees_it)
         }
         CHECK(knows(&p, "first") && !knows(&p, "lost") && !knows(&p, "lost too"));
         sim_disk_faults_clear(sim_node_disk(p.machine));
-        power_cycle(&p); /* what was refused may have reached the disk even so */
+        power_cycle(&p); /* a failed change may still have reached the disk */
         CHECK(knows(&p, "first"));
         CHECK_OK(ask(&p, 1, &lost[0]));
         CHECK(knows(&p, "lost"));
@@ -263,10 +263,10 @@ TEST(every_change_is_answered_when_the_metadata_log_fails_and_no_core_sees_it)
 static const char short_log[] = "metadata.log.max.record.bytes.between.snapshots";
 static const char snapshots[] = "/data/metadata/";
 
-/* Topics come and go: topic i is there when the last change of it made it. */
+/* A model of topics that are created and deleted in turn. */
 struct coming {
-    bool there[8], unsure[8]; /* unsure: a change of it was not answered */
-    int64_t producer_id;      /* the largest that was given */
+    bool there[8], unsure[8]; /* unsure: the topic's last change got no response */
+    int64_t producer_id;      /* the highest id allocated */
 };
 
 static void remove_topic(struct metadata *m, struct metadata_change *change)
@@ -318,7 +318,7 @@ static void check_coming(const struct place *p, struct coming *now)
     }
 }
 
-/* Bytes and number of files whose path begins so. */
+/* Returns the total size of the files with this path prefix, and their count. */
 static uint64_t files(const struct place *p, const char *begin, int *count)
 {
     const struct sim_disk *disk = sim_node_disk(p->machine);
@@ -429,7 +429,7 @@ TEST(a_snapshot_that_cannot_be_written_changes_nothing)
     }
 }
 
-/* All that are there. */
+/* Damages every snapshot file. */
 static void damage_snapshots(struct place *p)
 {
     struct sim_disk *disk = sim_node_disk(p->machine);
@@ -464,7 +464,7 @@ TEST(a_damaged_snapshot_is_passed_over_and_without_any_the_start_is_refused)
     (void)files(&p, "/data/topics/", &before);
     CHECK_ERR(node_try(&p), ERR_CORRUPT);
     (void)files(&p, "/data/topics/", &after);
-    CHECK_EQ(before, after); /* nothing was removed because nothing knew it */
+    CHECK_EQ(before, after); /* no topic's files were deleted as orphans */
     place_free(&p);
 }
 
@@ -491,6 +491,6 @@ TEST(a_full_disk_does_not_keep_a_node_from_raising_its_epochs)
     sim_node_kill(p.machine);
     (void)sim_node_restart(p.machine);
     CHECK_OK(node_try(&p));
-    CHECK_EQ(p.node->unclean_ends, 2); /* it was written at the stop */
+    CHECK_EQ(p.node->unclean_ends, 2); /* it was written at shutdown */
     place_free(&p);
 }

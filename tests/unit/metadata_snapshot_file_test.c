@@ -1,4 +1,4 @@
-/* tests/unit/metadata_snapshot_file_test.c: a snapshot gives back what went in, or says that it cannot. */
+/* tests/unit/metadata_snapshot_file_test.c: reading a snapshot returns what was written, or an error. */
 #include "broker/metadata/metadata_snapshot_file.h"
 
 #include "broker/image/features.h"
@@ -88,7 +88,7 @@ static enum err replay(void *context, struct bytes batch)
     return metadata_writer_replay(context, batch);
 }
 
-/* The writer begins here, and is dropped on an error. */
+/* Begins the writer, and drops it on error. */
 static enum err read_snapshot(const struct bench *b, int64_t end_offset, struct metadata_writer *w)
 {
     uint64_t bytes;
@@ -118,7 +118,7 @@ static void check_same_topic(const struct image_topic *x, const struct image_top
         CHECK_BYTES_EQ(x->configs[i].key, y->configs[i].key);
         CHECK_BYTES_EQ(x->configs[i].value, y->configs[i].value);
     }
-    /* They are made of the configs. */
+    /* The settings are derived from the configs. */
     CHECK_EQ(x->settings.cleanup, y->settings.cleanup);
     CHECK_EQ(x->settings.segment_bytes, y->settings.segment_bytes);
     CHECK_EQ(x->settings.retention_ms, y->settings.retention_ms);
@@ -176,7 +176,7 @@ TEST(a_snapshot_with_any_byte_changed_or_missing_is_refused_or_the_same)
         CHECK(sim_disk_flip(sim_node_disk(b.machine), path, at, 0x10));
         enum err e = read_snapshot(&b, 42, &w);
         CHECK(e == OK || e == ERR_CORRUPT);
-        if (e == OK) { /* the epoch of a batch, which no checksum covers and no one reads */
+        if (e == OK) { /* the flip hit a batch's epoch, which is unchecked and unused */
             const struct image *again = NULL;
             taken++;
             CHECK_OK(metadata_writer_replayed(&w, 42, &again));
@@ -217,7 +217,7 @@ TEST(the_newest_snapshot_is_found_and_old_ones_go)
     CHECK_EQ(id.end_offset, 20);
     CHECK_OK(metadata_snapshot_find(b.env, "/data", 20, &id));
     CHECK_EQ(id.end_offset, 0);
-    (void)write_snapshot(&b, 50); /* in spite of what an attempt left */
+    (void)write_snapshot(&b, 50); /* succeeds despite a leftover temporary file */
     CHECK_OK(metadata_snapshot_find(b.env, "/data", INT64_MAX, &id));
     CHECK_EQ(id.end_offset, 50);
     bench_free(&b);

@@ -53,7 +53,7 @@ TEST(a_node_that_is_drained_keeps_nothing_and_the_others_share_it)
     w.nodes[2].takes = false;
     struct move_plan plan = plan_drain(&w.plan);
     check_moves(&plan);
-    CHECK_EQ(plan.count, 15); /* as many as it had */
+    CHECK_EQ(plan.count, 15); /* one move per replica on the drained node */
     CHECK_EQ(plan.stuck, 0);
     CHECK_EQ(w.nodes[2].replicas, 0);
     for (int i = 0; i < NODES_MAX; i++) {
@@ -90,7 +90,7 @@ TEST(new_nodes_get_their_part_of_replicas_and_leaders_and_no_more_moves)
             copies += plan.at[i].to.at[r] >= 3;
         }
     }
-    CHECK_EQ(copies, 90); /* what the new ones have, and nothing else */
+    CHECK_EQ(copies, 90); /* only the new nodes' replicas are copied */
     world_init(&w, arena, 60, NODES_MAX);
     plan = plan_balance(&w.plan);
     CHECK_EQ(plan.count, 0);

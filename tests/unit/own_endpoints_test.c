@@ -1,4 +1,4 @@
-/* tests/unit/own_endpoints_test.c: addresses that a broker finds out by itself, and the one that each client is told. */
+/* tests/unit/own_endpoints_test.c: a broker's automatic addresses, and which one is advertised to each client. */
 #include "broker/image/own_endpoints.h"
 
 #include "broker/config/config.h"
@@ -28,7 +28,7 @@ static void open_machine(struct machine *m, const char *listeners, const char *p
     CHECK_OK(endpoints_of(m->config, &m->node.endpoints));
 }
 
-/* "listener=host:port" of each. */
+/* Formats each endpoint as "listener=host:port". */
 static struct bytes said(struct arena *arena, const struct machine *m, bool for_others)
 {
     struct image_endpoint at[OWN_ENDPOINTS_MAX];
@@ -54,7 +54,7 @@ TEST(a_listener_of_controllers_is_told_as_well)
     CHECK_OK(endpoints_of(m.config, &m.node.endpoints));
     CHECK_BYTES_EQ(said(arena, &m, true), BYTES("OUT=b:2 IN=a:1 CONTROLLER=172.18.0.2:9093 "
                                                 "CONTROLLER=10.1.0.2:9093"));
-    m.network.count = 0; /* or the registration would lack an address */
+    m.network.count = 0; /* the registration still needs a controller address */
     CHECK_BYTES_EQ(said(arena, &m, true), BYTES("OUT=b:2 IN=a:1 CONTROLLER=localhost:9093"));
     config_free(m.config);
 }
@@ -67,7 +67,7 @@ TEST(others_are_told_all_addresses_where_none_is_set)
     CHECK_BYTES_EQ(said(arena, &m, false), BYTES("PLAINTEXT=:0"));
     CHECK_BYTES_EQ(said(arena, &m, true),
                    BYTES("PLAINTEXT=172.18.0.2:9092 PLAINTEXT=10.1.0.2:9092"));
-    m.network.count = 0; /* a machine without a network: it cannot say */
+    m.network.count = 0; /* a machine without a network has no address to advertise */
     CHECK_BYTES_EQ(said(arena, &m, true), BYTES("PLAINTEXT=:9092"));
     config_free(m.config);
     open_machine(&m, "IN://:9092,OUT://example.com:9093", "19092");
@@ -77,7 +77,7 @@ TEST(others_are_told_all_addresses_where_none_is_set)
     config_free(m.config);
 }
 
-/* "host:port" that a client is told: it has come from `peer` and reached node 1 at `local`. */
+/* Returns the "host:port" advertised to a client at way[0] that connected to node 1 at way[1]. */
 static struct bytes told(struct arena *arena, struct machine *m, const struct image_broker *b,
                          const char *const way[2])
 {
@@ -141,7 +141,7 @@ TEST(the_address_that_was_reached_is_the_best_unless_a_port_is_published)
 TEST(nodes_reach_each_other_in_a_network_that_both_have)
 {
     const struct image_endpoint endpoints[] = {
-        {BYTES("A"), BYTES("172.18.0.2"), 9092}, /* as this node's own */
+        {BYTES("A"), BYTES("172.18.0.2"), 9092}, /* the same as this node's own address */
         {BYTES("A"), BYTES("localhost"), 9093},
         {BYTES("A"), BYTES("10.1.0.3"), 9092},
         {BYTES("B"), BYTES("node-2"), 7}};

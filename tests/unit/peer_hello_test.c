@@ -1,4 +1,4 @@
-/* tests/unit/peer_hello_test.c: which nodes go together, and what they are told when they do not. */
+/* tests/unit/peer_hello_test.c: which peer handshakes are accepted, and the error messages for the others. */
 #include "broker/peers/peer_hello.h"
 #include "broker/peers/quorum_term.h"
 #include "tests/harness/test.h"
@@ -122,7 +122,7 @@ TEST(of_a_later_protocol_the_versions_are_read)
     CHECK(strstr(err_reason(), "versions 1 and 3") != NULL);
 }
 
-/* Node 1 dials node 2: NULL, or words that each of them says. */
+/* Node 1 connects to node 2. `words` must appear in both nodes' errors; NULL means success. */
 static void check_both(const struct peer_hello *asks, const struct peer_hello *is_asked,
                        const char *words)
 {
@@ -144,7 +144,7 @@ TEST(nodes_are_told_why_they_do_not_go_together)
     other.wanted = PEER_ANY_NODE;
     check_both(&other, &two, NULL);
     other.cluster_id = BYTES("");
-    check_both(&other, &two, NULL); /* wants to join */
+    check_both(&other, &two, NULL); /* a node that wants to join */
     other = two;
     other.cluster_id = BYTES("");
     check_both(&one, &other, "node 2 has not joined a cluster yet");

@@ -1,4 +1,4 @@
-/* tests/unit/peers_test.c: nodes that talk to each other, on a calm network. */
+/* tests/unit/peers_test.c: messages between nodes, on a network without random faults. */
 #include "tests/harness/test.h"
 #include "tests/sim/peers_stage.h"
 
@@ -7,7 +7,7 @@
 
 enum { A_WHILE_US = 20 * 1000, SECOND_US = 1000 * 1000, SEEN_MAX = 4096 };
 
-/* What the takers below were given; one stage at a time. */
+/* What the handlers below have received. Global, so only one stage may exist at a time. */
 static struct seen {
     int count;
     struct {
@@ -119,7 +119,7 @@ TEST(a_message_arrives_on_the_core_that_owns_its_partition)
                                     .node = 1, .kind = PEER_RAFT, .group = topic, .partition = p}));
             stage_leave(c);
         }
-        sim_run_for(s.sim, SECOND_US); /* take() looks at the core */
+        sim_run_for(s.sim, SECOND_US); /* take() checks the receiving core */
         CHECK_EQ(seen.count, PARTITIONS);
         CHECK(stage_all_alive(&s));
         stage_end(&s);
@@ -205,7 +205,7 @@ TEST(a_channel_that_is_full_refuses_messages)
 
 TEST(a_message_that_the_other_node_has_no_memory_for_is_refused_here)
 {
-    struct peers_stage s = stage_of(1, 1); /* takes 4 MiB */
+    struct peers_stage s = stage_of(1, 1); /* accepts at most 4 MiB */
     struct bytes body = {arena_alloc(arena, 5 << 20), 5 << 20};
     struct peer_message m = {.kind = PEER_RAFT, .body = &body, .body_count = 1};
 
@@ -213,7 +213,8 @@ TEST(a_message_that_the_other_node_has_no_memory_for_is_refused_here)
     s.memory_bytes = 1 << 30;
     (void)stage_add(&s, 1);
     stage_meet(&s);
-    for (int i = 0; i < 3; i++) { /* the first makes the connection, and is too large for it */
+    for (int i = 0; i < 3;
+         i++) { /* the first message opens the connection, and is too large for it */
         struct core *c = stage_enter(&s, 1, 0);
         enum err e = peers_send(c, PEER_BULK, &m);
         CHECK_EQ(e, i < 2 ? OK : ERR_LIMIT);
@@ -226,7 +227,7 @@ TEST(a_message_that_the_other_node_has_no_memory_for_is_refused_here)
     stage_end(&s);
 }
 
-/* ---- who is alive ---- */
+/* ---- liveness ---- */
 
 TEST(a_dead_node_is_noticed_and_found_again)
 {
@@ -270,16 +271,16 @@ TEST(a_node_with_a_hung_core_is_not_alive_for_those_that_need_that_core)
     (void)stage_add(&s, 4);
     stage_meet(&s);
     CHECK(sim_run_until(s.sim, stage_all_alive, &s, PEER_HEAL_US));
-    node_core(s.nodes[1].node, 3)->stopped = true; /* it has no more turns */
+    node_core(s.nodes[1].node, 3)->stopped = true; /* this core stops running */
     sim_run_for(s.sim, (PEER_SILENT_BEATS + 2) * PEER_BEAT_US);
     CHECK(stage_alive(&s, 0, 0, 1));
-    CHECK(!stage_alive(&s, 0, 1, 1)); /* whose partitions are there on cores 1 and 3 */
+    CHECK(!stage_alive(&s, 0, 1, 1)); /* this core's partitions map to cores 1 and 3 of that node */
     sim_node_kill(s.nodes[1].machine);
     stage_down(&s, 1);
     stage_end(&s);
 }
 
-/* ---- who may come in ---- */
+/* ---- accepting connections ---- */
 
 static char log_text[8192];
 
@@ -344,7 +345,7 @@ TEST(the_second_node_with_the_same_number_is_refused)
     CHECK(stage_alive(&s, 1, 0, 0));
     CHECK(!stage_alive(&s, 2, 0, 0));
     CHECK_EQ(times_logged("two nodes have node.id 1: the other one is at 10.0.0.2"), 2);
-    sim_node_kill(s.nodes[1].machine); /* the first one goes: the second is welcome */
+    sim_node_kill(s.nodes[1].machine); /* once the first node is gone, the second is accepted */
     stage_down(&s, 1);
     sim_run_for(s.sim, PEER_HEAL_US);
     CHECK(stage_alive(&s, 2, 0, 0));
@@ -389,7 +390,7 @@ TEST(a_node_comes_in_where_clients_have_taken_all_places)
     stage_know(&s, 1, 0);
     sim_run_for(s.sim, SECOND_US);
     CHECK(stage_alive(&s, 1, 0, 0) && stage_alive(&s, 1, 1, 0));
-    sim_run_for(s.sim, 2 * CONNECTION_GREETING_US); /* two are silent, and may not stay */
+    sim_run_for(s.sim, 2 * CONNECTION_GREETING_US); /* the two silent connections time out */
     CHECK_EQ(node_core(s.nodes[0].node, 0)->stats.connections_open, 2);
     env_close_socket(env, clients[3]);
     CHECK_OK(env_connect(env, &to, &clients[3]));
@@ -429,11 +430,11 @@ TEST(what_begins_as_a_node_does_and_goes_on_as_none_is_closed)
     CHECK(closed_after(&s, BYTES("\xffWPNhello hello hello")));
     CHECK(!closed_after(&s, BYTES("\xffWPN\0")));
     sim_run_for(s.sim, 2 * SECOND_US);
-    CHECK_EQ(sim_node_handle_count(s.nodes[0].machine), 1); /* where it listens */
+    CHECK_EQ(sim_node_handle_count(s.nodes[0].machine), 1); /* only the listening socket */
     stage_end(&s);
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
 static struct answer {
     int count;
@@ -557,7 +558,7 @@ TEST(a_node_known_by_number_and_by_address_keeps_both_connections)
     stage_end(&s);
 }
 
-/* ---- names ---- */
+/* ---- host names ---- */
 
 static void know_by_name(struct peers_stage *s, const char *name)
 {

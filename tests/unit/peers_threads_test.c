@@ -1,8 +1,8 @@
-/* tests/unit/peers_threads_test.c: two nodes on real threads and sockets, with different numbers of cores, so that frames
- * are lent from core to core. Meant to run under the thread sanitizer as well.
+/* tests/unit/peers_threads_test.c: two nodes on real threads and sockets, with different core counts, so that frames
+ * are passed between cores. Also meant to run under ThreadSanitizer.
  *
- * HOW      The cores of node 1 tell node 0 numbers, and where they are; node 0 says them back. Each core is done when it
- *          has heard enough.
+ * HOW      Each core of node 1 sends numbers, tagged with its index, and node 0 echoes them. A core is done when it has
+ *          received ECHOES of them.
  */
 #include "base/env_linux.h"
 #include "base/log.h"
@@ -16,7 +16,7 @@
 
 enum {
     CORES_MAX = 3,
-    ECHOES = 3000, /* that each core waits for */
+    ECHOES = 3000, /* per core */
     WINDOW = 200,
     SECONDS_MAX = 60,
     SECOND_US = 1000 * 1000,
@@ -57,13 +57,13 @@ static enum err say(struct core *c, int32_t to, const struct number *n, int32_t 
                                              .body_count = n->number % 5 == 0});
 }
 
-/* On node 0: back to the core that said it, by way of a partition that it owns. */
+/* On node 0: echoes the number to the sending core, by addressing a partition that it owns. */
 static void echo(struct core *on, const struct number *n)
 {
     struct env_endpoint at = {.host = "127.0.0.1", .port = n->port};
 
     if (peers_know(on, 1, &at) ==
-        OK) { /* else this core is not in the cluster yet: it is said again */
+        OK) { /* otherwise this core has not joined yet, and the sender retries */
         (void)say(on, 1, n, n->core);
     }
 }
@@ -90,7 +90,7 @@ static void take(struct core *on, const struct peer_message *m)
 
 static const struct peer_handler takers[] = {{.kind = PEER_RAFT, .take = take}};
 
-/* A partition that this core owns: it is told there when the echo is to come here. */
+/* Returns a partition that this core owns, so that echoes addressed to it arrive here. */
 static int32_t partition_here(const struct core *c)
 {
     struct uuid group = {{1}};
@@ -178,7 +178,7 @@ static void talk(int cores_0, int cores_1)
         (void)env_poll(env, waiting, events, COUNT_OF(events), SECOND_US / 10);
     }
     CHECK_EQ(atomic_load(&done), cores_1);
-    CHECK_OK(node_stop(zero)); /* while the other still talks */
+    CHECK_OK(node_stop(zero)); /* while the other node is still sending */
     CHECK_OK(node_stop(one));
     node_free(zero);
     node_free(one);

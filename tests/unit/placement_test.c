@@ -1,4 +1,4 @@
-/* tests/unit/placement_test.c: new replicas go where there is least, in every rack, and to brokers that are alive. */
+/* tests/unit/placement_test.c: new replicas go to the least loaded live brokers, spread across racks. */
 #include "broker/controller/placement.h"
 
 #include "broker/image/broker_loads.h"
@@ -28,7 +28,7 @@ static const struct image *world(const struct given *brokers, int32_t count)
     return out;
 }
 
-/* One topic more, placed; the image before is given up. */
+/* Returns an image with one more topic, placed automatically. Releases `before`. */
 static const struct image *with_topic(struct arena *arena, const struct image *before, uint8_t n,
                                       int32_t partitions, int32_t replicas)
 {
@@ -53,7 +53,7 @@ static const struct image *with_topic(struct arena *arena, const struct image *b
     return out;
 }
 
-/* Largest difference between two of the brokers first .. last. */
+/* Checks that the loads of brokers first .. last differ by at most `most`. */
 static void check_even(const struct image *i, int32_t first, int32_t last, int32_t most)
 {
     int32_t low[2] = {INT32_MAX, INT32_MAX}, high[2] = {0, 0};
@@ -119,7 +119,8 @@ TEST(what_is_deleted_is_not_counted)
     CHECK_OK(image_edit_finish(e, 9, &after));
     CHECK_EQ(broker_load_of(image_broker_loads(after), 1).replicas, 0);
     CHECK_EQ(broker_load_of(image_broker_loads(after), 2).first, 0);
-    CHECK_EQ(broker_load_of(image_broker_loads(i), 1).first, 5); /* the image before is as it was */
+    CHECK_EQ(broker_load_of(image_broker_loads(i), 1).first,
+             5); /* the earlier image is unchanged */
     CHECK_EQ(broker_load_of(image_broker_loads(i), 7).replicas, 0);
     image_unref(i);
     image_unref(after);

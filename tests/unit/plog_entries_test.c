@@ -7,7 +7,7 @@
 
 enum { LOG = 1, COUNT = 6000, SETTLED_EACH = 100 };
 
-/* Of a process that has just started: nothing is in memory. */
+/* Fills the log and restarts the process, so that nothing is cached. */
 static void fill(struct storage_host *h)
 {
     struct plog *l = h->logs[LOG].log;
@@ -64,7 +64,7 @@ TEST(earlier_entries_of_an_offset_are_found_behind_later_ones)
     fill(h);
     read_one(h, COUNT / 2); /* a piece from the middle of the file is in memory now */
     read_one(h, COUNT / 100);
-    CHECK_EQ(h->logs[LOG].log->chunks.len, 2); /* no other piece was tried */
+    CHECK_EQ(h->logs[LOG].log->chunks.len, 2); /* no other chunk was loaded */
     storage_host_free(h);
     sim_free(sim);
 }

@@ -69,7 +69,7 @@ static void backlog_close(struct backlog *b)
     segment_path(dir, &(struct segment_name){0}, ".log", b->path);
 }
 
-/* Both logs have so many MiB, in batches of 16 records. */
+/* Fills both logs with `mib` MiB, in batches of 16 records. */
 static struct backlog backlog_of(int mib)
 {
     struct backlog b = backlog_begin(1);

@@ -1,4 +1,4 @@
-/* tests/unit/plog_raft_test.c: a log in Raft's counting: internal entries, copies, cuts by index. */
+/* tests/unit/plog_raft_test.c: a log's Raft indexes: internal entries, replicated copies, and truncation by index. */
 #include "storage/plog_raft.h"
 
 #include "base/mem.h"
@@ -138,7 +138,7 @@ TEST(a_cut_by_index_takes_internal_entries_with_it)
             CHECK_EQ(plog_bound_last(l).index, index);
             CHECK_EQ(plog_run_end(l, 9).index, index);
             h->logs[LOG].model.acked = h->logs[LOG].model.written = 0;
-            h->logs[LOG].damaged = true; /* its model knows no index */
+            h->logs[LOG].damaged = true; /* disables the host's model, which has no Raft indexes */
             storage_settle(h);
             CHECK_OK(storage_crash_and_restart(h, 1, true));
             CHECK_EQ(plog_bound_last(h->logs[LOG].log).index, index);
@@ -205,7 +205,7 @@ TEST(a_copy_with_any_wrong_byte_changes_nothing)
         enum err e = plog_append_copy(l, buf_view(&all), 5, &out);
         all.at[i] ^= 0x81;
         CHECK_SAYS(e == ERR_MALFORMED || e == OK, "byte %d: %s", (int)i, err_name(e));
-        if (e == OK) { /* only a leader epoch may be another one */
+        if (e == OK) { /* only a flip in a leader epoch goes undetected */
             CHECK_EQ(plog_bound_last(l).index, 10);
             CHECK_OK(plog_truncate_index(l, 0, &ticket));
         }
@@ -265,7 +265,7 @@ static void read_ended(struct plog_read *r)
     *(bool *)r->context = true;
 }
 
-/* Waits as long as it takes; the caller releases it. */
+/* Waits for the read to finish. The caller releases it. */
 static enum err read_after(struct storage_host *h, struct plog_read *r)
 {
     bool done = false;
@@ -302,7 +302,7 @@ static struct buf read_all(struct storage_host *h, int log, uint64_t after, size
     return out;
 }
 
-/* Of what read_all() gave: the part behind the entry that ends there. */
+/* Returns the part of read_all()'s result after the entry that ends at `index`. */
 static struct bytes part_after(const struct plog *l, struct bytes all, uint64_t index)
 {
     struct bytes rest = all;
@@ -534,9 +534,9 @@ TEST(a_note_that_is_too_long_or_finds_no_memory_is_refused)
     end(h, sim);
 }
 
-/* -- a new beginning -- */
+/* -- resets -- */
 
-/* The first log has lost its beginning: it starts in the middle of term 2. */
+/* Fills the first log and deletes its start, so that it begins in the middle of term 2. */
 static void fill_and_forget(struct storage_host *h)
 {
     struct plog *l = h->logs[LOG].log;
@@ -599,7 +599,7 @@ static void copy_log(struct storage_host *h)
     buf_deinit(&all);
 }
 
-/* What the model knows of that log is of no use any more. */
+/* Disables the host's model for that log. */
 static void unmodel(struct storage_host *h)
 {
     struct model *m = &h->logs[OTHER].model;
@@ -655,7 +655,7 @@ TEST(a_log_begins_anew_where_another_one_begins)
     end(h, sim);
 }
 
-/* What a follower would be told that begins where this log begins now. */
+/* Checks the configuration that would be sent to a follower that resets to this log's start. */
 static void check_configuration(struct plog *l, int newest)
 {
     struct plog_origin origin;
@@ -691,7 +691,7 @@ static bool runs(const struct storage_host *h)
     return sim_node_up(h->node) && !sim_node_crashed(h->node);
 }
 
-/* One life with power lost at disk operation n after the reset; false: it was never reached. */
+/* Resets the log and cuts power at the nth disk operation after that. Returns false if there were fewer operations. */
 static bool reset_and_crash(uint64_t n, bool empty)
 {
     struct sim *sim;

@@ -1,4 +1,4 @@
-/* tests/unit/plog_replica_test.c: a replica's log keeps what may be needed, and begins anew in spite of trouble. */
+/* tests/unit/plog_replica_test.c: a replica's log keeps what Raft may still need, and can be reset despite disk faults. */
 #include "base/mem.h"
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"
@@ -14,7 +14,7 @@ static struct storage_host *host_or_die(struct sim **sim)
     struct storage_host *h = storage_host_new(*sim, sim_node_add(*sim, "10.0.0.1"));
 
     CHECK_OK(storage_start(h, 1));
-    h->logs[LOG].damaged = true; /* its model knows no index */
+    h->logs[LOG].damaged = true; /* disables the host's model, which has no Raft indexes */
     return h;
 }
 
@@ -48,7 +48,7 @@ static void fill(struct storage_host *h)
     storage_settle(h);
 }
 
-/* What its model knows of the log's end is of no use any more. */
+/* Makes the host's model forget the log's end. */
 static void unmodel(struct storage_host *h)
 {
     h->logs[LOG].model.acked = h->logs[LOG].model.written = 0;
@@ -66,7 +66,7 @@ static enum err flush_now(struct storage_host *h)
     return plog_state(h->logs[LOG].log);
 }
 
-/* So that a cut finds its place in memory. */
+/* Reads the entries after `index`, so that a truncation finds its position in memory. */
 static void read_behind(struct storage_host *h, uint64_t index)
 {
     struct plog_read r = {.log = h->logs[LOG].log,
@@ -91,7 +91,7 @@ static void name_members(struct plog *l, const char *members)
     CHECK_OK(plog_append_internal(l, &entry, &at));
 }
 
-/* A full disk refuses what a follower got at one go; other replicas may have committed all of it. */
+/* A full disk rejects a follower's large append, although other replicas may have committed all of it. */
 TEST(members_are_known_after_a_cut_behind_many_changes_of_them)
 {
     struct sim *sim;
@@ -115,7 +115,7 @@ TEST(members_are_known_after_a_cut_behind_many_changes_of_them)
     end(h, sim);
 }
 
-/* The start has passed all records of the first file, and its last entry can still be cut off. */
+/* The log start is past all records of the first file, but its last entry can still be truncated. */
 TEST(a_file_stays_whose_last_entry_is_not_committed)
 {
     for (int clean = 0; clean < 2; clean++) {
@@ -154,7 +154,7 @@ TEST(a_file_stays_whose_last_entry_is_not_committed)
     }
 }
 
-/* A leader says where the log begins; that this is committed, a follower may hear later. */
+/* A follower may receive the new log start before it learns that the start is committed. */
 TEST(a_file_stays_until_the_replica_knows_that_it_is_committed)
 {
     struct sim *sim;
@@ -194,7 +194,7 @@ TEST(a_file_whose_last_entry_is_not_committed_is_not_compacted)
     end(h, sim);
 }
 
-/* For longer than the journal could give each try a file of its own. */
+/* The disk stays full for more retries than the journal has files. */
 TEST(a_new_beginning_waits_for_room_on_a_full_disk)
 {
     struct sim *sim;
@@ -279,7 +279,7 @@ static uint64_t size_of(const struct storage_host *h, const char *path)
     return size;
 }
 
-/* Gives the size of the last file. */
+/* Returns the size of the last file. */
 static uint64_t hide_end(struct storage_host *h, char path[ENV_PATH_BYTES])
 {
     uint64_t ticket;
@@ -320,7 +320,7 @@ TEST(a_hidden_end_stays_with_the_note_until_it_is_given_up)
     CHECK(!plog_end_is_hidden(h->logs[LOG].log));
     uint64_t size = hide_end(h, path);
     for (int i = 0; i < 4;
-         i++) { /* the journals with the note go at each start; a clean stop is one of them */
+         i++) { /* each startup deletes the journals with the note; one round shuts down cleanly */
         struct plog *l = h->logs[LOG].log;
 
         CHECK(plog_end_is_hidden(l));

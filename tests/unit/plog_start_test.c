@@ -1,4 +1,4 @@
-/* tests/unit/plog_start_test.c: a log begins where its own entries say, and ends where a cut says. */
+/* tests/unit/plog_start_test.c: a log's start is set by its own entries, and its end by truncation. */
 #include "base/mem.h"
 #include "protocol/wire.h"
 #include "storage/storage_internal.h"
@@ -21,11 +21,13 @@ static struct storage_host *host_or_die(struct sim **sim)
     struct storage_host *h = storage_host_new(*sim, sim_node_add(*sim, "10.0.0.1"));
 
     CHECK_OK(storage_start(h, 1));
-    h->logs[LOG].log->chunk_bytes = CHUNK_BYTES_MIN; /* one chunk for all: entries_of() */
+    h->logs[LOG].log->chunk_bytes =
+        CHUNK_BYTES_MIN; /* entries_of() needs everything in one chunk */
     for (int i = 0; i < RECORDS; i++) {
         append(h);
     }
-    h->logs[LOG].damaged = h->logs[OTHER].damaged = true; /* their models know no entries */
+    h->logs[LOG].damaged = h->logs[OTHER].damaged =
+        true; /* disables the host's models, which lack internal entries */
     return h;
 }
 
@@ -35,7 +37,7 @@ static void end(struct storage_host *h, struct sim *sim)
     sim_free(sim);
 }
 
-/* All of the log but its segment's header. */
+/* Returns the whole log without the segment header. */
 static struct bytes entries_of(const struct plog *l)
 {
     const struct chunk *c = CONTAINER_OF(list_first(&l->chunks), const struct chunk, in_log);
@@ -55,7 +57,8 @@ TEST(a_start_holds_on_each_replica_and_after_each_start)
     CHECK_OK(plog_append_start(h->logs[LOG].log, START, 1, 5, &out));
     CHECK_EQ(plog_start_said(h->logs[LOG].log), START);
     CHECK_OK(plog_append_copy(h->logs[OTHER].log, entries_of(h->logs[LOG].log), 5, &out));
-    CHECK_EQ(plog_start(h->logs[LOG].log), 0); /* what it lets go is not written yet */
+    CHECK_EQ(plog_start(h->logs[LOG].log),
+             0); /* the entry that moves the start is not durable yet */
     CHECK_EQ(plog_start(h->logs[OTHER].log), 0);
     storage_settle(h);
     for (int i = 0; i < 4; i++) {
@@ -82,7 +85,8 @@ TEST(a_start_is_as_durable_as_its_entry)
         (void)storage_turn(h);
         sim_run_for(h->sim, 100);
     }
-    CHECK_OK(storage_crash_and_restart(h, 1, true)); /* the start's own entry was on its way */
+    CHECK_OK(storage_crash_and_restart(
+        h, 1, true)); /* the crash interrupts the entry that moves the start */
     CHECK_EQ(plog_start(h->logs[LOG].log), START);
     end(h, sim);
 }

@@ -101,7 +101,7 @@ static void check_term(const struct many *m, uint8_t term)
     }
 }
 
-/* The journals hold the last of so many elections, and checkpoints hold the earlier ones. */
+/* Runs `terms` elections. The last is only in the journals, and the earlier ones are in checkpoints. */
 static struct many after_elections(uint64_t seed, uint8_t terms)
 {
     const struct sim_profile rough = work_rough();

@@ -1,10 +1,11 @@
-/* tests/unit/properties_test.c: the syntax of java.util.Properties. What is expected was printed by Java 17, but for
- * files in UTF-8. */
+/* tests/unit/properties_test.c: the syntax of java.util.Properties. The expected values come from Java 17, except for
+ * files in UTF-8.
+ */
 #include "broker/config/properties.h"
 
 #include "tests/harness/test.h"
 
-/* "key=value" of each setting, a '|' between them. */
+/* Formats each setting as "key=value", separated by '|'. */
 static struct bytes settings_of(struct arena *arena, struct bytes text, enum err *end)
 {
     struct properties p;

@@ -1,4 +1,4 @@
-/* tests/unit/push_endpoint_test.c: when `weir share push` takes its endpoint for down, and how it probes. */
+/* tests/unit/push_endpoint_test.c: when `weir share push` considers its endpoint down, and how it probes. */
 #include "tools/commands/push_endpoint.h"
 
 #include "tests/harness/test.h"

@@ -1,4 +1,4 @@
-/* tests/unit/queue_headers_test.c: what a queue topic says to the `weir-` headers of a batch, and which ids are duplicates. */
+/* tests/unit/queue_headers_test.c: how a queue topic validates the `weir-` headers of a batch, and which ids are duplicates. */
 #include "protocol/queue_headers.h"
 
 #include "broker/queues/lane_ids.h"
@@ -209,7 +209,7 @@ TEST(a_weir_id_repeats_within_the_window_and_the_oldest_is_forgotten_first)
     CHECK(repeats(&ids, 2000, NOW - 99));
     CHECK(!repeats(&ids, 2000, NOW - 100) && !repeats(&ids, 2000, NOW + 100));
     remember(&ids, 2000, NOW + 150);
-    remember(&ids, 1, NOW + 202); /* the first 2000 goes with all of its time */
+    remember(&ids, 1, NOW + 202); /* the first entry for id 2000 expires with its time bucket */
     CHECK(ids.count == 2 && repeats(&ids, 2000, NOW + 200));
     remember(&ids, 2, NOW + 900);
     remember(&ids, 3, NOW + 3600000);

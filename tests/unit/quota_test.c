@@ -132,7 +132,7 @@ TEST(quota_of_a_user_is_shared_by_its_clients_on_all_cores)
     CHECK_EQ(produce(&t, 0, "c", 500), 2500);
     sim_run_for(t.sim, 3 * (uint64_t)SECOND_US);
     CHECK_EQ(produce(&t, 1, "a", 400), 0);
-    sim_run_for(t.sim, 100 * (uint64_t)SECOND_US); /* saves no more than the burst */
+    sim_run_for(t.sim, 100 * (uint64_t)SECOND_US); /* idle time earns at most one burst */
     CHECK_EQ(produce(&t, 1, "a", 11 * 1000), 1000);
     CHECK_EQ(produce(&t, 1, "a", SIZE_MAX), 3600 * 1000);
     CHECK_EQ(set(&t, "user=alice", "producer_byte_rate", 2000), KAFKA_NONE);

@@ -58,7 +58,7 @@ TEST(a_replica_that_is_not_essential_only_lets_the_order_expire)
 {
     enum { V = RAFT_VOTER, O = RAFT_OUTGOING, L = RAFT_LEARNER };
     static const struct {
-        uint8_t roles[3]; /* of this replica first */
+        uint8_t roles[3]; /* this replica's role comes first */
         bool damaged, essential;
     } cases[] = {
         {{V, V, L}, false, true},          {{V | O, O, V}, false, true},

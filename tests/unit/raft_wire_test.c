@@ -1,4 +1,4 @@
-/* tests/unit/raft_wire_test.c: messages between replicas as bytes, and bytes that are none. */
+/* tests/unit/raft_wire_test.c: Raft messages round-trip, and malformed ones are rejected. */
 #include "broker/replica/raft_wire.h"
 
 #include "tests/harness/test.h"

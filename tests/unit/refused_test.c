@@ -1,4 +1,4 @@
-/* tests/unit/refused_test.c: a producer's first batch at a partition is not overtaken after it was refused. */
+/* tests/unit/refused_test.c: after a producer's first batch to a partition is rejected, later batches cannot overtake it. */
 #include "base/mem.h"
 #include "storage/producers/producers.h"
 #include "storage/producers/refused.h"
@@ -36,7 +36,7 @@ TEST(a_refused_first_batch_is_not_overtaken)
         refuse(p, sent(7, 3, 41));
         refuse(p, first);
         refuse(p, sent(7, 3, 42));
-        refuse(p, sent(7, 2, 0)); /* a late one of an older epoch */
+        refuse(p, sent(7, 2, 0)); /* a late batch of an older epoch */
         CHECK(!is_accepted(p, sent(7, 3, 41)));
         CHECK(is_accepted(p, first) && is_accepted(p, sent(7, 3, 39)));
         CHECK(is_accepted(p, sent(7, 4, 0)) && is_accepted(p, sent(8, 3, 41)));
@@ -44,7 +44,7 @@ TEST(a_refused_first_batch_is_not_overtaken)
         CHECK_OK(producers_add(p, &first, 500));
         CHECK(is_accepted(p, sent(7, 3, 41)));
         producers_expire(p, 501, 1);
-        CHECK(is_accepted(p, sent(7, 3, 90))); /* nothing is left of the refusal */
+        CHECK(is_accepted(p, sent(7, 3, 90))); /* the rejection is forgotten */
         producers_free(p);
     }
 }

@@ -1,4 +1,4 @@
-/* tests/unit/registration_test.c: brokers come into the metadata by themselves, and the controller sees who is away. */
+/* tests/unit/registration_test.c: brokers register automatically, and the controller fences those that are down. */
 #include "broker/controller/registration.h"
 
 #include "broker/core/node.h"
@@ -25,7 +25,7 @@ TEST(brokers_register_once_for_each_process)
     CHECK(!broker_at(p, CONTROLLER)->fenced);
     sim_run_for(
         p->sim,
-        5 * SECOND_US); /* the first node has no log of the controller's, and asks again and again */
+        5 * SECOND_US); /* the first node never gets the controller's log, so it keeps retrying */
     CHECK_EQ(image_version(node_core(p->at[CONTROLLER].node, 0)->image), version);
     int64_t epoch = b->epoch;
     sim_node_power_off(p->at[FIRST].machine);
@@ -49,7 +49,7 @@ TEST(a_broker_that_is_silent_is_fenced_until_it_is_back)
     sim_node_power_off(p->at[FIRST].machine);
     node_free(p->at[FIRST].node);
     sim_run_for(p->sim, 8 * SECOND_US);
-    CHECK(!broker_at(p, FIRST)->fenced); /* it may be starting anew */
+    CHECK(!broker_at(p, FIRST)->fenced); /* it may just be restarting */
     sim_run_for(p->sim, 5 * SECOND_US);
     CHECK(broker_at(p, FIRST)->fenced);
     CHECK(!broker_at(p, CONTROLLER)->fenced);
@@ -132,7 +132,7 @@ TEST(a_broker_with_another_disk_gets_new_replicas_where_there_are_others)
     CHECK_EQ(ask(p, a, 1, 1), KAFKA_NONE);
     int64_t epoch = a->r.broker.epoch;
     CHECK_EQ(ask(p, a, 1, 1), KAFKA_NONE);
-    CHECK_EQ(a->r.broker.epoch, epoch); /* the same process asks twice */
+    CHECK_EQ(a->r.broker.epoch, epoch); /* the same process registers twice */
     CHECK_EQ(ask(p, a, 2, 1), KAFKA_NONE);
     CHECK(a->r.broker.epoch > epoch);
     CHECK(partition_of(p, BYTES("two"))->memberships == NULL);

@@ -1,4 +1,4 @@
-/* tests/unit/reserve_test.c: on a full disk the node's own logs go on, a restart works, and the rest waits for room. */
+/* tests/unit/reserve_test.c: on a full disk, internal logs keep working, a restart succeeds, and other logs wait for space. */
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"
 #include "tests/unit/store_work.h"
@@ -63,7 +63,7 @@ TEST(a_full_disk_takes_metadata_and_a_restart_and_records_when_there_is_room)
 
         fill(h);
         pass_seconds(h, 3);
-        CHECK_ERR(append(h, RECORDS), ERR_NOSPACE); /* it does not come and go */
+        CHECK_ERR(append(h, RECORDS), ERR_NOSPACE); /* the error persists */
         takes(h, METADATA);
         storage_check(h);
         CHECK_OK(storage_crash_and_restart(h, cores, seed % 3 == 0));
@@ -79,7 +79,7 @@ TEST(a_full_disk_takes_metadata_and_a_restart_and_records_when_there_is_room)
     }
 }
 
-/* So it is when the log that found no space is deleted before its retry. The first round leaves nothing dirty. */
+/* This happens when the log that ran out of space is deleted before its retry. The first round leaves nothing dirty. */
 TEST(a_failed_flush_that_is_never_repeated_does_not_refuse_records_for_ever)
 {
     struct sim *sim;

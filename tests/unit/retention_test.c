@@ -1,4 +1,4 @@
-/* tests/unit/retention_test.c: what a log lets go by age and by size, and when its files go. */
+/* tests/unit/retention_test.c: retention by age and by size, and when segment files are deleted. */
 #include "base/crc32c.h"
 #include "broker/core/small_file.h"
 #include "protocol/wire.h"
@@ -285,7 +285,7 @@ TEST(a_log_that_grows_faster_than_steps_free_does_not_outrun_its_retention)
     h->freed_bytes = 100;
     CHECK_OK(storage_start(h, 1));
     for (size_t i = 0; i < COUNT_OF(used); i++) {
-        for (int turn = 0; turn < 300; turn++) { /* one step in each, at most */
+        for (int turn = 0; turn < 300; turn++) { /* at most one step per iteration */
             if (turn % 8 == 0) {
                 CHECK_OK(storage_append(
                     h, LOG,

@@ -1,4 +1,4 @@
-/* tests/unit/segment_scan_test.c: batches come whole, however they lie to blocks and pieces. */
+/* tests/unit/segment_scan_test.c: the scanner returns whole batches, however they align with blocks and reads. */
 #include "storage/storage_internal.h"
 #include "tests/sim/sim_random.h"
 #include "tests/unit/sim_disk_world.h"

@@ -120,7 +120,7 @@ TEST(share_key_order_applies_at_once_and_repeats_no_record_of_high_priority)
 struct worker {
     char name[2];
     struct stage_call *call; /* under way; NULL: none */
-    int64_t offset;          /* held; -1: none */
+    int64_t offset;          /* the record that it holds; -1: none */
     int64_t resume_us;
 };
 
@@ -172,7 +172,7 @@ TEST(share_acknowledgements_of_busy_members_are_committed_together)
     int saves = (int)(leader(&t)->mark - before);
 
     CHECK_SAYS(accepted >= 12 * saves, "%d in %d saves", accepted, saves);
-    /* One member waits for nobody. */
+    /* A single member does not wait for others. */
     stage_run_ms(&t, 10);
     stage_settle(&t, stage_fetch(&t, "a", 1, 0), SHARE_ACK_ACCEPT);
     CHECK_EQ(leader(&t)->expected_waiters, 1);

@@ -18,7 +18,7 @@
 #define TEAM       USER("team")
 #define ADMIN      USER("admin")
 
-enum { SETTLE_MS = 12000 }; /* longer than the longest retry, and than a worker counts as running */
+enum { SETTLE_MS = 12000 }; /* longer than the longest retry and a worker's liveness timeout */
 
 static void allow_from(struct trio *t, const char *host, enum acl_operation operation,
                        enum acl_resource type, struct bytes name)
@@ -104,7 +104,7 @@ static struct share_admin status(struct trio *t)
     return stage_admin(t, (struct share_admin){.action = SHARE_ADMIN_DESCRIBE});
 }
 
-/* After everything that is allowed has happened. `advice` NULL: the queue runs. */
+/* Checks the state after the queue has settled. `advice` is NULL if the queue is not paused. */
 static void expect(struct trio *t, int letters, int lag, const char *advice)
 {
     struct bytes values[16];

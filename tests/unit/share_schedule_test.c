@@ -27,7 +27,7 @@ struct queue {
     bool has_key_order;
     int count, sent, fetches;
     struct job *jobs;
-    int *last_of_key; /* + 1 */
+    int *last_of_key; /* job index + 1 */
 };
 
 static void set_order(struct queue *q, bool by_key)
@@ -140,7 +140,7 @@ static void send_jobs(struct queue *q)
     }
 }
 
-/* Must an earlier job of its key come first? With `may`, also one whose order is not promised. */
+/* True if an earlier job of its key must come first. With `may`, also counts jobs whose order is not guaranteed. */
 static bool is_held(const struct queue *q, const struct job *job, bool may)
 {
     for (int i = job->earlier; q->has_key_order && i >= 0; i = q->jobs[i].earlier) {
@@ -238,7 +238,7 @@ TEST(share_scattered_due_times_fill_the_fetches)
     }
 }
 
-/* The index has more blocks than it caches. With pauses the due jobs lie in many of them, and come in passes. */
+/* The index has more blocks than it caches. After a pause, due jobs span many blocks and are read in several passes. */
 TEST(share_jobs_that_are_taken_on_time_do_not_each_read_the_index)
 {
     enum { READS_MAX = 60 };

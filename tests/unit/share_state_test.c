@@ -217,7 +217,7 @@ static bool holds(const struct world *w, int member, int64_t offset)
            w->model.at[offset].member == member;
 }
 
-/* Mostly of records that the member holds, sometimes with one that it does not. */
+/* Acknowledges mostly records that the member holds, and sometimes one that it does not. */
 static void acknowledge(struct world *w, int member)
 {
     int8_t types[8];

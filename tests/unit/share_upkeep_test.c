@@ -369,7 +369,7 @@ TEST(share_fetches_wait_for_their_minimum_of_bytes_without_locking)
     CHECK(!c->ended);
     CHECK_ACQUIRED(stage_wait(&t, c), 4);
 
-    /* More batches than are looked at. */
+    /* More batches than the broker scans. */
     for (int i = 0; i < 300; i++) {
         stage_produce(&t, one);
     }

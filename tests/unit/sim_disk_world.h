@@ -1,4 +1,4 @@
-/* tests/unit/sim_disk_world.h: a machine with a disk, and short ways to write and read there, for the tests of the
+/* tests/unit/sim_disk_world.h: a simulated machine with a disk, and read and write helpers, for the tests of the
  * simulated disk.
  */
 #pragma once

@@ -1,5 +1,5 @@
-/* tests/unit/sim_write_back_test.c: the simulated disk is no kinder than Linux: what happens between a write and the
- * medium, which descriptors hear of it, and what file systems do differently.
+/* tests/unit/sim_write_back_test.c: the simulated disk is as strict as Linux: writeback errors, which descriptors
+ * see them, and differences between file systems.
  */
 #include "tests/unit/sim_disk_world.h"
 
@@ -11,7 +11,7 @@ static void profile_change(struct world *w, void (*change)(struct sim_profile *)
     sim_profile_set(w->sim, &p);
 }
 
-/* A write that the kernel takes and cannot write back. */
+/* A write that succeeds but whose writeback fails. */
 static void write_lost(struct world *w, int file, const char *text, uint64_t position)
 {
     sim_disk_write_back_fail_set(w->disk, SIM_PPM);
@@ -29,7 +29,8 @@ TEST(each_open_descriptor_hears_once_of_a_failed_write_back)
     CHECK_OK(env_open(w.env, "/a", ENV_OPEN_READ, &other));
     write_lost(&w, writer, "new", 0);
     CHECK_OK(env_open(w.env, "/a", ENV_OPEN_READ, &later));
-    CHECK_ERR(env_sync(w.env, later), ERR_IO); /* none had heard yet when it was opened */
+    CHECK_ERR(env_sync(w.env, later),
+              ERR_IO); /* the error was still unreported when this descriptor was opened */
     CHECK_OK(env_sync(w.env, later));
     CHECK_ERR(env_sync(w.env, other), ERR_IO);
     CHECK_OK(env_open(w.env, "/a", ENV_OPEN_READ, &last));
@@ -226,7 +227,7 @@ TEST(a_full_disk_may_say_so_only_at_the_sync)
     CHECK_OK(fill_at(&w, a, 'a', 4 * KIB4, 4 * KIB4));
     CHECK_EQ(sim_disk_used(w.disk), 4 * KIB4);
     CHECK_ERR(env_sync(w.env, a), ERR_NOSPACE);
-    CHECK_OK(env_sync(w.env, a)); /* and yet the bytes are gone */
+    CHECK_OK(env_sync(w.env, a)); /* succeeds although the data is lost */
     CHECK_OK(env_sync_dir(w.env, "/"));
     reboot(&w);
     struct buf b;
@@ -252,7 +253,8 @@ TEST(on_a_full_disk_new_names_may_be_refused)
         enum err e = env_mkdir(w.env, "/d");
         CHECK(e == OK || e == ERR_NOSPACE);
         refused += e != OK;
-        CHECK_OK(env_open(w.env, "/a", ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file)); /* it is there */
+        CHECK_OK(env_open(w.env, "/a", ENV_OPEN_WRITE | ENV_OPEN_CREATE,
+                          &file)); /* the file exists already */
         CHECK_OK(env_unlink(w.env, "/a"));
         sim_free(w.sim);
     }
@@ -303,7 +305,7 @@ TEST(changes_of_different_names_may_survive_without_each_other)
         CHECK_OK(env_unlink(w.env, "/old"));
         reboot(&w);
         bool a = sim_disk_exists(w.disk, "/a"), b = sim_disk_exists(w.disk, "/b");
-        CHECK(!b || !sim_disk_exists(w.disk, "/b.new")); /* a rename is whole */
+        CHECK(!b || !sim_disk_exists(w.disk, "/b.new")); /* a rename is atomic */
         later_alone += b && !a;
         removal_alone += !sim_disk_exists(w.disk, "/old") && !b;
         sim_free(w.sim);
@@ -328,7 +330,7 @@ TEST(a_process_may_die_in_the_middle_of_its_work)
         CHECK(!sim_node_up(w.node) && !sim_node_crashed(w.node));
         w.env = sim_node_restart(w.node);
         const char *now = content(&w, arena, "/a");
-        CHECK(strncmp(now, "onetwo", strlen(now)) == 0); /* the page cache lives on */
+        CHECK(strncmp(now, "onetwo", strlen(now)) == 0); /* the page cache survives */
         CHECK(strlen(now) >= 3);
         happened = happened || strlen(now) == 6;
         did_not = did_not || strlen(now) == 3;

@@ -1,4 +1,4 @@
-/* tests/unit/spare_memory_test.c: memory goes back once, when a core has fallen quiet. */
+/* tests/unit/spare_memory_test.c: a core returns spare memory to the system once, when it becomes idle. */
 #include "broker/core/spare_memory.h"
 
 #include "base/log.h"

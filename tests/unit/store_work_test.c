@@ -1,4 +1,4 @@
-/* tests/unit/store_work_test.c: appends, moved starts and turns as the seed says, and that losses are noticed. */
+/* tests/unit/store_work_test.c: the random workload of store_work.h, and a test that it detects data loss. */
 #include "tests/unit/store_work.h"
 
 #include "tests/harness/test.h"
@@ -8,7 +8,7 @@
 
 enum { JOURNAL_BYTES = 64 << 10, SEGMENT_BYTES = 16 << 10, STEPS = 90 };
 
-static uint64_t seed_now; /* of the test that runs */
+static uint64_t seed_now; /* the running test's seed */
 
 _Noreturn void storage_wrong(const char *file, int line, const char *format, ...)
 {
@@ -157,7 +157,7 @@ void work_leave_free(struct storage_host *h, uint64_t bytes)
     buf_deinit(&ballast);
 }
 
-/* The tests that work like this can only be believed if they notice. */
+/* Tests that use this workload are only meaningful if it detects lost data. */
 TEST(a_disk_that_only_says_it_synced_is_found_out)
 {
     struct sim_profile profile = work_rough();

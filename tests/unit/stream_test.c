@@ -46,7 +46,7 @@ TEST(a_crowded_journal_is_left_to_logs_that_have_no_stream_yet)
     (void)storage_turn(h);
     CHECK_EQ(first->stream.way, STREAM_BEGINS);
 
-    h->stores[0]->journal.bytes_max = 64 << 20; /* so that lack of room is no reason */
+    h->stores[0]->journal.bytes_max = 64 << 20; /* so that journal space is not the trigger */
     CHECK(!plog_has_room(first, HEAVY_BYTES));
     CHECK(plog_has_room(late, HEAVY_BYTES));
 
@@ -78,12 +78,13 @@ TEST(large_appends_leave_room_for_copies_before_the_journal_refuses_any)
     CHECK(!plog_crowds_out_copies(l, SMALL));
     storage_settle(h);
     CHECK(!plog_crowds_out_copies(l, LARGE));
-    h->stores[0]->journal.bytes_max = JOURNAL_FILE_BYTES * 3 / 2; /* its one file is most of that */
+    h->stores[0]->journal.bytes_max =
+        JOURNAL_FILE_BYTES * 3 / 2; /* one journal file uses most of this limit */
     CHECK(plog_crowds_out_copies(l, LARGE));
     work_end(h, sim);
 }
 
-/* storage_turn() checks after every event that no end has gone back in silence. */
+/* storage_turn() checks after every event that no log end has decreased without notice. */
 TEST(a_stream_whose_file_fails_loses_appends_only_when_its_owner_is_told)
 {
     struct sim *sim;

@@ -1,4 +1,4 @@
-/* tests/unit/text_test.c: UTF-8, byte-order marks, and what is written in two bytes a letter. */
+/* tests/unit/text_test.c: UTF-8, byte-order marks and UTF-16. */
 #include "base/text.h"
 
 #include "tests/harness/test.h"
@@ -26,7 +26,7 @@ TEST(characters_are_written_as_they_are_read)
 TEST(what_is_not_utf_8_is_told)
 {
     static const struct bytes wrong[] = {
-        {(const uint8_t *)"\xff", 1},             /* no character begins so */
+        {(const uint8_t *)"\xff", 1},             /* an invalid first byte */
         {(const uint8_t *)"\x80", 1},             /* a continuation alone */
         {(const uint8_t *)"\xc3", 1},             /* cut off */
         {(const uint8_t *)"\xc0\xaf", 2},         /* overlong */

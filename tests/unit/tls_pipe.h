@@ -17,7 +17,7 @@ struct tls_pipe {
     bool closed[2];
 };
 
-/* 1 .. most, often one of the extremes. */
+/* Returns a random number in 1 .. most, biased towards the extremes. */
 static inline size_t tls_pipe_draw(struct tls_pipe *p, size_t most)
 {
     p->random = p->random * 6364136223846793005ULL + 1442695040888963407ULL;

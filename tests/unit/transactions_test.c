@@ -1,4 +1,4 @@
-/* tests/unit/transactions_test.c: which transactions a log holds: against a model that looks at the whole log each time. */
+/* tests/unit/transactions_test.c: a log's transaction index, against a model that scans the whole log each time. */
 #include "storage/producers/transactions.h"
 
 #include "base/mem.h"
@@ -18,7 +18,7 @@ struct entry {
 struct model {
     struct entry log[LOG_MAX];
     int end, committed;
-    int kept; /* no cut reaches below it */
+    int kept; /* truncation never goes below this */
 };
 
 static struct transactions *transactions_or_die(void)
@@ -49,9 +49,9 @@ static void take(struct transactions *t, const struct entry *e, int64_t offset)
     }
 }
 
-/* ---- what the log says ---- */
+/* ---- the model ---- */
 
-/* Where the transaction that holds these records ends; -1: nowhere before `end`. */
+/* Returns the offset of the marker that ends this entry's transaction, or -1 if there is none before `end`. */
 static int marker_of(const struct model *m, int at, int end)
 {
     for (int i = at + 1; i < end; i++) {
@@ -84,7 +84,7 @@ static bool is_aborted(const struct model *m, int at)
     return marker >= 0 && m->log[marker].kind == ABORT;
 }
 
-/* As a client does it: from the list to the records that are passed over. */
+/* Uses the aborted list as a client does, and checks which records are skipped. */
 static void check_aborted(const struct transactions *t, const struct model *m, int from, int end)
 {
     struct buf out;
@@ -115,7 +115,7 @@ static void check_all(struct transactions *t, const struct model *m)
     check_aborted(t, m, from, from + (int)test_random_below((uint64_t)(m->end - from) + 1));
 }
 
-/* What a restart makes of it. */
+/* Serializes and reloads the state, as a restart does. */
 static struct transactions *again(struct transactions *t)
 {
     struct transactions *next = transactions_or_die();
@@ -158,13 +158,14 @@ TEST(the_last_stable_offset_and_the_aborted_records_are_what_the_log_says)
                 m.committed += (int)test_random_below((uint64_t)(m.end - m.committed) + 1);
                 m.kept += (int)test_random_below((uint64_t)(m.committed - m.kept) + 1);
                 transactions_forget_ended(t, m.kept);
-            } else if (what < 92) { /* perhaps of what other replicas have committed */
+            } else if (what <
+                       92) { /* truncate, possibly below what other replicas have committed */
                 m.end -= (int)test_random_below((uint64_t)(m.end - m.kept) + 1);
                 m.committed = MIN(m.committed, m.end);
                 transactions_truncate(t, m.end);
             } else if (what < 95) {
                 t = again(t);
-            } else if (m.end > 0) { /* an entry that is known comes again */
+            } else if (m.end > 0) { /* replay an entry that was already applied */
                 int64_t at = (int64_t)test_random_below((uint64_t)m.end);
                 take(t, &m.log[at], at);
             }
@@ -174,8 +175,8 @@ TEST(the_last_stable_offset_and_the_aborted_records_are_what_the_log_says)
     }
 }
 
-/* A replica that begins anew where its leader's log begins now: it gets what was known there, and all entries from there on.
- * It need not know of a transaction that began before and ended since, until one of its records comes. */
+/* Simulates a follower that resets to the leader's log start: it gets the state at that offset, and all later entries.
+ * It need not know of a transaction that began earlier and has since ended, until one of its records arrives. */
 static void follow_from(struct transactions *t, const struct model *m, int start)
 {
     struct transactions *follower = transactions_or_die();
@@ -250,7 +251,7 @@ TEST(damaged_transactions_are_refused)
         CHECK_ERR(transactions_read(next, (struct bytes){b.at, len}), ERR_CORRUPT);
         transactions_clear(next);
     }
-    for (size_t at = 0; at < b.len; at++) { /* refused or not: it can be used */
+    for (size_t at = 0; at < b.len; at++) { /* corrupt input is rejected or gives usable state */
         b.at[at] ^= 0x81;
         if (transactions_read(next, buf_view(&b)) == OK) {
             (void)transactions_stable_end(next, 20);
@@ -329,7 +330,7 @@ TEST(a_marker_with_a_new_epoch_fences_the_producer_until_it_is_cut_off)
 
     CHECK_OK(producers_new(10, 1, &p));
     add(p, (struct sent){7, 3, 0, 0});
-    end(p, (struct sent){7, 3, 0, 1}, 4); /* the same epoch goes on */
+    end(p, (struct sent){7, 3, 0, 1}, 4); /* the producer continues in the same epoch */
     CHECK_EQ(check(p, (struct sent){7, 3, 1, 0}), PRODUCER_APPEND);
     add(p, (struct sent){7, 3, 1, 2});
     end(p, (struct sent){7, 4, 0, 3}, 5);
@@ -346,7 +347,7 @@ TEST(a_marker_with_a_new_epoch_fences_the_producer_until_it_is_cut_off)
     end(p, (struct sent){7, 4, 0, 4}, 5);
     CHECK_EQ(producers_last_end(p, 7), 4);
     CHECK(producers_truncate(p, 3));
-    CHECK_EQ(producers_last_end(p, 7), -1); /* another marker will stand there */
+    CHECK_EQ(producers_last_end(p, 7), -1); /* another marker will take that offset */
     CHECK_EQ(transactions_begun_at(producers_transactions(p), 7), 2);
     CHECK_EQ(check(p, (struct sent){7, 3, 2, 0}), PRODUCER_APPEND);
     producers_free(p);

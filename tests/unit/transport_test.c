@@ -1,4 +1,4 @@
-/* tests/unit/transport_test.c: TLS over sockets that take and give any part of what they could. */
+/* tests/unit/transport_test.c: TLS over sockets with partial reads and writes. */
 #include "base/transport.h"
 
 #include "base/mem.h"

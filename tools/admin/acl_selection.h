@@ -6,16 +6,16 @@
 struct acl_selection {
     struct bytes principals[CLI_ARGUMENTS_MAX]; /* with their type: "User:alice" */
     int32_t principal_count;
-    struct acl_entries resources; /* type, name and pattern are set */
+    struct acl_entries resources; /* only type, name and pattern are set in each entry */
     struct bytes *hosts;
     int32_t host_count;
-    uint32_t operations;     /* of --operation, as a set; ACL_ALL is a member like any other */
+    uint32_t operations;     /* --operation as a set of acl_bit(); ACL_ALL is not expanded */
     bool producer, consumer; /* --role */
 };
 
-/* Prints what is wrong and returns the exit code. */
+/* Parses the command's arguments and options. Prints any error and returns an exit code. */
 int acl_selection_read(struct cli *c, struct acl_selection *out);
 /* The operations that --operation and --role select for this type of resource. */
 uint32_t acl_selection_operations(const struct acl_selection *s, int8_t type);
-/* "Read,Write"; null for the empty set. */
+/* Formats a set of operations, such as "Read,Write". Returns null for the empty set. */
 struct bytes acl_operations_text(struct arena *arena, uint32_t operations);

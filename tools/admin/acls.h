@@ -19,14 +19,14 @@ struct acl_entries {
 
 /* Connects, and reads all ACLs in the order of acls_sort(). */
 int acls_load(struct cli *c, struct acl_entries *out);
-/* By principal, resource, host, permission and operation. Removes duplicates. */
+/* Sorts by principal, resource, host, permission and operation, and removes duplicates. */
 void acls_sort(struct acl_entries *acls);
-/* Both keep in `acls` those that were changed, and return CLI_OK if that is all of them. */
+/* Both leave in `acls` only the entries that succeeded, and return CLI_OK if all did. */
 int acls_create(struct cli *c, struct acl_entries *acls);
 int acls_delete(struct cli *c, struct acl_entries *acls);
 
-/* Does the ACL apply to every resource that the type, name and pattern of `resource` stand for? */
+/* Whether the ACL applies to every resource that matches the type, name and pattern of `resource`. */
 bool acl_covers_resource(const struct acl_entry *acl, const struct acl_entry *resource);
-/* Does it apply to this principal, or to this address, range or "*"? */
+/* Whether the ACL applies to this principal, or to this host (an address, a range or "*"). */
 bool acl_covers_principal(const struct acl_entry *acl, struct bytes principal);
 bool acl_covers_host(const struct acl_entry *acl, struct bytes host);

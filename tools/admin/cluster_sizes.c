@@ -1,7 +1,7 @@
-/* tools/admin/cluster_sizes.c: DescribeLogDirs of every broker, put together.
+/* tools/admin/cluster_sizes.c: merges the DescribeLogDirs responses of all brokers.
  *
- * WHY      Only the broker that has a replica knows its size, so each is asked, once. The answers are sorted, so that a
- *          list of many topics finds its sizes quickly.
+ * WHY      Only the broker that hosts a replica knows its size, so each broker gets one request. The results are sorted by
+ *          topic, so that a long topic list can use binary search.
  */
 #include "tools/admin/cluster_sizes.h"
 
@@ -133,7 +133,7 @@ struct cluster_sizes cluster_sizes_of_topic(struct cli *c, const struct metadata
     return s;
 }
 
-/* Where the topic's begin. */
+/* Binary search for the index of the topic's first entry. */
 static int32_t first_of(const struct cluster_sizes *s, struct bytes topic)
 {
     int32_t low = 0, high = s->count;

@@ -1,4 +1,4 @@
-/* tools/admin/cluster_sizes.h: what topics take on the disks of all brokers, and when some of it goes. */
+/* tools/admin/cluster_sizes.h: the disk usage of topics on all brokers, and when retention next deletes records. */
 #pragma once
 
 #include "schema/metadata.h"
@@ -7,26 +7,26 @@
 struct cluster_size {
     struct bytes topic;
     int32_t partition;
-    int64_t bytes; /* of one replica */
-    /* Its first records go in so many milliseconds, by this setting; null: by none, or the broker does not say. */
+    int64_t bytes; /* size of one replica */
+    /* Time until the oldest records are deleted, and the setting that causes it (null if none does, or if not reported). */
     int64_t next_deletion_ms;
     struct bytes next_deletion_by;
 };
 
 struct cluster_sizes {
-    struct cluster_size *at; /* by topic */
+    struct cluster_size *at; /* sorted by topic */
     int32_t count;
-    bool known; /* false: a broker did not say */
+    bool known; /* false if a request to any broker failed */
 };
 
-/* Asks every broker about the topics in `m`. */
+/* Gets the sizes of the topics in `m` from every broker. */
 struct cluster_sizes cluster_sizes(struct cli *c, const struct metadata_response *m);
-/* Asks the leaders of one topic about that. */
+/* Gets the sizes of one topic's partitions, from their leaders only. */
 struct cluster_sizes cluster_sizes_of_topic(struct cli *c, const struct metadata_response_topic *t);
-/* Of all partitions; -1: not known. */
+/* Returns the total bytes of the topic's replicas, or -1 if unknown. */
 int64_t cluster_sizes_of(const struct cluster_sizes *s, struct bytes topic);
-/* Where records go next: of this partition, or of all when it is -1. NULL: nowhere. */
+/* Returns the replica with the earliest deletion in this partition (-1: in any partition), or NULL if none is due. */
 const struct cluster_size *cluster_next_deletion(const struct cluster_sizes *s, struct bytes topic,
                                                  int32_t partition);
-/* Two cells: in how long, and by which setting. */
+/* Adds two table cells: the time until the next deletion, and the setting that causes it. */
 void cluster_next_deletion_cells(struct cli_table *t, const struct cluster_size *next);

@@ -1,7 +1,7 @@
 /* tools/admin/configs.c: DescribeConfigs and IncrementalAlterConfigs for one resource.
  *
- * LIMITS   The wait for a change to become visible ends after AWAIT_LOOKS_MAX looks (about a second): a broker may
- *          report a value in another spelling, or hide it.
+ * LIMITS   The wait for a change to become visible ends after AWAIT_POLLS_MAX polls (about a second), because a broker may
+ *          normalize or hide a value, so that it never matches.
  */
 #include "tools/admin/configs.h"
 
@@ -131,7 +131,7 @@ static bool is_applied(const struct configs_target *t,
     return change->config_operation == CONFIGS_DELETE;
 }
 
-/* False also for a broker that does not respond: there is no point in waiting for it. */
+/* Whether the broker does not report a change yet. False if it does not respond, since waiting would not help. */
 static bool is_pending(struct cli *c, const struct configs_target *t,
                        const struct incremental_alter_configs_request_configs *changes)
 {

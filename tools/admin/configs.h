@@ -8,7 +8,7 @@
 #include "schema/incremental_alter_configs.h"
 #include "tools/cli/cli.h"
 
-/* The protocol's numbers. */
+/* These values are defined by the Kafka protocol. */
 enum configs_resource {
     CONFIGS_TOPIC = 2,
     CONFIGS_BROKER = 4,
@@ -34,12 +34,12 @@ struct configs_target {
 
 /* The settings (CONFIGS_BROKER) or log levels (CONFIGS_LOGGERS) of one broker. */
 struct configs_target configs_of_broker(struct cli *c, enum configs_resource resource, int32_t id);
-/* "topic orders", "broker 1", "cluster" */
+/* Names the target for messages: "topic orders", "broker 1" or "cluster". */
 struct bytes configs_target_text(struct cli *c, const struct configs_target *t);
-/* The source of a setting that was set on this very target. */
+/* Returns the config source that a setting has when it is set directly on this target. */
 enum configs_source configs_own_source(const struct configs_target *t);
 
-/* All settings with their synonyms, sorted by name. */
+/* Reads all settings of the target with their synonyms, sorted by name. */
 int configs_describe(struct cli *c, const struct configs_target *t,
                      struct describe_configs_response_configs *out);
 /* The same without printing or sorting. ERR_UNSUPPORTED: the broker refused. */
@@ -48,7 +48,7 @@ enum err configs_read(struct cli *c, const struct configs_target *t,
 /* One setting, without printing. Its value is null if the target has no such setting. ERR_UNSUPPORTED: the broker refused. */
 enum err configs_find(struct cli *c, const struct configs_target *t, struct bytes name,
                       struct describe_configs_response_config *out);
-/* Asks whether the changes would be accepted. */
+/* Has the broker validate the changes without applying them. */
 int configs_validate(struct cli *c, const struct configs_target *t,
                      struct incremental_alter_configs_request_configs changes);
 /* Applies all changes or none; with --dry-run only validates them. Then waits briefly until the brokers report the new

@@ -9,7 +9,7 @@
 #include "tools/cli/cli_internal.h"
 
 enum { RESOURCE_BROKER = 4, OPERATION_SET = 0, OPERATION_DELETE = 1 };
-enum { SILENT_MS = 3000 }; /* after so long without an answer a controller counts as stopped */
+enum { SILENT_MS = 3000 }; /* a controller that has not fetched for this long is considered down */
 
 #define SETTING BYTES("cordoned.log.dirs")
 

@@ -18,7 +18,7 @@
 
 enum {
     REASON_BYTES_MAX = 400,
-    ADDED_BYTES_MAX = 64 << 10, /* the headers of a dead letter, with the longest group name */
+    ADDED_BYTES_MAX = 64 << 10, /* room for a dead letter's headers, with the longest group name */
 };
 
 static struct bytes header_of(const struct consumed *record, const char *name)
@@ -98,7 +98,8 @@ enum dead_letters_policy dead_letters_check_policy(struct cli *c, struct bytes t
     return DEAD_LETTERS_COMPACTED;
 }
 
-/* The value that the topic would get if it were created now; null: unknown. Asking so needs no right on the cluster. */
+/* Returns the value that a setting would have if the topic were created now, or null. A validate-only CreateTopics is used
+ * because it needs no cluster ACL. */
 static struct bytes default_of(struct cli *c, struct bytes topic, struct bytes name)
 {
     struct create_topics_request_topic wanted = {

@@ -14,7 +14,7 @@
 
 #define DEAD_LETTERS_GROUP_PREFIX "weir-redrive."
 
-/* What the headers of a dead letter say. Views into the record. */
+/* The parsed headers of a dead letter. Strings point into the record. */
 struct dead_letter {
     struct bytes group, topic;
     int32_t partition;
@@ -23,7 +23,7 @@ struct dead_letter {
     struct bytes message, history; /* may be null */
 };
 
-/* False if group, topic, partition or offset is missing or malformed. Of two headers with one name, the later counts. */
+/* False if group, topic, partition or offset is missing or malformed. If a header is repeated, the last one wins. */
 bool dead_letter_parse(const struct consumed *record, struct dead_letter *out);
 /* False for the headers that a redriven record must not have: those of the dead letter, and id, delay and expiry. */
 bool dead_letter_keeps_header(struct bytes name);
@@ -33,7 +33,7 @@ struct dead_letters {
     struct metadata_response_topic topic;
     /* By partition number. `at` is the first pending offset, and `to` the end of the log when it was opened. */
     struct consumer_partition *partitions;
-    int64_t missing; /* offsets without a record that dead_letters_read() has passed */
+    int64_t missing; /* number of offsets without a record that dead_letters_read() skipped */
 };
 
 /* The name of the group's dead-letter topic; empty if it has none. */
@@ -45,8 +45,8 @@ enum dead_letters_policy { DEAD_LETTERS_KEPT, DEAD_LETTERS_COMPACTED, DEAD_LETTE
 /* Reads cleanup.policy of a dead-letter topic. If it is compacted, this prints the consequence and the remedy after `prefix`. */
 enum dead_letters_policy dead_letters_check_policy(struct cli *c, struct bytes topic,
                                                    const char *prefix);
-/* The max.message.bytes with which a dead-letter topic takes a copy of any record of `queue`. That topic need not exist yet.
- * Null if its limit cannot be read. */
+/* Returns the max.message.bytes that a dead-letter topic needs to hold a copy of any record of `queue`, which need not exist yet.
+ * Null if the limit of `queue` cannot be read. */
 struct bytes dead_letters_room_for(struct cli *c, struct bytes queue);
 
 /* Calls `visit` for each of the group's dead letters from `at` to `to`, and moves `at` past it. Other records are skipped.

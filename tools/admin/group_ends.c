@@ -1,7 +1,7 @@
-/* tools/admin/group_ends.c: the end offsets of the partitions that groups read, and the lag that follows from them.
+/* tools/admin/group_ends.c: gets the end offsets of the partitions that groups read, and computes the lag from them.
  *
- * Many groups read the same partitions, so each partition gets a number, its place, and is asked for once. A topic that is gone, or
- * a leader that does not answer, leaves the end and the lag of its partitions unknown.
+ * Many groups read the same partitions, so each partition gets a unique index (`place`) and is queried only once. If a topic is
+ * deleted or a leader does not respond, the end offset and lag of its partitions stay unknown.
  */
 #include "tools/admin/group_view_internal.h"
 
@@ -14,10 +14,10 @@ enum { NO_PLACE = -1 };
 struct ends {
     struct cli *cli;
     enum group_ends which;
-    struct metadata_response metadata; /* topics by name */
-    int32_t *first_place;              /* of each topic */
+    struct metadata_response metadata; /* its topics are sorted by name */
+    int32_t *first_place;              /* per topic: the index of its partition 0 */
     int32_t place_count;
-    struct cluster_offset *questions; /* by place; those without a topic are not asked */
+    struct cluster_offset *questions; /* indexed by `place`; entries without a topic are unused */
 };
 
 /* ---- topics ---- */
@@ -27,7 +27,7 @@ static int by_text(const void *a, const void *b)
     return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
 }
 
-/* Each name once. NULL without memory. */
+/* Returns the distinct topic names of all groups, sorted. NULL if out of memory. */
 static struct bytes *topic_names(struct cli *c, const struct group_view *v, int32_t *count)
 {
     int32_t room = 0, len = 0;
@@ -101,7 +101,7 @@ static int32_t partition_count(const struct ends *e, struct bytes topic)
     return t == NULL ? 0 : MAX(t->partitions.len, 0);
 }
 
-/* The number of partitions of the group's topics that it lacks. */
+/* Counts the partitions of the group's topics that are missing from g->offsets. */
 static int32_t count_lacking(const struct ends *e, const struct group_view_group *g)
 {
     int32_t lacking = 0;
@@ -150,7 +150,7 @@ static enum err add_whole_topics(const struct ends *e, struct group_view_group *
     return OK;
 }
 
-/* Sets the place of a partition of the topic `t`, which may be NULL, and adds it to the questions. */
+/* Sets o->place and adds an end-offset query for the partition. `t` is its topic, or NULL if that is unknown. */
 static void add_question(struct ends *e, const struct metadata_response_topic *t,
                          struct group_offset *o)
 {
@@ -190,9 +190,9 @@ static enum err add_group(struct ends *e, struct group_view_group *g)
     return OK;
 }
 
-/* ---- answers ---- */
+/* ---- end offsets ---- */
 
-/* Closes the gaps between the questions, asks them, and moves the answers back to their places. */
+/* Compacts the sparse query array, runs the queries, and moves the results back to their original indexes. */
 static enum err ask_questions(struct ends *e)
 {
     int32_t *places = ARENA_ARRAY(e->cli->arena, int32_t, e->place_count);

@@ -38,7 +38,7 @@ static int64_t members_of(const struct group_view_group *g)
     return g->member_count;
 }
 
-/* Any other order needs the exact lag of every group, and is left to the API. */
+/* Any other sort order needs the exact lag of every group, and is left to the HTTP API's generic sorting. */
 static const struct order orders[] = {
     {"", NULL, STAGE_LISTED},
     {"group", NULL, STAGE_LISTED},
@@ -53,7 +53,7 @@ static const struct order orders[] = {
 
 /* ---- order ---- */
 
-/* Expects the groups by name if that is the order. */
+/* For an order by name, the groups must already be sorted by name. */
 static void set_ranks(const struct order *order, struct group_view_group *groups, int32_t count)
 {
     for (int32_t i = 0; i < count; i++) {
@@ -97,7 +97,7 @@ static bool reads_topic(const struct paging *p, const struct group_view_group *g
     return false;
 }
 
-/* Keeps the order of the groups that stay. The others remain in the view, so that their errors are reported. */
+/* Moves the matching groups to the front, in order. The others stay in the view, so that their errors are reported. */
 static void filter(const struct paging *p,
                    bool (*keeps)(const struct paging *p, const struct group_view_group *g))
 {
@@ -117,7 +117,7 @@ static void filter(const struct paging *p,
 
 /* ---- loading ---- */
 
-/* Takes `count` groups from one stage to a later one. They must be sorted by name up to STAGE_OFFSETS. */
+/* Loads the groups in `range` from one stage up to a later one. Stages up to STAGE_OFFSETS need them sorted by name. */
 static enum err advance(const struct paging *p, struct cli_page_range range, enum stage from,
                         enum stage to)
 {
@@ -149,7 +149,7 @@ static struct cli_page_range all_of(const struct paging *p)
     return (struct cli_page_range){0, p->out->count};
 }
 
-/* The groups are sorted by their bounds. Afterwards the first `wanted` are exact and in their final order. */
+/* Expects the groups sorted by their upper bounds. On return the first `wanted` have exact values and their final order. */
 static enum err make_first_exact(const struct paging *p, int32_t wanted)
 {
     struct group_view_group *groups = p->out->groups;

@@ -4,7 +4,7 @@
 #include "tools/admin/group_view.h"
 
 struct group_page {
-    struct group_view view; /* all groups, for group_view_tell(); unordered, and partly loaded */
+    struct group_view view; /* all groups, for error reporting; unordered, partly loaded */
     struct group_view_group
         *groups; /* the page, in order and completely loaded; points into the view */
     int32_t count;

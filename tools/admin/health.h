@@ -22,17 +22,17 @@
 #include "tools/admin/nodes.h"
 #include "tools/cli/findings.h"
 
-/* controller, node, disk, storage, queue, voter. */
+/* Runs the checks controller, node, disk, storage, queue and voter. */
 void health_check_nodes(struct findings *f, const struct cluster_nodes *n);
-/* leader, min_isr, replica. */
+/* Runs the checks leader, min_isr and replica. */
 void health_check_partitions(struct findings *f, const struct cluster_nodes *n);
-/* factor, rack. */
+/* Runs the checks factor and rack. */
 void health_check_placement(struct findings *f, const struct cluster_nodes *n);
 
 /* Partitions that have the same problem. Starts as {0}. */
 struct health_problem {
     int32_t count;
-    struct bytes names; /* of the first few */
+    struct bytes names; /* names of the first few partitions */
 };
 void health_problem_add(struct arena *arena, struct health_problem *p, struct bytes topic,
                         int32_t partition);

@@ -1,7 +1,7 @@
 /* tools/admin/health_nodes.c: checks of the nodes, their disks and the metadata quorum.
  *
- * WHY      A script that restarts or replaces nodes one by one waits for "healthy" between them. So a node counts only when it
- *          serves requests and replicates the metadata; accepting connections is not enough.
+ * WHY      A rolling restart or replacement waits for "healthy" between nodes. So a node is healthy only when it serves requests
+ *          and replicates the metadata; accepting connections is not enough.
  */
 #include "tools/admin/health.h"
 
@@ -9,7 +9,7 @@
 #include "schema/describe_log_dirs.h"
 
 enum { FREE_PERCENT_MIN = 5, PERCENT = 100, MIB = 1 << 20, SILENT_MS = 10 * 1000 };
-/* Less than the controller waits before it replaces the replica of a lost disk. */
+/* Must be shorter than the controller's delay before it replaces the replica of a lost disk. */
 enum { LOST_REPLICA_MS = 2000 };
 
 static void check_controller(struct findings *f, const struct cluster_nodes *n)
@@ -68,10 +68,10 @@ static void check_disk(struct findings *f, const struct cluster_node *n)
 
 /* ---- replicas on a node ---- */
 
-/* The remedy for corruption depends on it. */
+/* The kind of partition, which determines the advice for corruption. */
 enum kind { ANY_KIND, REPLICATED, ONLY_QUEUE_STATE, ONLY_INTERNAL, ONLY_COPY };
 
-/* By the value of weir_fault in DescribeLogDirs. */
+/* The finding for each value of weir_fault in a DescribeLogDirs response. */
 static const struct fault {
     const char *name;
     enum kind kind;
@@ -99,7 +99,7 @@ static const struct fault {
      "disk"},
 };
 
-/* NULL: the metadata does not list it. */
+/* Returns NULL if the metadata does not list the topic. */
 static const struct metadata_response_topic *topic_named(const struct cluster_nodes *n,
                                                          struct bytes name)
 {
@@ -191,7 +191,7 @@ static void report_queue_stop(struct findings *f, int32_t node,
                          .advice = bytes_of(stop->advice)});
 }
 
-/* A node that has not joined its cluster answers ApiVersions, and holds or closes everything else. */
+/* Also detects a node that has not joined its cluster: it responds to ApiVersions, but to no other request. */
 static void check_storage(struct findings *f, const struct cluster_nodes *all,
                           const struct cluster_node *n)
 {
@@ -230,8 +230,8 @@ static void check_storage(struct findings *f, const struct cluster_nodes *all,
 
 /* ---- the metadata quorum ---- */
 
-/* Only what check_reachable() does not report: a voter that is not a broker, and a node with a new disk, which serves clients
- * a moment before it votes again. Losing one more disk in that time costs the majority. */
+/* Reports what check_reachable() misses: a controller-only voter that is down, and a node with a new disk, which serves clients
+ * shortly before it votes again. Losing another disk in that window would lose the quorum. */
 static void check_voter(struct findings *f, const struct cluster_node *node,
                         const struct describe_quorum_response_replica_state *v, int64_t now_ms)
 {
@@ -239,7 +239,7 @@ static void check_voter(struct findings *f, const struct cluster_node *node,
     struct finding one = {.check = "voter", .wrong = true, .since_ms = v->last_fetch_timestamp};
     bool is_up = node != NULL && node->state == NODE_UP;
     bool is_unconfirmed =
-        v->log_end_offset < 0; /* its node has reconnected, and the replica has not answered */
+        v->log_end_offset < 0; /* the node has reconnected, but its replica has not responded */
 
     if (node == NULL && (is_unconfirmed || v->last_fetch_timestamp < now_ms - SILENT_MS)) {
         one.what = arena_format(arena, "node %d is a voter of the metadata quorum, and is away",
@@ -261,7 +261,7 @@ static void check_voters(struct findings *f, const struct cluster_nodes *n)
 {
     const struct describe_quorum_response_replica_states *voters = &n->quorum.current_voters;
     int32_t count = n->has_quorum ? voters->len : 0;
-    int64_t now_ms = 0; /* the newest is the leader's own: its clock, not this machine's */
+    int64_t now_ms = 0; /* the leader's clock, taken from the newest fetch timestamp */
 
     for (int32_t i = 0; i < count; i++) {
         now_ms = MAX(now_ms, voters->at[i].last_fetch_timestamp);

@@ -79,7 +79,7 @@ static int32_t replicas_up(const struct cluster_nodes *n,
     return up;
 }
 
-/* A drain refuses unless it can move every replica of the node: that needs a controller, leaders, and enough other nodes. */
+/* Whether a drain could succeed. Moving every replica of a node needs a controller, leaders, and enough other nodes. */
 static bool can_drain(struct cli *c, const struct cluster_nodes *n)
 {
     int32_t takers = 0;

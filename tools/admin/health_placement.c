@@ -1,7 +1,7 @@
-/* tools/admin/health_placement.c: checks that replicas are placed to survive the failures that the settings promise.
+/* tools/admin/health_placement.c: checks that replica placement gives the fault tolerance that the settings call for.
  *
- * WHY      Only what the cluster could do better is a problem. A single node with default settings is healthy, and so are
- *          three replicas in two racks when there are only two. Cordoned nodes take no replicas, so they do not count.
+ * WHY      Placement is a problem only if the cluster could do better. A single node with default settings is healthy, and so are
+ *          three replicas in two racks when there are only two. Cordoned nodes accept no replicas, so they are left out.
  */
 #include "tools/admin/health.h"
 
@@ -10,11 +10,11 @@
 
 enum { RESOURCE_BROKER = 4, SOURCE_DEFAULT = 5 };
 
-/* The nodes that take new replicas. */
+/* The nodes and racks that can accept new replicas. */
 struct capacity {
     int32_t nodes_up;
     int32_t racks;  /* 0: some node has no rack */
-    int32_t anyone; /* a node that is up; -1: none */
+    int32_t anyone; /* id of any node that is up, or -1 */
 };
 
 static bool add_new(struct bytes *set, int32_t *count, struct bytes rack)
@@ -50,7 +50,7 @@ static struct capacity capacity_of(struct cli *c, const struct cluster_nodes *n,
 
 /* ---- internal topics ---- */
 
-/* NULL: the broker does not say. */
+/* Reads one setting of a broker. Returns NULL on any failure. */
 static const struct describe_configs_response_config *ask_setting(struct cli *c, int32_t node,
                                                                   const char *name)
 {
@@ -112,7 +112,7 @@ static void check_factor(struct findings *f, const struct metadata_response_topi
 
 /* ---- racks ---- */
 
-/* `racks` has room for one per node. A replica on an unknown node counts as a rack of its own. */
+/* Counts the racks that a partition uses; an unknown node is its own rack. `racks` is scratch space, one entry per node. */
 static int32_t racks_used(const struct cluster_nodes *n,
                           const struct metadata_response_partition *p, struct bytes *racks)
 {

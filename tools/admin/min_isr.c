@@ -1,6 +1,6 @@
-/* tools/admin/min_isr.c: min.insync.replicas of many topics with one request.
+/* tools/admin/min_isr.c: reads min.insync.replicas of many topics with one request.
  *
- * WHY      Answers come in the order of the questions, so the search for one begins behind the last.
+ * WHY      Results come in request order, so each lookup only has to check the entry after the previous match.
  */
 #include "tools/admin/min_isr.h"
 

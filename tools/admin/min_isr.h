@@ -10,8 +10,8 @@ struct min_isr {
     int32_t next;
 };
 
-/* One question for all topics; `behind`: for those alone that have a replica that is not in sync. */
+/* Reads min.insync.replicas with one request. With `behind`, reads it only for topics that have an out-of-sync replica. */
 struct min_isr min_isr_ask(struct cli *c, const struct metadata_response_topics *topics,
                            bool behind);
-/* Ask for topics in the order of min_isr_ask(). 1 for those that it left out, and when the cluster did not answer. */
+/* Topics must be looked up in the order given to min_isr_load(). Returns 1 for a skipped topic, or if the request failed. */
 int64_t min_isr_of(struct min_isr *m, struct bytes topic);

@@ -1,8 +1,8 @@
-/* tools/admin/move_plan.c: one replica after the other goes from the fullest node to the emptiest that may have it.
+/* tools/admin/move_plan.c: a greedy planner that moves one replica at a time to the least loaded eligible node.
  *
- * WHY      Each step makes the nodes more alike, so it ends, and nothing moves that need not. Who leads is settled last:
- *          another order of the same replicas costs no copy.
- * OWNER    No state; everything lies in the arena given.
+ * WHY      Each step reduces the imbalance, so planning terminates and makes no needless moves. Preferred leaders are
+ *          balanced last, because reordering the same replicas copies no data.
+ * OWNER    No state; all memory is from the caller's arena.
  */
 #include "tools/admin/move_plan.h"
 
@@ -31,7 +31,7 @@ static bool may_get(const struct plan_world *w, const struct plan_node *n)
     return n->takes && (w->only == NULL || w->only == n);
 }
 
-/* Is another replica than number `but` in this rack? */
+/* Whether any replica other than the one at index `but` is in this rack. */
 static bool has_rack(const struct plan_world *w, const struct int32_array *replicas, int32_t but,
                      struct bytes rack)
 {
@@ -44,7 +44,7 @@ static bool has_rack(const struct plan_world *w, const struct int32_array *repli
     return false;
 }
 
-/* The emptiest node that may take replica number `at`; those in a rack of their own first. NULL: there is none. */
+/* Returns the least loaded eligible node for the replica at index `at`, preferring a rack without other replicas, or NULL. */
 static struct plan_node *place_for(const struct plan_world *w, const struct int32_array *replicas,
                                    int32_t at)
 {
@@ -68,9 +68,9 @@ static struct plan_node *place_for(const struct plan_world *w, const struct int3
     return best != NULL && now != NULL && now->takes && alone && !best_alone ? NULL : best;
 }
 
-/* ---- one partition after the other ---- */
+/* ---- steps for one partition ---- */
 
-/* A move that changes nothing yet; its replicas are counted. */
+/* Creates a move with `to` equal to `from`, and adds its replicas to the nodes' counts. */
 static struct move move_of(struct plan_world *w, struct bytes topic,
                            const struct metadata_response_partition *p)
 {
@@ -128,7 +128,7 @@ static bool is_internal(const struct plan_world *w, struct bytes topic)
     return false;
 }
 
-/* Does every node that stays have a replica already, and is there such a node? */
+/* Whether at least one node will remain, and every remaining node already has a replica of the partition. */
 static bool is_on_all_that_stay(const struct plan_world *w, const struct move *m)
 {
     int32_t staying = 0;
@@ -206,7 +206,7 @@ static bool even_out(const struct plan_world *w, struct move *m)
     return moved;
 }
 
-/* Another of its replicas is to lead, on a node that has fewer to lead. */
+/* Makes another replica the preferred leader if its node has at least two fewer preferred leaderships. */
 static bool change_first(const struct plan_world *w, struct move *m)
 {
     struct plan_node *first = m->to.len == 0 ? NULL : node_of(w, m->to.at[0]);
@@ -224,7 +224,7 @@ static bool change_first(const struct plan_world *w, struct move *m)
     return false;
 }
 
-/* Those that change something, moved to the front. */
+/* Drops the moves that change nothing, and returns how many remain. */
 static int32_t keep_changed(struct move *moves, int32_t count)
 {
     int32_t kept = 0;

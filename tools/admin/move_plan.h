@@ -1,7 +1,7 @@
-/* tools/admin/move_plan.h: which replicas go where, when a node is to be emptied or all are to have as much as the others.
+/* tools/admin/move_plan.h: plans the reassignments that drain a node or balance the cluster.
  *
- * Plans ask nobody: they are made of metadata. A partition of a user's topic keeps its number of replicas, has no two on one node, and never
- * spans fewer racks than before.
+ * Planning uses only metadata and sends no requests. A partition of a user topic keeps its replication factor, never has two
+ * replicas on one node, and never spans fewer racks than before.
  */
 #pragma once
 
@@ -10,23 +10,23 @@
 
 struct plan_node {
     int32_t id;
-    struct bytes rack; /* null: none */
-    bool takes;        /* new replicas may go there */
-    bool leaves;       /* it is drained, and takes nothing for good */
-    /* The plan's own: replicas, and partitions that it is to lead. */
+    struct bytes rack; /* null if the node has no rack */
+    bool takes;        /* the node can accept new replicas */
+    bool leaves;       /* the node is cordoned and will be removed */
+    /* Maintained by the planner: the node's counts of replicas and of preferred leaderships. */
     int32_t replicas, firsts;
 };
 
 struct move {
     struct bytes topic;
     int32_t partition;
-    struct int32_array from, to; /* nodes; the first is to lead */
+    struct int32_array from, to; /* node ids; the first is the preferred leader */
 };
 
 struct move_plan {
-    struct move *at; /* by topic and partition, as the metadata are */
+    struct move *at; /* in the metadata's order of topics and partitions */
     int32_t count;
-    int32_t stuck; /* replicas that must leave and have nowhere to go */
+    int32_t stuck; /* number of replicas that must move but have no possible target */
 };
 
 struct plan_world {
@@ -34,12 +34,12 @@ struct plan_world {
     struct plan_node *nodes;
     int32_t node_count;
     const struct metadata_response_topics *topics;
-    const struct plan_node *only; /* the one node that gets new replicas; NULL: any that takes */
+    const struct plan_node *only; /* if not NULL, the only node that gets new replicas */
 };
 
-/* Everything leaves the nodes that take nothing. An internal topic loses a replica if too few nodes will remain; it grows again
- * when one joins. */
+/* Moves all replicas off the nodes that cannot accept replicas. An internal topic loses a replica if too few nodes will remain; it
+ * grows again when one joins. */
 struct move_plan plan_drain(struct plan_world *w);
-/* First each partition is spread over as many racks as possible. Within that, replicas and then preferred leaders are spread evenly
- * over the nodes. As few as possible move. */
+/* First spreads each partition over as many racks as possible. Within that constraint, spreads replicas and then preferred leaders
+ * evenly over the nodes, with as few moves as possible. */
 struct move_plan plan_balance(struct plan_world *w);

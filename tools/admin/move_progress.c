@@ -1,8 +1,8 @@
-/* tools/admin/move_progress.c: sizes of the new replicas beside that of their leader's.
+/* tools/admin/move_progress.c: compares the sizes of new replicas with the size of their leader's replica.
  *
- * WHY      Kafka tells that a partition moves, not how far it is. What DescribeLogDirs says of each broker is enough for that, so
- *          it works with Apache Kafka, too.
- * FAILURE  A broker that does not answer counts as one that has nothing yet.
+ * WHY      ListPartitionReassignments does not report progress. Deriving it from DescribeLogDirs works with Apache Kafka
+ *          too.
+ * FAILURE  A broker that does not respond is treated as having copied nothing.
  */
 #include "tools/admin/move_progress.h"
 
@@ -12,7 +12,7 @@
 
 enum { LOOK_AGAIN_MS = 1000, PERCENT = 100 };
 
-/* ---- what moves ---- */
+/* ---- running reassignments ---- */
 
 static int32_t leader_of(const struct metadata_response *m, struct bytes topic, int32_t partition)
 {
@@ -105,7 +105,7 @@ static void look(struct cli *c, const struct metadata_response *m, struct moves_
     for (int32_t i = 0; i < m->brokers.len; i++) {
         ask(c, m->brokers.at[i].node_id, p);
     }
-    for (int32_t i = 0; i < p->count; i++) { /* segments are cut at other places */
+    for (int32_t i = 0; i < p->count; i++) { /* a copy with other segment bounds can be larger */
         p->at[i].copied = MIN(p->at[i].copied, p->at[i].all);
     }
 }
@@ -127,7 +127,7 @@ struct moves_progress moves_progress(struct cli *c, const struct metadata_respon
     return p;
 }
 
-/* ---- asking ---- */
+/* ---- accessors ---- */
 
 const struct move_progress *move_progress_find(const struct moves_progress *p, struct bytes topic,
                                                int32_t partition)

@@ -1,9 +1,9 @@
-/* tools/admin/moves.c: AlterPartitionReassignments for some partitions, then the next ones.
+/* tools/admin/moves.c: sends AlterPartitionReassignments for one batch of partitions at a time.
  *
- * WHY      A copy reads a whole log and writes it elsewhere. All at once they would take disks and network from clients, and
- *          none would be done for long; some at a time free their old places early.
- * FAILURE  A partition that is refused has its error in its row, and the others go on: exit code 6.
- * LIMITS   MOVES_AT_ONCE.
+ * WHY      A reassignment copies a whole log. Running all at once would take disk and network bandwidth from clients, and none
+ *          would finish for a long time. Batches free the old replicas' space early.
+ * FAILURE  If a partition is rejected, its error is printed, the others continue, and the exit status is 6.
+ * LIMITS   A batch has at most MOVES_AT_ONCE partitions.
  */
 #include "tools/admin/moves.h"
 
@@ -16,7 +16,7 @@
 
 enum { MOVES_AT_ONCE = 50, LOOK_AGAIN_MS = 200, LOOKS_PER_CHECK = 10, LOOK_BYTES_MAX = 64 << 20 };
 
-/* What became of the moves from `first` on. */
+/* One batch of moves and their results. */
 struct portion {
     const struct move *moves;
     int32_t count;
@@ -40,7 +40,7 @@ int moves_world(struct cli *c, const struct cluster_nodes *n, struct plan_world 
     return w->nodes == NULL ? cli_fail(c, CLI_REFUSED, "out of memory for a plan") : CLI_OK;
 }
 
-/* ---- what is moving ---- */
+/* ---- reassignments in progress ---- */
 
 enum err moves_list(struct cli *c, struct list_partition_reassignments_response_topics *out)
 {
@@ -89,9 +89,9 @@ moves_find(const struct list_partition_reassignments_response_topics *now, struc
     return NULL;
 }
 
-/* ---- asking ---- */
+/* ---- submitting ---- */
 
-/* Moves come topic by topic. */
+/* The moves must be grouped by topic. */
 static struct alter_partition_reassignments_request_topics topics_of(struct arena *arena,
                                                                      const struct portion *p)
 {
@@ -169,7 +169,7 @@ static enum err load_metadata(struct cli *c, const struct portion *p, struct met
     return client_metadata(c->client, c->arena, names, count, out);
 }
 
-/* NULL: its topic has been deleted. */
+/* Returns NULL if the topic has been deleted. */
 static const struct metadata_response_partition *partition_of(const struct metadata_response *m,
                                                               const struct move *move)
 {
@@ -194,7 +194,7 @@ static bool is_listed(const struct metadata_response *m, int32_t broker)
     return false;
 }
 
-/* Why a move makes no progress; empty if metadata shows no reason. */
+/* Explains why a move is stalled. Returns an empty string if the metadata shows no reason. */
 static struct bytes obstacle_of(struct cli *c, const struct metadata_response *m,
                                 const struct move *move)
 {
@@ -219,7 +219,7 @@ struct waiting {
     uint64_t reported; /* hash of the obstacle that was printed last */
 };
 
-/* A failed request says nothing about the moves, so they count as unfinished. */
+/* Counts the unfinished moves and prints any new reason for a stall. If the request fails, all are considered unfinished. */
 static void look(struct cli *c, const struct portion *p, struct waiting *w)
 {
     struct list_partition_reassignments_response_topics now;
@@ -249,7 +249,7 @@ static void look(struct cli *c, const struct portion *p, struct waiting *w)
     }
 }
 
-/* A cancelled partition may list its old replicas in another order. */
+/* Whether the partition has its target replicas. A cancellation may reorder them, so it passes false for `in_order`. */
 static bool has_arrived(const struct metadata_response *m, const struct move *move, bool in_order)
 {
     const struct metadata_response_partition *p = partition_of(m, move);
@@ -262,8 +262,8 @@ static bool has_arrived(const struct metadata_response *m, const struct move *mo
     return same;
 }
 
-/* The controller lists the moves no more. Waits until metadata shows the result, because the next command plans with it.
- * A move whose result never appears was cancelled by someone else. */
+/* Called once the controller no longer lists the moves. Waits until metadata shows the result, because the next command plans from
+ * it. A move whose result never appears was cancelled by another client. */
 static void confirm_results(struct cli *c, struct portion *p)
 {
     struct client_retry retry = {0};
@@ -289,7 +289,7 @@ static int wait_for(struct cli *c, struct portion *p, int32_t done, int32_t all)
     struct arena scratch, *arena = c->arena;
     struct waiting w = {0};
 
-    arena_init(&scratch, LOOK_BYTES_MAX); /* there may be thousands of looks */
+    arena_init(&scratch, LOOK_BYTES_MAX); /* reset for each poll, as there may be thousands */
     c->arena = &scratch;
     do {
         arena_reset(&scratch);
@@ -327,7 +327,7 @@ static void add_row(struct cli *c, struct cli_table *t, const struct move *m, st
     cli_cell(t, result);
 }
 
-/* Returns how many were refused. */
+/* Prints a row or an error for each move. Returns the number of failures. */
 static int add_results(struct cli *c, struct cli_table *t, const struct portion *p)
 {
     int failed = 0;

@@ -1,4 +1,4 @@
-/* tools/admin/moves.h: replicas on their way to other nodes: asked for a portion at a time, and waited for. */
+/* tools/admin/moves.h: submits partition reassignments in batches and waits for them to finish. */
 #pragma once
 
 #include "schema/list_partition_reassignments.h"
@@ -6,7 +6,7 @@
 #include "tools/admin/nodes.h"
 #include "tools/cli/cli.h"
 
-/* The input of a plan: nodes that are up take replicas. */
+/* Builds the planner's input. Nodes that are up and not cordoned can accept replicas. */
 int moves_world(struct cli *c, const struct cluster_nodes *n, struct plan_world *w);
 /* Runs a plan under --throttle and prints a row for each move; with --dry-run only prints. Ctrl-C stops the waiting,
  * but the reassignments that have started continue. */
@@ -14,9 +14,9 @@ int moves_run(struct cli *c, const struct move_plan *plan);
 /* Cancels the reassignments of the plan's partitions; `to` of each move is what the partition returns to. */
 int moves_cancel(struct cli *c, const struct move_plan *plan);
 
-/* The reassignments in progress. Errors as client_do(); ERR_AGAIN: the controller refused. */
+/* Lists the reassignments in progress. Fails like client_do(), or with ERR_AGAIN if the controller returns an error. */
 enum err moves_list(struct cli *c, struct list_partition_reassignments_response_topics *out);
-/* The same for displays: none after an error. */
+/* Like moves_list(), but returns an empty list on error. For display only. */
 struct list_partition_reassignments_response_topics moves_now(struct cli *c);
 /* NULL: the partition is not being reassigned. */
 const struct list_partition_reassignments_response_partition *

@@ -1,8 +1,8 @@
-/* tools/admin/nodes.c: three questions to the cluster, and one to each node.
+/* tools/admin/nodes.c: combines Metadata, DescribeCluster, DescribeQuorum and a request to each node.
  *
- * WHY      Metadata leaves out the nodes that are away, and says nothing of who can be reached from here. So: DescribeCluster
- *          for all nodes, a connection to each, DescribeQuorum for since when one is missing.
- * FAILURE  Clusters that lack one of these (Apache Kafka before 4.0) show what they have.
+ * WHY      Metadata omits fenced nodes, and does not show which are reachable from here. DescribeCluster lists all nodes, a
+ *          connection to each tests reachability, and DescribeQuorum shows how long a node has been missing.
+ * FAILURE  If a cluster lacks one of these APIs (Apache Kafka before 4.0), the other information is still shown.
  */
 #include "tools/admin/nodes.h"
 
@@ -39,7 +39,7 @@ struct cluster_node *cluster_node_find(const struct cluster_nodes *n, int32_t id
     return NULL;
 }
 
-/* ---- who is there ---- */
+/* ---- the node list ---- */
 
 static struct cluster_node *add_node(struct cluster_nodes *n, int32_t id, struct bytes host,
                                      int32_t port)
@@ -58,7 +58,7 @@ static struct cluster_node *add_node(struct cluster_nodes *n, int32_t id, struct
     return to;
 }
 
-/* False: the cluster does not know the question. */
+/* Lists the nodes with DescribeCluster. Returns false if that fails or is unsupported. */
 static bool ask_cluster(struct cli *c, struct cluster_nodes *n)
 {
     struct describe_cluster_request rq;
@@ -105,7 +105,7 @@ static int by_topic(const void *a, const void *b)
     return bytes_compare(x->name, y->name);
 }
 
-/* ---- what each has ---- */
+/* ---- replicas and disks per node ---- */
 
 static bool has(const struct int32_array *numbers, int32_t number)
 {

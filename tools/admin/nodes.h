@@ -1,7 +1,7 @@
-/* tools/admin/nodes.h: the nodes of a cluster: who is there, and who answers from here. For commands about the cluster.
+/* tools/admin/nodes.h: lists the nodes of a cluster and checks which are reachable from this machine, for the cluster commands.
  *
- * Nothing is waited for: what is missing is what such commands are about. Each question ends after NODES_TIMEOUT_MS unless
- * --timeout says otherwise.
+ * These commands exist to diagnose outages, so nothing here waits for the cluster to recover. Each request times out after
+ * NODES_TIMEOUT_MS unless --timeout is given.
  */
 #pragma once
 
@@ -13,48 +13,48 @@ enum { NODES_TIMEOUT_MS = 3000 };
 
 enum node_state {
     NODE_UP,
-    NODE_SILENT, /* the cluster takes it for alive, but it does not answer from here */
-    NODE_AWAY,   /* the cluster does without it */
+    NODE_SILENT, /* alive according to the cluster, but unreachable from here */
+    NODE_AWAY,   /* fenced by the controller */
 };
 
 struct cluster_node {
     int32_t id;
-    struct bytes host; /* as clients are told */
+    struct bytes host; /* the advertised host */
     int32_t port;
-    struct bytes rack; /* null: none */
+    struct bytes rack; /* null if the node has no rack */
     enum node_state state;
-    const char *why;         /* NODE_SILENT: what happened; else "" */
-    int32_t leads, replicas; /* partitions */
-    int32_t behind;          /* of its replicas: those that are not in sync */
-    int64_t bytes;           /* that partitions take there; -1: unknown */
+    const char *why;         /* the connection error for NODE_SILENT, else "" */
+    int32_t leads, replicas; /* numbers of partitions that it leads and hosts */
+    int32_t behind;          /* number of its replicas that are out of sync */
+    int64_t bytes;           /* total size of its replicas; -1: unknown */
     int64_t disk, disk_free; /* bytes; -1: unknown */
-    int64_t heard_ms;        /* when the leader of the metadata log heard it last; -1: unknown */
+    int64_t heard_ms;        /* time of its last fetch of the metadata log; -1: unknown */
 };
 
 struct cluster_nodes {
-    struct cluster_node *at; /* by id */
+    struct cluster_node *at; /* sorted by id */
     int32_t count;
-    struct metadata_response metadata; /* of all topics, by name */
-    bool decides;                      /* it has a controller, which answers */
-    bool has_quorum;                   /* and tells of the replicas of the metadata log */
+    struct metadata_response metadata; /* all topics, sorted by name */
+    bool decides;                      /* the cluster has a responding controller */
+    bool has_quorum;                   /* DescribeQuorum succeeded */
     bool denied; /* the user may not describe the cluster, so quorum and disks are unknown */
-    struct describe_quorum_response_partition quorum; /* if it has */
+    struct describe_quorum_response_partition quorum; /* valid if has_quorum */
 };
 
-/* The connection, and the nodes. Prints why they cannot be had and returns the code. */
+/* Connects and loads the nodes. Prints any error and returns an exit code. */
 int cluster_nodes_load(struct cli *c, struct cluster_nodes *out);
-/* Also each node's `bytes`, which costs a visit to every partition. */
+/* Also sets each node's `bytes`. That is slower, because brokers must measure every partition. */
 int cluster_nodes_load_with_sizes(struct cli *c, struct cluster_nodes *out);
-/* The connection alone. */
+/* Only connects, with the short timeout. */
 int cluster_nodes_connect(struct cli *c);
-/* Without a controller a cluster goes on naming leaders that are gone: those that do not answer are taken out. */
+/* Sets leader_id to -1 where the leader is unreachable. Without a controller, metadata keeps listing dead leaders. */
 void leaders_check(struct cli *c, const struct metadata_response *m);
-/* DescribeQuorum. QUORUM_DENIED: the user may not describe the cluster, which says nothing about its state. */
+/* The result of DescribeQuorum. QUORUM_DENIED means that the user lacks permission, so the quorum's state is unknown. */
 enum quorum_answer { QUORUM_DESCRIBED, QUORUM_NO_LEADER, QUORUM_DENIED };
 enum quorum_answer cluster_quorum(const struct cli *c,
                                   struct describe_quorum_response_partition *out);
-/* NULL: not of this cluster. */
+/* Returns NULL if the cluster has no such node. */
 struct cluster_node *cluster_node_find(const struct cluster_nodes *n, int32_t id);
-/* "1,2,3" */
+/* Formats a list as "1,2,3". */
 struct bytes numbers_text(struct arena *arena, const struct int32_array *numbers);
 bool numbers_have(const struct int32_array *numbers, int32_t one);

@@ -1,7 +1,7 @@
-/* tools/admin/queue_parts.c: looks at every group of the cluster to tell whether a queue's topics are its own.
+/* tools/admin/queue_parts.c: checks every group of the cluster to find out whether anything else uses a queue's topics.
  *
- * Producers and consumers without a group leave no trace. That is why only topics with weir.queue=true and dead-letter topics
- * can count as a queue's own.
+ * Producers and consumers without a group cannot be detected. So only topics with weir.queue=true, and dead-letter topics,
+ * are ever treated as belonging to the queue.
  */
 #include "tools/admin/queue_parts.h"
 
@@ -50,7 +50,7 @@ static bool has_offsets(const struct group_view_group *g, struct bytes topic)
     return false;
 }
 
-/* The first reason stays. */
+/* Marks the topic as not to be deleted. Only the first reason is recorded. */
 static void keep(struct queue_topic *t, struct bytes why)
 {
     t->kept_because = t->kept_because.at == NULL ? why : t->kept_because;
@@ -129,7 +129,7 @@ static int find_topics(struct cli *c, struct queue_parts *q, struct bytes group,
                        struct bytes dead_letters)
 {
     struct describe_share_group_offsets_response_topics read = {0};
-    /* With depths, an empty partition has a start offset too. */
+    /* Request queue depths (records_max 0), because then an empty partition also reports a start offset. */
     enum err e = q->group == NULL ? OK : share_group_describe(c, group, 0, &read);
     int exit = CLI_OK;
 
@@ -194,7 +194,7 @@ int queue_parts_find(struct cli *c, struct bytes group, bool keeps_topics, struc
     struct group_view all;
     int argument_count = c->argument_count;
 
-    c->argument_count = 0; /* a view has the groups that the arguments name, or all */
+    c->argument_count = 0; /* without arguments, the view selects all groups */
     int exit = group_view_load_with(c, load_groups, c, &all);
 
     c->argument_count = argument_count;

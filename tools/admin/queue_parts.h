@@ -10,13 +10,13 @@
 struct queue_topic {
     struct bytes name;
     bool has_dead_letters;
-    struct bytes kept_because; /* null: it can be deleted with the queue */
+    struct bytes kept_because; /* null if the topic can be deleted with the queue */
 };
 
 struct queue_parts {
-    /* NULL: it does not exist. Settings and the redrive group can outlive the group. */
+    /* Each is NULL if that group does not exist. Settings and the redrive group can outlive the group. */
     const struct group_view_group *group, *redrive_group;
-    struct incremental_alter_configs_request_configs settings; /* as the changes that remove them */
+    struct incremental_alter_configs_request_configs settings; /* as delete operations */
     struct queue_topic *topics;                                /* only those that exist */
     int32_t topic_count;
 };

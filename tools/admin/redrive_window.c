@@ -1,7 +1,7 @@
-/* tools/admin/redrive_window.c: sends the copies of a window in batches, and one at a time after a refusal.
+/* tools/admin/redrive_window.c: sends the copies of a window in batches, and one at a time after the broker rejects a batch.
  *
  * A partition's copies are stored in the order of their dead letters, because the producer stops a partition at its first
- * failure. So the number of stored records says which copies they are.
+ * failure. So the count of stored records identifies which copies were stored.
  */
 #include "tools/admin/redrive_window.h"
 
@@ -10,7 +10,7 @@
 
 enum {
     LETTERS_MAX = 1000,
-    WINDOW_BYTES = 4 << 20, /* it is full from here on; one record may be much larger */
+    WINDOW_BYTES = 4 << 20, /* a soft limit: one record may be much larger */
     ARENA_BYTES_MAX = INT32_MAX,
     PLAIN_BYTES_MAX =
         16 << 20, /* a larger record may exceed the broker's request size uncompressed */
@@ -166,7 +166,7 @@ static enum err open_target(struct redrive_window *w, struct redrive_target *t)
     return t->producer == NULL ? producer_new(&options, &t->producer) : OK;
 }
 
-/* Takes the result of producer_flush(), which has failed or left a failure in the outcome. */
+/* Reports a failed flush. `e` is the result of producer_flush(); it is OK if the failure is in the producer's outcome. */
 static int report_failure(const struct redrive_window *w, const struct redrive_target *t,
                           enum err e)
 {
@@ -184,14 +184,14 @@ static bool is_too_large(enum kafka_error e)
     return e == KAFKA_MESSAGE_TOO_LARGE || e == KAFKA_RECORD_LIST_TOO_LARGE;
 }
 
-/* False if the next record would get the same error. */
+/* Whether the error is specific to this record, so that other records may still succeed. */
 static bool is_fault_of_record(enum kafka_error e)
 {
     return is_too_large(e) || e == KAFKA_INVALID_RECORD;
 }
 
-/* Writes one record; *error is the broker's answer. A record that was stored compressed may fit only so. Every client reads an
- * uncompressed batch, and nearly every one gzip, so these come first. */
+/* Writes one record and sets *error to the broker's result. A record that was stored compressed may fit only when compressed again.
+ * Tries no compression and gzip first, because nearly every client can read those. */
 static enum err write_alone(struct redrive_window *w, struct redrive_target *t,
                             const struct producer_record *r, enum kafka_error *error)
 {
@@ -202,7 +202,7 @@ static enum err write_alone(struct redrive_window *w, struct redrive_target *t,
                  {CODEC_GZIP, GZIP_LEVEL},
                  {CODEC_ZSTD, ZSTD_LEVEL},
                  {CODEC_ZSTD, ZSTD_LEVEL_HIGH}};
-    /* The last one needs more memory than a command inside a broker may take. */
+    /* The high zstd level needs more memory than a command may use inside a broker. */
     size_t count = COUNT_OF(forms) - (w->cli->embedding != NULL);
 
     TRY(open_target(w, t));
@@ -219,7 +219,8 @@ static enum err write_alone(struct redrive_window *w, struct redrive_target *t,
 
 /* ---- copies ---- */
 
-/* With `is_strict`, it lacks the `weir-` headers that a queue topic refuses. Such records were stored before weir.queue was set. */
+/* Builds the record to send. `is_strict` drops all `weir-` headers: a record stored before weir.queue was set may have ones
+ * that a queue topic rejects. */
 static enum err make_copy(struct redrive_window *w, const struct letter *l, bool is_strict,
                           struct producer_record *out)
 {
@@ -292,7 +293,7 @@ static void report_refusal(const struct redrive_window *w, const struct letter *
 
 static int send_copies(struct redrive_window *w)
 {
-    const struct redrive_target *refusing = NULL; /* its copies go one at a time */
+    const struct redrive_target *refusing = NULL; /* rejected a batch; send it copies singly */
 
     for (int32_t i = 0; i < w->count; i++) {
         struct letter *l = &w->at[i];
@@ -316,7 +317,7 @@ static int send_copies(struct redrive_window *w)
 
 /* ---- dead letters that stay pending ---- */
 
-/* Appends it to its partition of the dead-letter topic. *done stays false if the broker refuses that. */
+/* Appends the dead letter to its partition of the dead-letter topic again. *done is false if the broker rejects it. */
 static int append_again(struct redrive_window *w, const struct letter *l, bool *done)
 {
     const struct consumed *r = &l->record;

@@ -1,12 +1,12 @@
-/* tools/admin/replica_plan.c: adds or removes one replica at a time until a partition has the wanted number.
+/* tools/admin/replica_plan.c: adds or removes one replica at a time until a partition has the requested number.
  *
- * OWNER    No state; results live in the world's arena.
+ * OWNER    No state; results live in the arena of struct plan_world.
  */
 #include "tools/admin/replica_plan.h"
 
 #include "tools/admin/nodes.h"
 
-/* Ranks of a choice. Each outweighs the ones below it, and any count of replicas. */
+/* Bit positions of the criteria in a node's score. Each outweighs all lower ones, and any replica count. */
 enum { RANK_NOT_PREFERRED = 32, RANK_RACK = 33, RANK_UNHEALTHY = 34 };
 
 static int64_t rank(bool holds, int bit)
@@ -36,7 +36,7 @@ static bool shares_rack(const struct plan_world *w, const struct int32_array *re
     return false;
 }
 
-/* False: no node is left. */
+/* Returns false if no eligible node is left. */
 static bool add_replica(struct plan_world *w, struct int32_array *replicas)
 {
     struct plan_node *best = NULL;

@@ -1,8 +1,8 @@
 /* tools/admin/replica_plan.h: chooses the nodes when a topic's replication factor changes.
  *
- * Existing replicas stay where they are. New ones go to a rack that the partition does not use yet, and then to the node
- * with the fewest replicas. Replicas to remove are, in this order: out of sync or on a node that takes none, in a rack
- * with another replica, not the preferred leader, on the node with the most replicas.
+ * Existing replicas stay where they are. A new one goes to a rack that the partition does not use yet, and then to the node
+ * with the fewest replicas. Removal prefers, in this order, a replica that is out of sync or on a down or cordoned node, that
+ * shares a rack with another, that is not the preferred leader, and that is on the node with the most replicas.
  */
 #pragma once
 

@@ -213,7 +213,7 @@ int share_group_prefer_start(struct cli *c, struct bytes group,
 
     if (share_group_describe(c, group, -1, &known) != OK ||
         share_group_has_topic(&known, topic->name)) {
-        return CLI_OK; /* an error shows again when the worker joins */
+        return CLI_OK; /* any error will recur, and be reported, when the worker joins */
     }
     int exit = share_group_check_name(c, group);
     if (exit != CLI_OK) {
@@ -248,7 +248,7 @@ bool share_topic_may_be_queue(struct cli *c, struct bytes topic)
 
 /* ---- changing offsets ---- */
 
-/* A negative partition means all. */
+/* Stores the error in the matching moves. A null topic or a negative partition matches all. */
 static void note(struct group_plan *p, struct bytes topic, int32_t partition,
                  enum kafka_error error)
 {

@@ -13,30 +13,30 @@
 #define SHARE_DLQ_ENABLE   BYTES("errors.deadletterqueue.group.enable")
 #define SHARE_QUEUE_TOPIC  BYTES("weir.queue")
 
-/* cli_connect(), and a check that the broker has share groups. */
+/* Calls cli_connect(), and checks that the broker supports share groups. */
 int share_group_connect(struct cli *c);
 /* Fails if a group of another type has this name. */
 int share_group_check_name(struct cli *c, struct bytes group);
 /* Reads --from, which is "start" (the default) or "end". */
 int share_group_from(const struct cli *c, bool *from_end);
 
-/* The group's partitions of all topics. A group that does not exist has none. `records_max` is -1, or asks Weir for queue
- * depths and for at most that many ranges of unfinished records. ERR_UNSUPPORTED: the request was refused. */
+/* Describes all partitions of the group; a missing group has none. If `records_max` is not -1, Weir also returns queue depths and
+ * up to that many ranges of unfinished records. Fails with ERR_UNSUPPORTED if the broker rejects the request. */
 enum err share_group_describe(struct cli *c, struct bytes group, int32_t records_max,
                               struct describe_share_group_offsets_response_topics *out);
 bool share_group_has_topic(const struct describe_share_group_offsets_response_topics *topics,
                            struct bytes topic);
-/* Has the group a start offset in this topic of such a result? A subscription, which needs only Describe, gives none. If the
- * answer is false and *error is set, a partition has failed, so it is not known. */
+/* Whether the group has a start offset in this topic of a describe result. A subscription alone, which needs only Describe, creates
+ * none. If it returns false and sets *error, a partition failed and the result is unknown. */
 bool share_group_has_started(const struct describe_share_group_offsets_response_topic *topic,
                              enum kafka_error *error);
-/* The start offset of one partition in such a result, or -1. Returns the partition's error. */
+/* Sets *out to a partition's start offset in a describe result, or to -1. Returns the partition's error. */
 enum kafka_error
 share_group_start(const struct describe_share_group_offsets_response_topics *topics,
                   struct bytes topic, int32_t partition, int64_t *out);
 
-/* A group's settings outlive it, as in Kafka. If the group has no topic yet, this lists on standard error those that it has
- * already, except for the ones in `replaced`. */
+/* A group's settings outlive it, as in Kafka. If the group has no topic yet, this warns on standard error about its existing
+ * settings, except for those in `replaced`. */
 void share_group_tell_inherited(struct cli *c, struct bytes group,
                                 struct incremental_alter_configs_request_configs replaced);
 
@@ -45,12 +45,12 @@ void share_group_tell_inherited(struct cli *c, struct bytes group,
 int share_group_prefer_start(struct cli *c, struct bytes group,
                              const struct metadata_response_topic *topic);
 
-/* AlterShareGroupOffsets for the moves that have a target. It creates the group if necessary. Errors go to the moves. */
+/* Sends AlterShareGroupOffsets for the moves with `to` >= 0, which creates the group if needed. Stores errors in the moves. */
 enum err share_plan_alter(struct cli *c, struct group_plan *p);
-/* DeleteShareGroupOffsets, which removes whole topics: those of which no move has a target. Errors go to the moves. */
+/* Sends DeleteShareGroupOffsets, which removes whole topics, for those whose moves all have `to` < 0. Stores errors in the moves. */
 enum err share_plan_delete(struct cli *c, struct group_plan *p);
 /* Finds the coordinator and applies the plan. Fails if any move does. */
 int share_plan_apply(struct cli *c, struct group_plan *p);
 
-/* False only if the broker says that the topic lacks weir.queue=true. */
+/* Returns false only if the topic's settings were read and lack weir.queue=true. */
 bool share_topic_may_be_queue(struct cli *c, struct bytes topic);

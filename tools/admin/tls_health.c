@@ -1,13 +1,13 @@
-/* tools/admin/tls_health.c: asks each broker about its TLS listeners.
+/* tools/admin/tls_health.c: queries each broker for problems with its TLS listeners.
  *
- * A node that has rejected its files still serves. It counts as unhealthy, because it would fail after a restart, and scripts for
- * rolling restarts wait for a healthy cluster.
+ * A node that has rejected its files still serves clients. It is reported as unhealthy because it would fail after a restart, and
+ * scripts for rolling restarts wait for a healthy cluster.
  */
 #include "tools/admin/tls_health.h"
 
 #include "schema/describe_log_dirs.h"
 
-/* A node that does not answer is reported by the check of its storage, which sends the same request. */
+/* Ignores a node that does not respond: the storage check sends the same request and reports it. */
 static void check_node(struct findings *f, int32_t id)
 {
     struct cli *c = f->cli;

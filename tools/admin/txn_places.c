@@ -1,7 +1,7 @@
-/* tools/admin/txn_places.c: where transactions are open.
+/* tools/admin/txn_places.c: finds the partitions that have open transactions.
  *
- * WHY      A partition tells consumers of committed records less than others exactly when a transaction is open there. So two
- *          questions about offsets find the few partitions whose producers are worth a look, among however many there are.
+ * WHY      The last stable offset is below the high watermark exactly when a transaction is open. So two ListOffsets lookups
+ *          find the few partitions that need a DescribeProducers request, however large the cluster is.
  */
 #include "tools/admin/txn_view.h"
 
@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-/* ---- partitions that hold readers back ---- */
+/* ---- partitions that block read_committed consumers ---- */
 
 static int by_place(const void *a, const void *b)
 {
@@ -20,7 +20,7 @@ static int by_place(const void *a, const void *b)
     return order != 0 ? order : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-/* All partitions; NULL: no memory. */
+/* Builds an end-offset query for every partition. Returns NULL if out of memory. */
 static struct cluster_offset *questions_of(struct arena *arena, const struct metadata_response *m,
                                            int32_t *count)
 {
@@ -44,7 +44,7 @@ static struct cluster_offset *questions_of(struct arena *arena, const struct met
     return all;
 }
 
-/* Keeps those in front whose readers of committed records are held back, with their ends; returns how many. */
+/* Keeps in `ends`, sorted, only the partitions whose last stable offset is below their end. Returns how many. */
 static int32_t keep_held(struct cluster_offset *ends, const struct cluster_offset *stable,
                          int32_t count, int32_t *unknown)
 {
@@ -63,10 +63,10 @@ static int32_t keep_held(struct cluster_offset *ends, const struct cluster_offse
     return kept;
 }
 
-/* ---- their producers ---- */
+/* ---- DescribeProducers ---- */
 
 struct held {
-    struct cluster_offset *at; /* by topic and partition */
+    struct cluster_offset *at; /* sorted by topic and partition */
     int32_t count;
 };
 
@@ -117,7 +117,7 @@ static void take_partition(struct txn_places *out, const struct cluster_offset *
     }
 }
 
-/* Room for as many more as there are producers. */
+/* Grows out->at by the number of producers in the response. False if out of memory. */
 static bool grow(struct cli *c, struct txn_places *out,
                  const struct describe_producers_response *rs)
 {
@@ -201,7 +201,7 @@ int txn_places_find(struct cli *c, struct txn_places *out)
     if (stable == NULL || ends == NULL) {
         return cli_fail(c, CLI_REFUSED, "out of memory for %d partitions", count);
     }
-    /* What has no answer has an error. */
+    /* The return values can be ignored: each failed query has its own error set. */
     (void)cluster_offsets(c->client, c->arena, stable, count, CLUSTER_READ_COMMITTED);
     (void)cluster_offsets(c->client, c->arena, ends, count, CLUSTER_READ_ALL);
     const struct held held = {ends, keep_held(ends, stable, count, &out->unknown)};

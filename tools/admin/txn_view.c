@@ -1,9 +1,9 @@
-/* tools/admin/txn_view.c: what coordinators know of transactions, put beside what partitions have open.
+/* tools/admin/txn_view.c: joins the coordinators' transaction state with the open transactions that partitions report.
  *
- * FORGOTTEN A transaction that is open in a partition and unknown to its coordinator hangs: it never ends by itself. To tell it from
- *          one that ended meanwhile, partitions are asked first, then coordinators, then partitions again: a coordinator says that
- *          a transaction has ended only when every partition has it in writing.
- * FAILURE  A coordinator that does not answer may know the transaction: then none is taken for forgotten.
+ * HANGING  A transaction that is open in a partition but unknown to its coordinator ("Forgotten") never ends by itself. To tell it
+ *          from one that has just ended, partitions are queried first, then coordinators, then partitions again. That works because
+ *          a coordinator reports a transaction as complete only after every partition has written its marker.
+ * FAILURE  If any coordinator does not respond, no transaction is marked Forgotten, since that coordinator may own it.
  */
 #include "tools/admin/txn_view.h"
 
@@ -16,7 +16,7 @@
 
 enum { IDS_AT_ONCE = 1000, LOOKS_MAX = 30, LOOK_AGAIN_MS = 100 };
 
-/* ---- which ids there are ---- */
+/* ---- ListTransactions ---- */
 
 static enum err ask_for_ids(struct cli *c, int32_t broker, struct list_transactions_response *rs)
 {
@@ -66,7 +66,7 @@ static bool add_ids(struct cli *c, struct txn_view *v, int32_t broker,
     return true;
 }
 
-/* Partitions of the coordinators' topic. */
+/* Counts the partitions of __transaction_state that `broker` leads. */
 static int32_t led_by(const struct metadata_response *m, int32_t broker)
 {
     int32_t count = 0;
@@ -79,7 +79,7 @@ static int32_t led_by(const struct metadata_response *m, int32_t broker)
     return count;
 }
 
-/* Of every broker. One that is gone is missed only while it leads. */
+/* Lists the ids on every broker. An unreachable broker makes the list incomplete only if it is still a coordinator. */
 static enum err look_at_ids(struct cli *c, struct txn_view *v)
 {
     struct metadata_response m;
@@ -112,14 +112,14 @@ int txn_view_ids(struct cli *c, struct txn_view *v)
     return e == OK ? CLI_OK : cli_fail_err(c, e, "transactions");
 }
 
-/* ---- what they do ---- */
+/* ---- DescribeTransactions ---- */
 
 static bool is_open(struct bytes state)
 {
     return bytes_equal(state, BYTES("Ongoing")) || bytes_starts_with(state, BYTES("Prepare"));
 }
 
-/* What the coordinator says of one, with what its partitions said. */
+/* Copies a transaction's state from its coordinator, and matches its partitions with the open ones. */
 static void take_state(struct cli *c, struct txn_view_one *one, const struct txn_places *open,
                        const struct describe_transactions_response_transaction_state *from)
 {
@@ -153,11 +153,10 @@ static void take_state(struct cli *c, struct txn_view_one *one, const struct txn
     }
 }
 
-/* Some of one coordinator. */
+/* The transactions of one DescribeTransactions request, all with the same coordinator. */
 struct asked {
     struct txn_view_one *at;
-    int32_t count,
-        next; /* answers come in the order of the questions, as a rule: a search begins with the next one */
+    int32_t count, next; /* searches start at `next`, as results usually come in request order */
 };
 
 static struct txn_view_one *asked_for(struct asked *a, struct bytes id)
@@ -219,9 +218,9 @@ static void load_states(struct cli *c, struct txn_view *v, const struct txn_plac
     }
 }
 
-/* ---- forgotten ones ---- */
+/* ---- hanging transactions ---- */
 
-/* Those that stand where they stood before; one for each producer. */
+/* Adds the transactions that no coordinator owns and that are open at the same offset in both scans, one per producer. */
 static void add_forgotten(struct cli *c, struct txn_view *v, const struct txn_places *before,
                           const struct txn_places *now)
 {
@@ -280,12 +279,12 @@ static int load_forgotten(struct cli *c, struct txn_view *v, const struct txn_pl
     return exit;
 }
 
-/* ---- the whole ---- */
+/* ---- loading the view ---- */
 
 static int by_age(const void *a, const void *b)
 {
     const struct txn_view_one *x = a, *y = b;
-    uint64_t x_since = (uint64_t)x->since_ms, y_since = (uint64_t)y->since_ms; /* -1: last */
+    uint64_t x_since = (uint64_t)x->since_ms, y_since = (uint64_t)y->since_ms; /* -1 sorts last */
     int order = (x_since > y_since) - (x_since < y_since);
 
     order = order != 0 ? order : bytes_compare(x->id, y->id);
@@ -324,7 +323,7 @@ int txn_view_load(struct cli *c, struct txn_view *out)
     struct txn_places open;
     int exit = look(c, out, &open);
 
-    /* After a broker went, its partitions get other leaders soon. */
+    /* Retry while coordinators fail over after the loss of a broker. */
     for (int i = 0; i < LOOKS_MAX && exit == CLI_OK && out->unknown > 0; i++) {
         if (!client_wait(c->client, LOOK_AGAIN_MS)) {
             return CLI_INTERRUPTED;

@@ -1,6 +1,6 @@
-/* tools/admin/txn_view.h: the transactions of a whole cluster: what their coordinators know, and where they hold readers back.
+/* tools/admin/txn_view.h: all transactions of a cluster: their coordinator state, and the partitions where they block consumers.
  *
- * Every broker is asked, for any may coordinate some. All lives in the command's arena.
+ * Every broker is queried, since any may be a coordinator. Results live in the command's arena.
  */
 #pragma once
 
@@ -13,54 +13,53 @@ struct txn_place {
     int32_t partition, leader;
     int16_t producer_epoch;
     int32_t coordinator_epoch;
-    int64_t
-        first_offset; /* of its records there; -1: none of them waits for the end of the transaction */
-    int64_t waiting;    /* from there on: what consumers of committed records do not get yet */
-    int64_t written_ms; /* when the producer wrote there last, by its own clock; -1: not known */
-    bool owned;         /* a coordinator knows of it */
+    int64_t first_offset; /* of the open transaction here; -1 if it has no records here */
+    int64_t waiting;    /* offsets from there on, which read_committed consumers cannot read yet */
+    int64_t written_ms; /* timestamp of the producer's last write here; -1: unknown */
+    bool owned;         /* a coordinator lists this partition in the transaction */
 };
 
 struct txn_places {
-    struct txn_place *at; /* where transactions are open; by producer id, topic and partition */
+    struct txn_place *at; /* open transactions, sorted by producer id, topic and partition */
     int32_t count;
-    int32_t unknown; /* partitions that could not be asked */
+    int32_t unknown; /* number of partitions that could not be queried */
 };
 
-/* Prints why it cannot be had, and returns the code. */
+/* Finds the open transactions of all partitions. Prints any error and returns an exit code. */
 int txn_places_find(struct cli *c, struct txn_places *out);
-/* NULL: it is not open there. */
+/* Looks up by producer id, topic and partition. NULL if that producer has no open transaction there. */
 struct txn_place *txn_places_get(const struct txn_places *places, const struct txn_place *which);
 
 struct txn_view_one {
-    struct bytes id; /* null: its coordinator does not know it, or not any more */
+    struct bytes id; /* transactional id; null if no coordinator knows the transaction */
     struct bytes state;
     int64_t producer_id;
     int16_t producer_epoch;
     int32_t coordinator;
     int32_t timeout_ms; /* -1: not known */
-    int64_t since_ms;   /* it is open; -1: it is not */
+    int64_t since_ms;   /* start time; -1 if the transaction is not open */
     struct txn_place *places;
     int32_t place_count;
-    int64_t waiting; /* in all of them */
+    int64_t waiting; /* the sum over all its partitions */
 };
 
 struct txn_view {
-    struct txn_view_one *at; /* open ones first, the oldest first */
+    struct txn_view_one *at; /* open transactions first, oldest first */
     int32_t count;
-    /* Brokers, partitions or ids that could not be asked. Then none is taken for forgotten. */
+    /* Number of brokers, partitions or ids that could not be queried. If a coordinator is among them, nothing is marked Forgotten. */
     int32_t unknown;
 };
 
 /* Transactions that no coordinator knows have this state. */
 #define TXN_FORGOTTEN BYTES("Forgotten")
 
-/* Prints why it cannot be had, and returns the code. What could not be asked is told on standard error. */
+/* Loads all transactions, and warns about parts that could not be queried. Prints any error and returns an exit code. */
 int txn_view_load(struct cli *c, struct txn_view *out);
-/* Only which ids there are, and their states and producers. */
+/* Loads only the transactional ids, with their states and producer ids. */
 int txn_view_ids(struct cli *c, struct txn_view *v);
-/* By the command's arguments (names or globs) and --producer; without any, all are. */
+/* Whether the transaction matches the command's arguments (names or globs) or --producer. Without either, all match. */
 bool txn_is_named(struct cli *c, const struct txn_view_one *one);
-/* "app-1", or "producer 4000" where there is no id; for messages. */
+/* Names a transaction for messages: "app-1", or "producer 4000" if it has no id. */
 struct bytes txn_name(struct cli *c, const struct txn_view_one *one);
-/* Says that nothing has the name that was asked for; returns the code. */
+/* Prints that the requested transaction does not exist, and returns CLI_NOT_FOUND. */
 int txn_not_found(struct cli *c);

@@ -17,7 +17,7 @@ static ssize_t append(void *buf, const char *at, size_t len)
     return buf_add(buf, (struct bytes){(const uint8_t *)at, len}) == OK ? (ssize_t)len : 0;
 }
 
-/* NULL without memory. */
+/* Opens a stream that appends to `buf`. Returns NULL if out of memory. */
 static FILE *stream_into(struct buf *buf)
 {
     return fopencookie(buf, "w", (cookie_io_functions_t){.write = append});
@@ -38,7 +38,7 @@ static enum err relay_call(struct client_relay *relay, const struct client_call 
 
 /* ---- the request ---- */
 
-/* *name gets the part of the path that a "*" stands for. */
+/* Sets *name to the path segment that the "*" in the pattern matches. */
 static bool path_matches(struct bytes pattern, struct bytes path, struct bytes *name)
 {
     *name = BYTES_NULL;
@@ -163,7 +163,8 @@ static enum err prepare_command(struct api_request *r, struct bytes name)
     return api_page_wanted(&r->parameters, &r->page);
 }
 
-/* The protocol's strings have a 16-bit length. TLS settings are tried before they are applied only on a Kafka connection. */
+/* Rejects values too long for the protocol's 16-bit string length. Also rejects TLS settings, because the broker tests those
+ * before applying them only when they arrive over a Kafka connection. */
 static enum err check_values(const struct api_request *r)
 {
     for (int i = 0; i < r->parameters.count; i++) {
@@ -253,7 +254,7 @@ static enum http_status run(struct api_request *r)
 
 /* ---- the response ---- */
 
-/* A message is a line, and the indented lines that follow it. */
+/* Consumes one message: a line and the indented lines that follow it. */
 static struct bytes take_message(struct bytes *rest)
 {
     const struct bytes prefix = BYTES("weir: ");
@@ -283,7 +284,7 @@ static void print_page(struct api_request *r, const struct api_page *page, FILE 
     (void)fputs("]}\n", to);
 }
 
-/* The last message is the one that ended the command. */
+/* Prints the last message as the error, since that is the one that ended the command. */
 static void print_error(const struct api_request *r, FILE *to)
 {
     struct bytes last = BYTES("the operation failed");
@@ -315,7 +316,7 @@ static enum http_status respond(struct api_request *r, FILE *to)
     return status;
 }
 
-/* False: it was not opened, or a write has failed. */
+/* Returns false if the stream was never opened, or if a write failed. */
 static bool stream_close(FILE *f)
 {
     bool is_whole = f != NULL && ferror(f) == 0;

@@ -3,5 +3,6 @@
 
 struct api_exchange;
 
-/* B. Any thread. Always sets the status; without memory the response stays empty. See broker/http/api_exchange.h. */
+/* Handles one request. Blocks; any thread. Always sets the status; if out of memory the body stays empty. See
+ * broker/http/api_exchange.h. */
 void api_serve(struct api_exchange *x);

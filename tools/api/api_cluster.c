@@ -1,6 +1,6 @@
-/* tools/api/api_cluster.c: the routes about the cluster that have no command: disks, counters and reassignments.
+/* tools/api/api_cluster.c: the cluster routes that have no matching command: disks, counters and reassignments.
  *
- * A broker that does not answer is left out with a message, and the result is marked as partial.
+ * A broker that does not respond is left out with a message, and the result is marked as partial.
  */
 #include "tools/api/api_internal.h"
 
@@ -91,7 +91,7 @@ int api_stats(struct api_request *r)
     struct describe_log_dirs_response unused;
     int exit = load_brokers(c, &m), failed = 0;
 
-    /* The counters need the same right as the disks: Describe on the cluster. */
+    /* The counters require Describe on the cluster. DescribeLogDirs needs the same permission, so it serves as the check. */
     exit = exit == CLI_OK ? describe_disks(c, CLIENT_ANY_BROKER, false, &unused) : exit;
     for (int32_t i = 0; exit == CLI_OK && i < m.brokers.len; i++) {
         const struct api_call call = {

@@ -1,4 +1,4 @@
-/* tools/api/api_internal.h: what the parts of the HTTP API share. */
+/* tools/api/api_internal.h: types and functions shared by the files of the HTTP API. */
 #pragma once
 
 #include "broker/http/api_exchange.h"
@@ -8,7 +8,7 @@
 
 enum { API_ROUTE_PARAMETERS_MAX = 12 };
 
-/* Besides an enum cli_option, a parameter may be one of these. */
+/* Values for api_route_parameter.use, in addition to those of enum cli_option. */
 enum {
     API_ARGUMENT = CLI_OPT_COUNT_OF, /* a required positional argument */
     API_OPTIONAL_ARGUMENT,
@@ -20,7 +20,7 @@ enum {
 struct api_route_parameter {
     const char *name;
     int use;
-    const char *otherwise; /* its default; may be NULL */
+    const char *otherwise; /* default value; may be NULL */
 };
 
 enum api_access { API_VIEW, API_RECORDS, API_CHANGE };
@@ -32,7 +32,7 @@ struct api_route {
     enum api_access access;
     int (*command)(struct cli *c);
     struct api_route_parameter parameters[API_ROUTE_PARAMETERS_MAX + 1];
-    int (*own)(struct api_request *r); /* if there is no such command */
+    int (*own)(struct api_request *r); /* the handler of a route without a command */
 };
 
 /* Commands and the routes' own functions print one JSON object per line, and return an exit code. */
@@ -44,8 +44,8 @@ struct api_request {
     struct cli_embedding embedding;
     struct cli_page page;
     struct client_relay relay;
-    struct buf out, err; /* behind the embedding's streams */
-    struct bytes more;   /* further members of the response, each with a comma in front */
+    struct buf out, err; /* the buffers that embedding.out and embedding.err write to */
+    struct bytes more;   /* extra JSON members for the response, each preceded by a comma */
 };
 
 extern const struct api_route api_routes[];

@@ -1,6 +1,6 @@
-/* tools/api/api_page.c: works on the text of rows, without parsing them.
+/* tools/api/api_page.c: filters and sorts rows by scanning their text, without a JSON parser.
  *
- * The rows are our own output: no blanks between tokens, and a quote inside a string is always escaped. So "name": behind a brace
+ * The rows are our own output: no spaces between tokens, and a quote inside a string is always escaped. So "name": after a brace
  * or a comma can only be a member.
  */
 #include "tools/api/api_page.h"
@@ -9,7 +9,7 @@
 
 struct row {
     struct bytes text;
-    struct bytes key; /* null: it has none */
+    struct bytes key; /* the sort field's value; null for JSON null */
     int64_t number;
     bool is_number, descends;
 };
@@ -20,7 +20,7 @@ bool api_page_has_parameter(struct bytes name)
            bytes_equal(name, BYTES("offset")) || bytes_equal(name, BYTES("limit"));
 }
 
-/* The value at the front. A string loses its quotes and the backslashes before quotes and backslashes. */
+/* Returns the JSON value at the start of `text`. A string is unquoted, and its \" and \\ are unescaped. */
 static struct bytes value_at(struct arena *a, struct bytes text)
 {
     size_t len = 0;
@@ -40,7 +40,7 @@ static struct bytes value_at(struct arena *a, struct bytes text)
     return (struct bytes){to, len};
 }
 
-/* What follows "name": in the row; null if it has no such member. */
+/* Returns the text after `label` ("name":) in the row, or null if the row has no such member. */
 static struct bytes behind(struct bytes row, struct bytes label)
 {
     const uint8_t *at = memmem(row.at, row.len, label.at, label.len);

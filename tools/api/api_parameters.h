@@ -6,25 +6,25 @@
 enum { API_PARAMETERS_MAX = 200, API_JSON_VALUES_MAX = 50000 };
 
 struct api_parameter {
-    struct bytes name, value; /* neither has a NUL */
+    struct bytes name, value; /* neither contains a NUL byte */
 };
 
-/* A list is a repeated name. Numbers and booleans are their text, and null is left out. */
+/* A list is stored as repeated names. Numbers and booleans are stored as text, and JSON nulls are left out. */
 struct api_parameters {
     struct api_parameter at[API_PARAMETERS_MAX];
     int count;
     struct bytes records; /* the JSON text of the body's "records" array; null: none */
 };
 
-/* These three allocate in the arena. ERR_MALFORMED, with a reason for the client; ERR_NOMEM. */
+/* These three allocate in the arena. They fail with ERR_NOMEM, or with ERR_MALFORMED and a reason that the client may see. */
 enum err api_percent_decode(struct arena *a, struct bytes text, bool plus_is_space,
                             struct bytes *out);
 enum err api_parameters_from_query(struct arena *a, struct bytes query, struct api_parameters *p);
 enum err api_parameters_from_json(struct arena *a, struct bytes body, struct api_parameters *p);
 
-/* The last value of that name; null: none. */
+/* Returns the last value with that name, or null. */
 struct bytes api_parameter(const struct api_parameters *p, const char *name);
-/* Leaves *value alone if there is none. ERR_MALFORMED unless it is an integer from 0 to `max`. */
+/* Leaves *value unchanged if the parameter is absent. Fails with ERR_MALFORMED unless it is an integer from 0 to `max`. */
 enum err api_parameter_number(const struct api_parameters *p, const char *name, int64_t max,
                               int64_t *value);
 

@@ -1,8 +1,8 @@
 /* tools/api/api_read.c: reads one page of a topic's records.
  *
- * CURSOR   "partition:offset,...": the next offset of each partition. The server keeps nothing between two requests.
- * TAIL     A request that waits asks for the end offsets a few times a second. It holds no fetch, so producers never wake it.
- * SHARES   Without a filter each partition gets a share of the page, so that a long partition does not hide the others.
+ * CURSOR   "partition:offset,..." holds the next offset of each partition. The server keeps no state between requests.
+ * TAIL     A waiting request polls the end offsets a few times a second. It parks no Fetch, so producers never wake it.
+ * FAIRNESS Without a filter each partition gets a share of the page, so that a long partition does not hide the others.
  */
 #include "tools/api/api_internal.h"
 
@@ -31,7 +31,7 @@ struct reading {
     struct api_request *request;
     struct cli *cli;
     struct metadata_response_topic topic;
-    struct consumer_partition *partitions; /* `end` is -1 while the leader does not answer */
+    struct consumer_partition *partitions; /* `end` is -1 while the leader does not respond */
     int32_t partition_count;
     struct bytes key, text;
     bool is_committed;
@@ -42,7 +42,7 @@ struct reading {
 
 /* ---- filters ---- */
 
-/* `wanted` is NAME or NAME=PART. */
+/* `wanted` is a header NAME, or NAME=TEXT to require that the value contains TEXT. */
 static bool has_header(const struct consumed *record, struct bytes wanted)
 {
     struct bytes name = api_take_field(&wanted, '='), rest = record->headers;
@@ -79,7 +79,7 @@ static bool matches(const struct reading *g, const struct consumed *record)
 
 /* ---- positions ---- */
 
-/* One answer for each partition, in g->scratch. Those of a partition without a leader have an error. */
+/* Looks up one offset per partition, into g->scratch. The result for a leaderless partition has its error set. */
 static int list_offsets(struct reading *g, int64_t at, struct cluster_offset **out)
 {
     struct cluster_offset *q = *out =
@@ -109,7 +109,7 @@ static int list_offsets(struct reading *g, int64_t at, struct cluster_offset **o
     return CLI_OK;
 }
 
-/* Sets start and end. A partition without a position (-1) gets `from`. */
+/* Loads each partition's start and end offsets. A partition that has no position yet (-1) starts at `from`. */
 static int load_bounds(struct reading *g, const struct cli_position *from)
 {
     struct cluster_offset *starts = NULL, *ends = NULL, *times = NULL;
@@ -217,7 +217,7 @@ static enum err print_record(struct reading *g, const struct consumed *record)
     TRY(json.headers == NULL ? fail(ERR_NOMEM, "out of memory for a record")
                              : record_json_print(out, &g->scratch, &json));
     if (value.len < record->value.len && fflush(out) == 0) {
-        g->request->out.len--; /* the closing brace */
+        g->request->out.len--; /* remove the closing brace */
         (void)fprintf(out, ",\"value_bytes\":%zu}", record->value.len);
     }
     (void)fputc('\n', out);
@@ -264,7 +264,7 @@ static int read_round(struct reading *g)
     return exit;
 }
 
-/* Shares grow with each round, because compaction and transactions leave gaps between offsets. */
+/* Each partition's share of offsets grows with each round, because compaction and transactions leave gaps. */
 static int read_to_ends(struct reading *g)
 {
     bool filters = g->key.len > 0 || g->text.len > 0 || cli_has(g->cli, CLI_OPT_HEADER);

@@ -11,7 +11,7 @@
 
 enum {
     CLI_TIMEOUT_MS = 10000,
-    CLI_PATIENCE_MS = 1000, /* with a broker that is just being started */
+    CLI_PATIENCE_MS = 1000, /* how long to retry, in case the broker is just starting */
     CLI_TIMEOUT_SECONDS_MAX = 1000000,
 };
 
@@ -85,7 +85,7 @@ int cli_connect_within(struct cli *c, int64_t timeout_ms, int64_t patience_ms)
     exit = e == ERR_NOT_FOUND             ? CLI_NO_SERVER
            : client_is_denial(c->refusal) ? CLI_DENIED
                                           : cli_exit_of(e);
-    if (strchr(err_reason(), '\n') != NULL) { /* it has advice of its own */
+    if (strchr(err_reason(), '\n') != NULL) { /* the reason already includes advice */
         return cli_fail(c, exit, "cannot connect to a broker at %.*s: %s", BYTES_ARG(bootstrap),
                         err_reason());
     }

@@ -1,6 +1,6 @@
-/* tools/cli/cli_page.c: lets a command cut the HTTP API's page itself.
+/* tools/cli/cli_page.c: lets a command do the HTTP API's pagination itself.
  *
- * The command and the API share the search, so a row matches in both or in neither.
+ * The command and the API use the same search function, so a row matches in both or in neither.
  */
 #include "tools/cli/cli_page.h"
 

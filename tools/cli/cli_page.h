@@ -1,14 +1,14 @@
-/* tools/cli/cli_page.h: the part of a list that the HTTP API was asked for.
+/* tools/cli/cli_page.h: the page of a list that an HTTP API request selects.
  *
- * The API searches, sorts and cuts whatever rows a command prints. A command whose rows are expensive can do that itself, and compute
- * only the rows of the page: it calls cli_page_cut() and prints exactly those rows, in order.
+ * The API filters, sorts and paginates whatever rows a command prints. A command whose rows are expensive can do that itself, and
+ * compute only the rows of the page: it calls cli_page_cut() and prints exactly those rows, in order.
  */
 #pragma once
 
 #include "tools/cli/cli.h"
 
 struct cli_page {
-    struct bytes search; /* a row matches if its first field contains this, in any case */
+    struct bytes search; /* a row matches if its first field contains this, ignoring case */
     struct bytes sort;   /* "field" or "-field"; empty: the command's own order */
     int32_t offset, limit;
     bool is_cut;   /* set by cli_page_cut() */
@@ -24,5 +24,5 @@ struct cli_page *cli_page_of(const struct cli *c);
 /* Which of `total` matching, sorted rows to print. All if `page` is NULL. */
 struct cli_page_range cli_page_cut(struct cli_page *page, int32_t total);
 
-/* The letters a to z count in any case. */
+/* Substring search that ignores ASCII case. */
 bool cli_text_contains(struct bytes text, struct bytes part);

@@ -72,7 +72,7 @@ bool client_setting_is_known(struct bytes name)
                                        "ssl.protocol",
                                        "ssl.endpoint.identification.algorithm",
                                        "enable.ssl.certificate.verification"};
-    /* They choose among Java's implementations, or belong to a broker whose file is used for a client too. */
+    /* These select Java implementations, or are broker settings in a file that is also used for clients. */
     static const char *const ignored[] = {"ssl.keystore.type",
                                           "ssl.truststore.type",
                                           "ssl.provider",
@@ -226,7 +226,7 @@ static struct bytes jaas_file_path(void)
     return java_property(bytes_of(getenv("KAFKA_OPTS")), "java.security.auth.login.config");
 }
 
-/* The entry that a Java user would write for librdkafka's settings. */
+/* Builds the JAAS entry that is equivalent to librdkafka-style SASL settings. NULL if out of memory. */
 static const struct jaas_module *entry_of_settings(struct cli *c, enum sasl_mechanism mechanism)
 {
     static const char *const names[][2] = {{"username", "sasl.username"},
@@ -313,7 +313,7 @@ static enum err load_sasl(struct cli *c)
     return OK;
 }
 
-/* ---- both ---- */
+/* ---- security.protocol ---- */
 
 static void warn_if_unused(const struct cli *c)
 {

@@ -11,11 +11,11 @@
 struct cli;
 
 struct client_setting {
-    const struct client_setting *next; /* earlier ones; the later of two with one name counts */
+    const struct client_setting *next; /* newest first; the newest setting of a name wins */
     struct bytes name, value;
 };
 
-/* The Java name of a setting for which librdkafka has another. */
+/* Maps a librdkafka setting name to its Java name. Returns other names unchanged. */
 struct bytes client_setting_name(struct bytes name);
 /* Whether the command line reads or knowingly ignores a setting of this name. */
 bool client_setting_is_known(struct bytes name);
@@ -26,7 +26,7 @@ enum err client_settings_add(struct cli *c, struct bytes name, struct bytes valu
 /* Adds the settings of a Java properties file, but not those for producers, consumers and the like. Prints its errors and returns
  * an exit code. */
 int client_settings_read(struct cli *c, struct bytes path);
-/* BYTES_NULL: not set. */
+/* Returns BYTES_NULL if the setting is not set. */
 struct bytes client_settings_get(const struct cli *c, const char *name);
 
 /* Fills c->security, once: loads certificates and credentials. Prints its errors and returns an exit code. */

@@ -1,10 +1,10 @@
-/* tools/cli/complete.c: what may come next on a command line, for the shells.
+/* tools/cli/complete.c: shell completion.
  *
- * WHY      The scripts that `weir completion` prints hold no list: they ask the program at each press of the key, so
+ * WHY      The scripts that `weir completion` prints contain no word lists. They call this program on each Tab, so
  *          completion knows the commands of this build, and the topics and groups of the broker.
- * FORMAT   weir __complete -- WORD...: the words behind "weir", the last one as far as it was typed. One answer a line;
- *          none: the shell offers files.
- * FAILURE  Silence. A broker that does not answer within NAMES_WAIT_MS gives no names.
+ * FORMAT   weir __complete -- WORD... gets the words after "weir"; the last may be partial. It prints one candidate per
+ *          line. If it prints none, the shell completes file names.
+ * FAILURE  Errors are not shown. If the broker does not respond within NAMES_WAIT_MS, no names are offered.
  */
 #include "broker/config/config.h"
 #include "protocol/message.h"
@@ -59,15 +59,15 @@ int command_completion(struct cli *c)
                     BYTES_ARG(c->arguments[0]));
 }
 
-/* -- what was typed -- */
+/* -- parsing the partial command line -- */
 
 struct line {
     struct bytes words[CLI_ARGUMENTS_MAX];
     int count;
-    struct bytes noun, verb; /* BYTES_NULL: not yet */
-    int arguments;           /* whole ones behind noun and verb */
+    struct bytes noun, verb; /* BYTES_NULL if not typed yet */
+    int arguments;           /* number of complete arguments after noun and verb */
     enum cli_option waiting; /* the option whose value is being typed, or CLI_OPT_COUNT_OF */
-    struct bytes typed;      /* the last word */
+    struct bytes typed;      /* the last word, which is being completed */
 };
 
 static bool noun_has_verbs(struct bytes noun)
@@ -108,7 +108,7 @@ static void offer(const struct line *l, const char *text)
     }
 }
 
-/* A name that a line cannot hold, or that a terminal would obey, is not offered. */
+/* Skips names with control characters, which would break the line format or act as terminal escapes. */
 static void offer_name(const struct line *l, struct bytes name)
 {
     for (size_t i = 0; i < name.len; i++) {
@@ -121,7 +121,7 @@ static void offer_name(const struct line *l, struct bytes name)
     }
 }
 
-/* -- what there is -- */
+/* -- candidates -- */
 
 static bool reach_broker(struct cli *c)
 {
@@ -150,7 +150,7 @@ static void offer_setting(struct cli *c, const struct line *l, const struct conf
     }
 }
 
-/* The settings of the target that the line names so far. */
+/* Offers topic, group or broker settings, depending on the options typed so far. */
 static void offer_settings(struct cli *c, const struct line *l, const char *suffix)
 {
     bool topic = cli_has(c, CLI_OPT_TOPIC) || bytes_equal(l->noun, BYTES("topic")),
@@ -225,7 +225,7 @@ static void offer_verbs(const struct line *l)
     }
 }
 
-/* The long name of each option, which says what it is. */
+/* Offers only long option names, since they are self-explanatory. */
 static void offer_options(const struct line *l, const struct cli_command *command)
 {
     for (int o = 0; o < CLI_OPT_COUNT_OF; o++) {
@@ -272,7 +272,7 @@ static void offer_argument(struct cli *c, const struct line *l, const struct cli
     const char *takes = command->arguments;
 
     if (l->arguments > 0 && (strstr(takes, "...") == NULL || strchr(takes, ' ') != NULL)) {
-        return; /* only the first is a name */
+        return; /* only the first argument is a name that can be completed */
     }
     if (bytes_equal(l->noun, BYTES("txn"))) {
         offer_transactions(c, l);
@@ -301,7 +301,7 @@ int command_complete(struct cli *c)
     }
     memcpy(l->words, c->arguments, sizeof(l->words));
     l->count = c->argument_count;
-    c->argument_count = 0; /* they are no patterns of groups */
+    c->argument_count = 0; /* or group_view_load() would use the words as a group filter */
     read_line(c, l);
     const struct cli_command *command =
         l->noun.at == NULL ? NULL

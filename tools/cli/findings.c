@@ -1,6 +1,6 @@
-/* tools/cli/findings.c: numbered sentences for eyes, rows for programs.
+/* tools/cli/findings.c: prints findings as numbered sentences for people, or as rows for programs.
  *
- * WHY      What is wrong is read once and in order, so it needs sentences; a table would cut or stretch them.
+ * WHY      Problems and advice are whole sentences, which do not fit table columns.
  */
 #include "tools/cli/findings.h"
 

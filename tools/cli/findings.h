@@ -1,4 +1,4 @@
-/* tools/cli/findings.h: what was looked at, what is wrong with it, and what to do. For `cluster health` and `doctor`.
+/* tools/cli/findings.h: reports the results of checks, each with advice. Used by `cluster health` and `doctor`.
  *
  *     findings_begin(c, &f);
  *     finding_add(&f, &(struct finding){.check = "node", .wrong = true, .what = ..., .advice = ...});
@@ -9,21 +9,21 @@
 #include "tools/cli/cli.h"
 
 struct finding {
-    const char *check; /* a word for programs: a promise */
+    const char *check; /* the check's name; must stay stable, as programs rely on it */
     bool wrong;
     struct bytes what;
-    struct bytes advice; /* null: there is none */
-    int64_t since_ms;    /* wall clock; 0 or less: not known */
+    struct bytes advice; /* may be null */
+    int64_t since_ms;    /* wall-clock time when the problem began; 0 or less: unknown */
 };
 
 struct findings {
     struct cli *cli;
-    struct cli_table *table; /* NULL: for eyes */
+    struct cli_table *table; /* NULL for the human-readable format */
     int wrong;
 };
 
 void findings_begin(struct cli *c, struct findings *f);
-/* Printed at once for eyes: some looks take a while. */
+/* Human-readable output is printed at once, because later checks may be slow. */
 void finding_add(struct findings *f, const struct finding *one);
-/* CLI_CHECK when something is wrong. */
+/* Returns CLI_CHECK if any finding was a problem. */
 int findings_end(struct findings *f);

@@ -1,8 +1,8 @@
-/* tools/cli/manual.c: `weir __manual FORM` prints the manual that is made of the tables of commands and settings.
+/* tools/cli/manual.c: `weir __manual FORM` generates documentation from the tables of commands and settings.
  *
- * WHY      A page that is written by hand tells lies sooner or later. The build runs this to install the man pages
- *          and the sample configuration, and tools/dev to renew the tables under docs/. It is no command for
- *          people, so the help does not list it.
+ * WHY      Handwritten pages go out of date. The build runs this to install the man pages and the sample
+ *          configuration, and tools/dev runs it to update the tables under docs/. It is an internal command, so the
+ *          help does not list it.
  * FORMS    man, man-settings: roff. commands, settings: tables in Markdown. sample: server.properties.
  */
 #include "broker/config/config.h"
@@ -13,7 +13,7 @@
 
 /* -- roff -- */
 
-/* A text in which roff finds no commands of its own. */
+/* Prints text with roff's special characters escaped. */
 static void roff(const char *text)
 {
     bool first = true;
@@ -51,7 +51,7 @@ static void roff_option(const struct cli_option_use *use)
     (void)printf("\n");
 }
 
-/* Indented lines that are not filled. */
+/* Prints an indented block without line filling. */
 static void roff_lines(const char *const *lines)
 {
     (void)printf(".PP\n.RS\n.nf\n");
@@ -149,7 +149,7 @@ static void man_settings(void)
 
 /* -- Markdown -- */
 
-/* A cell: "|" would end it. */
+/* Prints a table cell, escaping "|". */
 static void cell(const char *text)
 {
     for (; *text != 0; text++) {

@@ -14,7 +14,7 @@
 
 enum { FILE_BYTES_MAX = 256 << 10, MS_PER_SECOND = 1000 };
 
-/* BYTES_NULL: there is no home directory. */
+/* Returns the configuration directory, or BYTES_NULL if there is no home directory. */
 static struct bytes folder_of(struct cli *c)
 {
     const char *config = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
@@ -35,7 +35,7 @@ static const char *path_of(struct cli *c)
                : cli_cstr(c->arena, arena_format(c->arena, "%.*s/profiles", BYTES_ARG(folder)));
 }
 
-/* With `optional`, a file that cannot be opened counts as missing: service accounts often cannot enter $HOME. */
+/* With `optional`, a file that cannot be opened is treated as missing: service accounts often cannot enter $HOME. */
 static int load(struct cli *c, bool optional, struct profile_file *out)
 {
     const char *path = path_of(c);
@@ -155,7 +155,7 @@ static int read_selected(struct cli *c)
     return exit == CLI_OK ? profile_read(c, &f, name) : exit;
 }
 
-/* Turns the settings that have options into defaults of those. */
+/* Uses bootstrap.servers and request.timeout.ms as the defaults of -b and --timeout. */
 static int add_defaults(struct cli *c, bool with_bootstrap)
 {
     struct bytes bootstrap = client_settings_get(c, "bootstrap.servers"),

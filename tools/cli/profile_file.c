@@ -62,7 +62,7 @@ static enum err insert(struct profile_file *f, struct profile_line **link, struc
     return OK;
 }
 
-/* line->text and line->profile (that of the previous line) are set; fills in the rest. */
+/* The caller sets line->text, and line->profile to that of the previous line. This fills in the rest. */
 static enum err parse_line(const struct profile_file *f, int number, struct profile_line *line)
 {
     struct bytes text = bytes_trim(line->text);
@@ -160,7 +160,7 @@ enum err profile_file_set(struct profile_file *f, struct bytes profile, struct b
     if (profile.len > 0 && !profile_file_has(f, profile)) {
         TRY(add_profile(f, profile));
     }
-    /* In place of the old value, or else after the profile's last key. */
+    /* The new line replaces the old value, or else follows the profile's last key. */
     for (struct profile_line **link = &f->first; *link != NULL; link = &(*link)->next) {
         struct profile_line *l = *link;
         if (bytes_equal(l->profile, profile) && bytes_equal(l->key, key)) {

@@ -26,9 +26,9 @@ struct profile_file {
     struct profile_line *first;
 };
 
-/* Letters, digits, '.', '_' and '-'; not empty. */
+/* A valid name is not empty, and has only letters, digits, '.', '_' and '-'. */
 bool profile_name_ok(struct bytes name);
-/* ERR_USAGE: err_reason() names the line. ERR_NOMEM. */
+/* Fails with ERR_NOMEM, or with ERR_USAGE, for which err_reason() names the line. */
 enum err profile_file_parse(struct arena *arena, struct bytes text, struct profile_file *out);
 enum err profile_file_write(const struct profile_file *f, struct buf *out);
 

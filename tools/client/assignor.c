@@ -21,8 +21,8 @@ struct assigning {
     struct arena *arena;
     struct member *members; /* sorted */
     int32_t count;
-    int32_t *subscribers; /* of the current topic, as indexes of members */
-    int64_t dealt;        /* partitions of earlier topics */
+    int32_t *subscribers; /* indexes of the members subscribed to the current topic */
+    int64_t dealt;        /* round-robin counter, which continues across topics */
     bool range, cooperative;
 };
 
@@ -32,7 +32,7 @@ static struct bytes encode(struct arena *arena, const struct message_info *info,
                            const void *message)
 {
     size_t len = VERSION_BYTES + message_size(info, 0, message);
-    uint8_t *at = arena_alloc(arena, len); /* cleared: version 0 */
+    uint8_t *at = arena_alloc(arena, len); /* zeroed, so the version prefix is 0 */
 
     if (at == NULL) {
         return BYTES("");
@@ -171,7 +171,7 @@ static int32_t range_of(int32_t partition, int32_t partitions, int32_t subscribe
                                  : longer + (partition - in_longer) / MAX(size, 1);
 }
 
-/* Takes the partitions that `member` still owns away from any other member. */
+/* Unassigns any partition that `member` still owns but that was assigned to a different member. */
 static void withhold_owned(const struct assigning *a, int32_t member, struct bytes topic,
                            struct int32_array *targets)
 {

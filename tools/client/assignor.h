@@ -1,8 +1,8 @@
-/* tools/client/assignor.h: what the leader of a classic consumer group computes: which member reads which partition.
+/* tools/client/assignor.h: the partition assignors that the leader of a classic consumer group runs.
  *
- *     range                each topic is cut into consecutive ranges, one per subscriber
- *     roundrobin           partitions are dealt to the subscribers in turn
- *     cooperative-sticky   like roundrobin, but a partition that another member still owns is given to nobody. Its owner
+ *     range                each topic is split into consecutive ranges, one per subscriber
+ *     roundrobin           partitions are assigned to the subscribers in turn
+ *     cooperative-sticky   like roundrobin, but a partition that another member still owns stays unassigned. Its owner
  *                          then releases it and starts a second rebalance (KIP-429).
  *
  * Pure functions; everything they return lives in the arena. Subscriptions and assignments come from other clients and
@@ -24,6 +24,6 @@ struct string_array assignor_topics(struct arena *arena, const struct join_group
 struct sync_group_request_assignments
 assignor_assign(struct arena *arena, const struct join_group_response *group,
                 const struct metadata_response_topics *topics);
-/* Decodes a member's assignment; no bytes are an empty one. ERR_MALFORMED, ERR_LIMIT, ERR_NOMEM. */
+/* Decodes a member's assignment. Empty input is an empty assignment. Fails with ERR_MALFORMED, ERR_LIMIT or ERR_NOMEM. */
 enum err assignor_decode(struct arena *arena, struct bytes from,
                          struct consumer_protocol_assignment *out);

@@ -36,7 +36,7 @@ static enum err wait_watched(struct channel *ch, uint32_t interest, uint64_t dea
     return fail(ERR_CLOSED, "%s:%u did not respond in time", ch->address.host, ch->address.port);
 }
 
-/* The socket is watched only meanwhile, so that an idle connection does not keep the poller awake. */
+/* Watches the socket only during the wait, so that an idle connection does not keep waking the poller. */
 static enum err wait_ready(struct channel *ch, uint32_t interest, uint64_t deadline_us)
 {
     const struct channel_setup *s = ch->setup;
@@ -70,7 +70,7 @@ static const char *tls_advice(void)
            "('weir profile set NAME --ca-file FILE')";
 }
 
-/* Takes an error of the transport. */
+/* Records the kind of a transport error in the channel, and adds advice to TLS errors. */
 static enum err explain(struct channel *ch, enum err e)
 {
     ch->peer_closed = e == ERR_CLOSED;
@@ -200,7 +200,7 @@ static enum err converse(struct channel *ch, struct sasl_client *sasl, uint64_t 
                     "%s\n  check security.protocol, sasl.mechanism and the credentials",
                     err_reason());
     }
-    /* A token endpoint or a KDC may come back. */
+    /* An unreachable token endpoint or KDC may recover, so return the retriable ERR_CLOSED. */
     return e == ERR_IO ? fail(ERR_CLOSED, "%s", err_reason()) : e;
 }
 

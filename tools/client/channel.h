@@ -8,7 +8,7 @@
 #include "base/transport.h"
 #include "protocol/sasl/credentials.h"
 
-/* Borrowed. Zeroed: plaintext without a login. */
+/* The pointers are borrowed. All zero means plaintext without a login. */
 struct client_security {
     struct tls_context *tls;
     const struct sasl_credentials *sasl;
@@ -27,7 +27,7 @@ struct channel {
     struct channel_setup *setup;
     struct env_endpoint address;
     bool is_open;
-    bool denied;       /* by the last error */
+    bool denied;       /* the last error was a rejected certificate or login */
     bool peer_closed;  /* the last error was the end of the stream */
     uint64_t login_us; /* when to log in again */
     struct transport transport;
@@ -40,7 +40,7 @@ void channel_close(struct channel *ch);
 /* Logs in if there is SASL and the session is new or about to expire. No response may be outstanding. */
 enum err channel_log_in(struct channel *ch, uint64_t deadline_us);
 
-/* `frame` includes its size. */
+/* Sends a frame, which must include its size prefix. */
 enum err channel_send(struct channel *ch, struct bytes frame, uint64_t deadline_us);
-/* Into setup->frame. */
+/* Receives one frame into setup->frame. */
 enum err channel_receive(struct channel *ch, uint64_t deadline_us);

@@ -19,7 +19,7 @@ enum {
     ARENA_BYTES_MAX = 512 << 20,
     FIND_MANY_FIRST = 4,
     LEAVE_ONE_LAST = 2,
-    OFFSET_FETCH_STABLE = 7, /* also the last version that asks for a single group */
+    OFFSET_FETCH_STABLE = 7, /* also the last version with a single group per request */
     OFFSET_COMMIT_LAST = 9,  /* the last version with topic names */
 };
 
@@ -119,7 +119,7 @@ static enum err send_once(struct group_session *s, struct client_call *call, str
 
     if (s->coordinator < 0) {
         TRY(client_metadata(s->client, arena, &BYTES_NULL, 0,
-                            &brokers)); /* learns their addresses */
+                            &brokers)); /* so the client knows the coordinator's address */
         TRY(group_coordinator(s->client, arena, s->group, &s->coordinator));
     }
     call->broker = s->coordinator;
@@ -251,7 +251,7 @@ enum err group_session_join(struct group_session *s, struct string_array topics)
     return fail(ERR_LIMIT, "the group did not become stable in %d rebalances", JOIN_ATTEMPTS_MAX);
 }
 
-/* ---- as a member ---- */
+/* ---- heartbeats, offsets and leaving ---- */
 
 static enum kafka_error heartbeat_error(const void *response)
 {

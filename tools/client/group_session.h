@@ -18,11 +18,11 @@
 struct group_session {
     struct client *client;
     struct bytes group;     /* borrowed */
-    enum kafka_error error; /* of the last response */
+    enum kafka_error error; /* error code of the last response */
     /* The results of a join; valid until the next one. */
     struct consumer_protocol_assignment assignment;
-    struct string_array led_topics; /* if this member leads: the topics of all members */
-    uint64_t led_layout; /* ... and their topics_layout() at the time of the assignment */
+    struct string_array led_topics; /* only for the group leader: the topics of all members */
+    uint64_t led_layout; /* topics_layout() of led_topics at the time of the assignment */
     /* Private. */
     int32_t coordinator, generation;
     struct buf member_id;

@@ -29,25 +29,25 @@ enum {
 
 struct share_session {
     int32_t broker;
-    int32_t epoch;         /* of the next request */
-    struct buf partitions; /* int32_t: those that the broker has in the session */
+    int32_t epoch;         /* session epoch for the next request */
+    struct buf partitions; /* int32_t: the partitions in the broker's copy of the session */
     uint64_t resume_us;    /* after an error, no fetch is sent before this time */
-    bool leads;            /* an assigned partition */
+    bool leads;            /* the broker leads at least one assigned partition */
 };
 
 struct share_consumer {
     struct share_consumer_options options;
     struct share_member member;
     struct uuid topic_id;
-    uint32_t assignments; /* the member's count when `leaders` was filled */
+    uint32_t assignments; /* the value of member.assignments when `leaders` was filled */
     struct buf leaders;   /* int32_t, parallel to member.partitions */
-    uint64_t refresh_us;  /* when to ask for leaders again */
+    uint64_t refresh_us;  /* when to refresh the leaders */
     struct share_session sessions[SESSIONS_MAX];
     int32_t session_count, turn;
-    int32_t empty_fetches; /* in a row */
+    int32_t empty_fetches; /* consecutive fetches that returned no record */
     int32_t lock_ms;
     struct list records; /* struct share_record: held, or acknowledged and not yet sent */
-    struct arena arena;  /* of one request */
+    struct arena arena;  /* reset for each request */
     struct compression *compression;
     struct buf unpacked;
 };
@@ -106,7 +106,7 @@ static void advance_session(struct share_session *s)
     s->epoch = s->epoch == INT32_MAX ? 1 : s->epoch + 1;
 }
 
-/* The broker releases the locks of a session that it has lost. */
+/* Starts a new session and marks the old one's locks as lost, since the broker releases them with the session. */
 static void reset_session(struct share_consumer *c, struct share_session *s)
 {
     s->epoch = EPOCH_OPEN;
@@ -192,11 +192,11 @@ static int by_position(const void *a, const void *b)
 }
 
 struct selection {
-    struct share_record **at; /* by partition and offset */
+    struct share_record **at; /* sorted by partition and offset */
     int32_t len;
 };
 
-/* The records that can share a request with `first`. */
+/* Selects the records whose acknowledgements can share a request with `first`. */
 static struct selection select_with(struct share_consumer *c, const struct share_record *first,
                                     uint64_t now)
 {
@@ -274,7 +274,7 @@ static enum kafka_error error_of(const struct share_acknowledge_response *rs, in
     return rs->error_code != KAFKA_NONE ? rs->error_code : KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
-/* Sends `first` and whatever can go with it. */
+/* Sends the acknowledgement of `first`, with all others that can share the request. */
 static enum err acknowledge_with(struct share_consumer *c, struct share_record *first, uint64_t now)
 {
     struct share_session *session = session_of(c, first->broker);
@@ -318,7 +318,7 @@ static struct share_record *first_due(const struct share_consumer *c, uint64_t n
     return NULL;
 }
 
-/* Each pass settles a record or makes it `alone`, so the loop ends. */
+/* Sends all due acknowledgements. Each iteration resolves a record or sets its `alone`, so the loop terminates. */
 static enum err send_due(struct share_consumer *c)
 {
     uint64_t now = now_us(c);
@@ -419,7 +419,7 @@ static bool contains(struct int32_array numbers, int32_t n)
     return false;
 }
 
-/* Names every assigned partition that the broker leads, and those that it should forget. */
+/* Adds to the request every assigned partition that the broker leads, and those to remove from the session. */
 static enum err name_partitions(struct share_consumer *c, struct share_session *s,
                                 struct share_fetch_request *rq)
 {
@@ -536,7 +536,7 @@ enum err share_consumer_fetch(struct share_consumer *c, int32_t records_max, int
     return take_response(c, &rs);
 }
 
-/* ---- life ---- */
+/* ---- creating and freeing ---- */
 
 enum err share_consumer_new(const struct share_consumer_options *options,
                             struct share_consumer **out)

@@ -34,10 +34,10 @@ struct share_record {
     /* Private. */
     struct list_link link;
     int64_t last_offset; /* above data.offset only for a gap */
-    int32_t broker;      /* that holds the lock; -1: the lock is lost */
-    enum share_ack ack;  /* what to send next */
-    uint64_t due_us;     /* and when */
-    bool alone;          /* send it in a request of its own */
+    int32_t broker;      /* the broker that holds the lock; -1: the lock is lost */
+    enum share_ack ack;  /* the next acknowledgement to send */
+    uint64_t due_us;     /* when to send it */
+    bool alone;          /* send the acknowledgement in a request of its own */
     uint8_t bytes[];
 };
 
@@ -46,7 +46,7 @@ struct share_consumer_options {
     struct client *client;
     struct bytes group, topic; /* borrowed */
     enum err (*on_record)(void *context, struct share_record *record);
-    /* The broker has answered an acknowledgement. With any error but KAFKA_NONE the record may be delivered again. */
+    /* Called with the broker's result for an acknowledgement. After an error the record may be delivered again. */
     void (*on_acknowledged)(void *context, const struct consumed *record, enum share_ack ack,
                             enum kafka_error error);
     void *context;
@@ -54,16 +54,16 @@ struct share_consumer_options {
 
 struct share_consumer;
 
-/* Sends nothing yet. ERR_NOMEM. */
+/* Creates a consumer without sending any request. Fails with ERR_NOMEM. */
 enum err share_consumer_new(const struct share_consumer_options *options,
                             struct share_consumer **out);
-/* Sends the pending acknowledgements, gives all other records back, and leaves the group. */
+/* Sends the pending acknowledgements, releases all other records, and leaves the group. */
 void share_consumer_free(struct share_consumer *c);
 
 enum err share_consumer_maintain(struct share_consumer *c);
 
-/* Asks the next leader for at most `records_max` records, and waits up to `wait_ms` if no leader had any. Brokers before Kafka
- * 4.2 may send more. ERR_NOT_FOUND: there is no leader to ask at the moment, and no time has passed. */
+/* Fetches at most `records_max` records from the next leader, and waits up to `wait_ms` if no leader had any. Brokers before Kafka
+ * 4.2 may send more. Returns ERR_NOT_FOUND at once if no leader is available at the moment. */
 enum err share_consumer_fetch(struct share_consumer *c, int32_t records_max, int32_t wait_ms);
 
 /* Accepts, releases or rejects the record. The next share_consumer_maintain() sends that. */

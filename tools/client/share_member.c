@@ -1,6 +1,6 @@
 /* tools/client/share_member.c: ShareGroupHeartbeat.
  *
- * Kafka's first response has no assignment, and asks for the next heartbeat in 5 s. A member without partitions therefore
+ * Kafka's first response has no assignment, and schedules the next heartbeat in 5 s. A member without partitions therefore
  * sends a few heartbeats early, so that a worker starts at once.
  */
 #include "tools/client/share_member.h"

@@ -1,6 +1,6 @@
 /* tools/client/share_records.c: merges the batches of a response with its acquired ranges.
  *
- * Both are in ascending order. A gap makes the broker archive its offsets, so nothing is reported as one after an error.
+ * Both are in ascending order. Acknowledging a gap makes the broker archive its offsets, so no gap is reported after an error.
  */
 #include "tools/client/share_records.h"
 

@@ -12,7 +12,7 @@
 struct share_records_reader {
     struct compression *compression;
     struct buf *unpacked;
-    /* Called in offset order. The record's views are valid only during the call. */
+    /* Called in offset order. The record's bytes are valid only during the call. */
     enum err (*on_record)(void *context, const struct consumed *record, int16_t delivery_count);
     enum err (*on_gap)(void *context, int32_t partition, int64_t first, int64_t last);
     void *context;

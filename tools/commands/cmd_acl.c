@@ -34,7 +34,7 @@ static struct cli_table *table_of(struct cli *c, struct acl_entries acls)
     return t;
 }
 
-/* Prints the ACLs that were changed. */
+/* Runs `change` on the ACLs, and prints those for which it succeeded. */
 static int apply(struct cli *c, struct acl_entries acls,
                  int (*change)(struct cli *c, struct acl_entries *acls))
 {
@@ -229,7 +229,7 @@ static void add_operations(struct acl_entries *acls, struct acl_entry acl, uint3
     }
 }
 
-/* Every combination of principal, resource, host and operation. `at` is NULL without memory. */
+/* Builds every combination of principal, resource, host and operation. `at` is NULL if out of memory. */
 static struct acl_entries combine(struct cli *c, const struct acl_selection *s)
 {
     int32_t hosts = MAX(s->host_count, 1), pairs = s->principal_count * hosts;

@@ -1,7 +1,7 @@
-/* tools/commands/cmd_acl_explain.c: `weir acl can` and `weir acl who`: what the ACLs add up to.
+/* tools/commands/cmd_acl_explain.c: `weir acl can` and `weir acl who` show the effective permissions.
  *
- * A row is a principal, a host and a resource pattern that some ACL names. Its operations are the sum of all ACLs that cover the whole
- * row, with implied operations and minus denials. A narrower denial therefore appears as a row of its own.
+ * A row is a principal, a host and a resource pattern that some ACL names. Its operations are the union of all ACLs that cover the
+ * whole row, with implied operations and minus denials. A narrower denial therefore appears as a row of its own.
  * super.users and allow.everyone.if.no.acl.found are read from one broker, if the caller may describe its settings.
  */
 #include "tools/cli/cli_internal.h"
@@ -19,7 +19,7 @@ struct rules {
 
 /* ---- settings ---- */
 
-/* False: they cannot be read. */
+/* Reads the authorizer's settings into `rules`. Returns false if they cannot be read. */
 static bool read_settings(struct cli *c, struct rules *rules)
 {
     struct metadata_response cluster;
@@ -71,7 +71,7 @@ static int load_rules(struct cli *c, struct rules *out)
     return exit;
 }
 
-/* Takes the next principal off a list that is separated by semicolons. False: there is none. */
+/* Consumes the next principal of a semicolon-separated list. Returns false at the end. */
 static bool next_super_user(struct bytes *list, struct bytes *out)
 {
     while (list->len > 0) {
@@ -177,7 +177,7 @@ static void add_row(struct acl_entries *rows, const struct acl_entry *resource,
                                                .pattern = resource->pattern};
 }
 
-/* Room for as many rows as either command can make. */
+/* Allocates room for the most rows that either command can produce. */
 static struct acl_entries rows_new(struct cli *c, const struct rules *rules,
                                    const struct acl_selection *s)
 {
@@ -210,7 +210,7 @@ static void add_all_resources(struct acl_entries *rows, const struct rules *rule
 
         if (acl_covers_principal(acl, principal) && acl_covers_host(acl, host)) {
             add_row(rows, acl, principal, host);
-        } else if (rules->allows_by_default) { /* another principal's ACL takes the default away */
+        } else if (rules->allows_by_default) { /* another principal's ACL disables the default */
             add_row(rows, acl, principal, s->host_count > 0 ? host : ACL_WILDCARD);
         }
     }

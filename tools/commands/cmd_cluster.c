@@ -42,7 +42,7 @@ static const char *role_of(const struct cluster_nodes *n, int32_t node)
     return n->has_quorum ? "observer" : NULL;
 }
 
-/* All that moves, in one line. */
+/* Prints one line with the total progress of all reassignments. */
 static void print_moves(struct cli *c, const struct metadata_response *m)
 {
     struct list_partition_reassignments_response_topics now = moves_now(c);
@@ -68,7 +68,7 @@ static void print_moves(struct cli *c, const struct metadata_response *m)
     }
 }
 
-/* " (feature level 1)", or "" if the node does not support feature levels. */
+/* Returns " (feature level 1)", or "" if the node does not support feature levels. */
 static struct bytes feature_level_text(struct cli *c)
 {
     struct api_versions_request rq;
@@ -76,7 +76,7 @@ static struct bytes feature_level_text(struct cli *c)
     struct client_call call = {
         .broker = CLIENT_ANY_BROKER, .api = API_API_VERSIONS, .request = &rq, .response = &rs};
     bool is_supported = false;
-    int level = 0; /* not listed as finalized */
+    int level = 0; /* level 0 is not listed among the finalized features */
 
     api_versions_request_init(&rq);
     rq.client_software_name = BYTES("weir");

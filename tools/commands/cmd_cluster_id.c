@@ -1,6 +1,6 @@
 /* tools/commands/cmd_cluster_id.c: `weir cluster id`.
  *
- * FORMAT   Without -o, the bare id, for $(...).
+ * FORMAT   Without -o, prints only the id, for use in a shell's $(...).
  */
 #include "tools/cli/cli_internal.h"
 

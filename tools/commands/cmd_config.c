@@ -15,7 +15,7 @@
 #include <ctype.h>
 #include <fnmatch.h>
 
-/* More than one only for the log levels of all brokers. */
+/* The resources that a command applies to. There is more than one only for the log levels of all brokers. */
 struct targets {
     struct configs_target *at;
     int32_t count;
@@ -76,7 +76,7 @@ static int find_targets(struct cli *c, struct targets *out)
                           broker);
 }
 
-/* What to try instead of a name that the target does not have; empty if there is no good guess. */
+/* Suggests a fix for a setting name that the target does not have. Empty if there is no good guess. */
 static struct bytes advice_for(struct cli *c, const struct configs_target *t, struct bytes name)
 {
     if (t->resource != CONFIGS_BROKER) {
@@ -123,7 +123,7 @@ static const char *source_name(int8_t source)
                                                                                 : "unknown";
 }
 
-/* Synonyms are listed in order of precedence. */
+/* Replaces a per-broker value with the one it overrides. Synonyms are listed in order of precedence. */
 static void drop_broker_override(struct describe_configs_response_config *config)
 {
     if (config->config_source != CONFIGS_FROM_BROKER) {
@@ -235,7 +235,7 @@ int command_config_get(struct cli *c)
 
 /* ---- set and unset ---- */
 
-/* Also behind the prefix of a listener and a SASL mechanism. */
+/* Finds a broker setting by name, which may have a listener or SASL mechanism prefix. */
 static enum config_key broker_key_of(struct bytes name)
 {
     enum config_key key = config_name_of(name).key;
@@ -243,7 +243,7 @@ static enum config_key broker_key_of(struct bytes name)
     return key != CONFIG_KEY_COUNT ? key : config_listener_key(name);
 }
 
-/* NULL: not a setting of this kind of target, as far as this build knows. */
+/* Returns NULL if this build knows no such setting for this kind of target. */
 static const struct config_info *info_of(const struct configs_target *t, struct bytes name)
 {
     if (t->resource == CONFIGS_TOPIC && topic_config_find(name) != TOPIC_CONFIG_KEY_COUNT) {

@@ -16,8 +16,8 @@ enum { TABLE_ROWS = 100, TABLE_TEXT_BYTES = 60, RECORD_BYTES_MAX = 1 << 30 };
 
 /* ---- list ---- */
 
-/* Sets *may_share if the topic has records and is not named after the group. Counting only the group's own dead letters would
- * take reading them all, and Read on the topic. */
+/* Adds the group's row. Sets *may_share if the topic has records and is not named after the group. Counting only the group's own
+ * dead letters would require reading them all, and Read permission on the topic. */
 static int add_group(struct cli *c, struct cli_table *t, struct bytes group, bool *may_share)
 {
     struct dead_letters d;
@@ -85,7 +85,7 @@ int command_dlq_list(struct cli *c)
 struct show {
     struct cli *cli;
     struct dead_letters letters;
-    struct cli_table *table; /* NULL: JSON */
+    struct cli_table *table; /* NULL for JSON output */
     struct arena record;
     int64_t count;
 };

@@ -1,8 +1,8 @@
 /* tools/commands/cmd_dlq_redrive.c: `weir dlq redrive`: produces dead letters to the partitions that they came from.
  *
  * Anyone who may write to the dead-letter topic can forge a dead letter, and this command has the rights of the operator. So it
- * reads and writes only topics that the group consumes. It stops at the end that the dead-letter topic had when it began, or a
- * record that fails again would go round for ever.
+ * reads and writes only topics that the group consumes. It stops at the end offset that the dead-letter topic had at the start,
+ * or a record that fails again would loop forever.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -18,13 +18,13 @@ enum { SCRATCH_BYTES_MAX = 64 << 20, PROGRESS_US = 2 * US_PER_S };
 struct redrive {
     struct cli *cli;
     struct dead_letters letters;
-    struct describe_share_group_offsets_response_topics topics; /* of the group */
-    struct redrive_target
-        *targets; /* one for each of them; without partitions until it is needed */
+    struct describe_share_group_offsets_response_topics
+        topics;                     /* the topics that the group consumes */
+    struct redrive_target *targets; /* one per topic; its metadata is loaded on first use */
     struct redrive_window *window;
     struct arena scratch;
     bool dry_run, discards;
-    bool has_failed; /* settling or committing; nothing more is tried */
+    bool has_failed; /* sending or committing has failed, so do not commit again */
     struct redrive_counts committed;
     uint64_t shown_us;
 };
@@ -50,7 +50,7 @@ static int commit(void *context)
 
 /* ---- one dead letter ---- */
 
-/* Takes the result of adding to the window. */
+/* Converts the result of a redrive_window_*() call into an exit code. */
 static int added(const struct redrive *r, bool fitted)
 {
     return fitted ? CLI_OK : cli_fail(r->cli, CLI_REFUSED, "out of memory for a record");
@@ -62,7 +62,7 @@ static int add_gone(struct redrive *r, const struct consumed *record, const char
     return added(r, redrive_window_gone(r->window, record));
 }
 
-/* NULL if the group does not consume the topic, or if *error has kept that from being known. */
+/* Returns NULL if the group does not consume the topic, or if that is unknown because of *error. */
 static struct redrive_target *target_of(const struct redrive *r, struct bytes topic,
                                         enum kafka_error *error)
 {
@@ -107,7 +107,7 @@ static int add_foreign(struct redrive *r, const struct consumed *record, struct 
     return added(r, redrive_window_skip(r->window, record));
 }
 
-/* `e` is why the original of a dead letter could not be read. */
+/* Handles a dead letter whose original record could not be read; `e` is the error. */
 static int add_unread(struct redrive *r, const struct consumed *record, struct bytes topic,
                       const struct consumer *reader, enum err e)
 {
@@ -125,7 +125,7 @@ static int add_unread(struct redrive *r, const struct consumed *record, struct b
                           : cli_fail_err(r->cli, e, "redrive");
 }
 
-/* For a dead letter without a body. */
+/* Redrives a dead letter without key and value by fetching the original record. */
 static int add_original(struct redrive *r, const struct consumed *record,
                         const struct dead_letter *letter, struct redrive_target *t)
 {
@@ -235,7 +235,8 @@ static int print_counts(const struct redrive *r)
     return end;
 }
 
-/* True: dead letters were probably lost. Transaction markers leave such offsets too, so the topic's policy decides. */
+/* Warns about offsets without a record, and returns true if dead letters were probably lost. Transaction markers leave such
+ * offsets too, so they imply a loss only if the topic may be compacted. */
 static bool tell_missing(const struct redrive *r)
 {
     const struct dead_letters *d = &r->letters;
@@ -253,7 +254,7 @@ static bool tell_missing(const struct redrive *r)
 
 static int run(struct redrive *r, int64_t count_max)
 {
-    /* Committing first shows that the position can be stored, before anything is copied. */
+    /* Commit first, to verify that the position can be stored before anything is copied. */
     int exit = commit(r);
 
     exit = exit == CLI_OK
@@ -307,7 +308,7 @@ int command_dlq_redrive(struct cli *c)
     if (exit != CLI_OK) {
         return exit;
     }
-    client_ignore_stop(c->client); /* Ctrl-C stops between records, and commits those before */
+    client_ignore_stop(c->client); /* Ctrl-C stops between records, and the progress is committed */
     if (c->embedding == NULL && env_linux_on_stop(c->env, client_poller(c->client)) != OK) {
         return cli_fail(c, CLI_REFUSED, "cannot install signal handlers: %s", err_reason());
     }

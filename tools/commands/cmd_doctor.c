@@ -1,8 +1,8 @@
-/* tools/commands/cmd_doctor.c: `weir doctor`: why clients do not get through, or soon will not, and the setting that helps.
+/* tools/commands/cmd_doctor.c: `weir doctor` finds why clients cannot connect or produce, and names the setting to fix.
  *
- * WHY      A client connects to the address that it was given, is told others, and goes on there. When these lead nowhere
- *          it hangs, and says nothing of use. So: the same steps one by one.
- * FORMAT   Ends with 7 when something is wrong. Its checks: connect, address, controller, copies, min_isr.
+ * WHY      A client connects to a bootstrap address, and then to the advertised addresses. If those are unreachable,
+ *          it hangs without a useful error. This command repeats the same steps and reports each one.
+ * FORMAT   Exits with status 7 if a check fails. The checks are connect, address, controller, copies and min_isr.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -18,12 +18,12 @@ struct doctor {
     struct cli *cli;
     struct findings findings;
     struct client_options options;
-    struct bytes working; /* the first address that answered */
-    int given;            /* addresses */
+    struct bytes working; /* the first bootstrap address that responded */
+    int given;            /* number of bootstrap addresses */
     struct metadata_response metadata;
 };
 
-/* ---- the addresses given ---- */
+/* ---- bootstrap addresses ---- */
 
 static void check_given(struct doctor *d, struct bytes address)
 {
@@ -40,7 +40,7 @@ static void check_given(struct doctor *d, struct bytes address)
         client_free(client);
         one.what = arena_format(c->arena, "%.*s answers", BYTES_ARG(address));
         d->working = d->working.at == NULL ? address : d->working;
-    } else if (strchr(err_reason(), '\n') != NULL) { /* it has advice of its own */
+    } else if (strchr(err_reason(), '\n') != NULL) { /* the reason's second line is advice */
         const char *reason = err_reason(), *advice = strchr(reason, '\n');
         one.what = arena_format(c->arena, "%.*s: %.*s", BYTES_ARG(address), (int)(advice - reason),
                                 reason);
@@ -68,7 +68,7 @@ static void check_all_given(struct doctor *d)
     }
 }
 
-/* ---- the addresses that clients are told ---- */
+/* ---- advertised addresses ---- */
 
 static const struct metadata_response_broker *same_address(const struct metadata_response *m,
                                                            int32_t at)
@@ -83,7 +83,7 @@ static const struct metadata_response_broker *same_address(const struct metadata
     return NULL;
 }
 
-/* Alone, the node is found at the address that was given. */
+/* Suggests an advertised.listeners value. For a single node, that is the bootstrap address that worked. */
 static struct bytes advice_for(const struct doctor *d, const struct metadata_response_broker *b)
 {
     struct arena *arena = d->cli->arena;
@@ -100,7 +100,7 @@ static struct bytes advice_for(const struct doctor *d, const struct metadata_res
                         BYTES_ARG(right), b->node_id);
 }
 
-/* What this very node says of the cluster, without its topics. */
+/* Sends a Metadata request without topics to this specific node. */
 static enum err ask_node(struct cli *c, int32_t node, struct metadata_response *out)
 {
     struct metadata_request rq;
@@ -157,7 +157,7 @@ static void check_controller(struct doctor *d)
                 wrong ? BYTES("'weir cluster health' shows which nodes are down") : BYTES_NULL});
 }
 
-/* Topics that the death of one node takes away, although there are nodes enough. */
+/* Reports internal topics with one replica in a cluster that has enough nodes to replicate them. */
 static void check_copies(struct doctor *d)
 {
     struct cli *c = d->cli;

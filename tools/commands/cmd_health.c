@@ -1,9 +1,9 @@
-/* tools/commands/cmd_health.c: `weir health` says whether a broker answers, for health checks of containers and scripts.
+/* tools/commands/cmd_health.c: `weir health` checks that a broker responds, for container health checks and scripts.
  *
- * WHY      A port that accepts connections is no proof: the broker has to answer a request. The first address is all
- *          it needs, so the check works where the addresses that clients are told cannot be reached. A listener of
- *          controllers answers as well: containers of controllers are checked in the same way.
- * PROBES   --live and --ready send only ApiVersions, which a node answers even before it has joined its cluster. Kafka and
+ * WHY      An open port proves nothing, so the broker must respond to a request. Only the bootstrap address is used, so
+ *          the check works even where the advertised addresses are unreachable. It also works against a controller
+ *          listener.
+ * PROBES   --live and --ready send only ApiVersions, which a node serves even before it has joined its cluster. Kafka and
  *          Weir at feature level 0 do not report readiness, so it is inferred from their metadata.
  */
 #include "protocol/readiness_state.h"
@@ -13,7 +13,7 @@
 
 enum { CONTROLLERS = 2 };
 
-/* The controllers, or else the brokers: how many, and the one that decides. */
+/* Gets the number of brokers (or of controllers, on a controller listener) and the id of the active controller. */
 static enum err ask(struct cli *c, int32_t *count, int32_t *controller)
 {
     struct describe_cluster_request in;
@@ -59,7 +59,7 @@ static enum err ask_readiness(struct cli *c, int *state)
     return OK;
 }
 
-/* Metadata does not say which broker has answered, so every replica in the cluster must be in sync. */
+/* Metadata does not identify the responding broker, so this requires every replica in the cluster to be in sync. */
 static int infer_readiness(struct cli *c)
 {
     struct metadata_response m;

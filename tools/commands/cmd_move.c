@@ -1,6 +1,6 @@
 /* tools/commands/cmd_move.c: reassignments by node: `weir cluster drain`, `add`, `balance` and `remove`.
  *
- * WHY      Operators think of nodes that come and go; the replica lists that the cluster needs are computed for them.
+ * WHY      Operators add and remove nodes, so these commands compute the replica lists that the Kafka API needs.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -15,7 +15,7 @@
 
 /* ---- drain, balance and add ---- */
 
-/* `drained` is cordoned once the plan is confirmed; NULL: no node is. */
+/* Confirms and runs the plan. If `drained` is not NULL, that node is cordoned after the confirmation. */
 static int run_plan(struct cli *c, const struct move_plan *plan, const char *why,
                     const struct cluster_node *drained)
 {
@@ -35,7 +35,7 @@ static int run_plan(struct cli *c, const struct move_plan *plan, const char *why
     return plan->count == 0 ? cli_fail(c, CLI_OK, "no replicas need to move") : moves_run(c, plan);
 }
 
-/* The one that the argument names. */
+/* Loads the nodes, and finds the one whose id is the first argument. */
 static int find_node(struct cli *c, struct cluster_nodes *n, struct cluster_node **out)
 {
     int64_t id;
@@ -77,7 +77,7 @@ int command_cluster_drain(struct cli *c)
     return run_plan(c, &plan, "to other nodes", n.count > 1 || leaving != n.at ? leaving : NULL);
 }
 
-/* The first replica of each partition is to lead it. */
+/* Runs a preferred leader election for all partitions. */
 static int elect_first(struct cli *c)
 {
     struct elect_leaders_request rq;
@@ -87,7 +87,7 @@ static int elect_first(struct cli *c)
     int changed = 0;
 
     elect_leaders_request_init(&rq);
-    rq.topic_partitions.len = -1; /* all */
+    rq.topic_partitions.len = -1; /* null means all partitions */
     enum err e = client_do(c->client, &call, c->arena);
     if (e != OK) {
         return cli_fail_err(c, e, "leaders");
@@ -120,7 +120,7 @@ static int32_t planned_leader(const struct move_plan *plan, struct bytes topic,
     return p->replica_nodes.len > 0 ? p->replica_nodes.at[0] : p->leader_id;
 }
 
-/* What elect_first() would do after the plan. The formats for programs have no row for this. */
+/* Prints what elect_first() would do after the plan. Machine-readable formats have no row for it, so it goes to standard error. */
 static void show_elections(const struct cli *c, const struct metadata_response_topics *topics,
                            const struct move_plan *plan)
 {
@@ -137,7 +137,7 @@ static void show_elections(const struct cli *c, const struct metadata_response_t
     }
 }
 
-/* `only`: the one node that gets replicas; NULL: any. */
+/* If `only` is not NULL, it is the only node that gets new replicas. */
 static int balance(struct cli *c, const struct cluster_nodes *n, const struct cluster_node *only)
 {
     struct plan_world w;

@@ -1,13 +1,13 @@
-/* tools/commands/cmd_partition.c: `weir partition list`: where each partition is, and how it is.
+/* tools/commands/cmd_partition.c: `weir partition list` shows each partition's leader, replicas and state.
  *
- * FORMAT   STATE says it in a word:
- *            ok             all replicas are in sync, and the first of them leads
- *            other leader   all are in sync, and another one leads than the first
- *            moving         replicas are on their way to other nodes
- *            behind         replicas are not in sync
- *            offline        no replica leads: it can be neither read nor written
- *          COPIED and ETA are of partitions that move: percent of the bytes, and the time for the rest. The table has them while
- *          something moves.
+ * FORMAT   STATE is one of:
+ *            ok             all replicas are in sync, and the preferred replica is the leader
+ *            other leader   all replicas are in sync, but the leader is not the preferred replica
+ *            moving         a reassignment is in progress
+ *            behind         some replicas are out of sync
+ *            offline        there is no leader, so the partition can be neither read nor written
+ *          COPIED and ETA show a reassignment's progress: percent of the bytes, and the time left. The table has these columns
+ *          only while a reassignment runs.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -33,7 +33,7 @@ static const char *state_of(const struct metadata_response_partition *p, bool mo
                                                                               : "other leader";
 }
 
-/* Programs get the same columns always. */
+/* Whether to print COPIED and ETA. Machine-readable formats always have the same columns. */
 static bool has_progress(const struct cli *c, const struct moves_progress *moving)
 {
     return moving->count > 0 || c->format != CLI_TABLE;

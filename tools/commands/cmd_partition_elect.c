@@ -89,7 +89,7 @@ static void report(struct election *e, struct bytes topic,
     e->done++;
 }
 
-/* Metadata of all topics; those that are named in full must exist. */
+/* Loads the metadata of all topics. Topics given by exact name must exist. */
 static int load(struct cli *c, struct metadata_response *m)
 {
     struct metadata_response_topic unused;

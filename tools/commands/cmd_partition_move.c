@@ -79,7 +79,7 @@ static void warn_of_fewer_replicas(const struct cli *c, const struct move_plan *
     }
 }
 
-/* `nodes` NULL: a plan that undoes the reassignments in progress. */
+/* Plans the move of the selected partitions onto `nodes`. If `nodes` is NULL, plans the cancellation of running reassignments. */
 static int plan_topic(struct cli *c, const struct int32_array *nodes, struct move_plan *plan)
 {
     struct metadata_response_topic topic = {0};

@@ -151,7 +151,7 @@ static int plan(struct recovery *r)
 
 /* ---- output ---- */
 
-/* The nodes other than the survivor's: all of them, or those whose logs are unknown or unusable. */
+/* Lists the replicas' nodes except the survivor's. With `only_unavailable`, lists only those whose logs are unknown or unusable. */
 static struct bytes others(struct arena *arena, const struct elect_leaders_response_partition *p,
                            bool only_unavailable)
 {
@@ -240,7 +240,7 @@ static void explain(const struct recovery *r)
 
 /* ---- recovering ---- */
 
-/* One topic entry for each planned row, in their order. */
+/* Adds one topic entry to the request for each planned row, in row order. */
 static void name_survivors(const struct recovery *r, struct elect_leaders_request *rq)
 {
     struct arena *arena = r->cli->arena;

@@ -49,7 +49,7 @@ static int take_connection(struct cli *c, struct profile_file *f)
     return exit;
 }
 
-/* Stores a setting in the profile that the argument names, in place of any other spelling of it. Null removes it. */
+/* Stores a setting in the profile named by the argument, replacing any alias of it. A null value removes it. */
 static int store(struct cli *c, struct profile_file *f, struct bytes key, struct bytes value)
 {
     for (const struct profile_line *l = f->first; l != NULL; l = l->next) {
@@ -69,7 +69,7 @@ static int store(struct cli *c, struct profile_file *f, struct bytes key, struct
     return value.at == NULL ? CLI_OK : set(c, f, c->arguments[0], key, value);
 }
 
-/* Paths become absolute. Symbolic links are kept, because certificates are renewed by replacing their targets. */
+/* Stores the file options as absolute paths. Symbolic links are kept, because certificates are renewed by replacing their targets. */
 static int take_files(struct cli *c, struct profile_file *f)
 {
     static const struct {
@@ -92,7 +92,7 @@ static int take_files(struct cli *c, struct profile_file *f)
     return exit;
 }
 
-/* --set KEY=VALUE, --ask KEY and --unset KEY. */
+/* Applies --set KEY=VALUE, --ask KEY and --unset KEY. */
 static int take_keys(struct cli *c, struct profile_file *f)
 {
     int exit = CLI_OK;
@@ -131,7 +131,7 @@ static bool uses(const struct cli *c, const char *one, const char *other)
            bytes_equal_ignoring_case(protocol, bytes_of(other));
 }
 
-/* The options add TLS or SASL to what the profile has; c->settings has that. */
+/* Adds TLS or SASL from the options to the profile's existing security settings, which must be in c->settings. */
 static int take_security(struct cli *c, struct profile_file *f)
 {
     static const char *const protocols[2][2] = {{"PLAINTEXT", "SSL"},
@@ -188,7 +188,7 @@ static int take_settings(struct cli *c, struct profile_file *f)
         return cli_fail(c, CLI_USAGE, "name the profile's brokers with -b HOST:PORT");
     }
     return exit == CLI_OK ? client_settings_secure(c)
-                          : exit; /* finds wrong paths and passwords now */
+                          : exit; /* detects wrong paths and passwords before saving */
 }
 
 static int save_as_current(struct cli *c, struct profile_file *f)

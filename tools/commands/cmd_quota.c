@@ -15,7 +15,7 @@
 
 enum { MATCH_EXACT, MATCH_DEFAULT };
 
-/* In the order of the table's columns. */
+/* The quota entity types, in the order of the table's columns. */
 static const struct entity_type {
     struct bytes name;
     enum cli_option named, by_default;
@@ -55,7 +55,7 @@ static int entity_of_options(const struct cli *c, struct entity *out)
 
 /* ---- list ---- */
 
-/* Null: the entity has no part of this type. */
+/* Returns the entity's name for this type, or null if it has no part of this type. */
 static struct bytes name_of(const struct describe_client_quotas_response_entry *entry,
                             struct bytes type)
 {

@@ -1,4 +1,4 @@
-/* tools/commands/cmd_raft.c: `weir raft status`: the replicas of the metadata log, by which the nodes agree on what there is.
+/* tools/commands/cmd_raft.c: `weir raft status` shows the voters and observers of the metadata quorum.
  *
  * FORMAT   LAST-CONTACT: time since the leader last heard from the replica. BEHIND: time since it was last caught up.
  */

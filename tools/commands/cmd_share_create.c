@@ -21,10 +21,10 @@ enum { SETTINGS_MAX = CLI_VALUES_MAX + 16 };
 struct create {
     struct cli *cli;
     struct configs_target group;
-    struct bytes dead_letters; /* the topic; empty: none */
+    struct bytes dead_letters; /* name of the dead-letter topic; empty: none */
     bool from_end;
     bool is_new;                  /* the group has no topic yet */
-    struct bytes owner;           /* before the command; null: none is known */
+    struct bytes owner;           /* the group's owner before this command; null if unknown */
     int64_t partitions, replicas; /* -1: the broker's default */
     struct incremental_alter_configs_request_configs settings;
     struct cli_table *table;
@@ -212,7 +212,7 @@ static void warn_of_other_replicas(const struct create *k, const struct metadata
     }
 }
 
-/* Looks first, so that a user who may not create topics can use existing ones. */
+/* Checks for the topic before creating it, so that a user without Create permission can use an existing one. */
 static int ensure_topic(struct create *k, struct create_topics_request_topic *topic, bool *created)
 {
     struct cli *c = k->cli;
@@ -318,7 +318,7 @@ static struct bytes owner_in(const struct describe_share_group_offsets_response_
     return BYTES_NULL;
 }
 
-/* Null if only the broker knows it, as with certificates and tokens. */
+/* Returns this client's principal, or null if only the broker can derive it, as with certificates and tokens. */
 static struct bytes own_principal(struct cli *c)
 {
     const struct sasl_credentials *sasl = c->security.sasl;
@@ -331,7 +331,7 @@ static struct bytes own_principal(struct cli *c)
                : arena_format(c->arena, "User:%.*s", BYTES_ARG(sasl->username));
 }
 
-/* After a change of an existing group's settings. Kafka and feature level 1 have no owners. */
+/* Warns if changing the group's settings made this user its owner. Kafka and feature level 1 have no owners. */
 static void tell_new_owner(struct create *k)
 {
     struct cli *c = k->cli;
@@ -353,7 +353,7 @@ static void tell_new_owner(struct create *k)
 
 /* ---- start offsets ---- */
 
-/* Plans a start for each partition that has none. */
+/* Plans a start offset for each partition, unless the group already has this topic. */
 static int plan_offsets(struct create *k, struct group_plan *plan)
 {
     struct cli *c = k->cli;
@@ -387,7 +387,7 @@ static int plan_offsets(struct create *k, struct group_plan *plan)
     return e == OK ? CLI_OK : cli_fail_err(c, e, cli_cstr(c->arena, plan->group));
 }
 
-/* A deleted queue can leave its dead letters behind, in a topic that was kept. */
+/* Warns if the dead-letter topic is not empty: a deleted queue of the same name may have left dead letters in it. */
 static void tell_old_dead_letters(struct create *k)
 {
     struct cli *c = k->cli;

@@ -1,7 +1,7 @@
 /* tools/commands/cmd_share_delete.c: `weir share delete`: removes a queue's group, its own topics, its redrive group and settings.
  *
- * The group goes first, because its coordinator refuses that while a worker runs, and then nothing has changed. After a later
- * failure the other parts are still tried, so that no setting stays behind for the next queue of that name.
+ * The group is deleted first: if a worker is running, the coordinator refuses, and nothing has changed yet. After a later
+ * failure the other parts are still tried, so that the next queue of that name inherits no settings.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -22,7 +22,7 @@ struct part {
     const char *label;
     struct bytes detail;
     bool is_kept;
-    int32_t coordinator; /* of a group */
+    int32_t coordinator; /* only for PART_GROUP */
 };
 
 struct deletion {
@@ -215,7 +215,7 @@ int command_share_delete(struct cli *c)
                         "there is no queue %.*s\n  list queues with 'weir share status'",
                         BYTES_ARG(group.name));
     }
-    /* A user who may not remove the settings would delete the queue only in part. */
+    /* Validate first, or a user who may not remove the settings would delete only part of the queue. */
     if (exit == CLI_OK && d.queue.settings.len > 0) {
         exit = configs_validate(c, &group, d.queue.settings);
     }

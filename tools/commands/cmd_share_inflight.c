@@ -16,7 +16,7 @@ struct report {
     void (*add)(struct report *r, const struct group_view_group *g, struct bytes topic,
                 const struct describe_share_group_offsets_response_partition *p);
     bool for_people;
-    struct bytes advice; /* the last one */
+    struct bytes advice; /* the advice that was printed last */
     int done, failed, exit;
 };
 
@@ -28,7 +28,7 @@ static void add_place(struct report *r, const struct group_view_group *g, struct
     cli_cell_number(r->table, partition);
 }
 
-/* Once for neighboring partitions that have the same. */
+/* Prints the advice, unless it repeats the previous partition's. */
 static void advise(struct report *r, const struct group_view_group *g, struct bytes advice)
 {
     if (advice.len > 0 && !bytes_equal(advice, r->advice)) {
@@ -191,7 +191,7 @@ int command_share_status(struct cli *c)
                                                 {"STOPPED", "stopped", CLI_TEXT},
                                                 {"ADVICE", "advice", CLI_TEXT},
                                                 {"OWNER", "owner", CLI_TEXT}};
-    enum { COLUMNS_FOR_PROGRAMS = 2 }; /* the last ones */
+    enum { COLUMNS_FOR_PROGRAMS = 2 }; /* the table format omits the last two columns */
     struct report r = {.cli = c, .add = add_depths, .for_people = c->format == CLI_TABLE};
 
     return report(&r, columns, (int)COUNT_OF(columns) - (r.for_people ? COLUMNS_FOR_PROGRAMS : 0));

@@ -1,6 +1,6 @@
 /* tools/commands/cmd_share_push.c: `weir share push`: posts each record of a queue to an HTTP endpoint.
  *
- * It is an ordinary share consumer, so a broker never opens a connection that a group setting could direct. Each slot has an
+ * It runs as an ordinary share consumer, so no group setting can make a broker connect anywhere. Each slot has an
  * HTTP client, which keeps its connection open. Messages never show the URL or a header, which may hold secrets.
  */
 #include "tools/cli/cli_internal.h"

@@ -1,7 +1,7 @@
 /* tools/commands/cmd_share_work.c: `weir share work`: runs a program for each record of a queue.
  *
- * A record reaches the program only as standard input and as variables whose names begin with WEIR_. So whoever produces
- * records can neither change the command line nor set PATH or LD_PRELOAD. A value that does not fit into the environment is
+ * A record reaches the program only as standard input and as variables whose names begin with WEIR_. So a producer can
+ * neither change the command line nor set PATH or LD_PRELOAD. A value that does not fit into the environment is
  * left out and counted in WEIR_OMITTED, because a failed exec would stop the worker at that record each time.
  */
 #include "tools/cli/cli_internal.h"
@@ -14,13 +14,13 @@
 #include <unistd.h>
 
 enum {
-    COMMAND_AT = 2,       /* among the arguments */
+    COMMAND_AT = 2,       /* index of the program among the arguments */
     STATUS_BAD_DATA = 65, /* EX_DATAERR of sysexits.h */
     STATUS_COUNT = 256,
     KILL_AFTER_MS = 5000, /* from SIGTERM to SIGKILL */
     HEADERS_MAX = 256,
     OWN_VARIABLES_MAX = 16,
-    USER_BYTES_MAX = 64 << 10, /* of key and headers in the environment */
+    USER_BYTES_MAX = 64 << 10, /* total size of the key and headers in the environment */
     ARENA_BYTES_MAX = 1 << 30,
 };
 
@@ -28,8 +28,8 @@ struct work {
     struct cli *cli;
     const char **arguments;
     bool rejects[STATUS_COUNT];
-    int64_t timeout_ms; /* -1: none */
-    struct arena arena; /* while a process is started */
+    int64_t timeout_ms; /* --job-timeout; -1: none */
+    struct arena arena; /* scratch memory for starting a process */
     struct {
         int process;
         uint64_t started_us;
@@ -84,7 +84,7 @@ static void add_user_text(struct environment *e, const char *name, struct bytes 
     add_text(e, name, value.at == NULL ? BYTES("") : value);
 }
 
-/* "reply-to" is WEIR_HEADER_REPLY_TO. Of two headers with one name, the later counts. */
+/* Adds a header as a variable: "reply-to" becomes WEIR_HEADER_REPLY_TO. If a name is repeated, the last one wins. */
 static void add_header(struct environment *e, const struct record_header *h)
 {
     static const char prefix[] = "WEIR_HEADER_";
@@ -133,7 +133,7 @@ static void add_record(struct environment *e, const struct cli *c, const struct 
     }
 }
 
-/* NULL: out of memory. */
+/* Builds the job's environment. Returns NULL if out of memory. */
 static const char **environment_of(struct work *w, const struct share_record *r)
 {
     struct environment e = {.arena = &w->arena};
@@ -201,7 +201,7 @@ static enum err finish(void *context, struct share_job *job, enum share_outcome 
     bool timed_out = w->slots[job->slot].timed_out;
 
     if (timed_out) {
-        env_linux_process_stop(w->slots[job->slot].process, true); /* what is left of its group */
+        env_linux_process_stop(w->slots[job->slot].process, true); /* kill leftover children */
     }
     int status = env_linux_process_reap(w->slots[job->slot].process);
     *out = SHARE_RELEASE;

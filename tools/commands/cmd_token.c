@@ -1,7 +1,7 @@
 /* tools/commands/cmd_token.c: `weir token create`, `list`, `renew` and `expire`, for delegation tokens.
  *
- * Only `create` prints a token's HMAC. The protocol names a token by its HMAC, which is a password; so these commands take the
- * token's id and ask the broker for the HMAC.
+ * Only `create` prints a token's HMAC. The protocol identifies a token by its HMAC, which is a password; so these commands take
+ * the token's id and look up the HMAC on the broker.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -27,7 +27,7 @@ static struct bytes user_name(struct bytes text)
                                                    : text;
 }
 
-/* `error` is the error field of the call's response. */
+/* Sends the call, and retries on NOT_CONTROLLER. `error` points to the error field of the call's response. */
 static int ask(struct cli *c, struct client_call call, const enum kafka_error *error,
                const char *doing)
 {

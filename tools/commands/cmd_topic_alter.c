@@ -1,7 +1,7 @@
-/* tools/commands/cmd_topic_alter.c: `weir topic alter`: settings of topics that are there.
+/* tools/commands/cmd_topic_alter.c: `weir topic alter` changes the settings of existing topics.
  *
- * WHY      One request changes all topics named; settings that are not named stay as they are.
- * FAILURE  Each topic fails for itself with a line on standard error; the exit code tells whether all or some did.
+ * REQUESTS One IncrementalAlterConfigs covers all topics, and leaves their other settings unchanged.
+ * FAILURE  Topics fail independently, each with a line on standard error. The exit code shows whether all or some failed.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -22,7 +22,7 @@ static int count_of(const struct cli *c, enum cli_option option)
     return count;
 }
 
-/* -c KEY=VALUE and --unset KEY. */
+/* Builds the changes from -c KEY=VALUE and --unset KEY. */
 static int take_changes(struct cli *c, struct incremental_alter_configs_request_configs *out)
 {
     int sets = count_of(c, CLI_OPT_CONFIG), unsets = count_of(c, CLI_OPT_UNSET);

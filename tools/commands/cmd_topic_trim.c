@@ -1,9 +1,9 @@
-/* tools/commands/cmd_topic_trim.c: `weir topic trim`: deletes the first records of topics.
+/* tools/commands/cmd_topic_trim.c: `weir topic trim` deletes the oldest records of topics with DeleteRecords.
  *
- * WHY      Records that nobody may have any more, or a disk that is full: they go at once, and not with the retention.
- * FORMAT   START is where the partition begins now, DELETED how many offsets lie between the old start and the new one.
- *          A position outside of the log becomes its start or end.
- * FAILURE  Each partition fails for itself with a line on standard error; the exit code tells whether all or some did.
+ * WHY      Data that must be erased, or a full disk, cannot wait for retention.
+ * FORMAT   START is the new log start offset, and DELETED its distance from the old one. A position outside the log is
+ *          clamped to its start or end.
+ * FAILURE  Partitions fail independently, each with a line on standard error. The exit code shows whether all or some failed.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -25,7 +25,7 @@ struct trimming {
     struct cli *cli;
     struct cli_position to;
     struct partition_list partitions;
-    struct cut *cuts; /* those of a topic stand together */
+    struct cut *cuts; /* grouped by topic */
     int32_t count;
 };
 
@@ -47,7 +47,7 @@ static int fail_partition(struct cli *c, struct bytes topic, int32_t partition,
 {
     struct bytes why = BYTES_NULL;
 
-    if (error == KAFKA_POLICY_VIOLATION) { /* the response has no room for the reason */
+    if (error == KAFKA_POLICY_VIOLATION) { /* DeleteRecords has no error message field */
         why = arena_format(c->arena,
                            "a topic with cleanup.policy=compact cannot be trimmed\n"
                            "  delete single keys with 'weir produce --tombstone', or allow "
@@ -84,7 +84,7 @@ static int plan_topic(struct trimming *t, const struct metadata_response_topic *
             .leader = starts[i].leader,
             .start = starts[i].offset,
             .to = position_resolve(&t->to, starts[i].offset, ends[i].offset, times[i].offset),
-            .error = KAFKA_UNKNOWN_SERVER_ERROR}; /* unless an answer says otherwise */
+            .error = KAFKA_UNKNOWN_SERVER_ERROR}; /* kept if no response mentions the partition */
     }
     return exit;
 }
@@ -129,7 +129,7 @@ static int confirm(const struct trimming *t)
     return cli_confirm(t->cli, question);
 }
 
-/* ---- doing ---- */
+/* ---- deleting ---- */
 
 static struct delete_records_request_topics topics_of(const struct trimming *t, int32_t leader)
 {

@@ -1,10 +1,10 @@
-/* tools/commands/cmd_txn.c: `weir txn list` and `weir txn describe`: which transactions are open, and what waits for them.
+/* tools/commands/cmd_txn.c: `weir txn list` and `weir txn describe` show transactions and the records that they block.
  *
- * FORMAT   STATE is the coordinator's word; Forgotten: open in a partition, and unknown to any coordinator.
- *          SINCE: when the transaction began; of a forgotten one, when its producer wrote last.
- *          BLOCKS: records from the first of the transaction on, which consumers of committed records do not get yet.
- *          describe, for eyes: a line for each transaction and its partitions; for programs: a row for each partition.
- * HANGING  Open for longer than was asked for, and either forgotten or past its own time-out.
+ * FORMAT   STATE is the coordinator's state, or Forgotten if a transaction is open in a partition but no coordinator knows it.
+ *          SINCE is when the transaction began; for a Forgotten one, when its producer last wrote.
+ *          BLOCKS counts the records from the transaction's first on, which read_committed consumers cannot read yet.
+ *          describe prints a line and a partition table per transaction; other formats have one row per partition.
+ * HANGING  --hanging selects transactions that are open for longer than its value, and are Forgotten or past their timeout.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -21,7 +21,7 @@ static bool is_hanging(struct cli *c, const struct txn_view_one *one, int64_t li
     return one->since_ms >= 0 && open_ms >= limit_ms && open_ms > one->timeout_ms;
 }
 
-/* Those that the command names; `exit` when something is missing. */
+/* Connects, and loads the transactions that match the command line. Returns an exit code. */
 static int load(struct cli *c, struct txn_view *v)
 {
     int exit = cli_connect(c);

@@ -1,8 +1,8 @@
-/* tools/commands/cmd_txn_abort.c: `weir txn abort`: open transactions end, and what they wrote is never seen.
+/* tools/commands/cmd_txn_abort.c: `weir txn abort` aborts open transactions.
  *
- * KNOWN    Its coordinator aborts it for another producer that asks for the same transactional id. The first one is shut out by
- *          that.
- * FORGOTTEN  No coordinator would ever end it: the end is written to each partition.
+ * If a coordinator knows the transaction, InitProducerId with the same transactional id makes it abort the transaction and fence
+ * the producer. No coordinator will ever end a Forgotten transaction, so for those the command writes an abort marker to each
+ * partition itself.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -12,7 +12,7 @@
 
 #include <stdio.h>
 
-enum { TIMEOUT_MS = 60000 }; /* of the transaction that this producer never begins */
+enum { TIMEOUT_MS = 60000 }; /* default transaction timeout sent in InitProducerId */
 
 static bool is_forgotten(const struct txn_view_one *one)
 {
@@ -24,7 +24,7 @@ static bool is_ongoing(const struct txn_view_one *one)
     return is_forgotten(one) || bytes_equal(one->state, BYTES("Ongoing"));
 }
 
-/* ---- by the coordinator ---- */
+/* ---- through the coordinator ---- */
 
 static bool passes(enum kafka_error e)
 {
@@ -54,7 +54,7 @@ static int abort_known(struct cli *c, const struct txn_view_one *one)
                : cli_fail_kafka(c, txn_name(c, one), rs.error_code, BYTES_NULL);
 }
 
-/* ---- by hand ---- */
+/* ---- by writing markers directly ---- */
 
 static enum kafka_error error_in(const struct write_txn_markers_response *rs)
 {
@@ -127,7 +127,7 @@ static void print_plan(struct cli *c, const struct txn_view *v, FILE *to)
     }
 }
 
-/* Keeps those that can be aborted, says why the others cannot; returns how many these are. */
+/* Keeps the selected transactions that can be aborted. Prints an error for each of the others, and returns their count. */
 static int keep_open(struct cli *c, struct txn_view *v)
 {
     int32_t kept = 0;

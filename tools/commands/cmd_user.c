@@ -64,7 +64,7 @@ static int describe(struct cli *c, struct bytes name,
                : cli_fail_kafka(c, BYTES("list users"), rs->error_code, rs->error_message);
 }
 
-/* A user that does not exist has no credentials. */
+/* Loads the user's credentials. A missing user is not an error; it has none. */
 static int load(struct cli *c, struct bytes name, struct user *out)
 {
     struct describe_user_scram_credentials_response rs = {0};
@@ -262,7 +262,7 @@ int command_user_password(struct cli *c)
     return set_password(c, false);
 }
 
-/* Leaves in `u` what it has deleted. */
+/* Deletes the selected credentials of one user. On return, `u` lists those that were deleted. */
 static int delete_one(struct cli *c, const bool selected[SCRAM_COUNT], struct user *u)
 {
     int exit = load(c, u->name, u);

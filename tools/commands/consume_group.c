@@ -107,7 +107,7 @@ int consume_group_join(struct consume *k)
 
 /* ---- committing ---- */
 
-/* The positions that differ from what was last committed. */
+/* Builds the commit request's topics from the positions that changed since the last commit. */
 static struct offset_commit_request_topics changed_offsets(struct consume *k)
 {
     struct offset_commit_request_topics topics = offset_commit_request_topics_new(
@@ -159,7 +159,7 @@ static int report_lost_commit(const struct consume *k, int exit)
                     BYTES_ARG(k->session->group), err_reason());
 }
 
-/* The leader must also notice new partitions of topics that only other members subscribe to. */
+/* Sets *changed if topics or partitions have changed. The group leader also checks the topics of the other members. */
 static int check_layout(struct consume *k, bool *changed)
 {
     const struct string_array *led = &k->session->led_topics;

@@ -20,11 +20,11 @@ struct consume_source {
     struct consume_source *next;
     struct bytes topic;
     struct uuid topic_id;
-    int32_t topic_partitions; /* how many the topic had when this source was opened */
+    int32_t topic_partitions; /* the topic's partition count when this source was opened */
     struct consumer_partition *partitions;
-    int64_t *committed; /* by index in `partitions`; -1: nothing */
+    int64_t *committed; /* parallel to `partitions`; -1: no committed offset */
     int32_t count;
-    struct consumer *reader; /* NULL: finished */
+    struct consumer *reader; /* NULL once the source is finished */
 };
 
 struct consume {
@@ -46,7 +46,7 @@ struct consume {
     uint64_t layout;               /* topics_layout() of the subscription at the last join */
     /* Output. */
     struct arena record;
-    int64_t count; /* of records printed */
+    int64_t count; /* number of records printed */
     bool explained_null;
 };
 
@@ -64,7 +64,7 @@ int consume_open_source(struct consume *k, const struct metadata_response_topic 
                         struct int32_array partitions, const int64_t *committed);
 void consume_finish_source(struct consume_source *s);
 void consume_close_sources(struct consume *k);
-/* After the source's reader returned ERR_USAGE. CLI_OK: the position was moved and reading can continue. */
+/* Handles ERR_USAGE from the source's reader. Returns CLI_OK if it has moved the position so that reading can continue. */
 int consume_refused(struct consume *k, struct consume_source *s);
 
 /* ---- consume_group.c ---- */
@@ -80,6 +80,6 @@ int consume_group_leave(struct consume *k);
 /* ---- consume_print.c ---- */
 
 void consume_print_begin(const struct consume *k);
-/* ERR_NOMEM. */
+/* Prints one record in the selected format. Fails with ERR_NOMEM. */
 enum err consume_print(struct consume *k, struct bytes topic, const struct consumed *record);
 void consume_print_end(const struct consume *k);

@@ -99,7 +99,7 @@ int consume_topics(struct consume *k, bool strict, struct metadata_response_topi
 
 /* ---- offsets ---- */
 
-/* The leader of a new partition may learn of it later than the broker that sent the metadata. */
+/* Whether to retry: the leader of a new partition may learn of it later than the broker that sent the metadata. */
 static bool has_unknown(const struct cluster_offset *answers, int32_t count)
 {
     for (int32_t i = 0; i < count; i++) {
@@ -110,7 +110,7 @@ static bool has_unknown(const struct cluster_offset *answers, int32_t count)
     return false;
 }
 
-/* One ListOffsets answer for each partition of the source, in k->scratch. */
+/* Looks up one offset for each partition of the source, into k->scratch. */
 static int list_offsets(struct consume *k, struct consume_source *s, int64_t at, bool committed,
                         struct cluster_offset **out)
 {
@@ -162,7 +162,7 @@ static int load_bounds(struct consume *k, struct consume_source *s)
     return exit;
 }
 
-/* An explicit offset is not moved into the log: the reader reports it if it is out of range. */
+/* Converts a position to an offset. An explicit offset is not clamped, so that the reader reports it if it is out of range. */
 static int64_t resolve(const struct cli_position *at, const struct consumer_partition *p,
                        const struct cluster_offset *times, int32_t i)
 {
@@ -171,13 +171,13 @@ static int64_t resolve(const struct cli_position *at, const struct consumer_part
                : position_resolve(at, p->start, p->end, times == NULL ? -1 : times[i].offset);
 }
 
-/* Someone who copies a topic with -e must learn that the copy stops early. */
+/* Warns if an open transaction makes -e stop early, since a user who copies a topic would otherwise miss records. */
 static int warn_of_open_transactions(struct consume *k, struct consume_source *s)
 {
     struct cluster_offset *stable = NULL, *ends = NULL;
     int exit = list_offsets(k, s, CLUSTER_OFFSET_END, false, &ends);
 
-    /* Asked second: records that arrive between the two requests cannot look like an open transaction. */
+    /* Query the stable offset second, so that records arriving between the requests cannot look like an open transaction. */
     exit = exit == CLI_OK ? list_offsets(k, s, CLUSTER_OFFSET_END, true, &stable) : exit;
     for (int32_t i = 0; exit == CLI_OK && stable != NULL && ends != NULL && i < s->count; i++) {
         if (stable[i].offset < ends[i].offset) {
@@ -254,7 +254,7 @@ int consume_refused(struct consume *k, struct consume_source *s)
 static int32_t leader_of(const struct metadata_response_topic *t, int32_t partition)
 {
     for (int32_t i = 0; partition >= 0 && i < t->partitions.len; i++) {
-        int32_t at = (int32_t)(((int64_t)i + partition) % t->partitions.len); /* usually in order */
+        int32_t at = (int32_t)(((int64_t)i + partition) % t->partitions.len); /* usually sorted */
         if (t->partitions.at[at].partition_index == partition) {
             return t->partitions.at[at].leader_id;
         }
@@ -327,7 +327,7 @@ static bool is_of_topic(const struct consume_source *s, const struct metadata_re
     return bytes_equal(s->topic, t->name) && uuid_equal(s->topic_id, t->topic_id);
 }
 
-/* One broker's metadata can be stale, so a missing topic counts as deleted only when the reader has lost it too. */
+/* One broker's metadata can be stale, so a missing topic is considered deleted only if the reader has lost its leader too. */
 static bool was_deleted(const struct consume_source *s,
                         const struct metadata_response_topics *topics)
 {

@@ -1,11 +1,11 @@
-/* tools/commands/dev_cluster.c: the nodes of a cluster, started, watched and stopped.
+/* tools/commands/dev_cluster.c: starts, supervises and stops the nodes of a local cluster.
  *
- * WHY      What a cluster is for shows when one of its nodes is killed. So the text that says how to begin also names a
- *          process to kill.
- * PORTS    Clients and other nodes come to the same one: PORT, PORT + 1 ... All are looked at before anything starts.
- * DATA     A folder per number of nodes, since a cluster keeps the nodes that it began with. Each node's log is beside it.
- * OWNER    The main thread. It sleeps until a node ends, a signal comes, or a node is due to start again.
- * FAILURE  A node that does not start ends the command, and the end of its log is shown.
+ * WHY      The point of a local cluster is to watch failover, so the startup message also names a process to
+ *          kill.
+ * PORTS    Each node has one port for clients and peers: PORT, PORT + 1 ... All are checked before any node starts.
+ * DATA     One directory per cluster size, since a cluster keeps its initial nodes. Each node's log file is beside its data.
+ * OWNER    The main thread. It sleeps until a node exits, a signal arrives, or a restart is due.
+ * FAILURE  If a node fails to start, the command prints the end of its log and exits.
  */
 #include "tools/commands/dev_cluster.h"
 
@@ -18,7 +18,7 @@
 
 enum {
     PORT_DEFAULT = 9092,
-    AGAIN_US = 10 * 1000 * 1000, /* until a node that ended starts again */
+    AGAIN_US = 10 * 1000 * 1000, /* delay before a node that exited is restarted */
     FORMED_MS = 30 * 1000,
     LINE_BYTES = 1024,
     LOG_END_BYTES = 2000,
@@ -29,7 +29,7 @@ struct dev_node {
     struct env_child child;
     const char *arguments[ARGUMENTS_MAX];
     const char *log;
-    uint64_t again_us; /* when it starts again; 0: it runs */
+    uint64_t again_us; /* when to restart it; 0 while it runs */
 };
 
 struct dev_nodes {
@@ -42,7 +42,7 @@ struct dev_nodes {
     struct dev_node at[DEV_NODES_MAX];
 };
 
-/* ---- where ---- */
+/* ---- ports and directories ---- */
 
 uint16_t dev_console_port(const struct cli *c, int index)
 {
@@ -57,7 +57,7 @@ uint16_t dev_console_port(const struct cli *c, int index)
     return port;
 }
 
-/* While the nodes' other ports are held. A node keeps its port when it is started again, so that an open page goes on working. */
+/* Call this while the Kafka ports are bound, to avoid collisions. A restarted node keeps its port, so open pages keep working. */
 static void choose_console_ports(struct dev_nodes *d)
 {
     int sockets[DEV_NODES_MAX], taken = 0;
@@ -120,7 +120,7 @@ static int choose_data(struct dev_nodes *d)
     return make_folders(c, d->data);
 }
 
-/* ---- what each node is told ---- */
+/* ---- each node's command line ---- */
 
 struct arguments {
     struct cli *cli;
@@ -159,7 +159,7 @@ static struct bytes list_of(const struct dev_nodes *d, const char *separator, bo
     return list;
 }
 
-/* What the user set goes before what is only fit for trying things out, and behind it comes what makes the cluster. */
+/* Builds a node's arguments. Later settings win: dev defaults, then the user's --set, then those that define the cluster. */
 static void tell_node(const struct dev_nodes *d, struct dev_node *n, int number)
 {
     struct cli *c = d->cli;
@@ -195,9 +195,9 @@ static void tell_node(const struct dev_nodes *d, struct dev_node *n, int number)
         (const char *)arena_format(c->arena, "%.*s/%d.log%c", BYTES_ARG(d->data), number, 0).at;
 }
 
-/* ---- lives ---- */
+/* ---- starting and stopping nodes ---- */
 
-/* The node ended, and why stands at the end of its log. */
+/* Prints the end of the node's log, which explains why it exited. */
 static void show_log(const struct dev_nodes *d, const struct dev_node *n)
 {
     struct env *env = d->cli->env;
@@ -216,7 +216,7 @@ static void show_log(const struct dev_nodes *d, const struct dev_node *n)
     (void)fprintf(stderr, "%.*s", (int)got, (const char *)end);
 }
 
-/* Waits for its first line, which says that it is ready. */
+/* Starts a node and waits for its first line of output, which signals that it is ready. */
 static int start(struct dev_nodes *d, int at)
 {
     struct dev_node *n = &d->at[at];
@@ -268,7 +268,7 @@ static void ended(struct dev_nodes *d, struct dev_node *n)
     (void)fflush(stdout);
 }
 
-/* How long until a node starts again; -1: all run. */
+/* Restarts the nodes that are due. Returns the time until the next restart, or -1 if none is pending. */
 static int64_t start_due(struct dev_nodes *d)
 {
     int64_t wait_us = -1;
@@ -304,9 +304,9 @@ static void watch(struct dev_nodes *d)
     }
 }
 
-/* ---- beginning ---- */
+/* ---- startup ---- */
 
-/* All brokers have registered with a controller. */
+/* Waits until the cluster has a controller and all brokers have registered. */
 static bool wait_formed(struct dev_nodes *d)
 {
     struct client_options options = {.env = d->cli->env,

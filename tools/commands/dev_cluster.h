@@ -1,7 +1,7 @@
-/* tools/commands/dev_cluster.h: `weir dev --nodes N`: a cluster on this machine, for trying things out.
+/* tools/commands/dev_cluster.h: `weir dev --nodes N` runs a cluster on this machine, for trying things out.
  *
- * Each node is a process, so that it can be killed as a real one dies; it is started again after a while. All of them end
- * with this command.
+ * Each node is a separate process, so that it can be killed like a real node; it is restarted after a delay. All nodes stop
+ * when this command ends.
  */
 #pragma once
 
@@ -9,7 +9,7 @@
 
 enum { DEV_NODES_MAX = 7, DEV_CONSOLE_PORT = 9680 };
 
-/* The usual port for the console of the node with this index. 0 if it is in use, or if --port asks for a place of its own. */
+/* Returns the default console port of the node with this index, or 0 (any free port) if that is in use or --port is given. */
 uint16_t dev_console_port(const struct cli *c, int index);
 
 /* Runs until SIGTERM or SIGINT; 2 <= nodes <= DEV_NODES_MAX. Returns the exit code. */

@@ -1,13 +1,13 @@
 /* tools/commands/push_endpoint.h: decides what an HTTP result means for its record, and whether the endpoint is down. No I/O.
  *
- * 2xx accepts. 408, 429, 5xx and a missing response release. Any other status rejects.
+ * Status 2xx accepts the record. 408, 429, 5xx or no response releases it. Any other status rejects it.
  *
- * The endpoint is down when a request cannot be sent, when it answers 429, 502, 503 or 504, or when PUSH_FAILED_RECORDS different
+ * The endpoint is down when a request cannot be sent, when it returns 429, 502, 503 or 504, or when PUSH_FAILED_RECORDS different
  * records fail in a row. From then on failed records are postponed instead of released, so they use no delivery attempts. One
  * request at a time is sent, after a pause that doubles. The first result that meets none of the three
  * conditions ends that state.
  *
- * The failures may be the fault of the postponed records. So after each failed response one more record is tried, up to
+ * The postponed records may themselves cause the failures. So after each failed response one more record is tried, up to
  * PUSH_PROBES_MAX.
  */
 #pragma once
@@ -23,7 +23,7 @@ enum {
     PUSH_RETRY_AFTER_MAX_S = 3600,
 };
 
-/* Zeroed: the endpoint is up. */
+/* Initialize it to zero, which means that the endpoint is up. */
 struct push_endpoint {
     bool down;
     uint64_t resume_us; /* the end of the pause */
@@ -32,7 +32,7 @@ struct push_endpoint {
     struct {
         int32_t partition;
         int64_t offset;
-    } failed[PUSH_FAILED_RECORDS]; /* since the last success */
+    } failed[PUSH_FAILED_RECORDS]; /* distinct records that have failed in a row */
     int32_t failed_count;
 };
 

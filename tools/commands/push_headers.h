@@ -25,7 +25,7 @@ struct push_message {
     int16_t delivery_count;
     struct bytes body;
     bool is_json;              /* the body is the whole record, not its value */
-    struct push_headers fixed; /* the operator's */
+    struct push_headers fixed; /* headers that the operator gave with -H */
     struct bytes secret;       /* null: no signature */
     int64_t now_ms;
 };

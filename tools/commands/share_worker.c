@@ -1,7 +1,7 @@
 /* tools/commands/share_worker.c: fetches records, runs their jobs and acknowledges them.
  *
  * The main thread does all Kafka requests, one at a time. While jobs run, its fetches wait only briefly, so that outcomes and
- * lock renewals are sent promptly. It asks for no more records than it can start.
+ * lock renewals are sent promptly. It fetches no more records than it can start.
  */
 #include "tools/commands/share_worker.h"
 
@@ -41,8 +41,8 @@ struct worker {
     int64_t finished;
     int64_t confirmed[SHARE_ACK_RENEW], unconfirmed;
     uint64_t active_us;                         /* when a record was last held */
-    uint64_t started_us;                        /* of the newest job */
-    uint64_t trouble_first_us, trouble_last_us; /* of the current outage; 0: none */
+    uint64_t started_us;                        /* when the newest job started */
+    uint64_t trouble_first_us, trouble_last_us; /* span of the current outage; 0: none */
     bool trouble_told, served, stopping, signalled;
     int exit;
 };
@@ -72,7 +72,7 @@ static void stop_with(struct worker *w, enum err e)
     w->stopping = true;
 }
 
-/* Takes the result of a call of the consumer. */
+/* Handles the result of a share consumer call: reports long outages, and stops on a permanent error. */
 static void check(struct worker *w, enum err e)
 {
     uint64_t now = now_us(w);
@@ -221,12 +221,12 @@ static void check_signals(struct worker *w)
         return;
     }
     if (w->signalled && w->running_count > 0) {
-        /* Helpers cannot be interrupted. The brokers release the locks when the connections close. */
+        /* Helper threads cannot be interrupted, so exit. The brokers release the locks when the connections close. */
         watch_tasks(w, true);
         _exit(cli_fail(w->cli, CLI_INTERRUPTED,
                        "stopped; the unfinished jobs will be delivered again"));
     }
-    (void)env_linux_on_stop(w->cli->env, w->poller); /* clears the flag */
+    (void)env_linux_on_stop(w->cli->env, w->poller); /* clears the stop flag */
     w->signalled = w->stopping = true;
     if (w->running_count > 0) {
         (void)cli_fail(w->cli, CLI_OK,
@@ -242,7 +242,7 @@ static void check_end(struct worker *w)
     if (w->finished == w->count_max) {
         w->stopping = true;
     } else if (w->idle_ms >= 0 && held_count(w) == 0 && idle_ms >= w->idle_ms) {
-        /* Only a broker can say that the queue is empty. */
+        /* The queue is known to be empty only if the last fetch succeeded. */
         w->stopping |= w->served;
         if (!w->served && idle_ms - w->idle_ms >= client_timeout_ms(w->cli->client)) {
             w->stopping = true;
@@ -266,7 +266,7 @@ static struct share_limits limits_of(const struct worker *w)
     return w->stopping ? (struct share_limits){0} : limits;
 }
 
-/* True if a broker was asked, which takes the place of waiting. */
+/* Returns true if a fetch was sent. It has then already waited, so the caller need not. */
 static bool fetch(struct worker *w, struct share_limits limits)
 {
     int32_t held = held_count(w),

@@ -20,18 +20,18 @@ enum share_outcome {
 
 struct share_job {
     const struct share_record *record;
-    int32_t slot;              /* below SHARE_SLOTS_MAX; no two running jobs have the same */
+    int32_t slot;              /* below SHARE_SLOTS_MAX; unique among the running jobs */
     char why[SHARE_WHY_BYTES]; /* finish() explains an outcome here; "": print nothing */
 };
 
 struct share_limits {
-    int32_t running; /* jobs */
-    int32_t held;    /* records, running or not */
+    int32_t running; /* maximum number of running jobs */
+    int32_t held;    /* maximum number of records held, running or not */
 };
 
 /* Only run() is called on a helper thread. */
 struct share_handler {
-    /* An error ends the command. The record goes back to the group. */
+    /* An error from start() ends the command, and the record is released. */
     enum err (*start)(void *context, struct share_job *job);
     void (*run)(void *context, struct share_job *job);
     enum err (*finish)(void *context, struct share_job *job, enum share_outcome *out);
@@ -43,7 +43,7 @@ struct share_handler {
     int32_t concurrency; /* the default of --concurrency */
 };
 
-/* Connects and runs until it is told to stop. Prints its errors and a summary, and returns the exit code. */
+/* Connects and runs until a signal or a limit stops it. Prints its errors and a summary, and returns the exit code. */
 int share_worker_run(struct cli *c, const struct share_handler *handler);
 
 /* The record's value, or with --whole-record the record as a line of JSON. It may be borrowed from the record. ERR_NOMEM. */

@@ -1,7 +1,7 @@
-/* tools/records/json_source.c: finding values in JSON that is known to be good (RFC 8259).
+/* tools/records/json_source.c: a minimal tokenizer for JSON that is known to be valid (RFC 8259).
  *
  * WHY      Only strings and brackets have to be understood to find where a value ends.
- * FAILURE  None: text that is not JSON gives other slices of it, never bytes outside.
+ * FAILURE  None: invalid JSON yields meaningless slices, but never bytes outside the text.
  */
 #include "tools/records/json_source.h"
 
@@ -15,7 +15,7 @@ static bool ends_value(uint8_t c)
     return is_space(c) || c == ',' || c == ':' || c == ']' || c == '}';
 }
 
-/* The string, number or name at the start, or the one character that stands there. */
+/* Returns the length of the first token: a string, a number, a literal, or one punctuation character. */
 static size_t token_len(struct bytes text)
 {
     size_t i = 1;
@@ -50,7 +50,7 @@ static bool is_one_of(struct bytes token, const char *characters)
     return token.len == 1 && strchr(characters, token.at[0]) != NULL;
 }
 
-/* From its first token, already taken, to its end. */
+/* Consumes the rest of the value whose first token is `first`, and returns the whole value. */
 static struct bytes take_value(struct bytes *rest, struct bytes first)
 {
     int64_t depth = is_one_of(first, "{[");
@@ -73,12 +73,12 @@ struct bytes json_source_next(struct json_source *s)
 {
     struct bytes first = take_token(&s->rest), next = s->rest;
 
-    if (is_one_of(take_token(&next), ":")) { /* it was a name */
+    if (is_one_of(take_token(&next), ":")) { /* `first` was a member name */
         s->rest = next;
         first = take_token(&s->rest);
     }
     struct bytes value = take_value(&s->rest, first);
-    (void)take_token(&s->rest); /* a comma or the end */
+    (void)take_token(&s->rest); /* skip the comma or closing bracket */
     return value;
 }
 

@@ -1,8 +1,8 @@
-/* tools/records/record_form.c: one line, cut into the fields of a record.
+/* tools/records/record_form.c: splits a line into the fields of a record.
  *
- * WHY      Most text that people have is "key, something, value". The pattern is that of `consume -o`, so what one
- *          prints the other reads, and there is no second language to learn.
- * FORMAT   tools/records/record_form.h. Bytes are taken as they are: {base64} is understood, {hex} is only printed.
+ * WHY      Most input text is a key, a separator and a value. Reusing the patterns of `consume -o` lets `produce` read
+ *          what `consume` prints, without a second syntax.
+ * FORMAT   See tools/records/record_form.h. Bytes are used as they are. {base64} is decoded; {hex} is for output only.
  */
 #include "tools/records/record_form.h"
 
@@ -14,7 +14,7 @@ enum { FIELDS_MAX = 16, SHOWN_BYTES = 64 };
 struct field {
     char letter;
     bool base64;
-    struct bytes end; /* the text behind it; "" for the last */
+    struct bytes end; /* the literal text after the field; "" if none */
 };
 
 struct record_form {
@@ -78,7 +78,7 @@ static enum err add_text(struct record_form *f, struct arena *arena, struct byte
     return OK;
 }
 
-/* `consume -o` needs a line's end in its pattern; here lines have none. */
+/* Drops a trailing newline from the pattern: `consume -o` needs one, but input lines have none. */
 static void drop_line_end(struct record_form *f)
 {
     struct bytes *end = &f->fields[f->count - 1].end;
@@ -115,7 +115,7 @@ enum err record_form_new(struct arena *arena, struct bytes pattern, struct recor
 
 /* ---- a line ---- */
 
-/* Text of the pattern as it is written there: a tab is \t. */
+/* Escapes literal text for an error message as it is written in a pattern, such as \t for a tab. */
 static const char *written(struct bytes text, char out[SHOWN_BYTES])
 {
     size_t len = 0;
@@ -132,7 +132,7 @@ static const char *written(struct bytes text, char out[SHOWN_BYTES])
     return out;
 }
 
-/* -1: it is not there. */
+/* Returns the index of `what` in `text`, or -1. */
 static ptrdiff_t find(struct bytes text, struct bytes what)
 {
     for (size_t i = 0; i + what.len <= text.len; i++) {
@@ -150,7 +150,7 @@ static enum err take_number(struct bytes text, const char *name, int64_t max, in
                : fail(ERR_MALFORMED, "the %s '%.*s' is not a valid number", name, BYTES_ARG(text));
 }
 
-/* "a=b,c=d" */
+/* Parses headers of the form "a=b,c=d". */
 static enum err take_headers(struct arena *arena, struct bytes text, struct record_json *out)
 {
     size_t count = text.len > 0;

@@ -1,8 +1,8 @@
-/* tools/records/record_form.h: lines of text as records, by the patterns that `consume -o` prints them with: `--input '%k\t%v'`.
+/* tools/records/record_form.h: parses text lines into records, with the pattern syntax of `consume -o`: `--input '%k\t%v'`.
  *
- *     %k key   %v value   %h headers (a=b,c=d)   %T timestamp (ms)   %p partition   %t %o passed over
+ *     %k key   %v value   %h headers (a=b,c=d)   %T timestamp (ms)   %p partition   %t %o ignored
  *
- * A field ends where the text behind it in the pattern begins; the last one takes the rest of the line.
+ * A field ends at the literal text that follows it in the pattern; the last one takes the rest of the line.
  */
 #pragma once
 
@@ -10,9 +10,9 @@
 
 struct record_form;
 
-/* In the arena; borrows the pattern. ERR_USAGE: the crumb says what is wrong with it. */
+/* Compiles a pattern into the arena, borrowing its text. On ERR_USAGE, err_reason() describes the mistake. */
 enum err record_form_new(struct arena *arena, struct bytes pattern, struct record_form **out);
-/* Fields that the pattern does not have stay as they are in *out; the others borrow the line or lie in the arena.
- * ERR_MALFORMED: the line is not as the pattern says. ERR_NOMEM. */
+/* Parses a line. Fields that the pattern lacks are left unchanged in *out; the others point into the line or the arena.
+ * Fails with ERR_MALFORMED if the line does not match the pattern, or with ERR_NOMEM. */
 enum err record_form_read(const struct record_form *f, struct arena *arena, struct bytes line,
                           struct record_json *out);

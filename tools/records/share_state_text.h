@@ -1,4 +1,4 @@
-/* tools/records/share_state_text.h: a record of __share_group_state, for a dump. */
+/* tools/records/share_state_text.h: describes a record of __share_group_state as text, for `weir log dump`. */
 #pragma once
 
 #include "tools/records/record_text.h"

@@ -1,12 +1,12 @@
-/* broker/coordinators/groups/group_load.c: a log of __consumer_offsets becomes groups again.
+/* broker/coordinators/groups/group_load.c: rebuilds the groups by replaying a partition of __consumer_offsets.
  *
- * WHY      One group may have committed millions of times since compaction last came round, and of each partition only
- *          the newest commit counts. So records wait until the piece of the log that holds them is whole, and a
- *          commit that a later one of the piece replaces is not even decoded: that is most of them.
- * SAME     Compaction may leave out the same records at any time, so they cannot matter. A commit before a tombstone stays:
- *          it made the group, which outlives its offsets. What stays takes effect in the order of the log. Records of
- *          other kinds are few and all looked at.
- * MEMORY   A view of each record of a piece, and a place for each key in it.
+ * WHY      A group may have committed millions of times since the last compaction, and only the newest commit of each partition
+ *          matters. So the records of one chunk of the log are buffered, and commits that are superseded within the chunk (most
+ *          of them) are never decoded.
+ * SAFETY   Compaction could drop the same records at any time, so skipping them cannot change the result. A commit followed by a
+ *          tombstone is kept: it created the group, which outlives its offsets. The remaining records are applied in log order.
+ *          Records other than commits are rare and are all applied.
+ * MEMORY   One struct loaded_record per record of a chunk, and one hash slot per commit key.
  */
 #include "base/mem.h"
 #include "broker/coordinators/groups/groups_internal.h"
@@ -17,10 +17,10 @@ enum { RECORDS_FIRST = 256, SLOTS_FIRST = 1024 };
 #define NO_SLOT UINT32_MAX
 
 struct loaded_record {
-    struct bytes key; /* null: a later commit takes its place */
+    struct bytes key; /* null if a later commit supersedes this one */
     struct bytes value, headers;
     int64_t written_ms;
-    uint32_t slot; /* of a commit */
+    uint32_t slot; /* hash slot; commits only */
 };
 
 void group_load_free(struct group_load *l)
@@ -43,7 +43,7 @@ static enum err grow_records(struct group_load *l)
     return OK;
 }
 
-/* Where the key stands, or would. */
+/* Returns the hash slot that holds the key, or the free slot where it belongs. */
 static uint32_t slot_of(const struct group_load *l, struct bytes key, uint64_t seed)
 {
     uint32_t at = (uint32_t)bytes_hash(key, seed) & (l->slot_count - 1);
@@ -54,7 +54,7 @@ static uint32_t slot_of(const struct group_load *l, struct bytes key, uint64_t s
     return at;
 }
 
-/* Members commit the same partitions in the same order again and again: what followed then often follows now. */
+/* Like slot_of(), but first tries l->guess: members commit the same partitions in the same order, so the next key is predictable. */
 static uint32_t slot_guessed(const struct group_load *l, struct bytes key, uint64_t seed)
 {
     const struct loaded_record *r = &l->records[l->guess];
@@ -110,7 +110,7 @@ static enum err wait(struct groups *g, const struct record *r, int64_t written_m
     return OK;
 }
 
-/* What a marker decides stands before it, and must have taken effect. */
+/* Applies a transaction marker, after the buffered records that it commits or aborts. */
 static enum err end_transaction(struct groups *g, const struct batch *b)
 {
     struct batch_end_transaction end;
@@ -136,7 +136,8 @@ enum err groups_load(struct groups *g, struct bytes batch)
         return end_transaction(g, &(struct batch){header, batch});
     }
     if (batch_is_transactional(&header) || g->load.transactional) {
-        TRY(groups_load_end(g)); /* all that waits is of one kind, and of one producer */
+        TRY(groups_load_end(
+            g)); /* the buffer holds either non-transactional records or one producer's */
     }
     g->load.transactional = batch_is_transactional(&header);
     g->load.producer_id = header.producer_id;

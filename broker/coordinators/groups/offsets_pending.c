@@ -1,8 +1,8 @@
-/* broker/coordinators/groups/offsets_pending.c: pending offsets, by partition and by producer.
+/* broker/coordinators/groups/offsets_pending.c: pending offsets, indexed by partition and by producer.
  *
- * WHY      OffsetFetch and expiry ask for a partition of a group, a marker names a producer. There are as many as transactions
- *          are open, so each is a small object of its own.
- * SAME KEY Two transactions may write the same partition: both are kept, numbered as their records stand in the log.
+ * WHY      OffsetFetch and expiry look up a group's partition, while a marker names a producer. Only open transactions have
+ *          pending offsets, so there are few, and each is a separate small allocation.
+ * SAME KEY Two transactions may write the same partition. Both offsets are kept, numbered in log order.
  */
 #include "broker/coordinators/groups/offsets_pending.h"
 
@@ -25,7 +25,7 @@ struct pending_transaction {
     int64_t producer_id;
 };
 
-/* ---- finding ---- */
+/* ---- lookup ---- */
 
 static uint64_t hash_of(const struct groups *g, const struct offset_commit_key *key)
 {
@@ -34,7 +34,7 @@ static uint64_t hash_of(const struct groups *g, const struct offset_commit_key *
 
 struct wanted {
     const struct offset_commit_key *key;
-    uint64_t below; /* of its number */
+    uint64_t below; /* match only offsets with a lower `number` */
 };
 
 static bool is_wanted(const struct map_link *link, const void *wanted)
@@ -46,7 +46,7 @@ static bool is_wanted(const struct map_link *link, const void *wanted)
            bytes_equal(o->key.topic, w->key->topic) && bytes_equal(o->key.group, w->key->group);
 }
 
-/* Any with this key that is older than that number. */
+/* Returns any pending offset with this key whose `number` is less than `below`. */
 static struct pending_offset *find(const struct groups *g, const struct offset_commit_key *key,
                                    uint64_t below)
 {
@@ -77,7 +77,7 @@ bool pending_has(const struct groups *g, struct bytes group, struct bytes topic,
     return g->pending.by_key.len > 0 && find(g, &key, UINT64_MAX) != NULL;
 }
 
-/* ---- changing ---- */
+/* ---- updates ---- */
 
 static void drop(struct groups *g, struct pending_offset *o)
 {
@@ -116,7 +116,7 @@ static struct pending_transaction *transaction_of(struct groups *g, int64_t prod
     return t;
 }
 
-/* Copies it behind the others. */
+/* Copies the text to *at, and advances *at. */
 static struct bytes keep(uint8_t **at, struct bytes text)
 {
     struct bytes kept = {*at, text.len};
@@ -207,8 +207,8 @@ void pending_put_tombstones(struct groups *g, struct group *group)
     const struct pending_offset *o;
 
     while (!g->base.broken && (o = first_of(g, group->id)) != NULL) {
-        struct bytes topic =
-            arena_copy(&g->base.scratch, o->key.topic); /* it goes with the record */
+        struct bytes topic = arena_copy(&g->base.scratch,
+                                        o->key.topic); /* copied, because the tombstone frees `o` */
 
         if (topic.at == NULL) {
             groups_break(g);

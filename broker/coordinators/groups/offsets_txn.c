@@ -1,8 +1,8 @@
-/* broker/coordinators/groups/offsets_txn.c: TxnOffsetCommit: offsets as part of a producer's transaction.
+/* broker/coordinators/groups/offsets_txn.c: TxnOffsetCommit: commits offsets as part of a producer's transaction.
  *
- * FLOW     As OffsetCommit (offsets_commit.c), whose request is made of this one; but the records belong to the producer's
- *          transaction and are pending until its marker comes.
- * CALLER   Versions before 3 name no member: then nothing is checked. A producer of an older epoch is refused.
+ * FLOW     The request is converted to an OffsetCommit request and handled by offsets_commit.c. Its records belong to the
+ *          producer's transaction, and are pending until its marker arrives.
+ * CALLER   Versions before 3 have no member id, so membership is not checked. A producer with an old epoch is rejected.
  */
 #include "broker/coordinators/groups/classic.h"
 #include "broker/coordinators/groups/offsets_internal.h"
@@ -10,7 +10,7 @@
 #include "schema/offset_commit.h"
 #include "schema/txn_offset_commit.h"
 
-enum { IDS_FROM = 6, AS_NAMES = 9, AS_IDS = 10 }; /* versions of OffsetCommit that do the same */
+enum { IDS_FROM = 6, AS_NAMES = 9, AS_IDS = 10 }; /* AS_*: the equivalent OffsetCommit versions */
 
 static void request_of(const struct txn_offset_commit_request *in, struct arena *a,
                        struct offset_commit_request *out)
@@ -81,7 +81,7 @@ void group_txn_offset_commit(struct groups *g, struct coordinator_call *call)
 void groups_transaction_ended(struct groups *g, int64_t producer_id, bool commit)
 {
     if (g->base.state != COORDINATOR_ACTIVE) {
-        return; /* it is read from the log */
+        return; /* loading replays the marker from the log */
     }
     coordinator_begin(&g->base);
     if (pending_end(g, producer_id, commit) != OK) {

@@ -1,4 +1,4 @@
-/* broker/coordinators/groups/share.c: share groups and their members in memory, and how operators see them.
+/* broker/coordinators/groups/share.c: the in-memory state of share groups and their members, and ShareGroupDescribe.
  *
  * A share group is Empty or Stable. Its members never wait for each other, so there is no state in between.
  */

@@ -9,8 +9,8 @@
 
 #include "broker/coordinators/groups/groups_internal.h"
 
-/* Is this the kind of a ShareGroup* record? */
+/* True if this record type is one of the ShareGroup* records. */
 bool share_is_record(int16_t kind);
 enum err share_apply(struct groups *g, const struct group_record *r);
-/* False: no partition has state of this share group, so it can be deleted at once. */
+/* Returns false if no partition holds state of this share group, so that it can be deleted at once. */
 bool share_has_topics(const struct groups *g, const struct group *group);

@@ -10,7 +10,7 @@ struct candidate {
     struct share_group_member *member;
     struct share_assignment target; /* being built */
     int32_t next_old;               /* index in member->target at which to look first */
-    /* For the topic that is being divided. */
+    /* State for the topic that is being assigned. */
     struct int32_array old, *partitions;
     int32_t quota;
 };
@@ -19,7 +19,7 @@ struct division {
     struct candidate **subscribers;
     int32_t count;
     int32_t partition_count, readers_max;
-    int32_t *readers; /* per partition */
+    int32_t *readers; /* number of members assigned to each partition */
 };
 
 /* Old and new targets list topics in the same order, so the search usually ends at once. */
@@ -38,7 +38,7 @@ static struct int32_array old_partitions(struct candidate *c, struct uuid topic)
     return (struct int32_array){0};
 }
 
-/* Those that can keep one partition more get a larger quota first. The other larger quotas go round, from *turn on. */
+/* Sets each member's quota. The remainder goes first to members that already have more, then round-robin from *turn. */
 static void set_quotas(const struct division *d, int32_t *turn)
 {
     int32_t places = d->partition_count * d->readers_max;
@@ -59,7 +59,7 @@ static void set_quotas(const struct division *d, int32_t *turn)
     }
 }
 
-/* Keeps the member's partitions in ascending order. False: it has no room, or has this one already. */
+/* Adds the partition to the member's sorted list. Returns false if the member is at its quota or already has the partition. */
 static bool give(const struct division *d, struct candidate *c, int32_t partition)
 {
     struct int32_array *own = c->partitions;
@@ -93,10 +93,10 @@ static void keep_old(const struct division *d, struct candidate *c)
     }
 }
 
-/* A partition stays short of members only if all that have room read it already. */
+/* Assigns the remaining places. A partition gets too few members only if every member below its quota already has it. */
 static void fill(const struct division *d)
 {
-    int32_t first = 0; /* those before it have no room */
+    int32_t first = 0; /* all earlier subscribers are at their quota */
 
     for (int32_t partition = 0; partition < d->partition_count; partition++) {
         while (first < d->count &&

@@ -13,7 +13,7 @@ enum {
     EPOCH_JOIN = 0,
     EPOCH_LEAVE = -1,
     SOON_MS = 100,
-    /* Of one member. With the largest group.share.max.size, the assignments of all members still fit into one batch. */
+    /* Limits per member. With the largest group.share.max.size, the assignments of all members still fit into one batch. */
     SUBSCRIPTION_TOPICS_MAX = 2000,
     SUBSCRIPTION_BYTES_MAX = 512 << 10,
 };
@@ -122,7 +122,7 @@ static bool check_room(const struct beat *b)
                         "memory or weir.memory.limit.bytes, or delete groups."));
 }
 
-/* Finds the group and the member, which may both be NULL for a member that joins. */
+/* Finds the group and the member. For a join, either may be NULL. */
 static bool check_member(struct beat *b)
 {
     struct arena *a = b->call->arena;
@@ -142,7 +142,7 @@ static bool check_member(struct beat *b)
                       arena_format(a, "Member %.*s is not a member of group %.*s.",
                                    BYTES_ARG(b->in->member_id), BYTES_ARG(b->in->group_id)));
     }
-    /* A member has its previous epoch if it has missed the last response. */
+    /* A member sends its previous epoch if it missed the last response. */
     if (epoch > EPOCH_JOIN && epoch != b->member->epoch && epoch != b->member->previous_epoch) {
         return refuse(
             b, KAFKA_FENCED_MEMBER_EPOCH,
@@ -153,7 +153,7 @@ static bool check_member(struct beat *b)
     return true;
 }
 
-/* ---- staying ---- */
+/* ---- joins and regular heartbeats ---- */
 
 static bool names_equal(struct string_array a, struct string_array b)
 {
@@ -165,7 +165,7 @@ static bool names_equal(struct string_array a, struct string_array b)
     return a.len == b.len;
 }
 
-/* Adds the member, or records what has changed about it. True: its subscription is new. */
+/* Adds the member, or writes its changed metadata. Returns true if its subscription is new or changed. */
 static bool update_member(struct beat *b)
 {
     const struct share_group_member *m = b->member;
@@ -192,7 +192,7 @@ static bool update_member(struct beat *b)
     return is_new;
 }
 
-/* Computes the assignment if it is due. Returns in how many milliseconds the member should ask for a newer one; -1: none is expected. */
+/* Computes the target if it is due. Returns the milliseconds until a newer target is expected, or -1 if none is. */
 static int64_t update_target(const struct beat *b)
 {
     struct share_group *sg = b->group->share;
@@ -214,7 +214,7 @@ static int64_t update_target(const struct beat *b)
     return is_working && sg->needs_work ? SOON_MS : -1;
 }
 
-/* Gives the member its target, without the topics that it no longer subscribes to. True: its partitions have changed. */
+/* Assigns the member its target, except for topics that it no longer subscribes to. Returns true if its partitions changed. */
 static bool reconcile(const struct beat *b)
 {
     struct share_group_member *m = b->member;

@@ -1,4 +1,4 @@
-/* broker/coordinators/groups/share_internal.h: what the files of share groups have in common. */
+/* broker/coordinators/groups/share_internal.h: declarations shared by the files of share groups. */
 #pragma once
 
 #include "broker/coordinators/groups/share.h"
@@ -32,7 +32,8 @@ struct share_group_member {
 struct share_topic {
     struct uuid id;
     struct bytes name;
-    int32_t partition_count; /* that may be assigned; 0 while the state is being deleted */
+    int32_t
+        partition_count; /* number of assignable partitions; 0 while the state is being deleted */
 };
 
 struct share_topics {
@@ -46,34 +47,36 @@ struct share_group {
     int32_t epoch, target_epoch;
     int64_t metadata_hash;
     int64_t target_ms; /* wall-clock time of the last assignment; 0: the next one need not wait */
-    struct share_topics topics; /* owned, with the names */
+    struct share_topics topics; /* owned, including the names */
 
     /* In memory only. */
-    bool is_stale;       /* subscriptions or topics have changed since the hash was computed */
-    bool needs_work;     /* a subscribed topic has partitions that may not be assigned yet */
-    uint64_t work_token; /* of the change under way; 0: none */
+    bool is_stale; /* subscriptions or topics have changed since the hash was computed */
+    bool
+        needs_work; /* a subscribed topic has partitions that need initializing before they are assigned */
+    uint64_t work_token; /* identifies the share_work in progress; 0 if none */
     uint64_t
-        work_until_us; /* it is given up then; without a token, heartbeats plan no work before then */
+        work_until_us; /* deadline of that work; without a token, the earliest time to plan new work */
     bool work_holds_assignment;
-    uint64_t visited_layout, revisit_us; /* share_visits.c */
+    uint64_t visited_layout,
+        revisit_us; /* share_probes.c: the layout hash at the last probe; when to retry it, or 0 */
 };
 
 /* ---- share.c ---- */
 
-/* Makes `group`, which has no type, an empty share group. ERR_NOMEM. */
+/* Makes `group`, which must have no type, an empty share group. May return ERR_NOMEM. */
 enum err share_new(struct groups *g, struct group *group);
-/* A new share group, for which the caller writes the records. NULL: no memory. */
+/* Creates a share group; the caller writes its records. Returns NULL if out of memory. */
 struct group *share_add(struct groups *g, struct bytes id);
-/* NULL: there is none. */
+/* Returns NULL if there is no such member. */
 struct share_group_member *share_member_find(const struct group *group, struct bytes id);
-/* Memory only. NULL: no memory. */
+/* Adds a member in memory, without writing a record. Returns NULL if out of memory. */
 struct share_group_member *share_member_add(struct groups *g, struct group *group, struct bytes id);
 void share_member_free(struct groups *g, struct share_group_member *m);
 bool share_member_subscribes(const struct share_group_member *m, struct bytes topic);
 void share_topics_free(struct share_topics *topics);
 /* Sorts names and removes duplicates. */
 void share_names_sort(struct string_array *names);
-/* Why `group`, which may be NULL, is not the share group with this id. */
+/* Returns the GROUP_ID_NOT_FOUND message for a group that is missing (NULL) or is not a share group. */
 struct bytes share_why_not_found(struct arena *a, const struct group *group, struct bytes id);
 
 /* ---- share_record.c: a put function writes records and applies them ---- */
@@ -82,21 +85,21 @@ struct share_group_member_metadata_value;
 
 void share_put_member(struct groups *g, struct group *group, struct bytes id,
                       const struct share_group_member_metadata_value *value);
-/* The member is freed. */
+/* Writes the member's tombstones, which frees the member. */
 void share_put_member_tombstones(struct groups *g, struct share_group_member *m);
 void share_put_epoch(struct groups *g, struct group *group, int32_t epoch, int64_t metadata_hash);
 void share_put_next_epoch(struct groups *g, struct group *group, int64_t metadata_hash);
 void share_put_target(struct groups *g, struct share_group_member *m,
                       struct share_assignment target);
-/* The targets are those of the group's epoch. */
+/* Records that the target assignment is up to date for the current group epoch. */
 void share_put_target_epoch(struct groups *g, struct group *group, int64_t target_ms);
 void share_put_assigned(struct groups *g, struct share_group_member *m, int32_t epoch,
                         struct share_assignment assigned);
-/* `topics` may be in any order, and point into the group's own. */
+/* `topics` may be in any order, and may point into the group's current topics. */
 void share_put_topics(struct groups *g, struct group *group, struct share_topics topics);
 void share_put_tombstones(struct groups *g, struct group *group);
 
-/* Searches topics that are sorted by id. NULL: it is not among them. */
+/* Binary search in topics that are sorted by id. Returns NULL if not found. */
 struct share_topic *share_topic_find(struct share_topics topics, struct uuid id);
 
 /* ---- share_heartbeat.c ---- */
@@ -109,11 +112,11 @@ void share_session_start(struct groups *g, struct share_group_member *m);
 struct share_topics share_topics_assignable(struct groups *g, const struct group *group);
 /* Records the subscribed topics that are new to the group. Returns the hash of the assignable topics. */
 int64_t share_topics_refresh(struct groups *g, struct group *group);
-/* Plans the work that a subscribed topic needs before all its partitions can be assigned, if it is time for that. `call` is the
- * member's heartbeat. */
+/* Plans the initialization or deletion of partition state that a subscribed topic needs before it can be fully assigned, unless
+ * other work is running or failed recently. `call` is the member's heartbeat. */
 void share_topics_prepare(struct groups *g, const struct share_group_member *member,
                           const struct coordinator_call *call);
-/* Forgets deleted topics. */
+/* Removes deleted topics from the group. */
 void share_image_changed(struct groups *g, struct group *group, const struct image *old);
 bool share_is_working(const struct groups *g, const struct group *group);
 

@@ -1,7 +1,7 @@
 /* broker/coordinators/groups/share_record.c: writes and applies the records of share groups, in Kafka's formats.
  *
- * Compaction keeps only the last record of each key, so a load may meet them in any order. A value creates the group and the
- * member that it names; a tombstone for something that is not there is ignored.
+ * Compaction keeps only the last record of each key, so replay may see them in any order. A value creates the group and the
+ * member that it names; a tombstone for something that does not exist is ignored.
  */
 #include <stdlib.h>
 
@@ -159,7 +159,7 @@ static enum err group_of_record(struct groups *g, struct bytes id, bool create, 
         return ERR_NOMEM;
     }
     if (create && group->share == NULL) {
-        group_drop_type(g, group); /* offsets that were deleted since have left a classic group */
+        group_drop_type(g, group); /* old, since deleted offsets may have created a classic group */
         TRY(share_new(g, group));
     }
     *out = group != NULL && group->share != NULL ? group : NULL;
@@ -343,7 +343,7 @@ struct share_topic *share_topic_find(struct share_topics topics, struct uuid id)
                : bsearch(&key, topics.at, (size_t)topics.len, sizeof(key), compare_topics);
 }
 
-/* Weir writes no initializing topics: a partition creates its state at the first fetch. */
+/* Weir leaves the record's InitializingTopics empty, because a partition creates its state at the first fetch. */
 static enum err topics_of_record(struct groups *g,
                                  const struct share_group_state_partition_metadata_value *v,
                                  struct share_topics *out)

@@ -1,8 +1,8 @@
-/* broker/coordinators/groups/share_topics.c: the topics whose partitions hold state of a share group.
+/* broker/coordinators/groups/share_topics.c: tracks the topics whose partitions hold state of a share group.
  *
  * A subscribed topic is recorded and assigned in the same operation; its partitions create their state at the first fetch.
- * Partitions that are added later are assigned only after they were told to start at offset 0, because share.auto.offset.reset
- * would skip what was written to them meanwhile. A topic is marked before its state is deleted, and forgotten afterwards.
+ * Partitions that are added later are first initialized to offset 0, because share.auto.offset.reset would skip the records
+ * written to them in the meantime. A topic is marked as deleting before its state is deleted, and removed afterwards.
  */
 #include "broker/coordinators/groups/share_internal.h"
 #include "broker/coordinators/groups/subscription_hash.h"
@@ -34,7 +34,7 @@ static struct string_array subscribed_names(struct groups *g, const struct group
     return names;
 }
 
-/* A copy of the group's topics in scratch memory, with room for more. `at` is NULL without memory. */
+/* Copies the group's topics to scratch memory, with room for `more`. `at` is NULL if out of memory. */
 static struct share_topics topics_draft(struct groups *g, const struct group *group, int32_t more)
 {
     struct share_topics own = group->share->topics;
@@ -107,7 +107,7 @@ int64_t share_topics_refresh(struct groups *g, struct group *group)
     return hash_of(g, share_topics_assignable(g, group));
 }
 
-/* Only a topic that the old image had is known to be deleted: a new coordinator's image may be behind its log. */
+/* A topic counts as deleted only if the old image had it, because a new coordinator's image may be older than its log. */
 void share_image_changed(struct groups *g, struct group *group, const struct image *old)
 {
     struct share_topics own = group->share->topics, draft = topics_draft(g, group, 0);
@@ -156,7 +156,7 @@ static void work_begin(struct groups *g, struct group *group, struct share_work 
 
 enum selection { ALL_TOPICS, LIVE_TOPICS, DELETING_TOPICS, ADDED_PARTITIONS };
 
-/* INT32_MAX: no partition of the topic is selected. */
+/* Returns the first selected partition of the topic, or INT32_MAX if none is selected. */
 static int32_t first_selected(const struct share_topic *topic, enum selection selection)
 {
     if (topic->partition_count == 0) {
@@ -168,7 +168,7 @@ static int32_t first_selected(const struct share_topic *topic, enum selection se
     return selection == DELETING_TOPICS ? INT32_MAX : 0;
 }
 
-/* False: the request has no memory for the items. */
+/* Fills work->items with the selected partitions. Returns false if the request's arena is exhausted. */
 static bool list_partitions(const struct groups *g, const struct group *group,
                             enum selection selection, struct share_work *work)
 {
@@ -200,8 +200,8 @@ static bool list_partitions(const struct groups *g, const struct group *group,
     return work->items != NULL;
 }
 
-/* State on a partition lets records expire into dead letters, and can hold producers and retention back. So a heartbeat, which
- * needs only Describe, creates state only where the member could also fetch. Returns the number of items that are left. */
+/* Keeps only the items that the member could also fetch, and returns their number. A heartbeat needs only Describe, but state on a
+ * partition can expire records into dead letters, and can block producers and retention. */
 static int32_t keep_readable(const struct groups *g, const struct share_group_member *member,
                              const struct caller *caller, struct share_work *work)
 {
@@ -228,14 +228,14 @@ void share_topics_prepare(struct groups *g, const struct share_group_member *mem
         return;
     }
     if (list_partitions(g, group, DELETING_TOPICS, work) && work->count > 0) {
-        work_begin(g, group, work, SHARE_WORK_DELETE); /* an operator's request was interrupted */
+        work_begin(g, group, work, SHARE_WORK_DELETE); /* resume an interrupted admin request */
     } else if (list_partitions(g, group, ADDED_PARTITIONS, work) &&
                keep_readable(g, member, call->caller, work) > 0) {
         work_begin(g, group, work, SHARE_WORK_GROW);
     }
 }
 
-/* ---- operators' requests ---- */
+/* ---- admin requests ---- */
 
 /* Sets work->error unless `group` is a share group that may be changed now. */
 static bool may_change(const struct groups *g, const struct group *group, struct share_work *work)
@@ -372,11 +372,11 @@ void group_share_grow(struct groups *g, struct coordinator_call *c)
     group_call_end(g, group, c);
 }
 
-/* ---- the outcome ---- */
+/* ---- recording the outcome ---- */
 
-enum { FORGOTTEN = -1 }; /* partition_count in a draft */
+enum { FORGOTTEN = -1 }; /* as a draft's partition_count: remove the topic */
 
-/* Changes the topics whose partitions all succeeded. False: others have failed. */
+/* Updates the topics whose partitions all succeeded. Returns false if any topic failed. */
 static bool record_outcome(struct groups *g, struct group *group, const struct share_work *work)
 {
     struct share_topics draft = topics_draft(g, group, 0);
@@ -410,8 +410,8 @@ static bool record_outcome(struct groups *g, struct group *group, const struct s
     return is_complete;
 }
 
-/* No change of the group has begun since the deletion, so the state that has refused it is from a group whose records were lost, or
- * that was deleted. The group's epoch passes it, and the next attempt succeeds. */
+/* Handles a deletion that a partition fenced with a higher epoch. The group has not changed since the deletion began, so that state
+ * belongs to an earlier group that was deleted or lost its records. Raises the group epoch to match, so that a retry succeeds. */
 static void pass_stale_epoch(struct groups *g, struct group *group, struct share_work *work)
 {
     if (work->fenced_by > group->share->epoch && work->fenced_by < INT32_MAX / 2) {

@@ -1,13 +1,14 @@
-/* broker/coordinators/groups/share_visits.c: remembers which partitions and leaders a share group had when it was last visited.
+/* broker/coordinators/groups/share_visits.c: finds the share groups whose partitions or leaders changed since their last probe.
  *
- * Nothing of it is stored, so a new coordinator visits every group that has partitions.
+ * broker/coordinators/share/share_upkeep.h sends the probes. Nothing is persisted, so a new coordinator probes every group that
+ * has partitions.
  */
 #include "broker/coordinators/groups/share_internal.h"
 #include "broker/image/leaders.h"
 
-enum { REVISIT_US = 10 * US_PER_S }; /* after a visit that has failed or has not ended */
+enum { REVISIT_US = 10 * US_PER_S }; /* delay before a failed or unfinished probe is retried */
 
-/* A hash of the group's partitions and their leaders; 0 without partitions. A leader that has restarted counts as another one. */
+/* Returns a hash of the group's partitions and their leaders, or 0 without partitions. A leader's restart changes the hash. */
 static uint64_t layout_of(const struct groups *g, const struct share_group *sg)
 {
     const struct image *image = groups_image(g);

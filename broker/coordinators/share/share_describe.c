@@ -1,4 +1,4 @@
-/* broker/coordinators/share/share_describe.c: up to three jobs in a row: describe, start the added partitions, describe again.
+/* broker/coordinators/share/share_describe.c: runs up to three jobs: describe, initialize the added partitions, describe again.
  *
  * The second and third are needed only once after partitions were added.
  */
@@ -6,11 +6,11 @@
 
 #include "schema/read_share_group_state_summary.h"
 
-/* For another change of the group to end, such as a heartbeat that starts the same partitions. */
+/* Retry interval and limit while another change of the group runs, such as a heartbeat that initializes the same partitions. */
 enum { BUSY_PAUSE_US = 100 * 1000, BUSY_US = 5 * 1000 * 1000 };
 
 struct description {
-    struct share_job *first; /* its items are the first description */
+    struct share_job *first; /* the first describe job, with its results */
     void (*done)(struct share_job *job);
     uint64_t until_us;
     struct timer timer;
@@ -21,7 +21,7 @@ static bool is_started(const struct share_work_item *item)
     return item->error == KAFKA_NONE && item->summary->start_offset >= 0;
 }
 
-/* Marks the added partitions of the topics that the group has started, and gives them a consumer. True: there are some. */
+/* Sets `consumer` on the added partitions of topics where the group already has state. Returns true if there are any. */
 static bool find_added(struct share_work *work)
 {
     const struct share_work_item *started = NULL;
@@ -43,7 +43,7 @@ static bool find_added(struct share_work *work)
     return has_some;
 }
 
-/* An added partition without state must not look as if it had no lag. */
+/* Reports an added partition that still has no state as an error, so that it does not appear to have zero lag. */
 static void finish(struct share_job *job)
 {
     const struct description *d = job->context;
@@ -60,7 +60,7 @@ static void finish(struct share_job *job)
     d->done(job);
 }
 
-/* NULL: the arena is exhausted, so the request is not answered. */
+/* Returns NULL if the arena is exhausted; the request then gets no response. */
 static struct share_job *next_job(struct description *d, void (*done)(struct share_job *job))
 {
     struct share_job *job = share_job_new(d->first->rq, d->first->work.group, done);
@@ -83,7 +83,7 @@ static void grow_again(struct timer *t)
     request_release(d->first->rq);
 }
 
-/* The node is taken apart during the pause. */
+/* Called if the node shuts down during the retry pause. */
 static void cancel_pause(struct request *rq)
 {
     timer_wheel_cancel(&rq->core->timers, rq->handler_state);

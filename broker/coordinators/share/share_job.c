@@ -1,7 +1,7 @@
-/* broker/coordinators/share/share_job.c: the steps of a request about a share group.
+/* broker/coordinators/share/share_job.c: runs the three steps of a request about a share group (share_work.h).
  *
- * Step 2 runs in rounds. A round sends one request to each leader, this node included, with the node's own rights: the handler has
- * checked those of the client. Each item is a topic of its own in that request, so results and items have the same order.
+ * Step 2 runs in rounds. A round sends one request to each leader, including this node, with the node's own permissions; the handler
+ * has already authorized the client. Each item is a separate topic entry in that request, so results and items have the same order.
  */
 #include "broker/coordinators/share/share_job.h"
 
@@ -33,7 +33,7 @@ struct leader_call {
 
 static void round_start(struct share_job *job);
 
-/* ---- the end ---- */
+/* ---- completion ---- */
 
 static void end_due(struct core *on, struct message *m)
 {
@@ -46,14 +46,14 @@ static void end_due(struct core *on, struct message *m)
     request_release(rq);
 }
 
-/* Later, so that a request with many groups does not recurse. */
+/* Defers done(), so that a request with many groups does not recurse. */
 static void end(struct share_job *job)
 {
     job->message.run = end_due;
     core_later(job->rq->core, &job->message);
 }
 
-/* The node is taken apart while the job runs. */
+/* Called if the node shuts down while the job runs. */
 static void cancel(struct request *rq)
 {
     struct share_job *job = rq->handler_state;
@@ -193,7 +193,7 @@ static const void *describe_request(const struct leader_call *c)
     return in;
 }
 
-/* The leader's result for one item. COORDINATOR_NOT_AVAILABLE: the response lacks it. */
+/* Returns the leader's result for one item, or COORDINATOR_NOT_AVAILABLE if the response lacks it. */
 static enum kafka_error result_of(struct leader_call *c, int32_t at)
 {
     if (c->call.api == API_INITIALIZE_SHARE_GROUP_STATE) {
@@ -256,7 +256,7 @@ static void leader_answered(struct broker_call *call, enum err e)
         enum kafka_error error = result_of(c, i);
 
         if (error == KAFKA_NONE || error == KAFKA_FENCED_STATE_EPOCH) {
-            /* An added partition with a higher epoch was reset by an operator before any member came. */
+            /* For GROW, fenced means that an operator has already reset the added partition, which is as good as success. */
             job->work.items[c->items[i]].error =
                 job->work.kind == SHARE_WORK_GROW ? KAFKA_NONE : error;
             job->is_open[c->items[i]] = false;
@@ -289,7 +289,7 @@ static void call_leader(struct leader_call *c)
     }
 }
 
-/* The node that leads each open item, or -1. NULL: the arena is exhausted. */
+/* Returns the leader's node id for each unfinished item, and -1 for the others. Returns NULL if the arena is exhausted. */
 static const int32_t *leaders_of(const struct share_job *job)
 {
     int32_t *leaders = ARENA_ARRAY(job->rq->arena, int32_t, job->work.count);
@@ -357,7 +357,7 @@ static void planned(struct coordinator_request *r)
     visit_leaders(r->context);
 }
 
-/* ---- the start ---- */
+/* ---- starting a job ---- */
 
 struct share_job *share_job_new(struct request *rq, struct bytes group,
                                 void (*done)(struct share_job *job))

@@ -1,7 +1,7 @@
-/* broker/coordinators/share/share_request.c: from a ShareFetch or ShareAcknowledge to its call, and back.
+/* broker/coordinators/share/share_request.c: turns a ShareFetch or ShareAcknowledge into a share_call, and collects its results.
  *
- * A client normally sends all requests of a session on one connection, so the session is on the request's core. Only a request that
- * opens a session, or does not find it here, visits the other cores.
+ * A client normally sends all requests of a session on one connection, so the session is on the request's core. The other cores
+ * are searched only to open a session, or if it is not found here.
  */
 #include "broker/coordinators/share/share_request.h"
 
@@ -53,7 +53,7 @@ static bool is_led_elsewhere(enum kafka_error error)
     return error == KAFKA_NOT_LEADER_OR_FOLLOWER || error == KAFKA_FENCED_LEADER_EPOCH;
 }
 
-/* A partition of the session is left out while there is nothing to say about it. */
+/* True if the partition belongs in the response. A session's partition is omitted if it has nothing to report. */
 static bool is_shown(const struct share_request *r, const struct share_target *t)
 {
     return (t->is_named && (r->has_acks || !r->is_fetch)) || t->is_new || t->error != KAFKA_NONE ||
@@ -123,7 +123,7 @@ static bool acks_are_valid(const struct share_request *r, const struct share_tar
     return true;
 }
 
-/* The part that visits the target. It has nothing to do after an error. */
+/* Builds the share_part for a target. If the target has an error, the part does nothing. */
 static struct share_part part_of(const struct share_request *r, struct share_target *t,
                                  enum kafka_error error)
 {
@@ -152,7 +152,7 @@ static struct share_part part_of(const struct share_request *r, struct share_tar
     return part;
 }
 
-/* Starts at another partition with each request, so that a busy one does not starve the others. */
+/* Rotates the first partition with each request, so that a busy one does not starve the others. */
 static void make_parts(struct share_request *r)
 {
     const struct share_target *previous = NULL;
@@ -177,7 +177,7 @@ static void make_parts(struct share_request *r)
     }
 }
 
-/* Replies that clients take slowly count against the core's budget. Past it, a fetch still gets one batch. */
+/* Responses that slow clients have not read yet count against the core's budget. Over budget, a fetch still gets one batch. */
 static size_t bytes_allowed(const struct core *c, size_t wanted)
 {
     size_t room = c->fetch_lent_max > c->fetch_lent ? c->fetch_lent_max - c->fetch_lent : 1;
@@ -244,7 +244,7 @@ static bool merge(struct share_request *r, const struct share_session *s)
     return all != NULL;
 }
 
-/* Makes the session's partitions those of the merged targets, without the forgotten ones. */
+/* Replaces the session's partitions with the merged targets, minus the request's forgotten partitions. */
 static bool update_partitions(struct share_request *r, struct share_session *s)
 {
     int32_t count = r->count, at = 0;
@@ -272,7 +272,7 @@ static bool update_partitions(struct share_request *r, struct share_session *s)
     return true;
 }
 
-/* Sets r->error if the request does not fit the session. Returns NULL if the session has ended. */
+/* Applies the request to the session, or sets r->error. Returns the session, or NULL if the request closed it. */
 static struct share_session *use_session(struct share_request *r, struct share_session *s)
 {
     r->has_session = true;
@@ -309,7 +309,7 @@ static void continue_with(struct share_request *r, struct share_session *session
         if (session != NULL) {
             share_session_drop(session);
         }
-        r->timer.fire = limit_reached; /* clients ask again at once */
+        r->timer.fire = limit_reached; /* delay the error, because clients retry at once */
         request_timer(r->rq, &r->timer, MIN(r->call.wait_us, (uint64_t)LIMIT_WAIT_US_MAX));
     } else if (r->error != KAFKA_NONE) {
         refuse(r, r->error, BYTES_NULL);
@@ -338,7 +338,7 @@ static void search_done(struct core_collect *tour)
     continue_with(r, NULL);
 }
 
-/* The new session replaces one that the member has left on another connection. */
+/* Runs on each core: counts its sessions, and drops an old session that the member left on another connection. */
 static bool open_visit(struct core *on, struct core_collect *tour)
 {
     struct share_request *r = CONTAINER_OF(tour, struct share_request, tour);
@@ -366,7 +366,7 @@ static void open_done(struct core_collect *tour)
     continue_with(r, s);
 }
 
-/* The session is added before all are counted, so that two cores cannot both take the last place. */
+/* The session is added before the sessions are counted, so that two cores cannot both take the last slot. */
 static void open_session(struct share_request *r, struct share_session *old)
 {
     if (request_abandoned(r->rq) || r->rq->close_watches == NULL) {
@@ -391,7 +391,7 @@ static void open_session(struct share_request *r, struct share_session *old)
 
 /* ---- the request ---- */
 
-/* Acknowledgements of a partition that is named twice are refused. */
+/* Sorts and deduplicates the targets. Acknowledgements for a partition that is listed twice are rejected. */
 static void sort_targets(struct share_request *r)
 {
     int32_t count = 0;
@@ -413,7 +413,7 @@ static void sort_targets(struct share_request *r)
     r->count = count;
 }
 
-/* False: the request was refused. */
+/* Validates the request. Returns false if it was rejected. */
 static bool check(struct share_request *r)
 {
     if (!image_allows(r->rq->image, FEATURE_LEVEL_1)) {

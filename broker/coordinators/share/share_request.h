@@ -1,6 +1,6 @@
-/* broker/coordinators/share/share_request.h: what ShareFetch and ShareAcknowledge have in common.
+/* broker/coordinators/share/share_request.h: the code shared by the ShareFetch and ShareAcknowledge handlers.
  *
- *     r = share_request_new(rq, n);  fill the upper part and r->targets;  share_request_start(r);  done() writes the response
+ *     r = share_request_new(rq, n);  set the handler's fields and r->targets;  share_request_start(r);  done() writes the response
  *
  * The request is checked against its share session and the ACLs, and becomes one share_call. Everything is in the request's arena
  * and runs on its core.
@@ -18,10 +18,10 @@ struct share_target {
     const struct share_ack *acks;
     int32_t ack_count;
 
-    /* For done(). */
+    /* Results, for done(). */
     enum kafka_error error, ack_error;
-    const struct share_part *part; /* messages and records; NULL: the partition was not visited */
-    struct leader leader;          /* after an error that another broker leads; otherwise zero */
+    const struct share_part *part; /* the partition's result; NULL if the call skipped it */
+    struct leader leader;          /* the current leader after a not-leader error; otherwise zero */
 
     /* Private to share_request.c. */
     const struct image_topic *topic;
@@ -29,18 +29,19 @@ struct share_target {
 };
 
 struct share_request {
-    /* Set by the handler, with group, member and the limits in `call`. */
+    /* Set by the handler, along with the group, member and limits in `call`. */
     struct share_call call;
     int32_t epoch;
-    bool is_fetch; /* it may open the session and change its partitions */
+    bool is_fetch; /* ShareFetch, which may open the session and change its partitions */
     bool may_renew;
-    struct share_target *targets; /* for done(): those that belong in the response, sorted */
+    struct share_target
+        *targets; /* in done(): only the partitions to include in the response, sorted */
     int32_t count;
     struct share_partition_id *forgotten;
     int32_t forgotten_count;
     void (*done)(struct share_request *r);
 
-    /* For done(). With an error there are no targets. */
+    /* Results, for done(). If `error` is set, there are no targets. */
     struct request *rq;
     enum kafka_error error;
     struct bytes message;
@@ -49,16 +50,16 @@ struct share_request {
 
     /* Private to share_request.c. */
     struct core_collect tour;
-    size_t sessions; /* counted by the tour */
+    size_t sessions; /* share sessions on all cores, summed by `collect` */
     bool has_acks, has_session, is_started;
     struct share_session_fetch fetch;
     struct timer timer;
     size_t lent_bytes;
 };
 
-/* With `count` zeroed targets. NULL: the arena is exhausted. */
+/* Allocates a request with `count` zeroed targets. Returns NULL if the arena is exhausted. */
 struct share_request *share_request_new(struct request *rq, int32_t count);
-/* done() may be called inside. The request is held until then, and the records stay until the reply is sent. */
+/* May call done() synchronously. The request is held until done(), and the records stay valid until the response is sent. */
 void share_request_start(struct share_request *r);
 /* For done(): the number of topics among the targets. */
 int32_t share_request_topic_count(const struct share_request *r);

@@ -117,7 +117,7 @@ void share_session_leave(struct share_session_fetch *fetch)
 
 /* ---- closing ---- */
 
-/* Each step runs from the timer, because the step before may end inside a function of the connection or of a call. */
+/* Each closing step runs from the timer, because the previous step may finish inside a callback of the connection or of a call. */
 
 static void free_due(struct timer *t)
 {
@@ -137,7 +137,7 @@ static void release_due(struct timer *t)
     struct share_session *s = CONTAINER_OF(t, struct share_session, timer);
 
     if (!list_empty(&s->fetches)) {
-        fetches_hurry(s); /* each starts the timer again when it leaves */
+        fetches_hurry(s); /* share_session_leave() restarts the timer */
         return;
     }
     struct share_part *parts = s->count == 0 ? NULL : mem_zalloc((size_t)s->count, sizeof(*parts));
@@ -169,7 +169,7 @@ static void connection_closed(struct core *c, struct close_watch *w)
     core_timer(c, &s->timer, 0);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void *session_alloc(struct core *c, size_t bytes)
 {

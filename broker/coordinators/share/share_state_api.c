@@ -1,6 +1,6 @@
 /* broker/coordinators/share/share_state_api.c: requests about the state of a share group on partitions that this node leads.
  *
- * Only nodes may send them. Each partition is served on its own, and all at the same time.
+ * They require ClusterAction, so only brokers may send them. The partitions of a request are served independently and concurrently.
  */
 #include "broker/coordinators/share/share_state_api.h"
 

@@ -1,6 +1,6 @@
-/* broker/coordinators/share/share_upkeep.c: a few visits at a time. A change of leader causes no event here, so a timer looks.
+/* broker/coordinators/share/share_upkeep.c: runs a few probes at a time. Leader changes raise no event here, so a timer polls.
  *
- * A look costs a step per partition of the coordinator's share groups, and sends nothing unless one has changed.
+ * A scan takes one step per partition of the coordinator's share groups, and sends nothing unless a partition has changed.
  */
 #include "broker/coordinators/share/share_upkeep.h"
 
@@ -61,7 +61,7 @@ static void visited(struct broker_call *call, enum err e)
     }
 }
 
-/* A visit that cannot start is repeated like one that has failed. */
+/* Starts a probe; returns false if no more may start now. A probe that cannot start is retried like a failed one. */
 static bool visit(void *context, struct bytes group)
 {
     struct share_upkeep *u = context;

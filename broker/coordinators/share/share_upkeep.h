@@ -1,15 +1,15 @@
-/* broker/coordinators/share/share_upkeep.h: a coordinator visits the leaders of its share groups when their partitions change.
+/* broker/coordinators/share/share_upkeep.h: probes a coordinator's share groups when their partitions or leaders change.
  *
- * A visit is a DescribeShareGroupOffsets request of the node itself. It makes a new leader load the group's state, and starts
- * partitions that were added to a topic. So dead letters, expiry, retention, metrics and health do not depend on a running worker.
- * A coordinator without share groups has no timer. Everything runs on the coordinator's core.
+ * A probe is a DescribeShareGroupOffsets request that the node sends to itself. It makes a new leader load the group's state, and
+ * initializes partitions that were added to a topic. So dead letters, expiry, retention, metrics and health checks work even
+ * while no consumer runs. A coordinator without share groups runs no timer. Everything runs on the coordinator's core.
  */
 #pragma once
 
 #include "broker/coordinators/groups/groups.h"
 #include "broker/core/core.h"
 
-/* All zero, apart from the first two fields. */
+/* To initialize, set `core` and `groups` and zero the rest. */
 struct share_upkeep {
     struct core *core;
     struct groups *groups;
@@ -18,8 +18,8 @@ struct share_upkeep {
     struct timer timer;
 };
 
-/* The coordinator has loaded its groups, or the metadata has changed: looks for work soon. */
+/* Schedules a scan soon. Call when the coordinator has loaded its groups, or the metadata has changed. */
 void share_upkeep_wake(struct share_upkeep *u);
-/* A share group may have been created. Cheap. */
+/* Starts the periodic scan if it is not running. Cheap; call whenever a share group may have been created. */
 void share_upkeep_watch(struct share_upkeep *u);
 void share_upkeep_close(struct share_upkeep *u);

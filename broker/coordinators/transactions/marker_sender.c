@@ -1,13 +1,13 @@
-/* broker/coordinators/transactions/marker_sender.c: markers under way.
+/* broker/coordinators/transactions/marker_sender.c: tracks and retries the transaction markers in flight.
  *
- * WHY      A transaction that is decided must end everywhere, whatever fails meanwhile: consumers of committed records wait for
- *          each marker. So a partition that cannot take its marker now is asked again, for ever.
- * ELSEWHERE  Each partition is asked where it is led now, and again at the next leader if that changes meanwhile.
- * GONE     A partition that metadata do not know was deleted with its records. Where another node is the controller,
- *          metadata here may only be late: there it must be unknown for UNKNOWN_US.
- * FENCED   A partition that heard of a newer coordinator refuses this one, which will find out soon that it is none any more:
- *          nothing is tried again, and nothing is called done.
- * REFUSED  A marker that is refused for its producer epoch is not written: the transaction is still open there. It is retried
+ * WHY      A decided transaction must end on every partition despite any failure, because read_committed consumers wait for each
+ *          marker. So a marker that cannot be written now is retried indefinitely.
+ * ROUTING  Every attempt goes to the partition's current leader.
+ * DELETED  A partition that is missing from the metadata was deleted, and needs no marker. If another node is the controller, the
+ *          local metadata may just be stale, so the partition is skipped only after UNKNOWN_US.
+ * FENCED   A partition that has seen a newer coordinator epoch rejects the marker. This coordinator will soon learn that it was
+ *          replaced, so the marker is not retried, and `done` is never called.
+ * REJECTED If a marker is rejected for its producer epoch, the transaction is still open on that partition. The marker is retried
  *          until an operator aborts that transaction.
  * OWNER    The coordinator's core.
  */
@@ -24,19 +24,19 @@ enum { RETRY_US = 50 * 1000, UNKNOWN_US = 30 * 1000 * 1000 };
 struct marker_sender_part {
     struct marker_call call;
     struct marker_sender *all;
-    struct bytes topic; /* of the txn_marking; not once that is forgotten */
+    struct bytes topic; /* points into the txn_marking; invalid after marker_sender_forget() */
     bool done, away, reported;
 };
 
 struct marker_sender {
     struct list_link link; /* core->markings */
     struct core *core;
-    struct txn_marking *of; /* NULL: forgotten */
+    struct txn_marking *of; /* NULL after marker_sender_forget() */
     struct marker_sender_order order;
-    struct timer timer; /* the next try, or the end */
+    struct timer timer; /* for the next retry, or the deferred `done` */
     uint64_t begun_us;
     int32_t count, left, away;
-    bool sending; /* inside try_all() */
+    bool sending; /* try_all() is running */
     struct marker_sender_part parts[];
 };
 
@@ -109,7 +109,7 @@ static void came_back(struct marker_call *call)
         log_warn("transaction marker refused: this coordinator was replaced",
                  "transactional_id=%.*s topic=%.*s partition=%d",
                  BYTES_ARG(w->of->transactional_id), BYTES_ARG(part->topic), marker->op.partition);
-        part->away = true; /* for ever */
+        part->away = true; /* so that it is never retried */
     } else if (marker->error != KAFKA_NONE) {
         due_in(w, RETRY_US);
     } else if (w->left == 0 && !w->sending) {
@@ -153,7 +153,7 @@ static void try_all(struct marker_sender *w)
     }
     w->sending = false;
     if (w->left == 0) {
-        due_in(w, 0); /* never inside marker_sender_start() */
+        due_in(w, 0); /* deferred, so that `done` never runs inside marker_sender_start() */
     }
 }
 

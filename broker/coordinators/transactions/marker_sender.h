@@ -1,23 +1,23 @@
-/* broker/coordinators/transactions/marker_sender.h: a decided transaction is told to all partitions that it touched.
+/* broker/coordinators/transactions/marker_sender.h: sends a transaction's commit or abort marker to all of its partitions.
  *
- * Each gets its marker (broker/partition/marker.h), as often as it takes. What a topic does not have any more needs none.
+ * Each marker (broker/partition/marker.h) is retried until it is written. Partitions that no longer exist are skipped.
  */
 #pragma once
 
 #include "broker/coordinators/transactions/txns.h"
 #include "broker/core/core.h"
 
-/* `done` is called once, later, when every partition has the marker, unless marker_sender_forget() comes first. The markers say that
- * this epoch of the coordinator wrote them. m->context is marking's own until then. */
+/* `done` is called once, never synchronously, when every partition has the marker, unless marker_sender_forget() is called first.
+ * Until then the sender owns m->context. The markers carry `coordinator_epoch`. */
 struct marker_sender_order {
     int32_t coordinator_epoch;
     void (*done)(void *context, struct txn_marking *m);
     void *context;
 };
-/* False: there is no memory, nothing happened. */
+/* Starts sending. Returns false, and does nothing, if out of memory. */
 bool marker_sender_start(struct core *c, struct txn_marking *m,
                          const struct marker_sender_order *order);
-/* No request waits for it any more. */
+/* Cancels sending: there are no more retries, and `done` is not called. */
 void marker_sender_forget(struct txn_marking *m);
-/* No core runs any more (broker/core/part.h). */
+/* Frees the core's senders. Call after all cores have stopped (broker/core/part.h). */
 void markings_free(struct core *c);

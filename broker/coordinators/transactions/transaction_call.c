@@ -1,12 +1,12 @@
-/* broker/coordinators/transactions/transaction_call.c: the same operation as for a client (txn_add_partitions), without a connection.
+/* broker/coordinators/transactions/transaction_call.c: AddPartitionsToTxn between nodes, as a peer message (txn_add_for_batch).
  *
- * FORMAT   Question: 2 bytes version, then the request; answer: 4 bytes epoch of the coordinator, then the response in the same
- *          version. Both messages are as Kafka writes them. An answer without bytes: the question was not understood.
- * LATE     What arrives after its sender gave it up changes nothing: to ask alone never does, and a producer that has partitions
- *          added has a higher epoch in its next transaction.
- * REPLACED A coordinator that was replaced without knowing does not have what was added since. That a partition is not in the
- *          transaction is fatal to producers, so a majority is asked before it is said.
- * OWNER    There the core of the coordinator's partition, here the one that asks.
+ * FORMAT   Request: a 2-byte version, then the Kafka request. Response: the 4-byte coordinator epoch, then the Kafka response in the
+ *          same version. An empty response means that the request could not be parsed.
+ * LATE     A request that arrives after its sender timed out is harmless. A verify-only request changes nothing, and a producer whose
+ *          partitions are added this way has a higher epoch in its next transaction.
+ * DEPOSED  A coordinator that does not know that it was replaced lacks the partitions added since. "Not in the transaction" is fatal
+ *          to producers, so a quorum confirms the leadership before a partition error is returned.
+ * OWNER    The sender's side runs on the caller's core, the receiver's on the core of the coordinator's partition.
  */
 #include "broker/coordinators/transactions/transaction_call.h"
 
@@ -15,7 +15,7 @@
 
 enum { ANSWER_US = 10 * 1000 * 1000, ASKED_BYTES_MAX = 64 << 20, ONE_OF_MANY_FROM = 4 };
 
-/* ---- the partition's node ---- */
+/* ---- the sending node ---- */
 
 static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes answer)
 {
@@ -36,7 +36,7 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
 void transaction_call_start(struct core *c, const struct transaction_place *to,
                             struct transaction_call *t)
 {
-    /* Null when the arena is exhausted: then it is not understood there, and the connection ends here. */
+    /* Null if the arena is exhausted. The peer then rejects the request, and the client's connection is closed here. */
     struct bytes body = add_partitions_to_txn_request_bytes(t->arena, t->in, t->version);
     uint8_t version[sizeof(uint16_t)];
 
@@ -61,7 +61,7 @@ struct asked {
     struct peer_request *question;
     struct arena arena;
     struct coordinator_call call;
-    struct partition *at; /* the coordinator's; NULL: it is not here */
+    struct partition *at; /* the coordinator's partition; NULL if it is not on this node */
     struct replica_confirmation confirmation;
     int32_t epoch;
     struct add_partitions_to_txn_request in;
@@ -111,7 +111,7 @@ static void confirmed(struct replica_confirmation *c, bool leads)
     tell(a);
 }
 
-/* Does it say of a partition that it is not in the transaction? */
+/* True if the response has an error for any partition. */
 static bool denies(const struct asked *a)
 {
     const struct add_partitions_to_txn_response_topic_results *topics =
@@ -140,7 +140,7 @@ static void answer(struct coordinator_call *c)
     }
 }
 
-/* False: these bytes are none, or there is no memory. */
+/* Decodes the request. Returns false if it is malformed, or if out of memory. */
 static bool read_question(struct asked *a, const struct peer_message *m)
 {
     struct wire_reader head = wire_reader_of(m->head);

@@ -1,4 +1,4 @@
-/* broker/coordinators/transactions/transaction_call.h: AddPartitionsToTxn, asked by a broker of the coordinator on another node.
+/* broker/coordinators/transactions/transaction_call.h: sends AddPartitionsToTxn from a broker to a coordinator on another node.
  */
 #pragma once
 
@@ -6,20 +6,20 @@
 #include "broker/peers/peers.h"
 #include "schema/add_partitions_to_txn.h"
 
-/* In the arena of the request that waits for it. */
+/* Allocated in the arena of the request that waits for it. */
 struct transaction_call {
-    const struct add_partitions_to_txn_request *in; /* of one transaction */
-    struct add_partitions_to_txn_response *out;     /* at its defaults */
+    const struct add_partitions_to_txn_request *in; /* contains exactly one transaction */
+    struct add_partitions_to_txn_response *out;     /* initialized to its defaults */
     int16_t version;
-    int32_t epoch; /* of the coordinator that answered (machine_epoch()) */
+    int32_t epoch; /* machine_epoch() of the coordinator that responded */
     struct arena *arena;
-    /* Once, never inside transaction_call_start(). Without an answer out->error_code is COORDINATOR_NOT_AVAILABLE: partitions may
-     * have been added or not. */
+    /* Called once, never inside transaction_call_start(). If no response arrives, out->error_code is COORDINATOR_NOT_AVAILABLE,
+     * and the partitions may or may not have been added. */
     void (*done)(struct transaction_call *t);
-    struct peer_call call; /* transaction_call.c's own */
+    struct peer_call call; /* private to transaction_call.c */
 };
 
-/* Where the transactional id is coordinated: the node, the id of __transaction_state, and the partition. */
+/* The location of a transactional id's coordinator: the node, the topic id of __transaction_state, and the partition. */
 struct transaction_place {
     int32_t node;
     struct uuid topic_id;
@@ -28,7 +28,7 @@ struct transaction_place {
 void transaction_call_start(struct core *c, const struct transaction_place *to,
                             struct transaction_call *t);
 
-/* On the coordinator's node: for the table of takers in broker/node_life.c. */
+/* The peer message handler on the coordinator's node; registered in broker/node_life.c. */
 void transaction_asked(struct core *on, const struct peer_message *m, struct peer_request *q);
-/* No core runs any more: the memory of what other nodes asked. */
+/* Frees the unfinished requests from other nodes. Call after all cores have stopped. */
 void transactions_asked_free(struct core *c);

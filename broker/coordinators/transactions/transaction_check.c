@@ -1,15 +1,15 @@
-/* broker/coordinators/transactions/transaction_check.c: first a look at each partition, then one question to the coordinator for all that need
- * it: AddPartitionsToTxn, as a broker of Kafka would send it.
+/* broker/coordinators/transactions/transaction_check.c: reads the producer's state on each partition, then sends the coordinator one
+ * AddPartitionsToTxn for those where the transaction is not open yet, as a Kafka broker would.
  *
- * WHERE    The coordinator may be on any node. Its answer is about the transaction that is open there; that it is still the same one
- *          when the batch comes to the log is for the append to see (struct producer_fence).
- * REPLACED A coordinator that was replaced without knowing still has what its successor has ended. Where that successor's marker has
- *          come, the partition knows the newer epoch, and the old one's word does not count.
- * AGAIN    With transaction version 2 the first batch often arrives before the previous transaction's marker. The coordinator
- *          answers after that marker, which has changed the fence. So the partitions are looked at again after the answer, and if
- *          a fence has changed the coordinator is asked again, up to ASKS_MAX times. The client sees no retry.
- * ERRORS   What may pass is NOT_ENOUGH_REPLICAS, which producers repeat. That the partition is not in the transaction is
- *          TRANSACTION_ABORTABLE, or INVALID_TXN_STATE for clients that do not know that.
+ * RACE     The coordinator may be on any node, and responds about the transaction that is open there at that time. The append checks
+ *          that it is still the same transaction when the batch reaches the log (struct producer_fence).
+ * DEPOSED  A coordinator that does not know that it was replaced may still have a transaction that its successor has ended. A
+ *          partition with the successor's marker knows the newer coordinator epoch, and the old coordinator's success is ignored.
+ * RETRY    With transaction version 2 the first batch often arrives before the previous transaction's marker. The coordinator
+ *          responds after that marker, which has changed the fence. So the partitions are read again after the response, and if a
+ *          fence has changed the request is repeated, up to ASKS_MAX requests in all. The client sees no retry.
+ * ERRORS   Transient errors become NOT_ENOUGH_REPLICAS, which producers retry. A partition that is not in the transaction gets
+ *          TRANSACTION_ABORTABLE, or INVALID_TXN_STATE for clients that do not know that error.
  */
 #include "broker/coordinators/transactions/transaction_check.h"
 
@@ -24,7 +24,7 @@ enum { ASKS_MAX = 3 };
 
 static void look_at_all(struct transaction_checks *all);
 
-/* The oldest one of this client; NULL: there is none. */
+/* Returns this client's oldest unfinished checks, or NULL. */
 static struct transaction_checks *first_of(const struct core *c, const struct env_address *client)
 {
     list_for_each (&c->transaction_checks, link) {
@@ -53,7 +53,7 @@ static void finish(struct transaction_checks *all)
     }
 }
 
-/* The last two: the coordinator's node has not heard of a new topic yet. */
+/* True for transient errors. The last two occur when the coordinator's node does not have a new topic's metadata yet. */
 static bool may_pass(enum kafka_error error)
 {
     return error == KAFKA_CONCURRENT_TRANSACTIONS || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
@@ -86,7 +86,7 @@ static void refuse_check(struct coordinator_call *c, enum kafka_error error)
     out->results_by_transaction.at[0].topic_results.len = 0;
 }
 
-/* What the answer says of the partition that was asked for at this place. */
+/* Returns the response's error for the partition at this index of the request. */
 static enum kafka_error answer_at(const struct add_partitions_to_txn_response *out, int32_t at)
 {
     if (out->error_code != KAFKA_NONE || out->results_by_transaction.len == 0) {
@@ -99,7 +99,7 @@ static enum kafka_error answer_at(const struct add_partitions_to_txn_response *o
                : KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
 
-/* One topic with one partition for each that needs it, in their order. */
+/* The response has one topic entry, with one partition, for each queried check, in list order. */
 static void take_answer(struct transaction_checks *all, int32_t epoch,
                         const struct add_partitions_to_txn_response *out)
 {
@@ -161,7 +161,7 @@ static struct add_partitions_to_txn_request *question(const struct transaction_c
     return a->exhausted ? NULL : in;
 }
 
-/* False: it is this node, or not known. */
+/* Locates the coordinator. Returns false if it is on this node, or unknown. */
 static bool is_elsewhere(const struct transaction_checks *all, struct transaction_place *out)
 {
     const struct core *c = all->rq->core;
@@ -203,7 +203,7 @@ static void ask(struct transaction_checks *all, int32_t count)
     struct transaction_place place;
 
     if (in == NULL || out == NULL) {
-        finish(all); /* the arena is exhausted: the connection ends */
+        finish(all); /* the arena is exhausted, so the connection will be closed */
         return;
     }
     add_partitions_to_txn_response_init(out);
@@ -245,7 +245,7 @@ static void look_at_all(struct transaction_checks *all)
 {
     struct core *c = all->rq->core;
 
-    all->away = all->count; /* a look may come back within the call */
+    all->away = all->count; /* set first, because transaction_look() may complete synchronously */
     for (struct transaction_check *one = all->first, *next; one != NULL; one = next) {
         next = one->next;
         one->look = (struct transaction_look){

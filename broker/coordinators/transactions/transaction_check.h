@@ -1,12 +1,11 @@
-/* broker/coordinators/transactions/transaction_check.h: are partitions part of a producer's transaction? Asked before its first batch goes there
- * (KIP-890).
+/* broker/coordinators/transactions/transaction_check.h: verifies that a partition is part of a producer's transaction, before the
+ * transaction's first batch is appended to it (KIP-890).
  *
- * Where the transaction is open already, the coordinator is not asked.
- * Clients of transaction version 2 leave the adding to the broker: then
- * partitions that lack are added.
+ * If the transaction is already open on the partition, the coordinator is not contacted. Clients of transaction version 2 do not
+ * add partitions themselves, so for them the check adds the missing ones.
  *
- * ORDER    Requests of one client go on in the order in which they came, however long each check takes: a batch that overtook
- *          another one would be out of sequence.
+ * ORDER    A client's requests proceed in arrival order, however long each check takes, because a batch that overtook another
+ *          would be out of sequence.
  */
 #pragma once
 
@@ -16,7 +15,7 @@
 
 struct transaction_checks;
 
-/* One partition. */
+/* The check of one partition. */
 struct transaction_check {
     const struct image_topic *topic;
     int32_t partition;
@@ -24,26 +23,27 @@ struct transaction_check {
     int16_t producer_epoch;
 
     enum kafka_error
-        error; /* the answer: as Produce says it; where another node leads now, the append says so */
-    /* transaction_check.c's own, but for look.stand, which the append must be given. */
+        error; /* the result, as a Produce error. A leader change is left for the append to report */
+    /* Private to transaction_check.c, except for the producer fence in `look`, which must be passed to the append. */
     struct transaction_look look;
-    bool asks;                      /* it is in the current request to the coordinator */
-    struct producer_fence asked_at; /* look.stand before that request */
+    bool asks;                      /* it is part of the current request to the coordinator */
+    struct producer_fence asked_at; /* the partition's producer fence before that request */
     struct transaction_check *next;
 };
 
-/* In the request's arena; the request holds itself for it. */
+/* All checks of one request. Allocated in the request's arena; the request is held until done() returns. */
 struct transaction_checks {
     struct request *rq;
     struct bytes transactional_id;
-    bool adds;                                    /* what is not in it is added */
-    bool knows_abortable;                         /* the client: TRANSACTION_ABORTABLE */
-    void (*done)(struct transaction_checks *all); /* perhaps inside transaction_checks_start() */
-    /* transaction_check.c's own. */
+    bool adds;            /* add missing partitions instead of only verifying */
+    bool knows_abortable; /* the client understands TRANSACTION_ABORTABLE */
+    void (*done)(
+        struct transaction_checks *all); /* may be called inside transaction_checks_start() */
+    /* Private to transaction_check.c. */
     struct transaction_check *first, *last;
     int32_t count, away;
     int32_t asks;          /* requests to the coordinator so far */
-    bool ready;            /* all is known; earlier requests of the client may not be */
+    bool ready;            /* finished, but may still wait for the client's earlier requests */
     struct list_link link; /* core->transaction_checks */
     struct transaction_call call;
 };

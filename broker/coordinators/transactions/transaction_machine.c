@@ -1,8 +1,9 @@
-/* broker/coordinators/transactions/transaction_machine.c: transactions, called as a machine is; and the way from a decision to markers.
+/* broker/coordinators/transactions/transaction_machine.c: adapts the transaction coordinator to struct machine_kind, and
+ * connects it to marker_sender.c.
  *
- * EPOCH    Markers carry the leader epoch of this partition: it rises with every coordinator that takes over.
- * REPLACED A coordinator that was replaced without knowing may still have the previous transaction, in the same epoch. It would say
- *          that a partition is in it already, and write nothing. So a majority confirms every answer that wrote nothing.
+ * EPOCH    The coordinator epoch in markers is this partition's leader epoch, which increases with every failover.
+ * DEPOSED  A coordinator that does not know that it was replaced may still have the previous transaction, in the same producer epoch.
+ *          It would report a partition as already added, and write nothing. So a quorum confirms every response that wrote nothing.
  * OWNER    The partition's core.
  */
 #include "broker/coordinators/transactions/transaction_machine.h"
@@ -20,7 +21,7 @@ struct hosted_txns {
     struct txns *txns;
 };
 
-/* ---- decisions ---- */
+/* ---- markers ---- */
 
 static void all_marked(void *context, struct txn_marking *m)
 {
@@ -47,7 +48,7 @@ static void forget(void *context, struct txn_marking *m)
     marker_sender_forget(m);
 }
 
-/* ---- as a machine ---- */
+/* ---- machine_kind callbacks ---- */
 
 static enum err create(struct machine *m, void **state)
 {
@@ -102,7 +103,7 @@ static void lost(void *state)
 
 static void image_changed(void *state, const struct image *old)
 {
-    (void)state; /* markers look for themselves whether their topics are there */
+    (void)state; /* marker_sender.c detects deleted topics itself */
     (void)old;
 }
 

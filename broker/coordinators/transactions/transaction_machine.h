@@ -1,5 +1,5 @@
-/* broker/coordinators/transactions/transaction_machine.h: the transaction coordinator (broker/coordinators/transactions/) as a machine of
- * each partition of __transaction_state (broker/partition/machine.h).
+/* broker/coordinators/transactions/transaction_machine.h: runs the transaction coordinator (txns.h) as the state machine
+ * (broker/partition/machine.h) of each __transaction_state partition.
  */
 #pragma once
 
@@ -9,12 +9,12 @@
 
 extern const struct machine_kind transaction_machine;
 
-/* A request for the coordinator of a transactional id. NULL: the request's arena is exhausted. */
+/* Creates a request for a transactional id's coordinator. Returns NULL if the request's arena is exhausted. */
 struct coordinator_request *transaction_request_new(struct request *rq, const void *in, void *out,
                                                     txn_operation *operation);
 
-/* Serves a call, now or later; refuses it while loading. */
+/* Serves a call, now or later. Rejects it while the coordinator is loading. */
 void transaction_machine_run(struct machine *m, struct coordinator_call *call,
                              txn_operation *operation);
-/* The transactional ids of one partition; NULL while loading or stopped. */
+/* Returns the transactional ids of one partition, or NULL if the machine has no state. */
 const struct txns *transaction_machine_txns(const struct machine *m);

@@ -1,5 +1,5 @@
-/* broker/coordinators/transactions/txn_describe.c: transactional ids as operators see them. The answer about one may wait for the
- * disk while the state moves on, so all of it is copied.
+/* broker/coordinators/transactions/txn_describe.c: DescribeTransactions, and the data for ListTransactions. The state may change
+ * while a response waits for durability, so everything in the response is copied.
  */
 #include "broker/coordinators/transactions/txns_internal.h"
 #include "schema/describe_transactions.h"
@@ -13,7 +13,7 @@ struct bytes txn_state_name(int state)
         [TXN_PREPARE_ABORT] = "PrepareAbort",
         [TXN_COMPLETE_COMMIT] = "CompleteCommit",
         [TXN_COMPLETE_ABORT] = "CompleteAbort",
-        /* Kafka's names for what no transaction is in here. */
+        /* Kafka has these states too, but Weir never enters them. */
         "Dead",
         "PrepareEpochFence",
     };
@@ -58,7 +58,7 @@ static void show_topics(const struct txn *one, struct arena *a,
         int32_t *numbers = ARENA_ARRAY(a, int32_t, from->count);
 
         if (numbers == NULL) {
-            return; /* the connection ends */
+            return; /* the arena is exhausted, so the connection will be closed */
         }
         if (from->count > 0) {
             memcpy(numbers, from->partitions, (size_t)from->count * sizeof(*numbers));

@@ -1,21 +1,20 @@
-/* broker/coordinators/transactions/txn_end.c: how transactions end: EndTxn, time-outs, and markers.
+/* broker/coordinators/transactions/txn_end.c: ends transactions: EndTxn, timeouts, and markers.
  *
- * FLOW     EndTxn -> PREPARE_* is durable -> answer, and markers to all partitions -> COMPLETE_*
- *          A timeout, or another producer with the same id, goes the same way with an abort and the next epoch.
- * TIMEOUT  It is recorded as an abort that the producer requested with version 2, as in Kafka. So the producer recovers with an
- *          abort, which looks like a retry, or with InitProducerId; a commit is INVALID_TXN_STATE.
- * ROTATION No producer is given TXN_EPOCH_MAX. A timer has no fresh producer id, so after a timeout in the last epoch the id is
- *          rotated by the request that recovers.
- * EPOCHS   With clients of transaction version 2 (KIP-890) every end gives the producer its next epoch, which the markers
- *          have already: so a late request of an ended transaction can't become part of the next one. A retry is known by the
- *          epoch before the current one.
- * LINGER   Their COMPLETE_* record waits a moment for the next transaction, whose first batch can then be appended without
- *          waiting for the coordinator's log (txn_partitions.c). If a coordinator finds that transaction open while it writes the
- *          markers again, its records were lost: it adopts the transaction with all partitions of the previous one.
- * OVERTAKEN Java's sender thread checks for unsent batches before it takes the lock on its requests. If it is preempted in between,
+ * FLOW     EndTxn -> PREPARE_* is durable -> the response, and markers to all partitions -> COMPLETE_*
+ *          A timeout, or a new producer with the same transactional id, takes the same path with an abort and an epoch bump.
+ * TIMEOUT  As in Kafka, a timeout is recorded like an abort that a version 2 producer requested. The producer recovers with an
+ *          abort, which looks like a retry, or with InitProducerId. A commit fails with INVALID_TXN_STATE.
+ * ROTATION No producer is given TXN_EPOCH_MAX. A timer has no fresh producer id, so after a timeout in the last epoch, the
+ *          producer's recovery request rotates the id.
+ * EPOCHS   With transaction version 2 (KIP-890), every commit or abort bumps the producer epoch, and the markers carry the new one.
+ *          So a late request of an ended transaction cannot join the next one. A retry is recognized by its previous epoch.
+ * LINGER   With version 2, the COMPLETE_* record is briefly held back for the next transaction, whose first batch can then be
+ *          appended without waiting for the coordinator's log (txn_partitions.c). If a coordinator resends the markers and finds
+ *          that next transaction open, its records were lost. It then adopts it, with all partitions of the previous one.
+ * REORDER  Java's sender thread checks for unsent batches before it takes the lock on its requests. If it is preempted in between,
  *          a commit overtakes the transaction's first batch. INVALID_TXN_STATE is fatal for the producer, so the first such commit
  *          gets the retriable CONCURRENT_TRANSACTIONS. The client then sends the batch first. Kafka fails the producer.
- * NOTHING  Such a client may also abort without having begun: it does not know whether its first request arrived.
+ * EMPTY    A version 2 client may abort with no open transaction, because it cannot know whether its first request arrived.
  */
 #include "broker/coordinators/transactions/txns_internal.h"
 #include "schema/end_txn.h"
@@ -35,7 +34,7 @@ static void timed_out(struct coordinator *c, struct coordinator_timer *timer)
     txn_abort(txns_of(c), CONTAINER_OF(timer, struct txn, timeout), true);
 }
 
-/* Earlier builds could leave a transaction open in TXN_EPOCH_MAX. */
+/* Saturates, because older versions could leave a transaction open in TXN_EPOCH_MAX. */
 static void bump(struct transaction_log_value *v)
 {
     v->producer_epoch = (int16_t)MIN(v->producer_epoch + 1, (int)TXN_EPOCH_MAX);
@@ -63,7 +62,7 @@ void txn_changed(struct txns *t, struct txn *one)
     if (v->transaction_status != TXN_ONGOING) {
         coordinator_timer_stop(&t->base, &one->timeout);
     } else if (!coordinator_timer_runs(&one->timeout)) {
-        /* The clock may have been set since: never longer than was asked for. */
+        /* Capped at the transaction's timeout, in case the wall clock was set back. */
         int64_t left_ms =
             v->transaction_start_timestamp_ms + v->transaction_timeout_ms - txns_wall_ms(t);
 
@@ -105,7 +104,7 @@ static void lingered(struct coordinator *c, struct coordinator_timer *timer)
     (void)txn_settle(txns_of(c), CONTAINER_OF(timer, struct txn, timeout));
 }
 
-/* The previous transaction needs no Complete record: this one replaces its Prepare record just the same. */
+/* Makes the next transaction Ongoing (see LINGER). This record replaces the Prepare record, so no Complete record is needed. */
 static void adopt_next(struct txns *t, struct txn *one)
 {
     struct transaction_log_value v = txn_value(t, one);
@@ -116,7 +115,7 @@ static void adopt_next(struct txns *t, struct txn *one)
     (void)txns_put(t, one->id, &v);
 }
 
-/* A coordinator of feature level 0 would not adopt the next transaction. */
+/* Requires feature level 1, because a coordinator of level 0 would not adopt the next transaction. */
 bool txn_may_cover(const struct txns *t, const struct txn *one)
 {
     return one->marked && one->marking.bumped &&
@@ -131,7 +130,7 @@ void txns_marked(struct txns *t, struct txn_marking *m)
     ASSERT(m->bumped || !m->next_is_open);
     one->marks = false;
     if (t->base.state != COORDINATOR_ACTIVE) {
-        return; /* the next coordinator of this log writes them again */
+        return; /* the next coordinator resends the markers */
     }
     coordinator_begin(&t->base);
     one->marked = true;
@@ -170,7 +169,7 @@ static void answer(struct txns *t, const struct txn *one, struct coordinator_cal
     coordinator_call_end(&t->base, one == NULL ? NULL : &one->subject, c);
 }
 
-/* The decision. */
+/* Writes the decision: the PrepareCommit or PrepareAbort record. */
 static void prepare(struct txns *t, struct txn *one, const struct ending *e)
 {
     struct transaction_log_value v = txn_value(t, one);
@@ -189,7 +188,7 @@ static void prepare(struct txns *t, struct txn *one, const struct ending *e)
     (void)txns_put(t, one->id, &v);
 }
 
-/* EndTxn for a transaction that is complete. */
+/* Handles a repeated EndTxn for a transaction that is already complete. */
 static enum kafka_error repeat(struct txns *t, struct txn *one, const struct ending *e)
 {
     if (e->commit != (one->value.transaction_status == TXN_COMPLETE_COMMIT)) {
@@ -205,8 +204,8 @@ static enum kafka_error repeat(struct txns *t, struct txn *one, const struct end
     return KAFKA_NONE;
 }
 
-/* Sent again, and the first one was carried out: it has the epoch before the current one. If the last end raised no
- * epoch, the current one was given to another producer. */
+/* True if this repeats an EndTxn that was carried out: it has the epoch before the current one. That holds only if the last
+ * commit or abort bumped the epoch; otherwise the current epoch belongs to another producer. */
 static bool is_retry(const struct transaction_log_value *v, const struct ending *e)
 {
     bool rotated = e->producer_id == v->previous_producer_id &&
@@ -217,7 +216,7 @@ static bool is_retry(const struct transaction_log_value *v, const struct ending 
             (e->producer_id == v->producer_id && v->producer_epoch == e->producer_epoch + 1));
 }
 
-/* What the epochs say. */
+/* Validates the request's producer id and epoch. */
 static enum kafka_error check(const struct txn *one, const struct ending *e, bool retry)
 {
     const struct transaction_log_value *v = &one->value;
@@ -229,7 +228,7 @@ static enum kafka_error check(const struct txn *one, const struct ending *e, boo
         return KAFKA_INVALID_PRODUCER_ID_MAPPING;
     }
     if (e->producer_epoch == v->producer_epoch && !retry) {
-        return KAFKA_NONE; /* perhaps of its next transaction, while this one is being ended */
+        return KAFKA_NONE; /* may be for the next transaction, while this one is still ending */
     }
     return retry && v->transaction_status >= TXN_PREPARE_COMMIT ? KAFKA_NONE
                                                                 : KAFKA_PRODUCER_FENCED;

@@ -1,16 +1,16 @@
-/* broker/coordinators/transactions/txn_partitions.c: which partitions a transaction touches (KIP-98, KIP-890).
+/* broker/coordinators/transactions/txn_partitions.c: adds partitions to a transaction, and verifies them (KIP-98, KIP-890).
  *
- * WHY      The end of a transaction must reach every partition that it wrote to. So each is in the log of the coordinator
- *          before the first batch goes there.
- * VERIFY   A partition that gets a batch of an old client asks whether it is part of the transaction: else a late batch would
- *          begin one that is never ended.
+ * WHY      A transaction's markers must reach every partition that it wrote to. So each partition is recorded in the coordinator's
+ *          log before the first batch is appended to it.
+ * VERIFY   Before a leader appends an old client's batch, it verifies that the partition is in the transaction. Otherwise a late
+ *          batch could open a transaction that never ends.
  * WAITING  A request that adds partitions while the previous transaction is ending waits for its markers (txn_wait.c).
- * COVERED  A version 2 producer usually writes to the same partitions again. If the previous transaction's Prepare record names
- *          them and is still the last record, Complete and Ongoing are written as one batch, and the partition's leader is answered
- *          before that is durable. This saves one of four syncs in a row. It is safe: if the batch is lost, the next coordinator
- *          writes the previous markers again. At each partition that marker either finds the new transaction open, which is then
- *          adopted (txn_end.c), or it changes the producer's fence and coordinator epoch, which voids the early answer.
- * UNKNOWN  One topic or partition that does not exist, and none is added: the others are OPERATION_NOT_ATTEMPTED.
+ * COVERED  A version 2 producer usually writes to the same partitions again. If the previous transaction's Prepare record lists
+ *          them and is still the last record, Complete and Ongoing are written as one batch, and the partition's leader gets its
+ *          response before that is durable. This saves one of four sequential fsyncs. It is safe: if the batch is lost, the next
+ *          coordinator resends the previous markers. At each partition that marker either finds the new transaction open, which is
+ *          then adopted (txn_end.c), or it changes the producer's fence and coordinator epoch, which invalidates the early response.
+ * UNKNOWN  If any topic or partition does not exist, none is added, and the others get OPERATION_NOT_ATTEMPTED.
  */
 #include "broker/controller/topic_plan.h"
 #include "broker/coordinators/groups/group_partition.h"
@@ -22,14 +22,14 @@
 
 enum { BATCHED_FROM = 4, FENCED_FROM = 2, IMPLICIT_FROM = 5 };
 
-/* What a request wants, whatever its version. */
+/* One request, in a form independent of its version. */
 struct adding {
     struct bytes id;
     int64_t producer_id;
     int16_t producer_epoch;
     const struct add_partitions_to_txn_request_topics *topics;
     bool verify, bumps;
-    enum kafka_error error; /* what became of all of it */
+    enum kafka_error error; /* the result for the transaction as a whole */
 };
 
 static int by_number(const void *a, const void *b)
@@ -66,7 +66,7 @@ static bool has_all(const struct txn *one, const struct adding *a)
     return true;
 }
 
-/* The partitions of one topic, the new ones among them: rising, each once. */
+/* Merges the requested partitions of one topic into `to`, sorted and deduplicated. */
 static void merge_topic(struct txns *t, const struct add_partitions_to_txn_request_topic *from,
                         struct transaction_log_value_transaction_partition *to)
 {
@@ -89,7 +89,7 @@ static void merge_topic(struct txns *t, const struct add_partitions_to_txn_reque
     to->partition_ids = (struct int32_array){at, count};
 }
 
-/* All partitions of the transaction, the new ones among them. */
+/* Merges all requested partitions into the transaction's list. */
 static void merge(struct txns *t, const struct adding *a,
                   struct transaction_log_value_transaction_partitions *all)
 {
@@ -151,7 +151,7 @@ static enum kafka_error add(struct txns *t, struct txn *one, const struct adding
     merge(t, a, &v.transaction_partitions);
     v.transaction_status = TXN_ONGOING;
     v.client_transaction_version = a->bumps ? TXN_BUMPS_EPOCH : 0;
-    one->last_epoch = TXN_NO_EPOCH; /* the producer knows the current one */
+    one->last_epoch = TXN_NO_EPOCH; /* the producer has shown that it knows the current epoch */
     (void)txns_put(t, one->id, &v);
     return KAFKA_NONE;
 }
@@ -178,7 +178,7 @@ static bool all_exist(const struct txns *t, const struct adding *a)
     return true;
 }
 
-/* Of one partition. */
+/* Returns the error for one partition of the request. */
 static enum kafka_error error_of(const struct txns *t, const struct txn *one,
                                  const struct adding *a, struct bytes topic, int32_t partition)
 {
@@ -284,7 +284,7 @@ void txn_add_offsets(struct txns *t, struct coordinator_call *c)
 
     if (offsets == NULL) {
         out->error_code =
-            KAFKA_COORDINATOR_NOT_AVAILABLE; /* no client has asked for the group's coordinator */
+            KAFKA_COORDINATOR_NOT_AVAILABLE; /* __consumer_offsets is created by the first FindCoordinator */
     } else {
         int32_t partition = group_partition_of(in->group_id, offsets->partition_count);
         struct add_partitions_to_txn_request_topic topic = {.name = OFFSETS_TOPIC,

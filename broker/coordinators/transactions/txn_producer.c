@@ -1,17 +1,17 @@
 /* broker/coordinators/transactions/txn_producer.c: InitProducerId of a transactional producer (KIP-98, KIP-360).
  *
- * FENCING  Each call gives the id a new epoch; what the producer before it still sends is refused by every partition. What it
- *          had begun is aborted first: the caller hears CONCURRENT_TRANSACTIONS until that is done, and comes again.
- * RECOVERY A producer that recovers from an error names the id and epoch it had. It gets the next epoch only if no other producer
- *          came in between. If that epoch was bumped for it already (txn.last_epoch), it gets the current one.
- * LATE     While a transaction is open, a request that names another epoch is from a fenced producer, or a delayed copy. It is
- *          refused and changes nothing. Kafka aborts the open transaction in this case.
+ * FENCING  Each request bumps the epoch, which fences the previous producer. Its open transaction is aborted first; until that is
+ *          done, the caller gets CONCURRENT_TRANSACTIONS and retries.
+ * RECOVERY A producer that recovers from an error sends its old producer id and epoch. It gets the next epoch only if no other
+ *          producer has initialized since. If the epoch was already bumped for it (txn.last_epoch), it gets the current one.
+ * LATE     While a transaction is open, a request with another epoch is from a fenced producer, or is a delayed duplicate. It is
+ *          rejected and changes nothing. Kafka aborts the open transaction in this case.
  * ROTATION When the epochs are exhausted, the transactional id gets a fresh producer id.
  */
 #include "broker/coordinators/transactions/txns_internal.h"
 #include "schema/init_producer_id.h"
 
-enum { FENCED_FROM = 4 }; /* older versions call it INVALID_PRODUCER_EPOCH */
+enum { FENCED_FROM = 4 }; /* older versions get INVALID_PRODUCER_EPOCH instead of PRODUCER_FENCED */
 
 static void answer(struct txns *t, const struct txn *one, struct coordinator_call *c,
                    enum kafka_error error)
@@ -27,7 +27,7 @@ static void answer(struct txns *t, const struct txn *one, struct coordinator_cal
     coordinator_call_end(&t->base, one == NULL ? NULL : &one->subject, c);
 }
 
-/* The request names the producer id and epoch that are current. */
+/* True if the request has the current producer id and epoch. */
 static bool is_current(const struct txn *one, const struct init_producer_id_request *in)
 {
     return (in->producer_id == one->value.producer_id &&
@@ -35,7 +35,7 @@ static bool is_current(const struct txn *one, const struct init_producer_id_requ
            txn_is_next_producer(one, in->producer_id, in->producer_epoch);
 }
 
-/* The request names what the producer had before the last bump, which may have rotated the id. */
+/* True if the request has the producer id and epoch from before the last bump, which may have rotated the id. */
 static bool is_previous(const struct txn *one, const struct init_producer_id_request *in)
 {
     const struct transaction_log_value *v = &one->value;
@@ -45,7 +45,7 @@ static bool is_previous(const struct txn *one, const struct init_producer_id_req
            in->producer_id == id && in->producer_epoch == one->last_epoch;
 }
 
-/* `one` has no open transaction, or is NULL. */
+/* Gives the producer its id and epoch, and responds. `one` has no open transaction, or is NULL for a new transactional id. */
 static void begin(struct txns *t, struct txn *one, struct coordinator_call *c)
 {
     const struct init_producer_id_request *in = c->in;
@@ -56,7 +56,8 @@ static void begin(struct txns *t, struct txn *one, struct coordinator_call *c)
     if (one == NULL) {
         v.producer_id = fresh_id;
     } else {
-        one->last_epoch = in->producer_epoch; /* before the record, which has it */
+        one->last_epoch =
+            in->producer_epoch; /* set before txns_put(), which writes it as a header */
     }
     if (epoch > TXN_EPOCH_LAST) {
         txn_rotate(&v, fresh_id);

@@ -1,16 +1,16 @@
-/* broker/coordinators/transactions/txn_wait.c: requests that begin a transaction wait for the markers of the previous one.
+/* broker/coordinators/transactions/txn_wait.c: makes requests that begin a transaction wait for the previous one's markers.
  *
- * WHY      EndTxn is answered before the markers are written, so a producer that runs transactions back to back usually arrives
- *          too early. CONCURRENT_TRANSACTIONS would cost it a retry and a back-off of 20 to 100 ms.
+ * WHY      The EndTxn response is sent before the markers are written, so a producer that runs transactions back to back usually
+ *          arrives too early. CONCURRENT_TRANSACTIONS would cost it a retry and a back-off of 20 to 100 ms.
  * HOW      A waiting call is run again by the operation that writes the Complete record. That record and the first record of the
- *          next transaction are one batch, and share one sync.
- * FAILURE  When the coordinator is lost, its frame refuses all calls, these included. The list then points to freed memory and is
- *          never read again.
- * LIMITS   TXN_WAIT_MS and TXN_WAITING_MAX; past either, the answer is CONCURRENT_TRANSACTIONS.
+ *          next transaction are one batch, and share one fsync.
+ * FAILURE  When the coordinator's state is lost, coordinator.c fails all calls, including these. The waiting list then points to
+ *          freed memory, but is never read again.
+ * LIMITS   TXN_WAIT_MS and TXN_WAITING_MAX; beyond either, the response is CONCURRENT_TRANSACTIONS.
  */
 #include "broker/coordinators/transactions/txns_internal.h"
 
-/* In the arena of its call. */
+/* Allocated in the arena of its call. */
 struct waiting_call {
     struct list_link link; /* txn->waiting */
     struct coordinator_call *call;

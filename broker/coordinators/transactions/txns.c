@@ -1,9 +1,9 @@
-/* broker/coordinators/transactions/txns.c: transactional ids of one coordinator, and their records.
+/* broker/coordinators/transactions/txns.c: the table of transactional ids: writing and loading their records, and expiry.
  *
  * FORMAT   key:   int16 0, TransactionLogKey
- *          value: int16 1, TransactionLogValue; null: a tombstone, the id is forgotten
- *          Kafka writes and reads the same. Header weir.age_ms: since when the id is idle (coordinator_stamp_header()).
- * OWNER    One core. LIMITS host.memory: past it no new id comes in.
+ *          value: int16 1, TransactionLogValue; null for a tombstone, which deletes the id
+ *          This is Kafka's format. The header weir.age_ms holds the time of the id's last change (coordinator_stamp_header()).
+ * OWNER    One core. Once host.memory is over its limit, new transactional ids are rejected.
  */
 #include "broker/coordinators/transactions/txns_internal.h"
 
@@ -11,10 +11,10 @@
 
 enum { KIND_TRANSACTION = 0, KIND_BYTES = 2, VALUE_VERSION = 1, VALUE_VERSION_MAX = 1 };
 
-/* Kafka's record has no field for it. Without it, an InitProducerId that is sent again to the next coordinator is fenced. */
+/* Stores txn.last_epoch, which Kafka's record has no field for. Without it, an InitProducerId retried after a failover is fenced. */
 #define LAST_EPOCH_HEADER BYTES("weir.last.epoch")
 
-/* ---- open ones ---- */
+/* ---- open transactions ---- */
 
 static bool is_idle(const struct txn *one)
 {
@@ -23,7 +23,7 @@ static bool is_idle(const struct txn *one)
            one->value.transaction_status == TXN_COMPLETE_ABORT;
 }
 
-/* Among the open ones, or not any more. */
+/* Adds the transaction to t->open, or removes it. */
 static void follow_open(struct txns *t, struct txn *one, bool open)
 {
     if (open && !list_linked(&one->open)) {
@@ -128,7 +128,7 @@ static void txn_remove(struct txns *t, struct txn *one)
 
 /* ---- state ---- */
 
-/* Topics, names and numbers in one block. *out NULL with OK: there are none. */
+/* Copies the topics, with their names and partitions, into one allocation. *out is NULL if there are none. */
 static enum err copy_topics(struct txns *t,
                             const struct transaction_log_value_transaction_partitions *from,
                             struct txn_topic **out)
@@ -165,7 +165,7 @@ static enum err copy_topics(struct txns *t,
     return OK;
 }
 
-/* `value` becomes what is known of the id. */
+/* Makes `value` the state of the transactional id, creating the id if necessary. */
 static enum err apply(struct txns *t, struct bytes id, const struct transaction_log_value *value,
                       struct txn **out)
 {
@@ -216,7 +216,7 @@ struct transaction_log_value txn_value(struct txns *t, const struct txn *one)
     return value;
 }
 
-/* ---- records out ---- */
+/* ---- writing records ---- */
 
 static struct bytes framed(struct arena *a, const struct message_info *m, int16_t version,
                            const void *message)
@@ -234,7 +234,7 @@ static struct bytes framed(struct arena *a, const struct message_info *m, int16_
     return (struct bytes){at, bytes};
 }
 
-/* value NULL: a tombstone. */
+/* Writes a tombstone if `value` is NULL. */
 static bool write_record(struct txns *t, struct txn *one, struct bytes id,
                          const struct transaction_log_value *value)
 {
@@ -267,7 +267,7 @@ struct txn *txns_put(struct txns *t, struct bytes id, struct transaction_log_val
         coordinator_break(&t->base);
         return NULL;
     }
-    /* The subject is touched by the record, so it must be there before. */
+    /* Apply before writing, because the record needs its subject, which apply() creates for a new id. */
     struct transaction_log_value now = txn_value(t, one);
     if (value->transaction_status == TXN_EMPTY) {
         now.transaction_partitions.len = -1;
@@ -282,7 +282,7 @@ struct txn *txns_put(struct txns *t, struct bytes id, struct transaction_log_val
     return one;
 }
 
-/* ---- records in ---- */
+/* ---- loading records ---- */
 
 static int16_t number_of(struct bytes b)
 {
@@ -315,7 +315,7 @@ static enum err load_record(struct txns *t, const struct record *r)
                     r->key.len, r->value.len);
     }
     if (number_of(r->key) != KIND_TRANSACTION) {
-        return OK; /* of a newer Kafka */
+        return OK; /* skip record types of a newer Kafka */
     }
     TRY(transaction_log_key_read(a, bytes_slice(r->key, KIND_BYTES, SIZE_MAX), 0, &key));
     if (r->value.at == NULL) {
@@ -336,7 +336,7 @@ static enum err load_record(struct txns *t, const struct record *r)
                     value.transaction_status);
     }
     if (value.producer_epoch == INT16_MIN) {
-        value.producer_epoch = TXN_EPOCH_MAX; /* earlier builds let the last epoch overflow */
+        value.producer_epoch = TXN_EPOCH_MAX; /* older versions let the last epoch overflow */
     }
     TRY(apply(t, key.transactional_id, &value, &one));
     one->last_epoch = last_epoch_of(r->headers);
@@ -368,7 +368,7 @@ enum err txns_load(struct txns *t, struct bytes batch)
                : fail(ERR_CORRUPT, "malformed batch at offset %" PRId64, header.base_offset);
 }
 
-/* ---- ids that are not used any more ---- */
+/* ---- expiry of idle ids ---- */
 
 static void expiry_due(struct coordinator *c, struct coordinator_timer *timer)
 {
@@ -447,7 +447,7 @@ void txns_loaded(struct txns *t, int64_t end_offset)
     txns_durable(t, t->base.durable_offset);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 enum err txns_new(const struct txns_host *host, int32_t partition, struct txns **out)
 {

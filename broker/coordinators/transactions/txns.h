@@ -1,16 +1,14 @@
-/* broker/coordinators/transactions/txns.h: the transaction coordinator of one partition of __transaction_state: a state
- * machine.
+/* broker/coordinators/transactions/txns.h: the transaction coordinator: the state machine of one partition of __transaction_state.
  *
- * A coordinator (broker/coordinators/coordinator.h says how calls and records go) that knows transactional ids: which
- * producer has one, with which epoch, and what its transaction has touched. Its memory of last resort is the partition's log,
- * in Kafka's own record format.
+ * For each transactional id it tracks the producer id, the epoch, and the partitions of the current transaction;
+ * broker/coordinators/coordinator.h explains calls and records. The durable state is the partition's log, in Kafka's format.
  *
  *     txns_new -> txns_load (each batch of the log) -> txns_loaded -> txns_run (each request) -> txns_free
  *
- * ENDING   EndTxn is answered when the decision is durable. Then, and not before, struct txns_host is told to write markers to
- *          all partitions; when all have theirs it calls txns_marked(). After a restart or on another node all that was
- *          decided and not marked is written again: markers may come twice.
- * IDS      A producer id comes with the request: in out->producer_id, a fresh one that was never given. A producer that needs none loses it.
+ * ENDING   The EndTxn response is sent when the decision is durable. Only then is txns_host.mark() called to write the markers;
+ *          the host calls txns_marked() when all are written. After a restart or failover, the markers of every decided but
+ *          incomplete transaction are sent again, so a partition may get a marker twice.
+ * IDS      The handler passes a fresh, never used producer id in out->producer_id. If the operation does not need it, it is discarded.
  */
 #pragma once
 
@@ -20,86 +18,85 @@ struct txns;
 
 struct txn_topic {
     struct bytes name;
-    const int32_t *partitions; /* rising */
+    const int32_t *partitions; /* ascending */
     int32_t count;
 };
 
-/* A decision that partitions are to hear of. The coordinator's; it lives until txns_marked(), or until the host is told to
- * forget it. */
+/* The markers to write for one decided transaction. Owned by the coordinator; valid until txns_marked() or txns_host.forget(). */
 struct txn_marking {
     struct bytes transactional_id;
     int64_t producer_id;
     int16_t producer_epoch;
     bool commit;
-    /* The markers bring a new epoch. A partition with an open transaction in that epoch has its marker already. */
+    /* The markers carry a bumped epoch. A partition with an open transaction in that epoch already has its marker. */
     bool bumped;
-    bool next_is_open; /* set by the host: it has found such a partition */
+    bool next_is_open; /* set by the host if it finds such a partition */
     const struct txn_topic *topics;
     int32_t topic_count;
-    void *context; /* the host's own; NULL at first */
+    void *context; /* for the host's use; initially NULL */
 };
 
 struct txns_host {
     struct coordinator_host base;
-    /* Writes the marker to each partition, however long that takes. Never calls txns_marked() from within. */
+    /* Writes the marker to each partition, however long that takes. Must not call txns_marked() synchronously. */
     void (*mark)(void *context, struct txn_marking *m);
-    /* The coordinator is gone: no request waits for it any more. */
+    /* Cancels mark(), because the coordinator is being freed. txns_marked() must not be called afterwards. */
     void (*forget)(void *context, struct txn_marking *m);
 };
 
-/* ERR_NOMEM. `host` is copied. partition: its number in __transaction_state, for log lines. */
+/* `host` is copied. `partition` is the partition of __transaction_state, for log lines. May return ERR_NOMEM. */
 enum err txns_new(const struct txns_host *host, int32_t partition, struct txns **out);
-/* Requests that wait are refused with NOT_COORDINATOR. NULL is allowed. */
+/* Fails waiting requests with NOT_COORDINATOR. `t` may be NULL. */
 void txns_free(struct txns *t);
-/* The requests are gone already (the node is being taken apart): none is answered. */
+/* Drops all calls without responding. For node teardown, when the requests have already been freed. */
 void txns_forget_calls(struct txns *t);
 
-/* One whole batch of the log, uncompressed, in the order of the log. ERR_CORRUPT, ERR_NOMEM: of no use. */
+/* Replays one whole, uncompressed batch, in log order. After ERR_CORRUPT or ERR_NOMEM, `t` can only be freed. */
 enum err txns_load(struct txns *t, struct bytes batch);
-/* The end of the log was reached at this offset: calls are served, what was decided is marked. */
+/* Reports that loading has reached the end of the log. Begins serving calls, and resends the markers of decided transactions. */
 void txns_loaded(struct txns *t, int64_t end_offset);
-/* All below this offset is durable. */
+/* Reports that all records below this offset are durable. */
 void txns_durable(struct txns *t, int64_t end_offset);
-/* What was appended and is not durable is gone. */
+/* Reports that the appended records that were not yet durable are lost. */
 void txns_append_lost(struct txns *t);
-/* Every partition has its marker, or is gone. */
+/* Reports that every partition has its marker, or was deleted. */
 void txns_marked(struct txns *t, struct txn_marking *m);
 
-/* Serves a call by one of the operations. */
+/* txns_run() serves a call with one of the operations below. */
 typedef void txn_operation(struct txns *t, struct coordinator_call *c);
 void txns_run(struct txns *t, struct coordinator_call *c, txn_operation *operation);
 size_t txns_count(const struct txns *t);
 
-/* When the oldest one that has not ended began, in milliseconds since 1970; INT64_MAX: there is none. */
+/* Returns the start time of the oldest open transaction, in milliseconds since 1970, or INT64_MAX if none is open. */
 int64_t txns_oldest_open_ms(const struct txns *t);
 
-/* A transactional id in a list. */
+/* One transactional id, as ListTransactions shows it. */
 struct txn_listing {
-    struct bytes transactional_id; /* valid during the call */
-    int state;                     /* as txn_state_find() numbers it */
+    struct bytes transactional_id; /* valid only during the callback */
+    int state;                     /* see txn_state_name() */
     int64_t producer_id;
-    int64_t start_ms; /* since 1970: of the newest transaction; -1: there was none */
+    int64_t start_ms; /* start of the latest transaction, since 1970; -1 if there was none */
 };
-/* As it is now, although its last change may not be durable yet. */
+/* Calls each() with the current state of every transactional id. That state may not be durable yet. */
 void txns_list(const struct txns *t, void (*each)(void *context, const struct txn_listing *one),
                void *context);
 
-/* Each is for calls whose in and out are of that API. Those marked with * serve the one transaction at c->at. */
-txn_operation txn_init_producer; /* InitProducerId; out->producer_id: a fresh one */
+/* One operation per API; the call's `in` and `out` must be of that API. Those marked with * serve only the transaction at c->at. */
+txn_operation txn_init_producer; /* InitProducerId; out->producer_id must hold a fresh id */
 txn_operation
     txn_add_partitions; /* AddPartitionsToTxn *: from version 4 on, out->results_by_transaction.at[at] */
-/* The same, asked by the leader of the partitions before it appends a batch. It may be answered early (txn_partitions.c). */
+/* The same, sent by a partition's leader before it appends a batch. May respond before durability (txn_partitions.c, COVERED). */
 txn_operation txn_add_for_batch; /* AddPartitionsToTxn * */
 txn_operation txn_add_offsets;   /* AddOffsetsToTxn */
-txn_operation txn_end;           /* EndTxn; out->producer_id: a fresh one, if txn_end_needs_id() */
+txn_operation txn_end; /* EndTxn; out->producer_id must hold a fresh id if txn_end_needs_id() */
 
 txn_operation txn_describe; /* DescribeTransactions *: out->transaction_states.at[at] */
 
-/* States have numbers from 0 to TXN_STATES - 1. Some exist by name only. */
+/* States are numbered from 0 to TXN_STATES - 1. The last two have names, but are never entered. */
 enum { TXN_STATES = 8 };
 struct bytes txn_state_name(int state);
-/* -1: there is no such state. */
+/* Returns the number of the state with this name, or -1. */
 int txn_state_find(struct bytes name);
 
-/* Does this EndTxn request use up the epochs of its producer id? */
+/* True if this EndTxn request exhausts the epochs of its producer id, and so needs a fresh id. */
 bool txn_end_needs_id(int16_t version, int16_t producer_epoch);

@@ -1,9 +1,8 @@
-/* broker/coordinators/transactions/txns_internal.h: what the files of this folder share.
+/* broker/coordinators/transactions/txns_internal.h: declarations shared by the files of the transaction coordinator.
  *
- * CHANGES  All that a restart must bring back is a TransactionLogValue. An operation takes the current one (txn_value()),
- *          changes fields, and hands it to txns_put(), which writes it and makes it the state, by the same function that
- *          replays the log.
- * MEMORY   Counted in host.memory; who runs out of it calls coordinator_break() and returns.
+ * CHANGES  The durable state of a transactional id is one TransactionLogValue. An operation gets the current one (txn_value()),
+ *          changes fields, and passes it to txns_put(), which writes it and applies it with the same function that replays the log.
+ * MEMORY   Charged to host.memory. When an allocation fails, call coordinator_break() and return.
  */
 #pragma once
 
@@ -12,7 +11,7 @@
 #include "broker/coordinators/transactions/txns.h"
 #include "schema/transaction_records.h"
 
-/* As Kafka numbers them in its records. 6 and 7 are states that are never written. */
+/* Numbered as in Kafka's records. States 6 and 7 are never written. */
 enum txn_state {
     TXN_EMPTY = 0,
     TXN_ONGOING = 1,
@@ -25,27 +24,30 @@ enum txn_state {
 enum {
     TXN_NO_EPOCH = -1,
     TXN_EPOCH_MAX = INT16_MAX,
-    TXN_EPOCH_LAST = TXN_EPOCH_MAX - 1, /* that a producer is given: one is left to fence it */
+    TXN_EPOCH_LAST =
+        TXN_EPOCH_MAX - 1, /* highest epoch given to a producer; one is reserved to fence it */
     TXN_BUMPS_EPOCH =
-        2, /* client_transaction_version from which on each end bumps the epoch (KIP-890) */
+        2, /* from this client_transaction_version on, EndTxn bumps the epoch (KIP-890) */
 };
 
 struct txn {
     struct map_link link; /* txns->by_id */
     struct bytes id;      /* owned */
     struct coordinator_subject subject;
-    struct transaction_log_value value; /* its partitions are `topics` */
-    struct txn_topic *topics;           /* owned, one block with names and numbers; NULL: none */
+    struct transaction_log_value
+        value;                /* the current record; its partitions are stored in `topics` */
+    struct txn_topic *topics; /* owned, one allocation with names and partitions; may be NULL */
     int32_t topic_count;
-    /* The epoch that the producer had before the last bump, while it may not know the new one: its own InitProducerId or EndTxn
-     * bumped it, or a timeout. With it the producer can recover. TXN_NO_EPOCH: no producer can. */
+    /* The producer's epoch before the last bump (by its own InitProducerId or EndTxn, or by a timeout), kept while the producer
+     * may not know the new one. The producer can recover with it. TXN_NO_EPOCH if no producer may recover. */
     int16_t last_epoch;
-    int64_t idle_stamp_ms;            /* of the last change, by the expiry clock */
-    struct coordinator_timer timeout; /* while ongoing or marked */
-    struct list_link open;            /* txns->open, until all partitions know how it ended */
-    struct list_link decided;         /* txns->decided, until the decision is durable */
+    int64_t idle_stamp_ms; /* time of the last change, by the expiry clock */
+    struct coordinator_timer
+        timeout; /* the transaction timeout while Ongoing; the linger timer while `marked` */
+    struct list_link open;    /* in txns->open until the transaction is complete */
+    struct list_link decided; /* in txns->decided until the decision is durable */
     struct txn_marking marking;
-    bool marks; /* the host has `marking` */
+    bool marks; /* the host is writing the markers in `marking` */
     /* Prepared, and all markers are written. The Complete record is held back for TXN_LINGER_MS, or until the next request. */
     bool marked;
     /* Ongoing, and all its partitions are in the previous transaction's Prepare record, which directly precedes its records. */
@@ -72,7 +74,7 @@ static inline bool txn_is_prepared(const struct txn *one)
            one->value.transaction_status == TXN_PREPARE_ABORT;
 }
 
-/* EndTxn has told the producer this id and epoch, which take effect when the markers are written. */
+/* True for the rotated producer id and epoch that EndTxn has returned, which take effect once the markers are written. */
 static inline bool txn_is_next_producer(const struct txn *one, int64_t producer_id, int16_t epoch)
 {
     return txn_is_prepared(one) && one->value.next_producer_id != -1 &&
@@ -94,12 +96,12 @@ static inline struct txns *txns_of(struct coordinator *c)
 {
     return CONTAINER_OF(c, struct txns, base);
 }
-/* NULL: there is none. */
+/* Returns NULL if the id is unknown. */
 struct txn *txn_find(const struct txns *t, struct bytes id);
-/* The current record of a transactional id; a new one has no epoch yet. Its partitions are views into the state, and valid until
- * the next txns_put(). */
+/* Returns the id's current record, or a blank one without an epoch if `one` is NULL. Its partitions point into the state, and are
+ * valid until the next txns_put(). */
 struct transaction_log_value txn_value(struct txns *t, const struct txn *one);
-/* Writes it and makes it the state. A new id becomes known. NULL: no memory, the coordinator is broken. */
+/* Writes the record and applies it, creating the id if necessary. If out of memory, calls coordinator_break() and returns NULL. */
 struct txn *txns_put(struct txns *t, struct bytes id, struct transaction_log_value *value);
 int64_t txns_wall_ms(const struct txns *t);
 
@@ -109,12 +111,12 @@ enum { TXN_LINGER_MS = 10 };
 
 /* Inside an operation: writes the Complete record if it was held back. `one` may be NULL; it is returned. */
 struct txn *txn_settle(struct txns *t, struct txn *one);
-/* Its Complete record is held back, and its Prepare record may cover the next transaction. */
+/* True if the Complete record is held back, and the Prepare record may cover the next transaction (txn_partitions.c, COVERED). */
 bool txn_may_cover(const struct txns *t, const struct txn *one);
-/* Its record has just become the state: timers and markers follow. */
+/* Called after a record was applied: starts or stops the timeout, and queues the markers of a decided transaction. */
 void txn_changed(struct txns *t, struct txn *one);
-/* Aborts the ongoing transaction with the next epoch. may_recover: its producer may continue with that epoch; otherwise it is fenced
- * for good. */
+/* Aborts the ongoing transaction and bumps the epoch. If `may_recover`, its producer may continue with the new epoch; otherwise it
+ * is fenced permanently. */
 void txn_abort(struct txns *t, struct txn *one, bool may_recover);
 
 /* ---- txn_wait.c ---- */
@@ -124,8 +126,8 @@ enum {
     TXN_WAITING_MAX = 64, /* calls per transactional id */
 };
 
-/* The transaction is prepared. True: `operation` runs again with this call when the markers are written or the wait is over.
- * False: the call cannot wait, and the operation must end it. */
+/* Queues a call behind a prepared transaction. If it returns true, `operation` runs again with this call when the markers are
+ * written or the wait times out. If false, the call cannot wait, and the operation must end it. */
 bool txn_wait(struct txns *t, struct txn *one, struct coordinator_call *c,
               txn_operation *operation);
 /* Inside an operation: runs the waiting calls in their order. None of them waits again. */

@@ -28,14 +28,13 @@ struct access {
     bool uses_deny;  /* Read is revoked by adding a denial, instead of removing the permission */
     bool is_granted; /* by the last request */
     bool has_open_grant;
-    int64_t
-        revoked_version; /* of the metadata with the confirmed revocation; 0: there is none to wait for */
-    uint64_t read_until_us; /* of "secrets"; UINT64_MAX: she may have it now */
+    int64_t revoked_version; /* metadata version of the confirmed revocation; 0: none is pending */
+    uint64_t read_until_us;  /* until when Eve may have had Read on "secrets"; UINT64_MAX: still */
     bool is_configured[ROUTES];
     int64_t dead_end[ROUTES];
     /* The read under way. */
     int route;
-    uint64_t asked_us; /* 0: of dead letters */
+    uint64_t asked_us; /* 0 when reading dead letters */
 };
 
 static const struct acl permission = {"eve", ACL_ALLOW, ACL_READ, ACL_TOPIC, "secrets"};

@@ -15,8 +15,8 @@ struct acl {
 
 /* One attempt at any broker. False: it was not confirmed, and may still take effect. */
 bool acl_try_set(struct world *w, const struct acl *acl, bool is_present);
-/* Without faults: repeats it until it is confirmed, and waits until every broker has the change. */
+/* Use without faults. Retries until the change is confirmed, and waits until every broker has it. */
 void acl_set(struct world *w, const struct acl *acl, bool is_present);
-/* In pending(), after acl_set(). An earlier change that got no answer may take effect later, and is then undone. NULL: the ACL is
- * as it was set. */
+/* Call in pending(), after acl_set(). Undoes an earlier, unconfirmed change that took effect late. Returns NULL if the ACL is
+ * in the requested state. */
 const char *acl_pending(struct world *w, const struct acl *acl, bool is_present);

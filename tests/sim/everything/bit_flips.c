@@ -19,7 +19,7 @@ struct bit_flips {
     bool is_flipped;
     int broker;
     char path[ENV_PATH_BYTES];
-    uint64_t position, hash; /* of the file up to and with the flipped byte */
+    uint64_t position, hash; /* the hash covers the file up to and including the flipped byte */
     struct buf files, content;
 };
 
@@ -34,7 +34,7 @@ static void draw(struct world *w, void *state)
     buf_init(&f->content, BYTES_MAX);
 }
 
-/* 0: the file is gone or shorter. */
+/* Returns 0 if the file is gone or shorter. */
 static uint64_t hash_now(struct world *w, struct bit_flips *f)
 {
     buf_reset(&f->content);
@@ -59,7 +59,7 @@ static int64_t safe_end(struct world *w, const char *topic, int32_t partition)
     return end;
 }
 
-/* Any segment file of the replica. */
+/* Picks a random segment file of the replica. */
 static bool choose_file(struct world *w, struct bit_flips *f, const char *topic, int32_t partition)
 {
     const char *folder = world_text(w, "/topics/%s/", topic),
@@ -88,7 +88,7 @@ static uint64_t draw_byte(struct world *w, size_t len, bool is_compacted)
     return is_epoch && is_compacted ? at + sizeof(int32_t) : at;
 }
 
-/* Any byte of a batch of records below `end`. */
+/* Picks a random byte in a record batch below `end`. */
 static bool choose_byte(struct world *w, struct bit_flips *f, int64_t end, bool is_compacted)
 {
     uint64_t count = 0;

@@ -17,7 +17,7 @@ struct version {
 struct compaction {
     struct key {
         struct version acked, read;
-        bool may_be_deleted; /* a tombstone was sent without an answer */
+        bool may_be_deleted; /* a tombstone was sent but got no response */
     } keys[PARTITIONS][KEYS];
     int64_t values; /* sent so far */
     int64_t segment_ms, tombstone_ms;

@@ -83,8 +83,8 @@ static void slow_down_history(struct world *w, struct sim_disk *disk)
     buf_deinit(&files);
 }
 
-/* An index is built by reading the log, and lags while reads are slow. Queues are singled out at times, or whatever needs their
- * index would be just as slow. */
+/* Slow reads make an index lag, because it is built from the log. Sometimes only queues are slowed, because otherwise the
+ * index's users would be just as slow. */
 static void slow_down(struct world *w, const struct derived_files *d, int broker)
 {
     struct sim_disk *disk = world_disk(w, broker);

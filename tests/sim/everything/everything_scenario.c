@@ -95,14 +95,14 @@ struct convergence {
     uint64_t working_us; /* when a part with a longer limit last had something pending */
 };
 
-/* While a queue drains, a part that has converged may be asked in the middle of one of the queue's writes. */
+/* While a queue drains, a part that has converged may be polled in the middle of one of the queue's writes. */
 static bool is_disturbed(const struct world *w, const struct convergence *c, int part)
 {
     return w->drawn[part].row->part->pending_seconds == NULL &&
            sim_now(w->sim) < MIN(c->done_us[part], c->working_us) + WRITE_US_MAX;
 }
 
-/* True: nothing is pending. */
+/* Polls all parts. Returns true if nothing is pending. */
 static bool ask_parts(struct world *w, struct convergence *c)
 {
     bool all_done = true;
@@ -163,8 +163,7 @@ SCENARIO(everything_at_once_keeps_its_promises_and_converges, SIM_WITH_NET_ERROR
         converge(w);
     }
     sim_after_each(w->sim, NULL, NULL);
-    while (w->drawn_count >
-           0) { /* freeing runs the world, in which a freed part must not be asked */
+    while (w->drawn_count > 0) { /* freeing runs the simulation, which must not call a freed part */
         const struct drawn_part *last = &w->drawn[--w->drawn_count];
 
         if (last->row->part != NULL && last->row->part->free != NULL) {

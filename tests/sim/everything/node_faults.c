@@ -15,7 +15,7 @@ enum {
     DOWN_US_MAX = 3 * SECOND_US,
 };
 
-/* Around the time in which the others give up on a node. */
+/* Pauses a broker for about as long as the failure detection timeout. */
 static void stall(struct world *w, void *state)
 {
     const int broker = world_any_broker(w);

@@ -44,7 +44,7 @@ static uint32_t draw_features(struct world *w)
     for (size_t i = 0; i < COUNT_OF(options); i++) {
         features |= world_option(w, options[i].name, options[i].percent) ? options[i].bit : 0;
     }
-    /* A deleted record takes its id with it. */
+    /* Deleting a record also forgets its deduplication id. */
     return (features & QUEUE_IDS) == 0 && world_option(w, "trims", 25) ? features | QUEUE_TRIMS
                                                                        : features;
 }

@@ -71,7 +71,7 @@ static void calm(struct world *w, void *state)
     }
 }
 
-/* A change that got no answer may take effect after the removal. */
+/* A change that got no response may take effect after the removal. */
 static const char *pending(struct world *w, void *state)
 {
     if (!quotas_exist(replicas_image(w))) {

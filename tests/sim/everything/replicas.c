@@ -13,7 +13,8 @@
 enum {
     NO_LEADER_GRACE_US = 15 * SECOND_US, /* longer than the controller needs to fence a broker */
     BEHIND_GRACE_US = 5 * SECOND_US,     /* after replica.lag.time.max.ms */
-    CORRUPT_EPOCHS_MAX = 2, /* the one in which it finds out, and one after a restart of all */
+    CORRUPT_EPOCHS_MAX =
+        2, /* the epoch in which it finds the corruption, and one after a full restart */
     READY_TRIES_MAX = 600,
     READY_EVERY_US = 100 * MS_US,
 };
@@ -29,7 +30,7 @@ struct view {
     const struct image_topic *topic;
     int32_t index;
     const struct image_partition *wanted;
-    const struct partition *leader; /* NULL: none serves */
+    const struct partition *leader; /* NULL if there is no leader */
 };
 
 const struct image *replicas_image(const struct world *w)
@@ -122,7 +123,7 @@ static bool has_all_voters(const struct view *v)
     return is_settled && voters == count && count == v->wanted->replica_count;
 }
 
-/* NULL: nothing. */
+/* Describes what is wrong with the partition, or returns NULL. */
 static const char *flaw_of(const struct world *w, const struct view *v, bool must_be_level)
 {
     if (v->leader == NULL) {

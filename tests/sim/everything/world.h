@@ -29,7 +29,7 @@ enum {
 struct world;
 
 struct part {
-    size_t state_bytes; /* zeroed; passed to each function */
+    size_t state_bytes; /* size of the zeroed state passed to each function */
     /* Chooses its options and the brokers' settings. */
     void (*draw)(struct world *w, void *state);
     /* Before each startup of a broker, the first one included. It may change that broker's settings and files. */
@@ -42,7 +42,7 @@ struct part {
     void (*act)(struct world *w, void *state);
     /* After every event from start() on, for invariants. It must be cheap. */
     void (*watch)(struct world *w, void *state);
-    /* Calls world_problem() for everything that `weir cluster health` has to report. Ten times a second. */
+    /* Calls world_problem() for everything that `weir cluster health` must report. Runs ten times a second. */
     void (*problems)(struct world *w, void *state);
     /* Ends its faults. */
     void (*calm)(struct world *w, void *state);
@@ -50,7 +50,7 @@ struct part {
     void (*quiet)(struct world *w, void *state);
     /* NULL when it has converged; otherwise what is missing. It must not write, nor wake idle partitions. */
     const char *(*pending)(struct world *w, void *state);
-    /* How long that may take, if longer than the cluster's own convergence. */
+    /* The time allowed to converge, if longer than for the cluster itself. */
     uint32_t (*pending_seconds)(const void *state);
     /* Compares everything with its model, once all parts have converged. It may be called again after a blackout. */
     void (*verify)(struct world *w, void *state);
@@ -59,8 +59,8 @@ struct part {
 
 struct part_row {
     const char *name;
-    uint32_t percent;             /* of the seeds; 100: it cannot be turned off */
-    const struct part *part;      /* NULL: others ask world_has() */
+    uint32_t percent;             /* share of seeds that use it; 100: it cannot be turned off */
+    const struct part *part;      /* NULL: only a flag that others test with world_has() */
     const char *needs, *excludes; /* earlier rows, separated by commas; may be NULL */
     /* Later draws that become likely, written as for `weir_sim --with`; may be NULL. It is for states that need many draws at once. */
     const char *favours;
@@ -82,11 +82,11 @@ struct world {
     struct sim *sim;
     struct sim_random *random;
     struct cluster_stage cluster;
-    int32_t replicas;            /* of the parts' topics */
+    int32_t replicas;            /* replication factor of the parts' topics */
     struct script_client *admin; /* from set_up() on */
     struct nemesis *nemesis;     /* from the first act() on; it restarts the brokers */
-    struct arena scratch; /* of requests, responses and texts; reset between the calls of parts */
-    bool has_damage;      /* a disk has lost data that may not be restored yet: no other one may */
+    struct arena scratch; /* for requests, responses and strings; reset between calls of parts */
+    bool has_damage; /* a disk has lost data that may not be restored yet, so no other disk may */
     int unanswered_acl_changes; /* each may still take effect */
 
     /* Private to the scenario. */
@@ -124,9 +124,9 @@ int64_t world_pick_from(struct world *w, const char *name, const int64_t *values
 #define world_pick(w_, name_, ...)                                 \
     world_pick_from((w_), (name_), (const int64_t[]){__VA_ARGS__}, \
                     sizeof((const int64_t[]){__VA_ARGS__}) / sizeof(int64_t))
-/* A setting of all brokers, in draw(). The texts must last. */
+/* Sets a setting for all brokers; call in draw(). The strings must outlive the seed. */
 void world_setting(struct world *w, const char *key, const char *value);
-/* Picks its value. */
+/* Like world_setting(), with a value picked from the arguments. */
 #define world_pick_setting(w_, key_, ...) \
     world_setting((w_), (key_), world_number((w_), world_pick((w_), (key_), __VA_ARGS__)))
 
@@ -137,9 +137,9 @@ int world_any_broker(struct world *w);
 
 /* ---- helpers ---- */
 
-/* As text that lasts. */
+/* Formats a number as a string that lasts for the whole seed. */
 const char *world_number(struct world *w, int64_t number);
-/* In the scratch arena. */
+/* Formats a string in the scratch arena. */
 const char *world_text(struct world *w, const char *format, ...) PRINTF_LIKE(2, 3);
 /* The name if clients log in, else NULL. */
 const char *world_user(const struct world *w, const char *name);
@@ -147,14 +147,14 @@ const char *world_user(const struct world *w, const char *name);
 struct script_client *world_client(struct world *w, const char *host, const char *user);
 struct sim_disk *world_disk(const struct world *w, int broker);
 bool world_is_up(const struct world *w, int broker);
-/* Shuts a running broker down cleanly. It starts again within so long; without a nemesis at once. */
+/* Shuts a running broker down cleanly. It restarts within `within_us`, or at once if there is no nemesis. */
 void world_restart(struct world *w, int broker, uint64_t within_us);
 
 /* ---- health ---- */
 
-/* In problems(). Health may overlook it for `grace_us`, counted from when the same text was first reported without a break. */
+/* Call in problems(). Health may miss the problem for `grace_us`, measured from when this text began to be reported continuously. */
 void world_problem(struct world *w, uint64_t grace_us, const char *format, ...) PRINTF_LIKE(3, 4);
-/* Asks all parts for their problems. */
+/* Calls problems() of all parts. */
 void world_find_problems(struct world *w);
-/* A current problem whose grace had ended at that time; NULL: none. */
+/* Returns a current problem whose grace period had ended at that time, or NULL. */
 const char *world_overdue_problem(const struct world *w, uint64_t at_us);
