@@ -516,6 +516,7 @@ struct raft_view {
     bool joint, configuration_committed;
     bool essential; /* it belongs to every majority, so it has every committed entry */
     uint64_t configuration_index;
+    uint64_t round; /* the newest barrier round that this leader has begun */
 };
 
 void raft_view(const struct raft *r, struct raft_view *out);
@@ -535,6 +536,7 @@ struct raft_peer_view {
     uint64_t heard_at_ms, caught_up_at_ms;
     /* It has not answered since the last RAFT_IN_PEER about it, so its node may be running with another disk. */
     bool unconfirmed;
+    uint64_t round; /* the newest barrier round that it has answered */
 };
 
 /* Member number `at`, of those that get messages; false: there are not so many. Of use on a leader. */

@@ -28,6 +28,7 @@ void raft_view(const struct raft *r, struct raft_view *out)
         .essential = raft_is_essential(r),
         .configuration_committed = r->configuration_index[LATEST] <= r->commit,
         .configuration_index = r->configuration_index[LATEST],
+        .round = r->round,
     };
 }
 
@@ -53,6 +54,7 @@ bool raft_peer_get(const struct raft *r, uint32_t at, struct raft_peer_view *out
             .sent = MIN(p->sent, r->last.index),
             .in_flight = p->sequence - p->answered,
             .unconfirmed = p->unconfirmed,
+            .round = p->round,
             .heard_at_ms = p->heard_at_ms,
             .caught_up_at_ms = p->behind_ms == UINT32_MAX ? 0 : p->heard_at_ms - p->behind_ms,
         };

@@ -50,6 +50,7 @@ static uint32_t count_both(const struct raft_configuration *now,
 enum err raft_group_change(struct raft_group *g, const struct raft_configuration *wanted)
 {
     struct raft_configuration now;
+    struct raft_view v;
 
     if (!g->serving) {
         return fail(ERR_NOT_LEADER, "only the leader can change the replicas");
@@ -69,12 +70,16 @@ enum err raft_group_change(struct raft_group *g, const struct raft_configuration
     if (!other && (g->wish = mem_zalloc(1, sizeof(*g->wish))) == NULL) {
         return fail(ERR_NOMEM, "out of memory for the replica set of a reassignment");
     }
+    raft_view(g->raft, &v);
     *g->wish = *wanted;
+    g->wish_round = v.round + 1;
     raft_group_quiesce_wake(g); /* the change may have to wait, and each step retries it */
     if (other) {
         raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CANCEL});
-    } else {
-        raft_group_change_go_on(g);
+    }
+    if (g->raft != NULL) { /* the barrier makes every member answer */
+        raft_group_step(g,
+                        &(struct raft_in){.kind = RAFT_IN_BARRIER, .barrier.ticket = ++g->barrier});
     }
     return OK;
 }
@@ -116,7 +121,8 @@ static bool wish_pairs_with_full_disk(const struct raft_group *g)
 }
 
 /* The Raft core waits for new voters to catch up, but not for old ones that stay. If too many of those are away, the joint
- * configuration could neither be committed nor elect a leader, and a lost disk among them could never be replaced. */
+ * configuration could neither be committed nor elect a leader, and a lost disk among them could never be replaced.
+ * A voter that has just failed still seems to keep up, so each must also answer a message sent after the change was requested. */
 static bool wish_lacks_majority(const struct raft_group *g)
 {
     struct raft_peer_view p;
@@ -128,7 +134,7 @@ static bool wish_lacks_majority(const struct raft_group *g)
         voters += m->roles == RAFT_VOTER;
         for (uint32_t i = 0; m->roles == RAFT_VOTER && raft_peer_get(g->raft, i, &p); i++) {
             absent += p.replica_id == m->replica_id && (p.roles & RAFT_VOTER) != 0 &&
-                      !raft_group_peer_keeps_up(g, &p);
+                      (p.round < g->wish_round || !raft_group_peer_keeps_up(g, &p));
         }
     }
     return 2 * absent >= voters;

@@ -90,6 +90,7 @@ struct raft_group {
 
     /* broker/replica/raft_group_change.c */
     struct raft_configuration *wish; /* membership to change to; NULL: no change is requested */
+    uint64_t wish_round;             /* the first barrier round that began after that request */
     uint64_t hand_to;                /* target of the leadership transfer; 0: none */
     uint64_t hand_missed;            /* the last target that failed to take over */
     bool hand_to_any;

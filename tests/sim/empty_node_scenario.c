@@ -119,3 +119,31 @@ SCENARIO(a_reassignment_waits_for_a_lost_replica_that_is_to_stay, SIM_FEW_SEEDS)
     cluster_stage_check(&s);
     script_client_end(c);
 }
+
+/* The leader has not noticed the loss yet when the reassignment arrives. */
+SCENARIO(a_reassignment_waits_for_a_replica_that_was_lost_a_moment_ago, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = BROKERS};
+    struct script_client *c = script_client_begin(&s);
+    const int controller = script_controller(c), leader = script_leader(c, NODE_TOPIC, 0);
+    int lost = 0;
+
+    while (lost == controller || lost == leader) {
+        lost++;
+    }
+    const int32_t staying[] = {leader, lost};
+
+    sim_node_power_off(s.brokers[lost].machine);
+    cluster_stage_down(&s, lost);
+    cluster_stage_move_first(&s, staying, (int32_t)COUNT_OF(staying));
+    sim_run_for(run->sim, 2 * MISSED_US);
+    SCENARIO_CHECK(script_serving(c, NODE_TOPIC, 0) >= 0,
+                   "two of three replicas run, and none leads");
+    sim_disk_wipe(sim_node_disk(s.brokers[lost].machine));
+    (void)sim_node_restart(s.brokers[lost].machine);
+    (void)cluster_stage_up(&s, lost);
+    SCENARIO_CHECK(cluster_stage_wait(&s, cluster_stage_is_settled, SETTLED_US),
+                   "the reassignment does not end");
+    cluster_stage_check(&s);
+    script_client_end(c);
+}
