@@ -8,7 +8,7 @@
  *          env_poll() exactly once per step. Blocking file calls (marked B) may be made from a job's
  *          run() or at start-up before the actors run, never from a step. Everything else never blocks.
  * JOBS     env_job_submit() runs job->run on a helper; when it returns, the job comes back to its home
- *          poller as an ENV_EVENT_JOB. A pool is a queue of jobs: FIFO, at most `width` at a time; width
+ *          poller as an ENV_EVENT_JOB. A lane is a queue of jobs: FIFO, at most `width` at a time; width
  *          1 keeps order. The job belongs to env from submit until the event.
  * ERRORS   ERR_IO, ERR_NOSPACE, ERR_NOT_FOUND, ERR_EXISTS, ERR_AGAIN (would block), ERR_CLOSED (peer
  *          gone), ERR_LIMIT (out of descriptors). The crumb names path and errno. Never retried here.
@@ -26,7 +26,7 @@ enum {
 };
 
 struct env_poller; /* one per actor: sockets, wake-ups and finished jobs */
-struct env_pool;   /* a queue of helper jobs */
+struct env_lane;   /* a queue of helper jobs */
 struct env_thread; /* a running actor */
 
 /* One piece of memory to write; same layout as struct iovec. */
@@ -64,7 +64,7 @@ enum env_interest { ENV_READABLE = 1, ENV_WRITABLE = 2 };
 
 enum env_event_kind { ENV_EVENT_SOCKET, ENV_EVENT_JOB };
 
-enum { ENV_POLL_ENDED = -1 }; /* see env_pool_run_in_place() */
+enum { ENV_POLL_ENDED = -1 }; /* see env_lane_run_in_place() */
 
 struct env_event {
     enum env_event_kind kind;
@@ -157,11 +157,11 @@ struct env_vtable {
     void (*wake)(struct env *, struct env_poller *);
 
     /* helpers and actors */
-    enum err (*pool_new)(struct env *, const char *name, int width, struct env_pool **out);
-    void (*pool_lower_priority)(struct env *, struct env_pool *);
-    void (*pool_run_in_place)(struct env *, struct env_pool *);
-    void (*pool_free)(struct env *, struct env_pool *);
-    void (*job_submit)(struct env *, struct env_pool *, struct env_job *);
+    enum err (*lane_new)(struct env *, const char *name, int width, struct env_lane **out);
+    void (*lane_lower_priority)(struct env *, struct env_lane *);
+    void (*lane_run_in_place)(struct env *, struct env_lane *);
+    void (*lane_free)(struct env *, struct env_lane *);
+    void (*job_submit)(struct env *, struct env_lane *, struct env_job *);
     void (*each)(struct env *, uint32_t count, env_each_step *step, void *context);
     enum err (*thread_start)(struct env *, const char *name, bool (*step)(void *), void *context,
                              struct env_thread **out);
@@ -367,30 +367,30 @@ static inline void env_wake(struct env *e, struct env_poller *p)
 }
 
 /* A queue of jobs; its threads (at most `width`) start when first needed. */
-static inline enum err env_pool_new(struct env *e, const char *name, int width,
-                                    struct env_pool **out)
+static inline enum err env_lane_new(struct env *e, const char *name, int width,
+                                    struct env_lane **out)
 {
-    return e->v->pool_new(e, name, width, out);
+    return e->v->lane_new(e, name, width, out);
 }
 /* Before its first job. Its threads yield to all others, but keep a small share of a busy processor. For jobs that only compute. */
-static inline void env_pool_lower_priority(struct env *e, struct env_pool *l)
+static inline void env_lane_lower_priority(struct env *e, struct env_lane *l)
 {
-    e->v->pool_lower_priority(e, l);
+    e->v->lane_lower_priority(e, l);
 }
-/* Before the first job of a pool of width 1, for short jobs whose latency matters. Instead of sleeping in its next env_poll(), the
+/* Before the first job of a lane of width 1, for short jobs whose latency matters. Instead of sleeping in its next env_poll(), the
  * actor that submitted a job may run it there. A second thread runs the actor's steps meanwhile, so the actor never blocks.
  * For that actor, this means: a step keeps no state across env_poll(); a poll may end early; and if it returns ENV_POLL_ENDED, the
- * step must return false at once. The pool is freed only after the actor has ended. */
-static inline void env_pool_run_in_place(struct env *e, struct env_pool *l)
+ * step must return false at once. The lane is freed only after the actor has ended. */
+static inline void env_lane_run_in_place(struct env *e, struct env_lane *l)
 {
-    e->v->pool_run_in_place(e, l);
+    e->v->lane_run_in_place(e, l);
 }
 /* Waits for its jobs to end. */
-static inline void env_pool_free(struct env *e, struct env_pool *l)
+static inline void env_lane_free(struct env *e, struct env_lane *l)
 {
-    e->v->pool_free(e, l);
+    e->v->lane_free(e, l);
 }
-static inline void env_job_submit(struct env *e, struct env_pool *l, struct env_job *job)
+static inline void env_job_submit(struct env *e, struct env_lane *l, struct env_job *job)
 {
     e->v->job_submit(e, l, job);
 }

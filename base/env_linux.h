@@ -4,7 +4,7 @@
 #include "base/env.h"
 #include "base/network.h"
 
-/* One per process. Free it after every poller, pool and thread of it is gone. */
+/* One per process. Free it after every poller, lane and thread of it is gone. */
 enum err env_linux_new(struct env **out);
 void env_linux_free(struct env *e);
 

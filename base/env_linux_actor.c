@@ -14,7 +14,7 @@
  * TIMEOUT  The standby thread is already asleep, so the poll timeout is a timerfd among the poller's sockets. The timerfd is
  *          set only when the deadline moves earlier. A deadline that moved later causes one early wake-up.
  * OWNER    The holder owns every field that is not atomic.
- * FAILURE  If the standby thread or its descriptors cannot be created, jobs run on their helper pool.
+ * FAILURE  If the standby thread or its descriptors cannot be created, jobs run on their helper lane.
  */
 #include "base/env_linux_internal.h"
 #include "base/mem.h"
@@ -36,7 +36,7 @@ struct env_thread {
     void *context;
     pthread_t first, second;
     struct env_job *deferred; /* the job to run before the next sleep */
-    struct env_pool *pool;    /* the pool of that job */
+    struct env_lane *lane;    /* the lane of that job */
 
     struct env_poller *poller; /* NULL: there is no second thread, and the rest is unused */
     int standby;               /* an epoll that watches the poller's while the actor is released */
@@ -85,7 +85,7 @@ static bool stand_by(struct env_thread *t)
 static void submit_deferred(struct env_thread *t)
 {
     if (t->deferred != NULL) {
-        env_linux_pool_resume(t->pool, t->deferred);
+        env_linux_lane_resume(t->lane, t->deferred);
         t->deferred = NULL;
     }
 }
@@ -143,7 +143,7 @@ static bool standby_start(struct env_thread *t, struct env_poller *p)
 
 /* ---- running jobs on the actor's thread ---- */
 
-bool env_linux_actor_defer(struct env_pool *l, struct env_job *job)
+bool env_linux_actor_defer(struct env_lane *l, struct env_job *job)
 {
     struct env_thread *t = current;
 
@@ -153,7 +153,7 @@ bool env_linux_actor_defer(struct env_pool *l, struct env_job *job)
     }
     ASSERT(job->home == t->poller);
     t->deferred = job;
-    t->pool = l;
+    t->lane = l;
     return true;
 }
 
@@ -175,7 +175,7 @@ static void alarm_set(struct env_thread *t, int64_t timeout_us)
 static enum env_linux_wait run_deferred(struct env_thread *t)
 {
     struct env_job *job = t->deferred;
-    struct env_pool *pool = t->pool;
+    struct env_lane *lane = t->lane;
 
     t->deferred = NULL;
     atomic_store(&t->runs_job, true);
@@ -190,7 +190,7 @@ static enum env_linux_wait run_deferred(struct env_thread *t)
         env_linux_poller_awake(t->poller);
     }
     env_linux_job_done(job);
-    env_linux_pool_resume(pool, NULL);
+    env_linux_lane_resume(lane, NULL);
     if (holds) {
         return ENV_LINUX_JOB_RAN;
     }

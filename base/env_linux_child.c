@@ -17,10 +17,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { CANNOT_BEGIN = 127, SIGNAL_BASE = 128, LOG_MODE = 0644 };
+enum { CANNOT_START = 127, SIGNAL_BASE = 128, LOG_MODE = 0644 };
 
 /* Executes this program by its path, so that ps shows its name. Falls back to /proc/self/exe if the file was deleted. */
-static void become(const char *const *arguments)
+static void exec_self(const char *const *arguments)
 {
     char path[PATH_MAX] = "";
 
@@ -38,9 +38,9 @@ _Noreturn static void be_child(const char *const *arguments, int output, const c
     if (nothing >= 0 && errors >= 0 && setpgid(0, 0) == 0 &&
         prctl(PR_SET_PDEATHSIG, SIGTERM) == 0 && dup2(nothing, STDIN_FILENO) >= 0 &&
         dup2(output, STDOUT_FILENO) >= 0 && dup2(errors, STDERR_FILENO) >= 0) {
-        become(arguments);
+        exec_self(arguments);
     }
-    _exit(CANNOT_BEGIN);
+    _exit(CANNOT_START);
 }
 
 enum err env_linux_child_start(const char *const *arguments, const char *log, struct env_child *out)

@@ -5,7 +5,7 @@
  *     env_linux_write.c   several writes or syncs at once
  *     env_linux_net.c     sockets
  *     env_linux_poll.c    pollers and wake-ups
- *     env_linux_jobs.c    pools and helper threads
+ *     env_linux_jobs.c    lanes and helper threads
  *     env_linux_actor.c   the threads of an actor
  *     env_linux_network.c which addresses the machine has
  *     env_linux_limits.c  what the machine and its control groups allow
@@ -61,11 +61,11 @@ void env_linux_write_deinit(struct env_linux *e);
 int env_linux_thread_create(const char *name, size_t stack_bytes, void *(*run)(void *),
                             void *context, pthread_t *out);
 
-/* The calling actor takes this job to run it in place, and calls env_linux_pool_resume() later. False: it cannot, or the
+/* The calling actor takes this job to run it in place, and calls env_linux_lane_resume() later. False: it cannot, or the
  * caller is no actor. */
-bool env_linux_actor_defer(struct env_pool *l, struct env_job *job);
+bool env_linux_actor_defer(struct env_lane *l, struct env_job *job);
 /* Lets the helper continue, beginning with `not_run` unless that is NULL. */
-void env_linux_pool_resume(struct env_pool *l, struct env_job *not_run);
+void env_linux_lane_resume(struct env_lane *l, struct env_job *not_run);
 enum env_linux_wait {
     ENV_LINUX_POLL,    /* call epoll_wait() with the timeout that is left */
     ENV_LINUX_JOB_RAN, /* a job has ended in place and nothing else has arrived */

@@ -1,16 +1,16 @@
 /* base/env_linux_jobs.c: helper threads for what blocks.
  *
  * WHY      A file may take as long as it likes, and an actor must not wait for it: so blocking calls are jobs,
- *          run by the threads of a pool. A pool is one queue, so with one thread it keeps order.
- * FORMAT   Threads start when a job finds nobody free for it, up to the pool's width, and stay. An idle pool costs
+ *          run by the threads of a lane. A lane is one queue, so with one thread it keeps order.
+ * FORMAT   Threads start when a job finds nobody free for it, up to the lane's width, and stay. An idle lane costs
  *          nothing but the stacks it has touched.
- * OWNER    A pool's queue and counts are under its lock. A job belongs to env from submit to its event.
+ * OWNER    A lane's queue and counts are under its lock. A job belongs to env from submit to its event.
  * FAILURE  No thread can be started: the threads there are do the work later; with none at all the job is
  *          run where it was submitted. That stalls the actor, but nothing is lost or out of order.
- * IN PLACE An idle pool may leave a job to the actor that submits it (env_linux_actor.c). The pool is paused until that job has
+ * IN PLACE An idle lane may leave a job to the actor that submits it (env_linux_actor.c). The lane is paused until that job has
  *          ended or is handed back, so the order stays.
  * EACH     The caller works as well, so that without any thread the steps run one after the other.
- * LIMITS   POOL_WIDTH_MAX threads in a pool; EACH_WIDTH_MAX for steps, one for every EACH_STEPS_MIN of them. The queue
+ * LIMITS   LANE_WIDTH_MAX threads in a lane; EACH_WIDTH_MAX for steps, one for every EACH_STEPS_MIN of them. The queue
  *          is bounded by the owner of the jobs.
  */
 #include "base/env_linux_internal.h"
@@ -26,7 +26,7 @@
 #include <unistd.h>
 
 enum {
-    POOL_WIDTH_MAX = 64,
+    LANE_WIDTH_MAX = 64,
     EACH_WIDTH_MAX = 32,
     EACH_STEPS_MIN = 4,
     LOW_NICENESS = 5,               /* about a quarter of a processor that another thread wants */
@@ -39,7 +39,7 @@ enum { HELPER_STACK_BYTES = 1 << 20 }; /* sanitizers widen every frame */
 enum { HELPER_STACK_BYTES = 256 << 10 };
 #endif
 
-struct env_pool {
+struct env_lane {
     char name[ENV_LINUX_NAME_BYTES];
     int width;
     pthread_mutex_t lock;
@@ -87,8 +87,8 @@ static void run_job(struct env_job *job)
     env_linux_job_done(job);
 }
 
-/* The next job; NULL when the pool ends. The caller holds the lock. */
-static struct env_job *take_job(struct env_pool *l)
+/* The next job; NULL when the lane ends. The caller holds the lock. */
+static struct env_job *take_job(struct env_lane *l)
 {
     while ((l->first == NULL || l->is_paused) && !l->ending) {
         l->idle++;
@@ -124,7 +124,7 @@ static void lower_own_priority(void)
 
 static void *help(void *context)
 {
-    struct env_pool *l = context;
+    struct env_lane *l = context;
     struct env_job *job;
 
     if (l->has_low_priority) {
@@ -140,13 +140,13 @@ static void *help(void *context)
     return NULL;
 }
 
-static enum err pool_new(struct env *e, const char *name, int width, struct env_pool **out)
+static enum err lane_new(struct env *e, const char *name, int width, struct env_lane **out)
 {
     (void)e;
-    ASSERT(width >= 1 && width <= POOL_WIDTH_MAX);
-    struct env_pool *l = mem_zalloc(1, sizeof(*l) + (size_t)width * sizeof(pthread_t));
+    ASSERT(width >= 1 && width <= LANE_WIDTH_MAX);
+    struct env_lane *l = mem_zalloc(1, sizeof(*l) + (size_t)width * sizeof(pthread_t));
     if (l == NULL) {
-        return fail(ERR_NOMEM, "no memory for pool %s", name);
+        return fail(ERR_NOMEM, "no memory for lane %s", name);
     }
     (void)snprintf(l->name, sizeof(l->name), "%s", name);
     l->width = width;
@@ -156,21 +156,21 @@ static enum err pool_new(struct env *e, const char *name, int width, struct env_
     return OK;
 }
 
-static void pool_lower_priority(struct env *e, struct env_pool *l)
+static void lane_lower_priority(struct env *e, struct env_lane *l)
 {
     (void)e;
     ASSERT(l->started == 0);
     l->has_low_priority = true;
 }
 
-static void pool_run_in_place(struct env *e, struct env_pool *l)
+static void lane_run_in_place(struct env *e, struct env_lane *l)
 {
     (void)e;
     ASSERT(l->started == 0 && l->width == 1);
     l->runs_in_place = true;
 }
 
-static void pool_free(struct env *e, struct env_pool *l)
+static void lane_free(struct env *e, struct env_lane *l)
 {
     (void)e;
     if (l == NULL) {
@@ -190,7 +190,7 @@ static void pool_free(struct env *e, struct env_pool *l)
     mem_free(l);
 }
 
-static void job_submit(struct env *e, struct env_pool *l, struct env_job *job)
+static void job_submit(struct env *e, struct env_lane *l, struct env_job *job)
 {
     (void)e;
     ASSERT(job->run != NULL && job->home != NULL);
@@ -222,7 +222,7 @@ static void job_submit(struct env *e, struct env_pool *l, struct env_job *job)
     }
 }
 
-void env_linux_pool_resume(struct env_pool *l, struct env_job *not_run)
+void env_linux_lane_resume(struct env_lane *l, struct env_job *not_run)
 {
     (void)pthread_mutex_lock(&l->lock);
     l->is_paused = false;
@@ -276,10 +276,10 @@ static void each(struct env *e, uint32_t count, env_each_step *step, void *conte
 
 void env_linux_job_calls(struct env_vtable *v)
 {
-    v->pool_new = pool_new;
-    v->pool_lower_priority = pool_lower_priority;
-    v->pool_run_in_place = pool_run_in_place;
-    v->pool_free = pool_free;
+    v->lane_new = lane_new;
+    v->lane_lower_priority = lane_lower_priority;
+    v->lane_run_in_place = lane_run_in_place;
+    v->lane_free = lane_free;
     v->job_submit = job_submit;
     v->each = each;
     env_linux_actor_calls(v);

@@ -15,7 +15,7 @@
 
 enum { ROUTE_BYTES = 8192, ROUTE_GATEWAY_FLAG = 2, LINK_LOCAL_V4 = 0xa9fe, HALF_BITS = 16 };
 
-static bool is_of_use(const struct ifaddrs *i, sa_family_t family)
+static bool is_usable(const struct ifaddrs *i, sa_family_t family)
 {
     if (i->ifa_addr == NULL || i->ifa_addr->sa_family != family || (i->ifa_flags & IFF_UP) == 0 ||
         (i->ifa_flags & IFF_LOOPBACK) != 0) {
@@ -32,7 +32,7 @@ static bool is_of_use(const struct ifaddrs *i, sa_family_t family)
 static void add_family(struct network *out, const struct ifaddrs *first, sa_family_t family)
 {
     for (const struct ifaddrs *i = first; i != NULL; i = i->ifa_next) {
-        if (out->count == NETWORK_ADDRESSES_MAX || !is_of_use(i, family)) {
+        if (out->count == NETWORK_ADDRESSES_MAX || !is_usable(i, family)) {
             continue;
         }
         const void *at =

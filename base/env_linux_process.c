@@ -74,8 +74,8 @@ static enum err make_input(struct bytes content, int *out)
 }
 
 /* If exec fails, errno goes to `report`. */
-_Noreturn static void become(const struct env_program *program, const char *path, int input,
-                             int report, pid_t parent)
+_Noreturn static void exec_program(const struct env_program *program, const char *path, int input,
+                                   int report, pid_t parent)
 {
     (void)signal(SIGPIPE, SIG_DFL);
     if (setpgid(0, 0) == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent &&
@@ -101,7 +101,7 @@ static int start_with(const struct env_program *program, const char *path, int i
                  SIG_DFL); /* if it was inherited as ignored, exit statuses would be lost */
     *process = fork();
     if (*process == 0) {
-        become(program, path, input, report[1], parent);
+        exec_program(program, path, input, report[1], parent);
     }
     cause = *process < 0 ? errno : 0;
     (void)close(report[1]);

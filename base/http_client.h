@@ -4,7 +4,7 @@
  * https URLs are accepted. Redirects and proxies are used only if the call enables them. The server's certificate and host name
  * are always verified.
  *
- * Every call blocks: make it from a job on a helper pool, or from the command line. A client serves one thread at a time and
+ * Every call blocks: make it from a job on a helper lane, or from the command line. A client serves one thread at a time and
  * keeps its connection open between requests. To send several requests at once, use one client for each job.
  * The simulator cannot simulate HTTP, because libcurl opens its own sockets.
  */

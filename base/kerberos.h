@@ -1,6 +1,6 @@
 /* base/kerberos.h: Kerberos through the GSS-API of MIT krb5, which is loaded on first use.
  *
- * Every call may block on a file or on the KDC: make it from a job on a helper pool, or from the command line. A context serves
+ * Every call may block on a file or on the KDC: make it from a job on a helper lane, or from the command line. A context serves
  * one thread at a time. The library reads /etc/krb5.conf, or the file that KRB5_CONFIG names.
  *
  * ERRORS  ERR_UNSUPPORTED: the library is not installed, or this build leaves it out. ERR_IO: the KDC cannot be reached.

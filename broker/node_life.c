@@ -32,7 +32,7 @@
 #include "broker/coordinators/transactions/transaction_call.h"
 #include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/core/memory_held.h"
-#include "broker/core/part.h"
+#include "broker/core/module.h"
 #include "broker/http/http_listeners.h"
 #include "broker/image/image.h"
 #include "broker/image/peer_addresses.h"
@@ -52,10 +52,10 @@
 #include "broker/partition/takeover_watch.h"
 #include "broker/partition/throttle.h"
 #include "broker/peers/peers.h"
-#include "broker/queues/lane_index.h"
-#include "broker/queues/queue_state.h"
+#include "broker/queues/band_index.h"
+#include "broker/queues/durable_map.h"
+#include "broker/queues/durable_map_store.h"
 #include "broker/queues/share_events.h"
-#include "broker/queues/state_store.h"
 #include "broker/replica/raft_group.h"
 #include "broker/replica/raft_group_corruption.h"
 #include "broker/replica/raft_group_full_disk.h"
@@ -74,8 +74,8 @@
 #include <stdio.h>
 
 enum {
-    READ_POOL_WIDTH = 4,
-    SLOW_POOL_WIDTH = 1,
+    READ_LANE_WIDTH = 4,
+    SLOW_LANE_WIDTH = 1,
 };
 
 /* ---- what there is ---- */
@@ -94,14 +94,14 @@ static void level_image_changed(struct core *c, const struct image *old)
 }
 
 /* Every module that has a part in the life of a core. The order counts: requests give back what they borrowed from logs
- * (let_go) before these are closed, and partitions follow a new image before what lives on them hears of it. */
-static const struct core_part parts[] = {
+ * (release) before these are closed, and partitions follow a new image before what lives on them hears of it. */
+static const struct core_module parts[] = {
     {.open = level_open, .image_changed = level_image_changed},
     {.free = handshakes_free},
     {.open = node_tls_open, .image_changed = node_tls_image_changed, .free = node_tls_free},
     {.open = peer_login_open, .free = peer_login_free},
-    {.image_changed = listeners_image_changed, .stop_entry = listeners_stop},
-    {.stop_entry = http_listeners_stop, .let_go = http_listeners_stop},
+    {.image_changed = listeners_image_changed, .stop_accepting = listeners_stop},
+    {.stop_accepting = http_listeners_stop, .release = http_listeners_stop},
     {.turn_end = leader_updates_send, /* before what it sends by */
      .image_changed = leader_updates_image_changed,
      .free = leader_updates_free},
@@ -112,13 +112,13 @@ static const struct core_part parts[] = {
     {.turn = peers_turn,
      .turn_end = peers_turn_end,
      .adopt = peers_adopt,
-     .let_go = peers_let_go,
+     .release = peers_close,
      .free = peers_free},
     {.free = reassignment_apply_free},
     {.free = throttle_free},
     {.open = leadership_open,
      .image_changed = leadership_image_changed,
-     .retired = leadership_transferred,
+     .handover_done = leadership_transferred,
      .free = leadership_free},
     {.open = partitions_open, .image_changed = partitions_image_changed, .free = partitions_close},
     {.image_changed = takeover_watch_image_changed, .free = takeover_watch_free},
@@ -126,43 +126,43 @@ static const struct core_part parts[] = {
     {.partition_configured = share_leader_configure,
      .image_changed = share_leaders_image_changed,
      .stop = share_leaders_stop,
-     .let_go = share_leaders_close,
+     .release = share_leaders_close,
      .free = share_leaders_free},
-    {.partition_configured = lane_index_configure, .let_go = lane_indexes_let_go},
-    {.free = queue_states_free},
+    {.partition_configured = band_index_configure, .release = band_indexes_close},
+    {.free = durable_maps_free},
     {.free = markings_free},
-    {.free = markers_asked_free},
-    {.free = transactions_asked_free},
-    {.let_go = forward_free},
+    {.free = remote_markers_free},
+    {.free = transaction_calls_free},
+    {.release = forward_free},
     {.open = audit_open,
      .image_changed = audit_image_changed,
-     .retired = audit_is_flushed,
-     .let_go = audit_free},
+     .handover_done = audit_is_flushed,
+     .release = audit_free},
     {.open = credential_maintenance_open,
      .image_changed = credential_maintenance_image_changed,
-     .let_go = credential_maintenance_let_go},
-    {.let_go = broker_calls_free},
+     .release = credential_maintenance_close},
+    {.release = broker_calls_free},
     {.free = quota_buckets_free},
     {.open = admission_open, .stop = admission_stop},
     {.turn = connections_go_on,
      .turn_end = connections_send,
-     .parted = connections_parted,
+     .drain_done = connections_parted,
      .stop = connections_stop,
      .quiet = connections_quiet,
-     .let_go = connections_free},
-    {.stop = share_sessions_stop, .let_go = share_sessions_free},
+     .release = connections_free},
+    {.stop = share_sessions_stop, .release = share_sessions_free},
     {.turn_end = memory_follow},
-    {.let_go = fetch_data_drop},
+    {.release = fetch_data_drop},
     {.free = auto_creations_free},
     {.image_changed = registration_image_changed, .free = registration_free},
     {.open = readiness_open, .image_changed = readiness_image_changed},
     {.image_changed = internal_growth_image_changed, .free = internal_growth_free},
     {.image_changed = admission_image_changed}, /* once the rest of the core follows it */
     {.image_changed = broker_watch_image_changed,
-     .parted = broker_watch_parted,
+     .drain_done = broker_watch_drain_done,
      .stop = broker_watch_say_farewell,
      .free = broker_watch_free},
-    {.image_changed = members_image_changed, .retired = members_leadership_transferred},
+    {.image_changed = members_image_changed, .handover_done = members_leadership_transferred},
     {.image_changed = rejoin_image_changed, .free = rejoin_free},
     {.free = fetch_sessions_free},
     {.free = metadata_close},
@@ -172,37 +172,43 @@ static const struct core_part parts[] = {
 };
 
 /* In their place, in a start that only mends the metadata. */
-static const struct core_part repairing_parts[] = {
+static const struct core_module repairing_parts[] = {
     {.free = handshakes_free},
     {.open = node_tls_open, .free = node_tls_free},
     {.open = peer_login_open, .free = peer_login_free},
     {.open = peer_addresses_open},
-    {.turn = peers_turn, .turn_end = peers_turn_end, .let_go = peers_let_go, .free = peers_free},
+    {.turn = peers_turn, .turn_end = peers_turn_end, .release = peers_close, .free = peers_free},
     {.open = metadata_repair_open, .stop = metadata_repair_stop, .free = metadata_repair_stop},
     {.free = metadata_close},
     {.free = replicas_free},
 };
 
 static const struct machine_kind *const machines[] = {&group_machine, &transaction_machine,
-                                                      &state_store_machine};
+                                                      &durable_map_store_machine};
 
 static const struct peer_handler takers[] = {
-    {.kind = PEER_CONTROLLER, .asked = forward_asked, .changed = broker_watch_peer_changed},
+    {.kind = PEER_CONTROLLER,
+     .asked = forward_serve_controller,
+     .changed = broker_watch_peer_changed},
     {.kind = PEER_FAREWELL, .take = broker_watch_take_farewell},
-    {.kind = PEER_PRODUCE, .asked = forward_produce_asked},
-    {.kind = PEER_CALL, .asked = broker_call_asked},
-    {.kind = PEER_STATS, .asked = http_stats_asked},
-    {.kind = PEER_SNAPSHOT, .asked = metadata_snapshot_asked},
+    {.kind = PEER_PRODUCE, .asked = forward_serve_produce},
+    {.kind = PEER_CALL, .asked = broker_call_serve_peer},
+    {.kind = PEER_STATS, .asked = http_stats_requested},
+    {.kind = PEER_SNAPSHOT, .asked = metadata_snapshot_requested},
     {.kind = PEER_RAFT, .take = raft_groups_take, .changed = raft_groups_peer_changed},
-    {.kind = PEER_FORMATION, .asked = formation_asked, .changed = formation_peer_changed},
+    {.kind = PEER_FORMATION, .asked = formation_serve, .changed = formation_peer_changed},
     {.kind = PEER_REST, .take = raft_groups_quiesce_take},
-    {.kind = PEER_REPAIR, .asked = raft_groups_asked},
-    {.kind = PEER_REPLICA_STATE, .asked = takeover_watch_asked},
-    {.kind = PEER_REBUILD, .take = raft_groups_corruption_take, .asked = raft_groups_rebuild_asked},
+    {.kind = PEER_REPAIR, .asked = raft_groups_repair_requested},
+    {.kind = PEER_REPLICA_STATE, .asked = takeover_watch_serve_peer},
+    {.kind = PEER_REBUILD,
+     .take = raft_groups_corruption_take,
+     .asked = raft_groups_rebuild_requested},
     {.kind = PEER_DISK_FULL, .take = raft_groups_full_disk_take},
-    {.kind = PEER_QUEUE_STATE, .asked = state_store_asked, .changed = queue_states_peer_changed},
-    {.kind = PEER_MARKER, .asked = marker_asked},
-    {.kind = PEER_TRANSACTION, .asked = transaction_asked},
+    {.kind = PEER_DURABLE_MAP,
+     .asked = durable_map_store_serve_peer,
+     .changed = durable_maps_peer_changed},
+    {.kind = PEER_MARKER, .asked = marker_serve_peer},
+    {.kind = PEER_TRANSACTION, .asked = transaction_call_serve},
     {.kind = PEER_LEADERSHIP, .take = leadership_requested, .changed = leadership_peer_changed},
     {.kind = PEER_LEADERS, .take = leader_updates_take, .changed = leader_updates_peer_changed},
 };
@@ -304,7 +310,7 @@ static enum err store_start(struct node *n, struct core *c)
         .memory_bytes_max = memory_shares_beside(n, 0).log_bytes,
         .files_max = n->descriptors.segments,
         .journal_bytes_max = (uint64_t)config_i64(n->config, CONFIG_WEIR_JOURNAL_BYTES),
-        .stream_bytes = (uint64_t)config_i64(n->config, CONFIG_WEIR_STREAM_BYTES),
+        .bypass_bytes = (uint64_t)config_i64(n->config, CONFIG_WEIR_STREAM_BYTES),
         .clock = n->clock.at_start,
         .upgrade = n->clock.upgrade,
         .erases_trimmed = true,
@@ -312,9 +318,9 @@ static enum err store_start(struct node *n, struct core *c)
         .scrub_bytes_per_second = (scrub_rate + cores - 1) / cores,
         .scrub_interval_us = us_of_ms(config_i64(n->config, CONFIG_WEIR_SCRUB_INTERVAL_MS)),
         .recovery = n->recovery,
-        .read_pool = n->read_pool,
-        .backlog_pool = n->backlog_pool,
-        .slow_pool = n->slow_pool,
+        .read_lane = n->read_lane,
+        .backlog_lane = n->backlog_lane,
+        .slow_lane = n->slow_lane,
         .on_state = store_state,
         .context = c,
     };
@@ -428,10 +434,10 @@ static enum err data_open(struct node *n)
 {
     TRY(identity_check(n->env, n->data_dir, n->broker_id,
                        config_text(n->config, CONFIG_CLUSTER_ID)));
-    TRY(env_pool_new(n->env, "read", READ_POOL_WIDTH, &n->read_pool));
-    TRY(env_pool_new(n->env, "backlog", 1, &n->backlog_pool));
-    env_pool_lower_priority(n->env, n->backlog_pool);
-    TRY(env_pool_new(n->env, "slow", SLOW_POOL_WIDTH, &n->slow_pool));
+    TRY(env_lane_new(n->env, "read", READ_LANE_WIDTH, &n->read_lane));
+    TRY(env_lane_new(n->env, "backlog", 1, &n->backlog_lane));
+    env_lane_lower_priority(n->env, n->backlog_lane);
+    TRY(env_lane_new(n->env, "slow", SLOW_LANE_WIDTH, &n->slow_lane));
     enum err e = store_recover(n->env, n->data_dir, &n->recovery);
     if (e == ERR_EXISTS) {
         return fail(e,
@@ -566,7 +572,7 @@ static void parts_let_go(struct node *n)
 {
     n->closing = true;
     for (int i = 0; i < n->part_count; i++) {
-        on_each_core(n, n->parts[i].let_go);
+        on_each_core(n, n->parts[i].release);
     }
 }
 
@@ -630,14 +636,14 @@ void node_free(struct node *n)
     }
     parts_free(n);
     sasl_stop(n);
-    if (n->read_pool != NULL) {
-        env_pool_free(n->env, n->read_pool);
+    if (n->read_lane != NULL) {
+        env_lane_free(n->env, n->read_lane);
     }
-    if (n->backlog_pool != NULL) {
-        env_pool_free(n->env, n->backlog_pool);
+    if (n->backlog_lane != NULL) {
+        env_lane_free(n->env, n->backlog_lane);
     }
-    if (n->slow_pool != NULL) {
-        env_pool_free(n->env, n->slow_pool);
+    if (n->slow_lane != NULL) {
+        env_lane_free(n->env, n->slow_lane);
     }
     for (int i = 0; i < n->core_count; i++) {
         if (n->cores[i] != NULL && n->cores[i]->store != NULL) {

@@ -66,7 +66,7 @@ uint64_t plog_needed_from(const struct plog *l)
             oldest = MIN(oldest, g->needed_from);
         }
     }
-    uint64_t named = stream_needed_from(l);
+    uint64_t named = bypass_needed_from(l);
     oldest = named == 0 ? oldest : MIN(oldest, named);
     return oldest == UINT64_MAX ? 0 : oldest;
 }
@@ -106,7 +106,7 @@ void plog_fail(struct plog *l, const char *why)
         list_remove(&s->flush_queue, &l->flush_link);
     }
     l->unflushed_from = l->after_flush = 0;
-    stream_lose(l);
+    bypass_lose(l);
     list_for_each (&l->segments, link) {
         segment_settled(CONTAINER_OF(link, struct segment, link), s);
     }
@@ -165,7 +165,7 @@ static void quarantine_done(struct store *s, struct store_job *j)
 }
 
 /* True if the log has no journal entries in flight. The copy waits for that, because it must include the last entry. */
-static bool is_still(const struct plog *l)
+static bool has_no_entries_in_flight(const struct plog *l)
 {
     return !list_linked(&l->open_link) && !list_linked(&l->flying_link) &&
            !list_linked(&l->failed_link);
@@ -179,7 +179,7 @@ static enum err quarantine_fill(struct store *s, struct quarantine_order *o)
     list_for_each (&s->stranded, link) {
         const struct plog *l = CONTAINER_OF(link, struct plog, stranded_link);
 
-        if (is_still(l)) {
+        if (has_no_entries_in_flight(l)) {
             TRY(quarantine_order_key(o, &l->key));
             from = MIN(from, l->stranded_from);
         }
@@ -215,5 +215,5 @@ void quarantine_run(struct store *s)
         return;
     }
     s->quarantine_busy = true;
-    store_submit(s, s->flush_pool, &x->job);
+    store_submit(s, s->flush_lane, &x->job);
 }

@@ -4,8 +4,8 @@
  *          readers and restarts look for them.
  * JOB      One at a time per log: finish cuts that are durable in the journal, write bytes up to the stable mark into one
  *          segment, write that segment's index when it is complete, write a checkpoint whose position is reached. A log that
- *          streams is written up to its end, and synced. For other logs only the checkpoint is synced.
- * BATCH    The jobs of a turn go to the core's flush pool together, so that they share the waits for the disk (flush_write.c).
+ *          bypasses the journal is written up to its end, and synced. For other logs only the checkpoint is synced.
+ * BATCH    The jobs of a turn go to the core's flush lane together, so that they share the waits for the disk (flush_write.c).
  * WHEN     A log has flush_bytes() waiting; too much memory is dirty; a journal file is to be recycled;
  *          the store is closed.
  * COUNTS   unflushed_from is the oldest journal generation with an entry that files do not show yet. A job
@@ -157,10 +157,10 @@ static void gather_head(const struct plog *l, struct flush_job *f)
 /* Padding stays only while its segment gets one padded write after the other. A job that removes padding adds none. */
 static void carry_padding(struct plog *l, struct flush_job *f)
 {
-    struct padding *p = &l->stream.padding;
+    struct padding *p = &l->bypass.padding;
     const struct segment *g = f->segment;
 
-    f->pads = f->direct && stream_may_pad(l) && !g->sealed && !l->cut.pending &&
+    f->pads = f->direct && bypass_may_pad(l) && !g->sealed && !l->cut.pending &&
               (!p->exists || p->base == f->base);
     if (!f->pads) {
         f->trim = p->exists && (g != NULL || l->cut.pending || p->is_unwanted) ? *p : f->trim;
@@ -170,13 +170,13 @@ static void carry_padding(struct plog *l, struct flush_job *f)
     uint64_t size = p->exists ? p->size : 0;
     uint64_t blocks_end = (end + DIRECT_BLOCK_BYTES - 1) / DIRECT_BLOCK_BYTES * DIRECT_BLOCK_BYTES;
     if (blocks_end > size) {
-        uint64_t ahead = MIN(len * GROWTH_WRITES, stream_large_file_bytes(l->store));
+        uint64_t ahead = MIN(len * GROWTH_WRITES, bypass_large_file_bytes(l->store));
         uint64_t wanted = blocks_end + MIN(ahead, held_space_allowance(l));
 
         size = f->grow_to =
             MAX(blocks_end, MIN(wanted, (uint64_t)MAX(l->settings.segment_bytes, 0)));
     }
-    ASSERT(stream_flows(l) && l->stream.named_from != 0 && blocks_end <= size);
+    ASSERT(bypass_flows(l) && l->bypass.named_from != 0 && blocks_end <= size);
     *p = (struct padding){.exists = true, .base = f->base, .from = end, .size = size};
 }
 
@@ -185,7 +185,7 @@ static void carry_bytes(struct plog *l, struct flush_job *f)
     struct segment *g = plog_segment_at(l, l->flushed_at);
 
     f->upto = l->flushed_at;
-    uint64_t limit = stream_flows(l) ? l->end.at : l->stable.at;
+    uint64_t limit = bypass_flows(l) ? l->end.at : l->stable.at;
     if (limit <= l->flushed_at) {
         return;
     }
@@ -200,12 +200,12 @@ static void carry_bytes(struct plog *l, struct flush_job *f)
     gather(l, f);
     ASSERT(f->upto <= segment_end(g));
     /* Bytes that are not durable reach a file only where a durable SYNCED entry says how to cut them off. */
-    ASSERT(f->upto <= l->stable.at || l->stream.named_from != 0);
-    f->direct = stream_passes_cache(l, f->upto - l->flushed_at);
+    ASSERT(f->upto <= l->stable.at || l->bypass.named_from != 0);
+    f->direct = bypass_passes_cache(l, f->upto - l->flushed_at);
     l->files_written_us = l->store->now_us;
 
     bool is_clean = !f->create && !list_linked(&g->unsynced_link);
-    f->syncs = is_clean && stream_flows(l) && l->stream.has_goal && f->upto >= l->stream.goal.at;
+    f->syncs = is_clean && bypass_flows(l) && l->bypass.has_goal && f->upto >= l->bypass.goal.at;
     if (f->direct && is_clean) {
         gather_head(l, f);
     }
@@ -304,7 +304,7 @@ static void written(struct plog *l, struct flush_job *f)
     if (g == NULL || g->log == NULL) {
         return;
     }
-    uint64_t from = l->unflushed_from != 0 ? l->unflushed_from : l->stream.named_from;
+    uint64_t from = l->unflushed_from != 0 ? l->unflushed_from : l->bypass.named_from;
     ASSERT(from != 0);
     g->names_unsynced = g->names_unsynced || f->create;
     g->created = true;
@@ -340,7 +340,7 @@ static void succeeded(struct plog *l, struct flush_job *f)
 
     written(l, f);
     if (f->trim.exists) {
-        l->stream.padding = (struct padding){0};
+        l->bypass.padding = (struct padding){0};
     }
     if (f->checkpoint.len > 0) {
         l->dir_synced = l->dir_synced || f->sync_names;
@@ -484,7 +484,7 @@ static void add_to_batch(struct store *s, struct flush_job *f)
     }
     plog_dir(f->log, f->dir);
     f->log->flush_busy = true;
-    f->log->stream.reached = MAX(f->log->stream.reached, f->upto);
+    f->log->bypass.reached = MAX(f->log->bypass.reached, f->upto);
     f->log->flush_limit = UINT64_MAX;
     s->batch->bytes += f->upto - f->log->flushed_at;
     list_add_last(&s->batch->jobs, &f->link);
@@ -574,7 +574,7 @@ void flush_submit(struct store *s, bool is_round)
     b->width = store_direct_files(s);
     s->rounds.count += is_round;
     s->flushes += is_round ? 0 : (uint32_t)b->jobs.len;
-    store_submit(s, s->flush_pool, &b->job);
+    store_submit(s, s->flush_lane, &b->job);
 }
 
 static void want_all_dirty(struct store *s)

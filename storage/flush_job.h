@@ -1,4 +1,4 @@
-/* storage/flush_job.h: the jobs that flush.c submits to the flush pool and flush_write.c executes.
+/* storage/flush_job.h: the jobs that flush.c submits to the flush lane and flush_write.c executes.
  * Internal to storage. The helper thread touches only these structs and the bytes that they point to.
  */
 #pragma once

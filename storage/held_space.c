@@ -19,7 +19,7 @@ enum {
 
 static const struct padding *padding_of(const struct list_link *link)
 {
-    return &CONTAINER_OF(link, const struct plog, stream.link)->stream.padding;
+    return &CONTAINER_OF(link, const struct plog, bypass.link)->bypass.padding;
 }
 
 uint64_t held_space_allowance(const struct plog *l)
@@ -27,13 +27,13 @@ uint64_t held_space_allowance(const struct plog *l)
     const struct store *s = l->store;
     uint64_t budget = s->held.free_bytes / PREALLOCATED_PART / s->group->count, others = 0;
 
-    ASSERT(list_linked(&l->stream.link));
-    list_for_each (&s->streams, link) {
+    ASSERT(list_linked(&l->bypass.link));
+    list_for_each (&s->bypasses, link) {
         const struct padding *p = padding_of(link);
 
-        others += p->exists && link != &l->stream.link ? p->size - p->from : 0;
+        others += p->exists && link != &l->bypass.link ? p->size - p->from : 0;
     }
-    return MIN(budget / s->streams.len, budget - MIN(others, budget));
+    return MIN(budget / s->bypasses.len, budget - MIN(others, budget));
 }
 
 /* -- finding held space -- */
@@ -47,7 +47,7 @@ static bool journal_is_releasable(const struct store *s)
 
 static bool holds_space(const struct store *s)
 {
-    list_for_each (&s->streams, link) {
+    list_for_each (&s->bypasses, link) {
         if (padding_of(link)->exists) {
             return true;
         }
@@ -68,14 +68,14 @@ static void carry_request(struct env_job *job)
     (void)job; /* only the job's completion event matters */
 }
 
-/* Sends the request to the next store. A store that is closing has no pools and drops it; nothing waits for it then. */
+/* Sends the request to the next store. A store that is closing has no lanes and drops it; nothing waits for it then. */
 static void pass_on(struct store *s, struct space_request *r)
 {
-    if (s->flush_pool != NULL) {
+    if (s->flush_lane != NULL) {
         r->job =
             (struct env_job){.run = carry_request,
                              .home = s->group->members[(s->member + 1) % s->group->count].home};
-        env_job_submit(s->env, s->flush_pool, &r->job);
+        env_job_submit(s->env, s->flush_lane, &r->job);
     }
 }
 
@@ -160,7 +160,7 @@ void held_space_run(struct store *s)
     }
     s->journal.sparing = s->reserve.lent || held_space_is_short(s);
     if (held_space_is_short(s)) {
-        stream_drop_padding(s);
+        bypass_drop_padding(s);
         if (journal_discard_spares(&s->journal)) {
             trash_journals(s);
         }

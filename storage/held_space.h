@@ -1,6 +1,6 @@
 /* storage/held_space.h: disk space that a store holds without needing it, and frees when the disk is full.
  *
- * Held space is preallocated segment space (stream.c), journal files that can be flushed or are free already, and deleted
+ * Held space is preallocated segment space (bypass.c), journal files that can be flushed or are free already, and deleted
  * segments that wait for file.delete.delay.ms. Internal to storage. All functions run on the store's core.
  */
 #pragma once

@@ -182,6 +182,6 @@ enum err segment_index_want(struct segment *g, struct store *s, struct read_wait
     x->bytes = g->summary.bytes;
     x->interval_bytes = (uint64_t)MAX(g->log->settings.index_interval_bytes, 0);
     list_add_last(&g->index_waiters, &w->link);
-    store_submit(s, s->config.read_pool, &x->job);
+    store_submit(s, s->config.read_lane, &x->job);
     return OK;
 }

@@ -15,34 +15,34 @@ static void check_marks(const struct plog *l)
     ASSERT(l->stable.offset <= l->journaled.offset && l->journaled.offset <= l->end.offset);
 }
 
-static void check_stream(const struct plog *l)
+static void check_bypass(const struct plog *l)
 {
-    const struct stream *m = &l->stream;
+    const struct bypass *m = &l->bypass;
 
     check_marks(l);
-    ASSERT(m->way != STREAM_NOT);
-    ASSERT((m->way == STREAM_LOST) == (l->failure != OK));
-    if (m->way == STREAM_LOST) {
+    ASSERT(m->way != BYPASS_NOT);
+    ASSERT((m->way == BYPASS_LOST) == (l->failure != OK));
+    if (m->way == BYPASS_LOST) {
         return;
     }
-    /* Only in STREAM_FLOWS does a log have appends that the journal lacks, or unacknowledged bytes in its files. */
-    ASSERT(m->way == STREAM_FLOWS || l->journaled.at == l->end.at);
-    ASSERT(m->way == STREAM_FLOWS || !m->padding.exists);
-    ASSERT(m->way != STREAM_BEGINS || l->flushed_at <= l->stable.at);
+    /* Only in BYPASS_FLOWS does a log have appends that the journal lacks, or unacknowledged bytes in its files. */
+    ASSERT(m->way == BYPASS_FLOWS || l->journaled.at == l->end.at);
+    ASSERT(m->way == BYPASS_FLOWS || !m->padding.exists);
+    ASSERT(m->way != BYPASS_BEGINS || l->flushed_at <= l->stable.at);
     ASSERT(l->flushed_at <= MAX(m->reached, l->stable.at));
     /* From then on a SYNCED entry must record where the log ends, for the next startup. */
-    ASSERT(m->way == STREAM_BEGINS || m->named_from != 0);
+    ASSERT(m->way == BYPASS_BEGINS || m->named_from != 0);
     ASSERT(m->named_next == 0 || m->named_next >= m->named_from);
     ASSERT(m->named_next == 0 || list_linked(&l->open_link) || list_linked(&l->flying_link));
     ASSERT(!m->has_goal || (m->goal.at <= l->end.at && m->goal_from >= m->named_from));
 }
 
-void stream_check(const struct store *s)
+void bypass_check(const struct store *s)
 {
-    ASSERT(s->streams.len <= journal_kept_bytes(&s->journal) / JOURNAL_BLOCK_BYTES);
+    ASSERT(s->bypasses.len <= journal_kept_bytes(&s->journal) / JOURNAL_BLOCK_BYTES);
     ASSERT(s->batch == NULL);
-    list_for_each (&s->streams, link) {
-        check_stream(CONTAINER_OF(link, const struct plog, stream.link));
+    list_for_each (&s->bypasses, link) {
+        check_bypass(CONTAINER_OF(link, const struct plog, bypass.link));
     }
 }
 
@@ -158,18 +158,18 @@ void space_check(const struct store *s)
     /* A full disk refuses metadata only if the journal itself cannot be written. */
     ASSERT(s->journal_err != OK || reserve_refusal(s, PLOG_METADATA) != ERR_NOSPACE);
     ASSERT(!s->deferred.keeps_journals || (r->lent && !r->there && !reclaims));
-    list_for_each (&s->streams, link) {
+    list_for_each (&s->bypasses, link) {
         const struct padding *p =
-            &CONTAINER_OF(link, const struct plog, stream.link)->stream.padding;
+            &CONTAINER_OF(link, const struct plog, bypass.link)->bypass.padding;
 
         ASSERT(!p->exists || p->from <= p->size);
-        ASSERT(!p->exists || p->size - p->from < stream_large_file_bytes(s) + JOURNAL_BLOCK_BYTES);
+        ASSERT(!p->exists || p->size - p->from < bypass_large_file_bytes(s) + JOURNAL_BLOCK_BYTES);
     }
 }
 
 void store_check(const struct store *s)
 {
-    stream_check(s);
+    bypass_check(s);
     journal_check(s);
     space_check(s);
 }

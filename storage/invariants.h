@@ -9,7 +9,7 @@ struct store;
 struct store_recovery;
 
 /* Journal bypass: nothing is acknowledged before its SYNCED entry, and the journal records where each such log ends. */
-void stream_check(const struct store *s);
+void bypass_check(const struct store *s);
 /* The journal: files and groups are in order, and no file is recycled while a log or an earlier run needs it. */
 void journal_check(const struct store *s);
 /* Disk space: on a full disk appends either wait or are refused, and preallocation is accounted for. */

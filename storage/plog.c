@@ -4,8 +4,8 @@
  *          journal's open group, stamps offset and epoch on the way, and gives a ticket. Everything that
  *          touches a file happens later, in jobs (flush.c).
  * MARKS    end -> (group is written) flying -> (group is synced) stable. Flushing never passes stable, so
- *          a segment file holds nothing that a crash could take back. A log that streams is written first and named in
- *          the journal afterwards (stream.c).
+ *          a segment file holds nothing that a crash could take back. A log that bypasses the journal is written first and named in
+ *          the journal afterwards (bypass.c).
  * UNDO     An append that fails half-way, and all pending ones when the journal fails, are undone by
  *          plog_take_back(): chunks, segments, samples, epochs and producers go back to a mark.
  * CHUNKS   A chunk lies within one segment and holds whole batches. A chunk that was cut is closed, because a
@@ -122,7 +122,7 @@ void plog_detach(struct plog *l)
     list_leave(&s->dirty_logs, &l->dirty_link);
     list_leave(&s->stranded, &l->stranded_link);
     list_leave(&s->flush_queue, &l->flush_link);
-    list_leave(&s->streams, &l->stream.link);
+    list_leave(&s->bypasses, &l->bypass.link);
     drop_memory(l);
 }
 
@@ -442,7 +442,7 @@ void plog_take_back(struct plog *l, const struct mark *to)
 {
     ASSERT(to->at <= l->end.at && to->offset <= l->end.offset);
     l->cut_count++;
-    stream_cut(l, to);
+    bypass_cut(l, to);
     cut_chunks(l, to);
     cut_segments(l, to);
     raft_cut(l, to);
@@ -500,7 +500,7 @@ bool plog_has_room(const struct plog *l, size_t bytes)
         s->memory_wanted = true;
         return false;
     }
-    return stream_flows(l) || stream_journal_takes(l, need);
+    return bypass_flows(l) || bypass_journal_takes(l, need);
 }
 
 static enum err check_batches(const struct plog *l, struct bytes rest)
@@ -647,7 +647,7 @@ static enum err append_to(struct plog *l, const struct appending *a, struct byte
     }
     memcpy(at + header.len, a->batches.at, a->batches.len);
     TRY(note_all(l, g, a, at));
-    if (stream_flows(l)) {
+    if (bypass_flows(l)) {
         return OK;
     }
     return plog_journal(l, &(struct journal_entry){.kind = JOURNAL_APPEND,
@@ -683,7 +683,7 @@ static enum err append_with(struct plog *l, struct appending *a, struct buf *hea
     c->used += a->bytes;
     c->next_offset = l->end.offset;
     chunk_set_dirty(c);
-    if (!stream_flows(l)) {
+    if (!bypass_flows(l)) {
         l->journaled = l->end;
     }
     return OK;

@@ -9,7 +9,7 @@
  *          journal group is synced; then plog_durable_end() passes the batch and config.on_durable is
  *          called. Segment files are filled lazily from the chunks, only with what is durable already,
  *          and synced before the journal file that covers them is recycled.
- * STREAMS  A log that gets much is written to its files first (storage/stream.c). Its tickets say nothing of its appends
+ * BYPASS   A log that gets much is written to its files first (storage/bypass.c). Its tickets say nothing of its appends
  *          then: plog_durable_end() does.
  * READING  Up to any bound the caller gives (it must not pass what it may serve). Recent bytes come from
  *          chunks in memory, older ones from the files by a helper job, checked by CRC before they are
@@ -65,7 +65,7 @@ struct plog_config {
 
 struct plog_appended {
     int64_t base_offset, last_offset;
-    uint64_t ticket; /* of a log that streams: without meaning */
+    uint64_t ticket; /* of a log that bypasses the journal: without meaning */
 };
 
 /* A log that never had data on this node, or the successor of a placeholder (plog_can_reopen()): no I/O at all. ERR_NOMEM. */
@@ -167,7 +167,7 @@ struct plog_compaction {
      * are more passes. */
     size_t map_bytes;
     /* One compaction of all stores may have a larger map, also beyond that half: the first that may need it. The stores
-     * share the flag, and a slow pool of width 1: only jobs of that pool touch it. */
+     * share the flag, and a slow lane of width 1: only jobs of that lane touch it. */
     size_t large_map_bytes; /* 0: none */
     bool *large_map_taken;
     double io_bytes_per_second; /* read and written; 0: only as the rests between steps have it */

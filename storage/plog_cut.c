@@ -174,7 +174,7 @@ enum err plog_cut_files(struct plog *l, const struct mark *to)
     return OK;
 }
 
-/* Of what a stream has not named yet the journal knows nothing: to it the log ends before that. */
+/* Of what a bypassing log has not named yet the journal knows nothing: to it the log ends before that. */
 static enum err journal_cut(struct plog *l, const struct mark *to)
 {
     const struct mark *end = to->at > l->journaled.at ? &l->journaled : to;

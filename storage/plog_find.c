@@ -8,7 +8,7 @@
  * LARGEST  1 the largest timestamp below the end of the question: of a segment from its summary, or, when the
  *          batch that has it lies past that end, by reading on from the last sample before it  2 the first record
  *          with that time. Finds 2 nothing (the summary counted batches that were cut off), all is read.
- * HELPER   Decompression runs in the read pool, with the batch held by the read.
+ * HELPER   Decompression runs in the read lane, with the batch held by the read.
  */
 #include "base/mem.h"
 #include "protocol/compression.h"
@@ -207,7 +207,7 @@ static bool open_batch(struct plog_find_work *w)
             w->find->leader_epoch = b.header.leader_epoch;
             w->job = (struct store_job){
                 .work = find_job_work, .done = find_job_done, .drop = find_job_drop};
-            store_submit(w->log->store, w->log->store->config.read_pool, &w->job);
+            store_submit(w->log->store, w->log->store->config.read_lane, &w->job);
             return true;
         }
     }

@@ -354,7 +354,7 @@ static struct load *load_new(struct plog_read_work *w, struct segment *g, bool j
 
 /* -- on the core or as a job -- */
 
-/* A read that misses the page cache starts the kernel's read-ahead, which the backlog pool does not limit. So after a miss a log is
+/* A read that misses the page cache starts the kernel's read-ahead, which the backlog lane does not limit. So after a miss a log is
  * left to the jobs. One hit does not end that: it may be the work of read-ahead. A jump reads too little for that. */
 static bool may_load_on_core(const struct plog_read_work *w, const struct segment *g, bool jumps)
 {
@@ -393,16 +393,16 @@ static bool load_on_core(struct store *s, struct load *d)
 }
 
 /* Replicas, state machines and small reads do not wait behind a backlog. */
-static bool takes_backlog_pool(const struct store *s, const struct load *d)
+static bool takes_backlog_lane(const struct store *s, const struct load *d)
 {
     return !d->entries && !d->is_jump && d->log->role == PLOG_RECORDS &&
            d->limit - d->position > LOAD_PIECE_BYTES && !s->loads.is_disk_idle &&
-           s->config.backlog_pool != NULL;
+           s->config.backlog_lane != NULL;
 }
 
 static void submit(struct store *s, struct load *d)
 {
-    bool is_backlog = takes_backlog_pool(s, d);
+    bool is_backlog = takes_backlog_lane(s, d);
 
     /* Direct I/O only if the file is already open, so that a job never opens two descriptors. */
     if (is_backlog && s->loads.is_disk_busy && d->is_only_reader && d->file >= 0) {
@@ -415,7 +415,7 @@ static void submit(struct store *s, struct load *d)
     }
     d->may_block = true;
     s->loads.job_count++;
-    store_submit(s, is_backlog ? s->config.backlog_pool : s->config.read_pool, &d->job);
+    store_submit(s, is_backlog ? s->config.backlog_lane : s->config.read_lane, &d->job);
 }
 
 /* NULL: the read need not wait. */

@@ -41,7 +41,7 @@ struct store_loads {
     bool
         has_resumed; /* reads were resumed in this turn; their callbacks may have left work for the next one */
     bool is_disk_idle, is_disk_busy; /* set by store_disk_use_set() */
-    uint8_t *stage; /* for direct reads; only jobs of the backlog pool touch it; NULL: none yet */
+    uint8_t *stage; /* for direct reads; only jobs of the backlog lane touch it; NULL: none yet */
 };
 
 /* Loads the next batches of w->read from `g`, whose index must be loaded. OK with *is_done: they are cached now. OK without it:

@@ -108,7 +108,7 @@ enum err reset_again(struct plog *l)
 
 static void forget_all(struct plog *l)
 {
-    stream_drop(l);
+    bypass_drop(l);
     removals_forget(l);
     while (!list_empty(&l->chunks)) {
         chunk_uncache(CONTAINER_OF(list_first(&l->chunks), struct chunk, in_log));

@@ -1,4 +1,4 @@
-/* storage/plog_task.c: runs a task in the read pool.
+/* storage/plog_task.c: runs a task in the read lane.
  *
  * The task counts as a user of the log, so the directory of a deleted log is removed after it.
  */
@@ -54,6 +54,6 @@ enum err plog_task_start(struct plog *l, struct plog_task *t)
     j->task = t;
     plog_dir(l, j->dir);
     l->users++;
-    store_submit(l->store, l->store->config.read_pool, &j->job);
+    store_submit(l->store, l->store->config.read_lane, &j->job);
     return OK;
 }

@@ -16,7 +16,7 @@
 
 #include <stdio.h>
 
-enum { REST = 7, CATCH_UP = 2, LATE_US = 60 * 1000 * 1000 };
+enum { PAUSE_FACTOR = 7, CATCH_UP = 2, LATE_US = 60 * 1000 * 1000 };
 #define DELAY_MS_MAX (INT64_MAX / (4 * US_PER_MS))
 
 struct removal {
@@ -118,7 +118,7 @@ static void removal_done(struct store *s, struct store_job *j)
     s->removing = false;
     s->unlinked_file = x->file;
     x->file.file = -1;
-    s->removal_rests_us = env_now_us(s->env) + (s->removal_late ? 0 : REST * x->took_us);
+    s->removal_rests_us = env_now_us(s->env) + (s->removal_late ? 0 : PAUSE_FACTOR * x->took_us);
     if (j->err != OK) {
         log_warn("cannot remove a deleted segment; will retry at the next startup",
                  "core=%d cause=\"%s\"", s->config.core, j->why);
@@ -156,7 +156,7 @@ void removal_run(struct store *s)
         s->removal_appended = s->stats.append_bytes;
     }
     s->removing = true;
-    store_submit(s, s->config.slow_pool != NULL ? s->config.slow_pool : s->flush_pool, &x->job);
+    store_submit(s, s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane, &x->job);
 }
 
 uint64_t removal_deadline_us(const struct store *s)

@@ -227,7 +227,7 @@ void reserve_run(struct store *s)
     x->wants_headroom = s->config.core == 0 && !r->has_headroom && !held_space_is_reclaiming(s);
     x->cores = s->group->count;
     r->busy = true;
-    store_submit(s, s->flush_pool, &x->job);
+    store_submit(s, s->flush_lane, &x->job);
 }
 
 /* While no journal file can be recycled, the second half of the journal is for metadata. */

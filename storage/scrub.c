@@ -1,6 +1,6 @@
 /* storage/scrub.c: verifies segment files in the background.
  *
- * STEP     A job on the slow pool verifies about STEP_BYTES of one segment, and then the core pauses to keep the configured rate.
+ * STEP     A job on the slow lane verifies about STEP_BYTES of one segment, and then the core pauses to keep the configured rate.
  *          Between steps the scrubber holds no log, segment or file: it finds its place again by key and name.
  * ORDER    store.logs is a ring. The pass works on its head, and moves a finished log to the tail.
  * MEMORY   Checksums are computed piece by piece, so neither a large batch nor a corrupt length needs more than PIECE_BYTES.
@@ -287,7 +287,7 @@ static bool start_step(struct segment *g, const struct scrub_cursor *at, bool of
     plog_dir(l, dir);
     segment_path(dir, &g->name, ".log", x->path);
     s->scrub.busy = true;
-    store_submit(s, s->config.slow_pool != NULL ? s->config.slow_pool : s->flush_pool, &x->job);
+    store_submit(s, s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane, &x->job);
     return true;
 }
 

@@ -8,7 +8,7 @@
 
 struct space_job {
     struct store_job job;
-    struct store_space *asked;
+    struct store_space *request;
     struct env_disk_space space;
 };
 
@@ -17,38 +17,38 @@ static void space_work(struct store_job *j)
     j->err = env_space(j->env, j->store->data_dir, &CONTAINER_OF(j, struct space_job, job)->space);
 }
 
-static void answer(struct store_job *j, enum err e)
+static void complete(struct store_job *j, enum err e)
 {
     struct space_job *x = CONTAINER_OF(j, struct space_job, job);
-    struct store_space *asked = x->asked;
+    struct store_space *request = x->request;
 
-    asked->err = e;
-    asked->space = x->space;
+    request->err = e;
+    request->space = x->space;
     mem_free(x);
-    asked->done(asked);
+    request->done(request);
 }
 
 static void space_drop(struct store_job *j)
 {
-    answer(j, ERR_CLOSED);
+    complete(j, ERR_CLOSED);
 }
 
 static void space_done(struct store *s, struct store_job *j)
 {
     (void)s;
-    answer(j, j->err);
+    complete(j, j->err);
 }
 
-enum err store_space_ask(struct store *s, struct store_space *asked)
+enum err store_space_ask(struct store *s, struct store_space *request)
 {
     struct space_job *x = mem_zalloc(1, sizeof(*x));
 
     if (x == NULL) {
         return fail(ERR_NOMEM, "out of memory for a free space check");
     }
-    x->asked = asked;
+    x->request = request;
     x->job =
         (struct store_job){.work = space_work, .done = space_done, .drop = space_drop, .store = s};
-    store_submit(s, s->config.slow_pool != NULL ? s->config.slow_pool : s->flush_pool, &x->job);
+    store_submit(s, s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane, &x->job);
     return OK;
 }

@@ -66,7 +66,7 @@ static bool wants_checkpoint(const struct plog *l)
 /* -- checkpoints -- */
 
 /* True if the checkpoint may hold the only copy of the log start offset, or of the term and vote. */
-static bool is_precious(const struct plog *l)
+static bool needs_sync(const struct plog *l)
 {
     return l->start > 0 || l->raft != NULL;
 }
@@ -110,7 +110,7 @@ static enum err checkpoint_now(struct plog *l, struct sync_set *y)
     char dir[ENV_PATH_BYTES];
     int file;
 
-    if (!is_precious(l) && l->checkpoint_end == 0 &&
+    if (!needs_sync(l) && l->checkpoint_end == 0 &&
         room_check(env, l->store->data_dir, l->store->group->count,
                    (struct room){ROOM_BLOCK_BYTES, 1}) != OK) {
         return OK; /* it would only save a scan, and the next startup needs the space */
@@ -118,11 +118,11 @@ static enum err checkpoint_now(struct plog *l, struct sync_set *y)
     TRY(checkpoint_take(l));
     plog_dir(l, dir);
     TRY(checkpoint_prepare(env, dir, buf_view(&l->checkpoint), &file));
-    if (is_precious(l) && sync_set_add(y, file, l, NULL, false) == OK) {
+    if (needs_sync(l) && sync_set_add(y, file, l, NULL, false) == OK) {
         return OK;
     }
     (void)env_close(env, file);
-    if (is_precious(l)) {
+    if (needs_sync(l)) {
         return ERR_NOMEM;
     }
     checkpoint_rename(l);
@@ -144,26 +144,26 @@ static void settle_checkpoints(const struct store *s)
 
 static void checkpoint_all(struct store *s)
 {
-    struct sync_set precious;
+    struct sync_set to_sync;
     bool any = false;
 
-    sync_set_init(&precious);
+    sync_set_init(&to_sync);
     list_for_each (&s->logs, link) {
         struct plog *l = CONTAINER_OF(link, struct plog, link);
 
         bool wants = wants_checkpoint(l);
 
         any = any || wants;
-        if (wants && checkpoint_now(l, &precious) != OK) {
+        if (wants && checkpoint_now(l, &to_sync) != OK) {
             checkpoint_failed(l, err_crumb());
         }
         buf_reset(&l->checkpoint);
-        if (precious.count + s->files.len >= s->files_max) {
-            rename_synced(s->env, &precious);
+        if (to_sync.count + s->files.len >= s->files_max) {
+            rename_synced(s->env, &to_sync);
         }
     }
-    rename_synced(s->env, &precious);
-    sync_set_deinit(&precious);
+    rename_synced(s->env, &to_sync);
+    sync_set_deinit(&to_sync);
     if (any) {
         settle_checkpoints(s);
     }

@@ -3,7 +3,7 @@
  * POSITIONS  `at` counts the bytes of a log from its first segment on, over all segments, since it was opened;
  *            a position counts within a segment. A mark is a batch boundary in both countings.
  *            Always: stable.at <= end.at, start <= stable.offset <= end.offset, and flushed_at <= stable.at but for a
- *            log that streams (stream.c).
+ *            log that bypasses the journal (bypass.c).
  */
 #pragma once
 
@@ -65,10 +65,10 @@ struct file_cut {
     struct buf removed; /* int64_t bases of segments to unlink */
 };
 
-/* How its bytes become durable (stream.c). */
-enum stream_way { STREAM_NOT, STREAM_BEGINS, STREAM_FLOWS, STREAM_ENDS, STREAM_LOST };
+/* How its bytes become durable (bypass.c). */
+enum bypass_way { BYPASS_NOT, BYPASS_BEGINS, BYPASS_FLOWS, BYPASS_ENDS, BYPASS_LOST };
 
-/* Zeroes past the end of the log in its active segment file, which let a stream write whole blocks into preallocated space. They
+/* Zeroes past the end of the log in its active segment file, which let a bypassing log write whole blocks into preallocated space. They
  * exist only while the log flows, so the journal says where to cut them off after a crash. */
 struct padding {
     bool exists, is_unwanted;
@@ -76,9 +76,9 @@ struct padding {
     uint64_t from, size; /* where they begin; how long the file may be */
 };
 
-struct stream {
-    enum stream_way way;
-    struct list_link link;        /* store.streams, unless STREAM_NOT */
+struct bypass {
+    enum bypass_way way;
+    struct list_link link;        /* store.bypassing logs, unless BYPASS_NOT */
     struct mark goal;             /* being written and synced */
     bool has_goal, waits, synced; /* its files wait for a sync; have had it */
     bool broken;                  /* they could not be cut */
@@ -95,11 +95,11 @@ struct stream {
     uint32_t heavy; /* groups in a row with much of it; while it flows, rounds with little */
 };
 
-/* The rounds of all streams of a store (stream_policy.c). */
-struct stream_rounds {
-    uint32_t count;         /* in flight */
-    uint64_t took_us;       /* by the last one */
-    uint64_t due_us;        /* when a stream that waits for more appends is due; 0: none waits */
+/* The rounds of all bypassing logs of a store (bypass_policy.c). */
+struct bypass_rounds {
+    uint32_t count;   /* in flight */
+    uint64_t took_us; /* by the last one */
+    uint64_t due_us;  /* when a bypassing log that waits for more appends is due; 0: none waits */
     uint64_t waiting_bytes; /* that the next round could take */
     uint64_t loaded_us;     /* when the store last had a large load */
 };
@@ -167,7 +167,7 @@ struct plog {
         stable;            /* given out; in the group being written; in the journal for good */
     uint64_t flushed_at;   /* below: in segment files */
     struct mark journaled; /* below: the journal names it, at the latest in the open group */
-    struct stream stream;
+    struct bypass bypass;
     struct log_loads loads;
     int64_t start;
     uint64_t start_ticket; /* of its last move */
@@ -267,19 +267,19 @@ struct store {
     struct env *env;
     char data_dir[ENV_PATH_BYTES], journal_dir[ENV_PATH_BYTES];
     struct journal journal;
-    struct env_pool *journal_pool, *flush_pool;
+    struct env_lane *journal_lane, *flush_lane;
     struct store_job write_job, journal_job; /* one group at a time */
     struct chunk_pool *chunks;
     struct list logs, jobs;
     struct list open_logs, flying_logs, failed_logs, told_logs;
     struct list dirty_logs, flush_queue, stranded;
-    struct list streams;
+    struct list bypasses;
     uint64_t crowded_us;           /* when the journal last had no room for a heavy append */
     struct list unsynced_segments; /* open, and not in the next list */
     struct list files, indexes;    /* least recently used first */
     struct store_loads loads;
     uint32_t flushes; /* logs whose flush is in flight, without those in rounds */
-    struct stream_rounds rounds;
+    struct bypass_rounds rounds;
     struct flush_batch *batch; /* being filled; NULL between turns */
     struct env_slice stage;    /* store_stage() */
     uint64_t ticket_next, ticket_open, ticket_flying, ticket_durable;
@@ -339,15 +339,15 @@ enum {
 };
 
 /* store.c */
-/* A store in which a helper opens logs for `of`, with the group's recovery. It has no journal and no pools, and needs no deinit. */
+/* A store in which a helper opens logs for `of`, with the group's recovery. It has no journal and no lanes, and needs no deinit. */
 void store_init_scratch(struct store *scratch, const struct store *of);
-void store_submit(struct store *s, struct env_pool *pool, struct store_job *j);
+void store_submit(struct store *s, struct env_lane *lane, struct store_job *j);
 enum err store_refusal(const struct store *s);
 /* Keeps why a helper failed, for the log lines that follow. */
 void store_note_cause(struct store *s, enum err e, const char *why);
-/* Scratch memory of the flush pool for direct writes. It is freed when the store is idle. Empty: no memory. */
+/* Scratch memory of the flush lane for direct writes. It is freed when the store is idle. Empty: no memory. */
 struct env_slice store_stage(struct store *s);
-/* How many descriptors the flush pool may open for direct writes. All but one count towards files_max. */
+/* How many descriptors the flush lane may open for direct writes. All but one count towards files_max. */
 static inline int store_direct_files(const struct store *s)
 {
     return (int)MIN(s->files_max / STORE_FILES_MIN, (size_t)ENV_WRITES_MAX);
@@ -523,46 +523,46 @@ enum err file_read_whole(struct env *env, const char *path, struct buf *out);
 enum err log_dirs_make(struct env *env, const char *dir);
 enum err segment_file_cut(struct env *env, const char *path, uint64_t bytes);
 
-/* stream.c, stream_policy.c: large streams go to their files once, and the journal only names how far they are synced. */
+/* bypass.c, bypass_policy.c: bypassing logs go to their files once, and the journal only names how far they are synced. */
 /* May a log that does not flow put so much into the journal now? */
-bool stream_journal_takes(const struct plog *l, size_t bytes);
+bool bypass_journal_takes(const struct plog *l, size_t bytes);
 /* So much of the log is in the group that takes off. */
-void stream_note_group(struct plog *l, uint64_t bytes);
+void bypass_note_group(struct plog *l, uint64_t bytes);
 /* Does an append go to the files alone? */
-static inline bool stream_flows(const struct plog *l)
+static inline bool bypass_flows(const struct plog *l)
 {
-    return l->stream.way == STREAM_FLOWS;
+    return l->bypass.way == BYPASS_FLOWS;
 }
 /* From this size on a file is compacted past the page cache. */
-uint64_t stream_large_file_bytes(const struct store *s);
+uint64_t bypass_large_file_bytes(const struct store *s);
 /* Is a flush of so many bytes better written past the page cache? */
-bool stream_passes_cache(const struct plog *l, uint64_t bytes);
+bool bypass_passes_cache(const struct plog *l, uint64_t bytes);
 /* May the next write leave padding? */
-bool stream_may_pad(const struct plog *l);
-/* The store is idle: streams remove their padding. */
-void stream_idle(struct store *s);
+bool bypass_may_pad(const struct plog *l);
+/* The store is idle: bypassing logs remove their padding. */
+void bypass_idle(struct store *s);
 /* The disk is full: they remove it even if they are busy. */
-void stream_drop_padding(struct store *s);
-/* When stream_run() has something to do; UINT64_MAX for never. */
-uint64_t stream_deadline_us(const struct store *s);
+void bypass_drop_padding(struct store *s);
+/* When bypass_run() has something to do; UINT64_MAX for never. */
+uint64_t bypass_deadline_us(const struct store *s);
 /* Starts what is due. */
-void stream_run(struct store *s);
+void bypass_run(struct store *s);
 /* The log's stable mark moved. */
-void stream_durable(struct plog *l);
-/* Streams that rest and hold a journal file older than this one end. */
-void stream_rest(struct store *s, uint64_t below);
+void bypass_durable(struct plog *l);
+/* Bypassing logs that rest and hold a journal file older than this one end. */
+void bypass_rest(struct store *s, uint64_t below);
 /* The end went back to `to`. */
-void stream_cut(struct plog *l, const struct mark *to);
+void bypass_cut(struct plog *l, const struct mark *to);
 /* The log failed. A later turn takes back what the journal does not name, and tells the owner. */
-void stream_lose(struct plog *l);
+void bypass_lose(struct plog *l);
 /* The log begins anew: nothing of it is to be named any more. */
-void stream_drop(struct plog *l);
-/* With inline jobs: all that was appended to streams is named, and they end. */
-enum err stream_close(struct store *s);
-/* The files of the streams that waited are synced, but for logs that have failed. */
-void stream_synced(struct store *s);
+void bypass_drop(struct plog *l);
+/* With inline jobs: all that was appended to bypassing logs is named, and they end. */
+enum err bypass_close(struct store *s);
+/* The files of the bypassing logs that waited are synced, but for logs that have failed. */
+void bypass_synced(struct store *s);
 /* The journal generation without which a start would not know where the log's files end; 0: none. */
-uint64_t stream_needed_from(const struct plog *l);
+uint64_t bypass_needed_from(const struct plog *l);
 
 /* stop.c: everything written, synced and checkpointed, here and now. */
 enum err flush_all_now(struct store *s);
@@ -571,8 +571,8 @@ enum err flush_all_now(struct store *s);
 void sync_run(struct store *s);
 /* Syncs all that was written; with inline jobs it is done on return. */
 void sync_start(struct store *s);
-/* Syncs the files of streams that wait for it. */
-void sync_start_streams(struct store *s);
+/* Syncs the files of bypassing logs that wait for it. */
+void sync_start_bypasses(struct store *s);
 /* The first journal generation that is still needed; UINT64_MAX: none. */
 uint64_t sync_oldest_needed(const struct store *s);
 

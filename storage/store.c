@@ -1,13 +1,13 @@
 /* storage/store.c: one core's storage as its loop sees it: group commits, finished jobs, failures, the stop.
  *
- * TURN     store_job_done() for every event, then store_commit(): the open group goes to the journal's pool if it
- *          is free, due flushes and syncs to the flush pool. Nothing here blocks. In the turn in which a
+ * TURN     store_job_done() for every event, then store_commit(): the open group goes to the journal's lane if it
+ *          is free, due flushes and syncs to the flush lane. Nothing here blocks. In the turn in which a
  *          group has ended the next one waits for one more turn, and longer under load: fewer and larger groups.
- * POOLS    journal (width 1): groups, so nothing delays a commit. flush (width 1): everything else that
- *          writes, in order. The read pool is shared by all cores and brought by the caller.
+ * LANES    journal (width 1): groups, so nothing delays a commit. flush (width 1): everything else that
+ *          writes, in order. The read lane is shared by all cores and brought by the caller.
  * FAILURE  journal_err and flush_err say why the core refuses appends. The journal retries in another file (commit.c); a
  *          flush_err of ERR_IO stays until the next start. A file of one log that fails concerns that log alone (failure.c).
- * STOP     The pools are emptied and given up; what is left is done here and now by running the same jobs in
+ * STOP     The lanes are emptied and given up; what is left is done here and now by running the same jobs in
  *          place (inline_jobs). Logs outlive the store as shells that only wait for plog_free().
  */
 #include "storage/store.h"
@@ -45,7 +45,7 @@ void store_note_cause(struct store *s, enum err e, const char *why)
 struct env_slice store_stage(struct store *s)
 {
     size_t len =
-        journal_padded((size_t)MIN(stream_large_file_bytes(s), (uint64_t)MEM_HUGE_PAGE_BYTES));
+        journal_padded((size_t)MIN(bypass_large_file_bytes(s), (uint64_t)MEM_HUGE_PAGE_BYTES));
 
     if (s->stage.at == NULL) {
         s->stage =
@@ -54,7 +54,7 @@ struct env_slice store_stage(struct store *s)
     return s->stage;
 }
 
-void store_submit(struct store *s, struct env_pool *pool, struct store_job *j)
+void store_submit(struct store *s, struct env_lane *lane, struct store_job *j)
 {
     j->store = s;
     j->env = s->env;
@@ -67,7 +67,7 @@ void store_submit(struct store *s, struct env_pool *pool, struct store_job *j)
         return;
     }
     list_add_last(&s->jobs, &j->link);
-    env_job_submit(s->env, pool, &j->job);
+    env_job_submit(s->env, lane, &j->job);
 }
 
 bool store_job_done(struct store *s, struct env_job *job)
@@ -209,7 +209,7 @@ void store_commit(struct store *s, uint64_t now_us)
     s->gathering = should_gather(s);
     s->gathered = s->gathering ? s->journal.open.entry_count : 0;
     s->group_ended = false;
-    stream_run(s);
+    bypass_run(s);
     if (!s->gathering) {
         commit_start(s);
     }
@@ -224,7 +224,7 @@ void store_commit(struct store *s, uint64_t now_us)
         mem_free(s->stage.at);
         s->stage.at = NULL;
         s->idle_us = 0;
-        stream_idle(s);
+        bypass_idle(s);
         flush_run(s);
     }
 }
@@ -235,7 +235,7 @@ uint64_t store_deadline_us(const struct store *s)
 
     at = MIN(at, MIN(removal_deadline_us(s), compaction_deadline_us(s)));
     at = MIN(at, MIN(erasure_deadline_us(s), scrub_deadline_us(s)));
-    at = MIN(at, MIN(stream_deadline_us(s), held_space_deadline_us(s)));
+    at = MIN(at, MIN(bypass_deadline_us(s), held_space_deadline_us(s)));
     at = MIN(at, deferred_deadline_us(s));
     if (s->gathering || loads_are_due(s)) {
         return s->now_us;
@@ -273,7 +273,7 @@ static void lists_init(struct store *s)
                           &s->loads.job_queue,
                           &s->loads.turn_queue,
                           &s->removals,
-                          &s->streams};
+                          &s->bypasses};
 
     for (size_t i = 0; i < COUNT_OF(all); i++) {
         list_init(all[i]);
@@ -311,7 +311,7 @@ static void journal_setup(struct store *s)
 
 enum err store_new(const struct store_config *config, struct store **out)
 {
-    ASSERT(config->recovery != NULL && config->read_pool != NULL);
+    ASSERT(config->recovery != NULL && config->read_lane != NULL);
     struct store *s = mem_zalloc(1, sizeof(*s));
 
     if (s == NULL) {
@@ -333,11 +333,11 @@ enum err store_new(const struct store_config *config, struct store **out)
     scrub_init(s);
     enum err e = chunk_pool_new((uint32_t)config->core, config->memory_bytes_max, &s->chunks);
     if (e == OK) {
-        e = env_pool_new(s->env, "journal", 1, &s->journal_pool);
+        e = env_lane_new(s->env, "journal", 1, &s->journal_lane);
     }
     if (e == OK) {
-        env_pool_run_in_place(s->env, s->journal_pool);
-        e = env_pool_new(s->env, "flush", 1, &s->flush_pool);
+        env_lane_run_in_place(s->env, s->journal_lane);
+        e = env_lane_new(s->env, "flush", 1, &s->flush_lane);
     }
     if (e == OK) {
         e = recovery_join(s->recovery, s);
@@ -350,15 +350,15 @@ enum err store_new(const struct store_config *config, struct store **out)
     return OK;
 }
 
-static void pools_free(struct store *s)
+static void lanes_free(struct store *s)
 {
-    if (s->journal_pool != NULL) {
-        env_pool_free(s->env, s->journal_pool);
+    if (s->journal_lane != NULL) {
+        env_lane_free(s->env, s->journal_lane);
     }
-    if (s->flush_pool != NULL) {
-        env_pool_free(s->env, s->flush_pool);
+    if (s->flush_lane != NULL) {
+        env_lane_free(s->env, s->flush_lane);
     }
-    s->journal_pool = s->flush_pool = NULL;
+    s->journal_lane = s->flush_lane = NULL;
 }
 
 /* Logs become shells; chunks that readers hold keep their pool alive. */
@@ -378,7 +378,7 @@ void store_free(struct store *s)
     if (s == NULL) {
         return;
     }
-    pools_free(s);
+    lanes_free(s);
     recovery_leave(s->recovery, s);
     compaction_end(s);
     loads_drop(s);
@@ -403,7 +403,7 @@ void store_free(struct store *s)
     mem_free(s);
 }
 
-/* Events of jobs that ended before the pools did. */
+/* Events of jobs that ended before the lanes did. */
 static void drain(struct store *s)
 {
     struct env_event events[DRAIN_EVENTS];
@@ -444,7 +444,7 @@ static enum err close_cleanly(struct store *s)
     if (s->deferred.keeps_journals) {
         return fail(ERR_NOSPACE, "the disk is still too full to replay the journal; it is kept");
     }
-    TRY(stream_close(s));
+    TRY(bypass_close(s));
     if (s->journal.open.entry_count > 0) {
         return fail(ERR_LIMIT, "the journal has no room for the last writes before shutdown");
     }
@@ -461,7 +461,7 @@ static enum err close_cleanly(struct store *s)
 
 enum err store_close(struct store *s)
 {
-    pools_free(s);
+    lanes_free(s);
     drain(s);
     s->inline_jobs = true;
     reserve_close(s);

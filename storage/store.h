@@ -11,7 +11,7 @@
  *          hands the group to the journal's helper if it is free. Finished jobs come back as events;
  *          the loop gives each to store_job_done() first.
  * STOP     store_close() (B): flush, sync, checkpoint, so that the next start scans nothing.
- * TICKETS  One monotone stream per store; they complete as prefixes and are never reused (I13).
+ * TICKETS  One monotone sequence per store; they complete as prefixes and are never reused (I13).
  */
 #pragma once
 
@@ -23,7 +23,7 @@ struct store_recovery;
 
 /* Descriptors of segment files per core. Beside them a store has one per journal file (journal_bytes_max /
  * journal_file_bytes, and 8 as a rule), and up to STORE_FILES_BESIDE for what its helpers open and close at once. */
-enum { STORE_STREAM_BYTES = 512 << 10, STORE_FREED_BYTES = 1 << 20 };
+enum { STORE_BYPASS_BYTES = 512 << 10, STORE_FREED_BYTES = 1 << 20 };
 enum { STORE_FILES_DEFAULT = 512, STORE_FILES_MIN = 32, STORE_FILES_BESIDE = 8 };
 
 struct store_config {
@@ -34,8 +34,8 @@ struct store_config {
     size_t memory_bytes_max;     /* chunks, dirty and clean */
     uint64_t journal_bytes_max;  /* bounds what a restart replays; 0: 8 files */
     uint64_t journal_file_bytes; /* 0: 8 MiB; multiples of 4096 */
-    /* A log that gets as much in one group goes to its files at once (stream.c); 0: STORE_STREAM_BYTES */
-    uint64_t stream_bytes;
+    /* A log that gets as much in one group goes to its files at once (bypass.c); 0: STORE_BYPASS_BYTES */
+    uint64_t bypass_bytes;
     uint64_t freed_bytes; /* of an old segment's file at a time; 0: STORE_FREED_BYTES */
     int files_max; /* descriptors of segment files, at least STORE_FILES_MIN; 0: STORE_FILES_DEFAULT */
 
@@ -48,9 +48,9 @@ struct store_config {
     struct expiry_clock clock;       /* the store goes on with its own copy: store_now() */
     struct expiry_upgrade upgrade;   /* converts the segment ages of formats 2 and 3 */
     struct store_recovery *recovery; /* of this start; needed */
-    struct env_pool *read_pool;      /* shared by all cores: cold reads */
-    struct env_pool *backlog_pool;   /* shared, width 1: store_disk_use_set(); NULL: read_pool */
-    struct env_pool *slow_pool;      /* shared, width 1: unlink, rename, deferred logs */
+    struct env_lane *read_lane;      /* shared by all cores: cold reads */
+    struct env_lane *backlog_lane;   /* shared, width 1: store_disk_use_set(); NULL: read_lane */
+    struct env_lane *slow_lane;      /* shared, width 1: unlink, rename, deferred logs */
     /* Something of the disk changed for the worse or the better; for the log line and metrics. */
     void (*on_state)(void *context, enum err e);
     void *context;
@@ -82,8 +82,8 @@ enum err store_new(const struct store_config *config, struct store **out);
  * plog_free() may be called with them; chunks that readers hold stay valid. No core runs, no read is in
  * flight. */
 enum err store_close(struct store *s);
-/* Without writing anything, as after a crash (tests, failed start). Logs become shells. The read pool and
- * the slow pool have no job of it (any more). */
+/* Without writing anything, as after a crash (tests, failed start). Logs become shells. The read lane and
+ * the slow lane have no job of it (any more). */
 void store_free(struct store *s);
 
 /* Other bounds than in the config from now on: for chunks, and for what the logs keep beside them (samples of
@@ -114,7 +114,7 @@ bool store_is_compacting(const struct store *s);
 /* The compaction under way may take the whole disk, or no longer. Each begins gently. */
 void store_compaction_hurry(struct store *s, bool hurry);
 
-/* Does any core append? Unless the disk is idle, consumers that read a backlog take turns on the backlog pool. While it is
+/* Does any core append? Unless the disk is idle, consumers that read a backlog take turns on the backlog lane. While it is
  * busy, they may also bypass the page cache. */
 enum store_disk_use { STORE_DISK_UNKNOWN, STORE_DISK_IDLE, STORE_DISK_BUSY };
 void store_disk_use_set(struct store *s, enum store_disk_use use);
@@ -132,7 +132,7 @@ struct store_stats {
     uint64_t groups, group_bytes, appends, append_bytes, syncs, cold_reads, chunk_bytes,
         dirty_bytes;
     uint64_t journal_files, corrupt_ranges, mended_ranges;
-    uint64_t stream_rounds; /* of large streams, which go to their files at once */
+    uint64_t bypass_rounds; /* of bypassing logs, which go to their files at once */
     uint64_t failed_logs;   /* take nothing until the next start */
 };
 void store_stats(const struct store *s, struct store_stats *out);

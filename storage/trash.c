@@ -130,7 +130,7 @@ static enum err trash_path(struct trash_job *t, const char *path)
 
 void store_close_file(struct store *s, int file)
 {
-    struct trash_job *t = s->flush_pool == NULL || s->closing >= CLOSING_MAX ? NULL : trash_new(s);
+    struct trash_job *t = s->flush_lane == NULL || s->closing >= CLOSING_MAX ? NULL : trash_new(s);
 
     if (t == NULL || trash_file(t, file) != OK) {
         if (t != NULL) {
@@ -141,7 +141,7 @@ void store_close_file(struct store *s, int file)
     }
     t->counted = 1;
     s->closing++;
-    store_submit(s, s->flush_pool, &t->job);
+    store_submit(s, s->flush_lane, &t->job);
 }
 
 /* A file stays in journal.gone until it is removed, so that no newer one is removed before it. */
@@ -154,7 +154,7 @@ static void journals_done(struct store *s, struct store_job *j)
     if (j->err != OK) {
         log_warn("cannot remove a journal file; will retry", "core=%d cause=\"%s\"", s->config.core,
                  j->why);
-    } else if (s->flush_pool != NULL) {
+    } else if (s->flush_lane != NULL) {
         trash_journals(s);
     }
     trash_drop(j);
@@ -180,7 +180,7 @@ void trash_journals(struct store *s)
     }
     t->job.done = journals_done;
     s->journal.removing = true;
-    store_submit(s, s->flush_pool, &t->job);
+    store_submit(s, s->flush_lane, &t->job);
 }
 
 void trash_log(const struct plog *l)
@@ -188,7 +188,7 @@ void trash_log(const struct plog *l)
     char dir[ENV_PATH_BYTES];
     struct store *s = l->store;
     struct trash_job *t =
-        (l->dir_made || l->folder_lost) && s->flush_pool != NULL ? trash_new(s) : NULL;
+        (l->dir_made || l->folder_lost) && s->flush_lane != NULL ? trash_new(s) : NULL;
 
     erasure_log_deleted(l);
     if (t == NULL) {
@@ -201,5 +201,5 @@ void trash_log(const struct plog *l)
         trash_drop(&t->job);
         return;
     }
-    store_submit(s, s->config.slow_pool != NULL ? s->config.slow_pool : s->flush_pool, &t->job);
+    store_submit(s, s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane, &t->job);
 }

@@ -44,7 +44,7 @@ CALLS = [
      r"base/(env_linux\w*|log|assert)\.c", "env.h's files"),
     (r"socket accept accept4 connect bind listen send recv sendmsg recvmsg sendto recvfrom shutdown setsockopt "
      r"getaddrinfo eventfd poll select epoll_\w+", r"base/(env_linux\w*|log)\.c", "env.h's sockets and pollers"),
-    (r"pthread_\w+ thrd_\w+ mtx_\w+ cnd_\w+ sem_\w+ fork", r"base/(env_linux\w*|log)\.[ch]", "env's actors and pools"),
+    (r"pthread_\w+ thrd_\w+ mtx_\w+ cnd_\w+ sem_\w+ fork", r"base/(env_linux\w*|log)\.[ch]", "env's actors and lanes"),
     ("malloc calloc realloc free aligned_alloc posix_memalign strdup strndup asprintf vasprintf",
      r"base/mem\.c", "base/mem.h, an arena or a pool"),
     (r"atomic_\w+ __atomic_\w+ __sync_\w+", ATOMICS, "mailbox_send"),

@@ -151,7 +151,7 @@ static void send_all_away(struct core *c)
     }
 }
 
-void admission_stand_outside(struct core *c, bool outside)
+void admission_set_outside(struct core *c, bool outside)
 {
     c->admission.outside = outside;
     if (outside) { /* the timeout must not admit clients: this node has no valid metadata yet */
@@ -201,7 +201,7 @@ enum err admission_open(struct core *c)
 void admission_image_changed(struct core *c, const struct image *old)
 {
     (void)old;
-    if (c->admission.closed && registration_stands(c) && knows_others(c)) {
+    if (c->admission.closed && registration_is_active(c) && knows_others(c)) {
         let_in(c);
     }
 }

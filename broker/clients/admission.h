@@ -26,7 +26,7 @@ enum { ADMISSION_US = 10 * 1000 * 1000, ADMISSION_NEW_US = 500 * 1000 };
 bool admission_wait(struct exchange *e, struct bytes frame);
 
 /* Records whether a running cluster does not know this node's data directory. While that is so, clients are disconnected. */
-void admission_stand_outside(struct core *c, bool outside);
+void admission_set_outside(struct core *c, bool outside);
 
 enum err admission_open(struct core *c);
 void admission_image_changed(struct core *c, const struct image *old);

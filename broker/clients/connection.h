@@ -89,7 +89,7 @@ struct connection {
     bool open, input_ended, blocked;
     struct transport transport;
     struct handshake *handshake; /* while TLS is negotiated */
-    bool has_socket;             /* not while a handshake has it, or after part.h: adopt */
+    bool has_socket;             /* not while a handshake has it, or after module.h: adopt */
     size_t unsent_charged;       /* for encrypted bytes that wait in the transport */
     bool is_authenticated;       /* it has completed its first login, or needs none */
     bool has_served;             /* a request after that */

@@ -16,8 +16,8 @@
 #include "broker/clients/connection.h"
 
 #include "base/mem.h"
+#include "broker/core/module.h"
 #include "broker/core/node.h"
-#include "broker/core/part.h"
 #include "broker/peers/peer_hello.h"
 #include "protocol/wire.h"
 
@@ -188,7 +188,7 @@ static const char *give_away(struct connection *c, struct bytes received)
     }
     connection_unwatch(c);
     for (int i = 0; i < c->core->node->part_count && c->has_socket; i++) {
-        const struct core_part *part = &c->core->node->parts[i];
+        const struct core_module *part = &c->core->node->parts[i];
         c->has_socket = part->adopt == NULL || !part->adopt(c->core, &s);
     }
     return c->has_socket ? "negative frame size" : NULL;

@@ -14,8 +14,9 @@
 bool forward_request(struct exchange *e, struct bytes frame);
 
 /* Peer request handlers (broker/node_life.c): one runs on the controller's core 0, the other on the partition's core. */
-void forward_asked(struct core *zero, const struct peer_message *m, struct peer_request *q);
-void forward_produce_asked(struct core *owner, const struct peer_message *m,
+void forward_serve_controller(struct core *zero, const struct peer_message *m,
+                              struct peer_request *q);
+void forward_serve_produce(struct core *owner, const struct peer_message *m,
                            struct peer_request *q);
 /* Frees the forwarded requests that this core was still serving. All cores must have stopped. */
 void forward_free(struct core *c);

@@ -23,9 +23,9 @@ struct served {
     struct list_link link; /* core->forwarded */
     struct arena arena;
     const struct dispatch_row *row;
-    struct peer_request *question;
+    struct peer_request *peer_request;
     size_t charged;
-    bool tells_version; /* append the metadata version after the response frame */
+    bool appends_version; /* append the metadata version after the response frame */
 };
 
 static void served_free(struct core *c, struct served *s)
@@ -44,7 +44,7 @@ static void answer_status(struct core *c, struct peer_request *q, enum controlle
 {
     uint8_t byte = (uint8_t)status;
 
-    peers_answer(c, q, (struct bytes){&byte, sizeof(byte)});
+    peers_respond(c, q, (struct bytes){&byte, sizeof(byte)});
 }
 
 /* Encodes the status byte and the response frame. Returns null if out of memory. */
@@ -54,7 +54,7 @@ static struct bytes encode(struct served *s)
     int16_t version = s->rq.version;
     size_t body = message_size(api->response, version, s->rq.out);
     size_t total =
-        1 + frame_response_size(api, version) + body + (s->tells_version ? sizeof(int64_t) : 0);
+        1 + frame_response_size(api, version) + body + (s->appends_version ? sizeof(int64_t) : 0);
     uint8_t *at = s->arena.exhausted ? NULL : arena_alloc(&s->arena, total);
 
     if (at == NULL) {
@@ -67,7 +67,7 @@ static struct bytes encode(struct served *s)
     struct message_gaps gaps = {.on_error = s->row->for_controller ? request_count_error : NULL,
                                 .context = &s->rq};
     message_write_gaps(&w, api->response, version, s->rq.out, &gaps);
-    if (s->tells_version) {
+    if (s->appends_version) {
         wire_put_u64(&w, (uint64_t)image_version(s->rq.core->image));
     }
     ASSERT(w.at == w.end);
@@ -82,9 +82,9 @@ static void served_done(struct request *rq)
 
     audit_request(rq, s->row);
     if (answer.at == NULL) {
-        answer_status(rq->core, s->question, CONTROLLER_REFUSED);
+        answer_status(rq->core, s->peer_request, CONTROLLER_REFUSED);
     } else {
-        peers_answer(rq->core, s->question, answer);
+        peers_respond(rq->core, s->peer_request, answer);
     }
     served_free(rq->core, s);
 }
@@ -144,7 +144,7 @@ static struct served *served_new(struct core *c, struct peer_request *q, size_t 
         return NULL;
     }
     arena_init(&s->arena, budget->bytes_max);
-    s->question = q;
+    s->peer_request = q;
     s->charged = charged;
     s->rq = (struct request){.core = c,
                              .arena = &s->arena,
@@ -175,7 +175,7 @@ static void serve(struct core *c, const struct peer_message *m, struct peer_requ
         budget_force(&c->connections->budget, held - s->charged);
         s->charged = held;
     }
-    s->tells_version = m->kind == PEER_CONTROLLER && m->head.len > 0;
+    s->appends_version = m->kind == PEER_CONTROLLER && m->head.len > 0;
     s->rq.holds = 1;
     request_enter(&s->rq, s->row);
     request_release(&s->rq);
@@ -191,7 +191,8 @@ static bool can_relay(const struct core *zero, const struct peer_message *m)
            f.key == API_INIT_PRODUCER_ID;
 }
 
-void forward_asked(struct core *zero, const struct peer_message *m, struct peer_request *q)
+void forward_serve_controller(struct core *zero, const struct peer_message *m,
+                              struct peer_request *q)
 {
     if ((metadata_decides(zero) && !controller_is_elsewhere(zero)) || can_relay(zero, m)) {
         serve(zero, m, q);
@@ -200,7 +201,7 @@ void forward_asked(struct core *zero, const struct peer_message *m, struct peer_
     }
 }
 
-void forward_produce_asked(struct core *owner, const struct peer_message *m, struct peer_request *q)
+void forward_serve_produce(struct core *owner, const struct peer_message *m, struct peer_request *q)
 {
     serve(owner, m, q);
 }

@@ -140,7 +140,7 @@ static void rate_count(struct listener *l, const struct config_view *v)
 static void resume(struct listeners *ls)
 {
     for (int i = 0; i < ls->count; i++) {
-        acceptor_go_on(&ls->at[i].acceptor);
+        acceptor_resume(&ls->at[i].acceptor);
     }
 }
 

@@ -28,9 +28,9 @@ static bool is_this_machine(struct env *env, const struct env_endpoint *at)
 static bool is_own(struct env *env, const struct endpoints *own, const struct env_endpoint *at)
 {
     for (int i = 0; i < own->count + own->count_controllers; i++) {
-        const struct listener_config *told = &own->told[i];
+        const struct listener_config *advertised = &own->advertised[i];
 
-        if (told->port == at->port && bytes_equal(told->host, bytes_of(at->host))) {
+        if (advertised->port == at->port && bytes_equal(advertised->host, bytes_of(at->host))) {
             return true;
         }
         if (own->listeners[i].port == at->port && is_this_machine(env, at)) {

@@ -23,15 +23,15 @@
 
 struct first_peer {
     struct core *core;
-    struct env_pool *pool;
+    struct env_lane *lane;
     struct core_job job;
     struct identity id;
     enum err err;
-    struct core_round round;
+    struct core_broadcast round;
     bool under_way;
 };
 
-static void joined(struct core_round *r)
+static void joined(struct core_broadcast *r)
 {
     struct first_peer *f = CONTAINER_OF(r, struct first_peer, round);
 
@@ -39,7 +39,7 @@ static void joined(struct core_round *r)
              f->core->node->cluster_id, f->core->node->broker_id);
 }
 
-static void join(struct core *on, struct core_round *r)
+static void join(struct core *on, struct core_broadcast *r)
 {
     if (peer_addresses_join(on) == OK) {
         if (on->index == 0) {
@@ -51,7 +51,7 @@ static void join(struct core *on, struct core_round *r)
         log_error("cannot set up connections to other nodes", "core=%d: %s", on->index,
                   err_crumb());
     }
-    core_round_answer(on, r);
+    core_broadcast_ack(on, r);
 }
 
 static void note(struct env_job *job)
@@ -78,7 +78,7 @@ static void noted(struct core *c, struct core_job *job)
     c->node->options.clustered = true;
     f->round.visit = join;
     f->round.done = joined;
-    core_round_start(c, &f->round);
+    core_broadcast_start(c, &f->round);
 }
 
 static void begin(struct core *zero)
@@ -91,28 +91,28 @@ static void begin(struct core *zero)
     if (f == NULL) {
         f = zero->first_peer = mem_zalloc(1, sizeof(*f));
     }
-    if (f == NULL || (f->pool == NULL && env_pool_new(zero->env, "neighbour", 1, &f->pool) != OK)) {
+    if (f == NULL || (f->lane == NULL && env_lane_new(zero->env, "neighbour", 1, &f->lane) != OK)) {
         return;
     }
     f->core = zero;
     f->under_way = true;
     f->job = (struct core_job){.job = {.run = note, .home = zero->poller}, .done = noted};
-    env_job_submit(zero->env, f->pool, &f->job.job);
+    env_job_submit(zero->env, f->lane, &f->job.job);
 }
 
 /* The notification is back on its own core and can be reused. */
-static void knock_back(struct core *on, struct message *m)
+static void notification_returned(struct core *on, struct message *m)
 {
     (void)m;
     on->knocking = false;
 }
 
-static void knocked(struct core *zero, struct message *m)
+static void notified(struct core *zero, struct message *m)
 {
     struct core *from = CONTAINER_OF(m, struct core, knock);
 
     begin(zero);
-    m->run = knock_back;
+    m->run = notification_returned;
     mailbox_send(zero, from->index, m);
 }
 
@@ -124,7 +124,7 @@ bool first_peer_adopt(struct core *c, const struct core_handoff *s)
     }
     if (!c->knocking) {
         c->knocking = true;
-        c->knock.run = knocked;
+        c->knock.run = notified;
         mailbox_send(c, 0, &c->knock);
     }
     struct transport transport = s->transport;
@@ -139,8 +139,8 @@ void first_peer_free(struct core *c)
     if (f == NULL) {
         return;
     }
-    if (f->pool != NULL) {
-        env_pool_free(c->env, f->pool);
+    if (f->lane != NULL) {
+        env_lane_free(c->env, f->lane);
         core_jobs_drop(c);
     }
     mem_free(f);

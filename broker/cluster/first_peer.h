@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "broker/core/part.h"
+#include "broker/core/module.h"
 
 /* ---- module hooks for broker/node_life.c ---- */
 

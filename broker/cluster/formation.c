@@ -4,7 +4,7 @@
  *          directory agrees once. A wiped disk can only remove an agreement, so nothing is decided twice.
  * STUCK    If the founder's disk is wiped after others have agreed to it, they agree to no other founder and formation is stuck.
  *          No data is stored at that point, so the log tells the operator to wipe all data directories.
- * FLOW     Poll all voters -> none is in a cluster -> the founder requests agreement -> all have agreed -> metadata_found().
+ * FLOW     Poll all voters -> none is in a cluster -> the founder requests agreement -> all have agreed -> metadata_bootstrap().
  * SEEDS    A node without a list of voters polls addresses whose node ids it does not know, and then the controller that they
  *          name. If the seeds form the cluster with it, their first responses give their node ids.
  * REMOVED  A node that was removed while it was down still sees itself as a member. The others have forgotten its address and send
@@ -32,11 +32,11 @@
 #include <stdio.h>
 
 enum {
-    ASK_US = 5 * 1000 * 1000, /* request timeout */
-    AGAIN_US = 200 * 1000,    /* polling interval while formation makes progress */
-    WAITING_US = 1000 * 1000, /* polling interval while it is blocked */
+    REQUEST_TIMEOUT_US = 5 * 1000 * 1000, /* request timeout */
+    AGAIN_US = 200 * 1000,                /* polling interval while formation makes progress */
+    WAITING_US = 1000 * 1000,             /* polling interval while it is blocked */
     PATIENCE_US = 6 * 1000 * 1000,
-    TOLD_US = 60 * 1000 * 1000,
+    LOG_REPEAT_US = 60 * 1000 * 1000,
     TEXT_BYTES = 500,
 };
 
@@ -50,9 +50,9 @@ struct other {
     struct node_voter at;    /* a negative node id marks a seed whose id is not known yet */
     struct node_voter first; /* the original target, used again if `at` is no longer in a cluster */
     struct peer_call call;
-    bool asking;
-    bool doubled;                 /* it has the same node id as this node or as another one */
-    enum formation_kind standing; /* its last response; FORMATION_NONE: none */
+    bool request_pending;
+    bool doubled;              /* it has the same node id as this node or as another one */
+    enum formation_kind state; /* its last response; FORMATION_NONE: none */
     uint64_t replica;
     bool knows_us; /* FORMATION_IN_CLUSTER: this node's replica is a member */
     bool full;     /* FORMATION_IN_CLUSTER: the cluster has no room for this node */
@@ -66,10 +66,10 @@ struct formation {
     bool ready, founded, over;
     bool outside,
         telling; /* a cluster exists without this node; that is being broadcast to the cores */
-    struct core_round news;
+    struct core_broadcast news;
     uint64_t begin_us;
-    char told[TEXT_BYTES];
-    uint64_t told_us;
+    char last_logged[TEXT_BYTES];
+    uint64_t logged_us;
 };
 
 /* The founder is the voter with the lowest node id. With seeds, all their ids must be known first. */
@@ -106,13 +106,13 @@ static bool has_cluster(const struct core *zero)
 
 /* ---- responses ---- */
 
-static void tell(struct formation *f, const char *event, const char *text)
+static void log_throttled(struct formation *f, const char *event, const char *text)
 {
     struct core *c = f->core;
 
-    if (strcmp(f->told, text) != 0 || c->now_us - f->told_us >= TOLD_US) {
-        (void)snprintf(f->told, sizeof(f->told), "%s", text);
-        f->told_us = c->now_us;
+    if (strcmp(f->last_logged, text) != 0 || c->now_us - f->logged_us >= LOG_REPEAT_US) {
+        (void)snprintf(f->last_logged, sizeof(f->last_logged), "%s", text);
+        f->logged_us = c->now_us;
         log_warn(event, "%s", text);
     }
 }
@@ -123,16 +123,16 @@ static const char *why_not(const struct other *o)
     if (o->doubled) {
         return "it has the same node.id as another node: give each its own";
     }
-    if (o->standing == FORMATION_FRESH || o->standing == FORMATION_AGREED) {
+    if (o->state == FORMATION_FRESH || o->state == FORMATION_AGREED) {
         return o->at.node >= 0 ? NULL : "it is not in a cluster either";
     }
-    if (o->standing == FORMATION_AGREED_ELSE) {
+    if (o->state == FORMATION_AGREED_ELSE) {
         return !is_founder(o->formation)
                    ? NULL
                    : "the node chosen to create the cluster has lost its data directory: nothing "
                      "was stored yet, so empty the data directories of all nodes and restart them";
     }
-    if (o->standing == FORMATION_OTHER_VOTERS) {
+    if (o->state == FORMATION_OTHER_VOTERS) {
         return "its controller.quorum.voters or controller.quorum.bootstrap.servers names other "
                "nodes: use the same list on all nodes";
     }
@@ -140,7 +140,7 @@ static const char *why_not(const struct other *o)
         return "its cluster has the maximum number of nodes: unregister unused ones with 'weir "
                "cluster remove'";
     }
-    if (o->standing == FORMATION_IN_CLUSTER) {
+    if (o->state == FORMATION_IN_CLUSTER) {
         return o->knows_us
                    ? NULL
                    : "its cluster accepts this node as soon as the metadata quorum has a leader";
@@ -149,20 +149,20 @@ static const char *why_not(const struct other *o)
 }
 
 /* Logs which node blocks progress, once PATIENCE_US has passed or if the cluster is full. */
-static void tell_waiting(struct formation *f)
+static void log_waiting(struct formation *f)
 {
     bool is_early = f->core->now_us < f->begin_us + PATIENCE_US;
     char text[TEXT_BYTES];
 
     for (int i = 0; i < f->count; i++) {
         const struct other *o = &f->others[i];
-        const char *why = o->standing == FORMATION_IN_CLUSTER && o->knows_us ? STALE : why_not(o);
+        const char *why = o->state == FORMATION_IN_CLUSTER && o->knows_us ? STALE : why_not(o);
 
         if (why != NULL && (!is_early || o->full)) {
             int len = snprintf(text, sizeof(text), "node=%d address=%s:%u why=\"%s\"", o->at.node,
                                o->at.at.host, (unsigned)o->at.at.port, why);
             ASSERT(len < (int)sizeof(text));
-            tell(f, "not in a cluster yet, waiting for a node", text);
+            log_throttled(f, "not in a cluster yet, waiting for a node", text);
             return;
         }
     }
@@ -173,7 +173,7 @@ static int agreed_count(const struct formation *f)
     int count = 0;
 
     for (int i = 0; i < f->count; i++) {
-        count += f->others[i].standing == FORMATION_AGREED;
+        count += f->others[i].state == FORMATION_AGREED;
     }
     return count;
 }
@@ -199,7 +199,7 @@ static void found(struct formation *f)
     for (int i = 0; i < f->count; i++) {
         members[i + 1] = f->others[i].replica;
     }
-    if (metadata_found(f->core, members, f->count + 1) == OK) {
+    if (metadata_bootstrap(f->core, members, f->count + 1) == OK) {
         f->founded = true;
         log_info("created a new cluster", "cluster_id=%s nodes=%d", f->core->node->cluster_id,
                  f->count + 1);
@@ -219,7 +219,7 @@ static void go_to(struct other *o, const struct node_voter *at)
     (void)peers_know(c, at->node, &at->at); /* on failure the request times out and is retried */
 }
 
-static bool has_number(const struct formation *f, int32_t node)
+static bool has_node_id(const struct formation *f, int32_t node)
 {
     for (int i = 0; i < f->count; i++) {
         if (f->others[i].at.node == node) {
@@ -237,7 +237,7 @@ static void go_to_controller(struct other *o, const struct formation_message *m)
     struct env_endpoint at;
 
     if ((options->voter_count > 0 && options->seed_count == 0) || m->node < 0 ||
-        has_number(o->formation, m->node) || !formation_address(c, m, &at)) {
+        has_node_id(o->formation, m->node) || !formation_address(c, m, &at)) {
         return;
     }
     go_to(o, &(struct node_voter){m->node, at});
@@ -250,24 +250,24 @@ static void meet(struct other *o)
     int32_t node = replica_node(o->replica);
 
     if (c->node->options.seeds_begin == NULL || o->at.node >= 0 ||
-        o->standing == FORMATION_IN_CLUSTER) {
+        o->state == FORMATION_IN_CLUSTER) {
         return;
     }
-    o->doubled = has_number(o->formation, node);
+    o->doubled = has_node_id(o->formation, node);
     if (!o->doubled) {
         go_to(o, &(struct node_voter){node, o->at.at});
     }
 }
 
-static void visit(struct core *on, struct core_round *r)
+static void visit(struct core *on, struct core_broadcast *r)
 {
     const struct formation *f = CONTAINER_OF(r, struct formation, news);
 
-    admission_stand_outside(on, f->outside);
-    core_round_answer(on, r);
+    admission_set_outside(on, f->outside);
+    core_broadcast_ack(on, r);
 }
 
-static void visited(struct core_round *r)
+static void visited(struct core_broadcast *r)
 {
     CONTAINER_OF(r, struct formation, news)->telling = false;
 }
@@ -280,8 +280,8 @@ static void tell_cores(struct formation *f, bool outside)
     }
     f->telling = true;
     f->outside = outside;
-    f->news = (struct core_round){.visit = visit, .done = visited};
-    core_round_start(f->core, &f->news);
+    f->news = (struct core_broadcast){.visit = visit, .done = visited};
+    core_broadcast_start(f->core, &f->news);
 }
 
 /* Records the address of a quorum member that has not registered. No image contains it, but its vote may be needed. */
@@ -330,7 +330,7 @@ static bool read_answer(struct other *o, struct bytes from)
     }
     o->full = m.kind == FORMATION_FULL;
     m.kind = o->full ? FORMATION_IN_CLUSTER : m.kind;
-    o->standing = m.kind;
+    o->state = m.kind;
     o->replica = m.replica;
     know_member(o);
     if (m.kind == FORMATION_IN_CLUSTER) {
@@ -346,13 +346,13 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
 {
     struct other *o = CONTAINER_OF(call, struct other, call);
 
-    o->asking = false;
+    o->request_pending = false;
     if (e != OK || !read_answer(o, from)) {
-        o->standing = FORMATION_NONE;
+        o->state = FORMATION_NONE;
         o->full = false;
     }
-    bool is_at_home = o->standing != 0 && on->node->options.seeds_begin != NULL;
-    if (o->standing != FORMATION_IN_CLUSTER && !is_at_home && o->at.node != o->first.node &&
+    bool is_at_home = o->state != 0 && on->node->options.seeds_begin != NULL;
+    if (o->state != FORMATION_IN_CLUSTER && !is_at_home && o->at.node != o->first.node &&
         image_broker_find(on->image, o->at.node) == NULL) {
         go_to(o, &o->first);
     }
@@ -361,18 +361,19 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
 
 /* ---- requests ---- */
 
-static void ask(struct other *o, bool wanted)
+static void send_request(struct other *o, bool wanted)
 {
     struct core *c = o->formation->core;
     const struct node *n = c->node;
-    struct formation_message m = {.kind = wanted ? FORMATION_ASK_WORD : FORMATION_ASK,
+    struct formation_message m = {.kind =
+                                      wanted ? FORMATION_REQUEST_AGREEMENT : FORMATION_GET_STATE,
                                   .node = n->broker_id,
                                   .directory = n->directory_id,
                                   .voter_count = n->options.voter_count};
     char cluster[UUID_TEXT_BYTES + 1];
     uint8_t memory[FORMATION_BYTES_MAX];
 
-    if (o->asking) {
+    if (o->request_pending) {
         return;
     }
     for (int i = 0; i < m.voter_count; i++) {
@@ -383,13 +384,13 @@ static void ask(struct other *o, bool wanted)
         m.cluster_id = bytes_of(cluster);
     }
     m.address_count = formation_own_addresses(c, m.addresses);
-    o->asking = true;
+    o->request_pending = true;
     o->call = (struct peer_call){.done = answered};
     peers_call(c, &o->call,
                &(struct peer_message){.node = o->at.node,
                                       .kind = PEER_FORMATION,
                                       .head = {memory, formation_write(&m, memory)}},
-               ASK_US);
+               REQUEST_TIMEOUT_US);
 }
 
 static void timer_fired(struct timer *t)
@@ -398,7 +399,7 @@ static void timer_fired(struct timer *t)
     bool wanted = !has_cluster(f->core) && is_founder(f) && is_ready(f);
 
     for (int i = 0; i < f->count; i++) {
-        ask(&f->others[i], wanted);
+        send_request(&f->others[i], wanted);
     }
     look(f);
 }
@@ -435,7 +436,7 @@ static void look(struct formation *f)
         c->node->quorum_term == 0) {
         found(f);
     }
-    tell_waiting(f);
+    log_waiting(f);
     f->ready = is_ready(f);
     if (f->ready && !was_ready) {
         look_again(f, 0);
@@ -474,7 +475,7 @@ static void add_known(struct formation *f)
         const struct image_broker *b = image_broker_at(c->image, i);
         struct node_voter at = {.node = b->id};
 
-        if (!has_number(f, b->id) && neighbour_address(c, b, &at.at)) {
+        if (!has_node_id(f, b->id) && neighbour_address(c, b, &at.at)) {
             add(f, &at);
         }
     }
@@ -548,7 +549,7 @@ void formation_free(struct core *c)
     }
     timer_wheel_cancel(&c->timers, &f->timer);
     for (int i = 0; i < f->count; i++) {
-        if (f->others[i].asking) {
+        if (f->others[i].request_pending) {
             peers_call_cancel(c, &f->others[i].call);
         }
     }

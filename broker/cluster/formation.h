@@ -22,7 +22,7 @@ enum err formation_open(struct core *c);
 void formation_image_changed(struct core *c, const struct image *old);
 void formation_free(struct core *c);
 void formation_state_free(struct core *c);
-void formation_asked(struct core *on, const struct peer_message *m, struct peer_request *q);
+void formation_serve(struct core *on, const struct peer_message *m, struct peer_request *q);
 void formation_peer_changed(struct core *on, int32_t node, bool alive);
 
 /* ---- internal to this module ---- */

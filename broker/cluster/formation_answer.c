@@ -38,11 +38,11 @@ enum {
 struct formation_state {
     struct core *core;
     /* The agreement that is being written to disk. */
-    struct env_pool *pool; /* NULL until needed */
+    struct env_lane *lane; /* NULL until needed */
     struct core_job job;
     struct uuid founder;
     enum err agreed;
-    struct peer_request *question; /* the founder's pending request; NULL: none */
+    struct peer_request *peer_request; /* the founder's pending request; NULL: none */
     struct grant {
         int32_t node;
         struct uuid directory;
@@ -57,7 +57,7 @@ struct formation_state {
     uint64_t tried_us;
 };
 
-static struct formation_state *desk_of(struct core *c)
+static struct formation_state *state_of(struct core *c)
 {
     if (c->formation_state == NULL) {
         c->formation_state = mem_zalloc(1, sizeof(*c->formation_state));
@@ -114,7 +114,7 @@ static void send(struct core *c, struct peer_request *q, const struct formation_
 {
     uint8_t memory[FORMATION_BYTES_MAX];
 
-    peers_answer(c, q, (struct bytes){memory, formation_write(m, memory)});
+    peers_respond(c, q, (struct bytes){memory, formation_write(m, memory)});
 }
 
 static void name_controller(const struct core *c, struct formation_message *m)
@@ -141,7 +141,7 @@ static void answer(struct core *c, struct peer_request *q, enum formation_kind k
     send(c, q, &m);
 }
 
-static enum formation_kind standing_to(const struct node *n, struct uuid founder)
+static enum formation_kind agreement_with(const struct node *n, struct uuid founder)
 {
     return uuid_is_zero(n->founder)          ? FORMATION_FRESH
            : uuid_equal(n->founder, founder) ? FORMATION_AGREED
@@ -150,7 +150,7 @@ static enum formation_kind standing_to(const struct node *n, struct uuid founder
 
 /* ---- agreeing to a founder ---- */
 
-static void write_word(struct env_job *job)
+static void write_agreement(struct env_job *job)
 {
     struct formation_state *d =
         CONTAINER_OF(CONTAINER_OF(job, struct core_job, job), struct formation_state, job);
@@ -159,34 +159,35 @@ static void write_word(struct env_job *job)
     d->agreed = identity_agree(n->env, n->data_dir, d->founder);
 }
 
-static void word_written(struct core *c, struct core_job *job)
+static void agreement_written(struct core *c, struct core_job *job)
 {
     struct formation_state *d = CONTAINER_OF(job, struct formation_state, job);
-    struct peer_request *q = d->question;
+    struct peer_request *q = d->peer_request;
 
-    d->question = NULL;
+    d->peer_request = NULL;
     if (d->agreed == OK) {
         c->node->founder = d->founder;
     } else {
         log_warn("cannot create a cluster yet: meta.properties was not updated", "error=%s",
                  err_name(d->agreed));
     }
-    answer(c, q, standing_to(c->node, d->founder));
+    answer(c, q, agreement_with(c->node, d->founder));
 }
 
 static void agree(struct core *c, struct uuid founder, struct peer_request *q)
 {
-    struct formation_state *d = desk_of(c);
+    struct formation_state *d = state_of(c);
 
-    if (d == NULL || d->question != NULL ||
-        (d->pool == NULL && env_pool_new(c->env, "formation", 1, &d->pool) != OK)) {
+    if (d == NULL || d->peer_request != NULL ||
+        (d->lane == NULL && env_lane_new(c->env, "formation", 1, &d->lane) != OK)) {
         answer(c, q, FORMATION_FRESH); /* the founder retries */
         return;
     }
-    d->question = q;
+    d->peer_request = q;
     d->founder = founder;
-    d->job = (struct core_job){.job = {.run = write_word, .home = c->poller}, .done = word_written};
-    env_job_submit(c->env, d->pool, &d->job.job);
+    d->job = (struct core_job){.job = {.run = write_agreement, .home = c->poller},
+                               .done = agreement_written};
+    env_job_submit(c->env, d->lane, &d->job.job);
 }
 
 /* ---- assigning node ids ---- */
@@ -219,25 +220,26 @@ static bool is_used(const struct core *c, int32_t node)
     return node == c->node->broker_id || image_broker_find(c->image, node) != NULL;
 }
 
-static int32_t choose_number(struct formation_state *d, const struct formation_message *asks)
+static int32_t choose_node_id(struct formation_state *d, const struct formation_message *request)
 {
     const struct core *c = d->core;
-    int32_t node = asks->node >= 0 ? asks->node : 1;
+    int32_t node = request->node >= 0 ? request->node : 1;
 
-    if (asks->node >= 0) { /* the id may be registered, since the node's disk may have been wiped */
+    if (request->node >=
+        0) { /* the id may be registered, since the node's disk may have been wiped */
         return node == c->node->broker_id || peers_is_alive(c, node) ? -1 : node;
     }
-    while (is_used(c, node) || other_grant(d, node, asks->directory) != NULL) {
+    while (is_used(c, node) || other_grant(d, node, request->directory) != NULL) {
         node++;
     }
     return node;
 }
 
-static void give_number(struct core *c, const struct formation_message *asks,
-                        struct peer_request *q)
+static void give_node_id(struct core *c, const struct formation_message *request,
+                         struct peer_request *q)
 {
-    struct formation_state *d = desk_of(c);
-    struct formation_message m = {.kind = FORMATION_NUMBER,
+    struct formation_state *d = state_of(c);
+    struct formation_message m = {.kind = FORMATION_NODE_ID,
                                   .replica = metadata_replica_id(c),
                                   .cluster_id = bytes_of(c->node->cluster_id)};
 
@@ -245,19 +247,19 @@ static void give_number(struct core *c, const struct formation_message *asks,
         answer(c, q, FORMATION_FRESH);
         return;
     }
-    if (!members_have_room(c, asks->node)) {
+    if (!members_have_room(c, request->node)) {
         answer(c, q, FORMATION_FULL);
         return;
     }
-    m.node = choose_number(d, asks);
-    const struct grant *held = m.node < 0 ? NULL : other_grant(d, m.node, asks->directory);
+    m.node = choose_node_id(d, request);
+    const struct grant *held = m.node < 0 ? NULL : other_grant(d, m.node, request->directory);
     if (held != NULL && !held->has_arrived) {
         answer(c, q, FORMATION_FRESH); /* the node retries */
         return;
     }
     if (m.node >= 0) {
         memmove(&d->grants[1], &d->grants[0], sizeof(d->grants) - sizeof(d->grants[0]));
-        d->grants[0] = (struct grant){m.node, asks->directory, c->now_us + GRANT_US, false};
+        d->grants[0] = (struct grant){m.node, request->directory, c->now_us + GRANT_US, false};
     }
     send(c, q, &m);
 }
@@ -301,7 +303,7 @@ static void tries_end(struct timer *t)
 
 void formation_try_address(struct core *c, int32_t node, const struct env_endpoint *at)
 {
-    struct formation_state *d = desk_of(c);
+    struct formation_state *d = state_of(c);
 
     if (d == NULL) {
         return; /* the node retries */
@@ -315,7 +317,7 @@ void formation_try_address(struct core *c, int32_t node, const struct env_endpoi
 }
 
 /* Handles a node that wants to replicate the metadata. Its address is tried even without a controller: its vote may be needed. */
-static void take_in(struct core *c, int32_t node, const struct formation_message *m)
+static void admit_node(struct core *c, int32_t node, const struct formation_message *m)
 {
     struct formation_state *d = c->formation_state;
     struct env_endpoint at;
@@ -326,29 +328,29 @@ static void take_in(struct core *c, int32_t node, const struct formation_message
     if ((metadata_decides(c) || peers_knows(c, node)) && formation_address(c, m, &at)) {
         formation_try_address(c, node, &at);
     }
-    members_ask(c, replica_id_make(node, metadata_nonce(m->directory)));
+    members_request_join(c, replica_id_make(node, metadata_nonce(m->directory)));
 }
 
-void formation_asked(struct core *on, const struct peer_message *from, struct peer_request *q)
+void formation_serve(struct core *on, const struct peer_message *from, struct peer_request *q)
 {
     const struct node *n = on->node;
     struct formation_message m;
     uint64_t members[REPLICA_COUNT_MAX];
 
     if (formation_read(from->head, &m) != OK) {
-        peers_answer(on, q, BYTES(""));
-    } else if (m.kind == FORMATION_ASK_NUMBER) {
-        give_number(on, &m, q);
+        peers_respond(on, q, BYTES(""));
+    } else if (m.kind == FORMATION_REQUEST_NODE_ID) {
+        give_node_id(on, &m, q);
     } else if (metadata_members(on, members) > 0) {
-        take_in(on, from->node, &m);
+        admit_node(on, from->node, &m);
         answer(on, q, members_have_room(on, from->node) ? FORMATION_IN_CLUSTER : FORMATION_FULL);
     } else if (!same_voters(n, &m)) {
         answer(on, q, FORMATION_OTHER_VOTERS);
-    } else if (m.kind == FORMATION_ASK_WORD && may_found(n, from->node) &&
+    } else if (m.kind == FORMATION_REQUEST_AGREEMENT && may_found(n, from->node) &&
                uuid_is_zero(n->founder)) {
         agree(on, m.directory, q);
     } else {
-        answer(on, q, standing_to(n, m.directory));
+        answer(on, q, agreement_with(n, m.directory));
     }
 }
 
@@ -364,9 +366,9 @@ static void announced(struct core *on, struct peer_call *call, enum err e, struc
 void formation_announce(struct core *c, int32_t node)
 {
     const struct node *n = c->node;
-    struct formation_state *d = c->image != NULL && registration_is_known(c) ? desk_of(c) : NULL;
+    struct formation_state *d = c->image != NULL && registration_is_known(c) ? state_of(c) : NULL;
     struct formation_message m = {
-        .kind = FORMATION_ASK, .node = n->broker_id, .directory = n->directory_id};
+        .kind = FORMATION_GET_STATE, .node = n->broker_id, .directory = n->directory_id};
     uint8_t memory[FORMATION_BYTES_MAX];
     int at = 0;
 
@@ -393,8 +395,8 @@ void formation_state_free(struct core *c)
         return;
     }
     timer_wheel_cancel(&c->timers, &d->tries);
-    if (d->pool != NULL) {
-        env_pool_free(c->env, d->pool);
+    if (d->lane != NULL) {
+        env_lane_free(c->env, d->lane);
         core_jobs_drop(c);
     }
     mem_free(d);

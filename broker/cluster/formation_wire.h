@@ -14,9 +14,9 @@ enum { FORMATION_BYTES_MAX = 4096, FORMATION_ADDRESSES_MAX = 8 };
 enum formation_kind {
     FORMATION_NONE = 0, /* never sent */
     /* requests */
-    FORMATION_ASK = 1,        /* what is your state? If you are in a cluster, add me */
-    FORMATION_ASK_WORD = 2,   /* agree to me as the founder */
-    FORMATION_ASK_NUMBER = 3, /* assign me a node id */
+    FORMATION_GET_STATE = 1,         /* what is your state? If you are in a cluster, add me */
+    FORMATION_REQUEST_AGREEMENT = 2, /* agree to me as the founder */
+    FORMATION_REQUEST_NODE_ID = 3,   /* assign me a node id */
     /* responses */
     FORMATION_FRESH = 16,       /* not in a cluster, and has agreed to no founder */
     FORMATION_AGREED = 17,      /* has agreed to the requesting founder */
@@ -25,7 +25,7 @@ enum formation_kind {
     FORMATION_OTHER_VOTERS = 20, /* its settings list different voters */
     FORMATION_FULL =
         22, /* like FORMATION_IN_CLUSTER, but the cluster has no room for another node */
-    FORMATION_NUMBER =
+    FORMATION_NODE_ID =
         21, /* `node` is the assigned id; -1: the requested id belongs to a running node */
 };
 

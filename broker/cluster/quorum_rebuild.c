@@ -28,8 +28,8 @@ static enum err open_store(struct node *n)
 {
     struct core *c = n->cores[0];
 
-    TRY(env_pool_new(n->env, "read", 1, &n->read_pool));
-    TRY(env_pool_new(n->env, "slow", 1, &n->slow_pool));
+    TRY(env_lane_new(n->env, "read", 1, &n->read_lane));
+    TRY(env_lane_new(n->env, "slow", 1, &n->slow_lane));
     enum err e = store_recover(n->env, n->data_dir, &n->recovery);
     if (e == ERR_EXISTS) {
         return fail(e, "a broker is using %s: stop it first", n->data_dir);
@@ -40,8 +40,8 @@ static enum err open_store(struct node *n)
                                             .data_dir = n->data_dir,
                                             .memory_bytes_max = LOG_MEMORY_BYTES,
                                             .recovery = n->recovery,
-                                            .read_pool = n->read_pool,
-                                            .slow_pool = n->slow_pool},
+                                            .read_lane = n->read_lane,
+                                            .slow_lane = n->slow_lane},
                      &c->store);
 }
 

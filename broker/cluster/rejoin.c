@@ -69,7 +69,7 @@ static void probe_answered(struct core *c, struct peer_call *call, enum err e, s
 
     r->probing = false;
     if (e != OK || formation_read(answer, &m) != OK || replica_node(m.replica) != r->node ||
-        (m.kind != FORMATION_NUMBER && m.kind != FORMATION_IN_CLUSTER &&
+        (m.kind != FORMATION_NODE_ID && m.kind != FORMATION_IN_CLUSTER &&
          m.kind != FORMATION_FULL) ||
         !may_adopt_id(c)) {
         return;
@@ -84,7 +84,7 @@ static void probe(struct timer *t)
     struct rejoin *r = CONTAINER_OF(t, struct rejoin, timer);
     const struct node *n = r->core->node;
     const struct formation_message m = {
-        .kind = FORMATION_ASK_NUMBER, .node = n->broker_id, .directory = n->directory_id};
+        .kind = FORMATION_REQUEST_NODE_ID, .node = n->broker_id, .directory = n->directory_id};
     uint8_t memory[FORMATION_BYTES_MAX];
 
     (void)peers_know(r->core, PEER_WITHOUT_CLUSTER,

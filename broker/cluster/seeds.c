@@ -11,7 +11,7 @@
 #include "broker/cluster/formation_wire.h"
 #include "broker/cluster/identity.h"
 #include "broker/config/config.h"
-#include "broker/core/part.h"
+#include "broker/core/module.h"
 #include "broker/image/features.h"
 #include "broker/node_life.h"
 #include "broker/peers/peers.h"
@@ -22,37 +22,37 @@
 #include <stdio.h>
 
 enum {
-    ASK_US = 5 * 1000 * 1000,
+    REQUEST_TIMEOUT_US = 5 * 1000 * 1000,
     AGAIN_US = 200 * 1000,
     MEMORY_BYTES = 64 << 20,
     CONTROLLER = -100, /* placeholder node id for the controller's address; seeds use -1, -2, ... */
 };
 
-struct asking {
+struct id_request {
     struct core *core;
     struct peer_call call;
     struct timer timer;
     struct uuid directory; /* identifies this node, so that a retry gets the same id */
     int32_t wanted;
-    int seed_count, asked; /* the request count selects the next target, round robin */
-    bool has_controller;   /* the controller's address is known, and joins the round robin */
+    int seed_count, request_count; /* the request count selects the next target, round robin */
+    bool has_controller; /* the controller's address is known, and joins the round robin */
     bool done;
     bool full; /* the cluster takes no more nodes */
     int32_t node;
     char cluster_id[CLUSTER_ID_BYTES_MAX + 1];
 };
 
-static const struct core_part parts[] = {
-    {.turn = peers_turn, .turn_end = peers_turn_end, .let_go = peers_let_go, .free = peers_free},
+static const struct core_module parts[] = {
+    {.turn = peers_turn, .turn_end = peers_turn_end, .release = peers_close, .free = peers_free},
     {.free = handshakes_free},
     {.free = node_tls_free},
     {.free = peer_login_free},
 };
 
-static void ask_again(struct asking *a);
+static void retry_request(struct id_request *a);
 
 /* Records the controller's address from the response of another node. */
-static void go_to_controller(struct asking *a, const struct formation_message *m)
+static void go_to_controller(struct id_request *a, const struct formation_message *m)
 {
     struct env_endpoint at = {.port = m->addresses[0].port};
 
@@ -64,12 +64,12 @@ static void go_to_controller(struct asking *a, const struct formation_message *m
 
 static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes from)
 {
-    struct asking *a = CONTAINER_OF(call, struct asking, call);
+    struct id_request *a = CONTAINER_OF(call, struct id_request, call);
     struct formation_message m;
 
     (void)on;
     if (e == OK && formation_read(from, &m) == OK) {
-        if (m.kind == FORMATION_NUMBER &&
+        if (m.kind == FORMATION_NODE_ID &&
             bytes_to_cstr(m.cluster_id, a->cluster_id, sizeof(a->cluster_id)) == OK) {
             a->node = m.node;
             a->done = true;
@@ -81,32 +81,32 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
         }
         go_to_controller(a, &m);
     }
-    ask_again(a);
+    retry_request(a);
 }
 
-static void ask(struct timer *t)
+static void send_request(struct timer *t)
 {
-    struct asking *a = CONTAINER_OF(t, struct asking, timer);
+    struct id_request *a = CONTAINER_OF(t, struct id_request, timer);
     const struct formation_message m = {
-        .kind = FORMATION_ASK_NUMBER, .node = a->wanted, .directory = a->directory};
+        .kind = FORMATION_REQUEST_NODE_ID, .node = a->wanted, .directory = a->directory};
     uint8_t memory[FORMATION_BYTES_MAX];
-    int count = a->seed_count + a->has_controller, at = a->asked++ % count;
+    int count = a->seed_count + a->has_controller, at = a->request_count++ % count;
 
     a->call = (struct peer_call){.done = answered};
     peers_call(a->core, &a->call,
                &(struct peer_message){.node = at == a->seed_count ? CONTROLLER : -1 - at,
                                       .kind = PEER_FORMATION,
                                       .head = {memory, formation_write(&m, memory)}},
-               ASK_US);
+               REQUEST_TIMEOUT_US);
 }
 
-static void ask_again(struct asking *a)
+static void retry_request(struct id_request *a)
 {
-    a->timer.fire = ask;
+    a->timer.fire = send_request;
     core_timer(a->core, &a->timer, AGAIN_US);
 }
 
-static enum err begin(struct asking *a, const struct env_endpoint *seeds)
+static enum err begin(struct id_request *a, const struct env_endpoint *seeds)
 {
     struct env *env = a->core->env;
     const struct peer_cluster none = {.cluster_id = BYTES(""),
@@ -121,11 +121,11 @@ static enum err begin(struct asking *a, const struct env_endpoint *seeds)
     for (int i = 0; i < a->seed_count; i++) {
         TRY(peers_know(a->core, -1 - i, &seeds[i]));
     }
-    ask_again(a);
+    retry_request(a);
     return OK;
 }
 
-static enum err ask_seeds(struct node *n, struct asking *a, const struct env_endpoint *seeds,
+static enum err ask_seeds(struct node *n, struct id_request *a, const struct env_endpoint *seeds,
                           const struct seeds_stop *stop)
 {
     struct core *c = n->cores[0];
@@ -148,9 +148,9 @@ static enum err ask_seeds(struct node *n, struct asking *a, const struct env_end
     return e;
 }
 
-static enum err ask_for_number(struct env *env, struct config *config,
-                               const struct env_endpoint *seeds, const struct seeds_stop *stop,
-                               struct asking *a)
+static enum err request_node_id(struct env *env, struct config *config,
+                                const struct env_endpoint *seeds, const struct seeds_stop *stop,
+                                struct id_request *a)
 {
     struct node_options options = {.env = env,
                                    .config = config,
@@ -195,7 +195,7 @@ enum err seeds_settle(struct env *env, struct config *config, struct bytes data_
                       const struct bootstrap_config *bootstrap_config,
                       const struct seeds_stop *stop)
 {
-    struct asking a = {.node = -1, .seed_count = bootstrap_config->seed_count};
+    struct id_request a = {.node = -1, .seed_count = bootstrap_config->seed_count};
     struct identity id;
     char dir[ENV_PATH_BYTES];
 
@@ -217,7 +217,7 @@ enum err seeds_settle(struct env *env, struct config *config, struct bytes data_
     if (bootstrap_config->begins) {
         return OK; /* the node already has its id; see broker/cluster/formation.h */
     }
-    TRY(ask_for_number(env, config, bootstrap_config->seeds, stop, &a));
+    TRY(request_node_id(env, config, bootstrap_config->seeds, stop, &a));
     log_info("joining a cluster", "node=%d cluster_id=%s", a.node, a.cluster_id);
     return set_identity(config, a.node, a.cluster_id);
 }

@@ -48,23 +48,24 @@ static struct listener_config endpoint_of(struct bytes listener, const struct li
 }
 
 /* By default a listener advertises its bind address. If two have the same name, clients get the address that they connected to. */
-static void tell_listeners(struct endpoints *e)
+static void advertise_defaults(struct endpoints *e)
 {
     int count = e->count + e->count_controllers;
 
     for (int i = 0; i < count; i++) {
         const struct listener_config *l = &e->listeners[i];
 
-        e->told[i] = endpoint_of(l->name, l);
+        e->advertised[i] = endpoint_of(l->name, l);
         for (int j = 0; j < count; j++) {
             if (j != i && bytes_equal(e->listeners[j].name, l->name)) {
-                e->told[i] = (struct listener_config){.name = l->name, .host = BYTES("")};
+                e->advertised[i] = (struct listener_config){.name = l->name, .host = BYTES("")};
             }
         }
     }
 }
 
-static enum err tell_advertised(struct endpoints *e, const struct listener_config *at, int count)
+static enum err advertise_client_listeners(struct endpoints *e, const struct listener_config *at,
+                                           int count)
 {
     for (int i = count - 1; i >= 0;
          i--) { /* backwards, so that the first of two entries with the same name wins */
@@ -73,7 +74,7 @@ static enum err tell_advertised(struct endpoints *e, const struct listener_confi
         for (int j = 0; j < e->count; j++) {
             struct bytes name = e->listeners[j].name;
             if (bytes_equal(name, at[i].name) || (count == 1 && e->count == 1)) {
-                e->told[j] = endpoint_of(name, &at[i]);
+                e->advertised[j] = endpoint_of(name, &at[i]);
                 found = true;
             }
         }
@@ -88,12 +89,13 @@ static enum err tell_advertised(struct endpoints *e, const struct listener_confi
 }
 
 /* Controller entries are optional. One without a matching listener is ignored, because brokers often share such a file. */
-static void tell_controllers(struct endpoints *e, const struct listener_config *at, int count)
+static void advertise_controller_listeners(struct endpoints *e, const struct listener_config *at,
+                                           int count)
 {
     for (int i = count - 1; i >= 0; i--) {
         for (int j = e->count; j < e->count + e->count_controllers; j++) {
             if (bytes_equal(e->listeners[j].name, at[i].name)) {
-                e->told[j] = endpoint_of(at[i].name, &at[i]);
+                e->advertised[j] = endpoint_of(at[i].name, &at[i]);
             }
         }
     }
@@ -114,9 +116,9 @@ enum err endpoints_of(const struct config *config, struct endpoints *out)
     }
     TRY(some_of(config, CONFIG_LISTENERS, false, &out->listeners[out->count],
                 &out->count_controllers));
-    tell_listeners(out);
+    advertise_defaults(out);
     TRY(some_of(config, CONFIG_ADVERTISED_LISTENERS, false, advertised, &count));
-    tell_controllers(out, advertised, count);
+    advertise_controller_listeners(out, advertised, count);
     TRY(some_of(config, CONFIG_ADVERTISED_LISTENERS, true, advertised, &count));
-    return tell_advertised(out, advertised, count);
+    return advertise_client_listeners(out, advertised, count);
 }

@@ -16,7 +16,7 @@ struct endpoints {
     int count_controllers; /* number of controller listeners, which follow those in the arrays */
     struct listener_config listeners[LISTENER_COUNT_MAX]; /* to open, in the order of the setting */
     /* The advertised address of each listener. Host "": the address that the client connected to. Port 0: the bound port. */
-    struct listener_config told[LISTENER_COUNT_MAX];
+    struct listener_config advertised[LISTENER_COUNT_MAX];
 };
 
 /* The strings in `out` point into the configuration. ERR_USAGE: the settings are inconsistent; the error text says what to fix. */

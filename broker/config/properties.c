@@ -65,7 +65,7 @@ static struct bytes take_line(struct properties *p)
     return without_indent(line);
 }
 
-static bool goes_on(struct bytes line)
+static bool is_continued(struct bytes line)
 {
     size_t backslashes = 0;
 
@@ -88,7 +88,7 @@ static enum err take_logical(struct properties *p)
                 continue;
             }
         }
-        bool more = goes_on(line);
+        bool more = is_continued(line);
         TRY(buf_add(&p->raw, bytes_slice(line, 0, line.len - more)));
         if (!more) {
             return OK;

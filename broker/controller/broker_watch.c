@@ -207,7 +207,7 @@ static bool is_only_voter(const struct core *zero)
     return count > 1 && voters == 1 && zero->metadata->replica.role.serving;
 }
 
-bool broker_watch_parted(struct core *c)
+bool broker_watch_drain_done(struct core *c)
 {
     struct broker_watch *w = c->broker_watch;
 

@@ -19,7 +19,7 @@
 
 void broker_watch_peer_changed(struct core *on, int32_t node, bool alive);
 void broker_watch_image_changed(struct core *c, const struct image *old);
-bool broker_watch_parted(struct core *c);
+bool broker_watch_drain_done(struct core *c);
 void broker_watch_say_farewell(struct core *c);
 void broker_watch_take_farewell(struct core *on, const struct peer_message *m);
 void broker_watch_free(struct core *c);

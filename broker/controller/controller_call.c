@@ -79,11 +79,11 @@ bool controller_answer(struct arena *arena, int16_t api_key, struct bytes answer
     return message_read(&r, arena, api->response, api->last_stable, response) == OK;
 }
 
-static void ask(struct controller_call *call);
+static void send_request(struct controller_call *call);
 
-static void ask_again(struct timer *t)
+static void retry_request(struct timer *t)
 {
-    ask(CONTAINER_OF(t, struct controller_call, timer));
+    send_request(CONTAINER_OF(t, struct controller_call, timer));
 }
 
 static void end(struct controller_call *call, struct bytes answer)
@@ -133,28 +133,28 @@ static int32_t pick_relay(const struct core *c)
     return -1;
 }
 
-static void ask(struct controller_call *call)
+static void send_request(struct controller_call *call)
 {
     struct core *c = call->core;
     bool relays = call->may_relay && controller_is_elsewhere(c) && !controller_is_reachable(c);
     struct bytes own_head = relays ? CONTROLLER_RELAY_HEAD : CONTROLLER_NODE_HEAD;
-    const struct peer_message question = {.node = relays ? pick_relay(c)
-                                                         : image_controller_id(c->image),
-                                          .kind = PEER_CONTROLLER,
-                                          .head = call->head.at != NULL ? call->head : own_head,
-                                          .body = &call->frame,
-                                          .body_count = 1};
+    const struct peer_message message = {.node =
+                                             relays ? pick_relay(c) : image_controller_id(c->image),
+                                         .kind = PEER_CONTROLLER,
+                                         .head = call->head.at != NULL ? call->head : own_head,
+                                         .body = &call->frame,
+                                         .body_count = 1};
 
     if (c->now_us >= call->until_us) {
         end(call, BYTES_NULL);
         return;
     }
-    if (question.node < 0) { /* no controller or relay is known yet */
+    if (message.node < 0) { /* no controller or relay is known yet */
         core_timer(c, &call->timer, CONTROLLER_RETRY_US);
         return;
     }
     call->call = (struct peer_call){.done = answered};
-    peers_call(c, &call->call, &question, call->until_us - c->now_us);
+    peers_call(c, &call->call, &message, call->until_us - c->now_us);
 }
 
 void controller_call_start(struct core *c, struct controller_call *call)
@@ -163,7 +163,7 @@ void controller_call_start(struct core *c, struct controller_call *call)
     call->core = c;
     call->until_us = c->now_us + CONTROLLER_CALL_US;
     call->call = (struct peer_call){.done = answered};
-    call->timer = (struct timer){.fire = ask_again};
+    call->timer = (struct timer){.fire = retry_request};
     core_timer(c, &call->timer, 0);
 }
 

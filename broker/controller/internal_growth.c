@@ -74,7 +74,7 @@ static bool is_in_charge(const struct core *c)
         const struct image_broker *b = image_broker_at(c->image, i);
 
         if (image_broker_is_live(b)) {
-            return b->id == c->node->broker_id && registration_stands(c);
+            return b->id == c->node->broker_id && registration_is_active(c);
         }
     }
     return false;

@@ -8,7 +8,7 @@
 
 enum { UNUSED_TIMEOUT_MS = 60000 };
 
-static void finish(struct producer_id_wish *w)
+static void finish(struct producer_id_allocation *w)
 {
     struct request *rq = w->rq;
 
@@ -18,12 +18,12 @@ static void finish(struct producer_id_wish *w)
 
 static void decide_producer_id(struct metadata *m, struct metadata_change *change)
 {
-    CONTAINER_OF(change, struct producer_id_wish, change)->id = metadata_producer_id(m);
+    CONTAINER_OF(change, struct producer_id_allocation, change)->id = metadata_producer_id(m);
 }
 
 static void decided(struct metadata_change *change)
 {
-    struct producer_id_wish *w = CONTAINER_OF(change, struct producer_id_wish, change);
+    struct producer_id_allocation *w = CONTAINER_OF(change, struct producer_id_allocation, change);
 
     w->id = change->err == OK ? w->id : -1;
     finish(w);
@@ -32,12 +32,12 @@ static void decided(struct metadata_change *change)
 /* Cancels the call when the node is torn down before the response has arrived. */
 static void given_up(struct request *rq)
 {
-    controller_call_cancel(&((struct producer_id_wish *)rq->handler_state)->call);
+    controller_call_cancel(&((struct producer_id_allocation *)rq->handler_state)->call);
 }
 
 static void answered(struct controller_call *call, struct bytes answer)
 {
-    struct producer_id_wish *w = CONTAINER_OF(call, struct producer_id_wish, call);
+    struct producer_id_allocation *w = CONTAINER_OF(call, struct producer_id_allocation, call);
     struct init_producer_id_response out;
 
     w->rq->sent = NULL;
@@ -49,7 +49,7 @@ static void answered(struct controller_call *call, struct bytes answer)
     finish(w);
 }
 
-static bool ask_controller(struct producer_id_wish *w)
+static bool ask_controller(struct producer_id_allocation *w)
 {
     struct init_producer_id_request in;
 
@@ -68,7 +68,7 @@ static bool ask_controller(struct producer_id_wish *w)
     return true;
 }
 
-void producer_id_ask(struct producer_id_wish *w)
+void producer_id_allocate(struct producer_id_allocation *w)
 {
     w->id = -1;
     request_hold(w->rq);

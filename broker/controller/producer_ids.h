@@ -10,13 +10,13 @@
 #include "broker/metadata/metadata.h"
 
 /* Allocate it in the request's arena. The request is held until done() has run. */
-struct producer_id_wish {
+struct producer_id_allocation {
     struct request *rq;
-    void (*done)(struct producer_id_wish *w); /* called on the request's core */
-    int64_t id;                               /* the result; -1: no id is available now */
+    void (*done)(struct producer_id_allocation *w); /* called on the request's core */
+    int64_t id;                                     /* the result; -1: no id is available now */
     /* Private to producer_ids.c. */
     struct metadata_change change;
     struct controller_call call;
 };
 
-void producer_id_ask(struct producer_id_wish *w);
+void producer_id_allocate(struct producer_id_allocation *w);

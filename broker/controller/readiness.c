@@ -103,7 +103,7 @@ enum readiness_state readiness_of(struct core *zero)
         if (!reaches_quorum(zero)) {
             return READINESS_NO_QUORUM;
         }
-        if (!registration_stands(zero)) {
+        if (!registration_is_active(zero)) {
             return READINESS_FENCED;
         }
     }
@@ -172,7 +172,7 @@ void readiness_image_changed(struct core *c, const struct image *old)
 {
     (void)old;
     if (c->index == 0 && c->readiness.started_in_cluster && !c->readiness.announced &&
-        registration_stands(c)) {
+        registration_is_active(c)) {
         c->readiness.announced = true;
         readiness_announce();
     }

@@ -21,7 +21,7 @@ struct reassignment_complete_row {
 /* Sent as partition_epoch in AlterPartition for a lost replica, so older controllers ignore it. leader_epoch has the real epoch. */
 enum { REASSIGNED_LOST = -2 };
 /* The epoch of a row that only queries the latest epoch. */
-enum { REASSIGNED_ASKS = -1 };
+enum { REASSIGNED_QUERY = -1 };
 
 /* Must stay valid until change.done() is called. */
 struct reassignment_complete {

@@ -22,7 +22,12 @@
 #include "schema/broker_registration.h"
 
 /* A newly elected controller rejects registrations briefly. So the first retries are quick, and the first failures are not logged. */
-enum { RETRY_US = 1000 * 1000, QUICK_RETRIES = 6, TOLD_FIRST = 10, TOLD_EVERY = 60 };
+enum {
+    RETRY_US = 1000 * 1000,
+    QUICK_RETRIES = 6,
+    FIRST_LOGGED_FAILURE = 10,
+    FAILURES_PER_LOG = 60
+};
 enum { ARENA_BYTES = 64 << 10 };
 
 /* ---- on the controller ---- */
@@ -125,7 +130,7 @@ struct registering {
     bool under_way;
     int failures; /* since the last successful registration */
     /* The current request's controller, and the last one that accepted a registration, each identified by its broker epoch. */
-    int64_t asked_controller, told_controller;
+    int64_t pending_controller, accepted_controller;
     struct image_endpoint endpoints[OWN_ENDPOINTS_MAX];
 };
 
@@ -199,9 +204,9 @@ static void retry_fired(struct timer *t)
 static void ended(struct registering *r, const char *why)
 {
     r->under_way = false;
-    r->told_controller = why == NULL ? r->asked_controller : r->told_controller;
+    r->accepted_controller = why == NULL ? r->pending_controller : r->accepted_controller;
     r->failures = why == NULL ? 0 : r->failures + 1;
-    if (r->failures % TOLD_EVERY == TOLD_FIRST) {
+    if (r->failures % FAILURES_PER_LOG == FIRST_LOGGED_FAILURE) {
         log_warn("this broker is not registered yet", "reason=\"%s\"", why);
     }
     int halvings = why == NULL ? 0 : MAX(QUICK_RETRIES + 1 - r->failures, 0);
@@ -251,7 +256,7 @@ bool registration_is_known(const struct core *c)
     return peers_cluster(c, &cluster) && is_registered(c, &cluster);
 }
 
-bool registration_stands(const struct core *c)
+bool registration_is_active(const struct core *c)
 {
     return registration_is_known(c) && !image_broker_find(c->image, c->node->broker_id)->fenced;
 }
@@ -269,12 +274,12 @@ static int64_t controller_epoch(const struct image *image)
 }
 
 /* Does the current controller know this node's feature level? See LEVEL at the top of this file. */
-static bool is_level_told(const struct registering *r, const struct peer_cluster *cluster)
+static bool is_level_registered(const struct registering *r, const struct peer_cluster *cluster)
 {
     const struct image *image = r->core->image;
 
     return image_feature_level(image) >= (int16_t)cluster->feature_level ||
-           r->told_controller == controller_epoch(image);
+           r->accepted_controller == controller_epoch(image);
 }
 
 /* Registers this process unless that is done or under way. */
@@ -284,10 +289,10 @@ static void look(struct registering *r)
     struct peer_cluster cluster;
 
     if (r->under_way || image_controller_id(c->image) < 0 || !peers_cluster(c, &cluster) ||
-        (is_registered(c, &cluster) && is_level_told(r, &cluster))) {
+        (is_registered(c, &cluster) && is_level_registered(r, &cluster))) {
         return;
     }
-    r->asked_controller = controller_epoch(c->image);
+    r->pending_controller = controller_epoch(c->image);
     timer_wheel_cancel(&c->timers, &r->retry);
     arena_reset(&r->arena);
     describe_self(r, &cluster);

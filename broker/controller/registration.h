@@ -29,7 +29,7 @@ void registration_renew_replica(struct metadata *m, const struct image_topic *to
 /* Does this core's image contain the registration of this process? Any core. */
 bool registration_is_known(const struct core *c);
 /* Is this process registered and not fenced? Any core. */
-bool registration_stands(const struct core *c);
+bool registration_is_active(const struct core *c);
 /* Any core: true until a node of a cluster has the metadata up to its own registration. It may lack what was changed while it was
  * down. False on a single node. */
 bool registration_is_awaited(const struct core *c);

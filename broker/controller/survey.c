@@ -59,7 +59,7 @@ static bool can_lead(const struct image_partition *p, const struct replica_state
             (s->voter_count[1] == 0 || has_majority(s, 1, states, p->replica_count)));
 }
 
-void survey_judge(struct survey_row *row, const struct replica_state *const states[])
+void survey_evaluate(struct survey_row *row, const struct replica_state *const states[])
 {
     const struct image_partition *p = &row->topic->partitions[row->partition];
     bool has_leader = false, elects = false;
@@ -81,10 +81,10 @@ void survey_judge(struct survey_row *row, const struct replica_state *const stat
         }
     }
     if (has_leader || elects) {
-        row->verdict = has_leader ? SURVEY_HAS_LEADER : SURVEY_ELECTS;
+        row->outcome = has_leader ? SURVEY_HAS_LEADER : SURVEY_ELECTS;
         row->survivor = -1;
     } else {
-        row->verdict = row->survivor >= 0 ? SURVEY_NEEDS_FORCE : SURVEY_NO_SURVIVOR;
+        row->outcome = row->survivor >= 0 ? SURVEY_NEEDS_FORCE : SURVEY_NO_SURVIVOR;
     }
 }
 
@@ -97,7 +97,7 @@ static int32_t window_size(const struct survey *s)
     return MIN(s->row_count - s->first, SURVEY_WINDOW);
 }
 
-static void judge_window(struct survey *s)
+static void evaluate_window(struct survey *s)
 {
     for (int32_t i = 0; i < window_size(s); i++) {
         struct survey_row *row = &s->rows[s->first + i];
@@ -105,7 +105,7 @@ static void judge_window(struct survey *s)
         const struct replica_state *states[PARTITION_REPLICA_COUNT_MAX];
 
         for (int32_t k = 0; k < p->replica_count; k++) {
-            struct replica_state *state = &s->questions[i][k].state;
+            struct replica_state *state = &s->queries[i][k].state;
 
             if (state->id != image_replica_id(p, k)) {
                 *state = (struct replica_state){.condition = REPLICA_UNREACHABLE};
@@ -113,15 +113,15 @@ static void judge_window(struct survey *s)
             state->is_essential = state->is_essential && !takeover_awaits_node(s->core->image, p);
         }
         for (int32_t k = 0; k < PARTITION_REPLICA_COUNT_MAX; k++) {
-            states[k] = &s->questions[i][k].state;
+            states[k] = &s->queries[i][k].state;
         }
-        survey_judge(row, states);
+        survey_evaluate(row, states);
     }
 }
 
 static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes answer)
 {
-    struct survey_question *q = CONTAINER_OF(call, struct survey_question, call);
+    struct survey_query *q = CONTAINER_OF(call, struct survey_query, call);
     struct survey *s = q->survey;
 
     (void)on;
@@ -132,7 +132,7 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
     if (--s->waiting > 0) {
         return;
     }
-    judge_window(s);
+    evaluate_window(s);
     s->first += window_size(s);
     if (s->first < s->row_count) {
         ask_window(s);
@@ -149,16 +149,16 @@ static void ask_window(struct survey *s)
 
         ASSERT(p->replica_count > 0 && p->replica_count <= PARTITION_REPLICA_COUNT_MAX);
         for (int32_t k = 0; k < p->replica_count; k++) {
-            struct survey_question *q = &s->questions[i][k];
-            const struct peer_message question = {.node = p->replicas[k],
-                                                  .kind = PEER_REPLICA_STATE,
-                                                  .group = row->topic->id,
-                                                  .partition = row->partition};
+            struct survey_query *q = &s->queries[i][k];
+            const struct peer_message message = {.node = p->replicas[k],
+                                                 .kind = PEER_REPLICA_STATE,
+                                                 .group = row->topic->id,
+                                                 .partition = row->partition};
 
-            *q = (struct survey_question){.call.done = answered, .survey = s};
+            *q = (struct survey_query){.call.done = answered, .survey = s};
             s->waiting++;
-            peers_call(s->core, &q->call, &question,
-                       peers_is_alive(s->core, question.node) ? ANSWER_US : 0);
+            peers_call(s->core, &q->call, &message,
+                       peers_is_alive(s->core, message.node) ? ANSWER_US : 0);
         }
     }
 }
@@ -175,7 +175,7 @@ void survey_cancel(struct survey *s)
 {
     for (int i = 0; s->core != NULL && i < SURVEY_WINDOW; i++) {
         for (int k = 0; k < PARTITION_REPLICA_COUNT_MAX; k++) {
-            peers_call_cancel(s->core, &s->questions[i][k].call);
+            peers_call_cancel(s->core, &s->queries[i][k].call);
         }
     }
 }

@@ -11,7 +11,7 @@
 
 enum { SURVEY_WINDOW = 8 }; /* partitions that are queried at the same time */
 
-enum survey_verdict {
+enum survey_outcome {
     SURVEY_HAS_LEADER,
     SURVEY_ELECTS,      /* the replicas that responded can elect a leader without data loss */
     SURVEY_NEEDS_FORCE, /* only a forced recovery from `survivor` helps */
@@ -29,7 +29,7 @@ struct survey_row {
     int32_t partition;
     struct survey_replica *replicas; /* room for each replica, in the image's order */
     /* The result. */
-    enum survey_verdict verdict;
+    enum survey_outcome outcome;
     int32_t survivor; /* position among the replicas; -1: none */
     uint32_t term_seen;
 };
@@ -42,11 +42,11 @@ struct survey {
     /* Private. */
     struct core *core;
     int32_t first, waiting;
-    struct survey_question {
+    struct survey_query {
         struct peer_call call;
         struct survey *survey;
         struct replica_state state;
-    } questions[SURVEY_WINDOW][PARTITION_REPLICA_COUNT_MAX];
+    } queries[SURVEY_WINDOW][PARTITION_REPLICA_COUNT_MAX];
 };
 
 /* Starts the survey, which must have at least one row. */
@@ -55,4 +55,4 @@ void survey_start(struct core *c, struct survey *s);
 void survey_cancel(struct survey *s);
 
 /* Sets the result of a row from the states of its replicas, in the image's order. No I/O. */
-void survey_judge(struct survey_row *row, const struct replica_state *const states[]);
+void survey_evaluate(struct survey_row *row, const struct replica_state *const states[]);

@@ -156,16 +156,16 @@ static void describe(struct arena *arena, const struct survey_row *row,
     }
 }
 
-static void judge(const struct survey_row *row, const struct unclean_row *u)
+static void check_outcome(const struct survey_row *row, const struct unclean_row *u)
 {
     const struct image_partition *p = &row->topic->partitions[row->partition];
 
-    if (row->verdict == SURVEY_HAS_LEADER) {
+    if (row->outcome == SURVEY_HAS_LEADER) {
         refuse(u->out, KAFKA_ELECTION_NOT_NEEDED, "The partition has a leader.");
-    } else if (row->verdict == SURVEY_ELECTS) {
+    } else if (row->outcome == SURVEY_ELECTS) {
         refuse(u->out, KAFKA_ELECTION_NOT_NEEDED,
                "The replicas that are running can get a leader without losing records.");
-    } else if (row->verdict == SURVEY_NO_SURVIVOR) {
+    } else if (row->outcome == SURVEY_NO_SURVIVOR) {
         refuse(u->out, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
                "No usable replica is running. Start a node that has one.");
     } else if (u->confirmed >= 0 && u->confirmed != p->replicas[row->survivor]) {
@@ -182,9 +182,9 @@ static void surveyed(struct survey *s)
     for (int32_t i = 0; i < s->row_count; i++) {
         const struct unclean_row *u = &e->rows[i];
 
-        judge(&s->rows[i], u);
+        check_outcome(&s->rows[i], u);
         any = any || u->out->error_code == KAFKA_NONE;
-        if (is_plan && s->rows[i].verdict != SURVEY_HAS_LEADER) {
+        if (is_plan && s->rows[i].outcome != SURVEY_HAS_LEADER) {
             describe(e->rq->arena, &s->rows[i], u->out);
         }
     }

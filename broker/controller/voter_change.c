@@ -7,7 +7,7 @@
 #include "broker/image/image.h"
 #include "broker/replica/replica_id.h"
 
-static bool votes(const struct quorum_question *q, int32_t node)
+static bool votes(const struct quorum_query *q, int32_t node)
 {
     for (int i = 0; i < q->count; i++) {
         if (q->replicas[i].voter && replica_node(q->replicas[i].id) == node) {
@@ -23,9 +23,9 @@ static void refuse(const struct voter_change *v, enum kafka_error error, struct 
     *v->message = message;
 }
 
-static void quorum_known(struct quorum_question *q)
+static void quorum_known(struct quorum_query *q)
 {
-    const struct voter_change *v = CONTAINER_OF(q, struct voter_change, question);
+    const struct voter_change *v = CONTAINER_OF(q, struct voter_change, query);
     struct arena *arena = v->rq->arena;
     bool is_voter = votes(q, v->node);
 
@@ -61,7 +61,7 @@ void voter_change_answer(struct voter_change *v)
                             BYTES_ARG(image_cluster_id(v->rq->image))));
         return;
     }
-    v->question.done = quorum_known;
+    v->query.done = quorum_known;
     request_hold(v->rq);
-    quorum_ask(v->rq->core, &v->question);
+    quorum_query_submit(v->rq->core, &v->query);
 }

@@ -16,7 +16,7 @@ struct voter_change {
     bool joins;              /* true: add the voter; false: remove it */
     enum kafka_error *error; /* point to the fields of the response */
     struct bytes *message;
-    struct quorum_question question;
+    struct quorum_query query;
 };
 
 /* Call it on the controller. Always sets an error other than KAFKA_NONE. */

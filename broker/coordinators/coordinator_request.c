@@ -22,9 +22,9 @@
 
 #include <stdlib.h>
 
-enum { VISIT_KEYS_MAX = 512 }; /* limits how long one trip occupies another core */
+enum { TRIP_KEYS_MAX = 512 }; /* limits how long one trip occupies another core */
 
-static void go_on(struct coordinator_request *r);
+static void submit_next(struct coordinator_request *r);
 
 static void select_key(struct coordinator_request *r, int32_t index)
 {
@@ -38,7 +38,7 @@ static void confirmed(struct replica_confirmation *c, bool leads)
 {
     struct coordinator_request *r = CONTAINER_OF(c, struct coordinator_request, confirmation);
 
-    for (int32_t i = r->visit_first; !leads && i < r->next; i++) {
+    for (int32_t i = r->trip_first; !leads && i < r->next; i++) {
         if (r->keys[i].needs_confirmation) {
             select_key(r, i);
             r->refuse(&r->call, KAFKA_NOT_COORDINATOR);
@@ -47,9 +47,9 @@ static void confirmed(struct replica_confirmation *c, bool leads)
     partition_op_finish(&r->op);
 }
 
-static void end_visit(struct coordinator_request *r)
+static void end_trip(struct coordinator_request *r)
 {
-    for (int32_t i = r->visit_first; i < r->next; i++) {
+    for (int32_t i = r->trip_first; i < r->next; i++) {
         if (r->keys[i].needs_confirmation) {
             r->confirmation.done = confirmed;
             replica_confirm(&r->op.at->replica, &r->confirmation);
@@ -66,7 +66,7 @@ static void answered(struct coordinator_call *call)
     r->keys[r->next++].needs_confirmation =
         r->confirms && !call->wrote && !call->early && replica_is_replicated(&r->op.at->replica);
     if (!r->running) {
-        end_visit(r);
+        end_trip(r);
     }
 }
 
@@ -93,32 +93,32 @@ static void at_owner(struct partition_op *op, struct partition *p)
 {
     struct coordinator_request *r = CONTAINER_OF(op, struct coordinator_request, op);
 
-    r->visit_first = r->next;
+    r->trip_first = r->next;
     do {
         if (!serve_key(r, p)) {
             return;
         }
     } while (r->next < r->key_count && r->keys[r->next].partition == op->partition &&
-             r->next - r->visit_first < VISIT_KEYS_MAX && !r->call.arena->exhausted);
-    end_visit(r);
+             r->next - r->trip_first < TRIP_KEYS_MAX && !r->call.arena->exhausted);
+    end_trip(r);
 }
 
 /* ---- on the request's core ---- */
 
-static void came_home(struct partition_op *op)
+static void trip_done(struct partition_op *op)
 {
-    go_on(CONTAINER_OF(op, struct coordinator_request, op));
+    submit_next(CONTAINER_OF(op, struct coordinator_request, op));
 }
 
-static void go_on(struct coordinator_request *r)
+static void submit_next(struct coordinator_request *r)
 {
-    if (r->going) {
-        r->came_back = true;
+    if (r->submitting) {
+        r->returned = true;
         return;
     }
-    r->going = true;
+    r->submitting = true;
     do {
-        r->came_back = false;
+        r->returned = false;
         if (r->next >= r->key_count || r->rq->arena->exhausted) {
             if (r->done != NULL) {
                 r->done(r);
@@ -128,8 +128,8 @@ static void go_on(struct coordinator_request *r)
         }
         r->op.partition = r->keys[r->next].partition;
         partition_op_submit(r->rq->core, &r->op);
-    } while (r->came_back);
-    r->going = false;
+    } while (r->returned);
+    r->submitting = false;
 }
 
 /* Adds the key at call.at to r->keys, or rejects it. */
@@ -186,7 +186,7 @@ void coordinator_request_start(struct coordinator_request *r)
 
     r->call.refuse = r->refuse;
     r->op.run = at_owner;
-    r->op.done = came_home;
+    r->op.done = trip_done;
     r->keys =
         r->count > 1 ? ARENA_ARRAY(r->rq->arena, struct coordinator_key, r->count) : &r->only_key;
     for (r->call.at = 0; r->call.at < r->count && !r->rq->arena->exhausted; r->call.at++) {
@@ -196,7 +196,7 @@ void coordinator_request_start(struct coordinator_request *r)
         qsort(r->keys, (size_t)r->key_count, sizeof(*r->keys), by_partition);
     }
     request_hold(r->rq);
-    go_on(r);
+    submit_next(r);
 }
 
 enum kafka_error coordinator_request_needs(const struct coordinator_request *r,

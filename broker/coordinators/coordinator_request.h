@@ -57,8 +57,8 @@ struct coordinator_request {
         only_key; /* the keys not rejected up front, sorted by partition */
     int32_t key_count;
     int32_t next,
-        visit_first; /* indexes into `keys`: the first unserved key; the first key of this trip */
-    bool going, came_back, running;
+        trip_first; /* indexes into `keys`: the first unserved key; the first key of this trip */
+    bool submitting, returned, running;
 };
 
 /* Used by each coordinator type's constructor, which then sets `topic` and `run`. */

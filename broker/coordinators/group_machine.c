@@ -10,14 +10,14 @@
 #include "broker/config/config_value.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/coordinators/host.h"
-#include "broker/coordinators/share/share_upkeep.h"
+#include "broker/coordinators/share/share_monitor.h"
 #include "broker/core/node.h"
 
 /* The machine's state. */
 struct hosted_groups {
     struct machine *machine;
     struct groups *groups;
-    struct share_upkeep upkeep;
+    struct share_monitor monitor;
     uint64_t begun_us; /* when loading began */
 };
 
@@ -37,7 +37,7 @@ static enum err create(struct machine *m, void **state)
         mem_free(h);
         return e;
     }
-    h->upkeep = (struct share_upkeep){.core = machine_core(m), .groups = h->groups};
+    h->monitor = (struct share_monitor){.core = machine_core(m), .groups = h->groups};
     *state = h;
     return OK;
 }
@@ -57,7 +57,7 @@ static void loaded(void *state, int64_t end_offset)
     struct hosted_groups *h = state;
 
     groups_loaded(h->groups, end_offset);
-    share_upkeep_wake(&h->upkeep);
+    share_monitor_wake(&h->monitor);
     if (groups_count(h->groups) > 0) {
         log_info("groups loaded", "partition=%d groups=%zu end_offset=%" PRId64 " ms=%" PRIu64,
                  machine_partition(h->machine), groups_count(h->groups), end_offset,
@@ -70,7 +70,7 @@ static void committed(void *state, int64_t end_offset)
     struct hosted_groups *h = state;
 
     groups_durable(h->groups, end_offset);
-    share_upkeep_watch(&h->upkeep);
+    share_monitor_watch(&h->monitor);
 }
 
 static void lost(void *state)
@@ -89,14 +89,14 @@ static void image_changed(void *state, const struct image *old)
     struct hosted_groups *h = state;
 
     groups_image_changed(h->groups, old);
-    share_upkeep_wake(&h->upkeep);
+    share_monitor_wake(&h->monitor);
 }
 
 static void destroy(void *state)
 {
     struct hosted_groups *h = state;
 
-    share_upkeep_close(&h->upkeep);
+    share_monitor_close(&h->monitor);
     if (machine_core(h->machine)->node->closing) {
         groups_forget_calls(h->groups);
     }
@@ -124,7 +124,7 @@ void group_machine_run(struct machine *m, struct coordinator_call *call, group_o
 {
     const struct hosted_groups *h = machine_state(m);
 
-    if (h != NULL && !machine_is_apart(m)) {
+    if (h != NULL && !machine_is_stale(m)) {
         groups_run(h->groups, call, operation);
         return;
     }

@@ -84,7 +84,7 @@ enum err acceptor_open(struct acceptor *a, struct core *c, const struct env_endp
     return OK;
 }
 
-void acceptor_go_on(struct acceptor *a)
+void acceptor_resume(struct acceptor *a)
 {
     a->full = false;
     watch(a);

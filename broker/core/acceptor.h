@@ -28,6 +28,6 @@ struct acceptor {
 /* Blocks. Returns the errors of env_listen() and env_watch(). acceptor_close() is safe to call after an error. */
 enum err acceptor_open(struct acceptor *a, struct core *c, const struct env_endpoint *at);
 /* Resumes accepting. Call it when the owner may have room again. */
-void acceptor_go_on(struct acceptor *a);
+void acceptor_resume(struct acceptor *a);
 /* Does nothing if the acceptor is not open. */
 void acceptor_close(struct acceptor *a);

@@ -115,7 +115,7 @@ static void save(struct timer *t)
     f->accepted_ms = store_accepted_ms(n->cores[0]->store);
     f->saving = true;
     f->job = (struct core_job){.job = {.run = run, .home = n->cores[0]->poller}, .done = saved};
-    env_job_submit(n->env, n->slow_pool, &f->job.job);
+    env_job_submit(n->env, n->slow_lane, &f->job.job);
 }
 
 enum err clock_file_open(struct core *core_0)

@@ -9,7 +9,7 @@
 
 /* ---- collect: one core after the other ---- */
 
-static void tour_home(struct core *on, struct message *m)
+static void collect_home(struct core *on, struct message *m)
 {
     struct core_collect *t = CONTAINER_OF(m, struct core_collect, message);
 
@@ -17,7 +17,7 @@ static void tour_home(struct core *on, struct message *m)
     t->done(t);
 }
 
-static void tour_visit(struct core *on, struct message *m)
+static void collect_visit(struct core *on, struct message *m)
 {
     struct core_collect *t = CONTAINER_OF(m, struct core_collect, message);
 
@@ -28,7 +28,7 @@ static void tour_visit(struct core *on, struct message *m)
     }
     t->at++;
     bool end = t->at == node_core_count(on->node);
-    m->run = end ? tour_home : tour_visit;
+    m->run = end ? collect_home : collect_visit;
     mailbox_send(on, end ? t->home->index : t->at, m);
 }
 
@@ -36,44 +36,45 @@ void core_collect_start(struct core *home, struct core_collect *t)
 {
     t->home = home;
     t->at = 0;
-    t->message.run = tour_visit;
+    t->message.run = collect_visit;
     mailbox_send(home, 0, &t->message);
 }
 
 /* ---- broadcast: all cores at once ---- */
 
-static void round_visit(struct core *on, struct message *m)
+static void broadcast_visit(struct core *on, struct message *m)
 {
-    struct core_round *r = CONTAINER_OF(m, struct core_errand, message)->round;
+    struct core_broadcast *r = CONTAINER_OF(m, struct core_broadcast_message, message)->round;
 
     r->visit(on, r);
 }
 
-static void round_answered(struct core *on, struct message *m)
+static void broadcast_acked(struct core *on, struct message *m)
 {
-    struct core_round *r = CONTAINER_OF(m, struct core_errand, message)->round;
+    struct core_broadcast *r = CONTAINER_OF(m, struct core_broadcast_message, message)->round;
 
-    ASSERT(on == r->home && r->unanswered > 0);
-    if (--r->unanswered == 0) {
+    ASSERT(on == r->home && r->acks_pending > 0);
+    if (--r->acks_pending == 0) {
         r->done(r);
     }
 }
 
-void core_round_start(struct core *home, struct core_round *r)
+void core_broadcast_start(struct core *home, struct core_broadcast *r)
 {
-    ASSERT(r->unanswered == 0);
+    ASSERT(r->acks_pending == 0);
     r->home = home;
-    r->unanswered = node_core_count(home->node);
+    r->acks_pending = node_core_count(home->node);
     for (int i = 0; i < node_core_count(home->node); i++) {
-        r->errands[i] = (struct core_errand){.message.run = round_visit, .round = r};
-        mailbox_send(home, i, &r->errands[i].message);
+        r->messages[i] =
+            (struct core_broadcast_message){.message.run = broadcast_visit, .round = r};
+        mailbox_send(home, i, &r->messages[i].message);
     }
 }
 
-void core_round_answer(struct core *on, struct core_round *r)
+void core_broadcast_ack(struct core *on, struct core_broadcast *r)
 {
-    struct message *m = &r->errands[on->index].message;
+    struct message *m = &r->messages[on->index].message;
 
-    m->run = round_answered;
+    m->run = broadcast_acked;
     mailbox_send(on, r->home->index, m);
 }

@@ -26,19 +26,19 @@ struct core_collect {
 /* Set t->visit and t->done first. */
 void core_collect_start(struct core *home, struct core_collect *t);
 
-struct core_round {
+struct core_broadcast {
     /* Called on each core, which must call core_broadcast_ack() at once or later. */
-    void (*visit)(struct core *on, struct core_round *r);
-    void (*done)(struct core_round *r); /* called on `home` when all cores have acknowledged */
+    void (*visit)(struct core *on, struct core_broadcast *r);
+    void (*done)(struct core_broadcast *r); /* called on `home` when all cores have acknowledged */
     /* The remaining fields are private to collect.c. */
     struct core *home;
-    int unanswered;
-    struct core_errand {
+    int acks_pending;
+    struct core_broadcast_message {
         struct message message;
-        struct core_round *round;
-    } errands[CORE_COUNT_MAX];
+        struct core_broadcast *round;
+    } messages[CORE_COUNT_MAX];
 };
 
 /* Set r->visit and r->done first. An earlier broadcast with the same struct must have finished. */
-void core_round_start(struct core *home, struct core_round *r);
-void core_round_answer(struct core *on, struct core_round *r);
+void core_broadcast_start(struct core *home, struct core_broadcast *r);
+void core_broadcast_ack(struct core *on, struct core_broadcast *r);

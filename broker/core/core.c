@@ -17,8 +17,8 @@
 #include "broker/core/core.h"
 
 #include "base/uuid.h"
+#include "broker/core/module.h"
 #include "broker/core/node.h"
-#include "broker/core/part.h"
 #include "broker/core/spare_memory.h"
 #include "protocol/compression.h"
 #include "storage/store.h"
@@ -136,25 +136,25 @@ static void run_chores(struct core *c)
 
 /* ---- stop ---- */
 
-static void leave(struct core *on, struct core_round *r)
+static void leave(struct core *on, struct core_broadcast *r)
 {
     (void)r;
     on->stopped = true;
 }
 
-static void all_quiet(struct core_round *stop)
+static void all_quiet(struct core_broadcast *stop)
 {
     struct node *n = stop->home->node;
 
     n->leave.visit = leave; /* which is not answered: nobody would hear it */
-    core_round_start(stop->home, &n->leave);
+    core_broadcast_start(stop->home, &n->leave);
 }
 
 static void stop_tell(struct core *c)
 {
     timer_wheel_cancel(&c->timers, &c->stop_timer);
     c->stopping = false;
-    core_round_answer(c, &c->node->stop);
+    core_broadcast_ack(c, &c->node->stop);
 }
 
 static void stop_overdue(struct timer *t)
@@ -162,7 +162,7 @@ static void stop_overdue(struct timer *t)
     stop_tell(CONTAINER_OF(t, struct core, stop_timer));
 }
 
-static void stop_one(struct core *on, struct core_round *r)
+static void stop_one(struct core *on, struct core_broadcast *r)
 {
     (void)r;
     on->stopping = true;
@@ -178,7 +178,7 @@ static void stop_one(struct core *on, struct core_round *r)
 static bool is_quiet(const struct core *c)
 {
     for (int i = 0; i < c->node->part_count; i++) {
-        const struct core_part *p = &c->node->parts[i];
+        const struct core_module *p = &c->node->parts[i];
         if (p->quiet != NULL && !p->quiet(c)) {
             return false;
         }
@@ -186,25 +186,25 @@ static bool is_quiet(const struct core *c)
     return true;
 }
 
-static void stop_all(struct core_round *retire)
+static void stop_all(struct core_broadcast *retire)
 {
     struct core *zero = retire->home;
 
     for (int i = 0; i < zero->node->part_count; i++) {
-        if (zero->node->parts[i].stop_entry != NULL) {
-            zero->node->parts[i].stop_entry(zero);
+        if (zero->node->parts[i].stop_accepting != NULL) {
+            zero->node->parts[i].stop_accepting(zero);
         }
     }
     zero->node->stop.visit = stop_one;
     zero->node->stop.done = all_quiet;
-    core_round_start(zero, &zero->node->stop);
+    core_broadcast_start(zero, &zero->node->stop);
 }
 
 static void retire_tell(struct core *c)
 {
     timer_wheel_cancel(&c->timers, &c->stop_timer);
     c->retiring = false;
-    core_round_answer(c, c->parting ? &c->node->part : &c->node->retire);
+    core_broadcast_ack(c, c->parting ? &c->node->part : &c->node->retire);
 }
 
 static void retire_overdue(struct timer *t)
@@ -212,7 +212,7 @@ static void retire_overdue(struct timer *t)
     retire_tell(CONTAINER_OF(t, struct core, stop_timer));
 }
 
-static void retire_one(struct core *on, struct core_round *r)
+static void retire_one(struct core *on, struct core_broadcast *r)
 {
     (void)r;
     on->retiring = true;
@@ -220,19 +220,19 @@ static void retire_one(struct core *on, struct core_round *r)
     core_timer(on, &on->stop_timer, NODE_RETIRE_US);
 }
 
-static void part_one(struct core *on, struct core_round *r)
+static void part_one(struct core *on, struct core_broadcast *r)
 {
     on->parting = true;
     retire_one(on, r);
 }
 
-static void part_all(struct core_round *retire)
+static void part_all(struct core_broadcast *retire)
 {
     struct node *n = retire->home->node;
 
     n->part.visit = part_one;
     n->part.done = stop_all;
-    core_round_start(retire->home, &n->part);
+    core_broadcast_start(retire->home, &n->part);
 }
 
 static bool is_retired(struct core *c)
@@ -240,8 +240,8 @@ static bool is_retired(struct core *c)
     bool all = true;
 
     for (int i = 0; i < c->node->part_count; i++) {
-        const struct core_part *p = &c->node->parts[i];
-        bool (*is_ready)(struct core *) = c->parting ? p->parted : p->retired;
+        const struct core_module *p = &c->node->parts[i];
+        bool (*is_ready)(struct core *) = c->parting ? p->drain_done : p->handover_done;
         all = (is_ready == NULL || is_ready(c)) && all;
     }
     return all;
@@ -255,7 +255,7 @@ static void stop_asked(struct core *zero)
         zero->stop_begun = true;
         zero->node->retire.visit = retire_one;
         zero->node->retire.done = part_all;
-        core_round_start(zero, &zero->node->retire);
+        core_broadcast_start(zero, &zero->node->retire);
     }
 }
 
@@ -343,7 +343,7 @@ static int64_t poll_timeout_us(const struct core *c)
 }
 
 /* Waits if there is nothing to do; returns the number of events, or ENV_POLL_ENDED. Other turns may run during the wait,
- * on the core's other thread (env_pool_run_in_place()). */
+ * on the core's other thread (env_lane_run_in_place()). */
 static int poll_events(struct core *c, struct env_event *events)
 {
     bool busy =

@@ -42,7 +42,7 @@ struct core_socket {
     int socket;
 };
 
-/* A job for a helper pool; done() runs on the core whose poller is job.home. */
+/* A job for a helper lane; done() runs on the core whose poller is job.home. */
 struct core_job {
     struct env_job job;
     void (*done)(struct core *c, struct core_job *job);
@@ -142,7 +142,7 @@ struct core {
     struct takeover_watch *takeover_watch; /* partition/takeover_watch.h; likewise */
     struct throttle_state *throttle_state; /* core 0 only: partition/throttle.c; likewise */
     struct list machines;                  /* partition/machine.h */
-    struct list queue_states;              /* queues/queue_state.c */
+    struct list queue_states;              /* queues/durable_map.c */
     struct list markings;      /* coordinators/marking.h: ends of transactions under way */
     struct list markers_asked; /* partition/marker_call.h: of other nodes' transactions */
     struct list
@@ -215,7 +215,7 @@ const struct core *core_act_as(const struct core *c);
 struct uuid;
 int core_of_partition(const struct node *n, const struct uuid *topic_id, int32_t partition);
 
-/* Metadata changed: c->image is the new one, and every module is told (broker/core/part.h). The old one is the
+/* Metadata changed: c->image is the new one, and every module is told (broker/core/module.h). The old one is the
  * caller's again. */
 void core_image_set(struct core *c, const struct image *image);
 
@@ -234,7 +234,7 @@ void core_chore_cancel(struct core_chore *chore);
 /* Mailbox, clock and poller; node, index, env and config are set. Half-built after an error:
  * core_deinit() is right in any case. */
 enum err core_init(struct core *c, struct core *const *peers, int count);
-/* No core of the node runs any more, and the pools with jobs of this one have ended. */
+/* No core of the node runs any more, and the lanes with jobs of this one have ended. */
 void core_deinit(struct core *c);
 /* The same, for a module that is about to free its jobs: those that ended after the core's last turn are forgotten. */
 void core_jobs_drop(struct core *c);

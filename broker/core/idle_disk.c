@@ -15,13 +15,13 @@ static bool count_appends(struct core *on, struct core_collect *t)
     struct store_stats stats;
 
     store_stats(on->store, &stats);
-    CONTAINER_OF(t, struct idle_disk, tour)->appends += stats.appends;
+    CONTAINER_OF(t, struct idle_disk, collect)->appends += stats.appends;
     return false;
 }
 
 static void appends_counted(struct core_collect *t)
 {
-    struct idle_disk *d = CONTAINER_OF(t, struct idle_disk, tour);
+    struct idle_disk *d = CONTAINER_OF(t, struct idle_disk, collect);
     uint64_t now_us = t->home->now_us;
 
     d->under_way = false;
@@ -47,7 +47,7 @@ void idle_disk_look(struct core *c)
         d->looked_us = c->now_us;
         d->under_way = true;
         d->appends = 0;
-        d->tour = (struct core_collect){.visit = count_appends, .done = appends_counted};
-        core_collect_start(c, &d->tour);
+        d->collect = (struct core_collect){.visit = count_appends, .done = appends_counted};
+        core_collect_start(c, &d->collect);
     }
 }

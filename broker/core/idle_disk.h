@@ -6,7 +6,7 @@
 
 /* One per core. Private to idle_disk.c. */
 struct idle_disk {
-    struct core_collect tour;
+    struct core_collect collect;
     bool under_way;
     uint64_t appends, appends_before; /* sum over all stores: in this count, in the previous one */
     uint64_t looked_us;               /* when the last count began */

@@ -16,7 +16,7 @@
 #include "broker/core/idle_disk.h"
 
 struct api_exchange;
-struct core_part;
+struct core_module;
 struct machine_kind;
 struct peer_handler;
 struct quota_buckets;
@@ -73,7 +73,7 @@ struct node {
     struct sasl_server *sasl; /* broker/security/sasl_server.h; NULL: SASL is not used */
     struct core *cores[CORE_COUNT_MAX];
     int core_count;
-    const struct core_part *parts; /* what the modules do in the life of a core */
+    const struct core_module *parts; /* what the modules do in the life of a core */
     int part_count;
     const struct machine_kind *const *machines; /* broker/partition/machine.h */
     int machine_count;
@@ -84,18 +84,18 @@ struct node {
     bool ends_unsaved; /* this start's is not in the directory yet */
     uint32_t starts;   /* of this node in a cluster, this one included: never the same twice */
     struct env_thread *threads[CORE_COUNT_MAX];
-    struct env_pool *read_pool, *backlog_pool, *slow_pool; /* of all cores */
+    struct env_lane *read_lane, *backlog_lane, *slow_lane; /* of all cores */
     struct node_tls *tls; /* broker/security/node_tls.h; NULL: every listener is PLAINTEXT */
     const struct peer_guard
         *peer_guard;      /* broker/peers/peer_guard.h; NULL: nodes are not authenticated */
-    bool large_map_taken; /* the slow pool's: struct plog_compaction */
+    bool large_map_taken; /* the slow lane's: struct plog_compaction */
     struct idle_disk idle_disks[CORE_COUNT_MAX];
     struct store_recovery *recovery; /* while it starts */
     uint16_t port;                   /* of the first listener */
     _Atomic(struct quota_buckets *)
         quota_buckets; /* broker/security/quota_buckets.h; NULL until needed */
     struct clock_file clock;
-    struct core_round retire, part, stop, leave; /* broker/core/core.c's own */
+    struct core_broadcast retire, part, stop, leave; /* broker/core/core.c's own */
     bool has_data;
     bool repairs;         /* it has started only to mend its metadata: broker/node_life.h */
     _Atomic bool rejoins; /* it stops by itself, to be started again: broker/cluster/rejoin.h */

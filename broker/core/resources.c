@@ -103,19 +103,19 @@ static void waited_too_long(struct timer *t)
 void resources_measure(struct core *zero, struct resources_wait *w)
 {
     struct core_resources *r = &zero->resources;
-    struct env_pool *pool = zero->node->read_pool; /* NULL: the node stores nothing */
+    struct env_lane *lane = zero->node->read_lane; /* NULL: the node stores nothing */
 
     ASSERT_ON_CORE(zero);
     w->core = zero;
     list_add_last(&r->waiters, &w->link);
     if (!timer_pending(&r->timer)) {
         r->timer.fire = waited_too_long;
-        core_timer(zero, &r->timer, pool == NULL ? 0 : RESOURCES_WAIT_US);
+        core_timer(zero, &r->timer, lane == NULL ? 0 : RESOURCES_WAIT_US);
     }
-    if (!r->is_measuring && pool != NULL) {
+    if (!r->is_measuring && lane != NULL) {
         r->is_measuring = true;
         r->job = (struct core_job){.job = {.run = measure, .home = zero->poller}, .done = measured};
-        env_job_submit(zero->env, pool, &r->job.job);
+        env_job_submit(zero->env, lane, &r->job.job);
     }
 }
 

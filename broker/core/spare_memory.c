@@ -32,11 +32,11 @@ static void look(struct timer *t)
     s->turns_seen = c->stats.turns;
     if (turns > SPARE_QUIET_TURNS) {
         core_timer(c, t, SPARE_LOOK_US);
-    } else if (!s->giving && c->node->slow_pool != NULL) {
+    } else if (!s->giving && c->node->slow_lane != NULL) {
         s->giving = true;
         s->job =
             (struct core_job){.job = {.run = give_back, .home = c->poller}, .done = given_back};
-        env_job_submit(c->env, c->node->slow_pool, &s->job.job);
+        env_job_submit(c->env, c->node->slow_lane, &s->job.job);
     }
 }
 

@@ -8,7 +8,7 @@
 
 #include "broker/controller/reassignment_complete.h"
 
-struct asked_alteration {
+struct pending_alteration {
     struct reassignment_complete reassigned;
     struct request *rq;
     struct alter_partition_response *out;
@@ -33,7 +33,8 @@ static void answer_rows(const struct reassignment_complete *r, struct arena *are
 
 static void altered(struct metadata_change *change)
 {
-    struct asked_alteration *a = CONTAINER_OF(change, struct asked_alteration, reassigned.change);
+    struct pending_alteration *a =
+        CONTAINER_OF(change, struct pending_alteration, reassigned.change);
 
     a->out->error_code = metadata_error_of(change->err);
     if (change->err == OK) {
@@ -55,7 +56,7 @@ static int32_t count_rows(const struct alter_partition_request *in)
 void handle_alter_partition(struct request *rq, const struct alter_partition_request *in,
                             struct alter_partition_response *out)
 {
-    struct asked_alteration *a = ARENA_NEW(rq->arena, struct asked_alteration);
+    struct pending_alteration *a = ARENA_NEW(rq->arena, struct pending_alteration);
     struct reassignment_complete_row *rows =
         ARENA_ARRAY(rq->arena, struct reassignment_complete_row, count_rows(in));
     int32_t count = 0;
@@ -79,7 +80,7 @@ void handle_alter_partition(struct request *rq, const struct alter_partition_req
                              p->weir_log_term}};
         }
     }
-    *a = (struct asked_alteration){
+    *a = (struct pending_alteration){
         .rq = rq,
         .out = out,
         .reassigned = {

@@ -77,10 +77,12 @@ static void fill_features(const struct request *rq, struct api_versions_response
     for (int at = 0; (f = feature_next(&at)) != NULL;) {
         int16_t level = feature_level(f, rq->image);
 
-        if (f->told_from > 0 || rq->version >= LEVEL_0_FROM) {
+        if (f->advertised_lowest > 0 || rq->version >= LEVEL_0_FROM) {
             out->supported_features.at[out->supported_features.len++] =
-                (struct api_versions_response_supported_feature){
-                    .name = f->name, .min_version = f->told_from, .max_version = f->highest};
+                (struct api_versions_response_supported_feature){.name = f->name,
+                                                                 .min_version =
+                                                                     f->advertised_lowest,
+                                                                 .max_version = f->highest};
         }
         if (level > 0) { /* at level 0 it is not there */
             out->finalized_features.at[out->finalized_features.len++] =

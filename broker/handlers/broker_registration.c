@@ -7,7 +7,7 @@
 #include "broker/controller/registration.h"
 #include "broker/metadata/broker_record.h"
 
-struct asked_registration {
+struct pending_registration {
     struct registration registration;
     struct request *rq;
     struct broker_registration_response *out;
@@ -15,8 +15,8 @@ struct asked_registration {
 
 static void registered(struct metadata_change *change)
 {
-    struct asked_registration *a =
-        CONTAINER_OF(change, struct asked_registration, registration.change);
+    struct pending_registration *a =
+        CONTAINER_OF(change, struct pending_registration, registration.change);
 
     a->out->error_code = change->err == OK ? a->registration.error : metadata_error_of(change->err);
     if (a->out->error_code == KAFKA_NONE) {
@@ -28,7 +28,7 @@ static void registered(struct metadata_change *change)
 void handle_broker_registration(struct request *rq, const struct broker_registration_request *in,
                                 struct broker_registration_response *out)
 {
-    struct asked_registration *a = ARENA_NEW(rq->arena, struct asked_registration);
+    struct pending_registration *a = ARENA_NEW(rq->arena, struct pending_registration);
     struct image_endpoint *endpoints =
         ARENA_ARRAY(rq->arena, struct image_endpoint, in->listeners.len);
 
@@ -39,7 +39,7 @@ void handle_broker_registration(struct request *rq, const struct broker_registra
         endpoints[i] = (struct image_endpoint){in->listeners.at[i].name, in->listeners.at[i].host,
                                                in->listeners.at[i].port};
     }
-    *a = (struct asked_registration){
+    *a = (struct pending_registration){
         .rq = rq,
         .out = out,
         .registration = {.change.done = registered,

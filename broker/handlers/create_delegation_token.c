@@ -84,12 +84,13 @@ static enum kafka_error set_principals(struct creation *c,
     return error;
 }
 
-static void set_times(struct delegation_token_record *t, const struct core *core, int64_t asked_ms)
+static void set_times(struct delegation_token_record *t, const struct core *core,
+                      int64_t requested_ms)
 {
     int64_t lifetime_ms = config_i64(core->config, CONFIG_DELEGATION_TOKEN_MAX_LIFETIME_MS);
     int64_t period_ms = config_i64(core->config, CONFIG_DELEGATION_TOKEN_EXPIRY_TIME_MS);
 
-    lifetime_ms = asked_ms > 0 ? MIN(asked_ms, lifetime_ms) : lifetime_ms;
+    lifetime_ms = requested_ms > 0 ? MIN(requested_ms, lifetime_ms) : lifetime_ms;
     t->issue_timestamp = core->wall_ms;
     t->max_timestamp = delegation_token_time(core->wall_ms, lifetime_ms);
     t->expiration_timestamp = delegation_token_time(core->wall_ms, MIN(period_ms, lifetime_ms));

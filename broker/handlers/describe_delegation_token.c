@@ -14,15 +14,16 @@ enum { OWNERS_MAX = 100 }; /* limited because each owner is compared with every 
 static bool is_listed(const struct request *rq, const struct describe_delegation_token_request *in,
                       const struct delegation_token_record *token)
 {
-    bool asked = in->owners.len < 0;
+    bool requested = in->owners.len < 0;
 
-    for (int32_t i = 0; i < in->owners.len && !asked; i++) {
-        asked = delegation_token_names(token, (struct principal){in->owners.at[i].principal_type,
-                                                                 in->owners.at[i].principal_name});
+    for (int32_t i = 0; i < in->owners.len && !requested; i++) {
+        requested =
+            delegation_token_names(token, (struct principal){in->owners.at[i].principal_type,
+                                                             in->owners.at[i].principal_name});
     }
-    return asked && (delegation_token_names(token, principal_split(rq->caller.principal)) ||
-                     access_visible(rq, ACL_DESCRIBE, ACL_DELEGATION_TOKEN, token->token_id) ||
-                     access_visible(rq, ACL_DESCRIBE_TOKENS, ACL_USER, token->owner));
+    return requested && (delegation_token_names(token, principal_split(rq->caller.principal)) ||
+                         access_visible(rq, ACL_DESCRIBE, ACL_DELEGATION_TOKEN, token->token_id) ||
+                         access_visible(rq, ACL_DESCRIBE_TOKENS, ACL_USER, token->owner));
 }
 
 static enum err describe(struct request *rq, const struct delegation_token_record *token,

@@ -19,7 +19,7 @@ struct sizing {
     struct partition_op op;
     struct request *rq;
     int64_t bytes, next_deletion_ms; /* INT64_MAX: no deletion is scheduled */
-    bool next_by_size, asks_next_deletion, asks_fault;
+    bool next_by_size, wants_next_deletion, wants_fault;
     struct bytes fault; /* null: the log is healthy */
     uint32_t queue_stops;
     struct describe_log_dirs_response_partition *out;
@@ -27,7 +27,7 @@ struct sizing {
 
 /* A query for free disk space. It is on the heap because at shutdown the request may be freed before the query completes. */
 struct room {
-    struct store_space asked;
+    struct store_space query;
     struct core *core;
     struct request *rq;
     struct describe_log_dirs_response_result *out;
@@ -51,11 +51,11 @@ static void log_dir_at_owner(struct partition_op *op, struct partition *p)
     struct sizing *s = CONTAINER_OF(op, struct sizing, op);
 
     s->bytes = p == NULL ? 0 : (int64_t)plog_bytes(p->log);
-    s->next_deletion_ms = p != NULL && s->asks_next_deletion
+    s->next_deletion_ms = p != NULL && s->wants_next_deletion
                               ? maintenance_next_deletion_ms(p, &s->next_by_size)
                               : INT64_MAX;
-    s->fault = p != NULL && s->asks_fault ? fault_of(p->log) : BYTES_NULL;
-    s->queue_stops = s->asks_fault ? share_stops_of(p) : 0;
+    s->fault = p != NULL && s->wants_fault ? fault_of(p->log) : BYTES_NULL;
+    s->queue_stops = s->wants_fault ? share_stops_of(p) : 0;
     partition_op_finish(op);
 }
 
@@ -99,8 +99,8 @@ static void size_one(struct request *rq, const struct describe_log_dirs_request 
                                     .run = log_dir_at_owner,
                                     .done = log_dir_back_home},
                              .rq = rq,
-                             .asks_next_deletion = in->weir_next_deletion,
-                             .asks_fault = in->weir_faults,
+                             .wants_next_deletion = in->weir_next_deletion,
+                             .wants_fault = in->weir_faults,
                              .out = out};
         request_hold(rq);
         partition_op_submit(rq->core, &s->op);
@@ -133,14 +133,14 @@ static void size_some(struct request *rq, const struct describe_log_dirs_request
     out->partitions.len = count;
 }
 
-static void room_known(struct store_space *asked)
+static void room_known(struct store_space *query)
 {
-    struct room *r = CONTAINER_OF(asked, struct room, asked);
+    struct room *r = CONTAINER_OF(query, struct room, query);
 
-    if (!r->core->node->closing && asked->err != ERR_CLOSED) {
-        if (asked->err == OK) {
-            r->out->total_bytes = (int64_t)asked->space.total_bytes;
-            r->out->usable_bytes = (int64_t)asked->space.free_bytes;
+    if (!r->core->node->closing && query->err != ERR_CLOSED) {
+        if (query->err == OK) {
+            r->out->total_bytes = (int64_t)query->space.total_bytes;
+            r->out->usable_bytes = (int64_t)query->space.free_bytes;
         }
         request_release(r->rq);
     }
@@ -148,7 +148,7 @@ static void room_known(struct store_space *asked)
 }
 
 /* If memory runs out or the query fails, total_bytes and usable_bytes keep their default, which means unknown. */
-static void ask_room(struct request *rq, struct describe_log_dirs_response_result *out)
+static void query_free_space(struct request *rq, struct describe_log_dirs_response_result *out)
 {
     struct room *r = rq->version < VERSION_WITH_SPACE || rq->core->store == NULL
                          ? NULL
@@ -157,9 +157,9 @@ static void ask_room(struct request *rq, struct describe_log_dirs_response_resul
     if (r == NULL) {
         return;
     }
-    *r = (struct room){.asked = {.done = room_known}, .core = rq->core, .rq = rq, .out = out};
+    *r = (struct room){.query = {.done = room_known}, .core = rq->core, .rq = rq, .out = out};
     request_hold(rq);
-    if (store_space_ask(rq->core->store, &r->asked) != OK) {
+    if (store_space_ask(rq->core->store, &r->query) != OK) {
         request_release(rq);
         mem_free(r);
     }
@@ -212,5 +212,5 @@ void handle_describe_log_dirs(struct request *rq, const struct describe_log_dirs
         }
     }
     dir->topics.len = count;
-    ask_room(rq, dir);
+    query_free_space(rq, dir);
 }

@@ -14,7 +14,7 @@
 enum { PRODUCERS_PER_TURN = 1000 };
 
 struct describing {
-    struct core_collect tour;
+    struct core_collect collect;
     struct request *rq;
     struct describe_producers_response *out;
     const struct image_topic *
@@ -78,9 +78,9 @@ static bool look_at_next(struct core *on, struct describing *d, int32_t *produce
     return true;
 }
 
-static bool visit(struct core *on, struct core_collect *tour)
+static bool visit(struct core *on, struct core_collect *collect)
 {
-    struct describing *d = CONTAINER_OF(tour, struct describing, tour);
+    struct describing *d = CONTAINER_OF(collect, struct describing, collect);
     int32_t producers = 0;
 
     for (int i = 0; i < PRODUCERS_PER_TURN && producers < PRODUCERS_PER_TURN; i++) {
@@ -92,9 +92,9 @@ static bool visit(struct core *on, struct core_collect *tour)
     return true;
 }
 
-static void done(struct core_collect *tour)
+static void done(struct core_collect *collect)
 {
-    request_release(CONTAINER_OF(tour, struct describing, tour)->rq);
+    request_release(CONTAINER_OF(collect, struct describing, collect)->rq);
 }
 
 /* Returns the topic, or NULL if all its partitions have an error. */
@@ -140,7 +140,7 @@ void handle_describe_producers(struct request *rq, const struct describe_produce
         return;
     }
     *d = (struct describing){
-        .tour = {.visit = visit, .done = done},
+        .collect = {.visit = visit, .done = done},
         .rq = rq,
         .out = out,
         .topics = ARENA_ARRAY(rq->arena, const struct image_topic *, out->topics.len),
@@ -152,5 +152,5 @@ void handle_describe_producers(struct request *rq, const struct describe_produce
         return;
     }
     request_hold(rq);
-    core_collect_start(rq->core, &d->tour);
+    core_collect_start(rq->core, &d->collect);
 }

@@ -16,8 +16,8 @@
 
 #define METADATA_TOPIC BYTES("__cluster_metadata")
 
-struct asked_quorum {
-    struct quorum_question question;
+struct pending_quorum {
+    struct quorum_query question;
     struct request *rq;
     struct describe_quorum_response *out;
 };
@@ -34,13 +34,14 @@ static void refuse_quorum(struct arena *arena, const struct describe_quorum_requ
 {
     out->topics = describe_quorum_response_topics_new(arena, in->topics.len);
     for (int32_t i = 0; i < out->topics.len; i++) {
-        const struct describe_quorum_request_topic *asked = &in->topics.at[i];
+        const struct describe_quorum_request_topic *requested = &in->topics.at[i];
         struct describe_quorum_response_topic *topic = &out->topics.at[i];
 
-        topic->topic_name = asked->topic_name;
-        topic->partitions = describe_quorum_response_partitions_new(arena, asked->partitions.len);
+        topic->topic_name = requested->topic_name;
+        topic->partitions =
+            describe_quorum_response_partitions_new(arena, requested->partitions.len);
         for (int32_t k = 0; k < topic->partitions.len; k++) {
-            topic->partitions.at[k].partition_index = asked->partitions.at[k].partition_index;
+            topic->partitions.at[k].partition_index = requested->partitions.at[k].partition_index;
             topic->partitions.at[k].error_code = error;
             topic->partitions.at[k].error_message = bytes_of(kafka_error_info(error)->text);
         }
@@ -57,7 +58,7 @@ static struct uuid directory_of(const struct request *rq, int32_t node)
                                              : b->directory;
 }
 
-static void fill_replicas(const struct asked_quorum *a, bool voters,
+static void fill_replicas(const struct pending_quorum *a, bool voters,
                           struct describe_quorum_response_replica_states *out)
 {
     *out = describe_quorum_response_replica_states_new(a->rq->arena, a->question.count);
@@ -71,7 +72,7 @@ static void fill_replicas(const struct asked_quorum *a, bool voters,
                 .replica_id = replica_node(r->id),
                 .replica_directory_id = directory_of(a->rq, replica_node(r->id)),
                 .log_end_offset = r->end,
-                .last_fetch_timestamp = r->heard_ms,
+                .last_fetch_timestamp = r->last_response_ms,
                 .last_caught_up_timestamp = r->caught_up_ms};
         }
     }
@@ -111,7 +112,7 @@ static void fill_node(const struct request *rq, int32_t id,
     }
 }
 
-static void fill_quorum(const struct asked_quorum *a)
+static void fill_quorum(const struct pending_quorum *a)
 {
     struct arena *arena = a->rq->arena;
     struct describe_quorum_response *out = a->out;
@@ -149,9 +150,9 @@ static int by_node(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static void quorum_known(struct quorum_question *q)
+static void quorum_known(struct quorum_query *q)
 {
-    struct asked_quorum *a = CONTAINER_OF(q, struct asked_quorum, question);
+    struct pending_quorum *a = CONTAINER_OF(q, struct pending_quorum, question);
 
     if (q->count == 0) {
         refuse_quorum(a->rq->arena, a->rq->in, a->out, KAFKA_NOT_LEADER_OR_FOLLOWER);
@@ -165,7 +166,8 @@ static void quorum_known(struct quorum_question *q)
 void handle_describe_quorum(struct request *rq, const struct describe_quorum_request *in,
                             struct describe_quorum_response *out)
 {
-    struct asked_quorum *a = names_the_log(in) ? ARENA_NEW(rq->arena, struct asked_quorum) : NULL;
+    struct pending_quorum *a =
+        names_the_log(in) ? ARENA_NEW(rq->arena, struct pending_quorum) : NULL;
 
     if (a == NULL) {
         refuse_quorum(rq->arena, in, out, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
@@ -175,5 +177,5 @@ void handle_describe_quorum(struct request *rq, const struct describe_quorum_req
     a->rq = rq;
     a->out = out;
     request_hold(rq);
-    quorum_ask(rq->core, &a->question);
+    quorum_query_submit(rq->core, &a->question);
 }

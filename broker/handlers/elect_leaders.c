@@ -137,7 +137,7 @@ static void drop_election(struct request *rq)
     timer_wheel_cancel(&rq->core->timers, &e->timer);
 }
 
-static void look_who_leads(struct timer *t)
+static void check_leaders(struct timer *t)
 {
     struct election *e = CONTAINER_OF(t, struct election, timer);
     bool over = e->rq->core->now_us >= e->until_us || request_abandoned(e->rq);
@@ -160,10 +160,10 @@ static void elections_decided(struct metadata_change *change)
     }
     e->until_us =
         e->rq->core->now_us + (uint64_t)MIN(MAX(e->in->timeout_ms, 0), LEADS_NAMED_MS) * US_PER_MS;
-    e->timer.fire = look_who_leads;
+    e->timer.fire = check_leaders;
     e->rq->handler_state = e;
     e->rq->sent = drop_election;
-    look_who_leads(&e->timer);
+    check_leaders(&e->timer);
 }
 
 static void name_all(struct request *rq, struct elect_leaders_response *out)
@@ -190,15 +190,15 @@ static void name_those(struct request *rq, const struct elect_leaders_request *i
     out->replica_election_results =
         elect_leaders_response_replica_election_results_new(rq->arena, in->topic_partitions.len);
     for (int32_t i = 0; i < out->replica_election_results.len; i++) {
-        const struct elect_leaders_request_topic_partition *asked = &in->topic_partitions.at[i];
+        const struct elect_leaders_request_topic_partition *requested = &in->topic_partitions.at[i];
         struct elect_leaders_response_replica_election_result *r =
             &out->replica_election_results.at[i];
 
-        r->topic = asked->topic;
+        r->topic = requested->topic;
         r->partition_result =
-            elect_leaders_response_partitions_new(rq->arena, MAX(asked->partitions.len, 0));
+            elect_leaders_response_partitions_new(rq->arena, MAX(requested->partitions.len, 0));
         for (int32_t j = 0; j < r->partition_result.len; j++) {
-            r->partition_result.at[j].partition_id = asked->partitions.at[j];
+            r->partition_result.at[j].partition_id = requested->partitions.at[j];
         }
     }
 }

@@ -7,7 +7,7 @@
 #include "broker/handlers/handler.h"
 
 struct ending {
-    struct producer_id_wish wish;
+    struct producer_id_allocation wish;
     const struct end_txn_request *in;
     struct end_txn_response *out;
 };
@@ -39,7 +39,7 @@ static void submit(struct request *rq, const struct end_txn_request *in,
     }
 }
 
-static void have_id(struct producer_id_wish *w)
+static void have_id(struct producer_id_allocation *w)
 {
     struct ending *e = CONTAINER_OF(w, struct ending, wish);
 
@@ -63,6 +63,6 @@ void handle_end_txn(struct request *rq, const struct end_txn_request *in,
     e = ARENA_NEW(rq->arena, struct ending);
     if (e != NULL) {
         *e = (struct ending){.wish = {.rq = rq, .done = have_id}, .in = in, .out = out};
-        producer_id_ask(&e->wish);
+        producer_id_allocate(&e->wish);
     }
 }

@@ -10,7 +10,7 @@
 #include "broker/handlers/handler.h"
 
 struct initiation {
-    struct producer_id_wish wish;
+    struct producer_id_allocation wish;
     const struct init_producer_id_request *in;
     struct init_producer_id_response *out;
 };
@@ -29,7 +29,7 @@ static void refuse_init(struct coordinator_call *c, enum kafka_error error)
     out->producer_epoch = -1;
 }
 
-static void have_id(struct producer_id_wish *w)
+static void have_id(struct producer_id_allocation *w)
 {
     struct initiation *i = CONTAINER_OF(w, struct initiation, wish);
 
@@ -84,9 +84,9 @@ void handle_init_producer_id(struct request *rq, const struct init_producer_id_r
         return;
     }
     if (i != NULL) {
-        i->wish = (struct producer_id_wish){.rq = rq, .done = have_id};
+        i->wish = (struct producer_id_allocation){.rq = rq, .done = have_id};
         i->in = in;
         i->out = out;
-        producer_id_ask(&i->wish);
+        producer_id_allocate(&i->wish);
     }
 }

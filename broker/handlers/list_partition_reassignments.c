@@ -39,28 +39,28 @@ static bool is_reassigned(const struct image_partition *p)
     return false;
 }
 
-static bool is_asked_for(const struct list_partition_reassignments_request_topic *asked,
+static bool is_requested(const struct list_partition_reassignments_request_topic *requested,
                          int32_t partition)
 {
-    for (int32_t i = 0; asked != NULL && i < asked->partition_indexes.len; i++) {
-        if (asked->partition_indexes.at[i] == partition) {
+    for (int32_t i = 0; requested != NULL && i < requested->partition_indexes.len; i++) {
+        if (requested->partition_indexes.at[i] == partition) {
             return true;
         }
     }
-    return asked == NULL;
+    return requested == NULL;
 }
 
 /* Lists the reassignments of one topic: of the requested partitions, or of all if the filter is NULL. */
 static void list_topic(struct list_partition_reassignments_response *out,
                        const struct image_topic *topic,
-                       const struct list_partition_reassignments_request_topic *asked,
+                       const struct list_partition_reassignments_request_topic *requested,
                        struct arena *arena)
 {
     struct list_partition_reassignments_response_topic *t = &out->topics.at[out->topics.len];
     int32_t count = 0;
 
     for (int32_t i = 0; i < topic->partition_count; i++) {
-        count += is_reassigned(&topic->partitions[i]) && is_asked_for(asked, i) ? 1 : 0;
+        count += is_reassigned(&topic->partitions[i]) && is_requested(requested, i) ? 1 : 0;
     }
     if (count == 0) {
         return;
@@ -75,7 +75,7 @@ static void list_topic(struct list_partition_reassignments_response *out,
     for (int32_t i = 0; i < topic->partition_count; i++) {
         const struct image_partition *p = &topic->partitions[i];
 
-        if (is_reassigned(p) && is_asked_for(asked, i)) {
+        if (is_reassigned(p) && is_requested(requested, i)) {
             struct list_partition_reassignments_response_partition *to = &t->partitions.at[count++];
             to->partition_index = i;
             to->replicas = nodes_that(p, any, arena);
@@ -94,13 +94,13 @@ void handle_list_partition_reassignments(struct request *rq,
     out->topics = list_partition_reassignments_response_topics_new(rq->arena, count);
     out->topics.len = 0;
     for (int32_t i = 0; i < count && !rq->arena->exhausted; i++) {
-        const struct list_partition_reassignments_request_topic *asked =
+        const struct list_partition_reassignments_request_topic *requested =
             in->topics.len < 0 ? NULL : &in->topics.at[i];
-        const struct image_topic *topic = asked == NULL
+        const struct image_topic *topic = requested == NULL
                                               ? image_topic_at(rq->image, i)
-                                              : access_checked_topic(rq->image, asked->name);
+                                              : access_checked_topic(rq->image, requested->name);
         if (topic != NULL) {
-            list_topic(out, topic, asked, rq->arena);
+            list_topic(out, topic, requested, rq->arena);
         }
     }
 }

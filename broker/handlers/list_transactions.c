@@ -21,7 +21,7 @@ struct found {
 };
 
 struct listing {
-    struct core_collect tour;
+    struct core_collect collect;
     struct request *rq;
     const struct list_transactions_request *in;
     struct list_transactions_response *out;
@@ -73,9 +73,9 @@ static void each(void *context, const struct txn_listing *one)
     l->count++;
 }
 
-static bool visit(struct core *on, struct core_collect *tour)
+static bool visit(struct core *on, struct core_collect *collect)
 {
-    struct listing *l = CONTAINER_OF(tour, struct listing, tour);
+    struct listing *l = CONTAINER_OF(collect, struct listing, collect);
 
     for (const struct machine *m = machine_next(on, &transaction_machine, NULL); m != NULL;
          m = machine_next(on, &transaction_machine, m)) {
@@ -125,9 +125,9 @@ static enum kafka_error select_found(struct listing *l)
     return e == OK ? KAFKA_NONE : KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
-static void done(struct core_collect *tour)
+static void done(struct core_collect *collect)
 {
-    struct listing *l = CONTAINER_OF(tour, struct listing, tour);
+    struct listing *l = CONTAINER_OF(collect, struct listing, collect);
 
     if (l->out->error_code == KAFKA_NONE) {
         l->out->error_code = select_found(l);
@@ -143,19 +143,19 @@ static void read_states(struct listing *l)
 {
     struct arena *a = l->rq->arena;
     struct string_array *unknown = &l->out->unknown_state_filters;
-    int32_t asked = MAX(l->in->state_filters.len, 0), count = 0;
-    struct name_at *names = ARENA_ARRAY(a, struct name_at, asked);
+    int32_t requested = MAX(l->in->state_filters.len, 0), count = 0;
+    struct name_at *names = ARENA_ARRAY(a, struct name_at, requested);
 
-    l->states = asked == 0 ? (1U << TXN_STATES) - 1 : 0;
-    *unknown = string_array_new(a, asked);
-    if (names == NULL || unknown->len < asked) {
+    l->states = requested == 0 ? (1U << TXN_STATES) - 1 : 0;
+    *unknown = string_array_new(a, requested);
+    if (names == NULL || unknown->len < requested) {
         return;
     }
-    for (int32_t i = 0; i < asked; i++) {
+    for (int32_t i = 0; i < requested; i++) {
         names[i] = (struct name_at){.name = l->in->state_filters.at[i], .at = i};
     }
-    names_find_doubles(names, asked);
-    for (int32_t i = 0; i < asked; i++) {
+    names_find_doubles(names, requested);
+    for (int32_t i = 0; i < requested; i++) {
         int state = txn_state_find(names[i].name);
 
         if (state >= 0) {
@@ -186,7 +186,7 @@ void handle_list_transactions(struct request *rq, const struct list_transactions
     if (l == NULL) {
         return;
     }
-    *l = (struct listing){.tour = {.visit = visit, .done = done},
+    *l = (struct listing){.collect = {.visit = visit, .done = done},
                           .rq = rq,
                           .in = in,
                           .out = out,
@@ -194,5 +194,5 @@ void handle_list_transactions(struct request *rq, const struct list_transactions
     read_states(l);
     read_producers(l);
     request_hold(rq);
-    core_collect_start(rq->core, &l->tour);
+    core_collect_start(rq->core, &l->collect);
 }

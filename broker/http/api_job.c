@@ -1,7 +1,7 @@
 /* broker/http/api_job.c: passes requests from a helper thread to core 0, and responses back.
  *
  * MESSAGES A completed job is the only thing that env can deliver from any thread to a poller. So a message is an empty job: it
- *          passes through the messenger pool and completes on the receiver's poller. No state is shared, so no locks are needed.
+ *          passes through the messenger lane and completes on the receiver's poller. No state is shared, so no locks are needed.
  * ORDER    The helper waits for the response to each request, so a job never ends with a request in flight. At shutdown, after
  *          all cores have stopped, the helper receives the `abandonment` message instead of a response.
  */
@@ -36,7 +36,7 @@ static void post(const struct api_job *job, struct env_job *message, struct env_
 /* As with Kafka's quotas, a user has separate throttles for Produce, for Fetch and for all other requests. */
 static uint64_t throttle_key(const struct api_job *job)
 {
-    int16_t api = job->asked.api;
+    int16_t api = job->current.api;
 
     return bytes_hash(caller_principal(&job->caller), api == API_PRODUCE ? 1
                                                       : api == API_FETCH ? 2
@@ -58,12 +58,12 @@ static struct api_throttle *throttle_of(const struct api_job *job)
     return first;
 }
 
-static void answer(struct api_job *job, enum err e)
+static void reply(struct api_job *job, enum err e)
 {
     job->is_calling = false;
     job->result = e;
     job->is_last = job->is_cancelled || job->jobs->core->now_us >= job->until_us;
-    post(job, &job->answer, job->poller);
+    post(job, &job->reply, job->poller);
 }
 
 static void call_ended(struct broker_call *call, enum err e)
@@ -76,7 +76,7 @@ static void call_ended(struct broker_call *call, enum err e)
             job->jobs->core->now_us + (uint64_t)job->request.throttle_ms * US_PER_MS};
     }
     job->request.throttle_ms = 0;
-    answer(job, e);
+    reply(job, e);
 }
 
 static void stats_ended(struct stats_call *call, enum err e, struct bytes json)
@@ -84,54 +84,54 @@ static void stats_ended(struct stats_call *call, enum err e, struct bytes json)
     struct api_job *job = CONTAINER_OF(call, struct api_job, stats);
 
     job->request.response = arena_copy(&job->call_arena, json);
-    answer(job, job->call_arena.exhausted ? ERR_NOMEM : e);
+    reply(job, job->call_arena.exhausted ? ERR_NOMEM : e);
 }
 
 static void start_call(struct core *zero, struct api_job *job, uint64_t timeout_us)
 {
-    const struct api_call *asked = &job->asked;
-    const struct dispatch_row *row = zero->node->options.api_find(asked->api);
+    const struct api_call *current = &job->current;
+    const struct dispatch_row *row = zero->node->options.api_find(current->api);
     /* InitProducerId must go to the transaction coordinator, which contacts the controller itself. */
-    bool is_for_any = asked->node == API_ANY_NODE ||
-                      (row != NULL && row->for_controller && asked->api != API_INIT_PRODUCER_ID);
+    bool is_for_any = current->node == API_ANY_NODE ||
+                      (row != NULL && row->for_controller && current->api != API_INIT_PRODUCER_ID);
 
     job->call = (struct broker_call){.caller = &job->caller,
-                                     .api = asked->api,
+                                     .api = current->api,
                                      .of_client = &job->request,
                                      .arena = &job->call_arena,
                                      .timeout_us = timeout_us,
                                      .done = call_ended};
-    broker_call_start(zero, is_for_any ? BROKER_CALL_ANY : asked->node, &job->call);
+    broker_call_start(zero, is_for_any ? BROKER_CALL_ANY : current->node, &job->call);
 }
 
-static void question_arrived(struct core *zero, struct core_job *question)
+static void request_arrived(struct core *zero, struct core_job *request_message)
 {
-    struct api_job *job = CONTAINER_OF(question, struct api_job, question);
+    struct api_job *job = CONTAINER_OF(request_message, struct api_job, request_message);
     const struct api_throttle *throttle = throttle_of(job);
 
     arena_reset(&job->call_arena);
     job->request =
-        (struct client_request){.version = job->asked.version,
-                                .request = job->asked.request,
+        (struct client_request){.version = job->current.version,
+                                .request = job->current.request,
                                 .local = job->local,
                                 .login = job->kind == API_JOB_LOGIN ? &job->login : NULL};
     if (job->is_cancelled || zero->now_us >= job->until_us) {
-        answer(job, ERR_AGAIN);
+        reply(job, ERR_AGAIN);
         return;
     }
     if (job->kind == API_JOB_REQUEST && throttle->key == throttle_key(job) &&
         throttle->until_us > zero->now_us) {
         job->request.throttle_ms = (uint32_t)((throttle->until_us - zero->now_us) / US_PER_MS + 1);
-        answer(job, ERR_LIMIT);
+        reply(job, ERR_LIMIT);
         return;
     }
     uint64_t timeout_us =
-        MIN((uint64_t)job->asked.timeout_ms * US_PER_MS, job->until_us - zero->now_us);
+        MIN((uint64_t)job->current.timeout_ms * US_PER_MS, job->until_us - zero->now_us);
     job->is_calling = true;
-    if (job->asked.api == API_NODE_STATS) {
+    if (job->current.api == API_NODE_STATS) {
         job->stats =
             (struct stats_call){.done = stats_ended, .summaries = &job->jobs->stats_summaries};
-        stats_call_start(zero, job->asked.node, timeout_us, &job->stats);
+        stats_call_start(zero, job->current.node, timeout_us, &job->stats);
     } else {
         start_call(zero, job, timeout_us);
     }
@@ -149,23 +149,23 @@ static const struct env_job *receive(struct api_job *job, int64_t timeout_us)
 }
 
 /* Sends the current call to core 0 and waits for the reply. Returns false if the node has shut down. */
-static bool ask(struct api_job *job)
+static bool send_and_wait(struct api_job *job)
 {
     const struct env_job *message = NULL;
 
-    post(job, &job->question.job, job->jobs->core->poller);
+    post(job, &job->request_message.job, job->jobs->core->poller);
     while (message == NULL) {
         message = receive(job, -1);
     }
-    return message == &job->answer;
+    return message == &job->reply;
 }
 
 static enum err explain(const struct api_job *job)
 {
     char node[sizeof("node -2147483648")] = "the cluster";
 
-    if (job->asked.node != API_ANY_NODE) {
-        (void)snprintf(node, sizeof(node), "node %d", job->asked.node);
+    if (job->current.node != API_ANY_NODE) {
+        (void)snprintf(node, sizeof(node), "node %d", job->current.node);
     }
     if (job->result == ERR_UNSUPPORTED) {
         return fail(ERR_UNSUPPORTED, "%s cannot serve this yet; finish the upgrade of all nodes",
@@ -184,8 +184,8 @@ static enum err call_from_helper(struct api_exchange *x, const struct api_call *
     struct api_job *job = CONTAINER_OF(x, struct api_job, exchange);
 
     while (!x->is_over) {
-        job->asked = *call;
-        if (!ask(job)) {
+        job->current = *call;
+        if (!send_and_wait(job)) {
             break;
         }
         uint32_t throttle_ms = job->request.throttle_ms;
@@ -256,14 +256,14 @@ struct api_job *api_job_new(struct api_jobs *jobs, enum api_job_kind kind)
     job->kind = kind;
     job->until_us = zero->now_us + API_JOB_US;
     job->work = (struct core_job){.job = {.run = work, .home = zero->poller}, .done = work_ended};
-    job->question.done = question_arrived;
+    job->request_message.done = request_arrived;
     list_add_last(&jobs->all[kind], &job->link);
     return job;
 }
 
 void api_job_start(struct api_job *job)
 {
-    env_job_submit(job->exchange.env, job->jobs->pools[job->kind], &job->work.job);
+    env_job_submit(job->exchange.env, job->jobs->lanes[job->kind], &job->work.job);
 }
 
 void api_job_cancel(struct api_job *job)
@@ -272,16 +272,16 @@ void api_job_cancel(struct api_job *job)
     if (job->is_calling) {
         broker_call_cancel(&job->call);
         stats_call_cancel(&job->stats);
-        answer(job, ERR_AGAIN);
+        reply(job, ERR_AGAIN);
     }
 }
 
 enum err api_jobs_open(struct core *zero, struct api_jobs *jobs)
 {
     jobs->core = zero;
-    TRY(env_pool_new(zero->env, "http messages", 1, &jobs->messenger));
-    TRY(env_pool_new(zero->env, "http api", API_THREADS, &jobs->pools[API_JOB_REQUEST]));
-    return env_pool_new(zero->env, "http login", API_LOGIN_THREADS, &jobs->pools[API_JOB_LOGIN]);
+    TRY(env_lane_new(zero->env, "http messages", 1, &jobs->messenger));
+    TRY(env_lane_new(zero->env, "http api", API_THREADS, &jobs->lanes[API_JOB_REQUEST]));
+    return env_lane_new(zero->env, "http login", API_LOGIN_THREADS, &jobs->lanes[API_JOB_LOGIN]);
 }
 
 void api_jobs_free(struct api_jobs *jobs)
@@ -296,11 +296,11 @@ void api_jobs_free(struct api_jobs *jobs)
 
             post(job, &job->abandonment, job->poller);
         }
-        if (jobs->pools[kind] != NULL) {
-            env_pool_free(jobs->core->env, jobs->pools[kind]);
+        if (jobs->lanes[kind] != NULL) {
+            env_lane_free(jobs->core->env, jobs->lanes[kind]);
         }
     }
-    env_pool_free(jobs->core->env, jobs->messenger);
+    env_lane_free(jobs->core->env, jobs->messenger);
     core_jobs_drop(jobs->core);
     for (int kind = 0; kind < API_JOB_KINDS; kind++) {
         list_for_each (&jobs->all[kind], link) {

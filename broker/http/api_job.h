@@ -1,6 +1,6 @@
 /* broker/http/api_job.h: runs a blocking function on a helper thread, and serves its Kafka requests on core 0.
  *
- * API requests and logins run as jobs. Each kind has its own thread pool, so failed logins cannot starve logged-in users.
+ * API requests and logins run as jobs. Each kind has its own lane, so failed logins cannot starve logged-in users.
  *
  * OWNER  Core 0. Between api_job_start() and done(), the exchange belongs to the helper thread.
  */
@@ -24,7 +24,7 @@ enum api_job_kind { API_JOB_REQUEST, API_JOB_LOGIN, API_JOB_KINDS };
 
 struct api_jobs {
     struct core *core;
-    struct env_pool *pools[API_JOB_KINDS], *messenger;
+    struct env_lane *lanes[API_JOB_KINDS], *messenger;
     struct list all[API_JOB_KINDS];
     struct list stats_summaries; /* summaries in progress; see broker/http/node_stats.h */
     /* Users that are over a quota. Kafka throttles by pausing the connection, but HTTP clients can open a new one. */
@@ -49,11 +49,11 @@ struct api_job {
     enum api_job_kind kind;
     struct list_link link;
     struct env_poller *poller; /* the helper thread waits on this */
-    struct core_job work, question;
-    struct env_job answer, abandonment;
+    struct core_job work, request_message;
+    struct env_job reply, abandonment;
     uint64_t until_us;
     /* The current Kafka call. Core 0 owns these fields from receiving `request_message` until it posts `reply`. */
-    struct api_call asked;
+    struct api_call current;
     struct client_request request;
     enum err result;
     bool is_last;
@@ -64,7 +64,7 @@ struct api_job {
     bool is_calling, is_cancelled;
 };
 
-/* B. Creates the thread pools. api_jobs_free() is safe to call after an error. */
+/* B. Creates the lanes. api_jobs_free() is safe to call after an error. */
 enum err api_jobs_open(struct core *zero, struct api_jobs *jobs);
 /* B. Waits for the helper threads. Call after all cores have stopped and every job has been cancelled. */
 void api_jobs_free(struct api_jobs *jobs);

@@ -22,7 +22,7 @@ enum { LOGIN_WORK_MS = 200 }; /* longer than the slowest SASL mechanism takes */
 #define JSON "application/json"
 
 /* The state of one API request, allocated in the request's arena. */
-struct api_visit {
+struct api_request_state {
     struct api_server *server;
     struct http_request *rq;
     struct bytes path; /* without the prefix */
@@ -52,36 +52,36 @@ void api_respond_error(struct http_request *rq, enum http_status status, const c
             arena_format(&rq->arena, "{\"error\":\"%s\"}\n", why));
 }
 
-static bool is_method(const struct api_visit *v, const char *method)
+static bool is_method(const struct api_request_state *v, const char *method)
 {
     return bytes_equal(v->rq->message->method, bytes_of(method));
 }
 
-static bool is_session(const struct api_visit *v, const char *method)
+static bool is_session(const struct api_request_state *v, const char *method)
 {
     return bytes_equal(v->path, BYTES("/session")) && is_method(v, method);
 }
 
 /* ---- rights ---- */
 
-static bool is_trusted(const struct api_visit *v)
+static bool is_trusted(const struct api_request_state *v)
 {
     return v->principal.at != NULL || (v->is_local && !v->methods.is_required);
 }
 
-static bool anonymous_access_is(const struct api_visit *v, struct bytes level)
+static bool anonymous_access_is(const struct api_request_state *v, struct bytes level)
 {
     return !v->methods.is_required &&
            bytes_equal_ignoring_case(
                config_text(v->rq->core->config, CONFIG_WEIR_HTTP_ANONYMOUS_ACCESS), level);
 }
 
-static bool may_write(const struct api_visit *v)
+static bool may_write(const struct api_request_state *v)
 {
     return is_trusted(v) || anonymous_access_is(v, BYTES("full"));
 }
 
-static bool may_read_records(const struct api_visit *v)
+static bool may_read_records(const struct api_request_state *v)
 {
     return may_write(v) || anonymous_access_is(v, BYTES("records"));
 }
@@ -89,20 +89,20 @@ static bool may_read_records(const struct api_visit *v)
 /* ---- the session resource ---- */
 
 /* The name includes port and node id: cookies are shared across ports, and containers may all use the same port. */
-static struct bytes cookie_name(const struct api_visit *v)
+static struct bytes cookie_name(const struct api_request_state *v)
 {
     return arena_format(&v->rq->arena, "weir_session_%u_%d", (unsigned)v->rq->local.port,
                         v->rq->core->node->broker_id);
 }
 
 /* Prefixes the secret with is_local. Local clients have more ways to log in, so their sessions must not be valid remotely. */
-static struct bytes placed(const struct api_visit *v, struct bytes secret)
+static struct bytes scoped_secret(const struct api_request_state *v, struct bytes secret)
 {
     return secret.len == 0 ? BYTES_NULL
                            : arena_format(&v->rq->arena, "%d%.*s", v->is_local, BYTES_ARG(secret));
 }
 
-static void set_cookie(struct api_visit *v, struct bytes value)
+static void set_cookie(struct api_request_state *v, struct bytes value)
 {
     struct bytes name = cookie_name(v);
 
@@ -119,7 +119,7 @@ static const char *boolean(bool value)
     return value ? "true" : "false";
 }
 
-static void respond_session(struct api_visit *v)
+static void respond_session(struct api_request_state *v)
 {
     struct http_request *rq = v->rq;
     const struct core *zero = rq->core;
@@ -152,7 +152,7 @@ static void respond_session(struct api_visit *v)
 /* ---- jobs ---- */
 
 /* On failure, responds with 429 and returns NULL. */
-static struct api_job *job_new(struct api_visit *v, enum api_job_kind kind,
+static struct api_job *job_new(struct api_request_state *v, enum api_job_kind kind,
                                void (*done)(struct api_job *job))
 {
     const struct node *n = v->rq->core->node;
@@ -176,7 +176,7 @@ static struct api_job *job_new(struct api_visit *v, enum api_job_kind kind,
 
 static void request_done(struct api_job *job)
 {
-    struct api_visit *v = job->owner;
+    struct api_request_state *v = job->owner;
     const struct api_exchange *x = &job->exchange;
     struct arena *arena = &v->rq->arena;
 
@@ -191,7 +191,7 @@ static void request_done(struct api_job *job)
     respond(v->rq, x->status, (const char *)retry.at, arena_copy(arena, buf_view(&x->response)));
 }
 
-static void start_request(struct api_visit *v)
+static void start_request(struct api_request_state *v)
 {
     const struct http_message *m = v->rq->message;
     struct api_job *job = job_new(v, API_JOB_REQUEST, request_done);
@@ -209,7 +209,7 @@ static void start_request(struct api_visit *v)
 }
 
 /* Serves the request after authentication has finished. */
-static void serve_identified(struct api_visit *v)
+static void serve_identified(struct api_request_state *v)
 {
     const struct core *zero = v->rq->core;
 
@@ -235,7 +235,7 @@ static void serve_identified(struct api_visit *v)
 
 static void refuse_login(struct timer *t)
 {
-    const struct api_visit *v = CONTAINER_OF(t, struct api_visit, delay);
+    const struct api_request_state *v = CONTAINER_OF(t, struct api_request_state, delay);
 
     if (v->may_lack_user) {
         api_respond_error(v->rq, HTTP_UNAVAILABLE,
@@ -247,7 +247,7 @@ static void refuse_login(struct timer *t)
 }
 
 /* If logins from this address are throttled, responds with 429 and returns true. */
-static bool is_throttled(struct api_visit *v)
+static bool is_throttled(struct api_request_state *v)
 {
     struct http_request *rq = v->rq;
     uint64_t wait_us = login_throttle_wait_us(rq->core, &v->attempt);
@@ -263,7 +263,7 @@ static bool is_throttled(struct api_visit *v)
     return wait_us > 0;
 }
 
-static void count_unchecked(const struct api_visit *v)
+static void count_unchecked(const struct api_request_state *v)
 {
     if (v->by_password && !is_session(v, "POST")) {
         login_throttle_failed(v->rq->core, &v->attempt);
@@ -271,7 +271,7 @@ static void count_unchecked(const struct api_visit *v)
 }
 
 /* Sets a cookie for a new session, and returns its secret. */
-static struct bytes new_cookie(struct api_visit *v)
+static struct bytes new_cookie(struct api_request_state *v)
 {
     uint8_t random[HTTP_SECRET_BYTES];
 
@@ -283,7 +283,7 @@ static struct bytes new_cookie(struct api_visit *v)
 
 static void login_done(struct api_job *job)
 {
-    struct api_visit *v = job->owner;
+    struct api_request_state *v = job->owner;
     struct core *zero = v->rq->core;
     const struct login *login = &job->login;
 
@@ -313,15 +313,15 @@ static void login_done(struct api_job *job)
     const struct http_login session = {v->principal, expires_us,
                                        v->by_password ? v->stamp : http_login_stamp(zero, user)};
     if (login->state != LOGIN_DONE || v->rq->arena.exhausted ||
-        http_session_add(has_cookie ? &v->server->cookies : &v->server->headers, placed(v, secret),
-                         &session) != OK) {
+        http_session_add(has_cookie ? &v->server->cookies : &v->server->headers,
+                         scoped_secret(v, secret), &session) != OK) {
         api_respond_error(v->rq, HTTP_UNAVAILABLE, "the login cannot be checked now; try again");
         return;
     }
     serve_identified(v);
 }
 
-static void start_login(struct api_visit *v, const struct sasl_credentials *given)
+static void start_login(struct api_request_state *v, const struct sasl_credentials *given)
 {
     if (job_new(v, API_JOB_LOGIN, login_done) == NULL) {
         count_unchecked(v);
@@ -335,9 +335,9 @@ static void start_login(struct api_visit *v, const struct sasl_credentials *give
 }
 
 /* Returns true, and sets the principal, if this Authorization header was verified recently. */
-static bool has_header_session(struct api_visit *v)
+static bool has_header_session(struct api_request_state *v)
 {
-    struct bytes header = placed(v, http_header(v->rq->message, "Authorization"));
+    struct bytes header = scoped_secret(v, http_header(v->rq->message, "Authorization"));
 
     if (!is_session(v, "POST")) {
         v->principal = arena_copy(&v->rq->arena, http_session_find(&v->server->headers, header));
@@ -345,7 +345,7 @@ static bool has_header_session(struct api_visit *v)
     return v->principal.at != NULL;
 }
 
-static void check_credentials(struct api_visit *v, const struct sasl_credentials *given)
+static void check_credentials(struct api_request_state *v, const struct sasl_credentials *given)
 {
     struct core *zero = v->rq->core;
 
@@ -361,7 +361,7 @@ static void check_credentials(struct api_visit *v, const struct sasl_credentials
     }
 }
 
-static void read_credentials(struct api_visit *v)
+static void read_credentials(struct api_request_state *v)
 {
     struct http_request *rq = v->rq;
     struct sasl_credentials given;
@@ -383,9 +383,9 @@ static void read_credentials(struct api_visit *v)
 
 /* ---- requests ---- */
 
-static void visit_ended(struct http_request *rq)
+static void request_released(struct http_request *rq)
 {
-    struct api_visit *v = rq->state;
+    struct api_request_state *v = rq->state;
 
     timer_wheel_cancel(&rq->core->timers, &v->delay);
     if (v->job != NULL) {
@@ -393,7 +393,7 @@ static void visit_ended(struct http_request *rq)
     }
 }
 
-static void identify(struct api_visit *v)
+static void identify(struct api_request_state *v)
 {
     struct http_request *rq = v->rq;
     struct api_server *s = v->server;
@@ -410,14 +410,14 @@ static void identify(struct api_visit *v)
         return;
     }
     if (is_session(v, "DELETE")) {
-        http_session_end(&s->cookies, placed(v, cookie));
+        http_session_end(&s->cookies, scoped_secret(v, cookie));
         set_cookie(v, BYTES(""));
     }
     if (is_session(v, "POST") || header.at != NULL) {
         read_credentials(v);
         return;
     }
-    v->principal = arena_copy(&rq->arena, http_session_find(&s->cookies, placed(v, cookie)));
+    v->principal = arena_copy(&rq->arena, http_session_find(&s->cookies, scoped_secret(v, cookie)));
     v->principal = v->principal.at == NULL && rq->certified.len > 0 ? rq->certified : v->principal;
     serve_identified(v);
 }
@@ -435,20 +435,20 @@ static bool has_json_type(const struct http_message *m)
 void api_server_serve(struct api_server *s, struct http_request *rq)
 {
     const struct http_message *m = rq->message;
-    struct api_visit *v = ARENA_NEW(&rq->arena, struct api_visit);
+    struct api_request_state *v = ARENA_NEW(&rq->arena, struct api_request_state);
 
     if (v == NULL) {
         api_respond_error(rq, HTTP_UNAVAILABLE, "out of memory");
         return;
     }
-    *v = (struct api_visit){.server = s,
-                            .rq = rq,
-                            .path = bytes_slice(m->path, API_PATH_PREFIX.len, m->path.len),
-                            .is_local = http_is_local(m, &rq->peer),
-                            .began_us = rq->core->now_us};
+    *v = (struct api_request_state){.server = s,
+                                    .rq = rq,
+                                    .path = bytes_slice(m->path, API_PATH_PREFIX.len, m->path.len),
+                                    .is_local = http_is_local(m, &rq->peer),
+                                    .began_us = rq->core->now_us};
     v->methods = http_login_methods(rq->core->node, v->is_local);
     rq->state = v;
-    rq->release = visit_ended;
+    rq->release = request_released;
     if (is_method(v, "POST") && !has_json_type(m)) {
         api_respond_error(rq, HTTP_UNSUPPORTED_MEDIA_TYPE, "a POST needs Content-Type: " JSON);
     } else {

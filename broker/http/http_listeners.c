@@ -55,7 +55,7 @@ static bool is_own_host(const struct core *zero, struct bytes name)
     compare_host(&s, bytes_of(zero->http->console_address.host));
     for (int i = 0; i < e->count + e->count_controllers; i++) {
         compare_host(&s, e->listeners[i].host);
-        compare_host(&s, e->told[i].host);
+        compare_host(&s, e->advertised[i].host);
     }
     config_list_each(config_text(zero->config, CONFIG_WEIR_HTTP_HOSTS), compare_host, &s);
     return name.len > 0 && s.is_found;
@@ -193,13 +193,13 @@ const char *http_listeners_url(const struct core *zero)
                : zero->http->url;
 }
 
-void http_stats_asked(struct core *c, const struct peer_message *m, struct peer_request *q)
+void http_stats_requested(struct core *c, const struct peer_message *m, struct peer_request *q)
 {
     (void)m;
     if (c->index == 0 && c->http == NULL) {
         c->http = mem_zalloc(1, sizeof(*c->http));
     }
-    stats_answer(c, c->http == NULL ? NULL : &c->http->api.jobs.stats_summaries, q);
+    stats_respond(c, c->http == NULL ? NULL : &c->http->api.jobs.stats_summaries, q);
 }
 
 void http_listeners_stop(struct core *zero)

@@ -88,7 +88,7 @@ static bool needs_certificate(const struct node *n, struct bytes listener)
 }
 
 /* May HTTP logins use this listener's mechanisms? HTTP must not be an easier way in than the listener itself. */
-static bool lends_logins(const struct node *n, struct bytes listener, bool is_local)
+static bool allows_http_logins(const struct node *n, struct bytes listener, bool is_local)
 {
     const struct listener_config *found = NULL;
     bool has_other = false;
@@ -115,7 +115,7 @@ static const struct sasl_offer *offer_at(const struct node *n, int at, bool is_l
 {
     for (int i = 0; n->sasl != NULL && i < n->sasl->listener_count; i++) {
         const struct sasl_listener *l = &n->sasl->listeners[i];
-        int count = lends_logins(n, l->name, is_local) ? l->count : 0;
+        int count = allows_http_logins(n, l->name, is_local) ? l->count : 0;
 
         if (at < count) {
             return &l->offers[at];
@@ -236,7 +236,7 @@ static enum err exchange_frame(struct api_job *job, struct bytes request, struct
     return OK;
 }
 
-static void hold_dialog(struct api_exchange *x)
+static void run_sasl_exchange(struct api_exchange *x)
 {
     struct api_job *job = CONTAINER_OF(x, struct api_job, exchange);
     const struct sasl_credentials *c = job->input;
@@ -267,7 +267,7 @@ void http_login_prepare(struct core *zero, struct api_job *job,
                                        .token = arena_copy(&job->arena, given->token)};
     }
     job->input = c;
-    job->run = hold_dialog;
+    job->run = run_sasl_exchange;
     job->caller.listener = offer->scope.listener;
     job->login = (struct login){
         .protocol = SECURITY_SASL_PLAINTEXT, .state = LOGIN_AWAITED, .never_waits = true};

@@ -103,7 +103,7 @@ static void connection_end(struct http_connection *c)
     struct http_server *s = c->server;
 
     connection_free(c);
-    acceptor_go_on(&s->acceptor);
+    acceptor_resume(&s->acceptor);
 }
 
 static void deadline_passed(struct timer *t)
@@ -200,7 +200,7 @@ static bool write_response(struct http_connection *c)
     c->is_idle = c->unparsed.len == 0;
     set_deadline(c, c->is_refused ? DRAIN_US : HTTP_CLIENT_US);
     resume_soon(c);
-    acceptor_go_on(&c->server->acceptor);
+    acceptor_resume(&c->server->acceptor);
     return watch(c, ENV_READABLE);
 }
 

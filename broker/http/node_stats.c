@@ -76,7 +76,7 @@ static void summary_made(struct node_summary *summary)
     struct bytes text =
         add_stats(&json, s->core, &summary->stats) == OK ? buf_view(&json) : BYTES("");
     if (s->remote != NULL) {
-        peers_answer(s->core, s->remote, text);
+        peers_respond(s->core, s->remote, text);
     } else if (s->local != NULL) {
         end(s->local, OK, text);
     }
@@ -99,12 +99,12 @@ static struct stats_summary *summary_start(struct core *zero, struct list *all)
     return s;
 }
 
-void stats_answer(struct core *c, struct list *summaries, struct peer_request *q)
+void stats_respond(struct core *c, struct list *summaries, struct peer_request *q)
 {
     struct stats_summary *s = summary_start(c, summaries);
 
     if (s == NULL) {
-        peers_answer(c, q, BYTES(""));
+        peers_respond(c, q, BYTES(""));
     } else {
         s->remote = q;
     }
@@ -120,11 +120,11 @@ void stats_summaries_free(struct list *summaries)
     }
 }
 
-static void remote_answered(struct core *on, struct peer_call *remote, enum err e,
-                            struct bytes answer)
+static void remote_responded(struct core *on, struct peer_call *remote, enum err e,
+                             struct bytes response)
 {
     ASSERT_ON_CORE(on);
-    end(CONTAINER_OF(remote, struct stats_call, remote), e, answer);
+    end(CONTAINER_OF(remote, struct stats_call, remote), e, response);
 }
 
 static void not_started(struct timer *t)
@@ -144,7 +144,7 @@ void stats_call_start(struct core *zero, int32_t node, uint64_t timeout_us, stru
         call->failure.fire = not_started;
         core_timer(zero, &call->failure, 0);
     } else {
-        call->remote = (struct peer_call){.done = remote_answered};
+        call->remote = (struct peer_call){.done = remote_responded};
         peers_call(zero, &call->remote, &(struct peer_message){.node = node, .kind = PEER_STATS},
                    timeout_us);
     }

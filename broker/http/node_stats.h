@@ -29,6 +29,6 @@ void stats_call_start(struct core *zero, int32_t node, uint64_t timeout_us,
 void stats_call_cancel(struct stats_call *call);
 
 /* Responds to another node's request. If `summaries` is NULL, the response is empty, which signals an error. */
-void stats_answer(struct core *c, struct list *summaries, struct peer_request *q);
+void stats_respond(struct core *c, struct list *summaries, struct peer_request *q);
 /* Call after all cores have stopped. */
 void stats_summaries_free(struct list *summaries);

@@ -7,7 +7,7 @@
 #include "broker/image/leaders.h"
 #include "broker/peers/peers.h"
 
-enum { LOOK_US = 2 * 1000, SUCCESSION_REPLICAS_MIN = 3 };
+enum { POLL_US = 2 * 1000, SUCCESSION_REPLICAS_MIN = 3 };
 
 struct leaders_awaited {
     struct timer timer;
@@ -22,7 +22,7 @@ bool leader_needs_successor(const struct core *c, int32_t leader, int32_t replic
     return leader >= 0 && replica_count >= SUCCESSION_REPLICAS_MIN && !peers_is_alive(c, leader);
 }
 
-static bool all_are_led(struct leaders_awaited *a)
+static bool all_have_leaders(struct leaders_awaited *a)
 {
     for (; a->at < a->wanted.count; a->at++, a->partition = 0) {
         const struct image_topic *topic =
@@ -41,18 +41,18 @@ static bool all_are_led(struct leaders_awaited *a)
     return true;
 }
 
-static void look(struct timer *t)
+static void poll_leaders(struct timer *t)
 {
     struct leaders_awaited *a = CONTAINER_OF(t, struct leaders_awaited, timer);
 
-    if (all_are_led(a) || a->rq->core->now_us >= a->until_us || request_abandoned(a->rq)) {
+    if (all_have_leaders(a) || a->rq->core->now_us >= a->until_us || request_abandoned(a->rq)) {
         a->rq->sent = NULL;
         if (a->wanted.then != NULL) {
             a->wanted.then(a->rq, a->wanted.context);
         }
         request_release(a->rq);
     } else {
-        request_timer(a->rq, t, LOOK_US);
+        request_timer(a->rq, t, POLL_US);
     }
 }
 
@@ -73,14 +73,14 @@ void await_leaders(struct request *rq, const struct leaders_wanted *wanted)
         return;
     }
     *a = (struct leaders_awaited){
-        .timer.fire = look,
+        .timer.fire = poll_leaders,
         .rq = rq,
         .wanted = *wanted,
         .until_us = rq->core->now_us +
                     (uint64_t)MIN(MAX(wanted->timeout_ms, 0), AWAIT_LEADERS_MS_MAX) * US_PER_MS};
     rq->handler_state = a;
     rq->sent = dropped;
-    look(&a->timer);
+    poll_leaders(&a->timer);
 }
 
 static int32_t ms_left(const struct core *c, uint64_t from_us, int32_t span_ms)

@@ -19,8 +19,8 @@ struct config;
 
 struct feature {
     struct bytes name;
-    int16_t told_from;       /* Kafka's minimum level, which is advertised to clients */
-    int16_t lowest, highest; /* the levels that Weir supports */
+    int16_t advertised_lowest; /* Kafka's minimum level, which is advertised to clients */
+    int16_t lowest, highest;   /* the levels that Weir supports */
     int16_t api_key;
 };
 

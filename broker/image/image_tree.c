@@ -27,7 +27,7 @@ struct image_tree {
 };
 
 /* A path from the root to a leaf: the node and the entry index at each level. */
-struct way {
+struct path {
     struct image_tree *node[HEIGHT_MAX];
     int at[HEIGHT_MAX];
     int depth;
@@ -183,7 +183,7 @@ static struct image_tree *node_new(int height)
 }
 
 /* Replaces *t with a private copy if it is shared. Returns false if out of memory. */
-static bool own(struct image_tree **t)
+static bool unshare_node(struct image_tree **t)
 {
     struct image_tree *old = *t;
 
@@ -260,25 +260,25 @@ static bool grow(struct image_tree **t)
 }
 
 /* Unshares all nodes on the path to the key, and records the path. With `room`, also splits full nodes so that an insert fits. */
-static bool own_way(struct image_tree **t, const struct image_order *order, const void *key,
-                    bool room, struct way *way)
+static bool unshare_path(struct image_tree **t, const struct image_order *order, const void *key,
+                         bool room, struct path *path)
 {
-    way->depth = 0;
-    if (!own(t) || (room && (*t)->len == FAN && !grow(t))) {
+    path->depth = 0;
+    if (!unshare_node(t) || (room && (*t)->len == FAN && !grow(t))) {
         return false;
     }
     for (struct image_tree *node = *t;;) {
         int at = entry_for(node, order, key);
         if (node->height > 0) {
-            if (!own((struct image_tree **)&node->at[at]) ||
+            if (!unshare_node((struct image_tree **)&node->at[at]) ||
                 (room && child(node, at)->len == FAN && !split(node, at))) {
                 return false;
             }
             at = entry_for(node, order, key);
         }
-        ASSERT(way->depth < HEIGHT_MAX);
-        way->node[way->depth] = node;
-        way->at[way->depth++] = at;
+        ASSERT(path->depth < HEIGHT_MAX);
+        path->node[path->depth] = node;
+        path->at[path->depth++] = at;
         if (node->height == 0) {
             return true;
         }
@@ -289,16 +289,16 @@ static bool own_way(struct image_tree **t, const struct image_order *order, cons
 bool image_tree_put(struct image_tree **t, const struct image_order *order, struct image_block *b)
 {
     const void *key = order->key(b);
-    struct way way;
+    struct path path;
 
     if (*t == NULL && (*t = node_new(0)) == NULL) {
         return false;
     }
-    if (!own_way(t, order, key, true, &way)) {
+    if (!unshare_path(t, order, key, true, &path)) {
         return false;
     }
-    struct image_tree *leaf = way.node[way.depth - 1];
-    int at = way.at[way.depth - 1];
+    struct image_tree *leaf = path.node[path.depth - 1];
+    int at = path.at[path.depth - 1];
     image_block_ref(b);
     if (at < leaf->len && order->compare(leaf->at[at], key) == 0) {
         image_block_unref(leaf->at[at]);
@@ -306,8 +306,8 @@ bool image_tree_put(struct image_tree **t, const struct image_order *order, stru
         return true;
     }
     entry_insert(leaf, at, b);
-    for (int i = 0; i < way.depth; i++) {
-        way.node[i]->count++;
+    for (int i = 0; i < path.depth; i++) {
+        path.node[i]->count++;
     }
     return true;
 }
@@ -346,21 +346,21 @@ static void tidy_child(struct image_tree *parent, int at)
 
 bool image_tree_remove(struct image_tree **t, const struct image_order *order, const void *key)
 {
-    struct way way;
+    struct path path;
 
     if (image_tree_find(*t, order, key) == NULL) {
         return true;
     }
-    if (!own_way(t, order, key, false, &way)) {
+    if (!unshare_path(t, order, key, false, &path)) {
         return false;
     }
-    struct image_tree *leaf = way.node[way.depth - 1];
-    image_block_unref(leaf->at[way.at[way.depth - 1]]);
-    entry_take_out(leaf, way.at[way.depth - 1]);
-    for (int i = way.depth - 1; i >= 0; i--) {
-        way.node[i]->count--;
+    struct image_tree *leaf = path.node[path.depth - 1];
+    image_block_unref(leaf->at[path.at[path.depth - 1]]);
+    entry_take_out(leaf, path.at[path.depth - 1]);
+    for (int i = path.depth - 1; i >= 0; i--) {
+        path.node[i]->count--;
         if (i > 0) {
-            tidy_child(way.node[i - 1], way.at[i - 1]);
+            tidy_child(path.node[i - 1], path.at[i - 1]);
         }
     }
     while (*t != NULL && ((*t)->len == 0 || ((*t)->height > 0 && (*t)->len == 1))) {

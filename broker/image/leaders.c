@@ -68,7 +68,7 @@ struct leader leader_of(const struct image_topic *topic, int32_t partition)
                      : unpacked(atomic_load_explicit(&w->leader, memory_order_relaxed));
 }
 
-void leader_heard(const struct image_topic *topic, int32_t partition, struct leader now)
+void leader_update_known(const struct image_topic *topic, int32_t partition, struct leader now)
 {
     struct words *w = words_of(topic, partition);
 
@@ -98,8 +98,8 @@ uint32_t replicas_behind(const struct image_topic *topic, int32_t partition)
     return w == NULL ? 0 : (uint32_t)atomic_load_explicit(&w->behind, memory_order_relaxed);
 }
 
-void replicas_behind_heard(const struct image_topic *topic, int32_t partition, int32_t epoch,
-                           uint32_t behind)
+void replicas_behind_update(const struct image_topic *topic, int32_t partition, int32_t epoch,
+                            uint32_t behind)
 {
     struct words *w = words_of(topic, partition);
 

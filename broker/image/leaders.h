@@ -15,7 +15,7 @@ struct leader {
 /* Any core. Also returns {-1, -1} if the partition does not exist or `topic` is NULL. */
 struct leader leader_of(const struct image_topic *topic, int32_t partition);
 /* Any core. Records a new leader. Ignored if a later epoch is already known. */
-void leader_heard(const struct image_topic *topic, int32_t partition, struct leader now);
+void leader_update_known(const struct image_topic *topic, int32_t partition, struct leader now);
 /* Any core. Clears the leader if it is was.broker, in was.epoch or earlier. Only that broker's own report may clear it: a new
  * epoch without a leader proves nothing, because an isolated replica may have started that epoch by itself. */
 void leader_stepped_down(const struct image_topic *topic, int32_t partition, struct leader was);
@@ -23,8 +23,8 @@ void leader_stepped_down(const struct image_topic *topic, int32_t partition, str
 /* Any core. The replicas that lag behind the leader, as reported by the newest leader. Bit n is replica n of the
  * image_partition. */
 uint32_t replicas_behind(const struct image_topic *topic, int32_t partition);
-void replicas_behind_heard(const struct image_topic *topic, int32_t partition, int32_t epoch,
-                           uint32_t behind);
+void replicas_behind_update(const struct image_topic *topic, int32_t partition, int32_t epoch,
+                            uint32_t behind);
 
 /* ---- for broker/image/image.c ---- */
 

@@ -17,14 +17,14 @@ enum nearness { NEAR_OURS = -3, NEAR_PUBLISHED = -2, NEAR_REACHED = 129, NEAR_OU
 
 #define PUBLISHED_HOST BYTES("localhost")
 
-static int add_addresses(const struct node *n, const struct image_endpoint *told,
+static int add_addresses(const struct node *n, const struct image_endpoint *advertised,
                          struct image_endpoint *out)
 {
     const struct network *network = n->options.network;
 
     for (int i = 0; i < network->count; i++) {
-        out[i] =
-            (struct image_endpoint){told->listener, bytes_of(network->addresses[i]), told->port};
+        out[i] = (struct image_endpoint){advertised->listener, bytes_of(network->addresses[i]),
+                                         advertised->port};
     }
     return network->count;
 }
@@ -51,8 +51,8 @@ int own_endpoints(const struct node *n, bool for_others,
     int count = 0;
 
     for (int i = 0; i < n->endpoints.count + n->endpoints.count_controllers; i++) {
-        const struct listener_config *told = &n->endpoints.told[i];
-        struct image_endpoint at = {told->name, told->host, told->port};
+        const struct listener_config *advertised = &n->endpoints.advertised[i];
+        struct image_endpoint at = {advertised->name, advertised->host, advertised->port};
 
         if (for_others && at.port == 0) {
             at.port = i == 0 ? n->port : n->endpoints.listeners[i].port;
@@ -69,8 +69,8 @@ int own_endpoints(const struct node *n, bool for_others,
         }
     }
     if (published > 0) {
-        out[count++] =
-            (struct image_endpoint){n->endpoints.told[0].name, PUBLISHED_HOST, (uint16_t)published};
+        out[count++] = (struct image_endpoint){n->endpoints.advertised[0].name, PUBLISHED_HOST,
+                                               (uint16_t)published};
     }
     put_first(out, count, config_text(n->config, CONFIG_INTER_BROKER_LISTENER_NAME));
     return count;

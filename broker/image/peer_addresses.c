@@ -26,12 +26,12 @@ static const struct image_endpoint *neighbour_endpoint(const struct core *c,
 
 bool neighbour_address(const struct core *c, const struct image_broker *b, struct env_endpoint *out)
 {
-    const struct image_endpoint *told = neighbour_endpoint(c, b);
+    const struct image_endpoint *endpoint = neighbour_endpoint(c, b);
 
-    if (told == NULL || bytes_to_cstr(told->host, out->host, sizeof(out->host)) != OK) {
+    if (endpoint == NULL || bytes_to_cstr(endpoint->host, out->host, sizeof(out->host)) != OK) {
         return false;
     }
-    out->port = told->port;
+    out->port = endpoint->port;
     return true;
 }
 
@@ -95,7 +95,7 @@ static bool needs_data_address(const struct core *c, const struct image_broker *
            image_broker_endpoint(b, listener) != NULL;
 }
 
-static void meet(struct core *c, const struct image_broker *b)
+static void add_peer(struct core *c, const struct image_broker *b)
 {
     struct env_endpoint at;
 
@@ -124,7 +124,7 @@ void peer_addresses_end_tries(struct core *c)
         const struct image_broker *b = image_broker_at(c->image, i);
 
         if (!peers_is_alive(c, b->id)) {
-            meet(c, b);
+            add_peer(c, b);
         }
     }
 }
@@ -139,7 +139,7 @@ void peer_addresses_image_changed(struct core *c, const struct image *old)
         const struct image_broker *b = image_broker_at(c->image, i);
 
         if (old == NULL || !is_same(c, b, image_broker_find(old, b->id))) {
-            meet(c, b);
+            add_peer(c, b);
         }
     }
     for (int32_t i = 0; old != NULL && i < image_broker_count(old); i++) {

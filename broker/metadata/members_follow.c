@@ -141,9 +141,10 @@ static void list_members(const struct metadata *m, struct wanted *w)
             put(w, &now[i]);
         }
     }
-    for (int i = 0; i < m->asked_count; i++) {
-        if (m->asked[i].granted) {
-            put(w, &(struct replica_member){.id = m->asked[i].id, .priority = FIRST_PRIORITY});
+    for (int i = 0; i < m->join_request_count; i++) {
+        if (m->join_requests[i].granted) {
+            put(w,
+                &(struct replica_member){.id = m->join_requests[i].id, .priority = FIRST_PRIORITY});
         }
     }
     list_forgotten(m->core, w);
@@ -220,8 +221,8 @@ static void choose_voters(const struct core *c, struct wanted *w)
 static void skip_replaced(const struct metadata *m, struct wanted *w)
 {
     for (int i = 0; i < w->count; i++) {
-        for (int k = 0; k < m->asked_count && !w->voted[i]; k++) {
-            const struct metadata_asked *a = &m->asked[k];
+        for (int k = 0; k < m->join_request_count && !w->voted[i]; k++) {
+            const struct metadata_join_request *a = &m->join_requests[k];
 
             if (a->granted && replica_node(a->id) == replica_node(w->at[i].id) &&
                 a->id != w->at[i].id) {
@@ -258,7 +259,7 @@ static void relieve_drained(const struct core *c, struct wanted *w)
 
 /* ---- triggers ---- */
 
-static void look(struct core *c)
+static void update_members(struct core *c)
 {
     struct metadata *m = c->metadata;
     struct wanted w = {.most = node_count_max(c)};
@@ -267,7 +268,7 @@ static void look(struct core *c)
         return;
     }
     if (!m->replica.role.serving) {
-        m->asked_count = 0; /* not the controller; pending requests would go stale */
+        m->join_request_count = 0; /* not the controller; pending requests would go stale */
         return;
     }
     list_members(m, &w);
@@ -300,7 +301,7 @@ static bool is_member(const struct metadata *m, uint64_t id)
 }
 
 /* Returns when another replica id of the same node last responded, or -1 if it never did or does not exist. */
-static int64_t other_heard_ms(const struct metadata *m, uint64_t id, bool *is_there)
+static int64_t other_response_ms(const struct metadata *m, uint64_t id, bool *is_there)
 {
     struct replica_progress all[REPLICA_COUNT_MAX];
     int count = replica_progress(&m->replica, all);
@@ -309,7 +310,7 @@ static int64_t other_heard_ms(const struct metadata *m, uint64_t id, bool *is_th
     for (int i = 0; i < count; i++) {
         if (replica_node(all[i].id) == replica_node(id) && all[i].id != id) {
             *is_there = true;
-            return all[i].heard_ms;
+            return all[i].last_response_ms;
         }
     }
     return -1;
@@ -329,13 +330,13 @@ bool members_have_room(const struct core *core_0, int32_t node)
     return count < node_count_max(core_0);
 }
 
-static void grant_if_silent(const struct metadata *m, struct metadata_asked *a)
+static void grant_if_silent(const struct metadata *m, struct metadata_join_request *a)
 {
     int64_t now_ms = m->core->wall_ms;
     bool is_there;
-    int64_t heard_ms = other_heard_ms(m, a->id, &is_there);
+    int64_t last_response_ms = other_response_ms(m, a->id, &is_there);
 
-    if (heard_ms >= a->since_ms || now_ms < a->since_ms) {
+    if (last_response_ms >= a->since_ms || now_ms < a->since_ms) {
         log_warn("two nodes have the same node.id, or this node has just lost its disk", "node=%d",
                  replica_node(a->id));
         a->since_ms = now_ms;
@@ -343,7 +344,7 @@ static void grant_if_silent(const struct metadata *m, struct metadata_asked *a)
     a->granted = !is_there || now_ms - a->since_ms >= SILENT_MS;
 }
 
-void members_ask(struct core *core_0, uint64_t id)
+void members_request_join(struct core *core_0, uint64_t id)
 {
     struct metadata *m = core_0->metadata;
     int at = 0;
@@ -352,19 +353,22 @@ void members_ask(struct core *core_0, uint64_t id)
         is_member(m, id)) {
         return;
     }
-    while (at < m->asked_count && replica_node(m->asked[at].id) != replica_node(id)) {
+    while (at < m->join_request_count &&
+           replica_node(m->join_requests[at].id) != replica_node(id)) {
         at++;
     }
-    if (at == METADATA_ASKED_MAX) {
-        memmove(&m->asked[0], &m->asked[1], sizeof(m->asked) - sizeof(m->asked[0]));
+    if (at == METADATA_JOIN_REQUESTS_MAX) {
+        memmove(&m->join_requests[0], &m->join_requests[1],
+                sizeof(m->join_requests) - sizeof(m->join_requests[0]));
         at--;
     }
-    if (at == m->asked_count || m->asked[at].id != id) {
-        m->asked[at] = (struct metadata_asked){.id = id, .since_ms = core_0->wall_ms};
-        m->asked_count = MAX(m->asked_count, at + 1);
+    if (at == m->join_request_count || m->join_requests[at].id != id) {
+        m->join_requests[at] =
+            (struct metadata_join_request){.id = id, .since_ms = core_0->wall_ms};
+        m->join_request_count = MAX(m->join_request_count, at + 1);
     }
-    grant_if_silent(m, &m->asked[at]);
-    look(core_0);
+    grant_if_silent(m, &m->join_requests[at]);
+    update_members(core_0);
 }
 
 bool members_leadership_transferred(struct core *c)
@@ -376,11 +380,11 @@ bool members_leadership_transferred(struct core *c)
 
 void members_peer_changed(struct core *c)
 {
-    look(c);
+    update_members(c);
 }
 
 void members_image_changed(struct core *c, const struct image *old)
 {
     (void)old;
-    look(c);
+    update_members(c);
 }

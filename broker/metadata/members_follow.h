@@ -13,7 +13,7 @@
 
 /* Requests membership for a running node's replica (`id` is its metadata_replica_id()). The node must repeat the request until it
  * receives the log, because a change of controller discards pending requests. */
-void members_ask(struct core *core_0, uint64_t id);
+void members_request_join(struct core *core_0, uint64_t id);
 
 /* A node has come up or gone down. */
 void members_peer_changed(struct core *c);

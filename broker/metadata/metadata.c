@@ -81,7 +81,7 @@ static void leadership_confirmed(struct replica_confirmation *confirmation, bool
     changes_answer(m);
 }
 
-static void delivered(struct core_round *r)
+static void delivered(struct core_broadcast *r)
 {
     struct metadata *m = CONTAINER_OF(r, struct metadata, delivery);
 
@@ -94,13 +94,13 @@ static void delivered(struct core_round *r)
     metadata_level_review(m);
 }
 
-static void deliver(struct core *on, struct core_round *r)
+static void deliver(struct core *on, struct core_broadcast *r)
 {
     const struct image *old = on->image;
 
     core_image_set(on, image_ref(CONTAINER_OF(r, struct metadata, delivery)->publishing));
     image_unref(old);
-    core_round_answer(on, r);
+    core_broadcast_ack(on, r);
 }
 
 /* Sends the newest durable image to every core, unless one is on its way: then after that. */
@@ -112,7 +112,7 @@ void metadata_deliver(struct metadata *m)
     m->publishing = image_ref(m->durable);
     m->delivery.visit = deliver;
     m->delivery.done = delivered;
-    core_round_start(m->core, &m->delivery);
+    core_broadcast_start(m->core, &m->delivery);
 }
 
 /* ---- durability ---- */
@@ -425,7 +425,7 @@ enum err metadata_open_log(struct core *core_0)
         .role = PLOG_METADATA,
         .id = replica_id_make(n->broker_id, metadata_nonce(n->directory_id)),
         .has_others = node_has_others(n),
-        .remembers = true,
+        .persists_commit = true,
         .may_begin = metadata_may_begin,
         .moved = log_moved,
         .role_changed = role_changed,
@@ -452,7 +452,8 @@ static enum err load(struct metadata *m, struct bytes cluster_id)
                                      .alone = !replica_is_replicated(&m->replica)};
     enum err e = metadata_snapshots_open(m->core, &log, &m->writer, &m->snapshots);
     if (e == OK) {
-        m->core->node->repairs = metadata_snapshots_lack(m->snapshots) || m->repair.resynchronises;
+        m->core->node->repairs =
+            metadata_snapshots_need_repair(m->snapshots) || m->repair.resynchronises;
         metadata_put_own(m, metadata_writer_edit(&m->writer), cluster_id);
         m->producer_id_next = metadata_writer_next_producer_id(&m->writer);
         e = metadata_level_open(m, metadata_writer_edit(&m->writer));

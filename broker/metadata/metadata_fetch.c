@@ -15,10 +15,10 @@
 #include "protocol/wire.h"
 
 enum {
-    QUESTION_BYTES = 20,
-    ANSWER_HEAD_BYTES = 20,
-    GIVEN_AT_ONCE_MAX = 8,
-    ANSWER_US = 10 * 1000 * 1000,
+    CHUNK_REQUEST_BYTES = 20,
+    CHUNK_HEAD_BYTES = 20,
+    CHUNK_READS_MAX = 8,
+    CHUNK_TIMEOUT_US = 10 * 1000 * 1000,
 };
 
 /* ---- fetching ---- */
@@ -38,7 +38,7 @@ struct metadata_fetch {
     enum err err;
 };
 
-static void ask(struct metadata_fetch *f);
+static void request_chunk(struct metadata_fetch *f);
 
 static void give_up(struct metadata_fetch *f, enum err e, const char *what)
 {
@@ -71,18 +71,18 @@ static enum err replay(void *context, struct bytes batch)
 }
 
 /* Runs on the helper thread: verifies, replays and installs the received file. */
-static void take_all(struct env_job *job)
+static void install_snapshot(struct env_job *job)
 {
     struct metadata_fetch *f = fetch_of(job);
     const struct core *c = f->metadata->core;
 
     f->err = metadata_writer_begin(&f->writer, c->config, NULL);
     if (f->err == OK) {
-        f->err = metadata_snapshot_taken(c->env, c->node->data_dir, f->id, replay, &f->writer);
+        f->err = metadata_snapshot_install(c->env, c->node->data_dir, f->id, replay, &f->writer);
     }
 }
 
-static void all_taken(struct core *c, struct core_job *job)
+static void snapshot_installed(struct core *c, struct core_job *job)
 {
     struct metadata_fetch *f = CONTAINER_OF(job, struct metadata_fetch, job);
 
@@ -97,15 +97,15 @@ static void all_taken(struct core *c, struct core_job *job)
 }
 
 /* Runs on the helper thread: writes one received chunk. */
-static void take_piece(struct env_job *job)
+static void write_chunk(struct env_job *job)
 {
     struct metadata_fetch *f = fetch_of(job);
     const struct core *c = f->metadata->core;
 
-    f->err = metadata_snapshot_take(c->env, c->node->data_dir, f->at, buf_view(&f->piece));
+    f->err = metadata_snapshot_write_chunk(c->env, c->node->data_dir, f->at, buf_view(&f->piece));
 }
 
-static void piece_taken(struct core *c, struct core_job *job)
+static void chunk_written(struct core *c, struct core_job *job)
 {
     struct metadata_fetch *f = CONTAINER_OF(job, struct metadata_fetch, job);
 
@@ -114,9 +114,9 @@ static void piece_taken(struct core *c, struct core_job *job)
     if (f->err != OK) {
         give_up(f, f->err, "a snapshot chunk could not be written");
     } else if (f->at < f->size) {
-        ask(f);
+        request_chunk(f);
     } else {
-        submit(f, take_all, all_taken);
+        submit(f, install_snapshot, snapshot_installed);
     }
 }
 
@@ -128,16 +128,17 @@ static bool is_newer(const struct metadata *m, struct metadata_snapshot_id id)
                                           id.end_offset >= plog_start(m->replica.log);
 }
 
-static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes answer)
+static void chunk_received(struct core *on, struct peer_call *call, enum err e,
+                           struct bytes response)
 {
     struct metadata_fetch *f = CONTAINER_OF(call, struct metadata_fetch, call);
-    struct wire_reader r = wire_reader_of(answer);
+    struct wire_reader r = wire_reader_of(response);
     struct metadata_snapshot_id id = {.end_offset = wire_i64(&r)};
 
     (void)on;
     id.epoch = wire_i32(&r);
     uint64_t size = wire_u64(&r);
-    struct bytes piece = bytes_slice(answer, ANSWER_HEAD_BYTES, answer.len);
+    struct bytes piece = bytes_slice(response, CHUNK_HEAD_BYTES, response.len);
 
     if (f->at == 0) {
         f->id = id;
@@ -159,22 +160,22 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
         give_up(f, e, "out of memory for a snapshot chunk");
         return;
     }
-    submit(f, take_piece, piece_taken);
+    submit(f, write_chunk, chunk_written);
 }
 
-static void ask(struct metadata_fetch *f)
+static void request_chunk(struct metadata_fetch *f)
 {
-    uint8_t memory[QUESTION_BYTES];
+    uint8_t memory[CHUNK_REQUEST_BYTES];
     struct wire_writer w = wire_writer_of(memory, sizeof(memory));
 
     wire_put_u64(&w, (uint64_t)f->id.end_offset);
     wire_put_i32(&w, f->id.epoch);
     wire_put_u64(&w, f->at);
-    f->call = (struct peer_call){.done = answered};
+    f->call = (struct peer_call){.done = chunk_received};
     peers_call(f->metadata->core, &f->call,
                &(struct peer_message){
                    .node = f->node, .kind = PEER_SNAPSHOT, .head = {memory, sizeof(memory)}},
-               ANSWER_US);
+               CHUNK_TIMEOUT_US);
 }
 
 void metadata_fetch_from(struct metadata *m, int32_t node)
@@ -198,7 +199,7 @@ void metadata_fetch_from(struct metadata *m, int32_t node)
     f->node = node;
     f->id = (struct metadata_snapshot_id){0};
     f->at = f->size = 0;
-    ask(f);
+    request_chunk(f);
 }
 
 bool metadata_may_begin(void *context, int64_t log_start, int32_t node)
@@ -248,10 +249,10 @@ void metadata_adopt(struct metadata *m)
 
 /* ---- serving ---- */
 
-struct metadata_given {
+struct metadata_chunk_read {
     struct list_link link; /* in metadata->chunks_served */
     struct core *core;
-    struct peer_request *question;
+    struct peer_request *request;
     struct metadata_snapshot_id id;
     uint64_t at, size;
     struct buf piece;
@@ -260,46 +261,46 @@ struct metadata_given {
 };
 
 /* Runs on the helper thread: reads the requested chunk. */
-static void give(struct env_job *job)
+static void read_chunk(struct env_job *job)
 {
-    struct metadata_given *g =
-        CONTAINER_OF(CONTAINER_OF(job, struct core_job, job), struct metadata_given, job);
+    struct metadata_chunk_read *g =
+        CONTAINER_OF(CONTAINER_OF(job, struct core_job, job), struct metadata_chunk_read, job);
     struct env *env = g->core->env;
     const char *data_dir = g->core->node->data_dir;
 
     g->err = g->id.end_offset == 0 ? metadata_snapshot_find(env, data_dir, INT64_MAX, &g->id) : OK;
     if (g->err == OK && g->id.end_offset > 0) {
-        g->piece.len = ANSWER_HEAD_BYTES;
-        g->err = metadata_snapshot_give(env, data_dir, g->id, g->at, &g->piece, &g->size);
+        g->piece.len = CHUNK_HEAD_BYTES;
+        g->err = metadata_snapshot_read_chunk(env, data_dir, g->id, g->at, &g->piece, &g->size);
     }
 }
 
-static void given_free(struct metadata_given *g)
+static void chunk_read_free(struct metadata_chunk_read *g)
 {
     buf_deinit(&g->piece);
     mem_free(g);
 }
 
-static void given(struct core *c, struct core_job *job)
+static void chunks_served(struct core *c, struct core_job *job)
 {
-    struct metadata_given *g = CONTAINER_OF(job, struct metadata_given, job);
-    struct bytes answer = BYTES_NULL;
+    struct metadata_chunk_read *g = CONTAINER_OF(job, struct metadata_chunk_read, job);
+    struct bytes response = BYTES_NULL;
 
-    if (g->err == OK && g->piece.len > ANSWER_HEAD_BYTES) {
-        struct wire_writer w = wire_writer_of(g->piece.at, ANSWER_HEAD_BYTES);
+    if (g->err == OK && g->piece.len > CHUNK_HEAD_BYTES) {
+        struct wire_writer w = wire_writer_of(g->piece.at, CHUNK_HEAD_BYTES);
 
         wire_put_u64(&w, (uint64_t)g->id.end_offset);
         wire_put_i32(&w, g->id.epoch);
         wire_put_u64(&w, g->size);
-        answer = buf_view(&g->piece);
+        response = buf_view(&g->piece);
     }
-    list_remove(&c->metadata->given, &g->link);
-    peers_answer(c, g->question, answer);
-    given_free(g);
+    list_remove(&c->metadata->chunks_served, &g->link);
+    peers_respond(c, g->request, response);
+    chunk_read_free(g);
 }
 
-void metadata_snapshot_asked(struct core *on, const struct peer_message *message,
-                             struct peer_request *q)
+void metadata_snapshot_requested(struct core *on, const struct peer_message *message,
+                                 struct peer_request *q)
 {
     struct wire_reader r = wire_reader_of(message->head);
     struct metadata_snapshot_id id = {.end_offset = wire_i64(&r)};
@@ -307,24 +308,25 @@ void metadata_snapshot_asked(struct core *on, const struct peer_message *message
 
     id.epoch = wire_i32(&r);
     uint64_t at = wire_u64(&r);
-    struct metadata_given *g =
-        r.err != OK || id.end_offset < 0 || m == NULL || m->given.len >= GIVEN_AT_ONCE_MAX
+    struct metadata_chunk_read *g =
+        r.err != OK || id.end_offset < 0 || m == NULL || m->chunks_served.len >= CHUNK_READS_MAX
             ? NULL
             : mem_zalloc(1, sizeof(*g));
     if (g == NULL) {
-        peers_answer(on, q, BYTES_NULL);
+        peers_respond(on, q, BYTES_NULL);
         return;
     }
-    *g = (struct metadata_given){.core = on, .question = q, .id = id, .at = at};
-    buf_init(&g->piece, ANSWER_HEAD_BYTES + SNAPSHOT_PIECE_BYTES);
-    g->job = (struct core_job){.job = {.run = give, .home = on->poller}, .done = given};
-    if (buf_reserve(&g->piece, ANSWER_HEAD_BYTES + SNAPSHOT_PIECE_BYTES) != OK ||
+    *g = (struct metadata_chunk_read){.core = on, .request = q, .id = id, .at = at};
+    buf_init(&g->piece, CHUNK_HEAD_BYTES + SNAPSHOT_PIECE_BYTES);
+    g->job =
+        (struct core_job){.job = {.run = read_chunk, .home = on->poller}, .done = chunks_served};
+    if (buf_reserve(&g->piece, CHUNK_HEAD_BYTES + SNAPSHOT_PIECE_BYTES) != OK ||
         !metadata_snapshots_submit(m->snapshots, &g->job)) {
-        peers_answer(on, q, BYTES_NULL);
-        given_free(g);
+        peers_respond(on, q, BYTES_NULL);
+        chunk_read_free(g);
         return;
     }
-    list_add_last(&m->given, &g->link);
+    list_add_last(&m->chunks_served, &g->link);
 }
 
 /* ---- shutdown ---- */
@@ -333,8 +335,8 @@ void metadata_fetch_close(struct metadata *m)
 {
     struct list_link *link;
 
-    while ((link = list_take_first(&m->given)) != NULL) {
-        given_free(CONTAINER_OF(link, struct metadata_given, link));
+    while ((link = list_take_first(&m->chunks_served)) != NULL) {
+        chunk_read_free(CONTAINER_OF(link, struct metadata_chunk_read, link));
     }
     if (m->fetch != NULL) {
         metadata_writer_drop(&m->fetch->writer);

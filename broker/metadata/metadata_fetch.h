@@ -22,4 +22,5 @@ void metadata_adopt(struct metadata *m);
 void metadata_fetch_close(struct metadata *m);
 
 /* Handles a PEER_SNAPSHOT request. For the table in broker/node_life.c. */
-void metadata_snapshot_asked(struct core *on, const struct peer_message *m, struct peer_request *q);
+void metadata_snapshot_requested(struct core *on, const struct peer_message *m,
+                                 struct peer_request *q);

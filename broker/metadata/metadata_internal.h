@@ -20,10 +20,10 @@ struct pending {
 
 struct metadata_fetch; /* metadata_fetch.c */
 
-enum { METADATA_ASKED_MAX = 8 };
+enum { METADATA_JOIN_REQUESTS_MAX = 8 };
 
 /* A node's request to join the metadata log; see broker/metadata/members_follow.h. */
-struct metadata_asked {
+struct metadata_join_request {
     uint64_t id; /* the node's replica id */
     int64_t since_ms;
     bool granted;
@@ -31,8 +31,8 @@ struct metadata_asked {
 
 struct metadata {
     struct core *core;
-    struct metadata_asked asked[METADATA_ASKED_MAX];
-    int asked_count;
+    struct metadata_join_request join_requests[METADATA_JOIN_REQUESTS_MAX];
+    int join_request_count;
     struct replica replica; /* the local replica of the metadata log */
     struct metadata_snapshots *snapshots;
     const struct image *durable; /* the newest image that may be published */
@@ -45,7 +45,7 @@ struct metadata {
     /* The change being decided. */
     struct metadata_writer writer;
     /* Publishing: one image at a time to all cores. */
-    struct core_round delivery;
+    struct core_broadcast delivery;
     const struct image *publishing;
     const struct image *published; /* the newest image that every core has received */
     int64_t published_version;     /* the version of `published` */
@@ -55,11 +55,11 @@ struct metadata {
     bool reading;
     struct timer retry;
     struct metadata_fetch *fetch; /* NULL until needed */
-    struct list given;            /* metadata_fetch.c: snapshot chunks being read for other nodes */
+    struct list chunks_served;    /* metadata_fetch.c: snapshot chunks being read for other nodes */
     struct {
         struct timer timer;
         uint64_t progress; /* the value of progress() when the repair began */
-        uint32_t looks;
+        uint32_t polls;
         bool
             resynchronises; /* the node needs a snapshot of the rebuilt quorum; see metadata_rebuild.h */
         bool has_fetched;

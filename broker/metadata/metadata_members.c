@@ -35,7 +35,7 @@ int metadata_members(const struct core *core_0, uint64_t out[REPLICA_COUNT_MAX])
     return count;
 }
 
-enum err metadata_found(struct core *core_0, const uint64_t *members, int count)
+enum err metadata_bootstrap(struct core *core_0, const uint64_t *members, int count)
 {
     return replica_found(&core_0->metadata->replica, members, count);
 }

@@ -17,4 +17,4 @@ uint64_t metadata_replica_id(const struct core *core_0);
 int metadata_members(const struct core *core_0, uint64_t out[REPLICA_COUNT_MAX]);
 
 /* Bootstraps a new cluster with these members, the first of which is this node. Does nothing if already done. ERR_NOMEM. */
-enum err metadata_found(struct core *core_0, const uint64_t *members, int count);
+enum err metadata_bootstrap(struct core *core_0, const uint64_t *members, int count);

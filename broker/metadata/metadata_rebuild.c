@@ -33,7 +33,7 @@ static enum err replay(struct metadata *m, int64_t end, struct metadata_survey *
     struct metadata_snapshots *snapshots = NULL;
     enum err e = metadata_snapshots_open(m->core, &log, &m->writer, &snapshots);
 
-    if (e == OK && metadata_snapshots_lack(snapshots)) {
+    if (e == OK && metadata_snapshots_need_repair(snapshots)) {
         e = fail(ERR_CORRUPT,
                  "the metadata in this directory is damaged: rebuild from another node");
     }

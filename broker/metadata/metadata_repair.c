@@ -14,7 +14,7 @@
 #include "storage/plog_raft.h"
 #include "storage/store.h"
 
-enum { LOOK_US = 200 * 1000, LOOKS_PER_FETCH = 5, LOOKS_PER_WARNING = 50 };
+enum { POLL_US = 200 * 1000, POLLS_PER_FETCH = 5, POLLS_PER_WARNING = 50 };
 
 /* Returns a number that increases with each repaired range and each new snapshot. */
 static uint64_t progress(const struct metadata *m)
@@ -31,22 +31,22 @@ static void resynchronise(struct metadata *m)
     int32_t nodes[PEER_NODE_COUNT_MAX];
     uint32_t count = peers_known(m->core, nodes);
 
-    m->repair.looks++;
+    m->repair.polls++;
     for (uint32_t i = 0; i < count; i++) {
-        int32_t node = nodes[(m->repair.looks + i) % count];
+        int32_t node = nodes[(m->repair.polls + i) % count];
 
         if (peers_is_alive(m->core, node)) {
             metadata_fetch_from(m, node);
             break;
         }
     }
-    if (m->repair.looks % LOOKS_PER_WARNING == 0) {
+    if (m->repair.polls % POLLS_PER_WARNING == 0) {
         log_warn("waiting for the metadata of the rebuilt quorum", "advice=\"%s\"",
                  "start the node that it was rebuilt from, or pass its address with --seed");
     }
 }
 
-static void look(struct timer *t)
+static void poll_repair(struct timer *t)
 {
     struct metadata *m = CONTAINER_OF(t, struct metadata, repair.timer);
     struct core *c = m->core;
@@ -59,18 +59,18 @@ static void look(struct timer *t)
         }
         return;
     }
-    core_timer(c, t, LOOK_US);
+    core_timer(c, t, POLL_US);
     if (m->repair.resynchronises) {
         resynchronise(m);
         return;
     }
     plog_look_for_damage(m->replica.log);
-    if (++m->repair.looks % LOOKS_PER_FETCH == 0) {
+    if (++m->repair.polls % POLLS_PER_FETCH == 0) {
         uint32_t count = peers_known(c, nodes);
 
-        metadata_fetch_from(m, nodes[m->repair.looks / LOOKS_PER_FETCH % count]);
+        metadata_fetch_from(m, nodes[m->repair.polls / POLLS_PER_FETCH % count]);
     }
-    if (m->repair.looks % LOOKS_PER_WARNING == 0) {
+    if (m->repair.polls % POLLS_PER_WARNING == 0) {
         log_warn("the metadata of this node is still damaged",
                  "advice=\"start the other nodes, or pass the address of one with --seed. If they "
                  "are running, %s\"",
@@ -97,8 +97,8 @@ enum err metadata_repair_open(struct core *c)
             "--seed and its address");
     }
     m->repair.progress = progress(m);
-    m->repair.timer.fire = look;
-    core_timer(c, &m->repair.timer, LOOK_US);
+    m->repair.timer.fire = poll_repair;
+    core_timer(c, &m->repair.timer, POLL_US);
     return OK;
 }
 

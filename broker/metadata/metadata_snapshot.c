@@ -23,12 +23,12 @@ enum { SNAPSHOT_GROWTH_BYTES = 1 << 20, WHY_BYTES = 256 };
 struct metadata_snapshots {
     struct core *core;
     struct plog *log;
-    struct env_pool *pool;
+    struct env_lane *lane;
     int64_t last;         /* end offset of the newest good snapshot; 0: none */
     uint64_t last_bytes;  /* its size */
     uint64_t grown_bytes; /* log growth since that snapshot or the last attempt */
     bool held;
-    bool lacks; /* metadata_snapshots_lack() */
+    bool needs_repair; /* metadata_snapshots_need_repair() */
     /* The snapshot being written. now.image is NULL if there is none. */
     struct core_job job;
     struct metadata_snapshot now;
@@ -94,8 +94,8 @@ void metadata_snapshots_grown(struct metadata_snapshots *s, uint64_t bytes,
         MIN(MAX(s->last_bytes, (uint64_t)SNAPSHOT_GROWTH_BYTES), growth_max(s->core->config));
 
     s->grown_bytes += bytes;
-    if (s->grown_bytes < due || s->now.image != NULL || s->pool == NULL || s->held || s->lacks ||
-        image_version(durable) == s->last) {
+    if (s->grown_bytes < due || s->now.image != NULL || s->lane == NULL || s->held ||
+        s->needs_repair || image_version(durable) == s->last) {
         return;
     }
     s->grown_bytes = 0;
@@ -107,7 +107,7 @@ void metadata_snapshots_grown(struct metadata_snapshots *s, uint64_t bytes,
         .now_ms = s->core->wall_ms,
     };
     s->job = (struct core_job){.job = {.run = write_one, .home = s->core->poller}, .done = written};
-    env_job_submit(s->core->env, s->pool, &s->job.job);
+    env_job_submit(s->core->env, s->lane, &s->job.job);
 }
 
 /* ---- fetched snapshots ---- */
@@ -136,10 +136,10 @@ void metadata_snapshots_fetched(struct metadata_snapshots *s, struct metadata_sn
 
 bool metadata_snapshots_submit(struct metadata_snapshots *s, struct core_job *job)
 {
-    if (s->pool == NULL) {
+    if (s->lane == NULL) {
         return false;
     }
-    env_job_submit(s->core->env, s->pool, &job->job);
+    env_job_submit(s->core->env, s->lane, &job->job);
     return true;
 }
 
@@ -186,7 +186,7 @@ static enum err load_snapshot(struct metadata_snapshots *s, struct metadata_writ
                         plog_end(s->log), id.end_offset);
         }
         if (id.end_offset < plog_start(s->log)) {
-            s->lacks = !alone;
+            s->needs_repair = !alone;
             return fail(ERR_CORRUPT,
                         "the metadata log begins at offset %" PRId64
                         ", and no valid snapshot covers the earlier offsets",
@@ -218,11 +218,11 @@ enum err metadata_snapshots_open(struct core *core_0, const struct metadata_log 
     }
     s->core = core_0;
     s->log = from->log;
-    enum err e = env_pool_new(core_0->env, "metadata", 1, &s->pool);
+    enum err e = env_lane_new(core_0->env, "metadata", 1, &s->lane);
     e = e == OK ? load_snapshot(s, w, from->alone) : e;
     e = e == OK ? plog_scan(s->log, s->last, replay_log, &(struct replay){s, w, from->end}) : e;
-    s->lacks = s->lacks || (!from->alone && plog_scan_met_damage(s->log));
-    if (s->lacks) {
+    s->needs_repair = s->needs_repair || (!from->alone && plog_scan_met_damage(s->log));
+    if (s->needs_repair) {
         log_error("the metadata of this node is damaged, fetching it from other nodes",
                   "cause=\"%s\"", err_reason());
     } else if (e != OK) {
@@ -233,16 +233,16 @@ enum err metadata_snapshots_open(struct core *core_0, const struct metadata_log 
     return OK;
 }
 
-bool metadata_snapshots_lack(const struct metadata_snapshots *s)
+bool metadata_snapshots_need_repair(const struct metadata_snapshots *s)
 {
-    return s->lacks;
+    return s->needs_repair;
 }
 
 void metadata_snapshots_stop(struct metadata_snapshots *s)
 {
-    if (s->pool != NULL) {
-        env_pool_free(s->core->env, s->pool);
-        s->pool = NULL;
+    if (s->lane != NULL) {
+        env_lane_free(s->core->env, s->lane);
+        s->lane = NULL;
     }
 }
 

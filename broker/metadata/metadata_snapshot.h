@@ -27,7 +27,7 @@ enum err metadata_snapshots_open(struct core *core_0, const struct metadata_log 
                                  struct metadata_writer *w, struct metadata_snapshots **out);
 
 /* True if startup found damage that other nodes can repair. The writer then has only the earlier records; no snapshot is taken. */
-bool metadata_snapshots_lack(const struct metadata_snapshots *s);
+bool metadata_snapshots_need_repair(const struct metadata_snapshots *s);
 
 /* Returns the end offset of the newest snapshot, or 0 if there is none. */
 int64_t metadata_snapshots_last(const struct metadata_snapshots *s);

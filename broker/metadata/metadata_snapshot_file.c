@@ -289,9 +289,9 @@ enum err metadata_snapshot_read(struct env *env, const char *data_dir,
 
 /* ---- transfer between nodes ---- */
 
-enum err metadata_snapshot_give(struct env *env, const char *data_dir,
-                                struct metadata_snapshot_id id, uint64_t at, struct buf *out,
-                                uint64_t *size)
+enum err metadata_snapshot_read_chunk(struct env *env, const char *data_dir,
+                                      struct metadata_snapshot_id id, uint64_t at, struct buf *out,
+                                      uint64_t *size)
 {
     char path[ENV_PATH_BYTES];
     size_t got = 0;
@@ -309,8 +309,8 @@ enum err metadata_snapshot_give(struct env *env, const char *data_dir,
     return e;
 }
 
-enum err metadata_snapshot_take(struct env *env, const char *data_dir, uint64_t at,
-                                struct bytes piece)
+enum err metadata_snapshot_write_chunk(struct env *env, const char *data_dir, uint64_t at,
+                                       struct bytes piece)
 {
     char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
     int file;
@@ -330,9 +330,9 @@ enum err metadata_snapshot_take(struct env *env, const char *data_dir, uint64_t 
     return e == OK ? closed : e;
 }
 
-enum err metadata_snapshot_taken(struct env *env, const char *data_dir,
-                                 struct metadata_snapshot_id id,
-                                 enum err (*fn)(void *context, struct bytes batch), void *context)
+enum err metadata_snapshot_install(struct env *env, const char *data_dir,
+                                   struct metadata_snapshot_id id,
+                                   enum err (*fn)(void *context, struct bytes batch), void *context)
 {
     char dir[ENV_PATH_BYTES], from[ENV_PATH_BYTES], to[ENV_PATH_BYTES];
     uint64_t bytes;

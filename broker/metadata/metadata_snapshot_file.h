@@ -40,17 +40,18 @@ enum err metadata_snapshot_read(struct env *env, const char *data_dir,
 enum { SNAPSHOT_PIECE_BYTES = 128 << 10 };
 
 /* Appends up to SNAPSHOT_PIECE_BYTES from file position `at` to `out`, and sets *size to the file size. ERR_NOT_FOUND. */
-enum err metadata_snapshot_give(struct env *env, const char *data_dir,
-                                struct metadata_snapshot_id id, uint64_t at, struct buf *out,
-                                uint64_t *size);
+enum err metadata_snapshot_read_chunk(struct env *env, const char *data_dir,
+                                      struct metadata_snapshot_id id, uint64_t at, struct buf *out,
+                                      uint64_t *size);
 /* Writes a received chunk to a temporary file. Chunks must be in order from 0; then call metadata_snapshot_install(). */
-enum err metadata_snapshot_take(struct env *env, const char *data_dir, uint64_t at,
-                                struct bytes piece);
+enum err metadata_snapshot_write_chunk(struct env *env, const char *data_dir, uint64_t at,
+                                       struct bytes piece);
 /* Verifies the received file and renames it into place. Calls fn as metadata_snapshot_read() does. ERR_CORRUPT: the file is
  * damaged or incomplete. */
-enum err metadata_snapshot_taken(struct env *env, const char *data_dir,
-                                 struct metadata_snapshot_id id,
-                                 enum err (*fn)(void *context, struct bytes batch), void *context);
+enum err metadata_snapshot_install(struct env *env, const char *data_dir,
+                                   struct metadata_snapshot_id id,
+                                   enum err (*fn)(void *context, struct bytes batch),
+                                   void *context);
 
 /* Finds the newest snapshot whose end offset is less than `below`. out->end_offset is 0 if there is none. */
 enum err metadata_snapshot_find(struct env *env, const char *data_dir, int64_t below,

@@ -6,17 +6,17 @@
 
 #include "broker/metadata/metadata_internal.h"
 
-static void came_home(struct core *on, struct message *message)
+static void query_returned(struct core *on, struct message *message)
 {
-    struct quorum_question *q = CONTAINER_OF(message, struct quorum_question, message);
+    struct quorum_query *q = CONTAINER_OF(message, struct quorum_query, message);
 
     ASSERT(on == q->from);
     q->done(q);
 }
 
-static void look(struct core *zero, struct message *message)
+static void serve_query(struct core *zero, struct message *message)
 {
-    struct quorum_question *q = CONTAINER_OF(message, struct quorum_question, message);
+    struct quorum_query *q = CONTAINER_OF(message, struct quorum_query, message);
 
     if (metadata_decides(zero)) {
         const struct replica *r = &zero->metadata->replica;
@@ -26,14 +26,14 @@ static void look(struct core *zero, struct message *message)
         q->epoch = r->role.epoch;
         q->high_watermark = replica_committed(r);
     }
-    q->message.run = came_home;
+    q->message.run = query_returned;
     mailbox_send(zero, q->from->index, &q->message);
 }
 
-void quorum_ask(struct core *from, struct quorum_question *q)
+void quorum_query_submit(struct core *from, struct quorum_query *q)
 {
     q->from = from;
     q->count = 0;
-    q->message.run = look;
+    q->message.run = serve_query;
     mailbox_send(from, 0, &q->message);
 }

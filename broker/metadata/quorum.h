@@ -5,8 +5,8 @@
 #include "broker/replica/replica_progress.h"
 
 /* Allocate it in the request's arena, and do not touch it until done() is called. */
-struct quorum_question {
-    void (*done)(struct quorum_question *q); /* runs on the submitting core */
+struct quorum_query {
+    void (*done)(struct quorum_query *q); /* runs on the submitting core */
     /* The result. If count is 0, this node is not the controller and the other fields are invalid. */
     struct replica_progress replicas[REPLICA_COUNT_MAX];
     int count;
@@ -18,4 +18,4 @@ struct quorum_question {
 };
 
 /* Any core. q->done must be set, and is never called from within this function. */
-void quorum_ask(struct core *from, struct quorum_question *q);
+void quorum_query_submit(struct core *from, struct quorum_query *q);

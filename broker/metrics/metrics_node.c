@@ -199,16 +199,17 @@ static size_t fenced_count(const struct image *image)
 
 /* Writes the cluster gauges, under the names that dashboards and alerts for Apache Kafka use. */
 static void write_cluster(struct metrics_text *out, const struct node *n,
-                          const struct metrics_tour *tour)
+                          const struct metrics_tour *snapshot)
 {
-    const struct metrics_replicas *r = &tour->replicas;
+    const struct metrics_replicas *r = &snapshot->replicas;
 
-    gauge(out, "kafka_brokers", "brokers in the cluster", (uint64_t)image_host_count(tour->image));
+    gauge(out, "kafka_brokers", "brokers in the cluster",
+          (uint64_t)image_host_count(snapshot->image));
     gauge(out, "kafka_controller_kafkacontroller_activecontrollercount",
           "1 if this node is the active controller, otherwise 0",
-          image_controller_id(tour->image) == n->broker_id);
+          image_controller_id(snapshot->image) == n->broker_id);
     gauge(out, "kafka_controller_kafkacontroller_fencedbrokercount", "fenced brokers",
-          fenced_count(tour->image));
+          fenced_count(snapshot->image));
     gauge(out, "kafka_controller_kafkacontroller_offlinepartitionscount",
           "partitions in the cluster that have no leader", r->offline);
     gauge(out, "kafka_server_replicamanager_partitioncount",
@@ -226,26 +227,26 @@ static void write_cluster(struct metrics_text *out, const struct node *n,
 }
 
 static void write_coordinators(struct metrics_text *out, const struct core *zero,
-                               const struct metrics_tour *tour)
+                               const struct metrics_tour *snapshot)
 {
-    int64_t began_ms = MIN(tour->oldest_transaction_ms, zero->wall_ms);
+    int64_t began_ms = MIN(snapshot->oldest_transaction_ms, zero->wall_ms);
 
     gauge(out, "weir_group_coordinators_loading",
-          "group coordinators that are still loading their groups", tour->loading);
+          "group coordinators that are still loading their groups", snapshot->loading);
     gauge(out, "weir_txn_oldest_open_seconds", "age of the oldest open transaction, in seconds",
           (uint64_t)((zero->wall_ms - began_ms) / MS_PER_SECOND));
 }
 
 void metrics_node_write(struct metrics_text *out, const struct core *zero,
-                        const struct metrics_tour *tour, enum metrics_names names)
+                        const struct metrics_tour *snapshot, enum metrics_names names)
 {
     write_identity(out, zero->node);
-    write_counters(out, &tour->summary.stats, names);
-    write_requests(out, zero->node, &tour->summary.stats);
-    write_resources(out, zero->node, &tour->summary);
+    write_counters(out, &snapshot->summary.stats, names);
+    write_requests(out, zero->node, &snapshot->summary.stats);
+    write_resources(out, zero->node, &snapshot->summary);
     write_certificates(out, zero);
-    if (tour->image != NULL) {
-        write_coordinators(out, zero, tour);
-        write_cluster(out, zero->node, tour);
+    if (snapshot->image != NULL) {
+        write_coordinators(out, zero, snapshot);
+        write_cluster(out, zero->node, snapshot);
     }
 }

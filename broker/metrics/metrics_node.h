@@ -7,4 +7,4 @@
 
 /* Call on core 0, once the snapshot is complete. */
 void metrics_node_write(struct metrics_text *out, const struct core *zero,
-                        const struct metrics_tour *tour, enum metrics_names names);
+                        const struct metrics_tour *snapshot, enum metrics_names names);

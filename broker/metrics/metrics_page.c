@@ -280,7 +280,7 @@ static void write_share_series(struct metrics_page *p, const char *label, const 
 
 static void share_series(struct metrics_page *p, const char *label, const char *of, int64_t value)
 {
-    if (p->share->numbers.has_figures) {
+    if (p->share->numbers.has_values) {
         write_share_series(p, label, of, value);
     }
 }

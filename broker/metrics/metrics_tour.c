@@ -26,7 +26,7 @@ enum {
     SERIES_OF_PARTITION = 2,
     SERIES_OF_TOPIC = 5,
     SERIES_OF_SHARE = 8 + SHARE_OUTCOME_COUNT,
-    /* What the figures of one share group cost, in visits. On a queue topic the backlog of every lane is counted. */
+    /* What the figures of one share group cost, in visits. On a queue topic the backlog of every band is counted. */
     SHARE_VISITS = 16,
     SHARE_VISITS_OF_QUEUE = 1024,
     LAG_VISITS = 2,

@@ -269,7 +269,8 @@ static bool try_append(struct append *a, struct partition *p)
 /* False: it has to wait, nothing happened. */
 static bool take(struct append *a, struct partition *p)
 {
-    if (replica_lead_is_open(&p->replica) && p->core->now_us - a->arrived_us < LEAD_WAIT_US) {
+    if (replica_leadership_is_pending(&p->replica) &&
+        p->core->now_us - a->arrived_us < LEAD_WAIT_US) {
         return false;
     }
     if (!p->replica.role.serving) {
@@ -307,7 +308,7 @@ static void retry_later(struct partition *p)
     if (!timer_pending(&p->room_timer)) {
         p->room_timer.fire = room_timer_fired;
         core_timer(p->core, &p->room_timer,
-                   replica_lead_is_open(&p->replica) ? LEAD_LOOK_US : ROOM_RETRY_US);
+                   replica_leadership_is_pending(&p->replica) ? LEAD_LOOK_US : ROOM_RETRY_US);
     }
 }
 

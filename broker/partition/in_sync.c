@@ -110,7 +110,7 @@ void in_sync_begin(struct partition *p, const struct image_topic *topic)
             p->behind &= ~(1U << i);
         }
     }
-    replicas_behind_heard(topic, p->key.partition, p->replica.role.epoch, p->behind);
+    replicas_behind_update(topic, p->key.partition, p->replica.role.epoch, p->behind);
 }
 
 static void publish(struct partition *p, const struct image_topic *topic,
@@ -120,8 +120,8 @@ static void publish(struct partition *p, const struct image_topic *topic,
 
     if (behind != p->behind && !is_new(p)) {
         p->behind = behind;
-        replicas_behind_heard(topic, p->key.partition, p->replica.role.epoch, behind);
-        leader_updates_tell(p);
+        replicas_behind_update(topic, p->key.partition, p->replica.role.epoch, behind);
+        leader_updates_announce(p);
     }
 }
 
@@ -140,7 +140,7 @@ void in_sync_publish(struct partition *p, const struct image_topic *topic)
     }
 }
 
-bool in_sync_look(struct partition *p)
+bool in_sync_check(struct partition *p)
 {
     struct replica_sync s;
 
@@ -157,5 +157,5 @@ bool in_sync_look(struct partition *p)
     if (s.in_sync < p->replica.acks.copies && p->replica.acks.copies > 1) {
         appends_refuse_unreplicated(p);
     }
-    return !s.rests || is_new(p);
+    return !s.is_quiesced || is_new(p);
 }

@@ -19,4 +19,4 @@ void in_sync_begin(struct partition *p, const struct image_topic *topic);
 void in_sync_publish(struct partition *p, const struct image_topic *topic);
 /* The periodic check: publishes the ISR, and fails waiting batches if it is too small. Returns false if no further check is needed
  * until the log advances or the replica's role changes. */
-bool in_sync_look(struct partition *p);
+bool in_sync_check(struct partition *p);

@@ -22,7 +22,7 @@ enum {
     ROW_BYTES = 32,
     ROWS_MAX = 1800,
     EARLY_ROWS_MAX = 10000,
-    TOLD_ROWS_MAX = 1 << 20,
+    QUEUED_ROWS_MAX = 1 << 20,
     AGAIN_US = 50 * 1000,
     MISSING_US = 1000 * 1000,
     MISSING_LOOK_US = MISSING_US / 4,
@@ -43,13 +43,13 @@ struct row {
     uint32_t behind;
 };
 
-static struct leader_updates *news_of(struct core *c)
+static struct leader_updates *updates_of(struct core *c)
 {
     if (c->leader_updates == NULL) {
         c->leader_updates = mem_zalloc(1, sizeof(*c->leader_updates));
         if (c->leader_updates != NULL) {
             c->leader_updates->core = c;
-            buf_init(&c->leader_updates->changed, (size_t)TOLD_ROWS_MAX * ROW_BYTES);
+            buf_init(&c->leader_updates->changed, (size_t)QUEUED_ROWS_MAX * ROW_BYTES);
             buf_init(&c->leader_updates->early, (size_t)EARLY_ROWS_MAX * ROW_BYTES);
         }
     }
@@ -96,9 +96,9 @@ static void add_all(struct buf *to, struct core *c)
     map_for_each(&c->partitions, link)
     {
         const struct partition *p = CONTAINER_OF(link, struct partition, link);
-        bool tells = p->replica.role.serving || p->leader_state == LEADER_MISSING_TOLD;
+        bool announces = p->replica.role.serving || p->leader_state == LEADER_MISSING_TOLD;
 
-        if (tells && add_partition(to, p) != OK) {
+        if (announces && add_partition(to, p) != OK) {
             break;
         }
     }
@@ -117,7 +117,7 @@ static void refresh(struct timer *t)
 
 static void start_refresh(struct core *c)
 {
-    struct leader_updates *n = news_of(c);
+    struct leader_updates *n = updates_of(c);
 
     if (n != NULL && !timer_pending(&n->refresh)) {
         n->refresh.fire = refresh;
@@ -125,16 +125,16 @@ static void start_refresh(struct core *c)
     }
 }
 
-void leader_updates_tell(const struct partition *p)
+void leader_updates_announce(const struct partition *p)
 {
-    struct leader_updates *n = news_of(p->core);
+    struct leader_updates *n = updates_of(p->core);
 
     if (n != NULL) {
         (void)add_partition(&n->changed, p);
     }
 }
 
-static void tell_missing(struct timer *t)
+static void announce_missing(struct timer *t)
 {
     struct leader_updates *n = CONTAINER_OF(t, struct leader_updates, missing);
     struct core *c = n->core;
@@ -161,11 +161,11 @@ void leader_updates_role_changed(struct partition *p)
 
     if (p->replica.role.leader >= 0) {
         p->leader_state = LEADER_KNOWN;
-    } else if (p->leader_state == LEADER_KNOWN && (n = news_of(p->core)) != NULL) {
+    } else if (p->leader_state == LEADER_KNOWN && (n = updates_of(p->core)) != NULL) {
         p->leader_state = LEADER_MISSING;
         p->leader_missing_us = p->core->now_us;
         if (!timer_pending(&n->missing)) {
-            n->missing.fire = tell_missing;
+            n->missing.fire = announce_missing;
             core_timer(p->core, &n->missing, MISSING_US);
         }
     }
@@ -217,17 +217,17 @@ bool leader_updates_send(struct core *c)
     return false;
 }
 
-static void tell_all_to(struct core *on, int32_t node)
+static void announce_all_to(struct core *on, int32_t node)
 {
     struct buf rows;
 
     if (node == on->node->broker_id) {
         return;
     }
-    buf_init(&rows, (size_t)TOLD_ROWS_MAX * ROW_BYTES);
+    buf_init(&rows, (size_t)QUEUED_ROWS_MAX * ROW_BYTES);
     add_all(&rows, on);
     start_refresh(on);
-    if (!send_rows(on, node, buf_view(&rows)) && news_of(on) != NULL) {
+    if (!send_rows(on, node, buf_view(&rows)) && updates_of(on) != NULL) {
         (void)buf_add(&on->leader_updates->changed, buf_view(&rows));
     }
     buf_deinit(&rows);
@@ -236,33 +236,33 @@ static void tell_all_to(struct core *on, int32_t node)
 void leader_updates_peer_changed(struct core *on, int32_t node, bool alive)
 {
     if (alive) {
-        tell_all_to(on, node);
+        announce_all_to(on, node);
         return;
     }
     /* Update the ISRs now. By the next periodic check the node may be back with an empty disk. */
     map_for_each(&on->partitions, link)
     {
-        (void)in_sync_look(CONTAINER_OF(link, struct partition, link));
+        (void)in_sync_check(CONTAINER_OF(link, struct partition, link));
     }
 }
 
 /* ---- receiving ---- */
 
 /* Applies a row. Returns false if the image does not have the partition. */
-static bool hear(const struct image *image, const struct row *r)
+static bool apply_row(const struct image *image, const struct row *r)
 {
     const struct image_topic *topic = image_topic_by_id(image, r->topic);
 
     if (topic == NULL || r->partition < 0 || r->partition >= topic->partition_count) {
         return false;
     }
-    leader_heard(topic, r->partition, r->leader);
-    replicas_behind_heard(topic, r->partition, r->leader.epoch, r->behind);
+    leader_update_known(topic, r->partition, r->leader);
+    replicas_behind_update(topic, r->partition, r->leader.epoch, r->behind);
     return true;
 }
 
 /* Applies to every epoch, because a restarted replica may not know its last one. If it leads again, that row arrives after this one. */
-static void hear_missing(const struct image *image, const struct row *r, int32_t node)
+static void apply_missing(const struct image *image, const struct row *r, int32_t node)
 {
     const struct image_topic *topic = image_topic_by_id(image, r->topic);
 
@@ -280,9 +280,10 @@ void leader_updates_take(struct core *on, const struct peer_message *m)
         struct leader_updates *n;
 
         if (row.leader.broker == -1) {
-            hear_missing(on->image, &row, m->node);
+            apply_missing(on->image, &row, m->node);
         }
-        if (row.leader.broker != m->node || hear(on->image, &row) || (n = news_of(on)) == NULL) {
+        if (row.leader.broker != m->node || apply_row(on->image, &row) ||
+            (n = updates_of(on)) == NULL) {
             continue;
         }
         if (add_row(&n->early, &row) == ERR_LIMIT) {
@@ -296,13 +297,13 @@ void leader_updates_take(struct core *on, const struct peer_message *m)
 }
 
 /* Sends all rows to brokers that are new in the image, which missed the earlier broadcasts. */
-static void tell_new_brokers(struct core *c, const struct image *old)
+static void announce_to_new_brokers(struct core *c, const struct image *old)
 {
     for (int32_t i = 0; i < image_broker_count(c->image); i++) {
         int32_t id = image_broker_at(c->image, i)->id;
 
         if (image_broker_find(old, id) == NULL && peers_is_alive(c, id)) {
-            tell_all_to(c, id);
+            announce_all_to(c, id);
         }
     }
 }
@@ -312,7 +313,7 @@ void leader_updates_image_changed(struct core *c, const struct image *old)
     struct leader_updates *n = c->leader_updates;
 
     if (c->peers != NULL && old != NULL) {
-        tell_new_brokers(c, old);
+        announce_to_new_brokers(c, old);
     }
     if (n == NULL || n->early.len == 0) {
         return;
@@ -324,7 +325,7 @@ void leader_updates_image_changed(struct core *c, const struct image *old)
         const uint8_t *at = r.at;
         struct row row = take_row(&r);
 
-        if (!hear(c->image, &row)) {
+        if (!apply_row(c->image, &row)) {
             memmove(n->early.at + kept, at, ROW_BYTES);
             kept += ROW_BYTES;
         }

@@ -12,7 +12,7 @@
 #include "broker/peers/peers.h"
 
 /* Announces that this replica is the leader. If memory runs out, other nodes learn it from the next periodic refresh. */
-void leader_updates_tell(const struct partition *p);
+void leader_updates_announce(const struct partition *p);
 /* Call after every role change. If the partition stays leaderless, this node announces that it is not the leader. */
 void leader_updates_role_changed(struct partition *p);
 

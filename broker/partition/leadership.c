@@ -146,7 +146,7 @@ static bool is_fenced_but_alive(const struct core *c, int32_t node)
     return node != c->node->broker_id && is_fenced(c->image, node) && peers_is_alive(c, node);
 }
 
-static void ask_for_leadership(const struct partition *p)
+static void request_leadership(const struct partition *p)
 {
     uint8_t head[REQUEST_BYTES];
     struct wire_writer w = wire_writer_of(head, sizeof(head));
@@ -181,13 +181,13 @@ static void relieve_fenced(struct timer *t)
 {
     struct core *c = CONTAINER_OF(t, struct core, fenced_leadership_timer);
 
-    if (registration_stands(c) && image_allows(c->image, FEATURE_LEVEL_1)) {
+    if (registration_is_active(c) && image_allows(c->image, FEATURE_LEVEL_1)) {
         map_for_each(&c->partitions, link)
         {
             const struct partition *p = CONTAINER_OF(link, struct partition, link);
 
             if (is_fenced_but_alive(c, p->replica.role.leader)) {
-                ask_for_leadership(p);
+                request_leadership(p);
             }
         }
     }

@@ -33,7 +33,7 @@ struct machine {
     bool step_waits; /* `step` is in the core's queue */
     bool reading;    /* reads[current] is in use */
     bool ready;      /* reads[current] has completed */
-    bool apart;      /* the state no longer matches the log and must be reloaded */
+    bool stale;      /* the state no longer matches the log and must be reloaded */
     struct timer retry;
     struct plog_read reads[2];
     int current;
@@ -213,7 +213,7 @@ static void load_step(struct machine *m)
 static void load_begin(struct machine *m)
 {
     forget_state(m);
-    m->apart = false;
+    m->stale = false;
     if (!m->partition->replica.role.serving) {
         return; /* machine_role_changed() starts the load later */
     }
@@ -249,7 +249,7 @@ static void step_due(struct core *on, struct message *message)
         piece_read(m);
     } else if (m->stopped || m->reading || m->active || timer_pending(&m->retry)) {
         return;
-    } else if (m->state == NULL || m->apart) {
+    } else if (m->state == NULL || m->stale) {
         load_begin(m);
     } else {
         load_step(m);
@@ -291,7 +291,7 @@ bool machine_producer_ok(const struct machine *m, int64_t producer_id, int16_t p
     return producers_check_end(plog_producers(m->partition->log), &as) != PRODUCER_FENCED;
 }
 
-enum kafka_error machine_check_stand(const struct machine *m, int64_t producer_id,
+enum kafka_error machine_check_fence(const struct machine *m, int64_t producer_id,
                                      struct producer_fence was)
 {
     return partition_check_stand(m->partition, producer_id, was);
@@ -307,7 +307,7 @@ void machine_transaction_ended(struct machine *m, const struct batch_end_transac
 void machine_reload(struct machine *m)
 {
     m->active = false;
-    m->apart = true;
+    m->stale = true;
     load_soon(m);
 }
 
@@ -365,9 +365,9 @@ bool machine_is_active(const struct machine *m)
     return m->active;
 }
 
-bool machine_is_apart(const struct machine *m)
+bool machine_is_stale(const struct machine *m)
 {
-    return m->apart;
+    return m->stale;
 }
 
 bool machine_is_elsewhere(const struct machine *m)

@@ -58,7 +58,7 @@ bool machine_has_room(const struct machine *m, size_t bytes);
 /* Returns false if the log has a newer epoch of this producer. */
 bool machine_producer_ok(const struct machine *m, int64_t producer_id, int16_t producer_epoch);
 /* Calls partition_check_stand() on the machine's partition. */
-enum kafka_error machine_check_stand(const struct machine *m, int64_t producer_id,
+enum kafka_error machine_check_fence(const struct machine *m, int64_t producer_id,
                                      struct producer_fence was);
 /* Call if the state no longer matches the log. It is destroyed and reloaded in the next event loop iteration. */
 void machine_reload(struct machine *m);
@@ -72,7 +72,7 @@ int32_t machine_epoch(const struct machine *m);
 void *machine_state(const struct machine *m);
 bool machine_is_active(const struct machine *m);
 /* True if the state is stale and about to be destroyed: another leader may have changed the log. */
-bool machine_is_apart(const struct machine *m);
+bool machine_is_stale(const struct machine *m);
 /* True if requests should not wait for a state here, because this broker is not the leader or is shutting down. */
 bool machine_is_elsewhere(const struct machine *m);
 /* The partition's index in its topic. */
@@ -82,7 +82,7 @@ int32_t machine_partition(const struct machine *m);
 struct machine *machine_next(const struct core *core, const struct machine_kind *kind,
                              const struct machine *after);
 
-/* ---- core lifecycle hooks (broker/core/part.h) ---- */
+/* ---- core lifecycle hooks (broker/core/module.h) ---- */
 
 void machines_image_changed(struct core *core, const struct image *old);
 void machines_stop(struct core *core);

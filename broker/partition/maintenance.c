@@ -144,7 +144,7 @@ static double io_bytes_per_second(const struct core *c)
 }
 
 /* The longest it can take this node to learn that a replica is out of sync. */
-static int64_t news_ms(const struct core *c)
+static int64_t lag_detection_ms(const struct core *c)
 {
     int64_t lag_ms = config_i64(c->config, CONFIG_REPLICA_LAG_TIME_MAX_MS);
 
@@ -158,7 +158,7 @@ bool maintenance_may_lack(const struct partition *p)
 
     return replica_is_replicated(&p->replica) &&
            (topic == NULL || replicas_behind(topic, p->key.partition) != 0 ||
-            c->now_us - p->opened_us < (uint64_t)news_ms(c) * US_PER_MS);
+            c->now_us - p->opened_us < (uint64_t)lag_detection_ms(c) * US_PER_MS);
 }
 
 static void compact(struct partition *p)
@@ -166,7 +166,7 @@ static void compact(struct partition *p)
     const struct topic_settings *s = &p->settings;
     const struct core *c = p->core;
     int64_t keys_bytes = config_i64(c->config, CONFIG_LOG_CLEANER_DEDUPE_BUFFER_SIZE);
-    int64_t retention_ms_min = replica_is_replicated(&p->replica) ? news_ms(c) : 0;
+    int64_t retention_ms_min = replica_is_replicated(&p->replica) ? lag_detection_ms(c) : 0;
     struct plog_compaction how = {
         .min_lag_ms = s->min_compaction_lag_ms,
         .max_lag_ms = s->max_compaction_lag_ms,
@@ -220,7 +220,7 @@ static uint64_t look_at_some(struct core *c, struct core_chore *chore)
         if (link == NULL) {
             return IN_SYNC_US;
         }
-        if (!in_sync_look(CONTAINER_OF(link, struct partition, in_sync_link))) {
+        if (!in_sync_check(CONTAINER_OF(link, struct partition, in_sync_link))) {
             list_remove(&r->partitions, link);
         }
     }

@@ -19,15 +19,15 @@
 #include "broker/core/node.h"
 #include "protocol/wire.h"
 
-enum { QUESTION_BYTES = 28, ANSWER_BYTES = 15, ANSWER_US = 10 * 1000 * 1000 };
+enum { REQUEST_BYTES = 28, RESPONSE_BYTES = 15, RESPONSE_US = 10 * 1000 * 1000 };
 
-static void put_stand(struct wire_writer *w, struct producer_fence s)
+static void put_fence(struct wire_writer *w, struct producer_fence s)
 {
     wire_put_i32(w, s.leader_epoch);
     wire_put_u64(w, (uint64_t)s.last_end);
 }
 
-static struct producer_fence take_stand(struct wire_reader *r)
+static struct producer_fence take_fence(struct wire_reader *r)
 {
     struct producer_fence s = {.leader_epoch = wire_i32(r)};
 
@@ -48,7 +48,7 @@ static enum kafka_error error_for_coordinator(const struct marker *m)
 
 /* ---- the coordinator's node ---- */
 
-static void ask(struct marker_call *m);
+static void send_request(struct marker_call *m);
 
 static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes answer)
 {
@@ -59,11 +59,11 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
     m->marker.error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (e == OK) {
         enum kafka_error error = wire_i16(&r);
-        struct producer_fence stand = take_stand(&r);
+        struct producer_fence stand = take_fence(&r);
 
         if (r.err == OK && error == KAFKA_CONCURRENT_TRANSACTIONS) {
             m->marker.stand = stand;
-            ask(m);
+            send_request(m);
             return;
         }
         m->marker.error = r.err == OK ? error : m->marker.error;
@@ -72,17 +72,17 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
     m->done(m);
 }
 
-static void ask(struct marker_call *m)
+static void send_request(struct marker_call *m)
 {
     const struct batch_end_transaction *end = &m->marker.end;
-    uint8_t head[QUESTION_BYTES];
+    uint8_t head[REQUEST_BYTES];
     struct wire_writer w = wire_writer_of(head, sizeof(head));
 
     wire_put_u8(&w, end->commit ? 1 : 0);
     wire_put_u64(&w, (uint64_t)end->producer_id);
     wire_put_i16(&w, end->producer_epoch);
     wire_put_i32(&w, end->coordinator_epoch);
-    put_stand(&w, m->marker.stand);
+    put_fence(&w, m->marker.stand);
     wire_put_u8(&w, m->marker.bumped ? 1 : 0);
     ASSERT(w.at == w.end);
     m->call = (struct peer_call){.done = answered};
@@ -92,7 +92,7 @@ static void ask(struct marker_call *m)
                                       .group = m->marker.op.topic_id,
                                       .partition = m->marker.op.partition,
                                       .head = {head, sizeof(head)}},
-               ANSWER_US);
+               RESPONSE_US);
 }
 
 static void written_here(struct marker *marker)
@@ -116,41 +116,41 @@ void marker_call_start(struct core *c, int32_t leader, struct marker_call *m)
         m->done(m);
     } else {
         m->marker.stand = (struct producer_fence){.leader_epoch = -1, .last_end = -1};
-        ask(m);
+        send_request(m);
     }
 }
 
 /* ---- the leader's node ---- */
 
-struct asked_marker {
+struct remote_marker {
     struct list_link link; /* in core->markers_asked */
     struct marker marker;
     struct core *core;
-    struct peer_request *question;
+    struct peer_request *request;
 };
 
 static void answer(struct core *on, struct peer_request *q, const struct marker *m)
 {
-    uint8_t bytes[ANSWER_BYTES];
+    uint8_t bytes[RESPONSE_BYTES];
     struct wire_writer w = wire_writer_of(bytes, sizeof(bytes));
 
     wire_put_i16(&w, (int16_t)error_for_coordinator(m));
-    put_stand(&w, m->stand);
+    put_fence(&w, m->stand);
     wire_put_u8(&w, m->next_is_open ? 1 : 0);
-    peers_answer(on, q, (struct bytes){bytes, sizeof(bytes)});
+    peers_respond(on, q, (struct bytes){bytes, sizeof(bytes)});
 }
 
 static void written(struct marker *marker)
 {
-    struct asked_marker *a = CONTAINER_OF(marker, struct asked_marker, marker);
+    struct remote_marker *a = CONTAINER_OF(marker, struct remote_marker, marker);
 
-    answer(a->core, a->question, &a->marker);
+    answer(a->core, a->request, &a->marker);
     list_remove(&a->core->markers_asked, &a->link);
     mem_free(a);
 }
 
 /* Returns false if the request is malformed. */
-static bool read_question(const struct peer_message *from, struct marker *out)
+static bool read_request(const struct peer_message *from, struct marker *out)
 {
     struct wire_reader r = wire_reader_of(from->head);
 
@@ -161,30 +161,30 @@ static bool read_question(const struct peer_message *from, struct marker *out)
     out->end.producer_id = wire_i64(&r);
     out->end.producer_epoch = wire_i16(&r);
     out->end.coordinator_epoch = wire_i32(&r);
-    out->stand = take_stand(&r);
+    out->stand = take_fence(&r);
     out->bumped = take_flag(&r);
     return r.err == OK && out->end.producer_id >= 0 && out->end.producer_epoch >= 0;
 }
 
-void marker_asked(struct core *on, const struct peer_message *m, struct peer_request *q)
+void marker_serve_peer(struct core *on, const struct peer_message *m, struct peer_request *q)
 {
-    struct asked_marker *a = mem_zalloc(1, sizeof(*a));
+    struct remote_marker *a = mem_zalloc(1, sizeof(*a));
     struct marker refused = {.error = KAFKA_NOT_LEADER_OR_FOLLOWER};
 
-    if (a == NULL || !read_question(m, &a->marker)) {
+    if (a == NULL || !read_request(m, &a->marker)) {
         mem_free(a);
         answer(on, q, &refused);
         return;
     }
     a->core = on;
-    a->question = q;
+    a->request = q;
     list_add_last(&on->markers_asked, &a->link);
     marker_submit(on, &a->marker);
 }
 
-void markers_asked_free(struct core *c)
+void remote_markers_free(struct core *c)
 {
     while (!list_empty(&c->markers_asked)) {
-        mem_free(CONTAINER_OF(list_take(&c->markers_asked), struct asked_marker, link));
+        mem_free(CONTAINER_OF(list_take(&c->markers_asked), struct remote_marker, link));
     }
 }

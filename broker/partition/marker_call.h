@@ -24,6 +24,6 @@ struct marker_call {
 void marker_call_start(struct core *c, int32_t leader, struct marker_call *m);
 
 /* Handles a marker request on the leader's node. Registered in the peer handler table of broker/node_life.c. */
-void marker_asked(struct core *on, const struct peer_message *m, struct peer_request *q);
+void marker_serve_peer(struct core *on, const struct peer_message *m, struct peer_request *q);
 /* At shutdown, when no core runs: frees the pending markers from other nodes. */
-void markers_asked_free(struct core *c);
+void remote_markers_free(struct core *c);

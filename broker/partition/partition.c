@@ -18,8 +18,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/core/module.h"
 #include "broker/core/node.h"
-#include "broker/core/part.h"
 #include "broker/image/leaders.h"
 #include "broker/partition/append.h"
 #include "broker/partition/fetch_part.h"
@@ -208,7 +208,7 @@ static void log_moved(void *context, enum err e)
     }
     appends_advance(p, e);
     if (p->behind != 0) { /* show a replica that has caught up at once */
-        (void)in_sync_look(p);
+        (void)in_sync_check(p);
     }
     trims_advance(p, e);
     markers_advance(p, e);
@@ -266,7 +266,7 @@ static void tell_leader(struct partition *p, const struct image_topic *topic)
 
     leader_updates_role_changed(p);
     if (role->leader >= 0) {
-        leader_heard(topic, p->key.partition, (struct leader){role->leader, role->epoch});
+        leader_update_known(topic, p->key.partition, (struct leader){role->leader, role->epoch});
     } else {
         leader_stepped_down(topic, p->key.partition,
                             (struct leader){p->core->node->broker_id, role->epoch});
@@ -277,7 +277,7 @@ static void tell_leader(struct partition *p, const struct image_topic *topic)
 static void tell_of_one(const struct partition *p)
 {
     if (!replica_is_replicated(&p->replica) && p->core->peers != NULL) {
-        leader_updates_tell(p);
+        leader_updates_announce(p);
     }
 }
 
@@ -294,7 +294,7 @@ static void role_changed(void *context)
     if (p->replica.role.serving) {
         p->serves_since_us = p->core->now_us;
         in_sync_begin(p, topic);
-        leader_updates_tell(p);
+        leader_updates_announce(p);
     } else {
         trims_refuse(p, KAFKA_NOT_LEADER_OR_FOLLOWER);
         markers_refuse(p, KAFKA_NOT_LEADER_OR_FOLLOWER);
@@ -311,7 +311,7 @@ static void role_changed(void *context)
 
 static bool throttle(void *context, struct replica_throttle *r)
 {
-    return throttle_asked(context, r);
+    return throttle_submit(context, r);
 }
 
 /* What lives on partitions of this topic; NULL: nothing. */
@@ -416,7 +416,7 @@ static enum err add(struct core *c, const struct image_topic *topic, int32_t par
     throttle_follow(p, topic);
     tell_leader(p, topic);
     if (p->replica.role.serving && c->peers != NULL) { /* alone: its role never changes */
-        leader_updates_tell(p);
+        leader_updates_announce(p);
     }
     p->image_leader_epoch = topic->partitions[partition].leader_epoch; /* no news: leads.h */
     reassignment_apply_follow(p, &topic->partitions[partition]);

@@ -85,7 +85,7 @@ struct partition {
  * answered UNKNOWN_TOPIC_OR_PARTITION), settings and epochs change. Called when a core receives an image; costs
  * what changed since the last one. Idempotent; a log there was no memory for is tried again a second later. */
 void partitions_reconcile(struct core *c, const struct image *image);
-/* The same with the core's own (broker/core/part.h). */
+/* The same with the core's own (broker/core/module.h). */
 void partitions_image_changed(struct core *c, const struct image *old);
 /* B. Start-up, before the loops run: opens the logs of this core's partitions. */
 enum err partitions_open(struct core *c);

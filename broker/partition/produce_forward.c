@@ -37,7 +37,8 @@ static struct bytes frame_of(struct request *rq, const struct produce_forward *p
     return controller_frame(rq->arena, API_PRODUCE, &out);
 }
 
-static const struct produce_response_partition *read_answer(struct request *rq, struct bytes answer)
+static const struct produce_response_partition *read_response(struct request *rq,
+                                                              struct bytes answer)
 {
     struct produce_response *rs = ARENA_NEW(rq->arena, struct produce_response);
 
@@ -58,7 +59,7 @@ static bool is_final(enum kafka_error error)
 
 static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes bytes);
 
-static void ask(struct produce_forward *p, int32_t leader)
+static void send_request(struct produce_forward *p, int32_t leader)
 {
     p->tries++;
     p->call = (struct peer_call){.done = answered};
@@ -77,12 +78,13 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
 {
     struct produce_forward *p = CONTAINER_OF(call, struct produce_forward, call);
     struct request *rq = p->rq;
-    const struct produce_response_partition *answer = e == OK ? read_answer(rq, bytes) : NULL;
+    const struct produce_response_partition *answer = e == OK ? read_response(rq, bytes) : NULL;
     bool may_be_there = e == OK || e == ERR_CLOSED || e == ERR_AGAIN;
 
     if (answer != NULL && answer->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER &&
         peers_is_alive(on, answer->current_leader.leader_id) && p->tries < TRIES_MAX) {
-        ask(p,
+        send_request(
+            p,
             answer->current_leader
                 .leader_id); /* leadership has moved again, and the response names the new leader */
         return;
@@ -114,6 +116,6 @@ bool produce_forward_start(struct request *rq, struct produce_forward *p)
     }
     request_hold(rq);
     rq->core->produce_forwarded++;
-    ask(p, leader.broker);
+    send_request(p, leader.broker);
     return true;
 }

@@ -46,21 +46,21 @@ struct reassigning {
 
 /* ---- reporting to the controller ---- */
 
-static void tell(struct timer *t);
+static void report(struct timer *t);
 
-static void tell_later(struct reassigning *r, uint64_t wait_us)
+static void report_later(struct reassigning *r, uint64_t wait_us)
 {
     if (!r->under_way && !timer_pending(&r->timer)) {
-        r->timer.fire = tell;
+        r->timer.fire = report;
         core_timer(r->core, &r->timer, wait_us);
     }
 }
 
-static void go_on_known(struct reassigning *r, const struct reassignment_complete_row *row)
+static void epoch_received(struct reassigning *r, const struct reassignment_complete_row *row)
 {
     struct partition *p = partition_find(r->core, &row->topic, row->partition);
 
-    if (p != NULL && p->epoch_state == EPOCH_ASKED && row->epoch == REASSIGNED_ASKS &&
+    if (p != NULL && p->epoch_state == EPOCH_ASKED && row->epoch == REASSIGNED_QUERY &&
         row->newest_epoch >= 0) {
         p->epoch_state = EPOCH_KNOWN;
         p->image_epoch_min = row->newest_epoch;
@@ -72,10 +72,10 @@ static void go_on_known(struct reassigning *r, const struct reassignment_complet
 static void ended(struct reassigning *r, bool has_answer)
 {
     for (int32_t i = 0; has_answer && i < r->own.row_count; i++) {
-        go_on_known(r, &r->own.rows[i]);
+        epoch_received(r, &r->own.rows[i]);
     }
     r->under_way = false;
-    tell_later(r, r->has_news ? SOON_US : AGAIN_US);
+    report_later(r, r->has_news ? SOON_US : AGAIN_US);
 }
 
 static void decided_here(struct metadata_change *change)
@@ -110,16 +110,16 @@ static int32_t collect(struct reassigning *r, struct reassignment_complete_row *
     map_for_each(&r->core->partitions, link)
     {
         struct partition *p = CONTAINER_OF(link, struct partition, link);
-        bool tells = is_done(p) || p->replica.wants_new_name;
-        bool asks = p->epoch_state == EPOCH_WANTED || p->epoch_state == EPOCH_ASKED;
+        bool reports = is_done(p) || p->replica.wants_new_id;
+        bool needs_epoch = p->epoch_state == EPOCH_WANTED || p->epoch_state == EPOCH_ASKED;
 
-        if ((tells || asks) && count < ROWS_MAX) {
+        if ((reports || needs_epoch) && count < ROWS_MAX) {
             rows[count++] = (struct reassignment_complete_row){.topic = p->key.topic_id,
                                                                .partition = p->key.partition,
-                                                               .epoch = tells ? p->image_epoch
-                                                                              : REASSIGNED_ASKS,
-                                                               .lost = p->replica.wants_new_name};
-            p->epoch_state = tells ? p->epoch_state : EPOCH_ASKED;
+                                                               .epoch = reports ? p->image_epoch
+                                                                                : REASSIGNED_QUERY,
+                                                               .lost = p->replica.wants_new_id};
+            p->epoch_state = reports ? p->epoch_state : EPOCH_ASKED;
         }
     }
     return count;
@@ -148,7 +148,7 @@ static struct bytes request_of(struct reassigning *r)
     return controller_frame(&r->arena, API_ALTER_PARTITION, &in);
 }
 
-static void tell(struct timer *t)
+static void report(struct timer *t)
 {
     struct reassigning *r = CONTAINER_OF(t, struct reassigning, timer);
 
@@ -169,7 +169,7 @@ static void tell(struct timer *t)
     r->call = (struct controller_call){.frame = request_of(r), .done = answered};
     if (r->call.frame.at == NULL) {
         r->under_way = false;
-        tell_later(r, AGAIN_US);
+        report_later(r, AGAIN_US);
     } else {
         controller_call_start(r->core, &r->call);
     }
@@ -190,7 +190,7 @@ static struct reassigning *reassigning_of(struct core *c)
 }
 
 /* Schedules a request to the controller. Returns false if out of memory; the partition's next event then retries. */
-static bool tell_soon(struct core *c)
+static bool report_soon(struct core *c)
 {
     if (reassigning_of(c) == NULL) {
         return false;
@@ -198,7 +198,7 @@ static bool tell_soon(struct core *c)
     if (!c->reassigning->has_news) {
         c->reassigning->has_news = true;
         timer_wheel_cancel(&c->timers, &c->reassigning->timer);
-        tell_later(c->reassigning, SOON_US);
+        report_later(c->reassigning, SOON_US);
     }
     return true;
 }
@@ -343,7 +343,7 @@ static bool demote_absent(const struct partition *p, struct replica_member *want
 /* True if the image is at least as new as the metadata was when this replica became leader. Queries the controller if that is unknown. */
 static bool is_up_to_date(struct partition *p)
 {
-    if (p->epoch_state == EPOCH_UNKNOWN && tell_soon(p->core)) {
+    if (p->epoch_state == EPOCH_UNKNOWN && report_soon(p->core)) {
         p->epoch_state = EPOCH_WANTED;
     }
     return p->epoch_state == EPOCH_KNOWN && p->image_epoch >= p->image_epoch_min;
@@ -366,7 +366,7 @@ static void forget_confirmation(struct partition *p)
     p->reassigned = false;
 }
 
-static void confirm_and_tell(struct partition *p)
+static void confirm_and_report(struct partition *p)
 {
     if (!replica_is_replicated(&p->replica)) {
         p->confirm_state = CONFIRM_DONE;
@@ -376,7 +376,7 @@ static void confirm_and_tell(struct partition *p)
         replica_confirm(&p->replica, &p->confirmation);
     }
     if (!p->reassigned && p->confirm_state == CONFIRM_DONE) {
-        p->reassigned = tell_soon(p->core);
+        p->reassigned = report_soon(p->core);
     }
 }
 
@@ -395,7 +395,7 @@ static void warn_about_wait(const struct partition *p)
     }
 }
 
-static void go_on(struct partition *p, const struct image_partition *now)
+static void advance_reassignment(struct partition *p, const struct image_partition *now)
 {
     struct replica_member wanted[REPLICA_COUNT_MAX] = {0};
     int count = wanted_of(now, wanted);
@@ -416,7 +416,7 @@ static void go_on(struct partition *p, const struct image_partition *now)
         return;
     }
     if (count < now->replica_count || has_new(now)) {
-        confirm_and_tell(p);
+        confirm_and_report(p);
     } else {
         p->reassigning = false;
     }
@@ -427,15 +427,15 @@ void reassignment_apply_continue(struct partition *p)
     const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
 
     if (p->replica.role.serving && topic != NULL && p->key.partition < topic->partition_count) {
-        go_on(p, &topic->partitions[p->key.partition]);
+        advance_reassignment(p, &topic->partitions[p->key.partition]);
     }
 }
 
 void reassignment_apply_role_changed(struct partition *p)
 {
     takeover_watch_role_changed(p);
-    if (p->replica.wants_new_name) {
-        (void)tell_soon(p->core);
+    if (p->replica.wants_new_id) {
+        (void)report_soon(p->core);
     }
     p->epoch_state = EPOCH_UNKNOWN;
     forget_confirmation(p);
@@ -461,6 +461,6 @@ void reassignment_apply_follow(struct partition *p, const struct image_partition
     p->image_epoch = now->epoch;
     p->reassigning = p->reassigning || has_new(now);
     if (p->reassigning && p->replica.role.serving) {
-        go_on(p, now);
+        advance_reassignment(p, now);
     }
 }

@@ -5,7 +5,7 @@
  *          replicas get several election timeouts to recover by themselves.
  * COST     The timer runs only while a partition of this core is stalled and something can be done about it.
  * FAILURE  Responses are ignored. A request is repeated for as long as the partition is stalled, also if the controller does not
- *          respond within ANSWER_US.
+ *          respond within RESPONSE_US.
  */
 #include "broker/partition/takeover_watch.h"
 
@@ -30,7 +30,7 @@ enum {
     CORRUPT_US = 1500 * 1000,     /* added for a corrupt replica, so that an intact one is first */
     UNCLEAN_US = 5 * 1000 * 1000, /* time without a leader before an unclean election */
     UNCLEAN_PAUSE_US = 1000 * 1000,
-    ANSWER_US = 3 * 1000 * 1000,
+    RESPONSE_US = 3 * 1000 * 1000,
     ROWS_MAX = 1000, /* per request */
     ARENA_BYTES = 1 << 20,
 };
@@ -104,7 +104,7 @@ static struct bytes takeover_frame(struct takeover_watch *w, const struct batch_
             struct alter_partition_request_partition *row = &topic->partitions.at[0];
 
             row->partition_index = b->rows[i].partition->key.partition;
-            row->partition_epoch = REASSIGNED_ASKS;
+            row->partition_epoch = REASSIGNED_QUERY;
             row->leader_epoch = b->rows[i].request.term;
             row->weir_takeover_replica = (int64_t)b->rows[i].request.replica_id;
             row->weir_log_term = b->rows[i].request.log_term;
@@ -201,7 +201,7 @@ static void look(struct timer *t)
     w->under_way = true;
     w->call = (struct controller_call){.frame = frame, .done = answered};
     controller_call_start(w->core, &w->call);
-    core_timer(w->core, &w->timer, ANSWER_US);
+    core_timer(w->core, &w->timer, RESPONSE_US);
 }
 
 /* ---- the replicas of this core ---- */
@@ -274,7 +274,8 @@ void takeover_watch_image_changed(struct core *c, const struct image *old)
     }
 }
 
-void takeover_watch_asked(struct core *on, const struct peer_message *m, struct peer_request *q)
+void takeover_watch_serve_peer(struct core *on, const struct peer_message *m,
+                               struct peer_request *q)
 {
     const struct partition *p = partition_find(on, &m->group, m->partition);
     uint8_t memory[REPLICA_STATE_BYTES_MAX];
@@ -286,7 +287,7 @@ void takeover_watch_asked(struct core *on, const struct peer_message *m, struct 
         replica_state_get(&p->replica, &state);
         answer.len = replica_state_write(&state, memory);
     }
-    peers_answer(on, q, answer);
+    peers_respond(on, q, answer);
 }
 
 void takeover_watch_free(struct core *c)

@@ -17,5 +17,6 @@ void takeover_watch_role_changed(struct partition *p);
 
 void takeover_watch_image_changed(struct core *c, const struct image *old);
 /* Handles the controller's request for the state of a replica (broker/controller/survey.h). */
-void takeover_watch_asked(struct core *on, const struct peer_message *m, struct peer_request *q);
+void takeover_watch_serve_peer(struct core *on, const struct peer_message *m,
+                               struct peer_request *q);
 void takeover_watch_free(struct core *c);

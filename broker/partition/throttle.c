@@ -329,7 +329,7 @@ static bool classify(const struct partition *p, struct replica_throttle *r)
     return is_named_by_throttle(r) || r->is_old;
 }
 
-bool throttle_asked(const struct partition *p, struct replica_throttle *r)
+bool throttle_submit(const struct partition *p, struct replica_throttle *r)
 {
     if (!r->is_settlement && !classify(p, r)) {
         return false;

@@ -17,7 +17,7 @@
 /* Tells the replica whether the topic has any *.replication.throttled.replicas setting. */
 void throttle_follow(struct partition *p, const struct image_topic *topic);
 /* Implements the callback replica_config.throttle. */
-bool throttle_asked(const struct partition *p, struct replica_throttle *r);
+bool throttle_submit(const struct partition *p, struct replica_throttle *r);
 
 /* ---- for the table in broker/node_life.c ---- */
 

@@ -14,12 +14,12 @@
  */
 #include "base/log.h"
 #include "base/mem.h"
-#include "broker/core/part.h"
+#include "broker/core/module.h"
 #include "broker/peers/peer_catch_up.h"
 #include "broker/peers/peer_guard.h"
 #include "protocol/wire.h"
 
-static struct peer_inbound *guest_of(struct peer_link *l)
+static struct peer_inbound *inbound_of(struct peer_link *l)
 {
     return CONTAINER_OF(l, struct peer_inbound, link);
 }
@@ -31,14 +31,14 @@ static void go(struct peer_inbound *g, struct core *from, int to,
     ASSERT(!list_linked(&g->here_link));
     g->message.run = run;
     g->to = to;
-    list_add_last(&from->peers->guests_going, &g->here_link);
+    list_add_last(&from->peers->inbound_moving, &g->here_link);
 }
 
-void peer_guests_send(struct peers *p)
+void peer_inbound_send_moving(struct peers *p)
 {
     struct list_link *link;
 
-    while ((link = list_take_first(&p->guests_going)) != NULL) {
+    while ((link = list_take_first(&p->inbound_moving)) != NULL) {
         struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, here_link);
         mailbox_send(p->core, g->to, &g->message);
     }
@@ -50,7 +50,7 @@ static void home_again(struct core *home, struct message *m)
 {
     struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
 
-    list_remove(&home->peers->guests_made, &g->made_link);
+    list_remove(&home->peers->inbound_allocated, &g->made_link);
     if (g->offer != NULL) {
         peer_offer_returned(g->offer);
     }
@@ -62,24 +62,25 @@ static void out_again(struct core *zero, struct message *m)
     struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
 
     if (list_linked(&g->in_link)) {
-        list_remove(&zero->peers->guests_in, &g->in_link);
+        list_remove(&zero->peers->inbound_admitted, &g->in_link);
     }
     go(g, zero, g->home, home_again);
 }
 
 static void ended(struct peer_link *l, const char *why)
 {
-    struct peer_inbound *g = guest_of(l);
+    struct peer_inbound *g = inbound_of(l);
     struct core *c = l->core;
 
     if (list_linked(&g->here_link)) {
-        list_remove(&c->peers->guests, &g->here_link);
+        list_remove(&c->peers->inbound, &g->here_link);
     }
     if (c->node->closing) {
-        return; /* no more messages can be sent; peer_guests_free() frees it */
+        return; /* no more messages can be sent; peer_inbound_free_all() frees it */
     }
     /* Declined offers are not logged: a controller declines them until it knows this broker. */
-    if ((g->offer == NULL || g->id != 0) && peer_tale_news(&c->peers->tale, c->now_us, why)) {
+    if ((g->offer == NULL || g->id != 0) &&
+        peer_log_limit_allows(&c->peers->log_limit, c->now_us, why)) {
         log_info("connection from a node closed", "peer=%s:%u node=%d why=\"%s\"",
                  g->caller.peer.host, (unsigned)g->caller.peer.port, g->node, why);
     }
@@ -90,8 +91,8 @@ static void ended(struct peer_link *l, const char *why)
 }
 
 /* Closes a connection that this core has not registered anywhere yet, and passes it to core `to`. */
-static void turn_away(struct core *on, struct peer_inbound *g, int to,
-                      void (*run)(struct core *on, struct message *m))
+static void reject(struct core *on, struct peer_inbound *g, int to,
+                   void (*run)(struct core *on, struct message *m))
 {
     transport_close(&g->link.transport);
     g->link.state = PEER_LINK_CLOSED;
@@ -112,7 +113,7 @@ static int common_divisor(int a, int b)
     return a;
 }
 
-static void beat_visits(struct core *on, struct message *m);
+static void beat_arrives(struct core *on, struct message *m);
 
 /* Passes the heartbeat from core `from` to the next core, or back to the connection's core after the last. */
 static void beat_on(struct core *from, struct peer_inbound *g)
@@ -129,7 +130,7 @@ static void beat_on(struct core *from, struct peer_inbound *g)
     mailbox_send(from, g->beat_at < cores ? g->beat_at : here, &g->beat);
 }
 
-static void beat_visits(struct core *on, struct message *m)
+static void beat_arrives(struct core *on, struct message *m)
 {
     struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, beat);
 
@@ -141,13 +142,13 @@ static void beat_visits(struct core *on, struct message *m)
     if (g->leaving) {
         go(g, on, 0, out_again);
     } else {
-        peer_link_sign(&g->link, PEER_FRAME_ECHO);
+        peer_link_heartbeat(&g->link, PEER_FRAME_ECHO);
     }
 }
 
-static void sign(struct peer_link *l, enum peer_frame_kind kind)
+static void heartbeat(struct peer_link *l, enum peer_frame_kind kind)
 {
-    struct peer_inbound *g = guest_of(l);
+    struct peer_inbound *g = inbound_of(l);
     int cores = node_core_count(l->core->node);
     int step = common_divisor(g->core_count, cores);
 
@@ -155,11 +156,11 @@ static void sign(struct peer_link *l, enum peer_frame_kind kind)
         return;
     }
     if (step == cores) {
-        peer_link_sign(l, PEER_FRAME_ECHO);
+        peer_link_heartbeat(l, PEER_FRAME_ECHO);
         return;
     }
     g->beating = true;
-    g->beat.run = beat_visits;
+    g->beat.run = beat_arrives;
     g->beat_at = g->core % step - step;
     beat_on(l->core, g);
 }
@@ -168,13 +169,13 @@ static void sign(struct peer_link *l, enum peer_frame_kind kind)
 
 static bool messages(struct peer_link *l, struct bytes items, struct peer_load *load)
 {
-    struct peer_inbound *g = guest_of(l);
+    struct peer_inbound *g = inbound_of(l);
 
     return peer_arrive(l->core,
                        &(struct peer_arrival){.home = l->core->index,
                                               .from = g->node,
-                                              .guest = g->id,
-                                              .only_asks = g->joining,
+                                              .inbound_id = g->id,
+                                              .only_requests = g->joining,
                                               .items = items},
                        load);
 }
@@ -183,7 +184,7 @@ static bool messages(struct peer_link *l, struct bytes items, struct peer_load *
  * dialed by address only is exempt. It may coexist with one dialed by node id, and the two would keep closing each other. */
 static void end_earlier(const struct peers *p, const struct peer_inbound *g)
 {
-    list_for_each (&p->guests, link) {
+    list_for_each (&p->inbound, link) {
         struct peer_inbound *o = CONTAINER_OF(link, struct peer_inbound, here_link);
         bool same = !o->by_address && !g->by_address && o->core == g->core &&
                     o->link.channel == g->link.channel &&
@@ -194,22 +195,22 @@ static void end_earlier(const struct peers *p, const struct peer_inbound *g)
     }
 }
 
-static void moves_in(struct core *on, struct message *m)
+static void open_on_core(struct core *on, struct message *m)
 {
     struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
     struct peers *p = on->peers;
 
     if (p == NULL) { /* unlike core 0, this core has not joined the cluster yet */
-        turn_away(on, g, 0, out_again);
+        reject(on, g, 0, out_again);
         return;
     }
     if (!g->joining) {
         end_earlier(p, g);
     }
-    list_add_last(&p->guests, &g->here_link);
+    list_add_last(&p->inbound, &g->here_link);
     g->link.out = (struct peer_output){.channel = (uint8_t)g->link.channel,
                                        .bytes_max = p->bulk_bytes_max,
-                                       .sheet_bytes = PEER_CONTROL_SHEET_BYTES};
+                                       .frame_capacity = PEER_CONTROL_FRAME_CAPACITY};
     peer_link_open(on, &g->link);
     struct peer_node *n = peers_find(p, g->node);
     if (n != NULL) {
@@ -243,16 +244,16 @@ void peer_inbound_tick(struct peer_inbound *g)
                !peer_catch_up_continues(g->link.core->peers, g)) {
         peer_link_end(&g->link, "this node has the metadata to verify it now");
     } else if (silent == 0 && g->link.channel == PEER_BULK) {
-        peer_link_sign(&g->link, PEER_FRAME_ECHO);
+        peer_link_heartbeat(&g->link, PEER_FRAME_ECHO);
     }
 }
 
 /* ---- the handshake on core 0 ---- */
 
 /* Fails if a node with the same node id but another data directory is connected. */
-static enum err check_twin(const struct peers *p, const struct peer_hello *h)
+static enum err check_duplicate_id(const struct peers *p, const struct peer_hello *h)
 {
-    list_for_each (&p->guests_in, link) {
+    list_for_each (&p->inbound_admitted, link) {
         const struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, in_link);
         if (g->node == h->node && !g->joining && !uuid_equal(g->directory_id, h->directory_id)) {
             return fail(ERR_USAGE, "two nodes have node.id %d: the other one is at %s", h->node,
@@ -269,7 +270,7 @@ static void offer_arrives(struct core *on, struct message *m)
     struct peer_node *n = on->peers == NULL ? NULL : peers_find(on->peers, g->node);
 
     if (n == NULL || (g->catches_up && !peer_catch_up_takes(&n->lines[g->channel], g))) {
-        turn_away(on, g, g->home, home_again);
+        reject(on, g, g->home, home_again);
         return;
     }
     g->link.state = PEER_LINK_CLOSED;
@@ -306,7 +307,7 @@ static enum err check_greeting(const struct peers *p, const struct peer_inbound 
                                const struct peer_hello *mine, const struct peer_hello *theirs)
 {
     TRY(peer_hello_check(mine, theirs, false));
-    TRY(theirs->cluster_id.len > 0 ? check_twin(p, theirs) : OK);
+    TRY(theirs->cluster_id.len > 0 ? check_duplicate_id(p, theirs) : OK);
     if (theirs->channel >= PEER_CHANNELS) {
         return fail(ERR_USAGE, "it requests a connection type that this version does not support");
     }
@@ -316,25 +317,25 @@ static enum err check_greeting(const struct peers *p, const struct peer_inbound 
 
 static void greeted(struct peer_link *l, const struct peer_hello *theirs)
 {
-    struct peer_inbound *g = guest_of(l);
+    struct peer_inbound *g = inbound_of(l);
     struct core *zero = l->core;
     struct peers *p = zero->peers;
     struct peer_hello h = peers_hello(p);
     bool is_offer = (theirs->flags & PEER_IS_OFFER) != 0;
-    char why[PEER_TALE_BYTES];
+    char why[PEER_REASON_BYTES];
 
     g->metadata_version = theirs->metadata_version;
     if (check_greeting(p, g, &h, theirs) != OK) {
         (void)bytes_to_cstr(bytes_slice(bytes_of(err_reason()), 0, sizeof(why) - 1), why,
                             sizeof(why));
         h.refusal = bytes_of(why);
-        peers_tell_refusal(p, theirs, NULL);
-        if (peer_link_say(l, &h) == OK) {
+        peers_report_refusal(p, theirs, NULL);
+        if (peer_link_send_hello(l, &h) == OK) {
             peer_link_end(l, why);
         }
         return;
     }
-    if (!is_offer && peer_link_say(l, &h) != OK) {
+    if (!is_offer && peer_link_send_hello(l, &h) != OK) {
         return;
     }
     if (g->catches_up && theirs->channel == PEER_CONTROL) {
@@ -343,7 +344,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
                  theirs->metadata_version, h.metadata_version);
     }
     g->catches_up = g->catches_up || (is_offer && (theirs->flags & PEER_CATCHES_UP) != 0);
-    g->id = ++p->guest_id;
+    g->id = ++p->last_inbound_id;
     g->node = theirs->node;
     g->core = theirs->core;
     g->core_count = theirs->core_count;
@@ -356,26 +357,26 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     l->frame_bytes_max = theirs->frame_bytes_max;
     l->feature_level = theirs->feature_level;
     peer_link_leave(l);
-    list_remove(&p->guests, &g->here_link);
+    list_remove(&p->inbound, &g->here_link);
     if (!is_offer) {
-        list_add_last(&p->guests_in, &g->in_link);
+        list_add_last(&p->inbound_admitted, &g->in_link);
     }
-    go(g, zero, g->core % node_core_count(zero->node), is_offer ? offer_arrives : moves_in);
+    go(g, zero, g->core % node_core_count(zero->node), is_offer ? offer_arrives : open_on_core);
 }
 
 static const struct peer_link_user taken_in = {
-    .greeted = greeted, .messages = messages, .sign = sign, .ended = ended};
+    .greeted = greeted, .messages = messages, .heartbeat = heartbeat, .ended = ended};
 
-static void at_the_door(struct core *zero, struct message *m)
+static void await_hello(struct core *zero, struct message *m)
 {
     struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
     struct peers *p = zero->peers;
 
-    if (p == NULL || p->guests_in.len >= PEER_INBOUND_COUNT_MAX) {
-        turn_away(zero, g, g->home, home_again);
+    if (p == NULL || p->inbound_admitted.len >= PEER_INBOUND_COUNT_MAX) {
+        reject(zero, g, g->home, home_again);
         return;
     }
-    list_add_last(&p->guests, &g->here_link);
+    list_add_last(&p->inbound, &g->here_link);
     peers_wake(p);
     peer_link_greet(zero, &g->link);
 }
@@ -398,8 +399,8 @@ struct peer_inbound *peer_inbound_new(struct core *c, const struct transport *t,
     g->caller.principal = (struct bytes){g->principal, principal.len};
     g->node = PEER_ANY_NODE;
     g->home = c->index;
-    list_add_last(&c->peers->guests_made, &g->made_link);
-    go(g, c, 0, at_the_door);
+    list_add_last(&c->peers->inbound_allocated, &g->made_link);
+    go(g, c, 0, await_hello);
     return g;
 }
 
@@ -420,7 +421,7 @@ bool peers_adopt(struct core *c, const struct core_handoff *s)
 
 struct peer_inbound *peer_inbound_find(const struct peers *p, uint64_t id)
 {
-    list_for_each (&p->guests, link) {
+    list_for_each (&p->inbound, link) {
         struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, here_link);
         if (g->id == id && g->link.state == PEER_LINK_OPEN) {
             return g;
@@ -431,19 +432,19 @@ struct peer_inbound *peer_inbound_find(const struct peers *p, uint64_t id)
 
 /* ---- shutdown ---- */
 
-void peer_guests_let_go(struct peers *p)
+void peer_inbound_close_all(struct peers *p)
 {
-    list_for_each (&p->guests, link) {
+    list_for_each (&p->inbound, link) {
         peer_link_end(&CONTAINER_OF(link, struct peer_inbound, here_link)->link,
                       "the node is shutting down");
     }
 }
 
-void peer_guests_free(struct peers *p)
+void peer_inbound_free_all(struct peers *p)
 {
     struct list_link *link;
 
-    while ((link = list_take_first(&p->guests_made)) != NULL) {
+    while ((link = list_take_first(&p->inbound_allocated)) != NULL) {
         struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, made_link);
         if (g->link.state != PEER_LINK_CLOSED) { /* it was in transit to another core */
             transport_close(&g->link.transport);

@@ -16,7 +16,7 @@ struct peer_parcel {
     struct bytes items;
 };
 
-static const struct peer_handler *taker_of(const struct core *on, uint8_t kind)
+static const struct peer_handler *handler_of(const struct core *on, uint8_t kind)
 {
     for (int i = 0; i < on->node->peer_handler_count; i++) {
         if (on->node->peer_takers[i].kind == kind) {
@@ -28,7 +28,7 @@ static const struct peer_handler *taker_of(const struct core *on, uint8_t kind)
 
 static void deliver(struct core *on, const struct peer_arrival *a, const struct peer_item *item)
 {
-    const struct peer_handler *t = taker_of(on, item->kind);
+    const struct peer_handler *t = handler_of(on, item->kind);
     struct peer_message m = {.node = a->from,
                              .kind = (enum peer_kind)item->kind,
                              .group = item->group,
@@ -37,8 +37,9 @@ static void deliver(struct core *on, const struct peer_arrival *a, const struct 
                              .body = &item->body,
                              .body_count = item->body.len > 0};
 
-    if (item->form == PEER_ASKED) {
-        peer_request_arrived(on, &(struct peer_asked){a->home, a->guest, item->call, t}, &m);
+    if (item->form == PEER_FORM_REQUEST) {
+        peer_request_arrived(
+            on, &(struct peer_request_origin){a->home, a->inbound_id, item->call, t}, &m);
     } else if (t != NULL && t->take != NULL) {
         t->take(on, &m);
     }
@@ -69,7 +70,7 @@ static void back(struct core *home, struct message *m)
     }
 }
 
-static void visits(struct core *on, struct message *m)
+static void deliver_on_core(struct core *on, struct message *m)
 {
     const struct peer_load *load = CONTAINER_OF(m, struct peer_parcel, message)->load;
 
@@ -109,7 +110,7 @@ static void lend(struct core *c, struct peer_load *load, const bool *wanted)
             struct peer_parcel *p = &load->parcels[i];
             load->away++;
             p->load = load;
-            p->message.run = visits;
+            p->message.run = deliver_on_core;
             mailbox_send(c, i, &p->message);
         }
     }
@@ -122,8 +123,8 @@ static bool sort_out(const struct core *c, const struct peer_arrival *a, bool *w
     struct peer_item item;
 
     while (rest.len > 0) {
-        if (peer_item_read(&rest, &item) != OK || item.form == PEER_ANSWERED ||
-            (a->only_asks && item.form != PEER_ASKED)) {
+        if (peer_item_read(&rest, &item) != OK || item.form == PEER_FORM_RESPONSE ||
+            (a->only_requests && item.form != PEER_FORM_REQUEST)) {
             return false;
         }
         wanted[core_of_partition(c->node, &item.group, item.partition)] = true;

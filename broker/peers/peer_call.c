@@ -2,8 +2,8 @@
  *
  * DESIGN   A response returns on the connection that carried the request. So a node that is in no cluster yet, and whose address is
  *          unknown, can request to join. And when a connection breaks, all its pending calls fail at once.
- * FLOW     peers_call() -> bulk channel -> the target core, which keeps a struct peer_request -> peers_answer() -> the core that has
- *          the connection -> peer_answers() on the caller's node -> done()
+ * FLOW     peers_call() -> bulk channel -> the target core, which keeps a struct peer_request -> peers_respond() -> the core that has
+ *          the connection -> peer_responses_arrived() on the caller's node -> done()
  * OWNER    A peer_call belongs to the calling core. A peer_request belongs to the target core, which lends it to the connection's core.
  * ERRORS   Errors are passed to done(). A response that cannot be sent is dropped, and the call times out.
  */
@@ -11,23 +11,23 @@
 #include "broker/peers/peers_internal.h"
 
 struct peer_request {
-    struct list_link link; /* in peers->questions */
+    struct list_link link; /* in peers->requests */
     struct message message;
     int core;
-    struct peer_asked asked;
+    struct peer_request_origin asked;
     int32_t from;
     enum peer_status status;
     uint8_t kind;
-    struct bytes answer;
+    struct bytes response;
     uint8_t *memory; /* the allocation that holds the response */
 };
 
 /* ---- the caller's side ---- */
 
-static void finish(struct peers *p, struct peer_call *call, enum err e, struct bytes answer)
+static void finish(struct peers *p, struct peer_call *call, enum err e, struct bytes response)
 {
     peers_call_cancel(p->core, call);
-    call->done(p->core, call, e, answer);
+    call->done(p->core, call, e, response);
 }
 
 static void time_is_up(struct timer *t)
@@ -45,10 +45,10 @@ static void fail_soon(struct core *c, struct peer_call *call, enum err e)
     core_timer(c, &call->timer, 0);
 }
 
-static enum err ask(struct peers *p, struct peer_call *call, const struct peer_message *m)
+static enum err send_request(struct peers *p, struct peer_call *call, const struct peer_message *m)
 {
     struct peer_draft d = {.item = {.kind = (uint8_t)m->kind,
-                                    .form = PEER_ASKED,
+                                    .form = PEER_FORM_REQUEST,
                                     .group = m->group,
                                     .partition = m->partition,
                                     .call = call->id,
@@ -71,7 +71,7 @@ static enum err ask(struct peers *p, struct peer_call *call, const struct peer_m
     return peer_link_put(&n->lines[PEER_BULK].link, &d);
 }
 
-void peers_call(struct core *c, struct peer_call *call, const struct peer_message *question,
+void peers_call(struct core *c, struct peer_call *call, const struct peer_message *request,
                 uint64_t timeout_us)
 {
     struct peers *p = c->peers;
@@ -79,14 +79,14 @@ void peers_call(struct core *c, struct peer_call *call, const struct peer_messag
     ASSERT_ON_CORE(c);
     ASSERT(call->done != NULL && p != NULL);
     call->core = c;
-    call->node = question->node;
+    call->node = request->node;
     call->id = ++p->call_id;
     call->failed = OK;
     call->by_data = false;
     call->timer = (struct timer){.fire = time_is_up};
     call->link = (struct list_link){0};
     list_add_last(&p->calls, &call->link);
-    enum err e = ask(p, call, question);
+    enum err e = send_request(p, call, request);
     if (e == OK) {
         core_timer(c, &call->timer, timeout_us);
     } else {
@@ -126,7 +126,7 @@ static enum err err_of(uint8_t status)
     }
 }
 
-static void answered(struct peers *p, int32_t node, const struct peer_item *item)
+static void response_arrived(struct peers *p, int32_t node, const struct peer_item *item)
 {
     list_for_each (&p->calls, link) {
         struct peer_call *call = CONTAINER_OF(link, struct peer_call, link);
@@ -137,44 +137,45 @@ static void answered(struct peers *p, int32_t node, const struct peer_item *item
     }
 }
 
-bool peer_answers(struct peers *p, int32_t node, struct bytes items)
+bool peer_responses_arrived(struct peers *p, int32_t node, struct bytes items)
 {
     struct peer_item item;
 
     while (items.len > 0) {
-        if (peer_item_read(&items, &item) != OK || item.form != PEER_ANSWERED) {
+        if (peer_item_read(&items, &item) != OK || item.form != PEER_FORM_RESPONSE) {
             return false;
         }
-        answered(p, node, &item);
+        response_arrived(p, node, &item);
     }
     return true;
 }
 
 /* ---- the responder's side ---- */
 
-static void question_free(struct core *on, struct message *m)
+static void request_free(struct core *on, struct message *m)
 {
     struct peer_request *q = CONTAINER_OF(m, struct peer_request, message);
 
-    list_remove(&on->peers->questions, &q->link);
+    list_remove(&on->peers->requests, &q->link);
     mem_free(q->memory);
     mem_free(q);
 }
 
 /* Sends the response. Runs on the core that has the connection or, for a call to this node itself, on the calling core. */
-static void answer_goes(struct core *home, struct message *m)
+static void send_response(struct core *home, struct message *m)
 {
     struct peer_request *q = CONTAINER_OF(m, struct peer_request, message);
     struct peers *p = home->peers;
-    struct peer_inbound *g = q->asked.guest == 0 ? NULL : peer_inbound_find(p, q->asked.guest);
+    struct peer_inbound *g =
+        q->asked.inbound_id == 0 ? NULL : peer_inbound_find(p, q->asked.inbound_id);
     struct peer_draft d = {.item = {.kind = q->kind,
-                                    .form = PEER_ANSWERED,
+                                    .form = PEER_FORM_RESPONSE,
                                     .status = (uint8_t)q->status,
                                     .call = q->asked.call,
-                                    .head = q->answer}};
+                                    .head = q->response}};
 
-    if (q->asked.guest == 0) {
-        answered(p, q->from, &d.item);
+    if (q->asked.inbound_id == 0) {
+        response_arrived(p, q->from, &d.item);
     } else if (g != NULL && peer_link_put(&g->link, &d) == ERR_LIMIT) {
         d.item.status =
             PEER_STATUS_LIMIT; /* send only the error, which is small enough to bypass the limit */
@@ -182,18 +183,18 @@ static void answer_goes(struct core *home, struct message *m)
         d.forced = true;
         (void)peer_link_put(&g->link, &d);
     }
-    m->run = question_free;
+    m->run = request_free;
     mailbox_send(home, q->core, m);
 }
 
-static void answer(struct core *on, struct peer_request *q, enum peer_status status)
+static void response(struct core *on, struct peer_request *q, enum peer_status status)
 {
     q->status = status;
-    q->message.run = answer_goes;
+    q->message.run = send_response;
     mailbox_send(on, q->asked.home, &q->message);
 }
 
-void peer_request_arrived(struct core *on, const struct peer_asked *asked,
+void peer_request_arrived(struct core *on, const struct peer_request_origin *asked,
                           const struct peer_message *m)
 {
     struct peer_request *q = on->peers == NULL ? NULL : mem_zalloc(1, sizeof(*q));
@@ -205,37 +206,37 @@ void peer_request_arrived(struct core *on, const struct peer_asked *asked,
     q->asked = *asked;
     q->from = m->node;
     q->kind = (uint8_t)m->kind;
-    list_add_last(&on->peers->questions, &q->link);
-    if (asked->taker == NULL || asked->taker->asked == NULL) {
-        answer(on, q, PEER_STATUS_UNSUPPORTED);
+    list_add_last(&on->peers->requests, &q->link);
+    if (asked->handler == NULL || asked->handler->asked == NULL) {
+        response(on, q, PEER_STATUS_UNSUPPORTED);
     } else {
-        asked->taker->asked(on, m, q);
+        asked->handler->asked(on, m, q);
     }
 }
 
-void peers_answer(struct core *on, struct peer_request *q, struct bytes bytes)
+void peers_respond(struct core *on, struct peer_request *q, struct bytes bytes)
 {
     ASSERT_ON_CORE(on);
     ASSERT(q->core == on->index && q->memory == NULL);
     if (bytes.len > on->peers->frame_bytes_max - PEER_ITEM_HEAD_BYTES) {
-        answer(on, q, PEER_STATUS_LIMIT);
+        response(on, q, PEER_STATUS_LIMIT);
         return;
     }
     q->memory = mem_alloc(bytes.len + 1);
     if (q->memory == NULL) {
-        answer(on, q, PEER_STATUS_LIMIT);
+        response(on, q, PEER_STATUS_LIMIT);
         return;
     }
     if (bytes.len > 0) {
         memcpy(q->memory, bytes.at, bytes.len);
     }
-    q->answer = (struct bytes){q->memory, bytes.len};
-    answer(on, q, PEER_STATUS_OK);
+    q->response = (struct bytes){q->memory, bytes.len};
+    response(on, q, PEER_STATUS_OK);
 }
 
 /* ---- shutdown ---- */
 
-void peer_calls_let_go(struct peers *p)
+void peer_calls_close(struct peers *p)
 {
     list_for_each (&p->calls, link) {
         peers_call_cancel(p->core, CONTAINER_OF(link, struct peer_call, link));
@@ -246,7 +247,7 @@ void peer_calls_free(struct peers *p)
 {
     struct list_link *link;
 
-    while ((link = list_take_first(&p->questions)) != NULL) {
+    while ((link = list_take_first(&p->requests)) != NULL) {
         struct peer_request *q = CONTAINER_OF(link, struct peer_request, link);
         mem_free(q->memory);
         mem_free(q);

@@ -24,7 +24,7 @@ static bool is_behind(const struct peers *p)
     int32_t controller = self->peer_guard->controller(p->core);
     bool hears_controller = controller == self->broker_id;
 
-    list_for_each (&p->guests_in, link) {
+    list_for_each (&p->inbound_admitted, link) {
         const struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, in_link);
 
         if (g->catches_up) {
@@ -40,7 +40,7 @@ static bool is_behind(const struct peers *p)
 
 static bool has_control_from(const struct peers *p, int32_t node)
 {
-    list_for_each (&p->guests_in, link) {
+    list_for_each (&p->inbound_admitted, link) {
         if (is_control_of(CONTAINER_OF(link, struct peer_inbound, in_link), node)) {
             return true;
         }

@@ -13,7 +13,7 @@
 
 enum {
     CONTROL_BYTES_MAX = 2 << 20, /* enough for the heartbeats of 10,000 partitions at once */
-    BULK_SHEET_BYTES = 64 << 10,
+    BULK_FRAME_CAPACITY = 64 << 10,
     SHIFT_MAX = 4,
     REFUSALS_WRAP = 1 << 16,
 };
@@ -46,7 +46,7 @@ static void secured(struct peer_link *l)
     struct peer_hello h = hello_for(line_of(l)->node);
 
     h.channel = (uint8_t)l->channel;
-    if (peer_link_say(l, &h) == OK) {
+    if (peer_link_send_hello(l, &h) == OK) {
         peer_link_greet(l->core, l);
     }
 }
@@ -59,7 +59,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     if (peer_hello_check(&h, theirs, true) != OK) {
         bool is_expected = n->id == theirs->node || (n->id < 0 && n->id != PEER_WITHOUT_CLUSTER);
 
-        peers_tell_refusal(n->peers, theirs, is_expected ? &n->at : NULL);
+        peers_report_refusal(n->peers, theirs, is_expected ? &n->at : NULL);
         peer_link_end(l, err_reason());
         return;
     }
@@ -72,7 +72,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     l->frame_bytes_max = theirs->frame_bytes_max;
     l->feature_level = theirs->feature_level;
     peer_link_open(l->core, l);
-    peer_link_sign(l, PEER_FRAME_BEAT);
+    peer_link_heartbeat(l, PEER_FRAME_BEAT);
     bool makes_offers =
         (h.flags & PEER_MAKES_OFFERS) != 0 && (theirs->flags & PEER_WANTS_OFFERS) != 0;
     bool is_member = n->id >= 0 && h.cluster_id.len > 0;
@@ -86,7 +86,7 @@ static bool messages(struct peer_link *l, struct bytes items, struct peer_load *
 {
     struct peer_node *n = line_of(l)->node;
     struct core *c = l->core;
-    bool good = peer_answers(n->peers, n->id, items);
+    bool good = peer_responses_arrived(n->peers, n->id, items);
 
     if (load != NULL) {
         peer_load_free(c, load);
@@ -94,7 +94,7 @@ static bool messages(struct peer_link *l, struct bytes items, struct peer_load *
     return good;
 }
 
-static void sign(struct peer_link *l, enum peer_frame_kind kind)
+static void heartbeat(struct peer_link *l, enum peer_frame_kind kind)
 {
     struct peer_line *line = line_of(l);
     struct peer_node *n = line->node;
@@ -105,18 +105,18 @@ static void sign(struct peer_link *l, enum peer_frame_kind kind)
     line->failures = 0;
     if (l->channel == PEER_CONTROL && !n->alive) {
         n->alive = true;
-        line->tale = (struct peer_tale){0};
+        line->log_limit = (struct peer_log_limit){0};
         log_info("connected to a node", "node=%d address=%s:%u core=%d", n->id, n->at.host,
                  (unsigned)n->at.port, l->core->index);
     }
 }
 
-static void tell_why(struct peer_line *line, const char *why)
+static void log_failure(struct peer_line *line, const char *why)
 {
     struct peer_node *n = line->node;
     struct core *c = n->peers->core;
 
-    if (peer_tale_news(&line->tale, c->now_us, why)) {
+    if (peer_log_limit_allows(&line->log_limit, c->now_us, why)) {
         log_warn("cannot connect to a node", "node=%d address=%s:%u core=%d why=\"%s\"", n->id,
                  n->at.host, (unsigned)n->at.port, c->index, why);
     }
@@ -130,7 +130,7 @@ static void ended(struct peer_link *l, const char *why)
 
     line->is_offered = false;
     if (line->wanted) {
-        tell_why(line, why);
+        log_failure(line, why);
         line->failures++;
         line->wait = (most + 1) / 2 + (int)(env_random(l->core->env) % (uint64_t)(most / 2 + 1));
     }
@@ -152,7 +152,7 @@ static const struct peer_link_user dialled = {.connected = connected,
                                               .secured = secured,
                                               .greeted = greeted,
                                               .messages = messages,
-                                              .sign = sign,
+                                              .heartbeat = heartbeat,
                                               .ended = ended};
 
 /* ---- dialing ---- */
@@ -169,10 +169,11 @@ void peer_node_init(struct peers *p, struct peer_node *n, int32_t id, const stru
         line->link.user = &dialled;
         line->link.core = p->core;
         line->link.channel = (enum peer_channel)i;
-        line->link.out = (struct peer_output){
-            .channel = (uint8_t)i,
-            .bytes_max = bulk ? p->bulk_bytes_max : (size_t)CONTROL_BYTES_MAX,
-            .sheet_bytes = bulk ? (size_t)BULK_SHEET_BYTES : (size_t)PEER_CONTROL_SHEET_BYTES};
+        line->link.out =
+            (struct peer_output){.channel = (uint8_t)i,
+                                 .bytes_max = bulk ? p->bulk_bytes_max : (size_t)CONTROL_BYTES_MAX,
+                                 .frame_capacity = bulk ? (size_t)BULK_FRAME_CAPACITY
+                                                        : (size_t)PEER_CONTROL_FRAME_CAPACITY};
     }
 }
 
@@ -189,7 +190,7 @@ static enum err line_dial(struct peer_line *line, const struct env_endpoint *at)
 {
     if (peer_link_dial(line->node->peers->core, &line->link, at) != OK) {
         line->wait = PEER_WAIT_BEATS_MAX;
-        tell_why(line, err_reason());
+        log_failure(line, err_reason());
         forget_messages(line);
     }
     return line->link.state == PEER_LINK_CLOSED ? ERR_CLOSED : OK;
@@ -255,7 +256,8 @@ void peer_node_named(struct peer_node *n)
             forget_messages(control);
             forget_messages(&n->lines[PEER_BULK]);
             ended(&control->link, n->naming.why);
-        } else if (peer_tale_news(&n->lookup_tale, n->peers->core->now_us, n->naming.why)) {
+        } else if (peer_log_limit_allows(&n->lookup_log_limit, n->peers->core->now_us,
+                                         n->naming.why)) {
             log_warn("host name lookup failed, using the last known address",
                      "node=%d address=%s why=\"%s\"", n->id, n->resolved.host, n->naming.why);
         }
@@ -319,8 +321,8 @@ static void line_tick(struct peer_line *line)
     } else if (bulk && !line->is_offered && ++line->idle >= PEER_BULK_IDLE_BEATS) {
         line->wanted = false;
         peer_link_end(l, "idle");
-    } else if (list_empty(&l->out.sheets) || !bulk) {
-        peer_link_sign(l, PEER_FRAME_BEAT);
+    } else if (list_empty(&l->out.frames) || !bulk) {
+        peer_link_heartbeat(l, PEER_FRAME_BEAT);
     }
 }
 

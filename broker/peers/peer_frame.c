@@ -50,7 +50,7 @@ enum err peer_item_read(struct bytes *content, struct peer_item *out)
     size_t head = wire_u32(&r), body = wire_u32(&r);
     out->head = wire_bytes(&r, head);
     out->body = wire_bytes(&r, body);
-    if (r.err != OK || out->kind == 0 || form > PEER_ANSWERED) {
+    if (r.err != OK || out->kind == 0 || form > PEER_FORM_RESPONSE) {
         return ERR_MALFORMED;
     }
     out->form = (enum peer_form)form;

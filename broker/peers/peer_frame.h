@@ -36,9 +36,9 @@ void peer_frame_write(uint8_t at[PEER_FRAME_HEAD_BYTES], const struct peer_frame
 bool peer_frame_intact(const uint8_t at[PEER_FRAME_HEAD_BYTES], struct bytes content);
 
 enum peer_form {
-    PEER_TOLD, /* one-way: no response is expected */
-    PEER_ASKED,
-    PEER_ANSWERED,
+    PEER_FORM_ONE_WAY, /* one-way: no response is expected */
+    PEER_FORM_REQUEST,
+    PEER_FORM_RESPONSE,
 };
 
 enum peer_status {

@@ -131,17 +131,17 @@ enum err peer_hello_read(struct bytes in, struct peer_hello *out)
 }
 
 /* The first hello is the dialing node's, the second the accepting node's. */
-static enum err check_cluster(const struct peer_hello *asks, const struct peer_hello *is_asked)
+static enum err check_cluster(const struct peer_hello *dialer, const struct peer_hello *acceptor)
 {
-    struct bytes a = asks->cluster_id, b = is_asked->cluster_id;
+    struct bytes a = dialer->cluster_id, b = acceptor->cluster_id;
 
     if (b.len == 0) {
-        return fail(ERR_USAGE, "node %d has not joined a cluster yet", is_asked->node);
+        return fail(ERR_USAGE, "node %d has not joined a cluster yet", acceptor->node);
     }
     if (a.len > 0 && !bytes_equal(a, b)) {
         return fail(ERR_USAGE,
                     "node %d belongs to cluster %.*s, node %d to cluster %.*s: check the addresses",
-                    asks->node, BYTES_ARG(bytes_slice(a, 0, ID_SHOWN)), is_asked->node,
+                    dialer->node, BYTES_ARG(bytes_slice(a, 0, ID_SHOWN)), acceptor->node,
                     BYTES_ARG(bytes_slice(b, 0, ID_SHOWN)));
     }
     return OK;
@@ -182,7 +182,7 @@ static enum err check_features(const struct peer_hello *of, const struct peer_he
 enum err peer_hello_check(const struct peer_hello *mine, const struct peer_hello *theirs,
                           bool dialled)
 {
-    const struct peer_hello *asks = dialled ? mine : theirs, *is_asked = dialled ? theirs : mine;
+    const struct peer_hello *dialer = dialled ? mine : theirs, *acceptor = dialled ? theirs : mine;
 
     if (theirs->version_least > mine->version || theirs->version < mine->version_least) {
         return fail(ERR_USAGE,
@@ -190,20 +190,20 @@ enum err peer_hello_check(const struct peer_hello *mine, const struct peer_hello
                     "upgrade the older node",
                     mine->version, theirs->version);
     }
-    TRY(check_cluster(asks, is_asked));
-    if (asks->wanted != PEER_ANY_NODE && asks->wanted != is_asked->node) {
-        return fail(ERR_USAGE, "node %d answers at the address of node %d", is_asked->node,
-                    asks->wanted);
+    TRY(check_cluster(dialer, acceptor));
+    if (dialer->wanted != PEER_ANY_NODE && dialer->wanted != acceptor->node) {
+        return fail(ERR_USAGE, "node %d answers at the address of node %d", acceptor->node,
+                    dialer->wanted);
     }
     if (mine->node == theirs->node &&
-        asks->cluster_id.len > 0) { /* a node outside any cluster has no final node id yet */
+        dialer->cluster_id.len > 0) { /* a node outside any cluster has no final node id yet */
         bool itself = uuid_equal(mine->directory_id, theirs->directory_id);
         return fail(ERR_USAGE,
                     itself ? "node %d reaches itself at this address"
                            : "two nodes have node.id %d: each needs its own",
                     mine->node);
     }
-    TRY(check_quorum(asks, is_asked));
+    TRY(check_quorum(dialer, acceptor));
     TRY(check_features(mine, theirs));
     return check_features(theirs, mine);
 }

@@ -18,14 +18,14 @@
 enum {
     SLICES = 64, /* per send call */
     SENDS_PER_TURN = 4,
-    LOAD_BYTES_PER_VISIT = 512 << 10,
+    LOAD_BYTES_PER_EVENT = 512 << 10,
 };
 
 /* ---- poller registration ---- */
 
 static bool reads(const struct peer_link *l)
 {
-    return l->state != PEER_LINK_CONNECTING && !list_linked(&l->rest_link);
+    return l->state != PEER_LINK_CONNECTING && !list_linked(&l->paused_link);
 }
 
 static bool writes(const struct peer_link *l)
@@ -84,8 +84,8 @@ void peer_load_free(struct core *c, struct peer_load *load)
     p->load_bytes -= load->size;
     mem_free(load->parcels);
     mem_free(load);
-    while (p->load_bytes <= p->load_bytes_max && (link = list_take_first(&p->resting)) != NULL) {
-        watch(CONTAINER_OF(link, struct peer_link, rest_link));
+    while (p->load_bytes <= p->load_bytes_max && (link = list_take_first(&p->paused)) != NULL) {
+        watch(CONTAINER_OF(link, struct peer_link, paused_link));
     }
 }
 
@@ -102,8 +102,8 @@ void peer_link_leave(struct peer_link *l)
     if (list_linked(&l->dirty_link)) {
         list_remove(&p->dirty, &l->dirty_link);
     }
-    if (list_linked(&l->rest_link)) {
-        list_remove(&p->resting, &l->rest_link);
+    if (list_linked(&l->paused_link)) {
+        list_remove(&p->paused, &l->paused_link);
     }
     if (list_linked(&l->buffered_link)) {
         list_remove(&p->buffered, &l->buffered_link);
@@ -112,7 +112,7 @@ void peer_link_leave(struct peer_link *l)
 
 void peer_link_end(struct peer_link *l, const char *why)
 {
-    char reason[PEER_TALE_BYTES];
+    char reason[PEER_REASON_BYTES];
 
     if (l->state == PEER_LINK_CLOSED) {
         return;
@@ -180,16 +180,16 @@ enum err peer_link_put(struct peer_link *l, const struct peer_draft *d)
     return OK;
 }
 
-void peer_link_sign(struct peer_link *l, enum peer_frame_kind kind)
+void peer_link_heartbeat(struct peer_link *l, enum peer_frame_kind kind)
 {
-    if (l->state == PEER_LINK_OPEN && peer_output_sign(&l->out, kind) == OK) {
+    if (l->state == PEER_LINK_OPEN && peer_output_heartbeat(&l->out, kind) == OK) {
         dirty(l);
     }
 }
 
 /* ---- the hello exchange ---- */
 
-enum err peer_link_say(struct peer_link *l, const struct peer_hello *h)
+enum err peer_link_send_hello(struct peer_link *l, const struct peer_hello *h)
 {
     uint8_t at[PEER_HELLO_BYTES_MAX];
     size_t len = peer_hello_write(at, h), done = 0, sent;
@@ -269,7 +269,7 @@ static void take_frame(struct peer_link *l, const uint8_t *head, struct bytes it
     }
     l->in.sequence++;
     if (f.kind != PEER_FRAME_MESSAGES) {
-        l->user->sign(l, (enum peer_frame_kind)f.kind);
+        l->user->heartbeat(l, (enum peer_frame_kind)f.kind);
     } else if (!l->user->messages(l, items, load)) {
         peer_link_end(l, "received a malformed message");
     }
@@ -282,7 +282,7 @@ static bool receive(struct peer_link *l, uint8_t *to, size_t len, size_t *got)
 
     if (e == OK) {
         note_buffered(l);
-        l->heard = true;
+        l->has_input = true;
         l->core->stats.peer_bytes_in += *got;
         return true;
     }
@@ -295,7 +295,7 @@ static bool receive(struct peer_link *l, uint8_t *to, size_t len, size_t *got)
 static void receive_load(struct peer_link *l)
 {
     struct peer_load *load = l->in.load;
-    size_t left = LOAD_BYTES_PER_VISIT, got;
+    size_t left = LOAD_BYTES_PER_EVENT, got;
 
     while (load->have < load->size && left > 0) {
         if (!receive(l, load->at + load->have, MIN(load->size - load->have, left), &got)) {
@@ -364,7 +364,7 @@ static void receive_frames(struct peer_link *l)
     size_t had = l->in.head_len, got;
 
     if (!has_room(l)) {
-        list_add_last(&p->resting, &l->rest_link);
+        list_add_last(&p->paused, &l->paused_link);
         watch(l);
         return;
     }
@@ -502,16 +502,16 @@ void peer_link_open(struct core *c, struct peer_link *l)
     l->core = c;
     l->state = PEER_LINK_OPEN;
     l->silent = 0;
-    l->heard = l->blocked = false;
+    l->has_input = l->blocked = false;
     watch(l);
-    if (!list_empty(&l->out.sheets) || transport_has_unsent(&l->transport)) {
+    if (!list_empty(&l->out.frames) || transport_has_unsent(&l->transport)) {
         dirty(l);
     }
 }
 
 int peer_link_tick(struct peer_link *l)
 {
-    l->silent = l->heard || list_linked(&l->rest_link) ? 0 : l->silent + 1;
-    l->heard = false;
+    l->silent = l->has_input || list_linked(&l->paused_link) ? 0 : l->silent + 1;
+    l->has_input = false;
     return l->silent;
 }

@@ -24,7 +24,7 @@ struct peer_link_user {
     /* Receives a frame's unvalidated items, and takes ownership of `load`, the buffer that holds them. If `load` is NULL, they are valid
      * only during the call. Returns false if they are malformed. */
     bool (*messages)(struct peer_link *l, struct bytes items, struct peer_load *load);
-    void (*sign)(struct peer_link *l, enum peer_frame_kind kind);
+    void (*heartbeat)(struct peer_link *l, enum peer_frame_kind kind);
     /* The link has closed. `why` is valid only during the call. */
     void (*ended)(struct peer_link *l, const char *why);
 };
@@ -33,8 +33,9 @@ struct peer_link_user {
 struct peer_arrival {
     int home; /* the core that received them */
     int32_t from;
-    uint64_t guest; /* id of the inbound connection for responses; 0 if this node is the sender */
-    bool only_asks; /* the sender may send only requests; anything else is malformed */
+    uint64_t
+        inbound_id; /* id of the inbound connection for responses; 0 if this node is the sender */
+    bool only_requests; /* the sender may send only requests; anything else is malformed */
     struct bytes items;
 };
 
@@ -66,10 +67,10 @@ struct peer_link {
     enum peer_channel channel;
     uint32_t interest;
     struct list_link dirty_link;    /* in peers->dirty if there is output to send */
-    struct list_link rest_link;     /* in peers->resting if reading is paused for lack of memory */
+    struct list_link paused_link;   /* in peers->paused if reading is paused for lack of memory */
     struct list_link buffered_link; /* in peers->buffered if TLS has read ahead */
     bool blocked;                   /* the socket's send buffer is full */
-    bool heard;                     /* data has arrived since the last peer_link_tick() */
+    bool has_input;                 /* data has arrived since the last peer_link_tick() */
     int silent;                     /* consecutive ticks without input */
     struct peer_output out;
     size_t frame_bytes_max; /* the largest frame that the other node accepts; 0 until known */
@@ -96,7 +97,7 @@ void peer_link_secured(struct peer_link *l, const struct transport *transport, c
 /* Processes input that TLS has buffered, which the poller will not report. */
 void peer_link_receive_buffered(struct peer_link *l);
 /* Sends this node's hello. On error the link is closed. */
-enum err peer_link_say(struct peer_link *l, const struct peer_hello *h);
+enum err peer_link_send_hello(struct peer_link *l, const struct peer_hello *h);
 /* Starts waiting on this core for the other node's hello. l->hello may already hold part of it. */
 void peer_link_greet(struct core *c, struct peer_link *l);
 /* Opens the link for frames after the hello exchange. The link may come from another core; see peer_link_leave(). */
@@ -109,7 +110,7 @@ void peer_link_end(struct peer_link *l, const char *why);
 /* Queues a message, to be sent at the end of the event loop iteration or once the link is open. Errors are as for peer_output_put();
  * ERR_LIMIT also if the message is larger than the other node accepts. */
 enum err peer_link_put(struct peer_link *l, const struct peer_draft *d);
-void peer_link_sign(struct peer_link *l, enum peer_frame_kind kind);
+void peer_link_heartbeat(struct peer_link *l, enum peer_frame_kind kind);
 /* Sends as much queued output as the socket accepts. */
 void peer_link_flush(struct peer_link *l);
 

@@ -4,7 +4,7 @@
  *          connection, because a node that restarts elsewhere keeps its name but not its address.
  * OUTAGE   Only the first connection waits for its lookup. Later ones dial the last good address meanwhile, and a lookup that fails
  *          closes nothing (peer_dial.c). Several run at once, so a slow one does not delay the others.
- * OWNER    Each core creates its own thread pool at its first lookup. A peer_node is not freed until its lookup has returned.
+ * OWNER    Each core creates its own lane at its first lookup. A peer_node is not freed until its lookup has returned.
  */
 #include "base/env.h"
 #include "broker/peers/peers_internal.h"
@@ -42,7 +42,7 @@ enum err peer_name_look_up(struct peer_node *n)
 
     ASSERT(!naming->busy);
     if (p->names == NULL) {
-        TRY(env_pool_new(p->core->env, "names", LOOKUPS_AT_ONCE, &p->names));
+        TRY(env_lane_new(p->core->env, "names", LOOKUPS_AT_ONCE, &p->names));
     }
     naming->job =
         (struct core_job){.job = {.run = look_up, .home = p->core->poller}, .done = looked_up};
@@ -56,7 +56,7 @@ enum err peer_name_look_up(struct peer_node *n)
 void peer_names_free(struct peers *p)
 {
     if (p->names != NULL) {
-        env_pool_free(p->core->env, p->names);
+        env_lane_free(p->core->env, p->names);
         core_jobs_drop(p->core);
         p->names = NULL;
     }

@@ -61,7 +61,7 @@ static void secured(struct peer_link *l)
     h.channel = (uint8_t)l->channel;
     h.core = o->core;
     h.core_count = o->core_count;
-    if (peer_link_say(l, &h) != OK) {
+    if (peer_link_send_hello(l, &h) != OK) {
         return;
     }
     peer_link_leave(l);
@@ -188,7 +188,7 @@ void peer_offers_tick(struct peers *p)
     }
 }
 
-void peer_offers_let_go(struct peers *p)
+void peer_offers_close(struct peers *p)
 {
     list_for_each (&p->offers, link) {
         peer_link_end(&CONTAINER_OF(link, struct peer_offer, link)->dial, "shutting down");
@@ -216,12 +216,12 @@ bool peer_awaits_offer(const struct peer_node *n)
     if ((p->hello.flags & PEER_WANTS_OFFERS) == 0) {
         return false;
     }
-    list_for_each (&p->guests, link) {
+    list_for_each (&p->inbound, link) {
         if (makes_offers(CONTAINER_OF(link, struct peer_inbound, here_link), n->id)) {
             return true;
         }
     }
-    list_for_each (&p->guests_in, link) {
+    list_for_each (&p->inbound_admitted, link) {
         if (makes_offers(CONTAINER_OF(link, struct peer_inbound, in_link), n->id)) {
             return true;
         }

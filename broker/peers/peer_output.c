@@ -22,36 +22,38 @@ size_t peer_draft_bytes(const struct peer_draft *d)
     return bytes;
 }
 
-static struct peer_sheet *sheet_new(struct peer_output *o, enum peer_frame_kind kind, size_t cap)
+static struct peer_out_frame *frame_new(struct peer_output *o, enum peer_frame_kind kind,
+                                        size_t cap)
 {
-    struct peer_sheet *s = mem_alloc(sizeof(*s) + cap);
+    struct peer_out_frame *s = mem_alloc(sizeof(*s) + cap);
 
     if (s == NULL) {
         return NULL;
     }
-    *s = (struct peer_sheet){.kind = kind, .len = PEER_FRAME_HEAD_BYTES, .cap = cap};
+    *s = (struct peer_out_frame){.kind = kind, .len = PEER_FRAME_HEAD_BYTES, .cap = cap};
     o->bytes += sizeof(*s) + cap;
-    list_add_last(&o->sheets, &s->link);
+    list_add_last(&o->frames, &s->link);
     return s;
 }
 
-void peer_sheet_free(struct peer_sheet *s)
+void peer_out_frame_free(struct peer_out_frame *s)
 {
     mem_free(s);
 }
 
 /* Returns the last frame if it is open and has room for `bytes` more, otherwise NULL. */
-static struct peer_sheet *open_sheet(const struct peer_output *o, size_t bytes)
+static struct peer_out_frame *open_frame(const struct peer_output *o, size_t bytes)
 {
-    struct list_link *link = list_last(&o->sheets);
-    struct peer_sheet *s = link == NULL ? NULL : CONTAINER_OF(link, struct peer_sheet, link);
+    struct list_link *link = list_last(&o->frames);
+    struct peer_out_frame *s =
+        link == NULL ? NULL : CONTAINER_OF(link, struct peer_out_frame, link);
 
     return s != NULL && !s->closed && s->kind == PEER_FRAME_MESSAGES && s->cap - s->len >= bytes
                ? s
                : NULL;
 }
 
-static void add(struct peer_sheet *s, struct bytes b)
+static void add(struct peer_out_frame *s, struct bytes b)
 {
     if (b.len > 0) {
         s->crc = crc32c_copy(s->crc, s->at + s->len, b);
@@ -86,9 +88,10 @@ enum err peer_output_put(struct peer_output *o, const struct peer_draft *d)
     if (!admit(o, d, bytes)) {
         return ERR_LIMIT;
     }
-    struct peer_sheet *s = open_sheet(o, bytes);
+    struct peer_out_frame *s = open_frame(o, bytes);
     if (s == NULL) {
-        s = sheet_new(o, PEER_FRAME_MESSAGES, MAX(o->sheet_bytes, PEER_FRAME_HEAD_BYTES + bytes));
+        s = frame_new(o, PEER_FRAME_MESSAGES,
+                      MAX(o->frame_capacity, PEER_FRAME_HEAD_BYTES + bytes));
     }
     if (s == NULL) {
         return ERR_NOMEM;
@@ -103,12 +106,12 @@ enum err peer_output_put(struct peer_output *o, const struct peer_draft *d)
     return OK;
 }
 
-enum err peer_output_sign(struct peer_output *o, enum peer_frame_kind kind)
+enum err peer_output_heartbeat(struct peer_output *o, enum peer_frame_kind kind)
 {
-    return sheet_new(o, kind, PEER_FRAME_HEAD_BYTES) == NULL ? ERR_NOMEM : OK;
+    return frame_new(o, kind, PEER_FRAME_HEAD_BYTES) == NULL ? ERR_NOMEM : OK;
 }
 
-static void sheet_close(struct peer_output *o, struct peer_sheet *s)
+static void frame_close(struct peer_output *o, struct peer_out_frame *s)
 {
     struct peer_frame head = {.version = PEER_FRAME_VERSION,
                               .channel = o->channel,
@@ -127,13 +130,13 @@ int peer_output_slices(struct peer_output *o, struct env_slice *slices, int max)
     size_t skip = o->sent;
     int n = 0;
 
-    list_for_each (&o->sheets, link) {
-        struct peer_sheet *s = CONTAINER_OF(link, struct peer_sheet, link);
+    list_for_each (&o->frames, link) {
+        struct peer_out_frame *s = CONTAINER_OF(link, struct peer_out_frame, link);
         if (n == max) {
             break;
         }
         if (!s->closed) {
-            sheet_close(o, s);
+            frame_close(o, s);
         }
         slices[n++] = (struct env_slice){s->at + skip, s->len - skip};
         skip = 0;
@@ -144,35 +147,36 @@ int peer_output_slices(struct peer_output *o, struct env_slice *slices, int max)
 void peer_output_sent(struct peer_output *o, size_t bytes)
 {
     o->sent += bytes;
-    while (!list_empty(&o->sheets)) {
-        struct peer_sheet *s = CONTAINER_OF(list_first(&o->sheets), struct peer_sheet, link);
+    while (!list_empty(&o->frames)) {
+        struct peer_out_frame *s =
+            CONTAINER_OF(list_first(&o->frames), struct peer_out_frame, link);
         if (o->sent < s->len) {
             return;
         }
         o->sent -= s->len;
-        peer_sheet_free(peer_output_take(o));
+        peer_out_frame_free(peer_output_take(o));
     }
     ASSERT(o->sent == 0);
 }
 
-struct peer_sheet *peer_output_take(struct peer_output *o)
+struct peer_out_frame *peer_output_take(struct peer_output *o)
 {
-    struct list_link *link = list_take_first(&o->sheets);
+    struct list_link *link = list_take_first(&o->frames);
 
     if (link == NULL) {
         return NULL;
     }
-    struct peer_sheet *s = CONTAINER_OF(link, struct peer_sheet, link);
+    struct peer_out_frame *s = CONTAINER_OF(link, struct peer_out_frame, link);
     o->bytes -= sizeof(*s) + s->cap;
     return s;
 }
 
 void peer_output_drop(struct peer_output *o)
 {
-    struct peer_sheet *s;
+    struct peer_out_frame *s;
 
     while ((s = peer_output_take(o)) != NULL) {
-        peer_sheet_free(s);
+        peer_out_frame_free(s);
     }
     o->sent = 0;
     o->sequence = 0;

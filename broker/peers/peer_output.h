@@ -9,7 +9,7 @@
 #include "broker/peers/peer_frame.h"
 
 /* One outgoing frame. */
-struct peer_sheet {
+struct peer_out_frame {
     struct list_link link;
     enum peer_frame_kind kind;
     bool closed; /* the header is written, so no more messages can be added */
@@ -21,9 +21,9 @@ struct peer_sheet {
 /* To initialize, zero it and set the first three fields. */
 struct peer_output {
     uint8_t channel;
-    size_t bytes_max;   /* the queue is full when `bytes` reaches this */
-    size_t sheet_bytes; /* the default capacity of a frame */
-    struct list sheets;
+    size_t bytes_max;      /* the queue is full when `bytes` reaches this */
+    size_t frame_capacity; /* the default capacity of a frame */
+    struct list frames;
     size_t bytes;  /* memory of all queued frames */
     size_t excess; /* bytes of bodyless messages that were accepted while the queue was full */
     size_t sent;   /* bytes of the first frame that are already sent */
@@ -43,13 +43,13 @@ size_t peer_draft_bytes(const struct peer_draft *d);
 /* Queues a message. ERR_LIMIT if the queue is full, or ERR_NOMEM; the queue is then unchanged. */
 enum err peer_output_put(struct peer_output *o, const struct peer_draft *d);
 /* Queues a PEER_FRAME_BEAT or PEER_FRAME_ECHO, even if the queue is full. ERR_NOMEM. */
-enum err peer_output_sign(struct peer_output *o, enum peer_frame_kind kind);
+enum err peer_output_heartbeat(struct peer_output *o, enum peer_frame_kind kind);
 /* Fills `slices` with the next bytes to send, and returns the number of slices. */
 int peer_output_slices(struct peer_output *o, struct env_slice *slices, int max);
 /* Removes `bytes` sent bytes from the front of the queue. */
 void peer_output_sent(struct peer_output *o, size_t bytes);
-/* Removes the first frame, for local delivery. Returns NULL if the queue is empty. Free the frame with peer_sheet_free(). */
-struct peer_sheet *peer_output_take(struct peer_output *o);
-void peer_sheet_free(struct peer_sheet *s);
+/* Removes the first frame, for local delivery. Returns NULL if the queue is empty. Free the frame with peer_out_frame_free(). */
+struct peer_out_frame *peer_output_take(struct peer_output *o);
+void peer_out_frame_free(struct peer_out_frame *s);
 /* Drops all frames and resets the sequence number. */
 void peer_output_drop(struct peer_output *o);

@@ -48,13 +48,13 @@ struct peer_node *peers_route(const struct peers *p, const struct peer_message *
     return n != NULL && n->data != NULL && may_hold_records ? n->data : n;
 }
 
-bool peer_tale_news(struct peer_tale *t, uint64_t now_us, const char *why)
+bool peer_log_limit_allows(struct peer_log_limit *t, uint64_t now_us, const char *why)
 {
-    if (strcmp(t->why, why) == 0 && now_us - t->told_us < PEER_TALE_US) {
+    if (strcmp(t->why, why) == 0 && now_us - t->logged_us < PEER_LOG_REPEAT_US) {
         return false;
     }
     (void)snprintf(t->why, sizeof(t->why), "%s", why);
-    t->told_us = now_us;
+    t->logged_us = now_us;
     return true;
 }
 
@@ -65,7 +65,7 @@ static void tick(struct timer *t)
     list_for_each (&p->nodes, link) {
         peer_node_tick(CONTAINER_OF(link, struct peer_node, link));
     }
-    list_for_each (&p->guests, link) {
+    list_for_each (&p->inbound, link) {
         peer_inbound_tick(CONTAINER_OF(link, struct peer_inbound, here_link));
     }
     peer_offers_tick(p);
@@ -74,7 +74,7 @@ static void tick(struct timer *t)
 
 void peers_wake(struct peers *p)
 {
-    if (!timer_pending(&p->tick) && (!list_empty(&p->nodes) || !list_empty(&p->guests))) {
+    if (!timer_pending(&p->tick) && (!list_empty(&p->nodes) || !list_empty(&p->inbound))) {
         core_timer(p->core, &p->tick, PEER_BEAT_US);
     }
 }
@@ -100,7 +100,7 @@ static struct peers *peers_new(struct core *c)
         bounds_set(p);
         p->self = (struct peer_output){.channel = PEER_BULK,
                                        .bytes_max = p->bulk_bytes_max,
-                                       .sheet_bytes = PEER_CONTROL_SHEET_BYTES};
+                                       .frame_capacity = PEER_CONTROL_FRAME_CAPACITY};
     }
     return p;
 }
@@ -170,7 +170,7 @@ enum err peers_join(struct core *c, const struct peer_cluster *cluster)
     list_for_each (&p->nodes, link) {
         peer_node_end(CONTAINER_OF(link, struct peer_node, link), "this node is joining a cluster");
     }
-    list_for_each (&p->guests, link) {
+    list_for_each (&p->inbound, link) {
         peer_link_end(&CONTAINER_OF(link, struct peer_inbound, here_link)->link,
                       "this node is joining a cluster");
     }
@@ -182,8 +182,8 @@ void peers_on_refusal(struct core *c, void (*refused)(struct core *c, const stru
     c->peers->refused = refused;
 }
 
-void peers_tell_refusal(const struct peers *p, const struct peer_hello *theirs,
-                        const struct env_endpoint *dialled)
+void peers_report_refusal(const struct peers *p, const struct peer_hello *theirs,
+                          const struct env_endpoint *dialled)
 {
     if (p->refused != NULL) {
         p->refused(p->core, &(struct peer_refusal){.node = theirs->node,
@@ -213,7 +213,7 @@ void peers_require_level(struct core *c, uint32_t level)
         end_if_too_old(&CONTAINER_OF(link, struct peer_node, link)->lines[PEER_CONTROL].link,
                        level);
     }
-    list_for_each (&p->guests, link) {
+    list_for_each (&p->inbound, link) {
         end_if_too_old(&CONTAINER_OF(link, struct peer_inbound, here_link)->link, level);
     }
 }
@@ -388,36 +388,36 @@ static void deliver_to_self(struct peers *p)
 {
     struct core *c = p->core;
 
-    for (size_t left = p->self.sheets.len; left > 0; left--) {
-        struct peer_sheet *s = peer_output_take(&p->self);
+    for (size_t left = p->self.frames.len; left > 0; left--) {
+        struct peer_out_frame *s = peer_output_take(&p->self);
         struct bytes items = {s->at + PEER_FRAME_HEAD_BYTES, s->len - PEER_FRAME_HEAD_BYTES};
         struct peer_arrival a = {.home = c->index, .from = c->node->broker_id, .items = items};
         bool good = peer_arrive(c, &a, NULL);
         ASSERT(good);
-        peer_sheet_free(s);
+        peer_out_frame_free(s);
     }
 }
 
 /* ---- event loop hooks ---- */
 
-static void tell_changed(struct core *c, struct peer_node *n)
+static void report_liveness(struct core *c, struct peer_node *n)
 {
-    n->alive_told = n->alive;
+    n->alive_reported = n->alive;
     for (int i = 0; i < c->node->peer_handler_count; i++) {
         const struct peer_handler *t = &c->node->peer_takers[i];
         if (t->changed != NULL) {
-            t->changed(c, n->id, n->alive_told);
+            t->changed(c, n->id, n->alive_reported);
         }
     }
 }
 
 /* Reports one liveness change, and returns false if there is none. Only one, because a callback may remove any node from the list. */
-static bool tell_one(struct peers *p)
+static bool report_one_change(struct peers *p)
 {
     list_for_each (&p->nodes, link) {
         struct peer_node *n = CONTAINER_OF(link, struct peer_node, link);
-        if (n->alive != n->alive_told && !n->is_data) {
-            tell_changed(p->core, n);
+        if (n->alive != n->alive_reported && !n->is_data) {
+            report_liveness(p->core, n);
             return true;
         }
     }
@@ -431,7 +431,7 @@ void peers_turn(struct core *c)
     if (p == NULL) {
         return;
     }
-    for (int i = 0; i < PEER_NODE_COUNT_MAX && tell_one(p); i++) {
+    for (int i = 0; i < PEER_NODE_COUNT_MAX && report_one_change(p); i++) {
     }
     deliver_to_self(p);
     for (size_t left = p->buffered.len; left > 0 && !list_empty(&p->buffered); left--) {
@@ -452,7 +452,7 @@ bool peers_turn_end(struct core *c)
          left--) {
         peer_link_flush(CONTAINER_OF(link, struct peer_link, dirty_link));
     }
-    peer_guests_send(p);
+    peer_inbound_send_moving(p);
     list_for_each (&p->gone, gone) {
         struct peer_node *n = CONTAINER_OF(gone, struct peer_node, link);
         if (!n->naming.busy) {
@@ -460,24 +460,24 @@ bool peers_turn_end(struct core *c)
             mem_free(n);
         }
     }
-    return !list_empty(&p->dirty) || !list_empty(&p->buffered) || !list_empty(&p->self.sheets);
+    return !list_empty(&p->dirty) || !list_empty(&p->buffered) || !list_empty(&p->self.frames);
 }
 
 /* ---- shutdown ---- */
 
-void peers_let_go(struct core *c)
+void peers_close(struct core *c)
 {
     struct peers *p = c->peers;
 
     if (p == NULL) {
         return;
     }
-    peer_calls_let_go(p);
+    peer_calls_close(p);
     list_for_each (&p->nodes, link) {
         peer_node_end(CONTAINER_OF(link, struct peer_node, link), "the node is shutting down");
     }
-    peer_offers_let_go(p);
-    peer_guests_let_go(p);
+    peer_offers_close(p);
+    peer_inbound_close_all(p);
     timer_wheel_cancel(&c->timers, &p->tick);
 }
 
@@ -488,7 +488,7 @@ void peers_free(struct core *c)
     if (p == NULL) {
         return;
     }
-    peers_let_go(c);
+    peers_close(c);
     peer_names_free(p);
     list_for_each (&p->nodes, link) {
         mem_free(CONTAINER_OF(link, struct peer_node, link));
@@ -499,7 +499,7 @@ void peers_free(struct core *c)
     peer_output_drop(&p->self);
     peer_loads_free(p);
     peer_calls_free(p);
-    peer_guests_free(p);
+    peer_inbound_free_all(p);
     peer_offers_free(p);
     mem_free(p->scratch);
     mem_free(p);

@@ -29,7 +29,7 @@
 #include "base/uuid.h"
 
 struct core;
-struct core_handoff; /* broker/core/part.h */
+struct core_handoff; /* broker/core/module.h */
 
 enum peer_channel { PEER_CONTROL, PEER_BULK, PEER_CHANNELS };
 
@@ -50,7 +50,7 @@ enum peer_kind {
     PEER_REBUILD = 17,
     PEER_REPLICA_STATE = 24,
     PEER_LEADERSHIP = 20,
-    PEER_QUEUE_STATE = 30,
+    PEER_DURABLE_MAP = 30,
     PEER_CALL = 25,
     PEER_STATS = 26,
     PEER_KIND_MAX = 63
@@ -152,7 +152,7 @@ struct peer_handler {
     enum peer_kind kind;
     /* Receives a one-way message, which is valid only during the call. */
     void (*take)(struct core *on, const struct peer_message *m);
-    /* Receives a request. The handler must call peers_answer(on, q, ...), now or later. */
+    /* Receives a request. The handler must call peers_respond(on, q, ...), now or later. */
     void (*asked)(struct core *on, const struct peer_message *m, struct peer_request *q);
     /* A node's liveness has changed. Called on each core that knows the node, never from inside a function of this header. */
     void (*changed)(struct core *on, int32_t node, bool alive);
@@ -165,7 +165,7 @@ struct peer_call {
     /* Called once, never inside peers_call(). With OK, the response is valid only during the call. ERR_NOT_FOUND, ERR_LIMIT, ERR_NOMEM:
      * the request was not sent (ERR_LIMIT also if the response could not be). ERR_UNSUPPORTED: the node has no handler for it.
      * ERR_CLOSED (connection lost) and ERR_AGAIN (timeout): the request may or may not have been executed. */
-    void (*done)(struct core *on, struct peer_call *call, enum err e, struct bytes answer);
+    void (*done)(struct core *on, struct peer_call *call, enum err e, struct bytes response);
     /* Private to peer_call.c. */
     struct list_link link;
     struct timer timer;
@@ -177,19 +177,19 @@ struct peer_call {
 };
 
 /* Copies the request and sends it to the core that owns its partition on the target node. The caller has set call->done. */
-void peers_call(struct core *c, struct peer_call *call, const struct peer_message *question,
+void peers_call(struct core *c, struct peer_call *call, const struct peer_message *request,
                 uint64_t timeout_us);
 /* Cancels a call, so that done() is not called. Does nothing if the call has completed or the node is shutting down. */
 void peers_call_cancel(struct core *c, struct peer_call *call);
 
 /* Sends the response and frees `q`. Call once, on the core that received the request. */
-void peers_answer(struct core *on, struct peer_request *q, struct bytes bytes);
+void peers_respond(struct core *on, struct peer_request *q, struct bytes bytes);
 
 /* ---- core lifecycle hooks, for broker/node_life.c ---- */
 
 void peers_turn(struct core *c);
 bool peers_turn_end(struct core *c);
-void peers_let_go(struct core *c);
+void peers_close(struct core *c);
 void peers_free(struct core *c);
 /* Takes over a client connection if it starts with PEER_MAGIC. Returns false if it was not taken. */
 bool peers_adopt(struct core *c, const struct core_handoff *s);

@@ -19,7 +19,7 @@
 enum {
     PEER_SCRATCH_BYTES = 64 << 10, /* each core's receive buffer for small frames */
     PEER_CONTROL_FRAME_BYTES_MAX = 64 << 10,
-    PEER_CONTROL_SHEET_BYTES = 8 << 10, /* default capacity of an outgoing control frame */
+    PEER_CONTROL_FRAME_CAPACITY = 8 << 10, /* default capacity of an outgoing control frame */
     PEER_GREETING_BEATS =
         10, /* timeout for connecting and the hello exchange, in heartbeat intervals */
     PEER_SECURING_BEATS = 100, /* timeout for the TLS and SASL handshake */
@@ -29,14 +29,14 @@ enum {
     PEER_BULK_IDLE_BEATS = 600, /* a bulk connection without messages is closed after this time */
     PEER_WAIT_BEATS_MAX = 10,   /* the longest reconnect backoff */
     PEER_INBOUND_COUNT_MAX = 4096, /* inbound connections from other nodes */
-    PEER_TALE_BYTES = 200,
-    PEER_TALE_US = 60 * 1000 * 1000,
+    PEER_REASON_BYTES = 200,
+    PEER_LOG_REPEAT_US = 60 * 1000 * 1000,
 };
 
 /* Rate-limits a recurring log message: the last reason logged, and when. */
-struct peer_tale {
-    char why[PEER_TALE_BYTES];
-    uint64_t told_us;
+struct peer_log_limit {
+    char why[PEER_REASON_BYTES];
+    uint64_t logged_us;
 };
 
 /* An outbound connection and its reconnect state. */
@@ -48,7 +48,7 @@ struct peer_line {
     int wait;        /* ticks until the next attempt */
     int failures;    /* failed attempts since it was last open */
     int idle;        /* ticks without a message */
-    struct peer_tale tale;
+    struct peer_log_limit log_limit;
 };
 
 /* A host name lookup; see peer_name.c. */
@@ -59,7 +59,7 @@ struct peer_naming {
     char host[ENV_HOST_BYTES];
     struct env_address found;
     enum err err;
-    char why[PEER_TALE_BYTES];
+    char why[PEER_REASON_BYTES];
 };
 
 struct peer_node {
@@ -70,14 +70,14 @@ struct peer_node {
     struct peer_line lines[PEER_CHANNELS];
     struct peer_node *data; /* the same node at its address from peers_know_data(), or NULL */
     bool is_data;
-    uint16_t offer_cores;   /* the node's core count if this node makes offers to it, otherwise 0 */
-    bool takes_catch_up;    /* its last hello allowed catch-up offers; only on core 0 */
-    int refusals;           /* failed attempts to open the control connection */
-    bool alive, alive_told; /* current liveness, and the value last reported to the handlers */
+    uint16_t offer_cores; /* the node's core count if this node makes offers to it, otherwise 0 */
+    bool takes_catch_up;  /* its last hello allowed catch-up offers; only on core 0 */
+    int refusals;         /* failed attempts to open the control connection */
+    bool alive, alive_reported; /* current liveness, and the value last reported to the handlers */
     struct peer_naming naming;
     struct env_address
         resolved; /* the last address found for its host name; empty before the first lookup */
-    struct peer_tale lookup_tale;
+    struct peer_log_limit lookup_log_limit;
     struct env_address dialled; /* the address that the control connection dialed */
 };
 
@@ -85,9 +85,9 @@ struct peer_node {
  * hello, and then one core owns the connection until it closes. It returns to its home core the same way, to be freed. */
 struct peer_inbound {
     struct peer_link link;
-    struct list_link made_link; /* in the home core's peers->guests_made */
-    struct list_link in_link;   /* in core 0's peers->guests_in */
-    struct list_link here_link; /* in the owning core's peers->guests or peers->guests_going */
+    struct list_link made_link; /* in the home core's peers->inbound_allocated */
+    struct list_link in_link;   /* in core 0's peers->inbound_admitted */
+    struct list_link here_link; /* in the owning core's peers->inbound or peers->inbound_moving */
     struct message message;     /* carries the connection from core to core */
     int to;
     int home;
@@ -125,19 +125,19 @@ struct peers {
     struct list dirty;       /* links with something to send */
     struct list buffered;    /* links with input that the poller will not report */
     struct peer_output self; /* messages to this node */
-    struct env_pool *names;  /* NULL until a name is looked up */
+    struct env_lane *names;  /* NULL until a name is looked up */
     uint8_t *scratch;        /* NULL until the first read */
     size_t load_bytes, load_bytes_max;
-    struct list resting; /* links that are not read until load_bytes drops */
-    struct list loads;   /* received frames that other cores are reading */
-    struct list guests_made, guests_in, guests;
+    struct list paused; /* links that are not read until load_bytes drops */
+    struct list loads;  /* received frames that other cores are reading */
+    struct list inbound_allocated, inbound_admitted, inbound;
     struct list
-        guests_going; /* inbound connections to pass to another core at the end of this iteration */
-    uint64_t guest_id;     /* core 0: the last id assigned to an inbound connection */
-    struct peer_tale tale; /* rate-limits the logging of closed inbound connections */
-    struct list calls;     /* pending calls, in id order */
+        inbound_moving; /* inbound connections to pass to another core at the end of this iteration */
+    uint64_t last_inbound_id;        /* core 0: the last id assigned to an inbound connection */
+    struct peer_log_limit log_limit; /* rate-limits the logging of closed inbound connections */
+    struct list calls;               /* pending calls, in id order */
     uint64_t call_id;
-    struct list questions; /* received requests whose response has not been sent yet */
+    struct list requests; /* received requests whose response has not been sent yet */
 };
 
 /* peers.c */
@@ -149,10 +149,10 @@ struct peer_hello peers_hello(const struct peers *p);
 /* Starts the heartbeat timer if the core has any known node or inbound connection. */
 void peers_wake(struct peers *p);
 /* Calls peers->refused. `dialled` is as in struct peer_refusal. */
-void peers_tell_refusal(const struct peers *p, const struct peer_hello *theirs,
-                        const struct env_endpoint *dialled);
-/* True if the caller should log `why`: it differs from the last reason, or PEER_TALE_US have passed. */
-bool peer_tale_news(struct peer_tale *t, uint64_t now_us, const char *why);
+void peers_report_refusal(const struct peers *p, const struct peer_hello *theirs,
+                          const struct env_endpoint *dialled);
+/* True if the caller should log `why`: it differs from the last reason, or PEER_LOG_REPEAT_US have passed. */
+bool peer_log_limit_allows(struct peer_log_limit *t, uint64_t now_us, const char *why);
 
 /* peer_dial.c */
 void peer_node_init(struct peers *p, struct peer_node *n, int32_t id,
@@ -184,7 +184,7 @@ void peer_offers_tick(struct peers *p);
 int32_t peer_offer_node(const struct peer_offer *o);
 /* Called when the inbound connection that the offer became has closed. */
 void peer_offer_returned(struct peer_offer *o);
-void peer_offers_let_go(struct peers *p);
+void peer_offers_close(struct peers *p);
 void peer_offers_free(struct peers *p);
 /* True if that node will offer the connections that this one needs, so that there is no need to dial it. */
 bool peer_awaits_offer(const struct peer_node *n);
@@ -194,9 +194,9 @@ bool peer_awaits_offer(const struct peer_node *n);
 struct peer_inbound *peer_inbound_new(struct core *c, const struct transport *t,
                                       const struct caller *caller);
 void peer_inbound_tick(struct peer_inbound *g);
-void peer_guests_send(struct peers *p);
-void peer_guests_let_go(struct peers *p);
-void peer_guests_free(struct peers *p);
+void peer_inbound_send_moving(struct peers *p);
+void peer_inbound_close_all(struct peers *p);
+void peer_inbound_free_all(struct peers *p);
 struct peer_inbound *peer_inbound_find(const struct peers *p, uint64_t id);
 
 /* peer_arrive.c. Delivers the items to their cores. `load` is as in peer_link_user.messages. Returns false if they are malformed. */
@@ -206,16 +206,16 @@ void peer_loads_free(struct peers *p);
 /* peer_call.c */
 
 /* The origin of a received request, to which the response is sent. */
-struct peer_asked {
+struct peer_request_origin {
     int home;
-    uint64_t guest, call;
-    const struct peer_handler *taker; /* NULL if this kind has no handler */
+    uint64_t inbound_id, call;
+    const struct peer_handler *handler; /* NULL if this kind has no handler */
 };
-void peer_request_arrived(struct core *on, const struct peer_asked *asked,
+void peer_request_arrived(struct core *on, const struct peer_request_origin *asked,
                           const struct peer_message *m);
 /* Completes the calls whose responses are in `items`. Returns false if they are malformed. */
-bool peer_answers(struct peers *p, int32_t node, struct bytes items);
+bool peer_responses_arrived(struct peers *p, int32_t node, struct bytes items);
 /* Fails all pending calls to this node with ERR_CLOSED. */
 void peer_calls_fail(const struct peer_node *n);
-void peer_calls_let_go(struct peers *p);
+void peer_calls_close(struct peers *p);
 void peer_calls_free(struct peers *p);

@@ -7,8 +7,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/queues/share_format.h"
 #include "broker/queues/share_leader.h"
-#include "broker/queues/share_stored.h"
 #include "broker/security/broker_produce.h"
 #include "broker/security/owner.h"
 #include "protocol/batch_builder.h"
@@ -318,19 +318,19 @@ static enum err add_letter(struct dead_letter_write *w, const struct share_span 
 }
 
 /* Returns NULL until the span's dead state is committed: after a failover the record could still be accepted. */
-static struct share_span *if_committed(const struct share_state *s, struct share_span *span)
+static struct share_span *if_committed(const struct share_spans *s, struct share_span *span)
 {
     return span != NULL && span->by_state.major <= s->committed ? span : NULL;
 }
 
 static enum err add_letters(struct dead_letter_write *w)
 {
-    const struct share_state *s = &w->sp->state;
+    const struct share_spans *s = &w->sp->state;
 
     w->reader.work = 0;
     w->has_expired = false;
-    for (struct share_span *span = if_committed(s, share_state_next(s, SHARE_RECORD_DEAD));
-         span != NULL; span = if_committed(s, share_state_after(s, span))) {
+    for (struct share_span *span = if_committed(s, share_spans_next(s, SHARE_RECORD_DEAD));
+         span != NULL; span = if_committed(s, share_spans_after(s, span))) {
         if (span->cause == SHARE_CAUSE_EXPIRED && !w->has_expired) {
             if (share_rights_of_letter(w->sp, SHARE_CAUSE_EXPIRED) != SHARE_ALLOWED) {
                 return OK;
@@ -349,18 +349,18 @@ static enum err add_letters(struct dead_letter_write *w)
 
 /* ---- writing ---- */
 
-static void finish_records(struct share_state *s, const int64_t *offsets, int32_t count)
+static void finish_records(struct share_spans *s, const int64_t *offsets, int32_t count)
 {
     for (int32_t i = 0; i < count && !s->failed;) {
-        struct share_span *span = share_state_from(s, offsets[i]);
+        struct share_span *span = share_spans_from(s, offsets[i]);
 
         /* Only this file changes dead spans, and it takes each from its beginning. */
         ASSERT(span != NULL && span->state == SHARE_RECORD_DEAD && span_first(span) == offsets[i]);
         ASSERT(if_committed(s, span) != NULL);
-        if (share_state_cut(s, span, offsets[i] + (count - i) - 1)) {
+        if (share_spans_cut(s, span, offsets[i] + (count - i) - 1)) {
             i += (int32_t)span_size(span);
             s->outcomes[SHARE_DEAD_LETTERED] += (uint64_t)span_size(span);
-            share_state_finish(s, span);
+            share_spans_finish(s, span);
         }
     }
 }
@@ -455,10 +455,10 @@ static void discard(struct share_partition *sp)
 
     dead_letters_close(sp);
     sp->dead_letters.problem = NULL;
-    while (share_stored_pending(&sp->state) < SHARE_PENDING_MAX &&
-           (span = share_state_next(&sp->state, SHARE_RECORD_DEAD)) != NULL) {
+    while (share_format_pending(&sp->state) < SHARE_PENDING_MAX &&
+           (span = share_spans_next(&sp->state, SHARE_RECORD_DEAD)) != NULL) {
         sp->state.outcomes[SHARE_DISCARDED] += (uint64_t)span_size(span);
-        share_state_finish(&sp->state, span);
+        share_spans_finish(&sp->state, span);
     }
 }
 
@@ -486,7 +486,7 @@ void dead_letters_recheck(struct share_partition *sp)
 
 enum share_denial dead_letters_denial(struct share_partition *sp)
 {
-    const struct share_span *next = share_state_next(&sp->state, SHARE_RECORD_DEAD);
+    const struct share_span *next = share_spans_next(&sp->state, SHARE_RECORD_DEAD);
 
     return next == NULL || sp->settings.dead_letter_topic.len == 0
                ? SHARE_ALLOWED
@@ -508,18 +508,18 @@ const char *dead_letters_problem(const struct share_partition *sp)
 void dead_letters_write(struct share_partition *sp)
 {
     struct dead_letters *d = &sp->dead_letters;
-    const struct share_state *s = &sp->state;
+    const struct share_spans *s = &sp->state;
 
     if (s->records[SHARE_RECORD_DEAD] == 0 || s->failed || timer_pending(&d->retry) ||
         (d->write != NULL && d->write->letters.count > 0) ||
-        if_committed(s, share_state_next(s, SHARE_RECORD_DEAD)) == NULL) {
+        if_committed(s, share_spans_next(s, SHARE_RECORD_DEAD)) == NULL) {
         return;
     }
     if (sp->settings.dead_letter_topic.len == 0) {
         discard(sp);
         return;
     }
-    if (!authorize(sp, (enum share_cause)share_state_next(s, SHARE_RECORD_DEAD)->cause)) {
+    if (!authorize(sp, (enum share_cause)share_spans_next(s, SHARE_RECORD_DEAD)->cause)) {
         return;
     }
     const struct image_topic *target =
@@ -549,19 +549,19 @@ const char *dead_letters_check(const struct share_partition *sp)
 {
     const struct core *c = sp->partition->core;
     const struct dead_letter_write *w = sp->dead_letters.write;
-    const struct share_state *s = &sp->state;
+    const struct share_spans *s = &sp->state;
     struct share_settings settings;
     struct caller owner;
 
     if (w == NULL || w->letters.count == 0) {
-        bool is_due = if_committed(s, share_state_next(s, SHARE_RECORD_DEAD)) != NULL;
+        bool is_due = if_committed(s, share_spans_next(s, SHARE_RECORD_DEAD)) != NULL;
 
         return is_due && w == NULL && !timer_pending(&sp->dead_letters.retry) && !s->failed &&
                        !sp->leader->is_saving && !list_linked(&sp->unsaved)
                    ? "a committed dead record waits, and nothing will write its dead letter"
                    : NULL;
     }
-    struct share_span *first = share_state_from(s, w->offsets[0]);
+    struct share_span *first = share_spans_from(s, w->offsets[0]);
 
     if (if_committed(s, first) == NULL || first->state != SHARE_RECORD_DEAD) {
         return "a dead letter is written before the death of its record is committed";

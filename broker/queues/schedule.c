@@ -181,7 +181,7 @@ static enum err page_put(struct schedule_step *step, struct schedule_page *page,
     return page->count == 0 ? OK : schedule_file_add(&step->file, page, &out->slot);
 }
 
-static enum err visit(struct schedule_step *step, struct schedule_summary *summary)
+static enum err scan_page(struct schedule_step *step, struct schedule_summary *summary)
 {
     struct schedule_page page;
     size_t kept = 0;
@@ -238,7 +238,7 @@ static enum err store_incoming(struct schedule_step *step)
         struct schedule_entry e = entries[i];
         bool stays = true;
 
-        if (step->may_release_incoming && step->visited == step->visit_count) {
+        if (step->may_release_incoming && step->scanned == step->scan_count) {
             TRY(wake(step, &e, &stays));
         }
         if (!stays) {
@@ -263,13 +263,13 @@ enum err schedule_work(struct schedule_step *step)
     struct schedule_summary *previous = NULL; /* the last non-empty page, if this step scanned it */
 
     TRY(schedule_holds_add(&step->holds, &step->file, entries, count, step->now_ms));
-    for (; step->visited < step->visit_count && step->released.len / sizeof(int64_t) < RELEASED_MAX;
-         step->visited++) {
-        struct schedule_summary *page = &step->visits[step->visited].page;
-        size_t number = step->visits[step->visited].number;
+    for (; step->scanned < step->scan_count && step->released.len / sizeof(int64_t) < RELEASED_MAX;
+         step->scanned++) {
+        struct schedule_summary *page = &step->scans[step->scanned].page;
+        size_t number = step->scans[step->scanned].number;
 
-        TRY(visit(step, page));
-        if (previous != NULL && step->visits[step->visited - 1].number + 1 != number) {
+        TRY(scan_page(step, page));
+        if (previous != NULL && step->scans[step->scanned - 1].number + 1 != number) {
             previous = NULL;
         }
         if (previous != NULL && fit_together(previous, page)) {
@@ -305,7 +305,7 @@ static void pass_to(struct schedule *s, size_t end)
     s->is_passing = s->pass_at < page_count(s);
 }
 
-static bool needs_visit(const struct schedule *s, size_t i)
+static bool needs_scan(const struct schedule *s, size_t i)
 {
     const struct schedule_summary *page = page_at(s, i);
 
@@ -331,14 +331,14 @@ bool schedule_plan(struct schedule *s, int64_t now_ms)
     step->now_ms = s->now_ms;
     step->page_count = page_count(s);
     step->last_page = step->page_count == 0 ? no_entries : *page_at(s, step->page_count - 1);
-    step->visit_count = step->visited = 0;
+    step->scan_count = step->scanned = 0;
     for (step->pass_end = s->pass_at;
          s->is_passing && has_room && step->pass_end < step->page_count &&
-         step->visit_count < SCHEDULE_VISITS_MAX;
+         step->scan_count < SCHEDULE_SCANS_MAX;
          step->pass_end++) {
-        if (needs_visit(s, step->pass_end)) {
-            step->visits[step->visit_count].number = step->pass_end;
-            step->visits[step->visit_count++].page = *page_at(s, step->pass_end);
+        if (needs_scan(s, step->pass_end)) {
+            step->scans[step->scan_count].number = step->pass_end;
+            step->scans[step->scan_count++].page = *page_at(s, step->pass_end);
         }
     }
     step->may_release_incoming = has_room && (!s->is_passing || step->pass_end == step->page_count);
@@ -370,12 +370,12 @@ enum err schedule_finish(struct schedule *s)
     }
     TRY(buf_reserve(&s->pages, step->new_pages.len));
     TRY(buf_add(&s->released, buf_view(&step->released)));
-    for (size_t i = 0; i < step->visited; i++) {
-        *page_at(s, step->visits[i].number) = step->visits[i].page;
+    for (size_t i = 0; i < step->scanned; i++) {
+        *page_at(s, step->scans[i].number) = step->scans[i].page;
     }
     if (s->is_passing) {
-        pass_to(s, step->visited < step->visit_count ? step->visits[step->visited].number
-                                                     : step->pass_end);
+        pass_to(s, step->scanned < step->scan_count ? step->scans[step->scanned].number
+                                                    : step->pass_end);
     }
     if (step->new_pages.len > 0) {
         add_new_pages(s);

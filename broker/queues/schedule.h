@@ -13,7 +13,7 @@
 #include "broker/queues/schedule_holds.h"
 
 enum {
-    SCHEDULE_VISITS_MAX = 256,    /* pages that one step scans */
+    SCHEDULE_SCANS_MAX = 256,     /* pages that one step scans */
     SCHEDULE_INCOMING_MAX = 8192, /* see schedule_has_room() */
     SCHEDULE_KEY_FILTER_BYTES = 8 << 10,
 };
@@ -34,8 +34,8 @@ struct schedule_step {
     struct {
         size_t number;
         struct schedule_summary page;
-    } visits[SCHEDULE_VISITS_MAX];
-    size_t visit_count, visited;
+    } scans[SCHEDULE_SCANS_MAX];
+    size_t scan_count, scanned;
     size_t page_count, pass_end;
     bool may_release_incoming; /* once all planned pages are scanned */
     struct schedule_summary last_page;

@@ -1,6 +1,6 @@
 /* broker/queues/share_acquire.c: one walk over the next offsets of a share group, batch by batch.
  *
- * The offsets come from a source: an available span, the schedule or the lanes. Consecutive offsets with the same share_decision form
+ * The offsets come from a source: an available span, the schedule or the bands. Consecutive offsets with the same share_decision form
  * a piece, which is then locked, finished or made to wait. A batch whose records need no decision is not decoded at all. The walk has
  * a work budget, so that a filter that matches nothing does not block the core.
  */
@@ -8,10 +8,10 @@
 
 #include "broker/core/request.h"
 #include "broker/partition/traffic.h"
+#include "broker/queues/share_decision.h"
 #include "broker/queues/share_key_scan.h"
 #include "broker/queues/share_keys.h"
 #include "broker/queues/share_schedule.h"
-#include "broker/queues/share_verdict.h"
 
 enum {
     WORK_MAX = 16384, /* budget in share_reader.work: about half a millisecond */
@@ -22,11 +22,11 @@ enum {
 
 struct walk {
     struct share_partition *sp;
-    struct share_state *state;
+    struct share_spans *state;
     struct share_part *part; /* NULL: a sweep */
     struct share_holder holder;
     int64_t now_ms; /* wall clock */
-    bool needs_verdicts, is_strict, is_over;
+    bool needs_decisions, is_strict, is_over;
     enum err rebuilt;                  /* the result of share_schedule_rebuild() */
     int64_t room;                      /* records that may still be acquired */
     struct share_read_failure failure; /* the first failed read */
@@ -34,7 +34,7 @@ struct walk {
 
     /* The source: a span, or else a run. */
     struct share_span *span;
-    struct lanes_run run;
+    struct bands_run run;
     bool is_released;    /* the run comes from the schedule */
     int64_t offset, end; /* the source's remaining offsets */
 
@@ -130,7 +130,7 @@ static struct share_span *take_span(struct walk *w, int64_t last, uint64_t key_h
     struct share_span *span = w->span;
 
     if (span == NULL) {
-        span = share_state_add(w->state, w->offset, last, w->run.priority);
+        span = share_spans_add(w->state, w->offset, last, w->run.priority);
         if (span != NULL && key_hash != 0) {
             share_key_block(w->state, span, key_hash);
         }
@@ -138,10 +138,10 @@ static struct share_span *take_span(struct walk *w, int64_t last, uint64_t key_h
     }
     bool has_rest = last < span->last;
 
-    if (!share_state_cut(w->state, span, last)) {
+    if (!share_spans_cut(w->state, span, last)) {
         return NULL;
     }
-    w->span = has_rest ? share_state_from(w->state, last + 1) : NULL;
+    w->span = has_rest ? share_spans_from(w->state, last + 1) : NULL;
     return span;
 }
 
@@ -152,14 +152,14 @@ static void deliver(struct walk *w, int64_t last, uint64_t key_hash)
 
     ASSERT(range.first > w->last_offset && last < partition_high_watermark(w->sp->partition));
     if (is_plain && w->fresh != NULL && continues_range(w, range.first, 1)) {
-        share_state_extend(w->state, w->fresh, last);
+        share_spans_extend(w->state, w->fresh, last);
         add_to_reply(w, range, 1);
         return;
     }
     struct share_span *span = take_span(w, last, key_hash);
 
     if (span != NULL) {
-        share_state_lock(w->state, span, &w->holder);
+        share_spans_lock(w->state, span, &w->holder);
     }
     if (!w->state->failed && span != NULL) {
         w->fresh = is_plain ? span : NULL;
@@ -168,7 +168,7 @@ static void deliver(struct walk *w, int64_t last, uint64_t key_hash)
     }
 }
 
-static void put_aside(struct walk *w, int64_t last, const struct share_verdict *v)
+static void put_aside(struct walk *w, int64_t last, const struct share_decision *v)
 {
     bool is_dropped = v->action == SHARE_SKIP || v->action == SHARE_FILTER;
 
@@ -195,18 +195,18 @@ static void put_aside(struct walk *w, int64_t last, const struct share_verdict *
     struct share_span *span = take_span(w, last, blocks ? v->key_hash : 0);
 
     if (span != NULL && is_dropped && span_first(span) < w->state->log_start) {
-        share_state_drop(w->state, span);
+        share_spans_drop(w->state, span);
     } else if (span != NULL && is_dropped) {
-        share_state_finish(w->state, span);
+        share_spans_finish(w->state, span);
     } else if (span != NULL && v->action == SHARE_DELAY) {
-        share_state_delay(w->state, span, v->ready_ms);
+        share_spans_delay(w->state, span, v->ready_ms);
     } else if (span != NULL) {
-        share_state_give_up(w->state, span, SHARE_CAUSE_EXPIRED);
+        share_spans_give_up(w->state, span, SHARE_CAUSE_EXPIRED);
     }
 }
 
 /* Applies the decision to the source's offsets up to `last`. If a limit stops it earlier, the walk ends. */
-static void apply(struct walk *w, int64_t last, const struct share_verdict *v)
+static void apply(struct walk *w, int64_t last, const struct share_decision *v)
 {
     if (last < w->offset || w->is_over) {
         return;
@@ -238,7 +238,7 @@ static void apply(struct walk *w, int64_t last, const struct share_verdict *v)
 
 static void skip_to(struct walk *w, int64_t end)
 {
-    apply(w, end - 1, &(struct share_verdict){.action = SHARE_SKIP});
+    apply(w, end - 1, &(struct share_decision){.action = SHARE_SKIP});
 }
 
 /* ---- batches ---- */
@@ -246,14 +246,14 @@ static void skip_to(struct walk *w, int64_t end)
 /* Consecutive deliverable records without key ordering ("plain") form one piece. Every other record is its own piece. */
 static enum err walk_records(struct walk *w, int64_t end)
 {
-    const struct share_verdict plain = {.action = SHARE_DELIVER};
+    const struct share_decision plain = {.action = SHARE_DELIVER};
     struct share_record record;
     int64_t next = w->offset; /* the records from w->offset up to here are plain */
     enum err e = share_reader_seek(&w->sp->reader, w->offset);
 
     while (e == OK && !w->is_over && (e = share_reader_next(&w->sp->reader, &record)) == OK &&
            record.offset < end) {
-        struct share_verdict v = share_verdict_of(w->sp, &record, w->span, w->now_ms);
+        struct share_decision v = share_decision_of(w->sp, &record, w->span, w->now_ms);
 
         if (w->span == NULL && !w->is_released && share_schedule_wants(w->sp, &v, w->now_ms)) {
             v.action = SHARE_POSTPONE;
@@ -274,7 +274,7 @@ static enum err walk_records(struct walk *w, int64_t end)
         if (!is_plain && w->span == NULL && next < end && !share_may_take_new(w->sp)) {
             w->is_over = true;
         }
-        w->sp->reader.work += share_verdict_work(w->sp, &record);
+        w->sp->reader.work += share_decision_work(w->sp, &record);
         end = w->sp->reader.work > 2 * WORK_MAX ? next : end;
     }
     apply(w, next - 1, &plain);
@@ -288,7 +288,7 @@ static enum err walk_records(struct walk *w, int64_t end)
  * the sweep skips the markers, so that they do not count as lag. */
 static bool hands_out_markers(const struct share_partition *sp)
 {
-    return !share_verdict_is_needed(sp) && sp->fetched_us != 0 &&
+    return !share_decision_is_needed(sp) && sp->fetched_us != 0 &&
            sp->partition->core->now_us - sp->fetched_us < (uint64_t)POLLING_MS * US_PER_MS;
 }
 
@@ -315,15 +315,15 @@ static enum err walk_batch(struct walk *w)
     int64_t end = MIN(w->end, batch_next_offset(h));
 
     if (batch_is_control(h) && w->span == NULL && hands_out_markers(w->sp)) {
-        apply(
-            w, end - 1,
-            &(struct share_verdict){.action = SHARE_DELIVER, .expires_ms = w->now_ms + POLLING_MS});
+        apply(w, end - 1,
+              &(struct share_decision){.action = SHARE_DELIVER,
+                                       .expires_ms = w->now_ms + POLLING_MS});
     } else if (!is_deliverable) {
         skip_to(w, end);
-    } else if (w->needs_verdicts || h->record_count != (int64_t)h->last_offset_delta + 1) {
+    } else if (w->needs_decisions || h->record_count != (int64_t)h->last_offset_delta + 1) {
         return walk_records(w, end);
     } else {
-        apply(w, end - 1, &(struct share_verdict){.action = SHARE_DELIVER});
+        apply(w, end - 1, &(struct share_decision){.action = SHARE_DELIVER});
     }
     return OK;
 }
@@ -357,7 +357,7 @@ static void take(struct walk *w, int64_t count)
     if (w->is_released) {
         share_schedule_take(w->sp, count);
     } else if (count > 0) {
-        lanes_take(w->sp->lanes, &w->run, count);
+        bands_take(w->sp->bands, &w->run, count);
     }
     w->sp->taken += count;
 }
@@ -370,7 +370,7 @@ static bool collect_due(struct walk *w, const struct share_span *next)
     int64_t count = MIN(w->run.count, is_higher ? w->room : w->room - available);
 
     if (count <= 0 || w->last_offset >= 0 || (!is_higher && w->run.priority < next->priority) ||
-        share_state_add(w->state, w->run.offset, w->run.offset + count - 1, w->run.priority) ==
+        share_spans_add(w->state, w->run.offset, w->run.offset + count - 1, w->run.priority) ==
             NULL) {
         return false;
     }
@@ -382,7 +382,7 @@ static bool collect_due(struct walk *w, const struct share_span *next)
 /* Chooses the next source and consumes one batch of it. ERR_NOT_FOUND: nothing more can be added to the response. */
 static enum err step(struct walk *w)
 {
-    struct share_span *span = share_state_next(w->state, SHARE_RECORD_AVAILABLE);
+    struct share_span *span = share_spans_next(w->state, SHARE_RECORD_AVAILABLE);
     enum err e = share_peek(w->sp, &w->run, &w->is_released);
     bool is_unordered = e == OK && w->run.became_due && !w->run.ascends;
 
@@ -430,7 +430,7 @@ static enum err walk(struct walk *w)
 
     sp->reader.work = 0;
     w->state = &sp->state;
-    w->now_ms = lanes_now_ms(sp->partition);
+    w->now_ms = bands_now_ms(sp->partition);
     w->last_offset = -1;
 
     enum err scanned = note_result(w, share_key_scan(sp, WORK_MAX / 2));
@@ -450,7 +450,7 @@ static enum err walk(struct walk *w)
         share_partition_plan_sweep(sp); /* the sweep detects when the log is repaired */
     }
     copy_batch(w);
-    share_reader_rest(&sp->reader);
+    share_reader_release(&sp->reader);
     if (e == ERR_NOT_FOUND && sp->state.keys.starved.root != NULL) {
         return scanned;
     }
@@ -465,8 +465,8 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
                      .holder = {.member = call->member,
                                 .client_id = call->client_id,
                                 .now_ms = (int64_t)(sp->partition->core->now_us / US_PER_MS)},
-                     .needs_verdicts = share_verdict_is_needed(sp),
-                     .is_strict = call->record_limit || share_verdict_uses_keys(sp),
+                     .needs_decisions = share_decision_is_needed(sp),
+                     .is_strict = call->record_limit || share_decision_uses_keys(sp),
                      .room = MIN(part->records_max, share_free_locks(sp))};
 
     sp->fetched_us = sp->partition->core->now_us;
@@ -496,8 +496,8 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
 /* Updates oldest_ready_ms from the lowest offset of the backlog. With priorities, the next record need not be the oldest. */
 static enum err find_oldest(struct share_partition *sp)
 {
-    int64_t end = share_partition_end(sp), offset = lanes_backlog(sp->lanes, end).lowest_offset;
-    int64_t next = 0, now_ms = lanes_now_ms(sp->partition);
+    int64_t end = share_partition_end(sp), offset = bands_backlog(sp->bands, end).lowest_offset;
+    int64_t next = 0, now_ms = bands_now_ms(sp->partition);
     struct share_record record;
 
     if (offset >= end) {
@@ -507,7 +507,7 @@ static enum err find_oldest(struct share_partition *sp)
     TRY(share_reader_seek(&sp->reader, offset));
     TRY(share_reader_next(&sp->reader, &record));
 
-    struct share_verdict v = share_verdict_of(sp, &record, NULL, now_ms);
+    struct share_decision v = share_decision_of(sp, &record, NULL, now_ms);
 
     if (v.action == SHARE_DELIVER && v.ready_ms > 0 &&
         (sp->oldest_ready_ms == 0 || v.ready_ms < sp->oldest_ready_ms)) {
@@ -518,10 +518,10 @@ static enum err find_oldest(struct share_partition *sp)
 
 void share_sweep(struct share_partition *sp)
 {
-    struct walk w = {.sp = sp, .needs_verdicts = true, .room = 1};
+    struct walk w = {.sp = sp, .needs_decisions = true, .room = 1};
 
     if (!share_may_work(sp)) {
-        if (sp->lanes != NULL) {
+        if (sp->bands != NULL) {
             share_partition_plan_sweep(sp);
         }
         return;
@@ -534,9 +534,9 @@ void share_sweep(struct share_partition *sp)
         sp->sweep_us = sp->partition->core->now_us + US_PER_MS;
     } else if (e != ERR_AGAIN && w.failure.err == OK) {
         e = find_oldest(sp);
-        share_reader_rest(&sp->reader);
+        share_reader_release(&sp->reader);
     }
     sp->sweep_is_interrupted =
-        w.failure.err == OK && (e == ERR_AGAIN || share_schedule_state(sp) == LANES_INDEX_BEHIND);
+        w.failure.err == OK && (e == ERR_AGAIN || share_schedule_state(sp) == BANDS_INDEX_BEHIND);
     sp->state.wants_save = sp->state.wants_save || sp->has_skipped;
 }

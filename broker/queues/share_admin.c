@@ -42,10 +42,10 @@ static void list_span(const struct share_span *span, struct share_time now,
 static void list(const struct share_partition *sp, struct share_admin *a)
 {
     struct share_time now = share_partition_time(sp);
-    const struct share_span *span = share_state_from(&sp->state, a->start_offset);
+    const struct share_span *span = share_spans_from(&sp->state, a->start_offset);
 
     for (; span != NULL && a->inflight_count < a->inflight_max;
-         span = share_state_from(&sp->state, span->last + 1)) {
+         span = share_spans_from(&sp->state, span->last + 1)) {
         list_span(span, now, &a->inflight[a->inflight_count++]);
     }
     a->has_more = span != NULL;

@@ -4,9 +4,9 @@
  */
 #include "broker/queues/share_bounds.h"
 
+#include "broker/queues/share_format.h"
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_schedule.h"
-#include "broker/queues/share_stored.h"
 
 /* A group may use this much even when the core is short of memory. */
 enum { WAITING_MIN = 256, POSTPONED_PAGES_MIN = 64 };
@@ -15,12 +15,12 @@ bool share_may_work(const struct share_partition *sp)
 {
     return share_partition_is_started(sp) && !sp->state.failed &&
            !share_leader_is_draining(sp->leader) &&
-           share_stored_pending(&sp->state) < SHARE_PENDING_MAX;
+           share_format_pending(&sp->state) < SHARE_PENDING_MAX;
 }
 
 static enum share_limit limit_on_new(const struct share_partition *sp)
 {
-    const struct share_state *s = &sp->state;
+    const struct share_spans *s = &sp->state;
     int64_t waiting =
         s->records[SHARE_RECORD_WAITING] + s->records[SHARE_RECORD_DEAD] + s->keys.blocked;
 
@@ -44,11 +44,11 @@ int64_t share_free_locks(const struct share_partition *sp)
 
 static bool may_postpone_more(const struct share_partition *sp)
 {
-    return sp->state.postponed.page_count < POSTPONED_PAGES_MIN || !share_verdict_uses_keys(sp) ||
+    return sp->state.postponed.page_count < POSTPONED_PAGES_MIN || !share_decision_uses_keys(sp) ||
            !share_core_is_full(sp->reader.shared);
 }
 
-static enum err peek_lanes(struct share_partition *sp, struct lanes_run *run)
+static enum err peek_bands(struct share_partition *sp, struct bands_run *run)
 {
     if (!share_schedule_has_room(sp)) {
         return ERR_AGAIN;
@@ -56,7 +56,7 @@ static enum err peek_lanes(struct share_partition *sp, struct lanes_run *run)
     if (!may_postpone_more(sp)) {
         return ERR_NOT_FOUND;
     }
-    enum err e = lanes_peek(sp->lanes, share_partition_end(sp), run);
+    enum err e = bands_peek(sp->bands, share_partition_end(sp), run);
 
     if (e == ERR_NOT_FOUND) {
         sp->next_due_ms = run->next_due_ms;
@@ -64,16 +64,16 @@ static enum err peek_lanes(struct share_partition *sp, struct lanes_run *run)
     return e;
 }
 
-enum err share_peek(struct share_partition *sp, struct lanes_run *run, bool *is_released)
+enum err share_peek(struct share_partition *sp, struct bands_run *run, bool *is_released)
 {
-    struct lanes_run released;
+    struct bands_run released;
 
     *is_released = false;
     if (!share_may_take_new(sp)) {
         return ERR_NOT_FOUND;
     }
     enum err scheduled = share_schedule_peek(sp, &released);
-    enum err e = scheduled == OK && lanes_ascend(sp->lanes) ? ERR_NOT_FOUND : peek_lanes(sp, run);
+    enum err e = scheduled == OK && bands_ascend(sp->bands) ? ERR_NOT_FOUND : peek_bands(sp, run);
 
     if (scheduled == OK && (e != OK || run->priority == 0)) {
         *run = released;
@@ -85,7 +85,7 @@ enum err share_peek(struct share_partition *sp, struct lanes_run *run, bool *is_
 
 bool share_can_acquire(struct share_partition *sp)
 {
-    struct lanes_run run;
+    struct bands_run run;
     bool is_released;
 
     return share_may_work(sp) && share_free_locks(sp) > 0 &&
@@ -97,20 +97,20 @@ bool share_can_acquire(struct share_partition *sp)
 
 enum share_limit share_limit_reached(struct share_partition *sp)
 {
-    if (sp->lanes == NULL) {
+    if (sp->bands == NULL) {
         return SHARE_LIMIT_NONE;
     }
-    const struct share_state *s = &sp->state;
-    bool has_fresh = lanes_backlog(sp->lanes, share_partition_end(sp)).ready > 0;
+    const struct share_spans *s = &sp->state;
+    bool has_fresh = bands_backlog(sp->bands, share_partition_end(sp)).ready > 0;
     bool has_new = has_fresh || share_schedule_count(sp).ready > 0;
     bool is_starved = s->keys.starved.root != NULL;
-    enum lanes_index_state index = MAX(lanes_index_state(sp->lanes), share_schedule_state(sp));
+    enum bands_index_state index = MAX(bands_index_state(sp->bands), share_schedule_state(sp));
 
     if (!has_new && !is_starved && s->records[SHARE_RECORD_AVAILABLE] == 0) {
         return SHARE_LIMIT_NONE;
     }
-    if (index != LANES_INDEX_READY && (has_new || is_starved)) {
-        return index == LANES_INDEX_FAILED ? SHARE_LIMIT_INDEX_FAILED : SHARE_LIMIT_INDEX_BEHIND;
+    if (index != BANDS_INDEX_READY && (has_new || is_starved)) {
+        return index == BANDS_INDEX_FAILED ? SHARE_LIMIT_INDEX_FAILED : SHARE_LIMIT_INDEX_BEHIND;
     }
     if (has_new && !share_may_take_new(sp)) {
         return limit_on_new(sp);
@@ -118,7 +118,7 @@ enum share_limit share_limit_reached(struct share_partition *sp)
     if (has_fresh && !may_postpone_more(sp)) {
         return SHARE_LIMIT_MEMORY;
     }
-    if (share_stored_pending(s) >= SHARE_PENDING_MAX) {
+    if (share_format_pending(s) >= SHARE_PENDING_MAX) {
         return SHARE_LIMIT_UNSAVED;
     }
     return share_free_locks(sp) > 0 ? SHARE_LIMIT_NONE : SHARE_LIMIT_LOCKS;

@@ -9,9 +9,9 @@ bool share_may_work(const struct share_partition *sp);
 bool share_may_take_new(const struct share_partition *sp);
 int64_t share_free_locks(const struct share_partition *sp);
 
-/* Finds the next records without a span, within the limits: from the schedule (*is_released), or from the lanes. Released records
- * have priority 0, and come before other records of that priority. The errors of lanes_peek(). */
-enum err share_peek(struct share_partition *sp, struct lanes_run *run, bool *is_released);
+/* Finds the next records without a span, within the limits: from the schedule (*is_released), or from the bands. Released records
+ * have priority 0, and come before other records of that priority. The errors of bands_peek(). */
+enum err share_peek(struct share_partition *sp, struct bands_run *run, bool *is_released);
 /* Might share_acquire() find something now? It reads no records. */
 bool share_can_acquire(struct share_partition *sp);
 
@@ -22,9 +22,9 @@ enum share_limit {
     SHARE_LIMIT_WAITING,      /* weir.share.waiting.max */
     SHARE_LIMIT_MEMORY,       /* the memory that the core has for share groups */
     SHARE_LIMIT_UNSAVED,      /* too many changes await __share_group_state; normal if brief */
-    SHARE_LIMIT_INDEX_BEHIND, /* the lane index or the schedule is being built; normal after a restart */
+    SHARE_LIMIT_INDEX_BEHIND, /* the band index or the schedule is being built; normal after a restart */
     SHARE_LIMIT_INDEX_FAILED, /* building it fails on a read or write; the broker's log says why */
 };
 
-/* Returns NONE also if a limit is reached but blocks no record. It reads no records, and costs as much as lanes_backlog(). */
+/* Returns NONE also if a limit is reached but blocks no record. It reads no records, and costs as much as bands_backlog(). */
 enum share_limit share_limit_reached(struct share_partition *sp);

@@ -10,7 +10,7 @@
 #include "broker/queues/share_call.h"
 
 #include "broker/queues/share_core.h"
-#include "broker/queues/share_visit.h"
+#include "broker/queues/share_part_ops.h"
 
 enum {
     BUSY_US = US_PER_S, /* the longest wait for the disk or the stored state */
@@ -29,7 +29,7 @@ static void submit(struct share_part *part, struct partition_op *op,
 {
     *op = (struct partition_op){
         .topic_id = part->topic_id, .partition = part->partition, .run = run, .done = done};
-    part->call->away++;
+    part->call->in_flight++;
     partition_op_submit(part->call->core, op);
 }
 
@@ -37,7 +37,7 @@ static void acknowledged(struct partition_op *op)
 {
     struct share_call *call = CONTAINER_OF(op, struct share_part, ack_op)->call;
 
-    call->away--;
+    call->in_flight--;
     advance(call);
 }
 
@@ -50,11 +50,11 @@ static void unpark(struct share_part *part)
     part->call->parked--;
 }
 
-static void want_visit(struct share_part *part)
+static void want_acquire(struct share_part *part)
 {
     unpark(part);
-    part->wants_visit = true;
-    part->call->wanting++;
+    part->wants_acquire = true;
+    part->call->acquires_wanted++;
 }
 
 static void woken(struct core *on, struct message *m)
@@ -66,7 +66,7 @@ static void woken(struct core *on, struct message *m)
     /* The wake message can arrive before the acquire operation that parked the part has returned. */
     part->is_woken_early = !part->is_parked;
     if (part->is_parked) {
-        want_visit(part);
+        want_acquire(part);
         advance(call);
     }
 }
@@ -78,7 +78,7 @@ static void recalled(struct partition_op *op)
     if (part->did_unpark) {
         unpark(part);
     }
-    part->call->away--;
+    part->call->in_flight--;
     advance(part->call);
 }
 
@@ -90,27 +90,27 @@ static void recall_all(struct share_call *call)
         struct share_part *part = &call->parts[i];
 
         if (part->needs_recall) {
-            submit(part, &part->acquire_op, share_visit_recall, recalled);
+            submit(part, &part->acquire_op, share_part_recall, recalled);
         }
     }
 }
 
 /* ---- acquiring ---- */
 
-static void visited(struct partition_op *op)
+static void acquire_done(struct partition_op *op)
 {
     struct share_part *part = CONTAINER_OF(op, struct share_part, acquire_op);
     struct share_call *call = part->call;
 
-    call->away--;
-    call->is_visiting = false;
+    call->in_flight--;
+    call->is_acquiring = false;
     part->is_parked = part->needs_recall = part->did_park;
     call->parked += part->did_park;
     part->counts_as_busy = part->did_park && part->is_busy;
     call->busy += part->counts_as_busy;
     if (part->is_woken_early) {
         part->is_woken_early = false;
-        want_visit(part);
+        want_acquire(part);
     }
     call->bytes_ready += part->bytes_ready;
     if (part->bytes_ready > 0 && call->recheck_us == 0) {
@@ -152,27 +152,27 @@ static void recheck(struct share_call *call)
         return;
     }
     call->recheck_us = 0;
-    call->visits = 0;
+    call->acquire_count = 0;
     for (int32_t i = 0; i < call->count; i++) {
-        if (call->parts[i].bytes_ready > 0 && !call->parts[i].wants_visit) {
-            call->parts[i].wants_visit = true;
-            call->wanting++;
+        if (call->parts[i].bytes_ready > 0 && !call->parts[i].wants_acquire) {
+            call->parts[i].wants_acquire = true;
+            call->acquires_wanted++;
         }
     }
 }
 
-static void visit_next(struct share_call *call)
+static void acquire_next(struct share_call *call)
 {
-    while (!call->parts[call->next].wants_visit) {
+    while (!call->parts[call->next].wants_acquire) {
         call->next = (call->next + 1) % call->count;
     }
     struct share_part *part = &call->parts[call->next];
 
-    part->wants_visit = false;
-    call->wanting--;
-    call->visits = MIN(call->visits + 1, call->count);
+    part->wants_acquire = false;
+    call->acquires_wanted--;
+    call->acquire_count = MIN(call->acquire_count + 1, call->count);
     call->busy -= part->counts_as_busy;
-    call->is_visiting = true;
+    call->is_acquiring = true;
     call->next = (call->next + 1) % call->count;
     part->records_max = call->records_max - call->record_count;
     part->bytes_max = bytes_left(call);
@@ -182,7 +182,7 @@ static void visit_next(struct share_call *call)
     part->is_first = call->record_count == 0;
     part->record_bytes = share_buffer_take(call->core);
     buf_init(&part->acquired_ranges, INT32_MAX);
-    submit(part, &part->acquire_op, share_visit_acquire, visited);
+    submit(part, &part->acquire_op, share_part_acquire, acquire_done);
 }
 
 /* ---- waiting and completing ---- */
@@ -212,12 +212,12 @@ static bool keeps_waiting(struct share_call *call)
     return true;
 }
 
-static bool may_visit(const struct share_call *call)
+static bool may_acquire(const struct share_call *call)
 {
     bool is_late = call->core->now_us - call->start_us > MAX(call->wait_us, (uint64_t)BUSY_US) &&
-                   call->visits >= call->count;
+                   call->acquire_count >= call->count;
 
-    return call->wanting > 0 && !is_late && call->record_count < call->records_max &&
+    return call->acquires_wanted > 0 && !is_late && call->record_count < call->records_max &&
            (call->record_count == 0 || bytes_left(call) > 0);
 }
 
@@ -239,19 +239,19 @@ static void advance(struct share_call *call)
         return;
     }
     call->is_advancing = true;
-    while (!call->is_visiting && !call->is_over && call->count > 0) {
+    while (!call->is_acquiring && !call->is_over && call->count > 0) {
         recheck(call);
-        if (!may_visit(call)) {
+        if (!may_acquire(call)) {
             break;
         }
-        visit_next(call);
+        acquire_next(call);
     }
-    if (!call->is_visiting && !call->has_recalled && (call->is_over || !keeps_waiting(call))) {
+    if (!call->is_acquiring && !call->has_recalled && (call->is_over || !keeps_waiting(call))) {
         call->is_over = true;
         recall_all(call);
     }
     call->is_advancing = false;
-    if (call->has_recalled && call->away == 0 && call->parked == 0) {
+    if (call->has_recalled && call->in_flight == 0 && call->parked == 0) {
         for (int32_t i = 0; i < call->count; i++) {
             publish(&call->parts[i]);
         }
@@ -271,17 +271,17 @@ void share_call_start(struct share_call *call)
 
         part->call = call;
         part->wake.run = woken;
-        part->wants_visit = part->acquire;
-        call->wanting += part->acquire;
+        part->wants_acquire = part->acquire;
+        call->acquires_wanted += part->acquire;
         if (part->ack_count > 0 || part->release) {
-            submit(part, &part->ack_op, share_visit_acknowledge, acknowledged);
+            submit(part, &part->ack_op, share_part_acknowledge, acknowledged);
         }
     }
     call->is_advancing = false;
     advance(call);
 }
 
-void share_call_hurry(struct share_call *call)
+void share_call_stop_waiting(struct share_call *call)
 {
     if (!call->is_done) {
         call->is_over = true;

@@ -15,7 +15,7 @@
 
 #include "broker/core/caller.h"
 #include "broker/partition/partition.h"
-#include "broker/queues/share_state.h"
+#include "broker/queues/share_spans.h"
 
 struct share_acquired {
     int64_t first_offset, last_offset;
@@ -69,7 +69,7 @@ struct share_part {
     struct list *parked_in;
     bool was_woken;
     /* The calling core owns these. */
-    bool is_parked, is_woken_early, wants_visit, needs_recall, counts_as_busy;
+    bool is_parked, is_woken_early, wants_acquire, needs_recall, counts_as_busy;
 };
 
 /* The caller zeroes it and sets the fields up to `done`. */
@@ -97,20 +97,20 @@ struct share_call {
     /* Private to share_call.c. */
     struct timer timer;
     uint64_t start_us;
-    int32_t next, wanting; /* the next part to try; number of parts with wants_acquire */
-    int32_t away, parked;  /* operations in flight; parts that wait for records */
-    int32_t busy;          /* parked parts that wait only for the disk or the state */
-    int32_t visits;        /* acquire operations so far, capped at `count` */
+    int32_t next, acquires_wanted; /* the next part to try; number of parts with wants_acquire */
+    int32_t in_flight, parked;     /* operations in flight; parts that wait for records */
+    int32_t busy;                  /* parked parts that wait only for the disk or the state */
+    int32_t acquire_count;         /* acquire operations so far, capped at `count` */
     int32_t record_count;
     size_t bytes;
     size_t bytes_ready;  /* the sum over all parts */
     uint64_t recheck_us; /* when to retry the parts with too few bytes; 0: there are none */
-    bool is_visiting, is_advancing, has_failed, is_over, has_recalled, is_done;
+    bool is_acquiring, is_advancing, has_failed, is_over, has_recalled, is_done;
 };
 
 void share_call_start(struct share_call *call);
 /* Stops waiting for records, for example because the client has disconnected. done() is then called, possibly inside this function,
  * and may still return records. Does nothing after done(). */
-void share_call_hurry(struct share_call *call);
+void share_call_stop_waiting(struct share_call *call);
 /* Frees the records. Call it after done(), or at shutdown for a call that is still in progress. */
 void share_call_end(struct share_call *call);

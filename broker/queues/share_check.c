@@ -1,6 +1,6 @@
 /* broker/queues/share_check.c: checks that every unfinished record is in exactly one place, and that the counters agree.
  *
- * The places are the lanes, a span, the deferred records of a key, and the schedule.
+ * The places are the bands, a span, the deferred records of a key, and the schedule.
  */
 #include "broker/queues/share_check.h"
 
@@ -11,11 +11,11 @@
 
 enum { CHECKED_MAX = 256 };
 
-static const char *check_span(const struct share_state *s, const struct share_span *span,
+static const char *check_span(const struct share_spans *s, const struct share_span *span,
                               int64_t after, int64_t reached)
 {
     if (span_first(span) < after || span->last < span_first(span) || span->last >= reached) {
-        return "spans overlap, or a span has records that the lanes have not yielded";
+        return "spans overlap, or a span has records that the bands have not yielded";
     }
     if ((span->member != NULL) != (span->state == SHARE_RECORD_LOCKED) ||
         (span->member != NULL && span->delivery_count == 0)) {
@@ -35,10 +35,10 @@ static const char *check_span(const struct share_state *s, const struct share_sp
 }
 
 /* *keyed is the number of spans that block a key; -1 if there are too many spans. */
-static const char *check_spans(const struct share_state *s, int64_t reached, int64_t *keyed)
+static const char *check_spans(const struct share_spans *s, int64_t reached, int64_t *keyed)
 {
     int64_t records[SHARE_RECORD_STATE_COUNT] = {0}, delayed = 0, after = 0;
-    const struct share_span *span = share_state_from(s, 0);
+    const struct share_span *span = share_spans_from(s, 0);
 
     for (int left = CHECKED_MAX; span != NULL && left > 0; left--) {
         const char *why = check_span(s, span, after, reached);
@@ -51,7 +51,7 @@ static const char *check_spans(const struct share_state *s, int64_t reached, int
             span->state == SHARE_RECORD_WAITING && span->delivery_count == 0 ? span_size(span) : 0;
         *keyed += span->key != NULL;
         after = span->last + 1;
-        span = share_state_from(s, after);
+        span = share_spans_from(s, after);
     }
     if (span != NULL) {
         *keyed = -1;
@@ -81,7 +81,7 @@ static const char *check_key(const struct share_key *key, int64_t reached)
                : NULL;
 }
 
-static const char *check_keys(const struct share_state *s, int64_t reached, int64_t keyed)
+static const char *check_keys(const struct share_spans *s, int64_t reached, int64_t keyed)
 {
     int64_t blocked = 0, unmarked = 0, deferred = 0, with_span = 0;
     const struct map_link *link = map_first(&s->keys.all);
@@ -107,10 +107,10 @@ static const char *check_keys(const struct share_state *s, int64_t reached, int6
 
 static const char *check_postponed(const struct share_partition *sp, int64_t reached)
 {
-    const struct share_state *s = &sp->state;
+    const struct share_spans *s = &sp->state;
 
     if (offset_set_next(&s->postponed, reached) != INT64_MAX) {
-        return "a postponed record was not yielded by the lanes";
+        return "a postponed record was not yielded by the bands";
     }
     if (sp->schedule == NULL || s->schedule_is_outdated) {
         return NULL;
@@ -118,7 +118,7 @@ static const char *check_postponed(const struct share_partition *sp, int64_t rea
     struct share_scheduled c = share_schedule_count(sp);
     int64_t count = c.ready + c.waiting + c.scheduled;
 
-    if (share_schedule_state(sp) != LANES_INDEX_READY) {
+    if (share_schedule_state(sp) != BANDS_INDEX_READY) {
         return NULL;
     }
     return count > s->postponed.count || (count > 0 && !s->has_scheduled)
@@ -128,7 +128,7 @@ static const char *check_postponed(const struct share_partition *sp, int64_t rea
 
 static const char *check_group(const struct share_partition *sp)
 {
-    int64_t reached = lanes_position_end(lanes_position(sp->lanes)), keyed = 0;
+    int64_t reached = bands_position_end(bands_position(sp->bands)), keyed = 0;
     const char *why = check_spans(&sp->state, reached, &keyed);
 
     why = why != NULL ? why : check_keys(&sp->state, reached, keyed);
@@ -145,7 +145,7 @@ const char *share_check(const struct partition *p)
     }
     share_for_each_group(l, sp)
     {
-        if (why == NULL && sp->lanes != NULL && !sp->state.failed && !sp->is_corrupt) {
+        if (why == NULL && sp->bands != NULL && !sp->state.failed && !sp->is_corrupt) {
             why = check_group(sp);
         }
     }

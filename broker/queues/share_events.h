@@ -15,7 +15,7 @@ struct share_leader *share_leader_of(const struct partition *p);
 /* NULL unless its state is loaded. `p` may be NULL. */
 struct share_leader *share_leader_active(const struct partition *p);
 
-/* ---- hooks of a core (broker/core/part.h) ---- */
+/* ---- hooks of a core (broker/core/module.h) ---- */
 
 void share_leader_configure(struct partition *p);
 void share_leaders_image_changed(struct core *c, const struct image *old);

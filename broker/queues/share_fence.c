@@ -24,7 +24,7 @@ void share_fence_raise(struct share_fence *fence, struct share_fence deletion)
 }
 
 void share_fence_save(struct share_fence fence, const struct partition *p,
-                      struct queue_state *stored, struct bytes group, uint64_t key)
+                      struct durable_map *stored, struct bytes group, uint64_t key)
 {
     uint8_t value[VALUE_BYTES];
     struct wire_writer w = wire_writer_of(value, sizeof(value));
@@ -32,7 +32,7 @@ void share_fence_save(struct share_fence fence, const struct partition *p,
     if (fence.begun_ms > 0 && p->core->feature_level >= FEATURE_LEVEL_2) {
         wire_put_u32(&w, (uint32_t)fence.epoch);
         wire_put_u64(&w, (uint64_t)fence.begun_ms);
-        queue_state_put(stored, group, key, (struct bytes){value, sizeof(value)});
+        durable_map_put(stored, group, key, (struct bytes){value, sizeof(value)});
     }
 }
 

@@ -9,8 +9,8 @@
  */
 #pragma once
 
-#include "broker/queues/queue_state.h"
-#include "broker/queues/share_stored.h"
+#include "broker/queues/durable_map.h"
+#include "broker/queues/share_format.h"
 
 /* The map keys of a group's fence and of the partition's newest deletion. The group name of the latter is only a placeholder. */
 #define SHARE_ENTRY_FENCE    (SHARE_ENTRY_HEAD + 2)
@@ -28,6 +28,6 @@ void share_fence_raise(struct share_fence *fence, struct share_fence deletion);
 
 /* Stores nothing if there is no fence, or if the partition's cluster is below FEATURE_LEVEL_2. */
 void share_fence_save(struct share_fence fence, const struct partition *p,
-                      struct queue_state *stored, struct bytes group, uint64_t key);
+                      struct durable_map *stored, struct bytes group, uint64_t key);
 /* An invalid value gives no fence. */
 struct share_fence share_fence_load(struct bytes value);

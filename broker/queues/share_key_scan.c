@@ -1,11 +1,11 @@
-/* broker/queues/share_key_scan.c: rereads records that the group's lanes have already yielded.
+/* broker/queues/share_key_scan.c: rereads records that the group's bands have already yielded.
  *
- * It reads through a second lanes_reader, because only the lane index knows which records are duplicates.
+ * It reads through a second bands_reader, because only the band index knows which records are duplicates.
  */
 #include "broker/queues/share_key_scan.h"
 
+#include "broker/queues/share_decision.h"
 #include "broker/queues/share_keys.h"
-#include "broker/queues/share_verdict.h"
 
 struct scan {
     struct share_partition *sp;
@@ -20,7 +20,7 @@ static uint64_t deferring_key(const struct share_partition *sp, const struct sha
     if (record->record.key.at != NULL && offset_set_has(&sp->state.postponed, record->offset)) {
         return share_key_hash(record->record.key);
     }
-    return sp->state.keys.unmarked > 0 ? share_verdict_of(sp, record, NULL, 0).key_hash : 0;
+    return sp->state.keys.unmarked > 0 ? share_decision_of(sp, record, NULL, 0).key_hash : 0;
 }
 
 static enum err scan_batch(struct scan *scan, int64_t end)
@@ -46,7 +46,7 @@ static enum err scan_batch(struct scan *scan, int64_t end)
         uint64_t hash = deferring_key(sp, &record);
 
         scan->at = record.offset + 1;
-        sp->reader.work += share_verdict_work(sp, &record);
+        sp->reader.work += share_decision_work(sp, &record);
         end = sp->reader.work > 2 * scan->work_max ? scan->at : end;
         if (hash != 0 && !share_keys_scan_found(&sp->state, scan->from, hash, record.offset)) {
             scan->has_enough = true;
@@ -58,29 +58,29 @@ static enum err scan_batch(struct scan *scan, int64_t end)
     return OK;
 }
 
-static enum err scan_lanes(struct scan *scan)
+static enum err scan_bands(struct scan *scan)
 {
     struct share_partition *sp = scan->sp;
-    int64_t reached = lanes_position_end(lanes_position(sp->lanes));
+    int64_t reached = bands_position_end(bands_position(sp->bands));
     int64_t end = MIN(reached, partition_high_watermark(sp->partition));
-    struct lanes_run run;
+    struct bands_run run;
 
     /* Reuse a reader that has waited for the index, so that it does not have to wait again. */
-    if (sp->scan_lanes == NULL || lanes_position(sp->scan_lanes)->floor != scan->from) {
+    if (sp->scan_bands == NULL || bands_position(sp->scan_bands)->floor != scan->from) {
         TRY(share_partition_open_scan(sp, scan->from));
     }
     while (!scan->has_enough && sp->reader.work < scan->work_max && !sp->state.failed) {
-        enum err e = lanes_peek(sp->scan_lanes, end, &run);
+        enum err e = bands_peek(sp->scan_bands, end, &run);
 
         if (e == ERR_NOT_FOUND) {
             /* The index may lag the group's position. Offsets that it has not reached were not searched. */
-            scan->at = lanes_position(sp->scan_lanes)->lanes[0].offset;
+            scan->at = bands_position(sp->scan_bands)->bands[0].offset;
             return scan->at < reached ? ERR_AGAIN : OK;
         }
         TRY(e);
         scan->at = run.offset;
         TRY(scan_batch(scan, run.offset + run.count));
-        lanes_take(sp->scan_lanes, &run, scan->at - run.offset);
+        bands_take(sp->scan_bands, &run, scan->at - run.offset);
     }
     return OK;
 }
@@ -94,11 +94,11 @@ enum err share_key_scan(struct share_partition *sp, int64_t work_max)
            (from = share_keys_scan_begin(&sp->state)) >= 0) {
         struct scan scan = {.sp = sp, .from = from, .at = from, .work_max = work_max};
 
-        e = scan_lanes(&scan);
+        e = scan_bands(&scan);
         share_keys_scan_end(&sp->state, scan.at);
         if (e != ERR_AGAIN || scan.at > from) {
-            lanes_close(sp->scan_lanes);
-            sp->scan_lanes = NULL;
+            bands_close(sp->scan_bands);
+            sp->scan_bands = NULL;
         }
         /* A closed reader never calls wake(), so continue: the next iteration reopens it at the new offset. */
         e = e == ERR_AGAIN && scan.at > from ? OK : e;

@@ -6,7 +6,7 @@
 #include "broker/queues/share_keys.h"
 
 #include "base/mem.h"
-#include "broker/queues/share_stored.h"
+#include "broker/queues/share_format.h"
 
 uint64_t share_key_hash(struct bytes key)
 {
@@ -24,14 +24,14 @@ static bool has_hash(const struct map_link *link, const void *hash)
     return CONTAINER_OF(link, const struct share_key, link)->hash == *(const uint64_t *)hash;
 }
 
-struct share_key *share_key_find(const struct share_state *s, uint64_t hash)
+struct share_key *share_key_find(const struct share_spans *s, uint64_t hash)
 {
     struct map_link *link = map_find(&s->keys.all, map_hash_u64(hash, s->seed), has_hash, &hash);
 
     return link == NULL ? NULL : CONTAINER_OF(link, struct share_key, link);
 }
 
-struct share_key *share_key_get(struct share_state *s, uint64_t hash)
+struct share_key *share_key_get(struct share_spans *s, uint64_t hash)
 {
     struct share_key *key = share_key_find(s, hash);
 
@@ -49,7 +49,7 @@ struct share_key *share_key_get(struct share_state *s, uint64_t hash)
     return key;
 }
 
-static void key_delete(struct share_state *s, struct share_key *key)
+static void key_delete(struct share_spans *s, struct share_key *key)
 {
     if (list_linked(&key->unsaved)) {
         list_remove(&s->keys.unsaved, &key->unsaved);
@@ -59,7 +59,7 @@ static void key_delete(struct share_state *s, struct share_key *key)
     mem_counted_free(key);
 }
 
-void share_keys_deinit(struct share_state *s)
+void share_keys_deinit(struct share_spans *s)
 {
     map_for_each(&s->keys.all, link)
     {
@@ -73,7 +73,7 @@ int64_t share_key_first(const struct share_key *key)
     return key->cached > 0 ? key->cache[0] : key->scan_from;
 }
 
-void share_key_set_deferred(struct share_state *s, struct share_key *key, int64_t deferred)
+void share_key_set_deferred(struct share_spans *s, struct share_key *key, int64_t deferred)
 {
     deferred = share_key_first(key) <= key->last ? MAX(deferred, 1) : 0;
     s->keys.blocked += (deferred > 0) - (key->deferred > 0);
@@ -82,7 +82,7 @@ void share_key_set_deferred(struct share_state *s, struct share_key *key, int64_
     key->deferred = deferred;
 }
 
-static void changed(struct share_state *s, struct share_key *key, int64_t more_deferred)
+static void changed(struct share_spans *s, struct share_key *key, int64_t more_deferred)
 {
     share_key_set_deferred(s, key, key->deferred + more_deferred);
     if (!list_linked(&key->unsaved)) {
@@ -91,7 +91,7 @@ static void changed(struct share_state *s, struct share_key *key, int64_t more_d
 }
 
 /* Caches `offset`, which is the key's first record from scan_from on. Returns false if it does not fit. */
-static bool cache(struct share_state *s, struct share_key *key, int64_t offset)
+static bool cache(struct share_spans *s, struct share_key *key, int64_t offset)
 {
     if (key->cache == NULL) {
         key->cache = mem_counted_alloc(s->memory, SHARE_KEY_CACHE * sizeof(*key->cache));
@@ -106,7 +106,7 @@ static bool cache(struct share_state *s, struct share_key *key, int64_t offset)
     return true;
 }
 
-void share_key_block(struct share_state *s, struct share_span *span, uint64_t hash)
+void share_key_block(struct share_spans *s, struct share_span *span, uint64_t hash)
 {
     span->key = share_key_get(s, hash);
     if (span->key != NULL) {
@@ -115,12 +115,12 @@ void share_key_block(struct share_state *s, struct share_span *span, uint64_t ha
     }
 }
 
-void share_key_defer(struct share_state *s, struct share_key *key, int64_t offset)
+void share_key_defer(struct share_spans *s, struct share_key *key, int64_t offset)
 {
     if (key->deferred > 0 &&
         offset <= key->last) { /* a search missed this record, so it is delivered out of order */
         (void)offset_set_remove(&s->postponed, offset, offset + 1);
-        (void)share_state_add(s, offset, offset, 0);
+        (void)share_spans_add(s, offset, offset, 0);
         return;
     }
     key->is_marked = key->deferred > 0 ? key->is_marked : s->may_postpone;
@@ -136,14 +136,14 @@ void share_key_defer(struct share_state *s, struct share_key *key, int64_t offse
     changed(s, key, 1);
 }
 
-bool share_key_has_deferred(const struct share_state *s, uint64_t hash, int64_t offset)
+bool share_key_has_deferred(const struct share_spans *s, uint64_t hash, int64_t offset)
 {
     const struct share_key *key = s->keys.blocked == 0 ? NULL : share_key_find(s, hash);
 
     return key != NULL && key->is_marked && offset >= share_key_first(key) && offset <= key->last;
 }
 
-void share_key_free(struct share_state *s, struct share_key *key)
+void share_key_free(struct share_spans *s, struct share_key *key)
 {
     key->has_span = false;
     key->freed_in = s->generation;
@@ -151,14 +151,14 @@ void share_key_free(struct share_state *s, struct share_key *key)
 }
 
 /* The key has no more records. Counts `count` deferred records that were not found as removed from the log. */
-static void count_unfound(struct share_state *s, const struct share_key *key, int64_t count)
+static void count_unfound(struct share_spans *s, const struct share_key *key, int64_t count)
 {
     if (key->is_trimmed && !key->is_marked && s->log_start > 0 && count > 0) {
         s->outcomes[SHARE_REMOVED] += (uint64_t)count;
     }
 }
 
-static void uncache_first(struct share_state *s, struct share_key *key)
+static void uncache_first(struct share_spans *s, struct share_key *key)
 {
     key->cached--;
     memmove(key->cache, key->cache + 1, (size_t)key->cached * sizeof(*key->cache));
@@ -168,7 +168,7 @@ static void uncache_first(struct share_state *s, struct share_key *key)
     changed(s, key, -1);
 }
 
-static void proceed(struct share_state *s, struct share_key *key)
+static void proceed(struct share_spans *s, struct share_key *key)
 {
     /* For a marked key, a record without its bit was deleted from the log, and was already counted as removed. */
     while (key->cached > 0 && key->is_marked &&
@@ -180,7 +180,7 @@ static void proceed(struct share_state *s, struct share_key *key)
         uncache_first(s, key);
     }
     if (key->cached > 0) {
-        struct share_span *span = share_state_add(s, key->cache[0], key->cache[0], 0);
+        struct share_span *span = share_spans_add(s, key->cache[0], key->cache[0], 0);
 
         if (span != NULL) {
             share_key_block(s, span, key->hash);
@@ -194,13 +194,13 @@ static void proceed(struct share_state *s, struct share_key *key)
         count_unfound(s, key, key->deferred);
         share_key_set_deferred(s, key, 0);
         if (key->has_entry) {
-            share_stored_remove(s, SHARE_ENTRY_KEYS | key->hash);
+            share_format_remove(s, SHARE_ENTRY_KEYS | key->hash);
         }
         key_delete(s, key);
     }
 }
 
-void share_keys_committed(struct share_state *s)
+void share_keys_committed(struct share_spans *s)
 {
     list_for_each (&s->keys.freed, link) {
         struct share_key *key = CONTAINER_OF(link, struct share_key, freed);
@@ -213,7 +213,7 @@ void share_keys_committed(struct share_state *s)
     }
 }
 
-void share_keys_loaded(struct share_state *s)
+void share_keys_loaded(struct share_spans *s)
 {
     map_for_each(&s->keys.all, link)
     {
@@ -226,7 +226,7 @@ void share_keys_loaded(struct share_state *s)
 }
 
 /* Forgets the key's deferred records from `end` on. May free the key. */
-static void cut_range(struct share_state *s, struct share_key *key, int64_t end)
+static void cut_range(struct share_spans *s, struct share_key *key, int64_t end)
 {
     while (key->cached > 0 && key->cache[key->cached - 1] >= end) {
         key->cached--;
@@ -240,7 +240,7 @@ static void cut_range(struct share_state *s, struct share_key *key, int64_t end)
     }
 }
 
-void share_keys_truncate(struct share_state *s, int64_t end)
+void share_keys_truncate(struct share_spans *s, int64_t end)
 {
     map_for_each(&s->keys.all, link)
     {
@@ -252,13 +252,13 @@ void share_keys_truncate(struct share_state *s, int64_t end)
     }
 }
 
-void share_keys_give_up(struct share_state *s)
+void share_keys_to_schedule(struct share_spans *s)
 {
     map_for_each(&s->keys.all, link)
     {
         struct share_key *key = CONTAINER_OF(link, struct share_key, link);
 
-        if (share_stored_pending(s) >= SHARE_PENDING_MAX) {
+        if (share_format_pending(s) >= SHARE_PENDING_MAX) {
             return;
         }
         if (key->deferred > 0 && key->is_marked) {
@@ -268,7 +268,7 @@ void share_keys_give_up(struct share_state *s)
     }
 }
 
-int64_t share_keys_lowest(const struct share_state *s)
+int64_t share_keys_lowest(const struct share_spans *s)
 {
     const struct ordered_node *starved = ordered_first(&s->keys.starved);
     int64_t lowest = starved == NULL ? INT64_MAX : starved->major;
@@ -283,7 +283,7 @@ int64_t share_keys_lowest(const struct share_state *s)
 
 /* ---- searching the log ---- */
 
-int64_t share_keys_scan_begin(struct share_state *s)
+int64_t share_keys_scan_begin(struct share_spans *s)
 {
     const struct ordered_node *first = ordered_first(&s->keys.starved);
 
@@ -291,7 +291,7 @@ int64_t share_keys_scan_begin(struct share_state *s)
     return first == NULL ? -1 : first->major;
 }
 
-bool share_keys_scan_found(struct share_state *s, int64_t from, uint64_t hash, int64_t offset)
+bool share_keys_scan_found(struct share_spans *s, int64_t from, uint64_t hash, int64_t offset)
 {
     struct share_key *key = share_key_find(s, hash);
 
@@ -308,7 +308,7 @@ bool share_keys_scan_found(struct share_state *s, int64_t from, uint64_t hash, i
     return !began_it || (key->full_in != s->keys.scan && offset < key->last);
 }
 
-void share_keys_scan_end(struct share_state *s, int64_t end)
+void share_keys_scan_end(struct share_spans *s, int64_t end)
 {
     struct ordered_node *node;
 

@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "broker/queues/share_state.h"
+#include "broker/queues/share_spans.h"
 
 enum { SHARE_KEY_CACHE = 16, SHARE_KEY_HASH_BITS = 62 };
 
@@ -38,36 +38,36 @@ struct share_key {
 uint64_t share_key_hash(struct bytes key);
 
 /* NULL: no record of this key is unfinished. */
-struct share_key *share_key_find(const struct share_state *s, uint64_t hash);
+struct share_key *share_key_find(const struct share_spans *s, uint64_t hash);
 /* Finds or creates the key. If memory runs out, sets s->failed and returns NULL. */
-struct share_key *share_key_get(struct share_state *s, uint64_t hash);
+struct share_key *share_key_get(struct share_spans *s, uint64_t hash);
 /* Makes a single-record span block this key, which must have no other span. */
-void share_key_block(struct share_state *s, struct share_span *span, uint64_t hash);
+void share_key_block(struct share_spans *s, struct share_span *span, uint64_t hash);
 /* Makes the record wait for its key. If its offset is not above the key's deferred records, it becomes available instead. */
-void share_key_defer(struct share_state *s, struct share_key *key, int64_t offset);
+void share_key_defer(struct share_spans *s, struct share_key *key, int64_t offset);
 /* Is this postponed record one that its key has deferred? `hash` may be 0. */
-bool share_key_has_deferred(const struct share_state *s, uint64_t hash, int64_t offset);
+bool share_key_has_deferred(const struct share_spans *s, uint64_t hash, int64_t offset);
 /* Moves the deferred records of marked keys to the schedule. It stops when too much is unsaved; call it again after the save. */
-void share_keys_give_up(struct share_state *s);
+void share_keys_to_schedule(struct share_spans *s);
 /* No deferred record of the key is below this offset. */
 int64_t share_key_first(const struct share_key *key);
 /* Sets the number of deferred records, and keeps the totals right. */
-void share_key_set_deferred(struct share_state *s, struct share_key *key, int64_t deferred);
+void share_key_set_deferred(struct share_spans *s, struct share_key *key, int64_t deferred);
 
 /* Returns the offset at which to search; -1 if no key is starved. */
-int64_t share_keys_scan_begin(struct share_state *s);
+int64_t share_keys_scan_begin(struct share_spans *s);
 /* Reports a deliverable record to the search that began at `from`. Returns false if the search can stop. */
-bool share_keys_scan_found(struct share_state *s, int64_t from, uint64_t hash, int64_t offset);
+bool share_keys_scan_found(struct share_spans *s, int64_t from, uint64_t hash, int64_t offset);
 /* Ends a search that saw all records below `end`. Starved keys whose next record was found get an available span. */
-void share_keys_scan_end(struct share_state *s, int64_t end);
+void share_keys_scan_end(struct share_spans *s, int64_t end);
 
-/* ---- for share_state.c and share_stored.c ---- */
+/* ---- for share_spans.c and share_format.c ---- */
 
 /* Call it when the key's span is finished. The key's next record becomes available once that is committed. */
-void share_key_free(struct share_state *s, struct share_key *key);
-void share_keys_committed(struct share_state *s);
-void share_keys_loaded(struct share_state *s);
-void share_keys_truncate(struct share_state *s, int64_t end);
+void share_key_free(struct share_spans *s, struct share_key *key);
+void share_keys_committed(struct share_spans *s);
+void share_keys_loaded(struct share_spans *s);
+void share_keys_truncate(struct share_spans *s, int64_t end);
 /* The lowest deferred offset of the keys that have no span; INT64_MAX if there is none. */
-int64_t share_keys_lowest(const struct share_state *s);
-void share_keys_deinit(struct share_state *s);
+int64_t share_keys_lowest(const struct share_spans *s);
+void share_keys_deinit(struct share_spans *s);

@@ -6,8 +6,8 @@
 #include "broker/queues/share_leader.h"
 
 #include "base/log.h"
+#include "broker/queues/share_format.h"
 #include "broker/queues/share_removal.h"
-#include "broker/queues/share_stored.h"
 
 enum {
     WAIT_US = 5 * US_PER_S, /* timeout of a wait for a load or a commit */
@@ -16,7 +16,7 @@ enum {
     GATHER_US = US_PER_MS,
 };
 
-static_assert((int)LANES_POSITION_BYTES_MAX <= (int)SHARE_POSITION_BYTES_MAX, "position");
+static_assert((int)BANDS_POSITION_BYTES_MAX <= (int)SHARE_POSITION_BYTES_MAX, "position");
 
 /* ---- waiters ---- */
 
@@ -28,7 +28,7 @@ static void waiter_ended(struct core *on, struct message *m)
     w->done(w, w->error);
 }
 
-static void answer(struct share_leader *l, struct share_waiter *w, enum kafka_error error)
+static void complete(struct share_leader *l, struct share_waiter *w, enum kafka_error error)
 {
     w->error = error;
     w->message.run = waiter_ended;
@@ -36,8 +36,8 @@ static void answer(struct share_leader *l, struct share_waiter *w, enum kafka_er
 }
 
 /* Completes the waiters whose deadline is at most `until_us`. */
-static void answer_until(struct share_leader *l, struct list *waiters, uint64_t until_us,
-                         enum kafka_error error)
+static void complete_until(struct share_leader *l, struct list *waiters, uint64_t until_us,
+                           enum kafka_error error)
 {
     while (!list_empty(waiters)) {
         struct share_waiter *w = CONTAINER_OF(list_first(waiters), struct share_waiter, link);
@@ -46,15 +46,15 @@ static void answer_until(struct share_leader *l, struct list *waiters, uint64_t 
             return;
         }
         list_remove(waiters, &w->link);
-        answer(l, w, error);
+        complete(l, w, error);
     }
 }
 
-static void answer_all(struct share_leader *l, uint64_t until_us, enum kafka_error error)
+static void complete_all(struct share_leader *l, uint64_t until_us, enum kafka_error error)
 {
-    answer_until(l, &l->await_load, until_us, error);
-    answer_until(l, &l->await_commit, until_us, error);
-    answer_until(l, &l->await_save, until_us, error);
+    complete_until(l, &l->await_load, until_us, error);
+    complete_until(l, &l->await_commit, until_us, error);
+    complete_until(l, &l->await_save, until_us, error);
 }
 
 static void tick(struct timer *t);
@@ -78,7 +78,7 @@ void share_leader_await(struct share_leader *l, struct share_waiter *w)
     } else if (l->is_saving) {
         list_add_last(&l->await_commit, &w->link);
     } else {
-        answer(l, w, KAFKA_NONE);
+        complete(l, w, KAFKA_NONE);
         return;
     }
     tick_soon(l);
@@ -125,7 +125,7 @@ struct share_partition *share_leader_create(struct share_leader *l, struct bytes
                                             int32_t state_epoch)
 {
     struct share_partition *old = group_find(l, group);
-    bool fits = group.len <= QUEUE_STATE_GROUP_BYTES_MAX &&
+    bool fits = group.len <= DURABLE_MAP_GROUP_BYTES_MAX &&
                 (old != NULL || l->groups.len < SHARE_GROUPS_PER_PARTITION_MAX);
     struct share_partition *sp = fits ? share_partition_new(l, group) : NULL;
 
@@ -149,7 +149,7 @@ void share_leader_delete(struct share_leader *l, struct share_partition *sp,
                          struct share_fence deletion)
 {
     if (sp != NULL) {
-        queue_state_drop(l->stored, share_partition_group(sp));
+        durable_map_drop(l->stored, share_partition_group(sp));
         group_remove(l, sp);
     }
     share_fence_raise(&l->newest_deletion, deletion);
@@ -171,7 +171,7 @@ void share_leader_unload(struct share_leader *l)
     }
     map_deinit(&l->groups);
     l->groups = (struct map){0};
-    queue_state_close(l->stored);
+    durable_map_close(l->stored);
     l->stored = NULL;
     if (list_linked(&l->save_link)) {
         list_remove(&c->share_core->unsaved, &l->save_link);
@@ -181,7 +181,7 @@ void share_leader_unload(struct share_leader *l)
     l->phase = SHARE_LEADER_IDLE;
     l->is_saving = l->has_dropped = l->has_lost_state = false;
     l->drain_since_us = l->transfer_to = l->waiting_since_us = 0;
-    answer_all(l, UINT64_MAX, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    complete_all(l, UINT64_MAX, KAFKA_NOT_LEADER_OR_FOLLOWER);
     share_parts_wake(c, &l->parked);
 }
 
@@ -204,7 +204,7 @@ void share_leader_stop(struct share_leader *l)
     struct core *c = l->partition->core;
 
     share_parts_wake(c, &l->parked);
-    answer_until(l, &l->await_load, UINT64_MAX, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    complete_until(l, &l->await_load, UINT64_MAX, KAFKA_NOT_LEADER_OR_FOLLOWER);
     share_for_each_group(l, sp)
     {
         share_parts_wake(c, &sp->parked);
@@ -217,29 +217,29 @@ static void put_entry(void *context, uint64_t key, struct bytes value)
 {
     const struct share_partition *sp = context;
 
-    queue_state_put(sp->leader->stored, share_partition_group(sp), key, value);
+    durable_map_put(sp->leader->stored, share_partition_group(sp), key, value);
 }
 
 static void remove_entry(void *context, uint64_t key)
 {
     const struct share_partition *sp = context;
 
-    queue_state_remove(sp->leader->stored, share_partition_group(sp), key);
+    durable_map_remove(sp->leader->stored, share_partition_group(sp), key);
 }
 
 static void save_group(struct share_leader *l, struct share_partition *sp)
 {
-    uint8_t position[LANES_POSITION_BYTES_MAX];
+    uint8_t position[BANDS_POSITION_BYTES_MAX];
     struct share_head head = {.state_epoch = sp->state_epoch, .position = {position, 0}};
 
     ASSERT(!sp->is_corrupt);
-    if (sp->lanes != NULL) {
-        struct lanes_position at = share_removal_position(sp);
+    if (sp->bands != NULL) {
+        struct bands_position at = share_removal_position(sp);
 
-        head.position.len = lanes_position_encode(&at, position);
+        head.position.len = bands_position_encode(&at, position);
     }
     if (sp->replaces_stored) {
-        queue_state_drop(l->stored, share_partition_group(sp));
+        durable_map_drop(l->stored, share_partition_group(sp));
         sp->replaces_stored = false;
     }
     if (sp->rights.is_consumer_unsaved &&
@@ -253,7 +253,7 @@ static void save_group(struct share_leader *l, struct share_partition *sp)
     }
     sp->has_skipped = sp->is_fence_unsaved = false;
     sp->saving_generation =
-        share_stored_save(&sp->state, &head, &(struct share_output){put_entry, remove_entry, sp});
+        share_format_save(&sp->state, &head, &(struct share_output){put_entry, remove_entry, sp});
     list_add_last(&l->saving, &sp->saving);
 }
 
@@ -270,7 +270,7 @@ static void save(struct share_leader *l)
         }
     }
     while (!list_empty(&l->unsaved) &&
-           (list_empty(&l->saving) || queue_state_has_room(l->stored))) {
+           (list_empty(&l->saving) || durable_map_has_room(l->stored))) {
         save_group(l, CONTAINER_OF(list_take(&l->unsaved), struct share_partition, unsaved));
     }
     while (list_empty(&l->unsaved) && !list_empty(&l->await_save)) {
@@ -279,8 +279,8 @@ static void save(struct share_leader *l)
     l->has_dropped = false;
     l->is_saving = true;
     l->waiting_since_us = MAX(l->partition->core->now_us, 1);
-    l->mark = queue_state_mark(l->stored);
-    if (queue_state_is_committed(l->stored, l->mark)) {
+    l->mark = durable_map_mark(l->stored);
+    if (durable_map_is_committed(l->stored, l->mark)) {
         committed(l, l->mark);
     }
 }
@@ -344,12 +344,12 @@ static void committed(void *context, uint64_t mark)
     if (!l->is_saving || mark < l->mark) {
         return;
     }
-    ASSERT(queue_state_is_committed(l->stored, l->mark));
+    ASSERT(durable_map_is_committed(l->stored, l->mark));
     l->is_saving = false;
     l->waiting_since_us = 0;
     l->committed_us = l->partition->core->now_us;
     l->expected_waiters = l->await_commit.len + l->await_save.len;
-    answer_until(l, &l->await_commit, UINT64_MAX, KAFKA_NONE);
+    complete_until(l, &l->await_commit, UINT64_MAX, KAFKA_NONE);
     while (!list_empty(&l->saving)) {
         struct share_partition *sp =
             CONTAINER_OF(list_take(&l->saving), struct share_partition, saving);
@@ -357,7 +357,7 @@ static void committed(void *context, uint64_t mark)
 
         share_partition_refresh(sp);
         ASSERT(sp->saving_generation == sp->state.committed + 1);
-        share_state_committed(&sp->state, sp->saving_generation);
+        share_spans_committed(&sp->state, sp->saving_generation);
         if (!was_started && share_partition_is_started(sp)) {
             share_parts_wake(l->partition->core, &sp->parked);
         }
@@ -372,13 +372,13 @@ static void committed(void *context, uint64_t mark)
 
 static enum err load_head(struct share_partition *sp, const struct share_head *head)
 {
-    struct lanes_position position;
+    struct bands_position position;
 
     sp->state_epoch = head->state_epoch;
     if (head->position.len == 0) {
         return OK;
     }
-    if (sp->lanes != NULL || lanes_position_decode(head->position, &position) != OK) {
+    if (sp->bands != NULL || bands_position_decode(head->position, &position) != OK) {
         return fail(ERR_CORRUPT, "the position of a share group is invalid");
     }
     share_partition_open(sp, &position);
@@ -386,7 +386,7 @@ static enum err load_head(struct share_partition *sp, const struct share_head *h
 }
 
 /* Marks a group as corrupt. Its stored state is left untouched until it is reset or deleted. Other groups are not affected. */
-static enum err set_aside(struct share_leader *l, struct share_partition *invalid)
+static enum err mark_corrupt(struct share_leader *l, struct share_partition *invalid)
 {
     struct share_partition *sp = share_partition_new(l, share_partition_group(invalid));
 
@@ -431,7 +431,7 @@ static enum err load_entry(void *context, struct bytes group, uint64_t key, stru
         sp->fence = share_fence_load(value);
         return OK;
     }
-    enum err e = share_stored_load(&sp->state, key, value, &head);
+    enum err e = share_format_load(&sp->state, key, value, &head);
 
     e = e == OK && key == SHARE_ENTRY_HEAD ? load_head(sp, &head) : e;
     if (e != OK) {
@@ -439,18 +439,18 @@ static enum err load_entry(void *context, struct bytes group, uint64_t key, stru
                   "group=%.*s topic=%.*s partition=%d: %s", BYTES_ARG(group),
                   BYTES_ARG(l->partition->topic), l->partition->key.partition, err_cause(e));
     }
-    return e == ERR_CORRUPT ? set_aside(l, sp) : e;
+    return e == ERR_CORRUPT ? mark_corrupt(l, sp) : e;
 }
 
 static void truncate_group(struct share_partition *sp, int64_t end)
 {
-    struct lanes_position position = *lanes_position(sp->lanes);
+    struct bands_position position = *bands_position(sp->bands);
 
-    lanes_position_truncate(&position, end);
-    lanes_close(sp->lanes);
-    sp->lanes = NULL;
+    bands_position_truncate(&position, end);
+    bands_close(sp->bands);
+    sp->bands = NULL;
     share_partition_open(sp, &position);
-    share_state_truncate(&sp->state, end);
+    share_spans_truncate(&sp->state, end);
     sp->start_generation = sp->state.generation;
 }
 
@@ -465,14 +465,14 @@ static void loaded(void *context, int64_t valid_end)
     l->seen_end = partition_high_watermark(l->partition);
     share_for_each_group(l, sp)
     {
-        share_stored_loaded(&sp->state);
-        if (valid_end != INT64_MAX && sp->lanes != NULL) {
+        share_format_loaded(&sp->state);
+        if (valid_end != INT64_MAX && sp->bands != NULL) {
             truncate_group(sp, valid_end);
         }
         share_partition_refresh(sp);
         share_partition_changed(sp);
     }
-    answer_until(l, &l->await_load, UINT64_MAX, KAFKA_NONE);
+    complete_until(l, &l->await_load, UINT64_MAX, KAFKA_NONE);
     share_parts_wake(l->partition->core, &l->parked);
 }
 
@@ -483,7 +483,7 @@ static void lost(void *context)
 
 void share_leader_load(struct share_leader *l)
 {
-    static const struct queue_state_user user = {
+    static const struct durable_map_user user = {
         .entry = load_entry, .loaded = loaded, .committed = committed, .lost = lost};
     struct partition *p = l->partition;
 
@@ -494,7 +494,7 @@ void share_leader_load(struct share_leader *l)
     if (l->waiting_since_us == 0) {
         l->waiting_since_us = MAX(p->core->now_us, 1);
     }
-    if (p->core->now_us < l->load_after_us || queue_state_open(p, &user, l, &l->stored) != OK) {
+    if (p->core->now_us < l->load_after_us || durable_map_open(p, &user, l, &l->stored) != OK) {
         l->stored = NULL;
         tick_soon(l);
         return;
@@ -507,7 +507,7 @@ static void tick(struct timer *t)
 {
     struct share_leader *l = CONTAINER_OF(t, struct share_leader, timer);
 
-    answer_all(l, l->partition->core->now_us, KAFKA_REQUEST_TIMED_OUT);
+    complete_all(l, l->partition->core->now_us, KAFKA_REQUEST_TIMED_OUT);
     share_leader_load(l);
     if (!list_empty(&l->await_load) || !list_empty(&l->await_save) ||
         !list_empty(&l->await_commit)) {

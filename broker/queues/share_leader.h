@@ -12,7 +12,7 @@
 #pragma once
 
 #include "broker/partition/partition_observer.h"
-#include "broker/queues/queue_state.h"
+#include "broker/queues/durable_map.h"
 #include "broker/queues/share_partition.h"
 
 enum { SHARE_GROUPS_PER_PARTITION_MAX = 10000 };
@@ -26,7 +26,7 @@ struct share_leader {
     struct list_link save_link; /* share_core.unsaved */
     enum share_leader_phase phase;
     int32_t epoch; /* the leader epoch in which the state was loaded */
-    struct queue_state *stored;
+    struct durable_map *stored;
     struct map groups; /* struct share_partition */
     uint64_t seed;
     int64_t seen_end, seen_stable, seen_start;

@@ -4,12 +4,12 @@
  */
 #include "broker/queues/share_leader_check.h"
 
+#include "broker/queues/durable_map_store.h"
 #include "broker/queues/share_leader.h"
-#include "broker/queues/state_store.h"
 
 static const char *check_group(const struct share_partition *sp)
 {
-    const struct share_state *s = &sp->state;
+    const struct share_spans *s = &sp->state;
 
     if (s->generation != s->committed + 1 + list_linked(&sp->saving)) {
         return "a group has a save that is neither committed nor under way";
@@ -24,7 +24,7 @@ static const char *check_group(const struct share_partition *sp)
         !timer_pending(&sp->timer)) {
         return "a lock or a wait has no timer";
     }
-    if (sp->is_corrupt && (sp->lanes != NULL || s->spans.root != NULL)) {
+    if (sp->is_corrupt && (sp->bands != NULL || s->spans.root != NULL)) {
         return "a group with an invalid stored state has records";
     }
     return dead_letters_check(sp);
@@ -37,7 +37,7 @@ static const char *check_saves(const struct share_leader *l)
     if (!l->is_saving && !(list_empty(&l->await_commit) && list_empty(&l->saving))) {
         return "an acknowledgement or a group waits for a commit, and none is under way";
     }
-    if (l->is_saving && queue_state_is_committed(l->stored, l->mark)) {
+    if (l->is_saving && durable_map_is_committed(l->stored, l->mark)) {
         return "a commit was not reported to its waiters";
     }
     if (!will_save && (l->has_dropped || !list_empty(&l->unsaved) || !list_empty(&l->await_save))) {
@@ -57,7 +57,7 @@ static const char *check_leader(const struct share_leader *l)
     if (!role->serving || role->epoch != l->epoch) {
         return "a replica has queue state from an epoch in which it does not serve";
     }
-    const char *broken = queue_state_check(l->stored);
+    const char *broken = durable_map_check(l->stored);
 
     if (broken != NULL || l->phase != SHARE_LEADER_ACTIVE) {
         return broken;
@@ -74,8 +74,8 @@ const char *share_leader_check(const struct core *c)
     const char *broken = NULL;
 
     for (const struct machine *m = NULL;
-         broken == NULL && (m = machine_next(c, &state_store_machine, m)) != NULL;) {
-        broken = machine_is_active(m) ? state_store_check(m) : NULL;
+         broken == NULL && (m = machine_next(c, &durable_map_store_machine, m)) != NULL;) {
+        broken = machine_is_active(m) ? durable_map_store_check(m) : NULL;
     }
     if (c->share_core != NULL) {
         list_for_each (&c->share_core->leaders, link) {

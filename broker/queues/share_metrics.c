@@ -46,7 +46,7 @@ void share_metrics_of(const struct partition *p,
                                   .topic = p->topic,
                                   .partition = p->key.partition,
                                   .stop = share_stop_of(sp),
-                                  .has_figures = !sp->is_corrupt,
+                                  .has_values = !sp->is_corrupt,
                                   .dead_letter_failures = sp->dead_letters.failed_total};
         struct share_summary summary;
 

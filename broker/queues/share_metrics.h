@@ -7,7 +7,7 @@ struct share_metrics {
     struct bytes group, topic; /* valid during the call */
     int32_t partition;
     enum queue_stop stop;
-    bool has_figures; /* false: only `stop` is known, and `group` may be empty */
+    bool has_values; /* false: only `stop` is known, and `group` may be empty */
     struct share_depth depth;
     /* Counters since this node loaded the state. */
     uint64_t outcomes[SHARE_OUTCOME_COUNT];

@@ -9,10 +9,10 @@ enum { BATCHES_MAX = 256 }; /* batches examined; the size of later ones is extra
 /* The offset of the next record to deliver; -1 if that would need a search. */
 static int64_t next_offset(struct share_partition *sp)
 {
-    const struct share_span *span = share_state_next(&sp->state, SHARE_RECORD_AVAILABLE);
-    struct lanes_run run;
+    const struct share_span *span = share_spans_next(&sp->state, SHARE_RECORD_AVAILABLE);
+    struct bands_run run;
 
-    if (lanes_peek(sp->lanes, share_partition_end(sp), &run) == OK) {
+    if (bands_peek(sp->bands, share_partition_end(sp), &run) == OK) {
         return span == NULL ? run.offset : MIN(run.offset, span_first(span));
     }
     return span == NULL ? -1 : span_first(span);
@@ -29,7 +29,7 @@ size_t share_ready_bytes(struct share_partition *sp, size_t enough)
         offset = e == OK ? batch_next_offset(&sp->reader.batch.header) : next;
         bytes += e == OK ? sp->reader.batch.bytes.len : e == ERR_NOT_FOUND ? 0 : enough;
     }
-    share_reader_rest(&sp->reader);
+    share_reader_release(&sp->reader);
     if (bytes < enough && offset < end && offset > from) {
         double all = (double)bytes * (double)(end - from) / (double)(offset - from);
 

@@ -9,11 +9,11 @@
 
 #include "base/mem.h"
 #include "broker/queues/share_acquire.h"
+#include "broker/queues/share_format.h"
 #include "broker/queues/share_keys.h"
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_schedule.h"
 #include "broker/queues/share_start.h"
-#include "broker/queues/share_stored.h"
 
 enum {
     SWEEP_US = US_PER_S,
@@ -69,20 +69,20 @@ static void follow_filter(struct share_partition *sp)
 static void follow_order(struct share_partition *sp)
 {
     const struct partition *p = sp->partition;
-    struct share_state *s = &sp->state;
-    enum lanes_order before = lanes_position(sp->lanes)->order;
+    struct share_spans *s = &sp->state;
+    enum bands_order before = bands_position(sp->bands)->order;
 
-    lanes_reorder(sp->lanes, share_partition_order(sp));
+    bands_reorder(sp->bands, share_partition_order(sp));
     /* If weir.queue is turned off later, the stored order tells the next leader whether delays still apply. */
-    if (lanes_position(sp->lanes)->order != before) {
+    if (bands_position(sp->bands)->order != before) {
         s->wants_save = true;
         share_partition_wake_later(sp);
     }
     /* Compaction would remove postponed records and leave their bits. */
     s->may_postpone = s->postponed.count > 0 || ((p->settings.cleanup & CLEANUP_COMPACT) == 0 &&
                                                  p->core->feature_level >= FEATURE_LEVEL_2);
-    if (s->keys.blocked > 0 && !share_verdict_uses_keys(sp)) {
-        share_keys_give_up(s);
+    if (s->keys.blocked > 0 && !share_decision_uses_keys(sp)) {
+        share_keys_to_schedule(s);
     }
     share_schedule_refresh(sp);
 }
@@ -97,7 +97,7 @@ void share_partition_refresh(struct share_partition *sp)
         share_settings_resolve(c->config, c->image, share_partition_group(sp), &sp->settings);
         follow_filter(sp);
     }
-    if (sp->lanes == NULL) {
+    if (sp->bands == NULL) {
         return;
     }
     if (sp->log_start != log_start) {
@@ -106,23 +106,23 @@ void share_partition_refresh(struct share_partition *sp)
         sp->state.needs_trim = true;
     }
     if (sp->state.needs_trim) {
-        share_state_trim(&sp->state, log_start);
+        share_spans_trim(&sp->state, log_start);
     }
     follow_order(sp);
 }
 
-enum lanes_order share_partition_order(const struct share_partition *sp)
+enum bands_order share_partition_order(const struct share_partition *sp)
 {
     if (!sp->partition->settings.queue.enabled) {
-        return LANES_PLAIN;
+        return BANDS_PLAIN;
     }
-    return sp->settings.key_order || sp->state.keys.unmarked > 0 ? LANES_IN_ORDER : LANES_PRIORITY;
+    return sp->settings.key_order || sp->state.keys.unmarked > 0 ? BANDS_IN_ORDER : BANDS_PRIORITY;
 }
 
 struct share_time share_partition_time(const struct share_partition *sp)
 {
     return (struct share_time){.monotonic_ms = (int64_t)(sp->partition->core->now_us / US_PER_MS),
-                               .wall_ms = lanes_now_ms(sp->partition)};
+                               .wall_ms = bands_now_ms(sp->partition)};
 }
 
 int64_t share_partition_end(const struct share_partition *sp)
@@ -133,7 +133,7 @@ int64_t share_partition_end(const struct share_partition *sp)
 
 bool share_partition_is_started(const struct share_partition *sp)
 {
-    return sp->lanes != NULL && sp->state.committed >= sp->start_generation;
+    return sp->bands != NULL && sp->state.committed >= sp->start_generation;
 }
 
 /* ---- the timer ---- */
@@ -141,8 +141,8 @@ bool share_partition_is_started(const struct share_partition *sp)
 static void set_timer(struct share_partition *sp)
 {
     struct core *c = sp->partition->core;
-    const struct share_span *locked = share_state_next(&sp->state, SHARE_RECORD_LOCKED);
-    const struct share_span *waiting = share_state_next(&sp->state, SHARE_RECORD_WAITING);
+    const struct share_span *locked = share_spans_next(&sp->state, SHARE_RECORD_LOCKED);
+    const struct share_span *waiting = share_spans_next(&sp->state, SHARE_RECORD_WAITING);
     int64_t wall_ms = MIN(sp->next_due_ms, sp->head_expires_ms);
     uint64_t due_us = sp->sweep_us == 0 ? UINT64_MAX : sp->sweep_us;
 
@@ -151,7 +151,7 @@ static void set_timer(struct share_partition *sp)
     }
     wall_ms = waiting == NULL ? wall_ms : MIN(wall_ms, waiting->by_state.major);
     if (wall_ms != INT64_MAX) {
-        int64_t now_ms = lanes_now_ms(sp->partition);
+        int64_t now_ms = bands_now_ms(sp->partition);
         int64_t wait_ms = MIN(MAX(wall_ms, now_ms) - now_ms, WALL_WAIT_MS_MAX);
 
         due_us = MIN(due_us, c->now_us + (uint64_t)wait_ms * US_PER_MS);
@@ -170,7 +170,7 @@ static void timer_fired(struct timer *t)
     int64_t available = sp->state.records[SHARE_RECORD_AVAILABLE];
 
     share_partition_refresh(sp);
-    share_state_advance(&sp->state, now, TIMEOUTS_PER_TURN);
+    share_spans_advance(&sp->state, now, TIMEOUTS_PER_TURN);
     if (sp->next_due_ms <= now.wall_ms || sp->state.records[SHARE_RECORD_AVAILABLE] > available) {
         sp->next_due_ms = sp->next_due_ms <= now.wall_ms ? INT64_MAX : sp->next_due_ms;
         share_partition_plan_sweep(sp);
@@ -202,10 +202,10 @@ void share_partition_wake_later(struct share_partition *sp)
 
 void share_partition_changed(struct share_partition *sp)
 {
-    struct share_state *s = &sp->state;
+    struct share_spans *s = &sp->state;
 
     dead_letters_write(sp);
-    if (s->wants_save || s->failed || share_stored_pending(s) >= SAVE_PENDING_MIN) {
+    if (s->wants_save || s->failed || share_format_pending(s) >= SAVE_PENDING_MIN) {
         share_leader_save_soon(sp->leader, sp);
     }
     if (!sp->has_woken && !list_empty(&sp->parked) && share_can_acquire(sp)) {
@@ -267,16 +267,16 @@ struct share_partition *share_partition_new(struct share_leader *leader, struct 
     sp->timer.fire = timer_fired;
     sp->next_due_ms = sp->head_expires_ms = INT64_MAX;
     buf_init(&sp->filter_text, RECORD_FILTER_BYTES_MAX);
-    share_state_init(&sp->state, &sp->settings, &c->share_core->memory, env_random(c->env));
+    share_spans_init(&sp->state, &sp->settings, &c->share_core->memory, env_random(c->env));
     share_reader_init(&sp->reader, sp->partition, read_ended);
     return sp;
 }
 
-void share_partition_open(struct share_partition *sp, const struct lanes_position *position)
+void share_partition_open(struct share_partition *sp, const struct bands_position *position)
 {
-    ASSERT(sp->lanes == NULL);
-    if (lanes_open(sp->partition, position, resume, sp, &sp->lanes) != OK) {
-        sp->lanes = NULL;
+    ASSERT(sp->bands == NULL);
+    if (bands_open(sp->partition, position, resume, sp, &sp->bands) != OK) {
+        sp->bands = NULL;
         sp->state.failed = true;
     }
     share_partition_plan_sweep(sp);
@@ -284,13 +284,13 @@ void share_partition_open(struct share_partition *sp, const struct lanes_positio
 
 enum err share_partition_open_scan(struct share_partition *sp, int64_t offset)
 {
-    bool is_plain = lanes_position(sp->lanes)->order == LANES_PLAIN;
-    struct lanes_position position =
-        lanes_position_at(is_plain ? LANES_PLAIN : LANES_IN_ORDER, offset);
+    bool is_plain = bands_position(sp->bands)->order == BANDS_PLAIN;
+    struct bands_position position =
+        bands_position_at(is_plain ? BANDS_PLAIN : BANDS_IN_ORDER, offset);
 
-    lanes_close(sp->scan_lanes);
-    sp->scan_lanes = NULL;
-    return lanes_open(sp->partition, &position, resume, sp, &sp->scan_lanes);
+    bands_close(sp->scan_bands);
+    sp->scan_bands = NULL;
+    return bands_open(sp->partition, &position, resume, sp, &sp->scan_bands);
 }
 
 void share_partition_free(struct share_partition *sp)
@@ -304,9 +304,9 @@ void share_partition_free(struct share_partition *sp)
     share_rights_deinit(&sp->rights);
     share_schedule_close(sp);
     share_reader_close(&sp->reader);
-    lanes_close(sp->scan_lanes);
-    lanes_close(sp->lanes);
-    share_state_deinit(&sp->state);
+    bands_close(sp->scan_bands);
+    bands_close(sp->bands);
+    share_spans_deinit(&sp->state);
     record_filter_free(sp->filter);
     buf_deinit(&sp->filter_text);
     mem_free(sp);
@@ -314,8 +314,8 @@ void share_partition_free(struct share_partition *sp)
 
 /* ---- lag and depth ---- */
 
-/* Unfinished records that the lanes have yielded and that are due. */
-static int64_t unfinished(const struct share_state *s)
+/* Unfinished records that the bands have yielded and that are due. */
+static int64_t unfinished(const struct share_spans *s)
 {
     int64_t records = s->keys.deferred - s->delayed;
 
@@ -327,24 +327,24 @@ static int64_t unfinished(const struct share_state *s)
 
 void share_partition_describe(struct share_partition *sp, struct share_summary *out)
 {
-    const struct share_state *s = &sp->state;
+    const struct share_spans *s = &sp->state;
 
     *out = (struct share_summary){.exists = true,
                                   .state_epoch = sp->state_epoch,
                                   .leader_epoch = sp->partition->replica.role.epoch,
                                   .start_offset = -1,
                                   .lag = -1};
-    if (sp->lanes == NULL) {
+    if (sp->bands == NULL) {
         return;
     }
-    struct lanes_backlog backlog =
-        lanes_backlog(sp->lanes, partition_high_watermark(sp->partition));
-    int64_t lowest = MAX(backlog.lowest_offset, lanes_position(sp->lanes)->floor);
+    struct bands_backlog backlog =
+        bands_backlog(sp->bands, partition_high_watermark(sp->partition));
+    int64_t lowest = MAX(backlog.lowest_offset, bands_position(sp->bands)->floor);
     struct share_scheduled postponed = share_schedule_count(sp);
-    bool is_known = !backlog.is_unknown && share_schedule_state(sp) == LANES_INDEX_READY;
+    bool is_known = !backlog.is_unknown && share_schedule_state(sp) == BANDS_INDEX_READY;
 
     backlog.ready += postponed.ready;
-    out->start_offset = MAX(MIN(lowest, share_state_lowest(s)), plog_start(sp->partition->log));
+    out->start_offset = MAX(MIN(lowest, share_spans_lowest(s)), plog_start(sp->partition->log));
     out->lag = is_known ? backlog.ready + postponed.waiting + unfinished(s) : -1;
     out->depth =
         (struct share_depth){.ready = backlog.ready + s->records[SHARE_RECORD_AVAILABLE],
@@ -354,7 +354,7 @@ void share_partition_describe(struct share_partition *sp, struct share_summary *
                              .scheduled = backlog.scheduled + postponed.scheduled + s->delayed,
                              .dead_letters_pending = s->records[SHARE_RECORD_DEAD]};
     if (out->depth.ready > 0 && sp->oldest_ready_ms > 0) {
-        out->depth.oldest_ready_age_ms = MAX(lanes_now_ms(sp->partition) - sp->oldest_ready_ms, 0);
+        out->depth.oldest_ready_age_ms = MAX(bands_now_ms(sp->partition) - sp->oldest_ready_ms, 0);
     }
 }
 
@@ -362,7 +362,7 @@ bool share_partition_is_deeper(struct share_partition *sp, int64_t limit)
 {
     const struct partition *p = sp->partition;
 
-    if (sp->lanes == NULL) {
+    if (sp->bands == NULL) {
         return false;
     }
     /* Between two measurements, every new record counts as ready. */
@@ -371,7 +371,7 @@ bool share_partition_is_deeper(struct share_partition *sp, int64_t limit)
         struct share_scheduled postponed = share_schedule_count(sp);
 
         sp->backlog_us = p->core->now_us;
-        sp->backlog_base = lanes_backlog(sp->lanes, end).ready + postponed.ready +
+        sp->backlog_base = bands_backlog(sp->bands, end).ready + postponed.ready +
                            postponed.waiting - end + sp->taken;
     }
     return sp->backlog_base + plog_end(p->log) - sp->taken + unfinished(&sp->state) >= limit;

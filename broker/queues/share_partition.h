@@ -1,14 +1,14 @@
 /* broker/queues/share_partition.h: one share group on a partition that this node leads.
  *
- * It combines the group's unfinished records (share_spans.h) with its position in the log (lanes.h), the clock, and the waiting
+ * It combines the group's unfinished records (share_spans.h) with its position in the log (bands.h), the clock, and the waiting
  * fetches. Every operation on it has this form, on the partition's core:
  *
  *     share_partition_refresh();  change the state;  share_partition_changed()
  */
 #pragma once
 
+#include "broker/queues/bands.h"
 #include "broker/queues/dead_letters.h"
-#include "broker/queues/lanes.h"
 #include "broker/queues/share_admin.h"
 #include "broker/queues/share_fence.h"
 #include "broker/queues/share_reader.h"
@@ -33,7 +33,7 @@ struct share_partition {
     struct list_link saving;   /* leader->saving */
     int64_t saving_generation; /* the generation being saved, while in leader->saving */
     bool replaces_stored;      /* the next save first deletes the old stored state */
-    bool has_skipped; /* the lanes have passed records since the last save; the sweep saves that */
+    bool has_skipped; /* the bands have passed records since the last save; the sweep saves that */
     int32_t state_epoch;
     struct share_fence fence; /* the leader's newest deletion when this state was created */
     bool is_fence_unsaved;
@@ -43,12 +43,12 @@ struct share_partition {
     struct record_filter *filter; /* NULL: none */
     struct buf filter_text;
 
-    struct share_state state;
-    struct lanes_reader *lanes;  /* NULL until the start offset is chosen */
+    struct share_spans state;
+    struct bands_reader *bands;  /* NULL until the start offset is chosen */
     int64_t start_generation;    /* nothing is delivered before this save is committed */
     struct share_search *search; /* a pending lookup of the start offset; share_start.c */
-    struct lanes_reader
-        *scan_lanes;          /* while a search for the next record of a key waits for the index */
+    struct bands_reader
+        *scan_bands;          /* while a search for the next record of a key waits for the index */
     bool scan_is_interrupted; /* that search waits for the index or the disk */
     struct share_schedule *schedule; /* NULL: none is needed; share_schedule.c */
     uint64_t schedule_warned_us;
@@ -89,9 +89,9 @@ static inline struct bytes share_partition_group(const struct share_partition *s
 struct share_partition *share_partition_new(struct share_leader *leader, struct bytes group);
 /* Also wakes the waiting fetches. */
 void share_partition_free(struct share_partition *sp);
-/* Opens the lanes at a new or stored position. Sets state.failed if memory is short. */
-void share_partition_open(struct share_partition *sp, const struct lanes_position *position);
-/* Opens sp->scan_lanes, which yield the same records again from this offset on. ERR_NOMEM. */
+/* Opens the bands at a new or stored position. Sets state.failed if memory is short. */
+void share_partition_open(struct share_partition *sp, const struct bands_position *position);
+/* Opens sp->scan_bands, which yield the same records again from this offset on. ERR_NOMEM. */
 enum err share_partition_open_scan(struct share_partition *sp, int64_t offset);
 
 /* Applies any change of the settings or of the log start offset. */
@@ -108,8 +108,8 @@ void share_partition_wake_later(struct share_partition *sp);
 struct share_time share_partition_time(const struct share_partition *sp);
 /* The offset up to which the group may read. */
 int64_t share_partition_end(const struct share_partition *sp);
-/* The order of lanes that the settings require. */
-enum lanes_order share_partition_order(const struct share_partition *sp);
+/* The order of bands that the settings require. */
+enum bands_order share_partition_order(const struct share_partition *sp);
 /* Is the start offset chosen and committed? */
 bool share_partition_is_started(const struct share_partition *sp);
 

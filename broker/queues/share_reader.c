@@ -56,7 +56,7 @@ void share_reader_init(struct share_reader *r, struct partition *p,
         .partition = p, .shared = p->core->share_core, .wake = wake, .bytes_max = READ_BYTES_FIRST};
 }
 
-void share_reader_rest(struct share_reader *r)
+void share_reader_release(struct share_reader *r)
 {
     if (r->read_state == SHARE_READ_HELD) {
         forget(r);

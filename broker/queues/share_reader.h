@@ -47,7 +47,7 @@ struct share_range {
 void share_reader_init(struct share_reader *r, struct partition *p,
                        void (*wake)(struct share_reader *r));
 /* Releases the log's memory. A pending disk read continues. */
-void share_reader_rest(struct share_reader *r);
+void share_reader_release(struct share_reader *r);
 /* Also cancels a pending disk read, so wake() is not called any more. */
 void share_reader_close(struct share_reader *r);
 

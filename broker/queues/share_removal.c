@@ -2,7 +2,7 @@
  *
  * With priorities or due times, the position does not say which deleted offsets were unfinished, and the index forgets them. So
  * the backlog is measured before and after the log start moves. Without that, as after a failover, all offsets from the slowest
- * lane on are counted, which may include finished records of a higher priority.
+ * band on are counted, which may include finished records of a higher priority.
  */
 #include "broker/queues/share_removal.h"
 
@@ -34,10 +34,10 @@ static bool holds(const struct share_partition *sp, const struct share_span *spa
 
 int64_t share_removal_held_from(const struct share_partition *sp)
 {
-    const struct share_span *span = share_state_from(&sp->state, sp->log_start);
+    const struct share_span *span = share_spans_from(&sp->state, sp->log_start);
 
     while (span != NULL && !holds(sp, span)) {
-        span = share_state_from(&sp->state, span->last + 1);
+        span = share_spans_from(&sp->state, span->last + 1);
     }
     return span == NULL ? INT64_MAX : MAX(span_first(span), sp->log_start);
 }
@@ -51,14 +51,14 @@ static bool is_past_retention(const struct partition *p, int64_t offset)
 
 static void give_up_abandoned(struct share_partition *sp)
 {
-    struct share_state *s = &sp->state;
+    struct share_spans *s = &sp->state;
 
-    for (struct share_span *span = share_state_from(s, sp->log_start);
-         span != NULL && share_stored_pending(s) < SHARE_PENDING_MAX &&
+    for (struct share_span *span = share_spans_from(s, sp->log_start);
+         span != NULL && share_format_pending(s) < SHARE_PENDING_MAX &&
          is_past_retention(sp->partition, span->last);
-         span = share_state_from(s, span->last + 1)) {
+         span = share_spans_from(s, span->last + 1)) {
         if (span->state == SHARE_RECORD_AVAILABLE && span->delivery_count > 0) {
-            share_state_give_up(s, span, SHARE_CAUSE_EXPIRED);
+            share_spans_give_up(s, span, SHARE_CAUSE_EXPIRED);
         }
     }
 }
@@ -72,11 +72,11 @@ void share_removal_begin(struct share_partition *sp)
         give_up_abandoned(sp);
     }
     share_partition_changed(sp);
-    if (sp->lanes != NULL && lanes_position(sp->lanes)->order != LANES_PLAIN) {
+    if (sp->bands != NULL && bands_position(sp->bands)->order != BANDS_PLAIN) {
         int64_t end = partition_high_watermark(sp->partition);
 
         sp->removal = (struct share_removal){.measured_us = sp->partition->core->now_us,
-                                             .backlog = lanes_backlog(sp->lanes, end),
+                                             .backlog = bands_backlog(sp->bands, end),
                                              .end = end,
                                              .taken = sp->taken};
     }
@@ -84,32 +84,32 @@ void share_removal_begin(struct share_partition *sp)
 
 void share_removal_end(struct share_partition *sp)
 {
-    if (sp->lanes != NULL && sp->log_start != plog_start(sp->partition->log)) {
+    if (sp->bands != NULL && sp->log_start != plog_start(sp->partition->log)) {
         share_partition_refresh(sp);
         share_partition_plan_sweep(sp);
         share_partition_changed(sp);
     }
 }
 
-static int64_t slowest_offset(const struct lanes_position *position)
+static int64_t slowest_offset(const struct bands_position *position)
 {
-    int64_t offset = position->lanes[0].offset;
+    int64_t offset = position->bands[0].offset;
 
-    for (int lane = 1; position->order == LANES_PRIORITY && lane < LANES_MAX; lane++) {
-        offset = MIN(offset, position->lanes[lane].offset);
+    for (int band = 1; position->order == BANDS_PRIORITY && band < BANDS_MAX; band++) {
+        offset = MIN(offset, position->bands[band].offset);
     }
     return MAX(offset, position->floor);
 }
 
 void share_removal_count(struct share_partition *sp, int64_t log_start)
 {
-    const struct lanes_position *position = lanes_position(sp->lanes);
+    const struct bands_position *position = bands_position(sp->bands);
     struct share_removal *before = &sp->removal;
     int64_t count = log_start - MAX(slowest_offset(position), sp->log_start);
 
     if (before->measured_us != 0 && log_start <= before->end &&
         sp->partition->core->now_us - before->measured_us < MEASURED_US) {
-        struct lanes_backlog now = lanes_backlog(sp->lanes, before->end);
+        struct bands_backlog now = bands_backlog(sp->bands, before->end);
 
         count = MIN(log_start - MAX(before->backlog.lowest_offset, sp->log_start),
                     before->backlog.ready + before->backlog.scheduled - now.ready - now.scheduled -
@@ -120,13 +120,13 @@ void share_removal_count(struct share_partition *sp, int64_t log_start)
     sp->state.wants_save = sp->state.wants_save || log_start > MAX(position->floor, sp->log_start);
 }
 
-struct lanes_position share_removal_position(const struct share_partition *sp)
+struct bands_position share_removal_position(const struct share_partition *sp)
 {
-    struct lanes_position position = *lanes_position(sp->lanes);
+    struct bands_position position = *bands_position(sp->bands);
 
     position.floor = MAX(position.floor, sp->log_start);
-    for (int lane = 0; lane < LANES_MAX; lane++) {
-        position.lanes[lane].offset = MAX(position.lanes[lane].offset, position.floor);
+    for (int band = 0; band < BANDS_MAX; band++) {
+        position.bands[band].offset = MAX(position.bands[band].offset, position.floor);
     }
     return position;
 }

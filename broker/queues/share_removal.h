@@ -9,14 +9,14 @@
  */
 #pragma once
 
-#include "broker/queues/lanes.h"
+#include "broker/queues/bands.h"
 
 struct share_partition;
 
 /* The backlog, measured just before the log start moves. Part of a share_partition; all zero at first. */
 struct share_removal {
     uint64_t measured_us; /* 0: there is no measurement */
-    struct lanes_backlog backlog;
+    struct bands_backlog backlog;
     int64_t end, taken; /* the high watermark and share_partition.taken at that time */
 };
 
@@ -28,4 +28,4 @@ void share_removal_end(struct share_partition *sp);
 /* Called by share_partition_refresh() when the log start has moved. Counts the deleted records that the group had not reached. */
 void share_removal_count(struct share_partition *sp, int64_t log_start);
 /* The position to be saved. It is past the deleted records, so that the next leader does not count them again. */
-struct lanes_position share_removal_position(const struct share_partition *sp);
+struct bands_position share_removal_position(const struct share_partition *sp);

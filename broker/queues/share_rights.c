@@ -4,7 +4,7 @@
  */
 #include "broker/queues/share_rights.h"
 
-#include "broker/queues/queue_state.h"
+#include "broker/queues/durable_map.h"
 #include "broker/queues/share_core.h"
 #include "broker/queues/share_partition.h"
 #include "broker/security/acl_index.h"
@@ -53,7 +53,7 @@ void share_rights_deinit(struct share_rights *r)
 static struct buf *consumer_cleared(struct share_rights *r)
 {
     buf_deinit(&r->consumer);
-    buf_init(&r->consumer, QUEUE_STATE_VALUE_BYTES_MAX);
+    buf_init(&r->consumer, DURABLE_MAP_VALUE_BYTES_MAX);
     r->image_number = 0;
     return &r->consumer;
 }

@@ -14,7 +14,7 @@
 #pragma once
 
 #include "broker/core/caller.h"
-#include "broker/queues/share_stored.h"
+#include "broker/queues/share_format.h"
 
 /* The key of the consumer among the group's stored entries. */
 #define SHARE_ENTRY_CONSUMER (SHARE_ENTRY_HEAD + 1)

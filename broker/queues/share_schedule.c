@@ -97,7 +97,7 @@ void share_schedule_run(struct share_partition *sp)
     if (x == NULL || x->is_running || sp->partition->core->stopping) {
         return;
     }
-    int64_t now_ms = lanes_now_ms(sp->partition);
+    int64_t now_ms = bands_now_ms(sp->partition);
 
     if (x->retry_us == 0 && schedule_plan(&x->schedule, now_ms)) {
         enum err e = plog_task_start(sp->partition->log, &x->task);
@@ -131,7 +131,7 @@ static void create(struct share_partition *sp, int64_t read_from)
         x->task = (struct plog_task){step_work, step_done};
         x->group = sp;
         x->read_from = read_from;
-        x->uses_keys = share_verdict_uses_keys(sp);
+        x->uses_keys = share_decision_uses_keys(sp);
         x->uses_delays = needs_delays(sp);
         /* The file is not put in the log's directory, which does not exist until the log is first flushed. */
         schedule_init(&x->schedule, c->env, c->node->data_dir,
@@ -171,15 +171,15 @@ void share_schedule_close(struct share_partition *sp)
 
 static bool is_outdated(const struct share_partition *sp, const struct share_schedule *x)
 {
-    return sp->state.schedule_is_outdated || x->uses_keys != share_verdict_uses_keys(sp) ||
+    return sp->state.schedule_is_outdated || x->uses_keys != share_decision_uses_keys(sp) ||
            x->uses_delays != needs_delays(sp) ||
            (x->retry_us != 0 && sp->partition->core->now_us >= x->retry_us) ||
-           x->schedule.now_ms - lanes_now_ms(sp->partition) > CLOCK_BACK_MS_MAX;
+           x->schedule.now_ms - bands_now_ms(sp->partition) > CLOCK_BACK_MS_MAX;
 }
 
 void share_schedule_refresh(struct share_partition *sp)
 {
-    struct share_state *s = &sp->state;
+    struct share_spans *s = &sp->state;
     const struct share_schedule *x = sp->schedule;
 
     if (x != NULL && is_outdated(sp, x)) {
@@ -199,10 +199,10 @@ void share_schedule_refresh(struct share_partition *sp)
 
 /* ---- records ---- */
 
-bool share_schedule_wants(const struct share_partition *sp, const struct share_verdict *v,
+bool share_schedule_wants(const struct share_partition *sp, const struct share_decision *v,
                           int64_t now_ms)
 {
-    if (v->action == SHARE_FILTER || !sp->state.may_postpone || !share_verdict_uses_keys(sp)) {
+    if (v->action == SHARE_FILTER || !sp->state.may_postpone || !share_decision_uses_keys(sp)) {
         return false;
     }
     return (v->due_ms > now_ms && v->action != SHARE_EXPIRE) ||
@@ -210,9 +210,9 @@ bool share_schedule_wants(const struct share_partition *sp, const struct share_v
             schedule_may_have_key(&sp->schedule->schedule, v->key_hash));
 }
 
-void share_schedule_add(struct share_partition *sp, int64_t offset, const struct share_verdict *v)
+void share_schedule_add(struct share_partition *sp, int64_t offset, const struct share_decision *v)
 {
-    struct share_state *s = &sp->state;
+    struct share_spans *s = &sp->state;
 
     if (sp->schedule == NULL) {
         create(sp, INT64_MAX);
@@ -232,19 +232,19 @@ bool share_schedule_has_room(const struct share_partition *sp)
     return x == NULL || !x->uses_keys || (is_built(x) && schedule_has_room(&x->schedule));
 }
 
-enum err share_schedule_peek(const struct share_partition *sp, struct lanes_run *out)
+enum err share_schedule_peek(const struct share_partition *sp, struct bands_run *out)
 {
     const struct share_schedule *x = sp->schedule;
 
     if (x == NULL) {
         return ERR_NOT_FOUND;
     }
-    *out = (struct lanes_run){0};
+    *out = (struct bands_run){0};
     out->count = schedule_peek(&x->schedule, &out->offset);
     if (out->count > 0) {
         return OK;
     }
-    return !is_built(x) || schedule_has_work(&x->schedule, lanes_now_ms(sp->partition))
+    return !is_built(x) || schedule_has_work(&x->schedule, bands_now_ms(sp->partition))
                ? ERR_AGAIN
                : ERR_NOT_FOUND;
 }
@@ -317,25 +317,25 @@ enum err share_schedule_rebuild(struct share_partition *sp, int64_t work_max)
 
 /* ---- status ---- */
 
-enum lanes_index_state share_schedule_state(const struct share_partition *sp)
+enum bands_index_state share_schedule_state(const struct share_partition *sp)
 {
     const struct share_schedule *x = sp->schedule;
 
     if (x == NULL || is_built(x)) {
-        return LANES_INDEX_READY;
+        return BANDS_INDEX_READY;
     }
-    return x->retry_us != 0 ? LANES_INDEX_FAILED : LANES_INDEX_BEHIND;
+    return x->retry_us != 0 ? BANDS_INDEX_FAILED : BANDS_INDEX_BEHIND;
 }
 
 struct share_scheduled share_schedule_count(const struct share_partition *sp)
 {
-    const struct share_state *s = &sp->state;
+    const struct share_spans *s = &sp->state;
     const struct share_schedule *x = sp->schedule;
 
     if (x == NULL) {
         return (struct share_scheduled){0};
     }
-    struct schedule_counts c = schedule_count(&x->schedule, lanes_now_ms(sp->partition));
+    struct schedule_counts c = schedule_count(&x->schedule, bands_now_ms(sp->partition));
     int64_t lacking =
         is_built(x) ? 0 : MAX(s->postponed.count - s->keys.deferred - x->schedule.count, 0);
 

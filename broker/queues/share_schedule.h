@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "broker/queues/share_verdict.h"
+#include "broker/queues/share_decision.h"
 
 /* Creates, replaces or frees the schedule to match the state and the settings. */
 void share_schedule_refresh(struct share_partition *sp);
@@ -14,16 +14,16 @@ void share_schedule_refresh(struct share_partition *sp);
 void share_schedule_run(struct share_partition *sp);
 void share_schedule_close(struct share_partition *sp);
 
-/* Must this record from the lanes be postponed, overriding the decision `v`? */
-bool share_schedule_wants(const struct share_partition *sp, const struct share_verdict *v,
+/* Must this record from the bands be postponed, overriding the decision `v`? */
+bool share_schedule_wants(const struct share_partition *sp, const struct share_decision *v,
                           int64_t now_ms);
 /* Postpones the record. Sets state.failed if memory runs out. */
-void share_schedule_add(struct share_partition *sp, int64_t offset, const struct share_verdict *v);
-/* If false, take nothing from the lanes until share_partition_resume() is called. */
+void share_schedule_add(struct share_partition *sp, int64_t offset, const struct share_decision *v);
+/* If false, take nothing from the bands until share_partition_resume() is called. */
 bool share_schedule_has_room(const struct share_partition *sp);
 
 /* Finds the next released records. ERR_AGAIN: none yet, but pending work may release some. ERR_NOT_FOUND: none is due. */
-enum err share_schedule_peek(const struct share_partition *sp, struct lanes_run *out);
+enum err share_schedule_peek(const struct share_partition *sp, struct bands_run *out);
 void share_schedule_take(struct share_partition *sp, int64_t count);
 
 /* Can share_schedule_rebuild() make progress now? */
@@ -31,8 +31,8 @@ bool share_schedule_can_rebuild(const struct share_partition *sp);
 /* Reads postponed records into a new schedule until sp->reader.work has reached `work_max`. The errors of share_reader_batch(). */
 enum err share_schedule_rebuild(struct share_partition *sp, int64_t work_max);
 
-/* LANES_INDEX_BEHIND while the schedule is being rebuilt; LANES_INDEX_FAILED after a failed step. */
-enum lanes_index_state share_schedule_state(const struct share_partition *sp);
+/* BANDS_INDEX_BEHIND while the schedule is being rebuilt; BANDS_INDEX_FAILED after a failed step. */
+enum bands_index_state share_schedule_state(const struct share_partition *sp);
 
 /* Until the schedule is built, the records that it lacks count as ready. */
 struct share_scheduled {

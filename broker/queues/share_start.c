@@ -19,13 +19,13 @@ struct share_start share_start_after(struct share_partition *old, int64_t offset
 {
     const struct share_start plain = {offset, offset};
 
-    if (old == NULL || old->lanes == NULL || !old->partition->settings.queue.enabled) {
+    if (old == NULL || old->bands == NULL || !old->partition->settings.queue.enabled) {
         return plain;
     }
     const struct partition *p = old->partition;
     int64_t end = partition_high_watermark(p);
     int64_t lowest =
-        MIN(lanes_backlog(old->lanes, end).lowest_offset, share_state_lowest(&old->state));
+        MIN(bands_backlog(old->bands, end).lowest_offset, share_spans_lowest(&old->state));
 
     /* Keeping scheduled records needs a position with priorities, which per-key ordering supports only from FEATURE_LEVEL_2 on. */
     if (reset == QUEUE_RESET_DROP || (reset != QUEUE_RESET_KEEP && offset >= end) ||
@@ -38,11 +38,11 @@ struct share_start share_start_after(struct share_partition *old, int64_t offset
 
 void share_start_at(struct share_partition *sp, struct share_start start)
 {
-    struct lanes_position position =
+    struct bands_position position =
         start.scheduled_from < start.offset
-            ? lanes_position_keeping(start.scheduled_from, start.offset,
-                                     lanes_now_ms(sp->partition))
-            : lanes_position_at(share_partition_order(sp), start.offset);
+            ? bands_position_keeping(start.scheduled_from, start.offset,
+                                     bands_now_ms(sp->partition))
+            : bands_position_at(share_partition_order(sp), start.offset);
 
     share_partition_open(sp, &position);
     share_partition_refresh(sp);
@@ -107,7 +107,7 @@ static enum err search_start(struct share_partition *sp)
     search->find =
         (struct plog_find){.log = p->log,
                            .kind = PLOG_FIND_TIME,
-                           .timestamp_ms = MAX(lanes_now_ms(p) - sp->settings.reset_duration_ms, 0),
+                           .timestamp_ms = MAX(bands_now_ms(p) - sp->settings.reset_duration_ms, 0),
                            .offset_end = partition_high_watermark(p),
                            .done = search_done};
     search->partition = p;
@@ -120,7 +120,7 @@ static enum err search_start(struct share_partition *sp)
 
 enum err share_start(struct share_partition *sp)
 {
-    if (sp->lanes != NULL || sp->search != NULL) {
+    if (sp->bands != NULL || sp->search != NULL) {
         return OK;
     }
     if (sp->settings.reset == SHARE_RESET_BY_DURATION) {

@@ -5,9 +5,9 @@
 #include "broker/queues/share_stop.h"
 
 #include "broker/queues/share_acquire.h"
+#include "broker/queues/share_decision.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
-#include "broker/queues/share_verdict.h"
 
 #include <stdio.h>
 
@@ -46,7 +46,7 @@ static struct share_read_failure read_failure_of(struct share_partition *sp)
     if (sp->read_failure.err != OK && sp->read_failure.offset >= sp->log_start) {
         return sp->read_failure;
     }
-    int64_t offset = sp->lanes == NULL ? -1 : lanes_corrupt_offset(sp->lanes);
+    int64_t offset = sp->bands == NULL ? -1 : bands_corrupt_offset(sp->bands);
     bool is_stopped =
         offset >= sp->log_start && share_limit_reached(sp) == SHARE_LIMIT_INDEX_FAILED;
 
@@ -106,7 +106,7 @@ void share_stop_explain(struct share_partition *sp, enum queue_stop stop, char *
                  "the dead-letter topic is compacted, so it loses all but the last dead letter of "
                  "each key; run: weir topic alter %.*s -c cleanup.policy=delete",
                  BYTES_ARG(sp->settings.dead_letter_topic));
-    } else if (sp->lanes != NULL && share_verdict_uses_keys(sp) != sp->settings.key_order) {
+    } else if (sp->bands != NULL && share_decision_uses_keys(sp) != sp->settings.key_order) {
         snprintf(out, size, "--order %s",
                  sp->settings.key_order
                      ? "none is still in force, until the scheduled jobs are delivered or the "

@@ -22,20 +22,20 @@ static void group_destroy(struct raft_group *g)
     buf_deinit(&g->made_state);
     mem_free(g->full_disks);
     mem_free(g->first);
-    mem_free(g->wish);
+    mem_free(g->target_members);
     mem_free(g->raft);
     mem_free(g);
 }
 
-static void news_due(struct core *on, struct message *m)
+static void run_callbacks(struct core *on, struct message *m)
 {
     struct raft_group *g = CONTAINER_OF(m, struct raft_group, notification);
-    bool moved = g->tell_moved, role = g->tell_role;
-    enum err e = g->tell_err;
+    bool moved = g->notify_moved, role = g->notify_role;
+    enum err e = g->notify_err;
 
     (void)on;
-    g->news_waits = g->tell_moved = g->tell_role = false;
-    g->tell_err = OK;
+    g->notification_queued = g->notify_moved = g->notify_role = false;
+    g->notify_err = OK;
     if (g->freed) {
         group_destroy(g);
         return;
@@ -46,36 +46,37 @@ static void news_due(struct core *on, struct message *m)
     if (moved) {
         g->config.moved(g->config.context, e);
     }
-    raft_group_confirmed_tell(g); /* last: the group may be gone afterwards */
+    raft_group_confirmed_deliver(g); /* last: the group may be gone afterwards */
 }
 
-void raft_group_tell(struct raft_group *g)
+void raft_group_notify(struct raft_group *g)
 {
-    if (!g->news_waits && !g->freed) {
-        g->news_waits = true;
-        g->notification.run = news_due;
+    if (!g->notification_queued && !g->freed) {
+        g->notification_queued = true;
+        g->notification.run = run_callbacks;
         core_later(g->core, &g->notification);
     }
 }
 
-void raft_group_tell_moved(struct raft_group *g, enum err e)
+void raft_group_notify_moved(struct raft_group *g, enum err e)
 {
-    g->tell_moved = true;
-    g->tell_err = g->tell_err == OK ? e : g->tell_err;
-    raft_group_tell(g);
+    g->notify_moved = true;
+    g->notify_err = g->notify_err == OK ? e : g->notify_err;
+    raft_group_notify(g);
 }
 
-void raft_group_tell_role(struct raft_group *g)
+void raft_group_notify_role(struct raft_group *g)
 {
-    g->tell_role = true;
-    raft_group_tell(g);
+    g->notify_role = true;
+    raft_group_notify(g);
 }
 
 /* ---- what is committed ---- */
 
 uint64_t raft_group_committed_index(const struct raft_group *g)
 {
-    return MIN(g->config.remembers ? g->noted_commit : g->commit, plog_bound_last(g->log).index);
+    return MIN(g->config.persists_commit ? g->noted_commit : g->commit,
+               plog_bound_last(g->log).index);
 }
 
 int64_t raft_group_committed(const struct raft_group *g)
@@ -83,9 +84,9 @@ int64_t raft_group_committed(const struct raft_group *g)
     return plog_offset_at(g->log, raft_group_committed_index(g));
 }
 
-static bool may_answer(const struct raft_group *g)
+static bool may_serve(const struct raft_group *g)
 {
-    return g->serving && (!g->config.remembers || g->noted_commit >= g->serve_from);
+    return g->serving && (!g->config.persists_commit || g->noted_commit >= g->serve_from);
 }
 
 /* Persists the commit index before the owner acts on it. The saved index never exceeds what is durable on this disk. */
@@ -96,8 +97,8 @@ static void note_commit(struct raft_group *g)
     if (g->noting_commit != 0 && plog_is_durable(g->log, g->noting_ticket)) {
         g->noted_commit = g->noting_commit;
         g->noting_commit = 0;
-        raft_group_tell_moved(g, OK);
-        raft_group_tell_role(g);
+        raft_group_notify_moved(g, OK);
+        raft_group_notify_role(g);
     }
     if (g->noting_commit == 0 && index > g->noted_commit) {
         g->noting_commit = index;
@@ -109,10 +110,10 @@ static void note_commit(struct raft_group *g)
 
 void raft_group_commit_moved(struct raft_group *g)
 {
-    if (g->config.remembers) {
+    if (g->config.persists_commit) {
         note_commit(g);
     } else {
-        raft_group_tell_moved(g, OK);
+        raft_group_notify_moved(g, OK);
     }
 }
 
@@ -134,7 +135,7 @@ void raft_group_follow_deadline(struct raft_group *g)
 {
     uint64_t due_ms = deadline_ms(g);
 
-    due_ms = g->ask_at_ms > 0 ? MIN(due_ms, g->ask_at_ms) : due_ms;
+    due_ms = g->campaign_at_ms > 0 ? MIN(due_ms, g->campaign_at_ms) : due_ms;
     if (due_ms == UINT64_MAX) {
         return;
     }
@@ -156,8 +157,8 @@ static void timer_fired(struct timer *t)
     raft_group_clock_advance(g);
     if (g->raft == NULL) {
         raft_group_begin(g);
-    } else if (g->ask_at_ms > 0 && g->ask_at_ms <= raft_group_now_ms(g)) {
-        raft_group_ask_to_lead(g);
+    } else if (g->campaign_at_ms > 0 && g->campaign_at_ms <= raft_group_now_ms(g)) {
+        raft_group_campaign(g);
     } else if (deadline_ms(g) <= raft_group_now_ms(g)) {
         raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_TIME});
     } else {
@@ -262,11 +263,11 @@ void raft_group_read_start(struct raft_group *g, struct raft_group_read *r)
 }
 
 /* Starts the reads and snapshots that the Raft core requested for followers during the step. */
-static void serve_asked(struct raft_group *g)
+static void start_pending_reads(struct raft_group *g)
 {
     struct list_link *link;
 
-    while ((link = list_take_first(&g->asked)) != NULL) {
+    while ((link = list_take_first(&g->pending_reads)) != NULL) {
         struct raft_group_read *r = CONTAINER_OF(link, struct raft_group_read, link);
 
         if (r->bytes_max == 0) {
@@ -284,7 +285,7 @@ static void drop_reads(struct raft_group *g)
 {
     struct list_link *link;
 
-    while ((link = list_take_first(&g->asked)) != NULL) {
+    while ((link = list_take_first(&g->pending_reads)) != NULL) {
         mem_free(CONTAINER_OF(link, struct raft_group_read, link));
     }
     while ((link = list_take_first(&g->reading)) != NULL) {
@@ -299,7 +300,7 @@ static void drop_reads(struct raft_group *g)
 }
 
 /* Stops the Raft core and discards its volatile state. The replica is out of the group until raft_group_begin(). */
-static void fall_silent(struct raft_group *g)
+static void stop_raft(struct raft_group *g)
 {
     raft_group_quiesce_leave(g);
     mem_free(g->raft);
@@ -317,7 +318,7 @@ static void fall_silent(struct raft_group *g)
         raft_group_confirmed(g, UINT64_MAX, false);
     }
     timer_wheel_cancel(&g->core->timers, &g->timer);
-    raft_group_tell_role(g);
+    raft_group_notify_role(g);
 }
 
 void raft_group_begin_later(struct raft_group *g)
@@ -343,7 +344,7 @@ static bool may_quiesce_again(const struct raft_group *g, const struct raft_in *
 
 void raft_group_step(struct raft_group *g, struct raft_in *in)
 {
-    bool rested = g->resting;
+    bool was_quiesced = g->is_quiesced;
 
     ASSERT(!g->stepping && g->raft != NULL);
     raft_group_quiesce_end(g);
@@ -356,36 +357,37 @@ void raft_group_step(struct raft_group *g, struct raft_in *in)
     }
     g->stepping = false;
     if (g->broken || (in->kind == RAFT_IN_TIME && raft_group_disk_hangs(g))) {
-        fall_silent(g);
+        stop_raft(g);
         raft_group_begin_later(g);
         return;
     }
     if (g->awaits_copies && (in->kind == RAFT_IN_RECV || in->kind == RAFT_IN_DURABLE)) {
-        raft_group_tell_moved(g, OK);
+        raft_group_notify_moved(g, OK);
     }
-    if (!list_empty(&g->asked)) {
-        serve_asked(g);
+    if (!list_empty(&g->pending_reads)) {
+        start_pending_reads(g);
     }
-    if (g->tell_start && g->fetched == NULL) {
-        g->tell_start = false;
-        raft_group_start_tell(g);
+    if (g->must_replicate_start && g->fetched == NULL) {
+        g->must_replicate_start = false;
+        raft_group_start_replicate(g);
     }
-    if (g->wish != NULL || g->hand_to != 0) {
-        raft_group_change_go_on(g);
+    if (g->target_members != NULL || g->transfer_to != 0) {
+        raft_group_change_continue(g);
     }
-    if (g->raft == NULL || (rested && may_quiesce_again(g, in) && raft_group_quiesce_goes_on(g))) {
+    if (g->raft == NULL ||
+        (was_quiesced && may_quiesce_again(g, in) && raft_group_quiesce_again(g))) {
         return;
     }
     if (in->kind == RAFT_IN_TIME || in->kind == RAFT_IN_PEER) {
         raft_group_stall_look(g);
     }
-    if (rested && !is_about_appends(in)) {
+    if (was_quiesced && !is_about_appends(in)) {
         raft_group_quiesce_wake_leader(g);
     }
     if (in->kind == RAFT_IN_TIME && g->serving) {
         raft_group_quiesce_look(g);
     }
-    if (!g->resting) {
+    if (!g->is_quiesced) {
         raft_group_follow_deadline(g);
     }
 }
@@ -461,7 +463,7 @@ enum err raft_group_found(struct raft_group *g, const uint64_t *members, int cou
     }
     TRY(keep_members(g, members, count));
     if (g->raft != NULL) {
-        fall_silent(g);
+        stop_raft(g);
     }
     raft_group_begin_later(g);
     return OK;
@@ -476,9 +478,9 @@ void raft_group_free(struct raft_group *g)
     map_remove(&g->core->groups, &g->link);
     raft_group_repair_stop(g);
     raft_group_corruption_close(g);
-    fall_silent(g);
+    stop_raft(g);
     raft_group_clock_stop(g);
-    if (!g->news_waits) {
+    if (!g->notification_queued) {
         group_destroy(g);
     } else if (g->core->node->closing) { /* the core's message queue still points to the group */
         list_add_last(&g->core->raft_groups_gone, &g->gone_link);
@@ -518,9 +520,9 @@ void raft_group_log_moved(struct raft_group *g, enum err e)
 {
     if (e != OK) {
         if (g->raft != NULL) {
-            fall_silent(g);
+            stop_raft(g);
         }
-        raft_group_tell_moved(g, e);
+        raft_group_notify_moved(g, e);
         raft_group_begin_later(g);
         return;
     }
@@ -528,7 +530,7 @@ void raft_group_log_moved(struct raft_group *g, enum err e)
         raft_group_begin(g);
         return;
     }
-    if (g->config.remembers) {
+    if (g->config.persists_commit) {
         note_commit(g);
     }
     uint64_t ticket = durable_ticket(g);
@@ -540,7 +542,7 @@ void raft_group_log_moved(struct raft_group *g, enum err e)
 
 enum err raft_group_append(struct raft_group *g, struct bytes batches, struct plog_appended *out)
 {
-    if (!may_answer(g) || g->hand_to != 0) {
+    if (!may_serve(g) || g->transfer_to != 0) {
         return fail(ERR_NOT_LEADER,
                     "this replica is not the leader, or is transferring leadership");
     }
@@ -564,6 +566,6 @@ struct raft_group_role raft_group_role(const struct raft_group *g)
 {
     return (struct raft_group_role){.leader = g->leader == 0 ? -1 : replica_node(g->leader),
                                     .term = (int32_t)g->term,
-                                    .serving = may_answer(g),
-                                    .wants_new_name = g->wants_new_name};
+                                    .serving = may_serve(g),
+                                    .wants_new_id = g->wants_new_id};
 }

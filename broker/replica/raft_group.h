@@ -31,7 +31,7 @@ struct raft_group_config {
     int node_count; /* see replica_config in replica.h */
     /* Persist the commit index before reporting it, so that it never goes back after a restart. For the metadata log, whose
      * entries take effect at once. Costs one more fsync. */
-    bool remembers;
+    bool persists_commit;
     /* The log was unreplicated until now, in `epoch`. All of its entries are durable and committed. */
     bool was_alone;
     int32_t epoch;
@@ -58,7 +58,7 @@ struct raft_group_role {
     int32_t leader; /* node id; -1: unknown */
     int32_t term;
     bool serving; /* this replica is the leader and may serve requests */
-    bool wants_new_name;
+    bool wants_new_id;
 };
 struct raft_group_role raft_group_role(const struct raft_group *g);
 /* Only on a leader. See replica_sync() in replica.h. */
@@ -80,7 +80,7 @@ enum err raft_group_start_set(struct raft_group *g, int64_t offset, uint64_t *ma
 /* Is that log start committed, and applied on this replica? `mark` comes from raft_group_start_set(). */
 bool raft_group_start_holds(const struct raft_group *g, int64_t offset, uint64_t mark);
 /* Call after retention has moved the log start. A leader replicates the new start to its followers. */
-void raft_group_start_tell(struct raft_group *g);
+void raft_group_start_replicate(struct raft_group *g);
 /* From the log's on_durable(). */
 void raft_group_log_moved(struct raft_group *g, enum err e);
 /* From the log's on_damage(). */
@@ -89,12 +89,12 @@ void raft_group_log_damaged(struct raft_group *g, enum err e);
 /* Membership and leadership changes: see replica_change(), replica_members() and replica_transfer_leadership(). */
 enum err raft_group_change(struct raft_group *g, const struct raft_configuration *wanted);
 /* Sets the members to change to once this replica serves as leader. Takes ownership of `wanted`. */
-void raft_group_wish(struct raft_group *g, struct raft_configuration *wanted);
+void raft_group_target_set(struct raft_group *g, struct raft_configuration *wanted);
 void raft_group_members(const struct raft_group *g, struct raft_configuration *out, bool *settled);
 void raft_group_transfer_leadership(struct raft_group *g, uint64_t to);
 bool raft_group_is_handing_over(const struct raft_group *g);
 /* See replica_leadership_is_pending() in replica.h. */
-bool raft_group_lead_is_open(const struct raft_group *g);
+bool raft_group_leadership_is_pending(const struct raft_group *g);
 void raft_group_throttle_set(struct raft_group *g, bool throttled);
 
 /* ---- for the tables in broker/node_life.c ---- */
@@ -105,7 +105,8 @@ void replicas_free(struct core *c);
 void raft_groups_take(struct core *on, const struct peer_message *m);
 void raft_groups_quiesce_take(struct core *on, const struct peer_message *m);
 /* Handler of PEER_REPAIR: another replica requests entries to repair its corrupt copy. */
-void raft_groups_asked(struct core *on, const struct peer_message *m, struct peer_request *q);
+void raft_groups_repair_requested(struct core *on, const struct peer_message *m,
+                                  struct peer_request *q);
 void raft_groups_peer_changed(struct core *on, int32_t node, bool alive);
 /* Call when logs of this core refuse appends. Their leaders then try to transfer leadership. */
 void raft_groups_disk_refuses(struct core *c);

@@ -30,7 +30,7 @@ enum {
     WINDOW_BYTES = 2 << 20,
     WINDOW_MESSAGES = 64,
     FIRST_TERM = 1,
-    ASK_AGAIN_MS = 5, /* doubles with each retry */
+    CAMPAIGN_RETRY_MS = 5, /* doubles with each retry */
     LIVES_BITS =
         12, /* low bits of the boot number count Raft restarts; the high bits count node startups */
     LOG_EVERY_US = 60 * 1000 * 1000,
@@ -50,7 +50,7 @@ static const struct raft_options *options_of(const struct raft_group *g)
     static const struct raft_options prompt = OPTIONS(true), lazy = OPTIONS(false);
     bool followers_serve = config_text(g->core->config, CONFIG_REPLICA_SELECTOR_CLASS).len > 0;
 
-    return g->config.remembers || followers_serve ? &prompt : &lazy;
+    return g->config.persists_commit || followers_serve ? &prompt : &lazy;
 }
 
 static uint32_t configurations_of(const struct raft_group *g, struct raft_configuration out[2],
@@ -82,12 +82,12 @@ static uint32_t room_of(const struct raft_configuration known[2])
     return MIN(MAX(known[0].count + known[1].count, PARTITION_REPLICA_COUNT_MAX), RAFT_MEMBER_MAX);
 }
 
-void raft_group_ask_to_lead(struct raft_group *g)
+void raft_group_campaign(struct raft_group *g)
 {
-    g->ask_at_ms = raft_group_now_ms(g) + g->ask_pause_ms;
-    g->ask_pause_ms *= 2;
-    if (g->ask_pause_ms > ELECTION_MS) { /* from now on the election timeout retries */
-        g->ask_at_ms = g->ask_pause_ms = 0;
+    g->campaign_at_ms = raft_group_now_ms(g) + g->campaign_pause_ms;
+    g->campaign_pause_ms *= 2;
+    if (g->campaign_pause_ms > ELECTION_MS) { /* from now on the election timeout retries */
+        g->campaign_at_ms = g->campaign_pause_ms = 0;
     }
     raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CAMPAIGN});
 }
@@ -145,13 +145,13 @@ static void start_raft(struct raft_group *g)
                              .configuration_index = index[0],
                              .previous_index = count > 1 ? index[1] : index[0],
                              .member_max = room_of(known)});
-    if (g->config.remembers) {
+    if (g->config.persists_commit) {
         raft_group_commit_moved(
             g); /* saving the commit index may have failed, and Raft reports each index only once */
     }
-    g->ask_at_ms = 0;
-    if (g->ask_pause_ms > 0) {
-        raft_group_ask_to_lead(g);
+    g->campaign_at_ms = 0;
+    if (g->campaign_pause_ms > 0) {
+        raft_group_campaign(g);
     } else if (is_only_voter(g, &known[0])) {
         raft_group_step(
             g, &(struct raft_in){.kind = RAFT_IN_CAMPAIGN}); /* no need to wait for a timeout */
@@ -195,7 +195,8 @@ static enum err name_members(struct raft_group *g, int32_t term)
     if (g->first == NULL) {
         return OK;
     }
-    g->ask_pause_ms = g->first->members[0].replica_id == g->config.replica_id ? ASK_AGAIN_MS : 0;
+    g->campaign_pause_ms =
+        g->first->members[0].replica_id == g->config.replica_id ? CAMPAIGN_RETRY_MS : 0;
     if (plog_configurations(g->log, known) > 0) {
         return OK;
     }
@@ -240,12 +241,12 @@ static bool others_suffice(const struct raft_group *g)
     int voters = 0, others_min = g->orders.enabled ? 1 : 2;
 
     if (configurations_of(g, known, index) == 0) {
-        return !g->config.remembers && g->config.node_count > others_min;
+        return !g->config.persists_commit && g->config.node_count > others_min;
     }
     for (uint32_t i = 0; i < known[0].count; i++) {
         voters += (known[0].members[i].roles & RAFT_VOTER) != 0;
     }
-    return !g->config.remembers && voters > others_min;
+    return !g->config.persists_commit && voters > others_min;
 }
 
 /* True if this replica has taken over, and the replica that was left out still has a log. */

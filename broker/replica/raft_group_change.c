@@ -16,9 +16,9 @@
 #include "broker/replica/replica_id.h"
 
 enum {
-    HAND_OVER_MS =
+    TRANSFER_MS =
         500, /* timeout for committing pending appends, and again for the transfer itself */
-    HAND_TRY_MS = 100, /* timeout for one target, if any follower will do */
+    TRANSFER_TRY_MS = 100, /* timeout for one target, if any follower will do */
     DISK_LOOK_US = 500 * 1000,
 };
 
@@ -26,9 +26,9 @@ enum {
 
 void raft_group_change_forget(struct raft_group *g)
 {
-    mem_free(g->wish);
-    g->wish = NULL;
-    g->hand_to = 0;
+    mem_free(g->target_members);
+    g->target_members = NULL;
+    g->transfer_to = 0;
 }
 
 /* Counts the replicas that are in either configuration. */
@@ -59,20 +59,20 @@ enum err raft_group_change(struct raft_group *g, const struct raft_configuration
         return fail(ERR_USAGE, "invalid replica set: it needs a voter, and no replica twice");
     }
     raft_configuration_get(g->raft, &now);
-    if (raft_configuration_same(g->wish != NULL ? g->wish : &now, wanted)) {
+    if (raft_configuration_same(g->target_members != NULL ? g->target_members : &now, wanted)) {
         return OK;
     }
     if (count_both(&now, wanted) > RAFT_MEMBER_MAX) {
         return fail(ERR_LIMIT, "more than %d replicas, counting those being removed",
                     RAFT_MEMBER_MAX);
     }
-    bool other = g->wish != NULL;
-    if (!other && (g->wish = mem_zalloc(1, sizeof(*g->wish))) == NULL) {
+    bool other = g->target_members != NULL;
+    if (!other && (g->target_members = mem_zalloc(1, sizeof(*g->target_members))) == NULL) {
         return fail(ERR_NOMEM, "out of memory for the replica set of a reassignment");
     }
     raft_view(g->raft, &v);
-    *g->wish = *wanted;
-    g->wish_round = v.round + 1;
+    *g->target_members = *wanted;
+    g->target_round = v.round + 1;
     raft_group_quiesce_wake(g); /* the change may have to wait, and each step retries it */
     if (other) {
         raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CANCEL});
@@ -84,10 +84,10 @@ enum err raft_group_change(struct raft_group *g, const struct raft_configuration
     return OK;
 }
 
-void raft_group_wish(struct raft_group *g, struct raft_configuration *wanted)
+void raft_group_target_set(struct raft_group *g, struct raft_configuration *wanted)
 {
-    ASSERT(g->wish == NULL);
-    g->wish = wanted;
+    ASSERT(g->target_members == NULL);
+    g->target_members = wanted;
 }
 
 void raft_group_change_ended(struct raft_group *g, enum raft_reason reason)
@@ -96,20 +96,20 @@ void raft_group_change_ended(struct raft_group *g, enum raft_reason reason)
         log_warn("a new replica has not caught up yet, retrying", "topic=%s partition=%d",
                  plog_topic(g->log), g->config.key.partition);
     }
-    raft_group_tell_moved(g, OK);
+    raft_group_notify_moved(g, OK);
 }
 
 /* A full replica must not become the second of two voters: nothing could be committed until the next takeover. */
-static bool wish_pairs_with_full_disk(const struct raft_group *g)
+static bool target_pairs_with_full_disk(const struct raft_group *g)
 {
     struct raft_peer_view p;
 
-    if (g->wish->count != 2) {
+    if (g->target_members->count != 2) {
         return false;
     }
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
-        for (uint32_t k = 0; k < g->wish->count; k++) {
-            const struct raft_member *m = &g->wish->members[k];
+        for (uint32_t k = 0; k < g->target_members->count; k++) {
+            const struct raft_member *m = &g->target_members->members[k];
 
             if (m->replica_id == p.replica_id && m->roles == RAFT_VOTER &&
                 p.roles == RAFT_LEARNER && raft_group_peer_is_full(g, p.replica_id)) {
@@ -123,18 +123,18 @@ static bool wish_pairs_with_full_disk(const struct raft_group *g)
 /* The Raft core waits for new voters to catch up, but not for old ones that stay. If too many of those are away, the joint
  * configuration could neither be committed nor elect a leader, and a lost disk among them could never be replaced.
  * A voter that has just failed still seems to keep up, so each must also answer a message sent after the change was requested. */
-static bool wish_lacks_majority(const struct raft_group *g)
+static bool target_lacks_majority(const struct raft_group *g)
 {
     struct raft_peer_view p;
     uint32_t voters = 0, absent = 0;
 
-    for (uint32_t k = 0; k < g->wish->count; k++) {
-        const struct raft_member *m = &g->wish->members[k];
+    for (uint32_t k = 0; k < g->target_members->count; k++) {
+        const struct raft_member *m = &g->target_members->members[k];
 
         voters += m->roles == RAFT_VOTER;
         for (uint32_t i = 0; m->roles == RAFT_VOTER && raft_peer_get(g->raft, i, &p); i++) {
             absent += p.replica_id == m->replica_id && (p.roles & RAFT_VOTER) != 0 &&
-                      (p.round < g->wish_round || !raft_group_peer_keeps_up(g, &p));
+                      (p.round < g->target_round || !raft_group_peer_keeps_up(g, &p));
         }
     }
     return 2 * absent >= voters;
@@ -151,16 +151,17 @@ static void change(struct raft_group *g)
         return;
     }
     raft_configuration_get(g->raft, &now);
-    if (raft_configuration_same(&now, g->wish)) {
-        mem_free(g->wish);
-        g->wish = NULL;
-        raft_group_tell_moved(g, OK);
+    if (raft_configuration_same(&now, g->target_members)) {
+        mem_free(g->target_members);
+        g->target_members = NULL;
+        raft_group_notify_moved(g, OK);
         return;
     }
-    if (wish_pairs_with_full_disk(g) || wish_lacks_majority(g)) {
+    if (target_pairs_with_full_disk(g) || target_lacks_majority(g)) {
         return;
     }
-    struct raft_configuration target = *g->wish; /* a copy: the step may free the original */
+    struct raft_configuration target =
+        *g->target_members; /* a copy: the step may free the original */
     raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CHANGE, .change.target = &target});
 }
 
@@ -184,7 +185,7 @@ void raft_group_members(const struct raft_group *g, struct raft_configuration *o
         raft_view(g->raft, &v);
     }
     read_members(g, out);
-    *settled = !v.changing && !v.joint && v.configuration_committed && g->wish == NULL;
+    *settled = !v.changing && !v.joint && v.configuration_committed && g->target_members == NULL;
 }
 
 /* ---- leadership transfer ---- */
@@ -192,10 +193,10 @@ void raft_group_members(const struct raft_group *g, struct raft_configuration *o
 static bool is_better(const struct raft_group *g, const struct raft_peer_view *a,
                       const struct raft_peer_view *b)
 {
-    if (b->replica_id == 0 || b->replica_id == g->hand_missed) {
+    if (b->replica_id == 0 || b->replica_id == g->transfer_missed) {
         return true;
     }
-    if (a->replica_id == g->hand_missed) {
+    if (a->replica_id == g->transfer_missed) {
         return false;
     }
     if (a->unconfirmed !=
@@ -223,15 +224,15 @@ static uint64_t best_other(const struct raft_group *g)
 
 void raft_group_transfer_leadership(struct raft_group *g, uint64_t to)
 {
-    if (!g->serving || g->hand_to != 0 || to == g->config.replica_id) {
+    if (!g->serving || g->transfer_to != 0 || to == g->config.replica_id) {
         return;
     }
-    g->hand_to_any = to == 0;
-    g->hand_missed = 0;
-    g->hand_to = to != 0 ? to : best_other(g);
-    g->hand_until_ms = raft_group_now_ms(g) + HAND_OVER_MS;
-    if (g->hand_to != 0) {
-        raft_group_change_go_on(g);
+    g->transfer_to_any = to == 0;
+    g->transfer_missed = 0;
+    g->transfer_to = to != 0 ? to : best_other(g);
+    g->transfer_until_ms = raft_group_now_ms(g) + TRANSFER_MS;
+    if (g->transfer_to != 0) {
+        raft_group_change_continue(g);
     }
 }
 
@@ -243,33 +244,34 @@ static bool other_serves(const struct raft_group *g)
 
 bool raft_group_is_handing_over(const struct raft_group *g)
 {
-    return g->hand_to != 0 ||
+    return g->transfer_to != 0 ||
            (g->raft != NULL && !g->serving && !other_serves(g) && best_other(g) != 0);
 }
 
-bool raft_group_lead_is_open(const struct raft_group *g)
+bool raft_group_leadership_is_pending(const struct raft_group *g)
 {
     bool is_unknown = g->raft != NULL && g->leader == 0 && best_other(g) != 0;
 
-    return g->hand_to != 0 || is_unknown ||
+    return g->transfer_to != 0 || is_unknown ||
            (g->leader == g->config.replica_id && !raft_group_role(g).serving);
 }
 
 void raft_group_transfer_leadership_ended(struct raft_group *g, enum raft_reason reason)
 {
-    if (reason == RAFT_NOT_CAUGHT_UP && g->hand_to_any && raft_group_now_ms(g) < g->hand_until_ms) {
-        g->hand_missed = g->hand_to;
+    if (reason == RAFT_NOT_CAUGHT_UP && g->transfer_to_any &&
+        raft_group_now_ms(g) < g->transfer_until_ms) {
+        g->transfer_missed = g->transfer_to;
         return; /* another follower is tried after this step */
     }
     if (reason != RAFT_DONE && reason != RAFT_LOST) {
         log_info("leadership transfer failed", "topic=%s partition=%d reason=%s",
                  plog_topic(g->log), g->config.key.partition, raft_reason_name(reason));
     }
-    g->hand_to = 0;
-    raft_group_tell_moved(g, OK);
+    g->transfer_to = 0;
+    raft_group_notify_moved(g, OK);
 }
 
-static void hand_over(struct raft_group *g)
+static void continue_transfer(struct raft_group *g)
 {
     struct raft_view v;
 
@@ -278,13 +280,13 @@ static void hand_over(struct raft_group *g)
         return;
     }
     if (v.commit == v.last.index) {
-        g->hand_to = g->hand_to_any ? best_other(g) : g->hand_to;
-        raft_group_corruption_insist(g, g->hand_to);
-        raft_group_step(g,
-                        &(struct raft_in){
-                            .kind = RAFT_IN_TRANSFER,
-                            .transfer = {g->hand_to, g->hand_to_any ? HAND_TRY_MS : HAND_OVER_MS}});
-    } else if (raft_group_now_ms(g) >= g->hand_until_ms) {
+        g->transfer_to = g->transfer_to_any ? best_other(g) : g->transfer_to;
+        raft_group_corruption_insist(g, g->transfer_to);
+        raft_group_step(
+            g, &(struct raft_in){.kind = RAFT_IN_TRANSFER,
+                                 .transfer = {g->transfer_to,
+                                              g->transfer_to_any ? TRANSFER_TRY_MS : TRANSFER_MS}});
+    } else if (raft_group_now_ms(g) >= g->transfer_until_ms) {
         raft_group_transfer_leadership_ended(g, RAFT_NOT_CAUGHT_UP);
     }
 }
@@ -321,15 +323,15 @@ void raft_groups_disk_refuses(struct core *c)
 
 /* ---- after each step ---- */
 
-void raft_group_change_go_on(struct raft_group *g)
+void raft_group_change_continue(struct raft_group *g)
 {
     if (g->changing || g->fetched != NULL) {
         return; /* called from a step that this function started, or from one that sends fetched entries */
     }
     g->changing = true;
-    if (g->hand_to != 0) {
-        hand_over(g);
-    } else if (g->wish != NULL) {
+    if (g->transfer_to != 0) {
+        continue_transfer(g);
+    } else if (g->target_members != NULL) {
         change(g);
     }
     g->changing = false;

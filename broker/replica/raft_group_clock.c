@@ -25,7 +25,7 @@ static uint8_t slowdown_of_core(const struct raft_group *g)
 {
     uint32_t slowdown = 1 + g->core->raft_groups_awake / AWAKE_PER_STEP;
 
-    return g->config.remembers ? 1 : (uint8_t)MIN(slowdown, (uint32_t)RAFT_WIRE_SLOWDOWN_MAX);
+    return g->config.persists_commit ? 1 : (uint8_t)MIN(slowdown, (uint32_t)RAFT_WIRE_SLOWDOWN_MAX);
 }
 
 static uint64_t now_us(const struct raft_group *g)

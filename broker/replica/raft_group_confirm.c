@@ -10,7 +10,7 @@
 void raft_group_confirm(struct raft_group *g, struct replica_confirmation *c)
 {
     ASSERT(c->done != NULL && !list_linked(&c->link));
-    c->leads = c->is_answered = false;
+    c->leads = c->has_result = false;
     c->ticket = ++g->barrier;
     list_add_last(&g->confirming, &c->link);
     if (g->raft == NULL) {
@@ -23,7 +23,7 @@ void raft_group_confirm(struct raft_group *g, struct replica_confirmation *c)
 void raft_group_confirm_cancel(struct raft_group *g, struct replica_confirmation *c)
 {
     ASSERT(c->ticket != 0 && c->ticket <= g->barrier);
-    list_remove(c->is_answered ? &g->confirmed : &g->confirming, &c->link);
+    list_remove(c->has_result ? &g->confirmed : &g->confirming, &c->link);
 }
 
 void raft_group_confirmed(struct raft_group *g, uint64_t ticket, bool leads)
@@ -37,16 +37,16 @@ void raft_group_confirmed(struct raft_group *g, uint64_t ticket, bool leads)
         if (c->ticket > ticket) {
             break;
         }
-        ASSERT(!c->is_answered);
+        ASSERT(!c->has_result);
         c->leads = leads;
-        c->is_answered = true;
+        c->has_result = true;
         list_remove(&g->confirming, link);
         list_add_last(&g->confirmed, link);
-        raft_group_tell(g);
+        raft_group_notify(g);
     }
 }
 
-void raft_group_confirmed_tell(struct raft_group *g)
+void raft_group_confirmed_deliver(struct raft_group *g)
 {
     /* Counts first, so that `g` is not read after the last callback, which may free the group. */
     for (size_t left = g->confirmed.len; left > 0; left--) {

@@ -37,7 +37,7 @@ static void tick(struct timer *t);
 /* NULL: out of memory, or the metadata log. */
 static struct raft_group_corruption *state_of(struct raft_group *g)
 {
-    if (g->corruption == NULL && !g->config.remembers) {
+    if (g->corruption == NULL && !g->config.persists_commit) {
         g->corruption = mem_zalloc(1, sizeof(*g->corruption));
         if (g->corruption != NULL) {
             g->corruption->group = g;
@@ -78,7 +78,7 @@ bool raft_group_is_corrupt(const struct raft_group *g, uint64_t replica_id)
 
 /* ---- the corrupt replica ---- */
 
-static void tell_members(const struct raft_group *g, enum raft_notice_kind kind)
+static void notify_members(const struct raft_group *g, enum raft_notice_kind kind)
 {
     struct raft_configuration members;
     bool settled;
@@ -102,7 +102,7 @@ static void tick(struct timer *t)
     uint64_t ticket;
 
     c->is_own = offset >= 0;
-    tell_members(g, c->is_own ? RAFT_NOTICE_CORRUPT : RAFT_NOTICE_INTACT);
+    notify_members(g, c->is_own ? RAFT_NOTICE_CORRUPT : RAFT_NOTICE_INTACT);
     /* A replica that has not started may have lost its vote, and must not write a new one. */
     if (g->raft != NULL && offset != raft_group_saved_corrupt_offset(g)) {
         (void)raft_group_save_hard_state(g, &ticket); /* on failure the next tick retries */
@@ -223,7 +223,7 @@ void raft_groups_corruption_take(struct core *on, const struct peer_message *m)
         note_peer(g, notice.replica_id, on->now_us + VALID_US);
     } else if (notice.kind == RAFT_NOTICE_INTACT) {
         note_peer(g, notice.replica_id, 0);
-        raft_group_tell_moved(g, OK); /* a reassignment may be waiting for this replica */
+        raft_group_notify_moved(g, OK); /* a reassignment may be waiting for this replica */
     } else if (g->corruption != NULL && notice.replica_id == g->leader) {
         g->corruption->insisted_until_us = on->now_us + INSISTED_US;
         g->rebuild.transferred_us = on->now_us; /* so leadership is not given back at once */

@@ -158,7 +158,7 @@ static void take_advice(struct raft_group *g, int32_t node, struct wire_reader *
     }
     g->full_disks->needed_until_us = needed ? g->core->now_us + VALID_US : 0;
     start = MIN(start, MIN(raft_group_committed(g), plog_written_end(g->log)));
-    if (start > plog_start(g->log) && !g->config.remembers) {
+    if (start > plog_start(g->log) && !g->config.persists_commit) {
         (void)plog_start_set(g->log, start, &ticket); /* on failure the next advice retries */
     }
 }
@@ -276,7 +276,7 @@ static bool is_stuck(struct raft_group *g)
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
         match_sum += p.match;
     }
-    if (g->serving || g->config.remembers || f->stuck_term != g->term ||
+    if (g->serving || g->config.persists_commit || f->stuck_term != g->term ||
         f->stuck_match_sum != match_sum || !raft_group_lacks_space(g) ||
         c.with_space + c.full_and_ahead < c.majority) {
         f->stuck_term = g->term;

@@ -26,8 +26,8 @@ static bool keeps_up(const struct raft_group *g, const struct raft_peer_view *p,
 
     ASSERT(p->caught_up_at_ms <= raft_group_now_ms(g));
     /* Every live follower of a quiesced leader has the whole log, however old its last response is. */
-    bool is_recent = g->resting || (p->caught_up_at_ms != 0 &&
-                                    raft_group_now_ms(g) - p->caught_up_at_ms <= lag->ms);
+    bool is_recent = g->is_quiesced || (p->caught_up_at_ms != 0 &&
+                                        raft_group_now_ms(g) - p->caught_up_at_ms <= lag->ms);
 
     return is_recent && is_on_disk && !p->unconfirmed &&
            peers_is_alive(g->core, replica_node(p->replica_id));
@@ -43,7 +43,7 @@ void raft_group_in_sync(const struct raft_group *g, const struct replica_lag *la
 {
     struct raft_peer_view p;
 
-    *out = (struct replica_sync){.rests = g->resting};
+    *out = (struct replica_sync){.is_quiesced = g->is_quiesced};
     if (g->raft == NULL) {
         return;
     }

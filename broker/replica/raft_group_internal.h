@@ -26,7 +26,7 @@ struct raft_group_ticket {
 };
 
 /* A message that must not be sent before `ticket` is durable. */
-struct raft_group_letter {
+struct raft_group_held_message {
     struct list_link link;
     uint64_t ticket;
     int32_t node;
@@ -83,18 +83,19 @@ struct raft_group {
     uint64_t serve_from; /* the leader may serve once noted_commit has reached this index */
     bool serving;
     bool
-        tell_start; /* a new leader must replicate its log start, which may have moved while the log was unreplicated */
+        must_replicate_start; /* a new leader must replicate its log start, which may have moved while the log was unreplicated */
     /* First replica of a new partition: when it campaigns again, and the backoff after that; 0: no more retries. */
-    uint64_t ask_at_ms;
-    uint32_t ask_pause_ms;
+    uint64_t campaign_at_ms;
+    uint32_t campaign_pause_ms;
 
     /* broker/replica/raft_group_change.c */
-    struct raft_configuration *wish; /* membership to change to; NULL: no change is requested */
-    uint64_t wish_round;             /* the first barrier round that began after that request */
-    uint64_t hand_to;                /* target of the leadership transfer; 0: none */
-    uint64_t hand_missed;            /* the last target that failed to take over */
-    bool hand_to_any;
-    uint64_t hand_until_ms;
+    struct raft_configuration
+        *target_members;      /* membership to change to; NULL: no change is requested */
+    uint64_t target_round;    /* the first barrier round that began after that request */
+    uint64_t transfer_to;     /* target of the leadership transfer; 0: none */
+    uint64_t transfer_missed; /* the last target that failed to take over */
+    bool transfer_to_any;
+    uint64_t transfer_until_ms;
     bool changing;
 
     /* broker/replica/replica_takeover.c */
@@ -112,14 +113,14 @@ struct raft_group {
     int64_t body_delta, body_append_ms;
     struct buf made_state; /* producer state of the snapshot that is being sent */
     struct list
-        asked;  /* struct raft_group_read: requested by the Raft core, started after the step */
-    bool apply; /* RAFT_IN_APPLIED must still be given to the Raft core */
+        pending_reads; /* struct raft_group_read: requested by the Raft core, started after the step */
+    bool apply;        /* RAFT_IN_APPLIED must still be given to the Raft core */
     bool
         note_due; /* the last saved term and vote may be lost: save them again before Raft restarts */
     bool fatal;
     bool
         forgot; /* it lost its term and vote, or a segment, and the others are a majority without it */
-    bool wants_new_name; /* `forgot` is set, and the others have a leader */
+    bool wants_new_id; /* `forgot` is set, and the others have a leader */
     bool
         damaged; /* the disk lost part of the log: the replica must not vote until it has caught up */
     struct list reading;             /* struct raft_group_read: in flight or throttled */
@@ -131,18 +132,19 @@ struct raft_group {
     int ticket_count;
     struct list outbox; /* struct raft_group_held_message, oldest first */
     /* Quiescing (raft_group_quiesce.c). */
-    bool resting;
-    uint64_t rest_index,
-        idle_from_ms;     /* on a leader: its last index, and since when that is unchanged */
-    uint32_t rest_said;   /* a bit for each peer that has quiesced, in raft_peer_get() order */
-    uint64_t left_leader; /* the leader when this replica last stopped; 0: none */
+    bool is_quiesced;
+    uint64_t idle_index,
+        idle_from_ms;        /* on a leader: its last index, and since when that is unchanged */
+    uint32_t quiesced_peers; /* a bit for each peer that has quiesced, in raft_peer_get() order */
+    uint64_t left_leader;    /* the leader when this replica last stopped; 0: none */
     /* Repair of corrupt data (raft_group_repair.c). */
     struct raft_group_rebuild rebuild;
     struct peer_call repair_call;
     struct timer repair_timer;
-    uint32_t repair_asked; /* members tried in this round, in the configuration's order */
+    uint32_t repair_tried; /* members tried in this round, in the configuration's order */
     bool repairing;        /* repair_call is in flight */
-    struct list giving;    /* struct repair_read: reads for the repair requests of other replicas */
+    struct list
+        repair_reads; /* struct repair_read: reads for the repair requests of other replicas */
     uint32_t
         choked; /* a bit for each node to which an append was dropped because the send queue was full */
     uint64_t heavy_ms;  /* until then appends use the bulk channel */
@@ -156,16 +158,16 @@ struct raft_group {
     struct raft_group_corruption *corruption; /* NULL: no member was corrupt */
 
     struct message notification; /* runs the owner's deferred callbacks */
-    bool news_waits, tell_moved, tell_role, freed;
-    enum err tell_err;
+    bool notification_queued, notify_moved, notify_role, freed;
+    enum err notify_err;
 };
 
 /* raft_group.c */
 void raft_group_step(struct raft_group *g, struct raft_in *in);
 /* Schedules the owner's callbacks for a later turn of the event loop. */
-void raft_group_tell(struct raft_group *g);
-void raft_group_tell_moved(struct raft_group *g, enum err e);
-void raft_group_tell_role(struct raft_group *g);
+void raft_group_notify(struct raft_group *g);
+void raft_group_notify_moved(struct raft_group *g, enum err e);
+void raft_group_notify_role(struct raft_group *g);
 void raft_group_commit_moved(struct raft_group *g);
 uint64_t raft_group_committed_index(const struct raft_group *g);
 void raft_group_follow_deadline(struct raft_group *g);
@@ -189,7 +191,7 @@ bool raft_group_peer_keeps_up(const struct raft_group *g, const struct raft_peer
 
 /* raft_group_change.c */
 /* Call after each step: continues a pending leadership transfer or membership change. */
-void raft_group_change_go_on(struct raft_group *g);
+void raft_group_change_continue(struct raft_group *g);
 void raft_group_change_ended(struct raft_group *g, enum raft_reason reason);
 void raft_group_transfer_leadership_ended(struct raft_group *g, enum raft_reason reason);
 /* Abandons a pending transfer or membership change when leadership is lost. */
@@ -207,13 +209,13 @@ void raft_group_stall_look(struct raft_group *g);
 
 /* raft_group_confirm.c */
 void raft_group_confirmed(struct raft_group *g, uint64_t ticket, bool leads);
-void raft_group_confirmed_tell(struct raft_group *g);
+void raft_group_confirmed_deliver(struct raft_group *g);
 
 /* raft_group_begin.c */
 /* Starts the Raft core if the log is ready, and otherwise retries later. */
 void raft_group_begin(struct raft_group *g);
 /* Starts an election, and schedules a retry in case no other replica responds. */
-void raft_group_ask_to_lead(struct raft_group *g);
+void raft_group_campaign(struct raft_group *g);
 void raft_group_begin_later(struct raft_group *g);
 
 /* raft_group_take.c */
@@ -227,7 +229,7 @@ void raft_group_quiesce_end(struct raft_group *g);
 /* The same outside a step: also sets the timer. */
 void raft_group_quiesce_wake(struct raft_group *g);
 /* After an event that changed nothing: quiesces again if that is still allowed. True: it did. */
-bool raft_group_quiesce_goes_on(struct raft_group *g);
+bool raft_group_quiesce_again(struct raft_group *g);
 /* Call when a quiesced follower was woken by an event that its leader may not have seen. */
 void raft_group_quiesce_wake_leader(struct raft_group *g);
 /* Call with each heartbeat of a leader. If the group is idle, requests the followers to quiesce. */

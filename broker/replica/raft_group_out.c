@@ -108,7 +108,7 @@ static void hard_state(struct raft_group *g, const struct raft_out *out)
 
     g->term = out->hard_state.term;
     g->vote = out->hard_state.vote;
-    g->ask_at_ms = g->ask_pause_ms =
+    g->campaign_at_ms = g->campaign_pause_ms =
         0; /* the election has begun, so the first campaign needs no retry */
     enum err e = raft_group_save_hard_state(g, &written);
     if (e != OK) {
@@ -213,7 +213,7 @@ void raft_group_outbox_drop(struct raft_group *g)
     struct list_link *link;
 
     while ((link = list_take_first(&g->outbox)) != NULL) {
-        mem_free(CONTAINER_OF(link, struct raft_group_letter, link));
+        mem_free(CONTAINER_OF(link, struct raft_group_held_message, link));
     }
 }
 
@@ -231,7 +231,8 @@ void raft_group_outbox_open(struct raft_group *g, uint64_t ticket)
     struct list_link *link;
 
     while ((link = list_first(&g->outbox)) != NULL) {
-        struct raft_group_letter *l = CONTAINER_OF(link, struct raft_group_letter, link);
+        struct raft_group_held_message *l =
+            CONTAINER_OF(link, struct raft_group_held_message, link);
         struct peer_message m = addressed(g, l->node, (struct bytes){l->head, l->len});
 
         if (l->ticket > ticket) {
@@ -246,7 +247,7 @@ void raft_group_outbox_open(struct raft_group *g, uint64_t ticket)
 /* Holds a message until `ticket` is durable. One with entries is dropped: that happens only before its term is durable. */
 static void keep(struct raft_group *g, const struct peer_message *m, uint64_t ticket)
 {
-    struct raft_group_letter *l = mem_zalloc(1, sizeof(*l) + m->head.len);
+    struct raft_group_held_message *l = mem_zalloc(1, sizeof(*l) + m->head.len);
 
     if (l == NULL || m->body_count > 0) {
         mem_free(l);
@@ -257,7 +258,7 @@ static void keep(struct raft_group *g, const struct peer_message *m, uint64_t ti
     l->len = m->head.len;
     memcpy(l->head, m->head.at, m->head.len);
     if (g->outbox.len == RAFT_GROUP_OUTBOX_MAX) {
-        mem_free(CONTAINER_OF(list_take_first(&g->outbox), struct raft_group_letter, link));
+        mem_free(CONTAINER_OF(list_take_first(&g->outbox), struct raft_group_held_message, link));
     }
     list_add_last(&g->outbox, &l->link);
 }
@@ -361,7 +362,7 @@ static void role(struct raft_group *g, const struct raft_out *out)
     }
     g->core->stats.elections += out->role.role == RAFT_CANDIDATE;
     g->core->stats.elections_won += out->role.role == RAFT_LEADER;
-    raft_group_tell_role(g);
+    raft_group_notify_role(g);
 }
 
 /* The replica has caught up with all it may have acknowledged. If saving that fails, it catches up again after a restart. */
@@ -374,7 +375,7 @@ static void unfenced(struct raft_group *g)
 }
 
 /* Queues a read for a follower, which starts after the step. bytes_max 0 requests a snapshot. */
-static void ask(struct raft_group *g, uint64_t to, uint64_t after, uint32_t bytes_max)
+static void queue_read(struct raft_group *g, uint64_t to, uint64_t after, uint32_t bytes_max)
 {
     struct raft_group_read *r = mem_zalloc(1, sizeof(*r));
 
@@ -386,7 +387,7 @@ static void ask(struct raft_group *g, uint64_t to, uint64_t after, uint32_t byte
     r->to = to;
     r->after = after;
     r->bytes_max = bytes_max;
-    list_add_last(&g->asked, &r->link);
+    list_add_last(&g->pending_reads, &r->link);
 }
 
 /* Drops an action after an earlier one of the step has failed. Writes still need their ticket. */
@@ -421,10 +422,10 @@ void raft_group_execute(struct raft_group *g, const struct raft_out *out)
         deliver(g, out);
         break;
     case RAFT_OUT_FETCH:
-        ask(g, out->fetch.to, out->fetch.after, out->fetch.bytes_max);
+        queue_read(g, out->fetch.to, out->fetch.after, out->fetch.bytes_max);
         break;
     case RAFT_OUT_SNAPSHOT:
-        ask(g, out->snapshot.to, 0, 0);
+        queue_read(g, out->snapshot.to, 0, 0);
         break;
     case RAFT_OUT_COMMIT:
         g->commit = out->commit.index;
@@ -436,9 +437,9 @@ void raft_group_execute(struct raft_group *g, const struct raft_out *out)
         raft_group_confirmed(g, out->barrier.ticket, out->barrier.ok);
         break;
     case RAFT_OUT_SERVE:
-        g->serving = g->tell_start = true;
+        g->serving = g->must_replicate_start = true;
         g->serve_from = g->commit;
-        raft_group_tell_role(g);
+        raft_group_notify_role(g);
         break;
     case RAFT_OUT_SUSPECT:
         log_error("a follower has lost entries that it had acknowledged",
@@ -452,7 +453,7 @@ void raft_group_execute(struct raft_group *g, const struct raft_out *out)
         g->fatal = true;
         break;
     case RAFT_OUT_CONFIGURATION:
-        raft_group_tell_moved(g, OK);
+        raft_group_notify_moved(g, OK);
         break;
     case RAFT_OUT_CHANGE:
         raft_group_change_ended(g, out->change.reason);

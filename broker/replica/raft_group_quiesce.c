@@ -30,20 +30,20 @@ enum {
     TOGETHER_US =
         4 * 1000 *
         1000, /* wake-ups are aligned to multiples of this, so that many share a network frame */
-    WORD_BYTES = 13,
+    MESSAGE_BYTES = 13,
 };
 
-enum rest_word { REST = 1, RESTING = 2, GO_ON = 3 };
+enum quiesce_kind { QUIESCE_REQUEST = 1, QUIESCE_ACK = 2, QUIESCE_WAKE = 3 };
 
 #define LEFT UINT64_MAX
 
-static void say(const struct raft_group *g, int32_t node, enum rest_word word,
-                const struct raft_view *v)
+static void send_to(const struct raft_group *g, int32_t node, enum quiesce_kind kind,
+                    const struct raft_view *v)
 {
-    uint8_t head[WORD_BYTES];
+    uint8_t head[MESSAGE_BYTES];
     struct wire_writer w = wire_writer_of(head, sizeof(head));
 
-    wire_put_u8(&w, (uint8_t)word);
+    wire_put_u8(&w, (uint8_t)kind);
     wire_put_u32(&w, v->term);
     wire_put_u64(&w, v->last.index);
     /* A lost message is repeated later, or does no harm. */
@@ -59,9 +59,9 @@ static void say(const struct raft_group *g, int32_t node, enum rest_word word,
 
 static bool is_settled(const struct raft_group *g, const struct raft_view *v)
 {
-    return !g->config.remembers && v->commit == v->last.index && v->durable == v->last.index &&
-           !v->fenced && list_empty(&g->outbox) && list_empty(&g->reading) &&
-           plog_state(g->log) == OK;
+    return !g->config.persists_commit && v->commit == v->last.index &&
+           v->durable == v->last.index && !v->fenced && list_empty(&g->outbox) &&
+           list_empty(&g->reading) && plog_state(g->log) == OK;
 }
 
 static bool follower_may(const struct raft_group *g, const struct raft_view *v, int32_t leader)
@@ -79,7 +79,7 @@ static bool has_whole_log(const struct raft_peer_view *p, const struct raft_view
 static bool has_work(const struct raft_group *g, const struct raft_view *v)
 {
     return !v->serving || v->changing || v->joint || v->transferring ||
-           !v->configuration_committed || g->wish != NULL || g->hand_to != 0 ||
+           !v->configuration_committed || g->target_members != NULL || g->transfer_to != 0 ||
            !list_empty(&g->confirming);
 }
 
@@ -117,7 +117,7 @@ static const char *check_leader(const struct raft_group *g, const struct raft_vi
         return "a quiesced leader has unfinished work";
     }
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
-        bool has_agreed = (g->rest_said >> i & 1) != 0;
+        bool has_agreed = (g->quiesced_peers >> i & 1) != 0;
 
         if (peers_is_alive(g->core, replica_node(p.replica_id)) &&
             !(has_agreed && has_whole_log(&p, v))) {
@@ -133,21 +133,21 @@ const char *raft_group_quiesce_check(const struct raft_group *g)
 {
     struct raft_view v;
 
-    if (g->clock.runs == g->resting) {
+    if (g->clock.runs == g->is_quiesced) {
         return "the clock must run exactly while the replica is awake";
     }
     if (g->raft == NULL) {
-        return g->resting ? "a stopped replica is quiesced" : NULL;
+        return g->is_quiesced ? "a stopped replica is quiesced" : NULL;
     }
-    if (!timer_pending(&g->timer) && (g->resting || raft_deadline(g->raft) != UINT64_MAX)) {
+    if (!timer_pending(&g->timer) && (g->is_quiesced || raft_deadline(g->raft) != UINT64_MAX)) {
         return "no timer will wake the replica";
     }
-    if (!g->resting) {
+    if (!g->is_quiesced) {
         return NULL;
     }
     raft_view(g->raft, &v);
-    if (g->config.remembers || v.fenced || v.commit != v.last.index || v.durable != v.last.index ||
-        !list_empty(&g->outbox) || !list_empty(&g->reading)) {
+    if (g->config.persists_commit || v.fenced || v.commit != v.last.index ||
+        v.durable != v.last.index || !list_empty(&g->outbox) || !list_empty(&g->reading)) {
         return "a quiesced replica has entries or messages in flight";
     }
     if (v.role == RAFT_LEADER) {
@@ -167,15 +167,15 @@ static void time_came(struct timer *t)
         raft_group_quiesce_look(
             g); /* now, together with the other groups, not at the next heartbeat */
     }
-    if (!g->resting) {
+    if (!g->is_quiesced) {
         raft_group_follow_deadline(g);
     }
 }
 
-static void rest(struct raft_group *g, uint64_t wait_us)
+static void quiesce(struct raft_group *g, uint64_t wait_us)
 {
-    ASSERT(!g->resting && !g->stepping);
-    g->resting = true;
+    ASSERT(!g->is_quiesced && !g->stepping);
+    g->is_quiesced = true;
     raft_group_clock_stop(g);
     timer_wheel_cancel(&g->core->timers, &g->timer);
     g->timer.fire = time_came;
@@ -186,12 +186,12 @@ static void rest(struct raft_group *g, uint64_t wait_us)
 
 void raft_group_quiesce_end(struct raft_group *g)
 {
-    if (g->resting) {
-        g->resting = false;
+    if (g->is_quiesced) {
+        g->is_quiesced = false;
         raft_group_clock_start(g);
         timer_wheel_cancel(&g->core->timers, &g->timer);
         if (g->serving) {
-            raft_group_tell_moved(g, OK); /* followers may fall behind again */
+            raft_group_notify_moved(g, OK); /* followers may fall behind again */
         }
     }
 }
@@ -202,16 +202,16 @@ void raft_group_quiesce_wake(struct raft_group *g)
     raft_group_follow_deadline(g);
 }
 
-bool raft_group_quiesce_goes_on(struct raft_group *g)
+bool raft_group_quiesce_again(struct raft_group *g)
 {
     struct raft_view v;
     uint32_t all;
 
     raft_view(g->raft, &v);
-    if (v.role == RAFT_LEADER
-            ? leader_may(g, &v, &all) && (all & ~g->rest_said) == 0 && v.last.index == g->rest_index
-            : follower_may(g, &v, replica_node(v.leader))) {
-        rest(g, v.role == RAFT_LEADER ? AGAIN_US : PATIENCE_US);
+    if (v.role == RAFT_LEADER ? leader_may(g, &v, &all) && (all & ~g->quiesced_peers) == 0 &&
+                                    v.last.index == g->idle_index
+                              : follower_may(g, &v, replica_node(v.leader))) {
+        quiesce(g, v.role == RAFT_LEADER ? AGAIN_US : PATIENCE_US);
         return true;
     }
     return false;
@@ -223,7 +223,7 @@ void raft_group_quiesce_wake_leader(struct raft_group *g)
 
     raft_view(g->raft, &v);
     if (v.role == RAFT_FOLLOWER && v.leader != 0) {
-        say(g, replica_node(v.leader), GO_ON, &v);
+        send_to(g, replica_node(v.leader), QUIESCE_WAKE, &v);
     }
 }
 
@@ -237,21 +237,21 @@ void raft_group_quiesce_look(struct raft_group *g)
     uint32_t all;
 
     raft_view(g->raft, &v);
-    if (v.last.index != g->rest_index) {
-        g->rest_index = v.last.index;
+    if (v.last.index != g->idle_index) {
+        g->idle_index = v.last.index;
         g->idle_from_ms = now;
     }
-    g->rest_said = 0;
+    g->quiesced_peers = 0;
     if (now - g->idle_from_ms < IDLE_MS || !leader_may(g, &v, &all)) {
         return;
     }
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
         if ((all >> i & 1) != 0) {
-            say(g, replica_node(p.replica_id), REST, &v);
+            send_to(g, replica_node(p.replica_id), QUIESCE_REQUEST, &v);
         }
     }
     if (all == 0) { /* the only voter, and no other member is alive */
-        rest(g, AGAIN_US);
+        quiesce(g, AGAIN_US);
     }
 }
 
@@ -270,7 +270,7 @@ void raft_group_quiesce_leave(struct raft_group *g)
     v.last.index = LEFT;
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
         if (v.role == RAFT_LEADER || p.replica_id == v.leader) {
-            say(g, replica_node(p.replica_id), GO_ON, &v);
+            send_to(g, replica_node(p.replica_id), QUIESCE_WAKE, &v);
         }
     }
 }
@@ -280,22 +280,22 @@ void raft_group_quiesce_repeat_leave(struct raft_group *g, int32_t node)
     ASSERT(g->raft == NULL);
     if (g->left_leader == g->config.replica_id ||
         (g->left_leader != 0 && replica_node(g->left_leader) == node)) {
-        say(g, node, GO_ON, &(struct raft_view){.term = g->term, .last.index = LEFT});
+        send_to(g, node, QUIESCE_WAKE, &(struct raft_view){.term = g->term, .last.index = LEFT});
     }
 }
 
 /* ---- incoming messages ---- */
 
-static void heard_resting(struct raft_group *g, const struct raft_view *v, int32_t node)
+static void on_quiesce_ack(struct raft_group *g, const struct raft_view *v, int32_t node)
 {
     struct raft_peer_view p;
     uint32_t all;
 
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
-        g->rest_said |= replica_node(p.replica_id) == node ? 1U << i : 0;
+        g->quiesced_peers |= replica_node(p.replica_id) == node ? 1U << i : 0;
     }
-    if (leader_may(g, v, &all) && (all & ~g->rest_said) == 0) {
-        rest(g, AGAIN_US);
+    if (leader_may(g, v, &all) && (all & ~g->quiesced_peers) == 0) {
+        quiesce(g, AGAIN_US);
     }
 }
 
@@ -316,7 +316,7 @@ void raft_groups_quiesce_take(struct core *on, const struct peer_message *m)
 {
     struct raft_group *g = raft_group_of_key(on, &(struct plog_key){m->group, m->partition});
     struct wire_reader r = wire_reader_of(m->head);
-    enum rest_word word = wire_u8(&r);
+    enum quiesce_kind kind = wire_u8(&r);
     uint32_t term = wire_u32(&r);
     uint64_t index = wire_u64(&r);
     struct raft_view v;
@@ -328,17 +328,17 @@ void raft_groups_quiesce_take(struct core *on, const struct peer_message *m)
     if (v.term != term) {
         return;
     }
-    if (word == GO_ON && v.role == RAFT_LEADER && index == LEFT) {
+    if (kind == QUIESCE_WAKE && v.role == RAFT_LEADER && index == LEFT) {
         follower_left(g, m->node);
-    } else if (word == GO_ON) {
-        g->rest_said = 0;
+    } else if (kind == QUIESCE_WAKE) {
+        g->quiesced_peers = 0;
         g->clock.announced = 0;
         raft_group_quiesce_wake(g);
-    } else if (word == REST && index == v.last.index && follower_may(g, &v, m->node)) {
+    } else if (kind == QUIESCE_REQUEST && index == v.last.index && follower_may(g, &v, m->node)) {
         raft_group_quiesce_end(g);
-        rest(g, PATIENCE_US);
-        say(g, m->node, RESTING, &v);
-    } else if (word == RESTING && index == v.last.index && !g->resting) {
-        heard_resting(g, &v, m->node);
+        quiesce(g, PATIENCE_US);
+        send_to(g, m->node, QUIESCE_ACK, &v);
+    } else if (kind == QUIESCE_ACK && index == v.last.index && !g->is_quiesced) {
+        on_quiesce_ack(g, &v, m->node);
     }
 }

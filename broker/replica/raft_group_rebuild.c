@@ -20,7 +20,7 @@ enum {
     REQUEST_BYTES = 12,
     UNFIT_US = 2 * 1000 * 1000,
     TRANSFER_EVERY_US = 5 * 1000 * 1000, /* limits transfers when all replicas are corrupt */
-    ANSWER_US = 2 * 1000 * 1000,
+    RESPONSE_TIMEOUT_US = 2 * 1000 * 1000,
     GRANT_US =
         60 * 1000 *
         1000, /* no other rebuild is allowed for this long, until the membership change is visible */
@@ -47,40 +47,40 @@ static void give_up(struct raft_group *g)
              "topic=%s partition=%d leader=%d", plog_topic(g->log), g->config.key.partition,
              replica_node(g->leader));
     g->core->stats.replica_rebuilds++;
-    g->fatal = g->forgot = g->wants_new_name = true;
+    g->fatal = g->forgot = g->wants_new_id = true;
     g->broken = true; /* the step only stops the Raft core */
     raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_TIME});
 }
 
-static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes answer)
+static void on_response(struct core *on, struct peer_call *call, enum err e, struct bytes response)
 {
     struct raft_group *g = CONTAINER_OF(call, struct raft_group, rebuild.call);
 
     (void)on;
-    g->rebuild.asking = false;
-    if (e == OK && answer.len > 0 && answer.at[0] == 1 && g->raft != NULL && g->leader != 0 &&
-        g->term == g->rebuild.asked_in_term && plog_has_corruption(g->log)) {
+    g->rebuild.is_requesting = false;
+    if (e == OK && response.len > 0 && response.at[0] == 1 && g->raft != NULL && g->leader != 0 &&
+        g->term == g->rebuild.request_term && plog_has_corruption(g->log)) {
         give_up(g);
     }
 }
 
-static void ask_leader(struct raft_group *g)
+static void request_rebuild(struct raft_group *g)
 {
     uint8_t head[REQUEST_BYTES];
     struct wire_writer w = wire_writer_of(head, sizeof(head));
 
     wire_put_u64(&w, g->config.replica_id);
     wire_put_u32(&w, g->term);
-    g->rebuild.asking = true;
-    g->rebuild.asked_in_term = g->term;
-    g->rebuild.call = (struct peer_call){.done = answered};
+    g->rebuild.is_requesting = true;
+    g->rebuild.request_term = g->term;
+    g->rebuild.call = (struct peer_call){.done = on_response};
     peers_call(g->core, &g->rebuild.call,
                &(struct peer_message){.node = replica_node(g->leader),
                                       .kind = PEER_REBUILD,
                                       .group = g->config.key.topic_id,
                                       .partition = g->config.key.partition,
                                       .head = {head, sizeof(head)}},
-               ANSWER_US);
+               RESPONSE_TIMEOUT_US);
 }
 
 /* Picks a live voter at random, so that consumers get past corruption that is at a different offset on each replica. 0: none. */
@@ -103,26 +103,26 @@ bool raft_group_rebuild_consider(struct raft_group *g)
     struct raft_group_rebuild *r = &g->rebuild;
     const uint64_t now_us = g->core->now_us;
 
-    if (r->unfit_first_us == 0 || g->config.remembers || g->fatal) {
+    if (r->unfit_first_us == 0 || g->config.persists_commit || g->fatal) {
         return false;
     }
     if (g->serving && (r->transferred_us == 0 || now_us >= r->transferred_us + TRANSFER_EVERY_US)) {
         r->transferred_us = now_us;
         raft_group_transfer_leadership(g,
                                        raft_group_has_intact_follower(g) ? 0 : any_other_voter(g));
-    } else if (g->leader != 0 && g->leader != g->config.replica_id && !r->asking &&
+    } else if (g->leader != 0 && g->leader != g->config.replica_id && !r->is_requesting &&
                r->unfit_last_us >= r->unfit_first_us + UNFIT_US &&
                g->core->feature_level >= FEATURE_LEVEL_1) {
-        ask_leader(g);
+        request_rebuild(g);
     }
     return true;
 }
 
 void raft_group_rebuild_stop(struct raft_group *g)
 {
-    if (g->rebuild.asking) {
+    if (g->rebuild.is_requesting) {
         peers_call_cancel(g->core, &g->rebuild.call);
-        g->rebuild.asking = false;
+        g->rebuild.is_requesting = false;
     }
 }
 
@@ -155,7 +155,8 @@ static bool may_rebuild(const struct raft_group *g, uint64_t replica_id)
     struct raft_configuration members;
     bool settled;
 
-    if (!g->serving || g->hand_to != 0 || g->config.remembers || plog_has_corruption(g->log) ||
+    if (!g->serving || g->transfer_to != 0 || g->config.persists_commit ||
+        plog_has_corruption(g->log) ||
         (r->granted_us != 0 && r->granted_to != replica_id &&
          g->core->now_us < r->granted_us + GRANT_US)) {
         return false;
@@ -164,8 +165,8 @@ static bool may_rebuild(const struct raft_group *g, uint64_t replica_id)
     return settled && others_are_in_sync(g, replica_id);
 }
 
-void raft_groups_rebuild_asked(struct core *on, const struct peer_message *m,
-                               struct peer_request *q)
+void raft_groups_rebuild_requested(struct core *on, const struct peer_message *m,
+                                   struct peer_request *q)
 {
     struct raft_group *g = raft_group_of_key(on, &(struct plog_key){m->group, m->partition});
     struct wire_reader r = wire_reader_of(m->head);
@@ -181,5 +182,5 @@ void raft_groups_rebuild_asked(struct core *on, const struct peer_message *m,
         g->rebuild.granted_us = on->now_us;
         g->rebuild.granted_to = replica_id;
     }
-    peers_answer(on, q, (struct bytes){&consent, sizeof(consent)});
+    peers_respond(on, q, (struct bytes){&consent, sizeof(consent)});
 }

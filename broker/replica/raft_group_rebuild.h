@@ -15,8 +15,8 @@ struct raft_group_rebuild {
     uint64_t transferred_us; /* when this replica last tried to transfer leadership */
     uint64_t granted_us,
         granted_to; /* as leader: when it last allowed a rebuild, and of which replica */
-    uint32_t asked_in_term;
-    bool asking;
+    uint32_t request_term;
+    bool is_requesting;
     struct peer_call call;
 };
 
@@ -31,5 +31,5 @@ bool raft_group_rebuild_consider(struct raft_group *g);
 void raft_group_rebuild_stop(struct raft_group *g);
 
 /* Handler of PEER_REBUILD. */
-void raft_groups_rebuild_asked(struct core *on, const struct peer_message *m,
-                               struct peer_request *q);
+void raft_groups_rebuild_requested(struct core *on, const struct peer_message *m,
+                                   struct peer_request *q);

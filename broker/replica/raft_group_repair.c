@@ -17,7 +17,7 @@
 #include "storage/scrub.h"
 
 enum {
-    ANSWER_US = 10 * 1000 * 1000,
+    RESPONSE_TIMEOUT_US = 10 * 1000 * 1000,
     AGAIN_US = 30 * 1000 * 1000,
     AGAIN_SOON_US = 3 * 1000 * 1000, /* while a rebuild is considered */
     GIVEN_BYTES = 256 << 10,         /* no further read once a response has this size */
@@ -26,17 +26,17 @@ enum {
 
 /* ---- the corrupt replica ---- */
 
-static void ask_next(struct raft_group *g);
+static void request_from_next(struct raft_group *g);
 
 static void time_came(struct timer *t)
 {
     struct raft_group *g = CONTAINER_OF(t, struct raft_group, repair_timer);
 
-    g->repair_asked = 0;
-    ask_next(g);
+    g->repair_tried = 0;
+    request_from_next(g);
 }
 
-static void answered(struct core *on, struct peer_call *call, enum err e, struct bytes answer)
+static void on_response(struct core *on, struct peer_call *call, enum err e, struct bytes response)
 {
     struct raft_group *g = CONTAINER_OF(call, struct raft_group, repair_call);
     uint64_t index;
@@ -44,35 +44,35 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
     (void)on;
     g->repairing = false;
     /* The peer has deleted what lies before the log start, but new replicas are sent all of the first segment. */
-    if (e == OK && answer.len == 0 && plog_damage(g->log, &index) &&
+    if (e == OK && response.len == 0 && plog_damage(g->log, &index) &&
         plog_offset_at(g->log, index) < plog_start(g->log)) {
         raft_group_rebuild_note_unfit(g);
     }
-    e = e == OK && answer.len == 0 ? ERR_NOT_FOUND : e;
-    e = e == OK ? plog_repair(g->log, answer) : e;
+    e = e == OK && response.len == 0 ? ERR_NOT_FOUND : e;
+    e = e == OK ? plog_repair(g->log, response) : e;
     if (e != OK && e != ERR_AGAIN) {
-        ask_next(g);
+        request_from_next(g);
     }
 }
 
 /* Picks the next live member, in the configuration's order. A node that is repairing its metadata log may not know the members,
  * so it tries every known peer. False: all have been tried. */
-static bool next_to_ask(struct raft_group *g, int32_t *node)
+static bool next_peer(struct raft_group *g, int32_t *node)
 {
     int32_t known[PEER_NODE_COUNT_MAX];
     struct raft_configuration c = {0};
 
     if (g->core->node->repairs) {
-        bool any = g->repair_asked < peers_known(g->core, known);
+        bool any = g->repair_tried < peers_known(g->core, known);
 
-        *node = any ? known[g->repair_asked++] : -1;
+        *node = any ? known[g->repair_tried++] : -1;
         return any;
     }
     if (g->raft != NULL) {
         raft_configuration_get(g->raft, &c);
     }
-    while (g->repair_asked < c.count) {
-        uint64_t id = c.members[g->repair_asked++].replica_id;
+    while (g->repair_tried < c.count) {
+        uint64_t id = c.members[g->repair_tried++].replica_id;
 
         *node = replica_node(id);
         if (id != g->config.replica_id && peers_is_alive(g->core, *node)) {
@@ -82,7 +82,7 @@ static bool next_to_ask(struct raft_group *g, int32_t *node)
     return false;
 }
 
-static void ask_next(struct raft_group *g)
+static void request_from_next(struct raft_group *g)
 {
     uint8_t head[sizeof(uint64_t)];
     struct wire_writer w = wire_writer_of(head, sizeof(head));
@@ -95,7 +95,7 @@ static void ask_next(struct raft_group *g)
     if (g->repairing || g->forgot || !plog_damage(g->log, &index)) {
         return;
     }
-    if (!next_to_ask(g, &node)) {
+    if (!next_peer(g, &node)) {
         timer_wheel_cancel(&g->core->timers, &g->repair_timer);
         g->repair_timer.fire = time_came;
         core_timer(g->core, &g->repair_timer,
@@ -104,14 +104,14 @@ static void ask_next(struct raft_group *g)
     }
     wire_put_u64(&w, index);
     g->repairing = true;
-    g->repair_call = (struct peer_call){.done = answered};
+    g->repair_call = (struct peer_call){.done = on_response};
     peers_call(g->core, &g->repair_call,
                &(struct peer_message){.node = node,
                                       .kind = PEER_REPAIR,
                                       .group = g->config.key.topic_id,
                                       .partition = g->config.key.partition,
                                       .head = {head, sizeof(head)}},
-               ANSWER_US);
+               RESPONSE_TIMEOUT_US);
 }
 
 void raft_group_log_damaged(struct raft_group *g, enum err e)
@@ -120,7 +120,7 @@ void raft_group_log_damaged(struct raft_group *g, enum err e)
     if (e == ERR_CORRUPT &&
         !g->repairing) { /* not during a request, or an unresponsive node would be retried for ever */
         timer_wheel_cancel(&g->core->timers, &g->repair_timer);
-        g->repair_asked = 0;
+        g->repair_tried = 0;
     }
     if (e == ERR_NOT_FOUND || e == ERR_IO) {
         raft_group_rebuild_note_unfit(g);
@@ -128,23 +128,23 @@ void raft_group_log_damaged(struct raft_group *g, enum err e)
     if (e == OK) {
         raft_group_rebuild_note_repaired(g);
     } else {
-        ask_next(g);
+        request_from_next(g);
     }
 }
 
 /* ---- the replica that supplies the data ---- */
 
-struct giving {
+struct repair_read {
     struct list_link link; /* in group->repair_reads */
     struct plog_read read;
     struct raft_group *group;
-    struct peer_request *question;
+    struct peer_request *request;
     uint64_t after,
         commit; /* index range to send; only committed entries are the same on all replicas */
     struct buf entries;
 };
 
-static void giving_free(struct giving *v)
+static void repair_read_free(struct repair_read *v)
 {
     plog_read_release(&v->read);
     buf_deinit(&v->entries);
@@ -152,7 +152,7 @@ static void giving_free(struct giving *v)
 }
 
 /* Adds the entries of a finished read to the response. False: the response is complete. */
-static bool take_entries(struct giving *v)
+static bool take_entries(struct repair_read *v)
 {
     struct raft_group_walk w = {.delta = (int64_t)v->after - plog_offset_at(v->read.log, v->after)};
     uint64_t before = v->after;
@@ -169,17 +169,17 @@ static bool take_entries(struct giving *v)
     return v->after > before && v->after < v->commit && v->entries.len < GIVEN_BYTES;
 }
 
-static void give(struct giving *v)
+static void give(struct repair_read *v)
 {
-    peers_answer(v->group->core, v->question, buf_view(&v->entries));
-    list_remove(&v->group->giving, &v->link);
-    giving_free(v);
+    peers_respond(v->group->core, v->request, buf_view(&v->entries));
+    list_remove(&v->group->repair_reads, &v->link);
+    repair_read_free(v);
 }
 
 static void read_done(struct plog_read *read);
 
 /* Reads until the response is complete. The requester must also see the entry after its corrupt range, so one chunk may not do. */
-static void read_on(struct giving *v)
+static void read_on(struct repair_read *v)
 {
     do {
         plog_read_release(&v->read);
@@ -198,7 +198,7 @@ static void read_on(struct giving *v)
 
 static void read_done(struct plog_read *read)
 {
-    struct giving *v = CONTAINER_OF(read, struct giving, read);
+    struct repair_read *v = CONTAINER_OF(read, struct repair_read, read);
 
     if (take_entries(v)) {
         read_on(v);
@@ -207,27 +207,28 @@ static void read_done(struct plog_read *read)
     }
 }
 
-void raft_groups_asked(struct core *on, const struct peer_message *m, struct peer_request *q)
+void raft_groups_repair_requested(struct core *on, const struct peer_message *m,
+                                  struct peer_request *q)
 {
     struct wire_reader r = wire_reader_of(m->head);
     uint64_t after = wire_u64(&r);
     struct raft_group *g = raft_group_of_key(on, &(struct plog_key){m->group, m->partition});
-    struct giving *v =
+    struct repair_read *v =
         g == NULL || r.err != OK || after >= g->commit ? NULL : mem_zalloc(1, sizeof(*v));
 
     if (g != NULL && r.err == OK) {
         raft_group_corruption_infer(g, m->node);
     }
     if (v == NULL) {
-        peers_answer(on, q, BYTES_NULL);
+        peers_respond(on, q, BYTES_NULL);
         return;
     }
     v->group = g;
-    v->question = q;
+    v->request = q;
     v->after = after;
     v->commit = g->commit;
     buf_init(&v->entries, GIVEN_BYTES_MAX);
-    list_add_last(&g->giving, &v->link);
+    list_add_last(&g->repair_reads, &v->link);
     read_on(v);
 }
 
@@ -241,12 +242,12 @@ void raft_group_repair_stop(struct raft_group *g)
         peers_call_cancel(g->core, &g->repair_call);
         g->repairing = false;
     }
-    while ((link = list_take_first(&g->giving)) != NULL) {
-        struct giving *v = CONTAINER_OF(link, struct giving, link);
+    while ((link = list_take_first(&g->repair_reads)) != NULL) {
+        struct repair_read *v = CONTAINER_OF(link, struct repair_read, link);
 
         if (!g->core->node->closing) {
-            peers_answer(g->core, v->question, BYTES_NULL);
+            peers_respond(g->core, v->request, BYTES_NULL);
         }
-        giving_free(v);
+        repair_read_free(v);
     }
 }

@@ -16,7 +16,7 @@ enum err raft_group_start_set(struct raft_group *g, int64_t offset, uint64_t *ma
 {
     struct plog_appended at;
 
-    if (!raft_group_role(g).serving || g->hand_to != 0) {
+    if (!raft_group_role(g).serving || g->transfer_to != 0) {
         return fail(ERR_NOT_LEADER, "this replica is not the leader");
     }
     ASSERT(offset <= raft_group_committed(g));
@@ -32,7 +32,7 @@ bool raft_group_start_holds(const struct raft_group *g, int64_t offset, uint64_t
     return raft_group_committed_index(g) >= mark && plog_start(g->log) >= offset;
 }
 
-void raft_group_start_tell(struct raft_group *g)
+void raft_group_start_replicate(struct raft_group *g)
 {
     int64_t start = plog_start(g->log);
     uint64_t mark;

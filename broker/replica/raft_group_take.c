@@ -87,8 +87,8 @@ static enum err receive(struct raft_group *g, const struct peer_message *m)
         return OK;
     }
     if (g->forgot) {
-        g->wants_new_name = g->wants_new_name || message.kind == RAFT_APPEND;
-        raft_group_tell_role(g);
+        g->wants_new_id = g->wants_new_id || message.kind == RAFT_APPEND;
+        raft_group_notify_role(g);
         return OK;
     }
     if (message.kind == RAFT_TIMEOUT_NOW && raft_group_declines_leadership(g, m->node)) {
@@ -148,7 +148,7 @@ void raft_groups_take(struct core *on, const struct peer_message *m)
 static void peer_changed(struct raft_group *g, const struct raft_member *m, bool alive)
 {
     if (g->serving && (m->roles & RAFT_LEARNER) != 0) {
-        raft_group_tell_moved(g, OK); /* a learner is promoted only while its node is alive */
+        raft_group_notify_moved(g, OK); /* a learner is promoted only while its node is alive */
     }
     raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_PEER, .peer = {m->replica_id, alive}});
 }
@@ -167,7 +167,7 @@ void raft_groups_peer_changed(struct core *on, int32_t node, bool alive)
             raft_group_quiesce_repeat_leave(g, node);
         }
         /* A quiesced follower watches only its leader's node. */
-        if (g->raft != NULL && (!g->resting || g->serving || replica_node(g->leader) == node)) {
+        if (g->raft != NULL && (!g->is_quiesced || g->serving || replica_node(g->leader) == node)) {
             raft_configuration_get(g->raft, &c);
         }
         for (uint32_t i = 0; i < c.count && g->raft != NULL; i++) {

@@ -56,7 +56,7 @@ static void group_role_changed(void *context)
     }
     r->copied_end = raft_group_copied_end(r->group, r->acks.copies);
     r->role = (struct replica_role){now.leader, now.term, now.serving};
-    r->wants_new_name = now.wants_new_name;
+    r->wants_new_id = now.wants_new_id;
     r->role_changed(r->context);
 }
 
@@ -66,7 +66,7 @@ enum err replica_join(struct replica *r, struct raft_group_config *config)
     config->log = r->log;
     config->key = r->key;
     config->replica_id = r->id;
-    config->remembers = r->remembers;
+    config->persists_commit = r->persists_commit;
     config->moved = group_moved;
     config->role_changed = group_role_changed;
     config->may_begin = group_may_begin;
@@ -137,7 +137,7 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
                           .role = {c->node->broker_id, config->epoch, true},
                           .key = config->key,
                           .id = config->id,
-                          .remembers = config->remembers,
+                          .persists_commit = config->persists_commit,
                           .moved = config->moved,
                           .role_changed = config->role_changed,
                           .may_begin = config->may_begin,
@@ -227,7 +227,7 @@ bool replica_start_holds(const struct replica *r, int64_t offset, uint64_t mark)
 void replica_retained(struct replica *r)
 {
     if (r->group != NULL) {
-        raft_group_start_tell(r->group);
+        raft_group_start_replicate(r->group);
     }
 }
 

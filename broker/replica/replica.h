@@ -37,7 +37,7 @@ struct replica_sync {
     int in_sync; /* number of in-sync voters, including the leader */
     uint64_t ids
         [REPLICA_COUNT_MAX]; /* their ids; a replica that Raft does not know yet is out of sync */
-    bool rests;              /* the set cannot change before the next moved() */
+    bool is_quiesced;        /* the set cannot change before the next moved() */
 };
 
 bool replica_sync_has(const struct replica_sync *s, uint64_t replica_id);
@@ -93,7 +93,8 @@ struct replica_config {
     int member_count;
     int node_count; /* replicas according to the metadata; used if the log has lost its membership */
     bool has_others; /* if `members` is empty: wait for a leader or for replica_found() */
-    bool remembers;  /* replica_committed() never goes back after a restart (see raft_group.h) */
+    bool
+        persists_commit; /* replica_committed() never goes back after a restart (see raft_group.h) */
     /* Called when the committed, durable or acknowledged offset moved. With an error, uncommitted appends were lost. Never called
      * inside an append, or during shutdown. */
     void (*moved)(void *context, enum err e);
@@ -118,7 +119,7 @@ struct replica {
     uint64_t id;
     /* The members that an unreplicated log gets once all its appends are durable. NULL: no change is pending. */
     struct raft_configuration *awaited;
-    bool remembers;
+    bool persists_commit;
     struct replica_acks acks; /* the owner may set it at any time */
     /* Only on the leader of a replicated log. */
     int64_t copied_end;      /* records below this offset are committed and on acks.copies disks */
@@ -131,7 +132,7 @@ struct replica {
     bool (*throttle)(void *context, struct replica_throttle *p);
     bool throttled;
     bool
-        wants_new_name; /* it lost its term and vote, and the others have a leader; role_changed() reports it */
+        wants_new_id; /* it lost its term and vote, and the others have a leader; role_changed() reports it */
     bool retires, hands_over, has_transferred_leadership; /* state of replica_retire() */
     void *context;
 };
@@ -174,7 +175,7 @@ struct replica_confirmation {
     void (*done)(struct replica_confirmation *c, bool leads);
     struct list_link link; /* this field and the following ones are private */
     uint64_t ticket;
-    bool leads, is_answered;
+    bool leads, has_result;
 };
 /* Only if replica_is_replicated(). The replica must stay open until done() or replica_confirm_cancel(). */
 void replica_confirm(struct replica *r, struct replica_confirmation *c);
@@ -207,7 +208,7 @@ void replica_throttle_set(struct replica *r, bool throttled);
 bool replica_is_handing_over(const struct replica *r);
 /* True during an election or transfer, when an append should wait briefly instead of being refused. moved() or role_changed() is
  * called when that ends. */
-bool replica_lead_is_open(const struct replica *r);
+bool replica_leadership_is_pending(const struct replica *r);
 
 int64_t replica_committed(const struct replica *r);
 /* Records below this offset are committed and fsynced, whatever `acks` is. For coordinators, transaction markers and metadata. */

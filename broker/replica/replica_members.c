@@ -27,7 +27,7 @@ enum err replica_found_group(struct replica *r)
 
     if (e == OK) {
         r->role = (struct replica_role){-1, r->role.epoch, false};
-        raft_group_wish(r->group, r->awaited);
+        raft_group_target_set(r->group, r->awaited);
         r->awaited = NULL;
     } else {
         await_no_more(r); /* the log stays unreplicated */
@@ -107,10 +107,10 @@ void replica_throttle_set(struct replica *r, bool throttled)
 }
 
 /* Also true while a role change of the group has not been reported to the owner yet. */
-bool replica_lead_is_open(const struct replica *r)
+bool replica_leadership_is_pending(const struct replica *r)
 {
     return r->awaited != NULL ||
-           (r->group != NULL && (raft_group_lead_is_open(r->group) ||
+           (r->group != NULL && (raft_group_leadership_is_pending(r->group) ||
                                  raft_group_role(r->group).serving != r->role.serving));
 }
 
@@ -123,14 +123,14 @@ void replica_transfer_leadership(struct replica *r, uint64_t to)
 
 bool replica_retire(struct replica *r)
 {
-    if (!replica_lead_is_open(r)) {
+    if (!replica_leadership_is_pending(r)) {
         r->retires = true;
         if (r->role.serving && !r->has_transferred_leadership) {
             r->hands_over = true;
             replica_transfer_leadership(r, 0);
         }
     }
-    if (r->hands_over && (replica_is_handing_over(r) || replica_lead_is_open(r))) {
+    if (r->hands_over && (replica_is_handing_over(r) || replica_leadership_is_pending(r))) {
         return false;
     }
     r->has_transferred_leadership =

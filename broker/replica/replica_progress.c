@@ -12,8 +12,11 @@ static struct replica_progress own(const struct replica *r, uint64_t id)
 {
     int64_t now = r->core->wall_ms;
 
-    return (struct replica_progress){
-        .id = id, .voter = true, .end = plog_end(r->log), .heard_ms = now, .caught_up_ms = now};
+    return (struct replica_progress){.id = id,
+                                     .voter = true,
+                                     .end = plog_end(r->log),
+                                     .last_response_ms = now,
+                                     .caught_up_ms = now};
 }
 
 static int64_t wall_ms(const struct raft_group *g, uint64_t at_ms)
@@ -48,7 +51,7 @@ int replica_progress(const struct replica *r, struct replica_progress out[REPLIC
                 .id = peer.replica_id,
                 .voter = (peer.roles & (RAFT_VOTER | RAFT_OUTGOING)) != 0,
                 .end = end_is_known(g, &peer) ? plog_offset_at(r->log, peer.match) : -1,
-                .heard_ms = wall_ms(g, peer.heard_at_ms),
+                .last_response_ms = wall_ms(g, peer.heard_at_ms),
                 .caught_up_ms = wall_ms(g, peer.caught_up_at_ms)};
         }
     }

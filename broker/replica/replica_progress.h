@@ -11,7 +11,7 @@ struct replica_progress {
     bool voter;  /* it is a voter, or was one before the membership change in progress */
     int64_t end; /* its log end offset; -1: not known yet */
     /* Wall-clock times of its last response, and of when it was last caught up; -1: not under this leader. */
-    int64_t heard_ms, caught_up_ms;
+    int64_t last_response_ms, caught_up_ms;
 };
 
 /* Returns the number of replicas in `out`; 0: this replica is not the leader. Call it on the replica's core. */

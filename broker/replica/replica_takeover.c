@@ -158,7 +158,7 @@ static bool controller_disk_hangs(struct raft_group *g)
 
 bool raft_group_disk_hangs(struct raft_group *g)
 {
-    if (!(g->config.remembers ? controller_disk_hangs(g) : pair_disk_hangs(g))) {
+    if (!(g->config.persists_commit ? controller_disk_hangs(g) : pair_disk_hangs(g))) {
         return false;
     }
     log_warn("giving up leadership because writes to the disk do not finish",

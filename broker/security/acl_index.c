@@ -256,7 +256,7 @@ struct check {
     uint64_t principal_hash;
     bool has_address; /* the caller's address is parsed only if a rule names a host */
     struct acl_network address;
-    struct acl_verdict verdict;
+    struct acl_decision decision;
 };
 
 static struct check check_of(const struct acl_index *index, const struct caller *caller)
@@ -292,8 +292,8 @@ static void apply_rules(struct check *c, const struct rule *at, const struct rul
 {
     for (; at < end && at->principal_hash == hash; at++) {
         if (applies(c, at)) {
-            c->verdict.allowed |= at->allowed;
-            c->verdict.denied |= at->denied;
+            c->decision.allowed |= at->allowed;
+            c->decision.denied |= at->denied;
         }
     }
 }
@@ -305,7 +305,7 @@ static void apply_run(struct check *c, struct run run)
     }
     const struct rule *at = &c->index->rules[run.first], *end = &c->index->rules[run.end];
 
-    c->verdict.has_acls = true;
+    c->decision.has_acls = true;
     apply_rules(c, at, end, EVERYONE_HASH);
     for (int32_t left = run.end - run.first; left > 1; left -= left / 2) {
         at += at[left / 2].principal_hash < c->principal_hash ? left / 2 : 0;
@@ -345,14 +345,14 @@ static void apply_patterns(struct check *c, enum acl_resource type, struct bytes
     }
 }
 
-struct acl_verdict acl_index_check(const struct acl_index *index, const struct caller *caller,
-                                   enum acl_resource type, struct bytes name)
+struct acl_decision acl_index_check(const struct acl_index *index, const struct caller *caller,
+                                    enum acl_resource type, struct bytes name)
 {
     struct check c = check_of(index, caller);
 
     ASSERT(type >= ACL_TOPIC && type < ACL_RESOURCE_END);
     apply_patterns(&c, type, name, true);
-    return c.verdict;
+    return c.decision;
 }
 
 bool acl_index_allows_any(const struct acl_index *index, const struct caller *caller,
@@ -368,9 +368,9 @@ bool acl_index_allows_any(const struct acl_index *index, const struct caller *ca
         if ((rule->allowed & acl_bit(operation)) == 0 || !applies(&c, rule)) {
             continue;
         }
-        c.verdict = (struct acl_verdict){0};
+        c.decision = (struct acl_decision){0};
         apply_patterns(&c, type, rule->acl->resource_name, rule->acl->pattern_type == ACL_LITERAL);
-        if ((c.verdict.denied & acl_bit(operation)) == 0) {
+        if ((c.decision.denied & acl_bit(operation)) == 0) {
             return true;
         }
     }

@@ -15,13 +15,13 @@ struct acl_index;
 const struct acl_index *acl_index_of(const struct image *image);
 
 /* The combined effect of the ACLs for one caller and one resource. */
-struct acl_verdict {
+struct acl_decision {
     uint32_t allowed, denied; /* sets of operations */
     bool has_acls;            /* some ACL covers the resource, for any principal */
 };
 
-struct acl_verdict acl_index_check(const struct acl_index *index, const struct caller *caller,
-                                   enum acl_resource type, struct bytes name);
+struct acl_decision acl_index_check(const struct acl_index *index, const struct caller *caller,
+                                    enum acl_resource type, struct bytes name);
 /* Does an ALLOW give the caller this operation on some resource of the type that no DENY covers? Costs O(ACLs of the type). */
 bool acl_index_allows_any(const struct acl_index *index, const struct caller *caller,
                           enum acl_operation operation, enum acl_resource type);

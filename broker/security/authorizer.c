@@ -51,11 +51,11 @@ uint32_t caller_operations(const struct caller *caller, const struct image *imag
     if (index == NULL) {
         return 0;
     }
-    struct acl_verdict verdict = acl_index_check(index, caller, type, name);
-    if (!verdict.has_acls && caller->checks == CALLER_ALLOWED_BY_DEFAULT) {
+    struct acl_decision decision = acl_index_check(index, caller, type, name);
+    if (!decision.has_acls && caller->checks == CALLER_ALLOWED_BY_DEFAULT) {
         return UINT32_MAX;
     }
-    return verdict.allowed & ~verdict.denied;
+    return decision.allowed & ~decision.denied;
 }
 
 bool caller_allowed(const struct caller *caller, const struct image *image,

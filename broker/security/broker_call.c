@@ -124,17 +124,17 @@ static void remote_answered(struct core *on, struct peer_call *remote, enum err 
 
 static void send_remote(struct broker_call *call, int32_t node)
 {
-    const struct peer_message question = {
-        .node = node,
-        .kind = PEER_CALL,
-        .group = call->node == BROKER_CALL_ANY ? (struct uuid){{0}} : call->topic_id,
-        .partition = call->partition,
-        .head = call->head,
-        .body = &call->body,
-        .body_count = 1};
+    const struct peer_message message = {.node = node,
+                                         .kind = PEER_CALL,
+                                         .group = call->node == BROKER_CALL_ANY ? (struct uuid){{0}}
+                                                                                : call->topic_id,
+                                         .partition = call->partition,
+                                         .head = call->head,
+                                         .body = &call->body,
+                                         .body_count = 1};
 
     call->remote = (struct peer_call){.done = remote_answered};
-    peers_call(call->core, &call->remote, &question, left_us(call));
+    peers_call(call->core, &call->remote, &message, left_us(call));
 }
 
 static void send_call(struct broker_call *call)

@@ -76,5 +76,5 @@ void broker_call_cancel(struct broker_call *call);
 
 /* ---- for broker/node_life.c ---- */
 
-void broker_call_asked(struct core *c, const struct peer_message *m, struct peer_request *q);
+void broker_call_serve_peer(struct core *c, const struct peer_message *m, struct peer_request *q);
 void broker_calls_free(struct core *c);

@@ -189,7 +189,7 @@ enum err credential_maintenance_open(struct core *c)
     return OK;
 }
 
-void credential_maintenance_let_go(struct core *c)
+void credential_maintenance_close(struct core *c)
 {
     struct credential_maintenance *cm = maintenance_of(c);
 

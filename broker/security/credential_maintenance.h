@@ -9,7 +9,7 @@
 /* For sasl_start(). The state is freed with node->sasl. */
 enum err credential_maintenance_new(struct node *n);
 
-/* Hooks of broker/core/part.h. */
+/* Hooks of broker/core/module.h. */
 enum err credential_maintenance_open(struct core *c);
 void credential_maintenance_image_changed(struct core *c, const struct image *old);
-void credential_maintenance_let_go(struct core *c);
+void credential_maintenance_close(struct core *c);

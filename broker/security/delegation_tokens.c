@@ -101,7 +101,7 @@ int64_t delegation_token_time(int64_t now_ms, int64_t period_ms)
 struct pending_change {
     struct metadata_change change;
     struct request *rq;
-    struct token_expiry_change asked;
+    struct token_expiry_change requested;
     char id[UUID_TEXT_BYTES + 1];
 };
 
@@ -113,21 +113,21 @@ static void decide(struct metadata *m, struct metadata_change *change)
     int64_t now_ms = metadata_core(m)->wall_ms;
 
     if (token == NULL) {
-        *p->asked.error = KAFKA_DELEGATION_TOKEN_NOT_FOUND;
+        *p->requested.error = KAFKA_DELEGATION_TOKEN_NOT_FOUND;
     } else if (!may_renew(token, principal_split(p->rq->caller.principal))) {
-        *p->asked.error = KAFKA_DELEGATION_TOKEN_OWNER_MISMATCH;
-    } else if (p->asked.period_ms < 0) {
+        *p->requested.error = KAFKA_DELEGATION_TOKEN_OWNER_MISMATCH;
+    } else if (p->requested.period_ms < 0) {
         struct remove_delegation_token_record removal = {.token_id = token->token_id};
         metadata_put_record(m, &remove_delegation_token_record_message, &removal);
-        *p->asked.expiry_ms = now_ms;
+        *p->requested.expiry_ms = now_ms;
     } else if (delegation_token_expired(token, now_ms)) {
-        *p->asked.error = KAFKA_DELEGATION_TOKEN_EXPIRED;
+        *p->requested.error = KAFKA_DELEGATION_TOKEN_EXPIRED;
     } else {
         struct delegation_token_record changed = *token;
         changed.expiration_timestamp =
-            MIN(token->max_timestamp, delegation_token_time(now_ms, p->asked.period_ms));
+            MIN(token->max_timestamp, delegation_token_time(now_ms, p->requested.period_ms));
         metadata_put_record(m, &delegation_token_record_message, &changed);
-        *p->asked.expiry_ms = changed.expiration_timestamp;
+        *p->requested.expiry_ms = changed.expiration_timestamp;
     }
 }
 
@@ -136,8 +136,8 @@ static void decided(struct metadata_change *change)
     struct pending_change *p = CONTAINER_OF(change, struct pending_change, change);
 
     if (change->err != OK) {
-        *p->asked.error = metadata_error_of(change->err);
-        *p->asked.expiry_ms = -1;
+        *p->requested.error = metadata_error_of(change->err);
+        *p->requested.expiry_ms = -1;
     }
     request_release(p->rq);
 }
@@ -154,7 +154,7 @@ void delegation_token_change_expiry(struct request *rq, struct token_expiry_chan
         return;
     }
     *p = (struct pending_change){
-        .change = {.decide = decide, .done = decided}, .rq = rq, .asked = change};
+        .change = {.decide = decide, .done = decided}, .rq = rq, .requested = change};
     if (change.hmac.len >= sizeof(id.at)) {
         memcpy(id.at, change.hmac.at, sizeof(id.at));
     }

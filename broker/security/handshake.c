@@ -3,7 +3,7 @@
  *     WAITING (for the socket) -> QUEUED (for a job slot) -> RUNNING (a job) -> WAITING ... -> OVER
  *
  * ORDER   Handshakes in progress go before new ones, so that a connection storm finishes some instead of starting all. Connections to
- *         other nodes use a separate thread pool and are never queued.
+ *         other nodes use a separate lane and are never queued.
  * MEMORY  TLS state is created by the first step, so a connection that sends nothing costs only this struct. The struct is freed
  *         by a timer, because an event of the same poll may still point to it.
  */
@@ -180,7 +180,7 @@ static void submit(struct handshake *h)
     }
     h->job = (struct core_job){.job = {.run = run_step, .home = c->poller}, .done = step_done};
     env_job_submit(
-        c->env, is_accepted(h) ? node_tls_handshake_pool(c->node) : node_tls_waiting_pool(c->node),
+        c->env, is_accepted(h) ? node_tls_handshake_lane(c->node) : node_tls_waiting_lane(c->node),
         &h->job.job);
 }
 
@@ -324,7 +324,7 @@ void handshakes_free(struct core *c)
     if (hs == NULL) {
         return;
     }
-    node_tls_end_pools(c->node);
+    node_tls_end_lanes(c->node);
     core_jobs_drop(c);
     list_for_each (&hs->all, link) {
         struct handshake *h = CONTAINER_OF(link, struct handshake, link);

@@ -1,7 +1,7 @@
 /* broker/security/handshake.h: secures a new connection on helper threads, so that no core computes a signature.
  *
  * For an accepted connection this is the TLS handshake. For one to another node it is the TLS handshake, the SASL login, or both.
- * The handshake owns the socket meanwhile. The core polls the socket, and each step runs as a job on a thread pool.
+ * The handshake owns the socket meanwhile. The core polls the socket, and each step runs as a job on a lane.
  *
  * LIMITS  Each core runs at most HANDSHAKE_STEPS_MAX steps for accepted connections at a time. Its memory budget limits how many of them
  *         may have TLS state; the others are queued. While any are queued, a handshake that has been silent for HANDSHAKE_SILENT_US

@@ -25,7 +25,7 @@ enum {
     ENTRIES_MAX =
         LISTENER_COUNT_MAX +
         2, /* plus the inter-broker and controller listeners, which this node may only dial */
-    WAITING_POOL_WIDTH = 4,
+    WAITING_LANE_WIDTH = 4,
     RETRY_CHECKS = 5,
     PROBLEM_BYTES = 512,
     MS_PER_DAY = 24 * 60 * 60 * 1000,
@@ -56,12 +56,12 @@ struct node_tls {
     struct core *zero;
     struct entry entries[ENTRIES_MAX];
     int count;
-    struct env_pool *handshake_pool, *waiting_pool;
+    struct env_lane *handshake_lane, *waiting_lane;
     struct list validations[CORE_COUNT_MAX];
 
     struct timer timer; /* not pending while a job or a round is under way */
     bool check_again;   /* settings changed meanwhile */
-    struct core_round round;
+    struct core_broadcast round;
     /* These belong to the helper thread while the job runs. */
     struct core_job job;
     const struct image *image;
@@ -106,14 +106,14 @@ const struct principal_rules *node_tls_rules(const struct node *n, struct bytes 
     return i < 0 ? NULL : n->tls->entries[i].rules;
 }
 
-struct env_pool *node_tls_handshake_pool(const struct node *n)
+struct env_lane *node_tls_handshake_lane(const struct node *n)
 {
-    return n->tls->handshake_pool;
+    return n->tls->handshake_lane;
 }
 
-struct env_pool *node_tls_waiting_pool(const struct node *n)
+struct env_lane *node_tls_waiting_lane(const struct node *n)
 {
-    return n->tls->waiting_pool;
+    return n->tls->waiting_lane;
 }
 
 struct list *node_tls_validations(const struct core *c)
@@ -335,10 +335,10 @@ static void take_loaded(struct node_tls *t, int core)
     }
 }
 
-static void visit_core(struct core *on, struct core_round *r)
+static void visit_core(struct core *on, struct core_broadcast *r)
 {
     take_loaded(on->node->tls, on->index);
-    core_round_answer(on, r);
+    core_broadcast_ack(on, r);
 }
 
 static void schedule(struct node_tls *t)
@@ -346,7 +346,7 @@ static void schedule(struct node_tls *t)
     core_timer(t->zero, &t->timer, t->check_again ? 0 : TLS_RELOAD_US);
 }
 
-static void cores_visited(struct core_round *r)
+static void cores_visited(struct core_broadcast *r)
 {
     schedule(CONTAINER_OF(r, struct node_tls, round));
 }
@@ -365,7 +365,7 @@ static void entries_checked(struct core *zero, struct core_job *job)
     }
     t->round.visit = visit_core;
     t->round.done = cores_visited;
-    core_round_start(zero, &t->round);
+    core_broadcast_start(zero, &t->round);
 }
 
 static void start_check(struct timer *timer)
@@ -379,7 +379,7 @@ static void start_check(struct timer *timer)
     t->is_clustered = zero->node->options.clustered;
     t->job = (struct core_job){.job = {.run = check_entries, .home = zero->poller},
                                .done = entries_checked};
-    env_job_submit(zero->env, t->waiting_pool, &t->job.job);
+    env_job_submit(zero->env, t->waiting_lane, &t->job.job);
 }
 
 void node_tls_image_changed(struct core *c, const struct image *old)
@@ -472,9 +472,9 @@ enum err node_tls_open(struct core *c)
     }
     t->zero = c;
     t->timer.fire = start_check;
-    TRY(env_pool_new(n->env, "handshake", MAX(n->core_count / 2, 1), &t->handshake_pool));
-    env_pool_lower_priority(n->env, t->handshake_pool);
-    TRY(env_pool_new(n->env, "login", WAITING_POOL_WIDTH, &t->waiting_pool));
+    TRY(env_lane_new(n->env, "handshake", MAX(n->core_count / 2, 1), &t->handshake_lane));
+    env_lane_lower_priority(n->env, t->handshake_lane);
+    TRY(env_lane_new(n->env, "login", WAITING_LANE_WIDTH, &t->waiting_lane));
     for (int i = 0; i < n->endpoints.count + n->endpoints.count_controllers; i++) {
         add_entry(t, n->endpoints.listeners[i].name, false);
     }
@@ -495,17 +495,17 @@ enum err node_tls_open(struct core *c)
     return OK;
 }
 
-void node_tls_end_pools(struct node *n)
+void node_tls_end_lanes(struct node *n)
 {
     struct node_tls *t = n->tls;
 
-    if (t != NULL && t->handshake_pool != NULL) {
-        env_pool_free(n->env, t->handshake_pool);
-        t->handshake_pool = NULL;
+    if (t != NULL && t->handshake_lane != NULL) {
+        env_lane_free(n->env, t->handshake_lane);
+        t->handshake_lane = NULL;
     }
-    if (t != NULL && t->waiting_pool != NULL) {
-        env_pool_free(n->env, t->waiting_pool);
-        t->waiting_pool = NULL;
+    if (t != NULL && t->waiting_lane != NULL) {
+        env_lane_free(n->env, t->waiting_lane);
+        t->waiting_lane = NULL;
     }
 }
 
@@ -516,7 +516,7 @@ void node_tls_free(struct core *c)
     if (t == NULL) {
         return;
     }
-    node_tls_end_pools(c->node);
+    node_tls_end_lanes(c->node);
     core_jobs_drop(c);
     tls_validations_free(c);
     if (c->index < c->node->core_count - 1) {

@@ -31,11 +31,11 @@ struct bytes node_tls_problem(const struct core *c, int at);
 /* Returns the listener's principal mapping rules, or NULL unless it is an SSL listener of this node. */
 const struct principal_rules *node_tls_rules(const struct node *n, struct bytes listener);
 
-/* The thread pool for CPU-bound client handshakes, and the one for work that may block on a file or a server. */
-struct env_pool *node_tls_handshake_pool(const struct node *n);
-struct env_pool *node_tls_waiting_pool(const struct node *n);
-/* Blocks until the jobs of both thread pools are done, and frees the pools. Call when no core runs. */
-void node_tls_end_pools(struct node *n);
+/* The lane for CPU-bound client handshakes, and the one for work that may block on a file or a server. */
+struct env_lane *node_tls_handshake_lane(const struct node *n);
+struct env_lane *node_tls_waiting_lane(const struct node *n);
+/* Blocks until the jobs of both lanes are done, and frees the lanes. Call when no core runs. */
+void node_tls_end_lanes(struct node *n);
 
 /* Checks that a reload would accept these settings, and that they keep the subject and names of the `current` certificate, as
  * ssl.allow.dn.changes and ssl.allow.san.changes demand. Otherwise ERR_USAGE with a reason. Blocks; runs on any thread. */

@@ -1,6 +1,6 @@
 /* broker/security/oauth_keys.c: one shared key source, read on a helper thread, and a cache on each core.
  *
- * The keys pool has one thread, so its jobs can share `struct source` without a lock. A job that reads a new key set parses a copy for
+ * The keys lane has one thread, so its jobs can share `struct source` without a lock. A job that reads a new key set parses a copy for
  * every core, and leaves it in that core's `offered`. A core checks there before each use of its keys.
  */
 #include "broker/security/oauth_keys.h"
@@ -142,7 +142,7 @@ static void begin_read(struct oauth_keys *k, struct core *c)
         cache->read.read_failed = false;
         cache->job =
             (struct core_job){.job = {.run = job_run, .home = c->poller}, .done = job_done};
-        env_job_submit(c->env, k->node->sasl->keys_pool, &cache->job.job);
+        env_job_submit(c->env, k->node->sasl->keys_lane, &cache->job.job);
     }
 }
 

@@ -1,7 +1,7 @@
 /* broker/security/oauth_keys.h: the keys that verify OAuth tokens, from a file or from a JWKS endpoint.
  *
  * Each core has its own parsed copy, so a login takes no lock. Keys are read when a login needs them: the first time, when they
- * are older than the refresh interval, and when a token names an unknown key. The reads of all cores go through one pool, which
+ * are older than the refresh interval, and when a token names an unknown key. The reads of all cores go through one lane, which
  * keeps a pause between reads, so that clients cannot flood the endpoint. A new key set, also an empty one, applies to the next
  * login on every core. If a read fails, the old keys stay in use.
  */
@@ -11,7 +11,7 @@
 
 /* Blocks. If the URL is a file, it is read now and must be valid. ERR_USAGE. */
 enum err oauth_keys_new(const struct sasl_offer *offer, struct bytes url, struct oauth_keys **out);
-/* Call after the keys thread pool has ended. NULL is allowed. */
+/* Call after the keys lane has ended. NULL is allowed. */
 void oauth_keys_free(struct oauth_keys *keys);
 
 /* The newest set that has been read; NULL if there is none yet. Valid until this core calls a function here again. */

@@ -39,8 +39,8 @@ struct sasl_server {
     int listener_count;
     const struct initial_user *initial_users;      /* scram_users.c */
     uint8_t decoy_secret[SASL_DECOY_SECRET_BYTES]; /* scram_users.c */
-    struct env_pool *login_pool;                /* helper threads for Kerberos and key derivation */
-    struct env_pool *keys_pool;                 /* one helper thread for oauth_keys.c */
+    struct env_lane *login_lane;                /* helper threads for Kerberos and key derivation */
+    struct env_lane *keys_lane;                 /* one helper thread for oauth_keys.c */
     struct list waiting[CORE_COUNT_MAX];        /* each core's sessions that are in a step */
     size_t throttled[CORE_COUNT_MAX];           /* how many of those login_throttle.h is delaying */
     struct credential_maintenance *maintenance; /* core 0 */
@@ -110,7 +110,7 @@ void sasl_session_fail(struct sasl_session *s, enum err e);
 void sasl_session_report_failure(struct sasl_session *s, const char *cause);
 /* False: too many steps of this core are waiting already, and this one has been aborted. */
 bool sasl_session_may_wait(struct sasl_session *s);
-/* Runs work() on the login pool, where it may use only the session and its offer. resume() then runs on the core. */
+/* Runs work() on the login lane, where it may use only the session and its offer. resume() then runs on the core. */
 void sasl_session_offload(struct sasl_session *s, enum err (*work)(struct sasl_session *s),
                           void (*resume)(struct sasl_session *s, enum err e));
 void sasl_session_free(struct sasl_session *s);

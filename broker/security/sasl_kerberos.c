@@ -1,6 +1,6 @@
 /* broker/security/sasl_kerberos.c: the server's side of GSSAPI.
  *
- * Accepting a ticket reads the keytab and writes the library's replay cache, so every step runs on the login pool.
+ * Accepting a ticket reads the keytab and writes the library's replay cache, so every step runs on the login lane.
  */
 #include "broker/security/sasl_internal.h"
 

@@ -16,7 +16,7 @@
 #include "broker/security/sasl_internal.h"
 #include "broker/security/scram_users.h"
 
-enum { ARENA_BYTES_MAX = 64 << 20, LOGIN_POOL_WIDTH = 2 };
+enum { ARENA_BYTES_MAX = 64 << 20, LOGIN_LANE_WIDTH = 2 };
 
 #define KAFKA_SECURITY BYTES("org.apache.kafka.common.security.")
 
@@ -151,8 +151,8 @@ enum err sasl_start(struct node *n)
         return fail(ERR_NOMEM, "out of memory for SASL");
     }
     arena_init(&server->arena, ARENA_BYTES_MAX);
-    TRY(env_pool_new(n->env, "login", LOGIN_POOL_WIDTH, &server->login_pool));
-    TRY(env_pool_new(n->env, "oauth keys", 1, &server->keys_pool));
+    TRY(env_lane_new(n->env, "login", LOGIN_LANE_WIDTH, &server->login_lane));
+    TRY(env_lane_new(n->env, "oauth keys", 1, &server->keys_lane));
     TRY(scram_users_start(n));
     for (int i = 0; i < count; i++) {
         if (uses_sasl(n, i)) {
@@ -166,11 +166,11 @@ enum err sasl_start(struct node *n)
 
 void sasl_stop(struct node *n)
 {
-    if (n->sasl != NULL && n->sasl->login_pool != NULL) {
-        env_pool_free(n->env, n->sasl->login_pool);
+    if (n->sasl != NULL && n->sasl->login_lane != NULL) {
+        env_lane_free(n->env, n->sasl->login_lane);
     }
-    if (n->sasl != NULL && n->sasl->keys_pool != NULL) {
-        env_pool_free(n->env, n->sasl->keys_pool);
+    if (n->sasl != NULL && n->sasl->keys_lane != NULL) {
+        env_lane_free(n->env, n->sasl->keys_lane);
     }
 }
 

@@ -8,7 +8,7 @@
 
 /* Reads and checks the settings of all SASL listeners. Blocks; call before any core runs. After ERR_USAGE, err_reason() has advice. */
 enum err sasl_start(struct node *n);
-/* Waits for the jobs on the SASL thread pools. Call when no core runs. */
+/* Waits for the jobs on the SASL lanes. Call when no core runs. */
 void sasl_stop(struct node *n);
 /* After sasl_stop() and core_deinit(). */
 void sasl_free(struct node *n);

@@ -281,7 +281,7 @@ void sasl_session_offload(struct sasl_session *s, enum err (*work)(struct sasl_s
     s->work = work;
     s->resume = resume;
     s->job = (struct core_job){.job = {.run = job_run, .home = s->core->poller}, .done = job_done};
-    env_job_submit(s->core->env, s->core->node->sasl->login_pool, &s->job.job);
+    env_job_submit(s->core->env, s->core->node->sasl->login_lane, &s->job.job);
 }
 
 /* ---- steps ---- */

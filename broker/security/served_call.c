@@ -116,7 +116,7 @@ static void served_finished(struct request *rq)
     audit_request(rq, s->row);
     answer = answer.at == NULL ? (struct bytes){&refused, sizeof(refused)} : answer;
     if (s->remote != NULL) {
-        peers_answer(rq->core, s->remote, answer);
+        peers_respond(rq->core, s->remote, answer);
     } else if (s->local != NULL) {
         s->local->served = NULL;
         s->answer(s->local, answer);
@@ -223,14 +223,14 @@ void served_call_abandon(struct served_call *s)
     s->rq.abandoned = true;
 }
 
-void broker_call_asked(struct core *c, const struct peer_message *m, struct peer_request *q)
+void broker_call_serve_peer(struct core *c, const struct peer_message *m, struct peer_request *q)
 {
     struct served_call *s = NULL;
     uint8_t status =
         (uint8_t)served_new(c, m->head, m->body_count == 0 ? BYTES("") : m->body[0], &s);
 
     if (s == NULL) {
-        peers_answer(c, q, (struct bytes){&status, sizeof(status)});
+        peers_respond(c, q, (struct bytes){&status, sizeof(status)});
     } else {
         s->remote = q;
     }

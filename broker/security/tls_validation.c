@@ -141,7 +141,7 @@ enum err tls_validation_start(struct core *c, struct own_configs puts, tls_valid
         }
     }
     v->job = (struct core_job){.job = {.run = run, .home = c->poller}, .done = finished};
-    env_job_submit(c->env, node_tls_waiting_pool(c->node), &v->job.job);
+    env_job_submit(c->env, node_tls_waiting_lane(c->node), &v->job.job);
     return OK;
 }
 

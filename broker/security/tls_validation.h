@@ -15,5 +15,5 @@ typedef void tls_validated(void *owner, enum err e, const char *reason);
 enum err tls_validation_start(struct core *c, struct own_configs puts, tls_validated *done,
                               void *owner);
 
-/* For node_tls_free(), when the pools have ended and their jobs are dropped. */
+/* For node_tls_free(), when the lanes have ended and their jobs are dropped. */
 void tls_validations_free(struct core *c);

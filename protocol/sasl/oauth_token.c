@@ -69,8 +69,8 @@ static enum err read_grant(int status, struct bytes body, struct arena *a, struc
     return e;
 }
 
-static enum err ask_endpoint(const struct sasl_credentials *c, struct arena *a, struct buf *body,
-                             struct bytes *out)
+static enum err request_token(const struct sasl_credentials *c, struct arena *a, struct buf *body,
+                              struct bytes *out)
 {
     struct bytes id = c->url_encode ? percent_encode(a, c->client_id) : c->client_id;
     struct bytes secret = c->url_encode ? percent_encode(a, c->client_secret) : c->client_secret;
@@ -214,7 +214,7 @@ enum err oauth_token_get(struct env *env, const struct sasl_credentials *credent
     }
     buf_init(&body, (size_t)2 * OAUTH_TOKEN_BYTES_MAX);
     if (!sasl_url_is_file(credentials->token_url)) {
-        e = ask_endpoint(credentials, a, &body, out);
+        e = request_token(credentials, a, &body, out);
     } else if (sasl_url_read_file(env, credentials->token_url, &body) == OK) {
         *out = arena_copy(a, bytes_trim(buf_view(&body)));
         e = enough_memory(a);

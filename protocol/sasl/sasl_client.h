@@ -8,7 +8,7 @@
  * It sends SaslHandshake v1 and SaslAuthenticate v1, which Kafka has served since 2.2. ApiVersions may precede them. To
  * re-authenticate, run a new client on the same connection while no other request is in flight.
  *
- * A step may block: it derives a SCRAM key, or calls a KDC or a token endpoint. A broker must run it as a job on a helper pool.
+ * A step may block: it derives a SCRAM key, or calls a KDC or a token endpoint. A broker must run it as a job on a helper lane.
  */
 #pragma once
 

@@ -411,7 +411,7 @@ static int64_t horizon_of(const struct cleaning *c, const struct batch_header *h
     return *set ? h->base_timestamp : latest;
 }
 
-struct verdict {
+struct filter_result {
     int32_t kept;
     bool tombstones; /* the kept records include a tombstone */
     int64_t max_timestamp;
@@ -441,7 +441,7 @@ static int64_t time_of(const struct batch_header *h, const struct record *r)
 
 /* Copies the records that are kept to c->records. Copies nothing if all of them are kept. */
 static enum err filter(struct cleaning *c, const struct batch_header *h, struct bytes records,
-                       struct verdict *v)
+                       struct filter_result *v)
 {
     struct looked looked[LOOKED_MAX];
     const uint8_t *from = records.at; /* first byte that is not copied yet */
@@ -452,7 +452,7 @@ static enum err filter(struct cleaning *c, const struct batch_header *h, struct 
     bool marked = c->trims || (key_map_has_mark(&c->map, h->base_offset) &&
                                key_map_has_mark(&c->map, batch_last_offset(h)));
 
-    *v = (struct verdict){.max_timestamp = BATCH_NO_TIMESTAMP};
+    *v = (struct filter_result){.max_timestamp = BATCH_NO_TIMESTAMP};
     buf_reset(&c->records);
     record_reader_init(&reader, records, h->record_count);
     while (count > 0) {
@@ -515,7 +515,7 @@ static enum err build(struct cleaning *c, struct batch_header *h, struct bytes r
 }
 
 /* Emits the batch with only the kept `records`, whose timestamp deltas are still relative to the old base. */
-static enum err emit_rest(struct cleaning *c, const struct batch *b, const struct verdict *v,
+static enum err emit_rest(struct cleaning *c, const struct batch *b, const struct filter_result *v,
                           struct bytes records)
 {
     struct batch_header h = b->header;
@@ -556,7 +556,7 @@ static enum err clean_records(struct cleaning *c, const struct batch *b)
 {
     const struct batch_header *h = &b->header;
     struct bytes records = BYTES_NULL;
-    struct verdict v = {0};
+    struct filter_result v = {0};
     bool set;
 
     if (clean_is_aborted(&c->transactions, h)) {
@@ -589,7 +589,7 @@ static enum err clean_records(struct cleaning *c, const struct batch *b)
 static enum err clean_control(struct cleaning *c, const struct batch *b)
 {
     const struct batch_header *h = &b->header;
-    struct verdict v = {.kept = 1, .tombstones = true, .max_timestamp = h->max_timestamp};
+    struct filter_result v = {.kept = 1, .tombstones = true, .max_timestamp = h->max_timestamp};
     bool needed, set;
 
     if (c->trims || batch_is_internal(h) || !batch_is_transactional(h) || h->record_count != 1) {

@@ -26,8 +26,8 @@ enum {
     PIECE_BYTES = 2 << 20,
     GENTLE_PIECE_BYTES = 256 << 10,
     TRIM_EVERY_BYTES = 8 << 20,
-    REST = 3,
-    REST_US_MIN = 200,
+    PAUSE_FACTOR = 3,
+    PAUSE_US_MIN = 200,
     FAILED_WAIT_US = 10 * 60 * US_PER_S,
     PAUSE_US_MAX = 60 * 1000 * 1000
 };
@@ -165,9 +165,9 @@ static void end_done(struct store *s, struct store_job *j)
     release(CONTAINER_OF(j, struct compaction, job));
 }
 
-static struct env_pool *pool_of(const struct store *s)
+static struct env_lane *lane_of(const struct store *s)
 {
-    return s->config.slow_pool != NULL ? s->config.slow_pool : s->flush_pool;
+    return s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane;
 }
 
 /* Ends the pass. A helper closes its files and frees its memory. */
@@ -177,22 +177,22 @@ static void finish(struct compaction *x)
 
     x->running = true;
     x->job = (struct store_job){.work = end_work, .done = end_done, .drop = drop, .store = s};
-    if (s->flush_pool == NULL) { /* the store is being closed */
+    if (s->flush_lane == NULL) { /* the store is being closed */
         drop(&x->job);
         return;
     }
-    store_submit(s, pool_of(s), &x->job);
+    store_submit(s, lane_of(s), &x->job);
 }
 
 /* -- the swap -- */
 
 /* Shifts the positions of all segments before `next`, so that they end where it begins. A bypass goal among them is dropped. */
-static void close_ranks(struct plog *l, const struct segment *next)
+static void shift_positions(struct plog *l, const struct segment *next)
 {
     uint64_t at = next->at;
 
     ASSERT(l->stable.at >= at && l->journaled.at >= at && l->flushed_at >= at);
-    l->stream.has_goal = l->stream.has_goal && l->stream.goal.at >= at;
+    l->bypass.has_goal = l->bypass.has_goal && l->bypass.goal.at >= at;
 
     list_for_each (&l->chunks, link) {
         struct chunk *c = CONTAINER_OF(link, struct chunk, in_log);
@@ -240,7 +240,7 @@ static enum err swap(struct plog *l, struct compaction *x)
     }
     list_remove(&l->segments, &made->link);
     list_insert_before_(&l->segments, &next->link, &made->link);
-    close_ranks(l, next);
+    shift_positions(l, next);
     x->bytes_after += group->bytes;
     transactions_forget_aborted(producers_transactions(l->producers),
                                 buf_view(&x->cleaning.transactions.gone));
@@ -261,8 +261,8 @@ void store_compaction_hurry(struct store *s, bool hurry)
     }
 }
 
-/* Takes the larger map if no other compaction has it. Runs on the helper pool, before the first step. */
-static void ask_for_large_map(struct compaction *x)
+/* Takes the larger map if no other compaction has it. Runs on the helper lane, before the first step. */
+static void take_large_map(struct compaction *x)
 {
     if (x->large_map_bytes > x->cleaning.map_bytes_max && !*x->large_map_taken) {
         *x->large_map_taken = x->has_large_map = true;
@@ -277,7 +277,7 @@ static void step_work(struct store_job *j)
     uint64_t begin_us = env_now_us(j->env);
     size_t before = x->cleaning.map.bytes;
 
-    ask_for_large_map(x);
+    take_large_map(x);
     j->err = clean_step(&x->cleaning, &x->next);
     if (x->cleaning.map.bytes / TRIM_EVERY_BYTES > before / TRIM_EVERY_BYTES) {
         mem_trim(); /* the allocator would keep the memory of evicted chunks and outgrown slots */
@@ -292,9 +292,9 @@ static uint64_t pause_us(const struct compaction *x)
                        ? 0
                        : (double)x->cleaning.step_bytes * (double)US_PER_S / x->io_bytes_per_second;
 
-    uint64_t rest_us = x->hurries ? 0 : REST * x->took_us + REST_US_MIN;
+    uint64_t throttle_us = x->hurries ? 0 : PAUSE_FACTOR * x->took_us + PAUSE_US_MIN;
 
-    return MAX(rest_us, (uint64_t)MIN(io_us, (double)PAUSE_US_MAX));
+    return MAX(throttle_us, (uint64_t)MIN(io_us, (double)PAUSE_US_MAX));
 }
 
 /* Takes as much memory from the chunk cache as the map may need after the next step. */
@@ -368,7 +368,7 @@ void compaction_run(struct store *s)
     x->running = true;
     x->cleaning.piece_bytes = x->hurries ? PIECE_BYTES : GENTLE_PIECE_BYTES;
     x->job = (struct store_job){.work = step_work, .done = step_done, .drop = drop, .store = s};
-    store_submit(s, pool_of(s), &x->job);
+    store_submit(s, lane_of(s), &x->job);
 }
 
 uint64_t compaction_deadline_us(const struct store *s)
@@ -401,7 +401,7 @@ static enum err fill(struct plog *l, const struct plog_compaction *c, const stru
         to->map_bytes_max = MIN(to->map_bytes_max, c->map_bytes);
     }
     to->group_bytes_max = (uint64_t)MAX(l->settings.segment_bytes, 0);
-    to->direct_bytes = stream_large_file_bytes(l->store);
+    to->direct_bytes = bypass_large_file_bytes(l->store);
     to->secret[0] = env_random(env);
     to->secret[1] = env_random(env);
     TRY(producers_remembered(l->producers, &to->remembered));

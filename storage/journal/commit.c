@@ -52,11 +52,11 @@ static void take_back_all(struct store *s, bool kept)
     while (!list_empty(&s->open_logs)) {
         take_back(s, CONTAINER_OF(list_take_first(&s->open_logs), struct plog, open_link));
     }
-    list_for_each (&s->streams, link) {
-        struct plog *l = CONTAINER_OF(link, struct plog, stream.link);
+    list_for_each (&s->bypasses, link) {
+        struct plog *l = CONTAINER_OF(link, struct plog, bypass.link);
 
-        l->stream.named_next = 0;
-        if (l->end.at > l->flying.at && l->stream.way != STREAM_LOST) {
+        l->bypass.named_next = 0;
+        if (l->end.at > l->flying.at && l->bypass.way != BYPASS_LOST) {
             take_back(s, l);
         }
     }
@@ -213,20 +213,20 @@ static void journal_done(struct store *s, struct store_job *j)
         ASSERT(l->stable.at <= l->flying.at && l->flying.at <= l->journaled.at);
         l->stable = l->flying;
         flush_durable(l);
-        stream_durable(l);
+        bypass_durable(l);
         plog_tell(l, OK);
     }
 }
 
 /* Moves the logs of the open group to the in-flight list. True: one of them wants a callback before the fsync. */
-static bool logs_take_off(struct store *s)
+static bool move_logs_in_flight(struct store *s)
 {
     bool wanted = false;
 
     while (!list_empty(&s->open_logs)) {
         struct plog *l = CONTAINER_OF(list_take_first(&s->open_logs), struct plog, open_link);
 
-        stream_note_group(l, l->journaled.at - MIN(l->flying.at, l->journaled.at));
+        bypass_note_group(l, l->journaled.at - MIN(l->flying.at, l->journaled.at));
         l->flying = l->journaled;
         l->flying_wants_written = l->wants_written;
         l->wants_written = l->wants_written && l->end.at > l->flying.at;
@@ -248,16 +248,16 @@ void commit_start(struct store *s)
     }
     s->ticket_flying = s->ticket_next;
 
-    bool wanted = logs_take_off(s);
+    bool wanted = move_logs_in_flight(s);
 
     s->write_job = (struct store_job){.work = write_work, .done = write_done, .drop = journal_drop};
     s->journal_job = (struct store_job){.work = wanted ? sync_work : write_and_sync_work,
                                         .done = journal_done,
                                         .drop = journal_drop};
     if (wanted) {
-        store_submit(s, s->journal_pool, &s->write_job);
+        store_submit(s, s->journal_lane, &s->write_job);
     }
-    store_submit(s, s->journal_pool, &s->journal_job);
+    store_submit(s, s->journal_lane, &s->journal_job);
 }
 
 static enum err restate_failed_logs(struct store *s)

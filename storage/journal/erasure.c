@@ -129,7 +129,7 @@ static void erasure_done(struct store *s, struct store_job *j)
     erasure_drop(j);
 }
 
-/* The slow pool is shared and runs one job at a time, so two cores never rewrite the same quarantine file at once. */
+/* The slow lane is shared and runs one job at a time, so two cores never rewrite the same quarantine file at once. */
 static void begin_round(struct store *s)
 {
     struct erasure *e = &s->erasure;
@@ -145,7 +145,7 @@ static void begin_round(struct store *s)
     e->due_us = 0;
     e->trimmed_us = s->config.erases_trimmed ? s->now_us : 0;
     e->busy = e->retire_wanted = true;
-    store_submit(s, s->config.slow_pool != NULL ? s->config.slow_pool : s->flush_pool, &x->job);
+    store_submit(s, s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane, &x->job);
 }
 
 /* -- the journal's own files -- */

@@ -16,7 +16,7 @@
  *          matter, so a scan never finds a hole between two files that do.
  * ROOM     journal_wants() promises that journal_begin() will find a file: what is added always fits
  *          into the rest of the current file, a spare one, or one that may still be made.
- *          journal_kept_bytes() of that are for SYNCED entries alone: only they let streams give old files back.
+ *          journal_kept_bytes() of that are for SYNCED entries alone: only they let bypassing logs give old files back.
  * FAILURE  A group whose write failed may be on disk or not. Its sequence number is not used again, and the
  *          next file's header says which number was the last durable one. A group that is kept goes into the next
  *          file under a new number; where both are found, the same entries are redone twice.

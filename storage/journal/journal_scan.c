@@ -99,7 +99,7 @@ enum err recovery_want(struct store_recovery *r, const struct plog_key *key)
     if (l == NULL) {
         return fail(ERR_NOMEM, "out of memory for a log's key");
     }
-    l->failed = r->choosy = true;
+    l->failed = r->only_wanted_logs = true;
     return OK;
 }
 
@@ -142,9 +142,10 @@ static enum err file_add(struct store_recovery *r, const struct recovered_file *
 static enum err entry_add(struct store_recovery *r, const struct recovered_entry *entry,
                           const struct plog_key *key)
 {
-    struct recovered_log *l = r->choosy ? log_find(&r->logs, key) : log_get(&r->logs, key);
+    struct recovered_log *l =
+        r->only_wanted_logs ? log_find(&r->logs, key) : log_get(&r->logs, key);
 
-    if (l == NULL && r->choosy) {
+    if (l == NULL && r->only_wanted_logs) {
         return OK;
     }
     if (l != NULL && l->count == l->cap) {
@@ -359,7 +360,8 @@ static enum err read_last_group(struct journal_scan *c, struct journal_group *ou
 enum err recovery_last_group(const struct store_recovery *r, uint32_t file, struct buf *bytes,
                              struct journal_group *out)
 {
-    struct store_recovery nothing = {.env = r->env, .choosy = true}; /* collects no entries */
+    struct store_recovery nothing = {.env = r->env,
+                                     .only_wanted_logs = true}; /* collects no entries */
     struct recovered_file f = r->files[file];
     struct journal_scan c = {
         .r = &nothing, .file = &f, .generation = f.generation, .expected = f.first_sequence};

@@ -123,7 +123,7 @@ static enum err write_entry(struct writer *w, struct store_recovery *r, struct r
 
     buf_reset(&w->payload);
     enum err there = recovery_payload(r, log, entry, &w->payload);
-    if (there == ERR_CORRUPT && !r->choosy) {
+    if (there == ERR_CORRUPT && !r->only_wanted_logs) {
         return OK; /* at startup the corruption has been logged, and the file is kept */
     }
     TRY(there == ERR_NOT_FOUND ? OK : there);
@@ -262,7 +262,7 @@ static enum err write_without(struct store_recovery *r, const struct plog_key *k
         (void)snprintf(path, sizeof(path), "%.900s/%.100s", r->journal_dir, f->name);
         return journal_remove(r->env, r->journal_dir, path);
     }
-    r->choosy = true; /* an entry that cannot be read is an error */
+    r->only_wanted_logs = true; /* an entry that cannot be read is an error */
     quarantine_order_init(&order, r->journal_dir);
     order.incarnation = f->incarnation;
     order.core = f->core;

@@ -8,7 +8,7 @@
  * ROUND    1 want a flush of every log with an unflushed entry in a file to be freed; wait until none is left.
  *          2 one sync job for all segments that were written. 3 recycle what is not needed any more.
  *          Descriptors run out before the journal when very many logs are written to: then step 2 comes alone.
- * ORDER    Flush jobs and sync jobs share one pool of width 1, so a sync covers every flush job submitted before
+ * ORDER    Flush jobs and sync jobs share one lane of width 1, so a sync covers every flush job submitted before
  *          it, and events come back in that order.
  * FAILURE  A failed sync is never repeated: the log of that file takes nothing until the next start, which redoes from
  *          the journal what may be missing (failure.c). Other logs go on.
@@ -22,7 +22,7 @@
 struct sync_job {
     struct store_job job;
     struct sync_set set; /* its owners are segments */
-    bool streams;        /* those of streams alone */
+    bool bypasses;       /* those of bypassing logs alone */
 };
 
 static void sync_work(struct store_job *j)
@@ -45,10 +45,10 @@ static void sync_done(struct store *s, struct store_job *j)
 {
     const struct sync_set *y = &CONTAINER_OF(j, struct sync_job, job)->set;
 
-    bool streams = CONTAINER_OF(j, struct sync_job, job)->streams;
+    bool bypasses = CONTAINER_OF(j, struct sync_job, job)->bypasses;
 
     s->sync_busy = false;
-    s->files_wanted = s->files_wanted && streams;
+    s->files_wanted = s->files_wanted && bypasses;
     s->stats.syncs++;
     for (uint32_t i = 0; i < y->count; i++) {
         struct segment *g = y->files[i].owner;
@@ -65,20 +65,20 @@ static void sync_done(struct store *s, struct store_job *j)
         segment_settled(g, s);
     }
     sync_drop(j);
-    if (streams) {
-        stream_synced(s);
+    if (bypasses) {
+        bypass_synced(s);
     }
 }
 
 /* What does not fit into memory waits for the next time. */
-static void sync_fill(struct store *s, struct sync_set *y, bool streams)
+static void sync_fill(struct store *s, struct sync_set *y, bool bypasses)
 {
     char dir[ENV_PATH_BYTES];
 
     list_for_each (&s->unsynced_segments, link) {
         struct segment *g = CONTAINER_OF(link, struct segment, unsynced_link);
 
-        if (streams && !g->log->stream.waits) {
+        if (bypasses && !g->log->bypass.waits) {
             continue;
         }
         plog_dir(g->log, dir);
@@ -90,7 +90,7 @@ static void sync_fill(struct store *s, struct sync_set *y, bool streams)
     }
 }
 
-static void start(struct store *s, bool streams)
+static void start(struct store *s, bool bypasses)
 {
     struct sync_job *y = list_empty(&s->unsynced_segments) ? NULL : mem_zalloc(1, sizeof(*y));
 
@@ -99,15 +99,15 @@ static void start(struct store *s, bool streams)
     }
     y->job =
         (struct store_job){.work = sync_work, .done = sync_done, .drop = sync_drop, .store = s};
-    y->streams = streams;
+    y->bypasses = bypasses;
     sync_set_init(&y->set);
-    sync_fill(s, &y->set, streams);
+    sync_fill(s, &y->set, bypasses);
     if (y->set.count == 0) {
         sync_drop(&y->job);
         return;
     }
     s->sync_busy = true;
-    store_submit(s, s->flush_pool, &y->job);
+    store_submit(s, s->flush_lane, &y->job);
 }
 
 void sync_start(struct store *s)
@@ -115,7 +115,7 @@ void sync_start(struct store *s)
     start(s, false);
 }
 
-void sync_start_streams(struct store *s)
+void sync_start_bypasses(struct store *s)
 {
     start(s, true);
 }
@@ -138,8 +138,8 @@ uint64_t sync_oldest_needed(const struct store *s)
     list_for_each (&s->stranded, link) {
         oldest = MIN(oldest, CONTAINER_OF(link, struct plog, stranded_link)->stranded_from);
     }
-    list_for_each (&s->streams, link) {
-        uint64_t named = CONTAINER_OF(link, struct plog, stream.link)->stream.named_from;
+    list_for_each (&s->bypasses, link) {
+        uint64_t named = CONTAINER_OF(link, struct plog, bypass.link)->bypass.named_from;
 
         oldest = named == 0 ? oldest : MIN(oldest, named);
     }
@@ -192,14 +192,14 @@ void sync_run(struct store *s)
     if (want_older(s, below)) {
         return;
     }
-    stream_rest(s, below);
+    bypass_rest(s, below);
     uint64_t oldest = sync_oldest_needed(s);
     if (oldest >= below) {
         journal_recycle(j, oldest, all);
         trash_journals(s);
     } else if (j->wanted && list_empty(&s->unsynced_segments) && j->used.len > 1 &&
                CONTAINER_OF(list_first(&j->used), struct journal_file, link)->generation < oldest) {
-        /* Streams hold the newer files, and need room for a SYNCED entry to release them. */
+        /* Bypassing logs hold the newer files, and need room for a SYNCED entry to release them. */
         journal_recycle(j, oldest, false);
         trash_journals(s);
     } else {

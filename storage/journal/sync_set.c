@@ -187,7 +187,7 @@ static void sync_name(void *context, uint32_t i)
 }
 
 /* Copies each directory's result to all files that depend on it. */
-static void tell(struct run *r, uint32_t count)
+static void spread_results(struct run *r, uint32_t count)
 {
     const struct sorted_name *first = r->names;
 
@@ -219,7 +219,7 @@ static void sync_names(struct run *r)
     if (r->names != NULL) {
         qsort(r->names, y->name_count, sizeof(*r->names), by_path);
         env_each(r->env, y->name_count, sync_name, r);
-        tell(r, y->name_count);
+        spread_results(r, y->name_count);
         mem_free(r->names);
     }
 }

@@ -37,14 +37,14 @@ struct transaction {
     struct map_link by_id; /* only while it is open */
     struct list_link link; /* in `open` or in `ended` */
     int64_t producer_id, first_offset;
-    int64_t last_offset, open_behind; /* only when it has ended */
+    int64_t last_offset, open_after; /* only when it has ended */
     bool aborted;
 };
 
 struct transactions {
     struct map by_id;
     struct list open, ended;
-    int64_t open_behind; /* the value of the last ended transaction that was forgotten */
+    int64_t open_after; /* the value of the last ended transaction that was forgotten */
     int64_t noted_end;
     struct buf aborted; /* struct aborted_transaction */
     uint64_t seed;
@@ -60,7 +60,7 @@ enum err transactions_new(uint64_t seed, struct transactions **out)
     list_init(&t->open);
     list_init(&t->ended);
     buf_init(&t->aborted, ABORTED_BYTES_MAX);
-    t->open_behind = NONE_OPEN;
+    t->open_after = NONE_OPEN;
     t->seed = seed;
     *out = t;
     return OK;
@@ -106,7 +106,7 @@ void transactions_clear(struct transactions *t)
     }
     buf_deinit(&t->aborted);
     buf_init(&t->aborted, ABORTED_BYTES_MAX);
-    t->open_behind = NONE_OPEN;
+    t->open_after = NONE_OPEN;
     t->noted_end = 0;
 }
 
@@ -157,21 +157,21 @@ int64_t transactions_begun_at(const struct transactions *t, int64_t producer_id)
 /* ---- appends ---- */
 
 /* The `open_after` field of the newest marker. */
-static int64_t *newest_open_behind(struct transactions *t)
+static int64_t *newest_open_after(struct transactions *t)
 {
     struct transaction *last = last_of(&t->ended);
 
-    return last == NULL ? &t->open_behind : &last->open_behind;
+    return last == NULL ? &t->open_after : &last->open_after;
 }
 
 /* Adds a transaction that began after all other open ones. */
 static void open_one(struct transactions *t, struct transaction *one)
 {
-    int64_t *behind = newest_open_behind(t);
+    int64_t *open_from = newest_open_after(t);
 
     map_add(&t->by_id, hash_of(t, one->producer_id), &one->by_id);
     list_add_last(&t->open, &one->link);
-    *behind = MIN(*behind, one->first_offset);
+    *open_from = MIN(*open_from, one->first_offset);
 }
 
 enum err transactions_add(struct transactions *t, const struct batch_header *header)
@@ -213,7 +213,7 @@ enum err transactions_end(struct transactions *t, const struct batch_header *mar
     drop_open(t, one);
     t->noted_end = batch_next_offset(marker);
     one->last_offset = marker->base_offset;
-    one->open_behind = first_open(t);
+    one->open_after = first_open(t);
     one->aborted = !commit;
     list_add_last(&t->ended, &one->link);
     if (commit) {
@@ -222,7 +222,7 @@ enum err transactions_end(struct transactions *t, const struct batch_header *mar
     struct aborted_transaction a = {.producer_id = one->producer_id,
                                     .first_offset = one->first_offset,
                                     .last_offset = one->last_offset,
-                                    .next_first = MIN(one->open_behind, one->last_offset + 1)};
+                                    .next_first = MIN(one->open_after, one->last_offset + 1)};
     return buf_add(&t->aborted, (struct bytes){(const uint8_t *)&a,
                                                sizeof(a)}); /* cannot fail: reserved above */
 }
@@ -260,8 +260,8 @@ void transactions_truncate(struct transactions *t, int64_t end)
             mem_free(one);
         }
     }
-    int64_t *behind = newest_open_behind(t);
-    *behind = *behind >= end ? NONE_OPEN : *behind;
+    int64_t *open_from = newest_open_after(t);
+    *open_from = *open_from >= end ? NONE_OPEN : *open_from;
     t->aborted.len = aborted_find(&t->aborted, end) * sizeof(struct aborted_transaction);
     t->noted_end = MIN(t->noted_end, end);
 }
@@ -286,15 +286,15 @@ void transactions_start_moved(struct transactions *t, int64_t start)
 
 int64_t transactions_stable_end(const struct transactions *t, int64_t committed)
 {
-    int64_t behind = t->open_behind;
+    int64_t open_from = t->open_after;
 
     list_for_each (&t->ended, link) {
         if (at(link)->last_offset >= committed) {
             break;
         }
-        behind = at(link)->open_behind;
+        open_from = at(link)->open_after;
     }
-    return MIN(behind, committed);
+    return MIN(open_from, committed);
 }
 
 void transactions_forget_ended(struct transactions *t, int64_t end)
@@ -303,7 +303,7 @@ void transactions_forget_ended(struct transactions *t, int64_t end)
 
     while ((one = first_of(&t->ended)) != NULL && one->last_offset < end) {
         list_remove(&t->ended, &one->link);
-        t->open_behind = one->open_behind;
+        t->open_after = one->open_after;
         mem_free(one);
     }
 }
@@ -372,7 +372,7 @@ enum err transactions_write(const struct transactions *t, struct buf *out)
     wire_put_u32(&w, (uint32_t)t->open.len);
     wire_put_u32(&w, (uint32_t)t->ended.len);
     wire_put_u32(&w, (uint32_t)aborted_count(&t->aborted));
-    put_i64(&w, t->open_behind);
+    put_i64(&w, t->open_after);
     put_i64(&w, t->noted_end);
     list_for_each (&t->open, link) {
         put_i64(&w, at(link)->producer_id);
@@ -382,7 +382,7 @@ enum err transactions_write(const struct transactions *t, struct buf *out)
         put_i64(&w, at(link)->producer_id);
         put_i64(&w, at(link)->first_offset);
         put_i64(&w, at(link)->last_offset);
-        put_i64(&w, at(link)->open_behind);
+        put_i64(&w, at(link)->open_after);
         wire_put_u8(&w, at(link)->aborted ? 1 : 0);
     }
     for (size_t i = 0; i < aborted_count(&t->aborted); i++) {
@@ -429,11 +429,11 @@ static enum err read_ended(struct transactions *t, struct wire_reader *r)
     one->producer_id = wire_i64(r);
     one->first_offset = wire_i64(r);
     one->last_offset = wire_i64(r);
-    one->open_behind = wire_i64(r);
+    one->open_after = wire_i64(r);
     uint8_t aborted = wire_u8(r);
     one->aborted = aborted == 1;
     if (one->producer_id < 0 || one->first_offset < 0 || one->last_offset <= one->first_offset ||
-        one->open_behind < 0 || aborted > 1 ||
+        one->open_after < 0 || aborted > 1 ||
         (last != NULL && last->last_offset >= one->last_offset)) {
         mem_free(one);
         return fail(ERR_CORRUPT, "an ended transaction is out of order");
@@ -464,9 +464,9 @@ enum err transactions_read(struct transactions *t, struct bytes in)
     uint32_t open = wire_u32(&r), ended = wire_u32(&r), aborted = wire_u32(&r);
 
     ASSERT(transactions_is_empty(t));
-    t->open_behind = wire_i64(&r);
+    t->open_after = wire_i64(&r);
     t->noted_end = wire_i64(&r);
-    if (r.err != OK || t->open_behind < 0 || t->noted_end < 0 ||
+    if (r.err != OK || t->open_after < 0 || t->noted_end < 0 ||
         wire_left(&r) != (uint64_t)open * OPEN_BYTES + (uint64_t)ended * ENDED_BYTES +
                              (uint64_t)aborted * ABORTED_BYTES) {
         return fail(ERR_CORRUPT, "the transaction counts do not match the size of the saved state");

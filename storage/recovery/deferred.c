@@ -5,7 +5,7 @@
  *          Meanwhile the disk is treated as full, and only the node's own logs and Raft's internal entries are written.
  * OPEN     A job opens some logs as startup does, in a scratch store, and syncs their files. The core moves them into its store and
  *          notifies the owners, which replace their placeholders.
- * SHARED   All stores share the recovery state from startup. Only jobs touch it, and they run one at a time on the slow pool. The job
+ * SHARED   All stores share the recovery state from startup. Only jobs touch it, and they run one at a time on the slow lane. The job
  *          that finds no store waiting any more removes the old files. Each store learns of that with its next job.
  */
 #include "storage/recovery/deferred.h"
@@ -357,5 +357,5 @@ void deferred_run(struct store *s)
     x->reports = d->unopened == 0 && !d->has_reported;
     d->has_reported = d->unopened == 0;
     d->busy = true;
-    store_submit(s, s->config.slow_pool != NULL ? s->config.slow_pool : s->flush_pool, &x->job);
+    store_submit(s, s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane, &x->job);
 }

@@ -25,7 +25,7 @@ struct opening {
     int64_t now_ms; /* the stamp for data whose time is unknown */
     int64_t append_ms,
         header_ms; /* for the segment being scanned: times of its last append and of its header */
-    const struct segment *headed; /* the segment whose header was just rebuilt */
+    const struct segment *header_rebuilt; /* the segment whose header was just rebuilt */
 };
 
 static inline size_t opening_name_count(const struct opening *o)

@@ -70,8 +70,8 @@ enum err opening_take(struct opening *o, struct segment *g, const struct batch *
 }
 
 /* The first journal entry of this segment that begins after the position; NULL: none. */
-static const struct recovered_entry *entry_behind(const struct opening *o, int64_t base,
-                                                  uint64_t position)
+static const struct recovered_entry *entry_after(const struct opening *o, int64_t base,
+                                                 uint64_t position)
 {
     const struct recovered_entry *best = NULL;
 
@@ -143,7 +143,7 @@ static bool repair_header(struct opening *o, struct segment *g, uint64_t size)
     struct segment_header_anew h;
     char path[ENV_PATH_BYTES];
 
-    if (g->summary.bytes > 0 || o->headed == g ||
+    if (g->summary.bytes > 0 || o->header_rebuilt == g ||
         (list_first(&l->segments) == &g->link && g->summary.base_offset > 0)) {
         return false;
     }
@@ -155,7 +155,7 @@ static bool repair_header(struct opening *o, struct segment *g, uint64_t size)
     }
     header_anew_deinit(&h);
     if (e == OK) {
-        o->headed = g;
+        o->header_rebuilt = g;
         l->store->stats.mended_ranges++;
         log_warn("rewrote a corrupt segment header", "file=%s", path);
     }
@@ -164,17 +164,17 @@ static bool repair_header(struct opening *o, struct segment *g, uint64_t size)
 
 /* Handles a missing or invalid batch at the scan position. *resumes: the scan can continue in this segment. */
 static enum err bad_batch(struct opening *o, struct segment *g, struct segment_scan *c,
-                          int64_t next_base, bool *go_on)
+                          int64_t next_base, bool *resumes)
 {
     struct plog *l = o->log;
     uint64_t position = g->summary.bytes;
     char path[ENV_PATH_BYTES];
     bool cleaned = g->name.end != 0; /* compacted, so the positions in the journal do not apply */
     struct recovered_entry after;
-    const struct recovered_entry *behind =
-        cleaned ? NULL : entry_behind(o, g->summary.base_offset, position);
+    const struct recovered_entry *resume_at =
+        cleaned ? NULL : entry_after(o, g->summary.base_offset, position);
 
-    *go_on = false;
+    *resumes = false;
     if (o->entries !=
         NULL) { /* the replay may just have written it, and the kernel may have lost that write */
         TRY(recovery_proved(o->recovery, o->entries));
@@ -186,18 +186,18 @@ static enum err bad_batch(struct opening *o, struct segment *g, struct segment_s
     }
     if (repair_header(o, g, c->size)) {
         segment_scan_seek(c, 0);
-        *go_on = true;
+        *resumes = true;
         return OK;
     }
     opening_report(o, g->summary.base_offset, position,
                    c->position >= c->size ? "unexpected end of file" : err_crumb());
-    if (behind == NULL && is_followed(o, g, &after)) {
-        behind = &after;
+    if (resume_at == NULL && is_followed(o, g, &after)) {
+        resume_at = &after;
     }
-    if (behind != NULL && behind->offset >= l->end.offset) {
-        skip_to(o, g, behind->position, behind->offset);
-        segment_scan_seek(c, behind->position);
-        *go_on = true;
+    if (resume_at != NULL && resume_at->offset >= l->end.offset) {
+        skip_to(o, g, resume_at->position, resume_at->offset);
+        segment_scan_seek(c, resume_at->position);
+        *resumes = true;
     } else if (next_base >= l->end.offset) {
         skip_to(o, g, c->size, next_base);
     } else {
@@ -228,7 +228,7 @@ static enum err scan_segment(struct opening *o, struct segment *g, int64_t next_
 {
     struct segment_scan c;
     struct batch b;
-    bool go_on = true;
+    bool resumes = true;
     char path[ENV_PATH_BYTES];
 
     segment_path(o->dir, &g->name, ".log", path);
@@ -236,7 +236,7 @@ static enum err scan_segment(struct opening *o, struct segment *g, int64_t next_
     o->header_ms = INT64_MAX;
     TRY(segment_scan_open(&c, o->env, path, g->summary.bytes));
     enum err e = OK;
-    while (e == OK && go_on) {
+    while (e == OK && resumes) {
         e = segment_scan_next(&c, &b);
         if (e == OK) {
             e = opening_take(o, g, &b);
@@ -248,7 +248,7 @@ static enum err scan_segment(struct opening *o, struct segment *g, int64_t next_
             break; /* the file ends where it should */
         }
         if (e == ERR_CORRUPT || e == ERR_NOT_FOUND) {
-            e = bad_batch(o, g, &c, next_base, &go_on);
+            e = bad_batch(o, g, &c, next_base, &resumes);
         }
     }
     segment_scan_close(&c);

@@ -548,7 +548,7 @@ static enum err open_log(struct store *s, struct plog *l)
     }
     TRY(recovery_known(r, &l->key));
     o.entries = recovery_log(r, &l->key);
-    o.control = o.entries != NULL && o.entries->anew;
+    o.control = o.entries != NULL && o.entries->rewrite_begun;
     o.now_ms = store_now(s).latest_ms;
     plog_dir(l, o.dir);
     buf_init(&o.names, NAMES_BYTES_MAX);

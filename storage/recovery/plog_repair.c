@@ -28,7 +28,7 @@ struct repairing {
     uint64_t limit_index; /* Raft index at `limit`; 0: unknown */
     int64_t delta;        /* internal entries before `entries` */
     struct segment_header_anew header;
-    bool headed;          /* the segment header was rewritten */
+    bool header_rebuilt;  /* the segment header was rewritten */
     struct bytes entries; /* the peer's copy, owned; null: the job only locates the corruption */
 };
 
@@ -89,7 +89,8 @@ static enum err look_for_damage(struct repairing *m)
 }
 
 /* Is this batch at this position of the file? Comparing the headers suffices, because they contain the checksum. */
-static bool goes_on(const struct repairing *m, int file, uint64_t position, const struct batch *b)
+static bool has_batch_at(const struct repairing *m, int file, uint64_t position,
+                         const struct batch *b)
 {
     uint8_t header[BATCH_HEADER_BYTES];
     size_t got = 0;
@@ -99,7 +100,7 @@ static bool goes_on(const struct repairing *m, int file, uint64_t position, cons
 }
 
 /* Does a batch with this offset begin at this position? */
-static bool goes_on_at(const struct repairing *m, int file, uint64_t position, int64_t offset)
+static bool has_offset_at(const struct repairing *m, int file, uint64_t position, int64_t offset)
 {
     uint8_t header[BATCH_HEADER_BYTES];
     struct batch_header h;
@@ -129,7 +130,7 @@ static struct bytes part_that_fits(const struct repairing *m, int file, struct b
     while (at < m->limit && batch_next(&rest, &b) == OK && batch_crc_ok(b.bytes)) {
         size_t before = (size_t)(b.bytes.at - entries.at);
 
-        fits = before > 0 && goes_on(m, file, at, &b) ? before : fits;
+        fits = before > 0 && has_batch_at(m, file, at, &b) ? before : fits;
         at += b.bytes.len;
         delta += batch_is_internal(&b.header) ? 1 : 0;
         if (at == m->limit && (uint64_t)(batch_next_offset(&b.header) + delta) == m->limit_index) {
@@ -137,7 +138,7 @@ static struct bytes part_that_fits(const struct repairing *m, int file, struct b
         }
         records_only = records_only && !batch_is_internal(&b.header);
         if (fits == 0 && rest.len == 0 && records_only && at < m->limit &&
-            goes_on_at(m, file, at, batch_next_offset(&b.header))) {
+            has_offset_at(m, file, at, batch_next_offset(&b.header))) {
             fits = entries.len; /* the peer's next entry may be corrupt too */
         }
     }
@@ -184,7 +185,7 @@ static void repair_work(struct store_job *j)
             header_write_anew(j->env, m->path, m->limit, &m->header) == OK) {
             m->place = (struct damage_place){.offset = m->header.base};
             j->err = look_for_damage(m);
-            m->headed = j->err != OK || m->place.position > 0;
+            m->header_rebuilt = j->err != OK || m->place.position > 0;
         }
         return;
     }
@@ -218,7 +219,7 @@ static void repair_done(struct store *s, struct store_job *j)
     enum err e = j->err;
 
     l->met.busy = false;
-    if (m->headed) {
+    if (m->header_rebuilt) {
         s->stats.mended_ranges++;
         log_info("repaired a corrupt segment header", "file=%s", m->path);
     }
@@ -244,7 +245,7 @@ static void repair_done(struct store *s, struct store_job *j)
 }
 
 /* The Raft index at the end of this segment; 0: the segment is not completely flushed. */
-static uint64_t index_behind(const struct plog *l, const struct segment *g)
+static uint64_t index_at_end(const struct plog *l, const struct segment *g)
 {
     struct list_link *next = list_next(&l->segments, &g->link);
 
@@ -258,7 +259,7 @@ static uint64_t index_behind(const struct plog *l, const struct segment *g)
 static enum err repair_start(struct plog *l, struct segment *g, const struct damage_place *place,
                              int64_t target, struct bytes entries)
 {
-    if (l->store->flush_pool == NULL) {
+    if (l->store->flush_lane == NULL) {
         return fail(ERR_CLOSED, "the store is closing");
     }
     struct repairing *m = mem_zalloc(1, sizeof(*m));
@@ -274,7 +275,7 @@ static enum err repair_start(struct plog *l, struct segment *g, const struct dam
         .place = *place,
         .target = target,
         .limit = MIN(segment_end(g), l->flushed_at) - g->at,
-        .limit_index = index_behind(l, g),
+        .limit_index = index_at_end(l, g),
         .delta = (int64_t)plog_index_of(l, place->offset) - place->offset,
         .entries = entries};
     enum err e = header_anew(l, g, l->start, &m->header);
@@ -288,7 +289,7 @@ static enum err repair_start(struct plog *l, struct segment *g, const struct dam
     l->users++;
     segment_use(g);
     l->met.busy = true;
-    store_submit(l->store, l->store->flush_pool, &m->job);
+    store_submit(l->store, l->store->flush_lane, &m->job);
     return OK;
 }
 

@@ -147,16 +147,16 @@ void portion_sync_begin(struct portion *p)
 {
     struct env_poller *home;
 
-    ASSERT(p->pool == NULL);
+    ASSERT(p->lane == NULL);
     if (env_poller_new(p->env, &home) != OK) {
         portion_sync(p);
-    } else if (env_pool_new(p->env, "recovery", 1, &p->pool) != OK) {
-        p->pool = NULL;
+    } else if (env_lane_new(p->env, "recovery", 1, &p->lane) != OK) {
+        p->lane = NULL;
         env_poller_free(p->env, home);
         portion_sync(p);
     } else {
         p->job = (struct env_job){.run = sync_job, .home = home};
-        env_job_submit(p->env, p->pool, &p->job);
+        env_job_submit(p->env, p->lane, &p->job);
     }
 }
 
@@ -164,11 +164,11 @@ void portion_wait(struct portion *p)
 {
     struct env_event events[2]; /* the smallest array that env_poll() accepts */
 
-    if (p->pool == NULL) {
+    if (p->lane == NULL) {
         return;
     }
-    env_pool_free(p->env, p->pool);
-    p->pool = NULL;
+    env_lane_free(p->env, p->lane);
+    p->lane = NULL;
     (void)env_poll(p->env, p->job.home, events, COUNT_OF(events), 0);
     env_poller_free(p->env, p->job.home);
 }

@@ -26,7 +26,7 @@ struct portion {
     size_t checkpoint_bytes;
     size_t descriptors; /* descriptors that the files and checkpoints need */
     struct env_job job;
-    struct env_pool *pool; /* NULL unless the job runs */
+    struct env_lane *lane; /* NULL unless the job runs */
 };
 
 enum { PORTION_DESCRIPTORS_BESIDE = 2 }; /* descriptors that a running job's poller needs */

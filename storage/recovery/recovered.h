@@ -39,11 +39,11 @@ struct recovered_log {
     struct plog_key key;
     struct recovered_entry *entries;
     size_t count, cap;
-    struct plog *log; /* NULL unless the log is open */
-    bool failed;      /* its entries must be quarantined before the journals are removed */
-    bool unproved;    /* an fsync of its files failed, so they will be rewritten once */
-    bool anew;        /* that rewrite has begun; the next failure is final */
-    bool is_deferred; /* the disk had no room to replay its entries */
+    struct plog *log;   /* NULL unless the log is open */
+    bool failed;        /* its entries must be quarantined before the journals are removed */
+    bool needs_rewrite; /* an fsync of its files failed, so they will be rewritten once */
+    bool rewrite_begun; /* that rewrite has begun; the next failure is final */
+    bool is_deferred;   /* the disk had no room to replay its entries */
     struct room
         need; /* disk space for the replay and a checkpoint: measured, or an upper estimate */
 };
@@ -65,9 +65,9 @@ struct store_recovery {
     int lock;
     struct recovered_file *files; /* in replay order */
     uint32_t file_count, file_cap;
-    struct map logs;  /* struct recovered_log of every key in the journals */
-    struct map known; /* the same struct for every log that was opened */
-    bool choosy;      /* ignore the entries of logs that are not already in `logs` */
+    struct map logs;       /* struct recovered_log of every key in the journals */
+    struct map known;      /* the same struct for every log that was opened */
+    bool only_wanted_logs; /* ignore the entries of logs that are not already in `logs` */
     struct store *stores[STORE_GROUP_MAX];
     int store_count;
     int open_file; /* descriptor of files[open_index], for reading payloads; -1: none */

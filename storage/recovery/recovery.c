@@ -190,10 +190,10 @@ static void give_up(struct recovered_log *l, const char *why)
 
 static void redo_failed(struct recovered_log *l, const struct sync_file *f)
 {
-    if (l->anew || f->name_failed) {
+    if (l->rewrite_begun || f->name_failed) {
         give_up(l, f->why);
-    } else if (!l->unproved) {
-        l->unproved = true;
+    } else if (!l->needs_rewrite) {
+        l->needs_rewrite = true;
         log_warn("an fsync failed, possibly before this startup; rewriting the log", "cause=\"%s\"",
                  f->why == NULL ? "" : f->why);
     }
@@ -256,17 +256,17 @@ void recovery_opened(const struct store_recovery *r, struct plog *l)
 enum err recovery_proved(struct store_recovery *r, const struct recovered_log *log)
 {
     recovery_sync(r);
-    return log->failed || log->unproved ? ERR_IO : OK;
+    return log->failed || log->needs_rewrite ? ERR_IO : OK;
 }
 
 bool recovery_again(struct store_recovery *r, struct recovered_log *log)
 {
-    if (log == NULL || !log->unproved) {
+    if (log == NULL || !log->needs_rewrite) {
         return false;
     }
     recovery_sync(r); /* descriptors of the first time must not speak for the second */
-    log->unproved = false;
-    log->anew = true;
+    log->needs_rewrite = false;
+    log->rewrite_begun = true;
     return !log->failed;
 }
 
@@ -372,7 +372,7 @@ static enum err journals_go(const struct store_recovery *r)
     {
         const struct recovered_log *l = CONTAINER_OF(link, const struct recovered_log, link);
 
-        ASSERT(!l->unproved); /* its files are synced, or its entries are in quarantine */
+        ASSERT(!l->needs_rewrite); /* its files are synced, or its entries are in quarantine */
     }
     for (uint32_t i = 0; i < r->file_count; i++) {
         (void)snprintf(path, sizeof(path), "%.900s/%.100s", r->journal_dir, r->files[i].name);
@@ -553,7 +553,7 @@ static enum err strays_go(const struct store_recovery *r, struct store *home)
         strays_drop(&x->job);
         return e;
     }
-    store_submit(home, home->flush_pool, &x->job);
+    store_submit(home, home->flush_lane, &x->job);
     return OK;
 }
 

@@ -77,7 +77,7 @@ bool raft_group_start_holds(const struct raft_group *g, int64_t offset, uint64_t
     UNREACHABLE();
 }
 
-void raft_group_start_tell(struct raft_group *g)
+void raft_group_start_replicate(struct raft_group *g)
 {
     (void)g;
     UNREACHABLE();
@@ -144,7 +144,7 @@ void reassignment_apply_continue(struct partition *p)
     UNREACHABLE();
 }
 
-void leader_updates_tell(const struct partition *p)
+void leader_updates_announce(const struct partition *p)
 {
     (void)p;
     UNREACHABLE();
@@ -156,14 +156,14 @@ void throttle_follow(struct partition *p, const struct image_topic *topic)
     (void)topic;
 }
 
-bool throttle_asked(const struct partition *p, struct replica_throttle *r)
+bool throttle_submit(const struct partition *p, struct replica_throttle *r)
 {
     (void)p;
     (void)r;
     UNREACHABLE();
 }
 
-bool replica_lead_is_open(const struct replica *r)
+bool replica_leadership_is_pending(const struct replica *r)
 {
     ASSERT(r->group == NULL);
     return false;
@@ -206,7 +206,7 @@ void peers_call(struct core *c, struct peer_call *call, const struct peer_messag
     UNREACHABLE();
 }
 
-void peers_answer(struct core *on, struct peer_request *q, struct bytes bytes)
+void peers_respond(struct core *on, struct peer_request *q, struct bytes bytes)
 {
     (void)on;
     (void)q;

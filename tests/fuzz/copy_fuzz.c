@@ -93,7 +93,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct env *env = sim_node_env(sim_node_add(sim, "10.0.0.1"));
     struct store_recovery *recovery = NULL;
     struct env_poller *poller = NULL;
-    struct env_pool *pool = NULL;
+    struct env_lane *lane = NULL;
     struct store *store = NULL;
     struct buf entries;
 
@@ -101,21 +101,21 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     buf_init(&entries, ENTRIES_BYTES_MAX);
     build((struct bytes){data, size}, &entries);
     enum err e = env_poller_new(env, &poller);
-    e = e == OK ? env_pool_new(env, "read", 1, &pool) : e;
+    e = e == OK ? env_lane_new(env, "read", 1, &lane) : e;
     e = e == OK ? store_recover(env, "/data", &recovery) : e;
     e = e == OK ? store_new(&(struct store_config){.env = env,
                                                    .home = poller,
                                                    .data_dir = "/data",
                                                    .memory_bytes_max = MEMORY,
                                                    .recovery = recovery,
-                                                   .read_pool = pool},
+                                                   .read_lane = lane},
                             &store)
                 : e;
     ASSERT(e == OK);
     copy(store, buf_view(&entries));
     store_free(store);
     store_recover_free(recovery);
-    env_pool_free(env, pool);
+    env_lane_free(env, lane);
     env_poller_free(env, poller);
     buf_deinit(&entries);
     sim_free(sim);

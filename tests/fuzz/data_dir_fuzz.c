@@ -171,7 +171,7 @@ struct opened {
     struct sim *sim;
     struct env *env;
     struct env_poller *poller;
-    struct env_pool *pool;
+    struct env_lane *lane;
     struct store_recovery *recovery;
     struct store *store;
     struct plog *log;
@@ -239,14 +239,14 @@ static enum err start(struct opened *o)
                                            .index_interval_bytes = 4096}};
 
     TRY(env_poller_new(o->env, &o->poller));
-    TRY(env_pool_new(o->env, "read", 1, &o->pool));
+    TRY(env_lane_new(o->env, "read", 1, &o->lane));
     TRY(store_recover(o->env, "/data", &o->recovery));
     TRY(store_new(&(struct store_config){.env = o->env,
                                          .home = o->poller,
                                          .data_dir = "/data",
                                          .memory_bytes_max = MEMORY,
                                          .recovery = o->recovery,
-                                         .read_pool = o->pool},
+                                         .read_lane = o->lane},
                   &o->store));
     TRY(plog_open(o->store, &log, &o->log));
     enum err e = store_recover_end(o->recovery);
@@ -270,7 +270,7 @@ static bool stop(struct opened *o, struct sim_node *n, bool cleanly)
     }
     store_recover_free(o->recovery);
     plog_free(o->log);
-    env_pool_free(o->env, o->pool);
+    env_lane_free(o->env, o->lane);
     env_poller_free(o->env, o->poller);
     return whole;
 }

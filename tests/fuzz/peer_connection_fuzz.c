@@ -21,7 +21,7 @@ static void take(struct core *on, const struct peer_message *m)
 
 static void asked(struct core *on, const struct peer_message *m, struct peer_request *q)
 {
-    peers_answer(on, q, m->head);
+    peers_respond(on, q, m->head);
 }
 
 static const struct peer_handler takers[] = {{.kind = PEER_RAFT, .take = take, .asked = asked}};
@@ -72,8 +72,9 @@ static void check_nothing_left(const struct peers_stage *s)
 {
     for (int i = 0; i < s->nodes[0].cores; i++) {
         const struct peers *p = node_core(s->nodes[0].node, i)->peers;
-        ASSERT(list_empty(&p->guests) && list_empty(&p->guests_made) && list_empty(&p->guests_in));
-        ASSERT(list_empty(&p->loads) && list_empty(&p->questions) && p->load_bytes == 0);
+        ASSERT(list_empty(&p->inbound) && list_empty(&p->inbound_allocated) &&
+               list_empty(&p->inbound_admitted));
+        ASSERT(list_empty(&p->loads) && list_empty(&p->requests) && p->load_bytes == 0);
     }
 }
 

@@ -1,9 +1,9 @@
-/* tests/fuzz/queue_headers_fuzz.c: the `weir-` headers of a record, and batches on their way into the lane index.
+/* tests/fuzz/queue_headers_fuzz.c: the `weir-` headers of a record, and batches on their way into the band index.
  *
  * INPUT    Headers, each as a byte that picks the name, a length and a value. The whole input is also read as the records of a batch.
  * PASSES   What is parsed is in range. The index has one entry for each offset of a batch, whatever its records are.
  */
-#include "broker/queues/lane_table.h"
+#include "broker/queues/band_table.h"
 #include "protocol/wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -13,21 +13,21 @@ enum { BYTES_MAX = 1 << 20, OFFSETS = 5 };
 static void index_records(struct bytes records, int32_t count)
 {
     const struct batch_header h = {.last_offset_delta = OFFSETS - 1, .record_count = count};
-    struct lane_files files = {0};
-    struct lane_table table;
+    struct band_files files = {0};
+    struct band_table table;
     struct buf batch;
 
     buf_init(&files.blocks, BYTES_MAX);
-    lane_table_init(&table, &files);
+    band_table_init(&table, &files);
     buf_init(&batch, BATCH_HEADER_BYTES + records.len);
     ASSERT(buf_reserve(&batch, BATCH_HEADER_BYTES) == OK);
     batch.len = BATCH_HEADER_BYTES;
     ASSERT(buf_add(&batch, records) == OK);
-    ASSERT(lane_table_add(&table, &(struct batch){h, buf_view(&batch)},
-                          &(struct lane_id_rules){.window_ms = 10, .count_max = 2}, NULL) == OK);
-    ASSERT(table.end == OFFSETS && lane_table_at(&table, 0)->detail->count == OFFSETS);
+    ASSERT(band_table_add(&table, &(struct batch){h, buf_view(&batch)},
+                          &(struct band_id_rules){.window_ms = 10, .count_max = 2}, NULL) == OK);
+    ASSERT(table.end == OFFSETS && band_table_at(&table, 0)->detail->count == OFFSETS);
     buf_deinit(&batch);
-    lane_table_deinit(&table);
+    band_table_deinit(&table);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -3,7 +3,7 @@
  * An entry is a byte for its kind, a byte for its key, a byte for its length, and its value. A state that loads must save entries
  * that load again.
  */
-#include "broker/queues/share_stored.h"
+#include "broker/queues/share_format.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -11,7 +11,7 @@ static void put(void *state, uint64_t key, struct bytes value)
 {
     struct share_head head;
 
-    ASSERT(share_stored_load(state, key, value, &head) == OK);
+    ASSERT(share_format_load(state, key, value, &head) == OK);
 }
 
 static void ignore(void *state, uint64_t key)
@@ -23,29 +23,29 @@ static void ignore(void *state, uint64_t key)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct share_settings settings = {0};
-    struct share_state state, again;
+    struct share_spans state, again;
     struct share_head head = {0};
     size_t memory = 0;
     enum err e = OK;
 
-    share_state_init(&state, &settings, &memory, 1);
-    share_state_init(&again, &settings, &memory, 2);
+    share_spans_init(&state, &settings, &memory, 1);
+    share_spans_init(&again, &settings, &memory, 2);
     for (struct bytes rest = {data, size}; e == OK && rest.len >= 3;) {
         uint64_t keys[] = {rest.at[1], SHARE_ENTRY_KEYS | rest.at[1], SHARE_ENTRY_HEAD,
                            SHARE_ENTRY_SCHEDULED, SHARE_ENTRY_POSTPONED + rest.at[1]};
         struct bytes value = bytes_slice(rest, 3, rest.at[2]);
 
-        e = share_stored_load(&state, keys[rest.at[0] % COUNT_OF(keys)], value, &head);
+        e = share_format_load(&state, keys[rest.at[0] % COUNT_OF(keys)], value, &head);
         rest = bytes_slice(rest, 3 + value.len, SIZE_MAX);
     }
     if (e == OK) {
-        share_stored_loaded(&state);
-        share_state_trim(&state, OFFSET_PAGE_OFFSETS / 2);
-        share_state_advance(&state, (struct share_time){0}, 100);
-        (void)share_stored_save(&state, &head, &(struct share_output){put, ignore, &again});
+        share_format_loaded(&state);
+        share_spans_trim(&state, OFFSET_PAGE_OFFSETS / 2);
+        share_spans_advance(&state, (struct share_time){0}, 100);
+        (void)share_format_save(&state, &head, &(struct share_output){put, ignore, &again});
     }
-    share_state_deinit(&state);
-    share_state_deinit(&again);
+    share_spans_deinit(&state);
+    share_spans_deinit(&again);
     ASSERT(memory == 0);
     return 0;
 }

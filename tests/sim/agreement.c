@@ -88,7 +88,7 @@ static void look_at_leader(struct agreement *a, const struct raft_group *g)
     }
 }
 
-void agreement_look(struct agreement *a, const struct raft_group *g, agreement_find *find)
+void agreement_check(struct agreement *a, const struct raft_group *g, agreement_find *find)
 {
     size_t known = a->count;
 

@@ -30,5 +30,5 @@ struct agreement {
 typedef const struct raft_group *agreement_find(const struct plog_key *key, int32_t node);
 
 /* Checks a replica. Call between two of its steps. */
-void agreement_look(struct agreement *a, const struct raft_group *g, agreement_find *find);
+void agreement_check(struct agreement *a, const struct raft_group *g, agreement_find *find);
 void agreement_deinit(struct agreement *a);

@@ -363,5 +363,5 @@ SCENARIO(no_change_is_missing_from_the_audit_trail, SIM_WITH_NET_ERRORS | SIM_FE
         check_startup(w, i, before);
     }
     nemesis_free(m);
-    cluster_stage_strike(&w->stage);
+    cluster_stage_teardown(&w->stage);
 }

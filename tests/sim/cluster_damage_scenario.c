@@ -113,7 +113,7 @@ SCENARIO(clusters_repair_what_a_disk_has_lost, SIM_FEW_SEEDS)
         cluster_stage_read_again(&s);
         cluster_stage_check(&s);
     }
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 /* Flips a bit in one of the last batches, avoiding those damaged on other brokers (`before`), so that it can be repaired. */
@@ -153,7 +153,7 @@ static bool all_is_read(void *context)
 {
     const struct cluster_stage *s = context;
 
-    cluster_stage_look(s);
+    cluster_stage_check_clients(s);
     for (int i = 0; i < CLUSTER_WRITERS; i++) {
         if (node_reader_end(s->readers[i]) < CLUSTER_VALUES_EACH) {
             return false;
@@ -230,7 +230,7 @@ SCENARIO(clusters_repair_the_ends_of_logs, SIM_FEW_SEEDS)
         check_use_of(&s, i);
         cluster_stage_check(&s);
     }
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 /* ---- whole files ---- */
@@ -299,7 +299,7 @@ SCENARIO(clusters_replace_what_a_replica_has_forgotten, SIM_FEW_SEEDS)
                    "replicas are not replaced");
     check_use_of(&s, broker);
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 /* ---- corruption that cannot be repaired in place ---- */
@@ -313,7 +313,7 @@ static bool are_rebuilt(void *context)
 {
     const struct rebuilding *r = context;
 
-    cluster_stage_look(r->stage);
+    cluster_stage_check_clients(r->stage);
     for (int i = 0; i < r->count; i++) {
         struct node *n = r->stage->brokers[i].node;
         struct uuid id = image_topic_by_name(node_core(n, 0)->image, BYTES(NODE_TOPIC))->id;
@@ -356,7 +356,7 @@ SCENARIO(clusters_rebuild_replicas_that_cannot_be_repaired, SIM_FEW_SEEDS)
     }
     cluster_stage_read_again(&s);
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 /* ---- metadata ---- */
@@ -454,5 +454,5 @@ SCENARIO(clusters_repair_the_metadata_of_a_node, SIM_FEW_SEEDS)
     sim_run_for(run->sim, ELECTED_US);
     check_use_of(&s, broker);
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }

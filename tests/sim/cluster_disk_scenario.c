@@ -56,7 +56,7 @@ static bool have_got_on(void *context)
 {
     const struct progress *p = context;
 
-    cluster_stage_look(p->stage);
+    cluster_stage_check_clients(p->stage);
     for (int i = 0; i < CLUSTER_WRITERS; i++) {
         if (node_writer_acked(p->stage->writers[i]) < p->wanted[i]) {
             return false;
@@ -98,7 +98,7 @@ SCENARIO(clusters_go_on_without_one_disk, SIM_FEW_SEEDS)
         sim_run_for(run->sim, sim_random_below(s.random, LAST_US_MAX));
     }
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 static void count_cannot_start(void *count, const char *text, size_t len)
@@ -136,5 +136,5 @@ SCENARIO(a_replica_that_cannot_start_says_so_once_a_minute, SIM_FEW_SEEDS)
     SCENARIO_CHECK(lines == 2, "%d lines in a minute and a half", lines);
     cluster_stage_power_cut(&s, 0);
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }

@@ -47,7 +47,7 @@ static bool acked_is_read(void *stage)
 {
     const struct cluster_stage *s = stage;
 
-    cluster_stage_look(s);
+    cluster_stage_check_clients(s);
     for (int i = 0; i < CLUSTER_WRITERS; i++) {
         if (node_reader_end(s->readers[i]) < node_writer_acked(s->writers[i])) {
             return false;
@@ -136,7 +136,7 @@ SCENARIO(clusters_stay_usable_when_all_disks_are_full, SIM_FEW_SEEDS)
 
     free_disks(&s);
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 /* Another program takes whatever the first two brokers free. */
@@ -178,7 +178,7 @@ SCENARIO(clusters_elect_a_leader_that_full_disks_can_follow, SIM_FEW_SEEDS)
                    "records cannot be read");
     free_disks(&s);
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 /* ---- replicas whose records are only in the journal, and find no room at startup ---- */
@@ -241,5 +241,5 @@ SCENARIO(replicas_without_room_at_startup_stay_offline_and_come_back, SIM_FEW_SE
     }
     SCENARIO_CHECK(cluster_stage_wait(&s, none_is_deferred, WAIT_US), "replicas stay offline");
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }

@@ -43,7 +43,7 @@ SCENARIO(clusters_serve_when_all_is_well, SIM_FEW_SEEDS)
         cluster_stage_power_cut(&s, i);
         cluster_stage_check(&s);
     }
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 SCENARIO(clusters_restart_one_by_one, SIM_FEW_SEEDS)
@@ -67,7 +67,7 @@ SCENARIO(clusters_restart_one_by_one, SIM_FEW_SEEDS)
         sim_run_for(run->sim, 3000 * 1000);
     }
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 static void move_again(void *context)
@@ -97,7 +97,7 @@ SCENARIO(partitions_move_in_trouble, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
     cluster_stage_read_again(&s);
     cluster_stage_check(&s);
     nemesis_free(m);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 SCENARIO(clusters_fill_empty_disks_again, SIM_FEW_SEEDS)
@@ -117,7 +117,7 @@ SCENARIO(clusters_fill_empty_disks_again, SIM_FEW_SEEDS)
     }
     cluster_stage_read_again(&s);
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 SCENARIO(clusters_lose_nothing_in_trouble, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
@@ -136,5 +136,5 @@ SCENARIO(clusters_lose_nothing_in_trouble, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
     cluster_stage_blackout(&s);
     cluster_stage_check(&s);
     nemesis_free(m);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }

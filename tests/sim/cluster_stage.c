@@ -429,7 +429,7 @@ int cluster_stage_number(const struct cluster_stage *s, const struct sim_node *m
 
 static void broker_add(struct cluster_stage *s, int at)
 {
-    static const char *const stream_bytes[] = {"1", "2000", "1048576"};
+    static const char *const bypass_bytes[] = {"1", "2000", "1048576"};
     static const char *const fill_rates[] = {"104857600", "0", "300000", "50000"};
     struct cluster_broker *b = &s->brokers[at];
     const char *host = s->voters[at].at.host;
@@ -442,7 +442,7 @@ static void broker_add(struct cluster_stage *s, int at)
     set(b->config, "listeners", listeners);
     set(b->config, "node.id", id);
     set(b->config, "cluster.id", "simulated");
-    set(b->config, "weir.stream.bytes", stream_bytes[s->run->seed % COUNT_OF(stream_bytes)]);
+    set(b->config, "weir.stream.bytes", bypass_bytes[s->run->seed % COUNT_OF(bypass_bytes)]);
     set(b->config, "weir.fill.rate", fill_rates[s->run->seed % COUNT_OF(fill_rates)]);
     set(b->config, "log.roll.ms", "1500");
     set(b->config, "log.cleaner.backoff.ms", "1000");
@@ -535,7 +535,7 @@ bool cluster_stage_wait(struct cluster_stage *s, bool (*done)(void *stage), uint
     return sim_run_until(s->run->sim, done, s, us);
 }
 
-void cluster_stage_look(const struct cluster_stage *s)
+void cluster_stage_check_clients(const struct cluster_stage *s)
 {
     for (int i = 0; i < CLUSTER_WRITERS; i++) {
         const char *wrong = node_writer_wrong(s->writers[i]);
@@ -551,7 +551,7 @@ static bool all_done(void *context)
 {
     const struct cluster_stage *s = context;
 
-    cluster_stage_look(s);
+    cluster_stage_check_clients(s);
     for (int i = 0; i < CLUSTER_WRITERS; i++) {
         if (node_writer_acked(s->writers[i]) < CLUSTER_VALUES_EACH ||
             node_reader_end(s->readers[i]) < CLUSTER_VALUES_EACH) {
@@ -603,7 +603,7 @@ void cluster_stage_check(struct cluster_stage *s)
     }
 }
 
-void cluster_stage_strike(struct cluster_stage *s)
+void cluster_stage_teardown(struct cluster_stage *s)
 {
     for (int i = 0; i < CLUSTER_WRITERS; i++) {
         node_writer_free(s->writers[i]);

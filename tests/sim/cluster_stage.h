@@ -92,8 +92,8 @@ int cluster_stage_number(const struct cluster_stage *s, const struct sim_node *m
  * a seed times out, the stalls are turned off and the wait is repeated once. */
 bool cluster_stage_wait(struct cluster_stage *s, bool (*done)(void *stage), uint64_t us);
 /* Fails the seed if any client has seen an error. */
-void cluster_stage_look(const struct cluster_stage *s);
+void cluster_stage_check_clients(const struct cluster_stage *s);
 void cluster_stage_check(struct cluster_stage *s);
 /* Restarts all readers from the first offset. */
 void cluster_stage_read_again(struct cluster_stage *s);
-void cluster_stage_strike(struct cluster_stage *s);
+void cluster_stage_teardown(struct cluster_stage *s);

@@ -281,7 +281,7 @@ static bool is_transferring(void *context)
     const struct corrupt_cluster *c = context;
     const struct raft_group *g = takeover_group(&c->stage, leader(c), 0);
 
-    return g->hand_to != 0;
+    return g->transfer_to != 0;
 }
 
 SCENARIO(no_election_picks_a_corrupt_replica, SIM_FEW_SEEDS)

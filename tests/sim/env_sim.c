@@ -78,8 +78,8 @@ static uint64_t world_random(struct env *e)
     return sim_random_next(&sim_process_of(e)->node->random);
 }
 
-/* For the priority of a pool and for jobs in place: simulated jobs take no CPU time and need no thread. */
-static void pool_unchanged(struct env *e, struct env_pool *l)
+/* For the priority of a lane and for jobs in place: simulated jobs take no CPU time and need no thread. */
+static void lane_unchanged(struct env *e, struct env_lane *l)
 {
     (void)e;
     (void)l;
@@ -123,10 +123,10 @@ const struct env_vtable sim_vtable = {
     .unwatch = sim_env_unwatch,
     .poll = sim_env_poll,
     .wake = sim_env_wake,
-    .pool_new = sim_env_pool_new,
-    .pool_lower_priority = pool_unchanged,
-    .pool_run_in_place = pool_unchanged,
-    .pool_free = sim_env_pool_free,
+    .lane_new = sim_env_lane_new,
+    .lane_lower_priority = lane_unchanged,
+    .lane_run_in_place = lane_unchanged,
+    .lane_free = sim_env_lane_free,
     .job_submit = sim_env_job_submit,
     .each = sim_env_each,
     .thread_start = sim_env_thread_start,

@@ -4,7 +4,7 @@
  *     struct sim *s = sim_new(seed, NULL);
  *     struct sim_node *n = sim_node_add(s, "10.0.0.1");
  *     struct env *e = sim_node_env(n);         files work at once; jobs and actors while the world runs
- *     ... env_job_submit(e, pool, job);
+ *     ... env_job_submit(e, lane, job);
  *     sim_run_until_idle(s);
  *     ... env_poll(e, poller, events, 8, 0);   gives the finished job
  *     sim_free(s);

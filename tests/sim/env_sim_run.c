@@ -5,7 +5,7 @@
  *          else not at all until a socket, a job or a wake stirs its poller. "Soon" is a drawn delay, so of
  *          several runnable actors any may be next.
  * JOBS     run() happens at its start; what its disk operations cost is how long it takes until its event
- *          comes home. Starts of one pool wait for a drawn delay each, so in a pool of width 1 order is
+ *          comes home. Starts of one lane wait for a drawn delay each, so in a lane of width 1 order is
  *          kept and in a wider one it is not.
  * OWNER    Everything belongs to the process. Planned events of a process are cancelled when it ends, so
  *          none of its code runs afterwards.
@@ -162,23 +162,23 @@ void sim_env_thread_join(struct env *e, struct env_thread *t)
 
 /* -- jobs -- */
 
-static void pool_pump(struct env_pool *l);
+static void lane_pump(struct env_lane *l);
 
-enum err sim_env_pool_new(struct env *e, const char *name, int width, struct env_pool **out)
+enum err sim_env_lane_new(struct env *e, const char *name, int width, struct env_lane **out)
 {
     struct sim_process *p = sim_process_of(e);
-    struct env_pool *l = sim_alloc(sizeof(*l));
+    struct env_lane *l = sim_alloc(sizeof(*l));
 
     ASSERT(width > 0);
     l->process = p;
     l->width = width;
     (void)snprintf(l->name, sizeof(l->name), "%s", name);
-    list_add_last(&p->pools, &l->link);
+    list_add_last(&p->lanes, &l->link);
     *out = l;
     return OK;
 }
 
-static struct env_job *pool_take(struct env_pool *l)
+static struct env_job *lane_take(struct env_lane *l)
 {
     struct env_job *job = l->first;
 
@@ -220,27 +220,27 @@ static uint64_t job_run(struct sim_process *p, struct env_job *job)
 
 static void run_release(struct sim_run *r)
 {
-    list_remove(&r->pool->process->runs, &r->link);
+    list_remove(&r->lane->process->runs, &r->link);
     sim_release(r);
 }
 
 static void run_done(void *context)
 {
     struct sim_run *r = context;
-    struct env_pool *l = r->pool;
+    struct env_lane *l = r->lane;
     struct env_job *job = r->job;
 
     l->in_flight--;
     sim_disk_sync_over(r->syncing);
     run_release(r);
     job_home(job);
-    pool_pump(l);
+    lane_pump(l);
 }
 
 static void run_start(void *context)
 {
     struct sim_run *r = context;
-    struct sim_process *p = r->pool->process;
+    struct sim_process *p = r->lane->process;
     struct sim_sched *q = &p->node->sim->sched;
 
     if (p->node->paused_until_us > q->now_us) {
@@ -258,7 +258,7 @@ static void run_start(void *context)
     }
 }
 
-static void pool_pump(struct env_pool *l)
+static void lane_pump(struct env_lane *l)
 {
     struct sim_process *p = l->process;
     struct sim *s = p->node->sim;
@@ -266,8 +266,8 @@ static void pool_pump(struct env_pool *l)
     while (!p->dead && l->first != NULL && l->in_flight < l->width) {
         struct sim_run *r = sim_alloc(sizeof(*r));
 
-        r->pool = l;
-        r->job = pool_take(l);
+        r->lane = l;
+        r->job = lane_take(l);
         l->in_flight++;
         list_add_last(&p->runs, &r->link);
         r->event =
@@ -276,7 +276,7 @@ static void pool_pump(struct env_pool *l)
     }
 }
 
-void sim_env_job_submit(struct env *e, struct env_pool *l, struct env_job *job)
+void sim_env_job_submit(struct env *e, struct env_lane *l, struct env_job *job)
 {
     struct sim_process *p = sim_process_of(e);
 
@@ -292,16 +292,16 @@ void sim_env_job_submit(struct env *e, struct env_pool *l, struct env_job *job)
     }
     l->last = job;
     job->home->jobs_out++;
-    pool_pump(l);
+    lane_pump(l);
 }
 
 /* Its jobs end here and now: nobody can look on while the caller waits. */
-static void pool_finish(struct env_pool *l)
+static void lane_finish(struct env_lane *l)
 {
     list_for_each (&l->process->runs, link) {
         struct sim_run *r = CONTAINER_OF(link, struct sim_run, link);
 
-        if (r->pool != l) {
+        if (r->lane != l) {
             continue;
         }
         sim_sched_cancel(&l->process->node->sim->sched, r->event);
@@ -314,7 +314,7 @@ static void pool_finish(struct env_pool *l)
         run_release(r);
     }
     while (l->first != NULL) {
-        struct env_job *job = pool_take(l);
+        struct env_job *job = lane_take(l);
 
         (void)job_run(l->process, job);
         sim_disk_sync_over(sim_disk_job_over(l->process->node->disk));
@@ -322,7 +322,7 @@ static void pool_finish(struct env_pool *l)
     }
 }
 
-void sim_env_pool_free(struct env *e, struct env_pool *l)
+void sim_env_lane_free(struct env *e, struct env_lane *l)
 {
     struct sim_process *p = sim_process_of(e);
 
@@ -330,9 +330,9 @@ void sim_env_pool_free(struct env *e, struct env_pool *l)
         return;
     }
     if (!p->dead) {
-        pool_finish(l);
+        lane_finish(l);
     }
-    list_remove(&p->pools, &l->link);
+    list_remove(&p->lanes, &l->link);
     sim_release(l);
 }
 
@@ -365,8 +365,8 @@ void sim_run_end(struct sim_process *p)
         poller->watched_count = 0;
         poller->done_first = poller->done_last = NULL;
     }
-    list_for_each (&p->pools, link) {
-        struct env_pool *l = CONTAINER_OF(link, struct env_pool, link);
+    list_for_each (&p->lanes, link) {
+        struct env_lane *l = CONTAINER_OF(link, struct env_lane, link);
 
         l->first = l->last = NULL;
     }
@@ -377,9 +377,9 @@ void sim_run_free(struct sim_process *p)
     list_for_each (&p->threads, link) {
         thread_release(CONTAINER_OF(link, struct env_thread, link));
     }
-    list_for_each (&p->pools, link) {
-        list_remove(&p->pools, link);
-        sim_release(CONTAINER_OF(link, struct env_pool, link));
+    list_for_each (&p->lanes, link) {
+        list_remove(&p->lanes, link);
+        sim_release(CONTAINER_OF(link, struct env_lane, link));
     }
     list_for_each (&p->pollers, link) {
         sim_poller_release(CONTAINER_OF(link, struct env_poller, link));

@@ -183,7 +183,7 @@ SCENARIO(records_expire_on_time_across_elections_moves_and_crashes, SIM_FEW_SEED
     for (int i = 0; i < w.stage.count; i++) {
         SCENARIO_CHECK(producers_on(&w.stage, i) == 0, "broker %d keeps an idle producer", i);
     }
-    cluster_stage_strike(&w.stage);
+    cluster_stage_teardown(&w.stage);
 }
 
 /* At first, a broker cannot tell a week of downtime from a clock that is a week ahead. */
@@ -202,5 +202,5 @@ SCENARIO(time_switched_off_counts_once_the_clock_has_held, SIM_FEW_SEEDS)
     sim_run_for(run->sim, 2ULL * LATE_US);
     SCENARIO_CHECK(start_on(s, 0) == (corrected ? 0 : CLUSTER_VALUES_EACH),
                    "the log starts at %" PRId64, start_on(s, 0));
-    cluster_stage_strike(s);
+    cluster_stage_teardown(s);
 }

@@ -129,7 +129,7 @@ static bool is_read(void *context)
 {
     const struct before *b = context;
 
-    cluster_stage_look(b->stage);
+    cluster_stage_check_clients(b->stage);
     return node_reader_end(b->stage->readers[0]) >= b->end;
 }
 
@@ -287,7 +287,7 @@ SCENARIO(forced_recovery_fences_the_old_majority, SIM_FEW_SEEDS)
     sim_run_for(run->sim, OLD_MAJORITY_US);
     heal_brokers(&s);
     check_resynchronised(&s, &b);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 /* Two of four replicas are lost, and one of the other two lags. */
@@ -316,7 +316,7 @@ SCENARIO(forced_recovery_keeps_the_most_complete_replica, SIM_FEW_SEEDS)
     takeover_power_on(&s, leader);
     takeover_power_on(&s, followers[2]);
     check_resynchronised(&s, &b);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 /* The replica that continued alone loses its disk. The one that was left out has old records, or is lost as well, or is being
@@ -365,7 +365,7 @@ SCENARIO(forced_recovery_follows_the_loss_of_the_only_copy, SIM_FEW_SEEDS)
     }
     cluster_stage_read_again(&s);
     check_resynchronised(&s, &b);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 /* The replica that was left out is the only one that runs. */
@@ -397,5 +397,5 @@ SCENARIO(unclean_elections_follow_the_setting, SIM_FEW_SEEDS)
     sim_run_for(run->sim, OLD_MAJORITY_US);
     heal_brokers(&s);
     check_resynchronised(&s, &b);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }

@@ -5,7 +5,7 @@
 #include "tests/sim/invariants.h"
 
 #include "broker/partition/partition.h"
-#include "broker/queues/lanes.h"
+#include "broker/queues/bands.h"
 #include "broker/queues/share_check.h"
 #include "broker/queues/share_leader_check.h"
 #include "broker/replica/replica_id.h"
@@ -44,7 +44,7 @@ static void check_offsets(const struct partition *p, uint32_t term, struct shown
 
 static void check_queue(const struct partition *p)
 {
-    const char *why = lanes_check(p);
+    const char *why = bands_check(p);
 
     why = why != NULL ? why : share_check(p);
     SCENARIO_CHECK(why == NULL, "partition %d of %.*s: %s", p->key.partition, BYTES_ARG(p->topic),

@@ -55,5 +55,5 @@ SCENARIO(clusters_continue_after_journal_errors, SIM_FEW_SEEDS)
     }
     SCENARIO_CHECK(cluster_stage_wait(&s, journals_work, RETRIED_US), "a journal stays failed");
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }

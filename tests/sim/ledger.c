@@ -57,7 +57,7 @@ void ledger_read(struct ledger *l, struct ledger_reading *r, int32_t number, int
     if (t->outcome == LEDGER_ABORTED) {
         ledger_wrong(l, "read of an aborted transaction: number, partition", number, r->partition);
     }
-    if (t->commits_asked == 0) {
+    if (t->commits_requested == 0) {
         ledger_wrong(l, "read before anybody committed it: number, partition", number,
                      r->partition);
     }
@@ -113,7 +113,7 @@ void ledger_offset(struct ledger *l, int32_t owner, int32_t key, int64_t offset,
     const struct ledger_transaction *t = &l->at[MIN(offset, (int64_t)l->count)];
     if (offset > l->count || t->owner != owner || (t->keys >> key & 1) == 0) {
         ledger_wrong(l, "an offset that nobody committed: offset, key", offset, key);
-    } else if (t->outcome == LEDGER_ABORTED || t->commits_asked == 0) {
+    } else if (t->outcome == LEDGER_ABORTED || t->commits_requested == 0) {
         ledger_wrong(l, "an offset of a transaction that is not committed: offset, key", offset,
                      key);
     }

@@ -30,7 +30,7 @@ struct ledger_transaction {
     int32_t owner;
     int32_t records[LEDGER_PARTITIONS]; /* acknowledged */
     uint32_t keys;                      /* bitmap of the keys whose offset was accepted */
-    int32_t commits_asked;
+    int32_t commits_requested;
     enum ledger_outcome outcome; /* according to the EndTxn response */
     bool read;                   /* a read_committed consumer has received one of its records */
 };
@@ -39,9 +39,9 @@ struct ledger {
     int32_t count; /* numbers begin at 1 */
     bool settled;  /* ledger_settle() was called */
     bool
-        steady; /* until at_peace, all producers are Java-like, use version 2 and keep to one partition */
-    bool moves;    /* partitions are being reassigned */
-    bool at_peace; /* faults have ended and each id has one producer, so no request may fail */
+        steady; /* until faults_ended, all producers are Java-like, use version 2 and keep to one partition */
+    bool moves;        /* partitions are being reassigned */
+    bool faults_ended; /* faults have ended and each id has one producer, so no request may fail */
     struct ledger_transaction at[LEDGER_TRANSACTIONS_MAX];
     struct ledger_id {
         int64_t producer_id;

@@ -49,8 +49,8 @@ void ledger_producer_free(struct ledger_producer *p);
 /* Tasks for ledger_producer_finish(). The producer abandons its work as in a crash, runs the task, and then idles. */
 enum ledger_task {
     LEDGER_DIE,
-    LEDGER_COMMIT, /* run a few more transactions as a new process */
-    LEDGER_LOOK,   /* fetch and check its group's offsets */
+    LEDGER_COMMIT,        /* run a few more transactions as a new process */
+    LEDGER_FETCH_OFFSETS, /* fetch and check its group's offsets */
 };
 void ledger_producer_finish(struct ledger_producer *p, enum ledger_task task);
 bool ledger_producer_done(const struct ledger_producer *p);

@@ -65,7 +65,7 @@ void ledger_pipeline_send(struct ledger_producer *p)
     int32_t i;
 
     while (now_us(p) >= p->wait_us && kafka_link_can_send(&p->link) && (i = next_to_send(p)) >= 0) {
-        if (ledger_ask_batch(p, i)) {
+        if (ledger_send_batch(p, i)) {
             p->batches[i].state = BATCH_IN_FLIGHT;
         } else {
             back_off(p, &p->batches[i], BATCH_LOST);
@@ -76,7 +76,7 @@ void ledger_pipeline_send(struct ledger_producer *p)
     }
 }
 
-bool ledger_pipeline_answer(struct ledger_producer *p, int32_t index, enum kafka_error *error)
+bool ledger_pipeline_on_response(struct ledger_producer *p, int32_t index, enum kafka_error *error)
 {
     struct ledger_batch *b = &p->batches[index];
     struct ledger *l = p->options.ledger;
@@ -90,7 +90,8 @@ bool ledger_pipeline_answer(struct ledger_producer *p, int32_t index, enum kafka
         if (!gap && !kafka_error_info(*error)->retriable && p->failed == KAFKA_NONE) {
             p->failed = *error;
         }
-        if (l->at_peace && p->options.server_count == 1 && kafka_error_info(*error)->retriable) {
+        if (l->faults_ended && p->options.server_count == 1 &&
+            kafka_error_info(*error)->retriable) {
             ledger_wrong(l, "a healthy broker makes a producer retry: error, batch", *error, index);
         }
     }

@@ -8,7 +8,7 @@
  *          to the next partition, or always to the same one (ledger_pipeline.c). When a batch is rejected for its epoch, they abort
  *          and continue. Most start near the maximum epoch, so that the producer id is soon replaced and no partition knows it.
  *          After the faults end, they let a transaction time out and must recover.
- * FENCING  Fencing is legitimate after another process has started, a timeout, or a late InitProducerId. ledger.at_peace
+ * FENCING  Fencing is legitimate after another process has started, a timeout, or a late InitProducerId. ledger.faults_ended
  *          rules out all three.
  */
 #include "tests/sim/ledger_producer_internal.h"
@@ -83,7 +83,7 @@ static void life_begin(struct ledger_producer *p)
 static void life_end(struct ledger_producer *p)
 {
     if (p->number > 0) {
-        bool asked = p->options.ledger->at[p->number].commits_asked > 0;
+        bool asked = p->options.ledger->at[p->number].commits_requested > 0;
         ledger_end(p->options.ledger, p->number, asked ? LEDGER_UNKNOWN : LEDGER_ABORTED);
         p->number = 0;
     }
@@ -140,7 +140,7 @@ static void transaction_begin(struct ledger_producer *p)
     p->commits = p->finishing || !one_in(p, 4);
     p->falls_silent = one_in(p, 3);
     p->steps_left = steps_to_stumble(p);
-    p->batch = p->ends_asked = 0;
+    p->batch = p->ends_requested = 0;
     p->added = 0;
     p->doubts = false;
     want_next_batch(p);
@@ -193,7 +193,7 @@ static enum verdict verdict_of(enum kafka_error e)
     return e == KAFKA_NONE ? GOOD : kafka_error_info(e)->retriable ? AGAIN : WRONG;
 }
 
-static void got_id(struct ledger_producer *p, const struct ledger_answer *a)
+static void got_id(struct ledger_producer *p, const struct ledger_response *a)
 {
     ledger_given(p->options.ledger, a->producer_id, a->epoch);
     p->producer_id = a->producer_id;
@@ -201,7 +201,7 @@ static void got_id(struct ledger_producer *p, const struct ledger_answer *a)
     memset(p->sequence, 0, sizeof(p->sequence));
 }
 
-static void got_committed(struct ledger_producer *p, const struct ledger_answer *a)
+static void got_committed(struct ledger_producer *p, const struct ledger_response *a)
 {
     for (int32_t i = 0; i < LEDGER_KEYS; i++) {
         ledger_offset(p->options.ledger, p->options.owner, i, a->offsets[i],
@@ -227,7 +227,7 @@ static void wrote_batches(struct ledger_producer *p)
     }
 }
 
-static void go_on(struct ledger_producer *p, const struct ledger_answer *a)
+static void go_on(struct ledger_producer *p, const struct ledger_response *a)
 {
     switch (p->want) {
     case WANT_TOPIC:
@@ -242,7 +242,7 @@ static void go_on(struct ledger_producer *p, const struct ledger_answer *a)
                 p->options.context, p->name,
                 (int16_t)(EPOCH_LAST - sim_random_below(&p->random, EPOCHS_LEFT_MAX + 1)));
         }
-        p->want = p->finishing && p->task == LEDGER_LOOK ? WANT_COMMITTED : WANT_ID;
+        p->want = p->finishing && p->task == LEDGER_FETCH_OFFSETS ? WANT_COMMITTED : WANT_ID;
         return;
     case WANT_ID:
         got_id(p, a);
@@ -287,7 +287,7 @@ static bool is_refusal(enum kafka_error e)
 
 static void fenced(struct ledger_producer *p, enum kafka_error e)
 {
-    if (p->options.ledger->at_peace) {
+    if (p->options.ledger->faults_ended) {
         ledger_wrong(p->options.ledger, "fenced, and nothing is wrong: error, process", e,
                      p->options.id);
     }
@@ -309,7 +309,7 @@ static void ask_elsewhere(struct ledger_producer *p)
 static void answer(void *context, const struct kafka_link_waiting *asked, struct bytes body)
 {
     struct ledger_producer *p = context;
-    struct ledger_answer a = ledger_answer_read(p, asked, body);
+    struct ledger_response a = ledger_response_read(p, asked, body);
     /* The producer is aborting a transaction that may never have started. */
     bool nothing_there =
         p->want == WANT_END && !p->commits && p->added == 0 && a.error == KAFKA_INVALID_TXN_STATE;
@@ -318,7 +318,8 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
     sim_note(sim_of(p->link.env), "producer %d of id %d, epoch %d, transaction %d: %s: %s",
              p->options.id, p->options.owner, p->epoch, p->number, ledger_producer_wants(p),
              kafka_error_info(a.error)->name);
-    bool goes_on = !is_pipelined(p) || ledger_pipeline_answer(p, (int32_t)asked->tag, &a.error);
+    bool goes_on =
+        !is_pipelined(p) || ledger_pipeline_on_response(p, (int32_t)asked->tag, &a.error);
     if (p->want == WANT_RECORDS && (p->java || a.error == KAFKA_NONE)) {
         wrote_batches(p);
     }
@@ -404,7 +405,7 @@ static void finish(struct ledger_producer *p)
     p->wait_us = 0;
     p->to_commit = p->task != LEDGER_COMMIT ? 0 : p->java ? LAST_COMMITS_JAVA : LAST_COMMITS;
     if (p->task != LEDGER_COMMIT) {
-        p->want = p->task == LEDGER_LOOK ? WANT_GROUPS : WANT_NOTHING;
+        p->want = p->task == LEDGER_FETCH_OFFSETS ? WANT_GROUPS : WANT_NOTHING;
     }
 }
 
@@ -424,7 +425,7 @@ static void go_on_asking(struct ledger_producer *p)
         ledger_pipeline_send(p);
         return;
     }
-    ledger_ask(p);
+    ledger_request(p);
     if (!p->asked) {
         give_up_perhaps(p);
     }

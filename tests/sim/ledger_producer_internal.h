@@ -81,7 +81,7 @@ struct ledger_producer {
     uint32_t added; /* bitmap of the added partitions */
     bool commits;
     bool doubts; /* a request got no response, and may arrive late */
-    int32_t ends_asked;
+    int32_t ends_requested;
     int32_t steps_left; /* until it crashes or stalls; 0: never */
     bool falls_silent;
     bool times_out; /* lets the transaction time out on purpose */
@@ -91,7 +91,7 @@ struct ledger_producer {
 };
 
 /* The decoded fields of a response. */
-struct ledger_answer {
+struct ledger_response {
     enum kafka_error error;
     int64_t producer_id; /* InitProducerId, EndTxn */
     int16_t epoch;
@@ -101,17 +101,18 @@ struct ledger_answer {
 /* Returns the entry of servers[] that serves p->want. */
 int *ledger_server(struct ledger_producer *p);
 /* Sends the request for p->want. The link must be ready to send. */
-void ledger_ask(struct ledger_producer *p);
+void ledger_request(struct ledger_producer *p);
 /* Sends p->batches[index]; batches from p->batch on share a partition. Returns false if it is held back and will get no response. */
-bool ledger_ask_batch(struct ledger_producer *p, int32_t index);
-struct ledger_answer ledger_answer_read(struct ledger_producer *p,
-                                        const struct kafka_link_waiting *asked, struct bytes body);
+bool ledger_send_batch(struct ledger_producer *p, int32_t index);
+struct ledger_response ledger_response_read(struct ledger_producer *p,
+                                            const struct kafka_link_waiting *asked,
+                                            struct bytes body);
 
 /* ---- ledger_pipeline.c ---- */
 
 /* Sends the batches that may leave now. */
 void ledger_pipeline_send(struct ledger_producer *p);
 /* Handles the response for one batch. Returns true when none is left in flight; *error is then the result for all of them. */
-bool ledger_pipeline_answer(struct ledger_producer *p, int32_t index, enum kafka_error *error);
+bool ledger_pipeline_on_response(struct ledger_producer *p, int32_t index, enum kafka_error *error);
 /* The connection broke. */
 void ledger_pipeline_down(struct ledger_producer *p);

@@ -180,7 +180,7 @@ static void take_partition(struct ledger_reader *r, const struct fetch_response_
     /* A follower may not have the marker yet that let the reader advance on another broker. Neither may a leader that was
      * paused and replaced. */
     bool behind = r->last_stable < r->next && r->fetch_version < FROM_ANY_REPLICA &&
-                  r->options.ledger->at_peace;
+                  r->options.ledger->faults_ended;
     if (behind || r->high_watermark < r->last_stable) {
         is_wrong(r, "ends that do not fit: last stable offset, position", r->last_stable, r->next);
     }

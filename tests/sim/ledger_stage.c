@@ -132,7 +132,7 @@ void ledger_stage_set(struct ledger_stage *l, const struct ledger_stage_options 
     readers_new(l, false);
 }
 
-void ledger_stage_look(const struct ledger_stage *l)
+void ledger_stage_check_clients(const struct ledger_stage *l)
 {
     SCENARIO_CHECK(l->ledger->wrong == NULL, "%s", l->ledger->wrong);
 }
@@ -143,7 +143,7 @@ static bool producers_done(void *context)
 {
     const struct ledger_stage *l = context;
 
-    ledger_stage_look(l);
+    ledger_stage_check_clients(l);
     for (int i = 0; i < l->producer_count; i++) {
         if (!ledger_producer_done(l->producers[i])) {
             return false;
@@ -168,7 +168,7 @@ static bool all_read(void *context)
 {
     const struct ledger_stage *l = context;
 
-    ledger_stage_look(l);
+    ledger_stage_check_clients(l);
     for (int32_t i = 0; i < LEDGER_PARTITIONS; i++) {
         if (!ledger_reader_at_end(l->readers[i])) {
             return false;
@@ -222,7 +222,7 @@ static bool has_begun(void *context)
 {
     const struct ledger_stage *l = context;
 
-    ledger_stage_look(l);
+    ledger_stage_check_clients(l);
     return l->ledger->count >= l->producer_count;
 }
 
@@ -239,7 +239,7 @@ void ledger_stage_finish(struct ledger_stage *l)
     if (sim_random_below(l->random, 2) == 0) {
         read_all(l); /* open transactions must end by timeout alone */
     }
-    l->ledger->at_peace = true;
+    l->ledger->faults_ended = true;
     for (int i = 0; i < l->owner_count; i++) {
         ledger_producer_finish(l->producers[i], LEDGER_COMMIT);
     }
@@ -256,14 +256,14 @@ void ledger_stage_check(struct ledger_stage *l)
     }
     ledger_settle(l->ledger, readings);
     sim_release(readings);
-    ledger_stage_look(l);
+    ledger_stage_check_clients(l);
     for (int i = 0; i < l->owner_count; i++) {
-        ledger_producer_finish(l->producers[i], LEDGER_LOOK);
+        ledger_producer_finish(l->producers[i], LEDGER_FETCH_OFFSETS);
     }
     wait_for_producers(l);
 }
 
-void ledger_stage_strike(struct ledger_stage *l)
+void ledger_stage_teardown(struct ledger_stage *l)
 {
     for (int i = 0; i < l->producer_count; i++) {
         ledger_producer_free(l->producers[i]);

@@ -43,9 +43,9 @@ struct ledger_stage {
 
 void ledger_stage_set(struct ledger_stage *l, const struct ledger_stage_options *options);
 /* Fails the seed if any client has seen an error. */
-void ledger_stage_look(const struct ledger_stage *l);
+void ledger_stage_check_clients(const struct ledger_stage *l);
 /* For sim_run_until(): a batch is acknowledged although its coordinator has no durable record of its transaction. */
 bool ledger_stage_is_ahead(void *stage);
 void ledger_stage_finish(struct ledger_stage *l);
 void ledger_stage_check(struct ledger_stage *l);
-void ledger_stage_strike(struct ledger_stage *l);
+void ledger_stage_teardown(struct ledger_stage *l);

@@ -300,7 +300,7 @@ static bool last_is_registered(void *context)
 {
     const struct world *w = context;
 
-    return registration_stands(node_core(w->places[w->count - 1].node, 0));
+    return registration_is_active(node_core(w->places[w->count - 1].node, 0));
 }
 
 SCENARIO(a_broker_comes_back_at_another_address, SIM_FEW_SEEDS)

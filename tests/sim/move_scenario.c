@@ -81,7 +81,7 @@ static void end(struct cluster_stage *s)
     sim_net_heal_all(s->run->sim);
     settle(s);
     cluster_stage_check(s);
-    cluster_stage_strike(s);
+    cluster_stage_teardown(s);
 }
 
 /* The leader is paused during the reassignment, and resumes when its members are the target again. It reaches only the controller. */
@@ -135,7 +135,7 @@ static enum err ask_epoch(const struct cluster_stage *s, int32_t controller)
     const struct image_topic *topic = image_topic_by_name(zero->image, BYTES(NODE_TOPIC));
     int32_t epoch = topic->partitions[0].epoch;
     struct question q = {.reassigned = {.change.done = answered, .rows = &q.row, .row_count = 1},
-                         .row = {.topic = topic->id, .epoch = REASSIGNED_ASKS}};
+                         .row = {.topic = topic->id, .epoch = REASSIGNED_QUERY}};
 
     (void)core_act_as(zero);
     reassignment_complete_submit(zero, &q.reassigned);

@@ -29,12 +29,12 @@ SCENARIO(a_node_on_a_failing_disk_keeps_what_it_acknowledged, SIM_WITH_NET_ERROR
     node_stage_set(&s);
     for (int i = 0; i < troubles; i++) {
         sim_run_for(s.sim, sim_random_below(s.random, TROUBLE_EVERY_US));
-        node_stage_look(&s);
+        node_stage_check_clients(&s);
         node_trouble_disk(&s);
     }
     node_trouble_heal(&s);
     node_stage_check(&s);
-    node_stage_strike(&s);
+    node_stage_teardown(&s);
 }
 
 /* -- the disk is too full at startup to record how the previous run ended -- */
@@ -59,7 +59,7 @@ SCENARIO(a_start_that_cannot_raise_its_epochs_leaves_partitions_that_take_record
         sim_disk_faults_clear(sim_node_disk(s.machine));
     }
     node_stage_check(&s);
-    node_stage_strike(&s);
+    node_stage_teardown(&s);
 }
 
 /* -- the disk fails only for the files of one partition -- */
@@ -113,8 +113,8 @@ SCENARIO(a_log_whose_files_fail_leaves_the_others_alone, SIM_WITH_NET_ERRORS | S
     }
     SCENARIO_CHECK(sim_run_until(s.sim, healthy_done, &s, HEALTHY_US_MAX),
                    "writers of a healthy partition do not come to their end");
-    node_stage_look(&s);
+    node_stage_check_clients(&s);
     node_trouble_heal(&s);
     node_stage_check(&s);
-    node_stage_strike(&s);
+    node_stage_teardown(&s);
 }

@@ -24,5 +24,5 @@ SCENARIO(a_node_keeps_what_it_acknowledged, SIM_WITH_NET_ERRORS | SIM_WITH_CLOCK
         node_trouble(&s);
     }
     node_stage_check(&s);
-    node_stage_strike(&s);
+    node_stage_teardown(&s);
 }

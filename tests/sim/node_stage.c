@@ -130,7 +130,7 @@ void node_stage_stop(struct node_stage *s)
     broker_gone(s);
 }
 
-void node_stage_look(struct node_stage *s)
+void node_stage_check_clients(struct node_stage *s)
 {
     for (int i = 0; i < s->writer_count; i++) {
         const char *wrong = node_writer_wrong(s->writers[i]);
@@ -156,7 +156,7 @@ static bool writers_done(void *context)
 {
     struct node_stage *s = context;
 
-    node_stage_look(s);
+    node_stage_check_clients(s);
     for (int i = 0; i < s->writer_count; i++) {
         if (!node_stage_writer_done(s, i)) {
             return false;
@@ -184,7 +184,7 @@ static bool readers_done(void *context)
 {
     struct node_stage *s = context;
 
-    node_stage_look(s);
+    node_stage_check_clients(s);
     for (int i = 0; i < NODE_STAGE_READERS; i++) {
         if (node_reader_end(s->readers[i]) < values_in(s, i) ||
             node_reader_high_watermark(s->readers[i]) < 0) {
@@ -215,13 +215,13 @@ static void set(struct node_stage *s, const char *key, const char *value)
 void node_stage_set(struct node_stage *s)
 {
     /* Varies whether all, many or no appends are written directly to segments. */
-    static const char *const stream_bytes[] = {"1", "2000", "1048576"};
+    static const char *const bypass_bytes[] = {"1", "2000", "1048576"};
 
     s->random = sim_random(s->sim);
     s->machine = sim_node_add(s->sim, "10.0.0.1");
     sim_node_on_down(s->machine, machine_down, s);
     SCENARIO_CHECK(config_new(&s->config) == OK, "config");
-    set(s, "weir.stream.bytes", stream_bytes[s->seed % COUNT_OF(stream_bytes)]);
+    set(s, "weir.stream.bytes", bypass_bytes[s->seed % COUNT_OF(bypass_bytes)]);
     set(s, "log.roll.ms", "1500");
     set(s, "log.cleaner.backoff.ms", "1000");
     set(s, "log.cleaner.min.cleanable.ratio", "0.01");
@@ -323,7 +323,7 @@ void node_stage_check(struct node_stage *s)
     }
 }
 
-void node_stage_strike(struct node_stage *s)
+void node_stage_teardown(struct node_stage *s)
 {
     sim_disk_crash_in(sim_node_disk(s->machine), 0);
     if (s->node != NULL) {

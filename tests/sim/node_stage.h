@@ -44,9 +44,9 @@ void node_stage_kill(struct node_stage *s);
 void node_stage_power_off(struct node_stage *s);
 void node_stage_stop(struct node_stage *s);
 /* Fails the seed if any client has seen an error. */
-void node_stage_look(struct node_stage *s);
+void node_stage_check_clients(struct node_stage *s);
 /* True if all of this writer's records are acknowledged. */
 bool node_stage_writer_done(const struct node_stage *s, int writer);
 int32_t node_stage_partition_of(int writer);
 void node_stage_check(struct node_stage *s);
-void node_stage_strike(struct node_stage *s);
+void node_stage_teardown(struct node_stage *s);

@@ -106,7 +106,7 @@ static void asked(struct core *on, const struct peer_message *m, struct peer_req
 {
     (void)letter_of(on, m);
     if (below(20) > 0) { /* otherwise the request times out */
-        peers_answer(on, q, m->head);
+        peers_respond(on, q, m->head);
     }
 }
 

@@ -2,11 +2,11 @@
  *
  * HOW      It wraps the broker's Raft message handler. A replica's messages are compared with its Raft state and its log on
  *          arrival, and again before that replica receives anything. So a restart that has lost a promise is detected before
- *          it can do harm. An extra core_part checks all replicas of a core after each event loop iteration.
+ *          it can do harm. An extra core_module checks all replicas of a core after each event loop iteration.
  */
 #include "tests/sim/promises.h"
 
-#include "broker/core/part.h"
+#include "broker/core/module.h"
 #include "broker/peers/peers.h"
 #include "broker/replica/raft_group_internal.h"
 #include "broker/replica/replica_id.h"
@@ -55,7 +55,7 @@ struct promises {
     struct promised_node {
         struct node *node;
         struct peer_handler takers[TAKERS_MAX];
-        struct core_part parts[PARTS_MAX];
+        struct core_module parts[PARTS_MAX];
     } nodes[NODES_MAX];
     struct map speakers, reigns;
 };
@@ -279,7 +279,7 @@ static bool is_current(struct reign *r, const struct raft_group *g)
 static void look_at(struct reign *r, const struct raft_group *g)
 {
     if (is_current(r, g)) {
-        agreement_look(&r->agreement, g, group_of);
+        agreement_check(&r->agreement, g, group_of);
     }
 }
 
@@ -360,7 +360,7 @@ void promises_follow(struct promises *p, struct node *n)
     n->peer_takers = followed->takers;
     ASSERT(n->part_count < PARTS_MAX);
     memcpy(followed->parts, n->parts, (size_t)n->part_count * sizeof(followed->parts[0]));
-    followed->parts[n->part_count++] = (struct core_part){.turn_end = turn_ended};
+    followed->parts[n->part_count++] = (struct core_module){.turn_end = turn_ended};
     n->parts = followed->parts;
 }
 

@@ -13,7 +13,7 @@ struct queue_client_options {
     int32_t id, partition;
     int server_count;
     uint32_t pause_us_max; /* between two batches, or for the work on one fetch */
-    uint32_t rest_ppm;     /* how often a worker waits for a few seconds before it fetches */
+    uint32_t idle_ppm;     /* how often a worker waits for a few seconds before it fetches */
     uint64_t seed;
 };
 

@@ -116,7 +116,7 @@ static void check_key_order(struct queue_ledger *l, const struct delivery *d)
         if (n < d->job) {
             other->overtaken = other->overtaken || (other->accepts == 0 && !other->rejected);
         } else {
-            SCENARIO_CHECK(other->ended_us == 0 || d->asked_us <= other->ended_us,
+            SCENARIO_CHECK(other->ended_us == 0 || d->fetch_sent_us <= other->ended_us,
                            "job %d/%" PRId64 " is delivered after job %" PRId64 " of its key",
                            d->partition, d->job, n);
         }
@@ -134,15 +134,15 @@ void queue_ledger_delivered(struct queue_ledger *l, const struct delivery *d)
         wrong = "although it is filtered, a duplicate, aborted or expired";
     } else if (j->is_uncommitted && (l->features & QUEUE_READ_COMMITTED) != 0) {
         wrong = "before its transaction is committed";
-    } else if (d->asked_us > expiry_us(l, j) + CLOCK_SLACK_US) {
+    } else if (d->fetch_sent_us > expiry_us(l, j) + CLOCK_SLACK_US) {
         wrong = "after its time to live";
-    } else if (l->epochs[d->partition][d->broker] < d->asked_epoch) {
+    } else if (l->epochs[d->partition][d->broker] < d->fetch_epoch) {
         wrong = "by a leader that had been replaced";
-    } else if (j->ended_us != 0 && (l->is_calm || d->asked_us > j->ended_us)) {
+    } else if (j->ended_us != 0 && (l->is_calm || d->fetch_sent_us > j->ended_us)) {
         wrong = "after its end was confirmed";
     } else if (now_us + CLOCK_SLACK_US < j->due_us) {
         wrong = "before it is due";
-    } else if (now_us + CLOCK_SLACK_US < j->retry_us && d->asked_us > j->released_us) {
+    } else if (now_us + CLOCK_SLACK_US < j->retry_us && d->fetch_sent_us > j->released_us) {
         wrong = "during its back-off";
     } else if (d->count < 1 || d->count > QUEUE_DELIVERY_LIMIT) {
         wrong = "more often than the limit";
@@ -160,38 +160,38 @@ void queue_ledger_delivered(struct queue_ledger *l, const struct delivery *d)
     }
     j->delivery_count = d->count;
     j->holder = d->worker;
-    j->asked_us = MAX(j->asked_us, d->asked_us);
-    j->held_until_us = d->asked_us + (uint64_t)QUEUE_LOCK_MS * US_PER_MS;
+    j->fetch_sent_us = MAX(j->fetch_sent_us, d->fetch_sent_us);
+    j->held_until_us = d->fetch_sent_us + (uint64_t)QUEUE_LOCK_MS * US_PER_MS;
 }
 
-void queue_ledger_verdict_sent(struct queue_ledger *l, const struct delivery *d)
+void queue_ledger_ack_sent(struct queue_ledger *l, const struct delivery *d)
 {
     struct job *j = job_at(l, d->partition, d->job);
 
-    j->accepts += d->verdict == JOB_ACCEPT;
-    j->rejected = j->rejected || d->verdict == JOB_REJECT;
+    j->accepts += d->ack_type == JOB_ACCEPT;
+    j->rejected = j->rejected || d->ack_type == JOB_REJECT;
     j->held_until_us = d->count == j->delivery_count ? 0 : j->held_until_us;
 }
 
-void queue_ledger_verdict_confirmed(struct queue_ledger *l, const struct delivery *d)
+void queue_ledger_ack_confirmed(struct queue_ledger *l, const struct delivery *d)
 {
     struct job *j = job_at(l, d->partition, d->job);
 
-    if (d->verdict != JOB_RELEASE) {
+    if (d->ack_type != JOB_RELEASE) {
         /* As in Kafka, a late acknowledgement of a job that has already ended succeeds without effect. */
-        bool in_time = sim_now(l->sim) < d->asked_us + (uint64_t)QUEUE_LOCK_MS * US_PER_MS;
+        bool in_time = sim_now(l->sim) < d->fetch_sent_us + (uint64_t)QUEUE_LOCK_MS * US_PER_MS;
 
-        j->is_accepted = j->is_accepted || (in_time && d->verdict == JOB_ACCEPT);
+        j->is_accepted = j->is_accepted || (in_time && d->ack_type == JOB_ACCEPT);
         j->ended_us = j->ended_us == 0 ? sim_now(l->sim) : j->ended_us;
     } else if (l->backoff_ms > 0) {
         j->released_us = sim_now(l->sim);
-        j->retry_us = d->verdict_us + (uint64_t)l->backoff_ms * US_PER_MS;
+        j->retry_us = d->ack_sent_us + (uint64_t)l->backoff_ms * US_PER_MS;
     }
 }
 
-void queue_ledger_verdict_refused(struct queue_ledger *l, const struct delivery *d)
+void queue_ledger_ack_refused(struct queue_ledger *l, const struct delivery *d)
 {
-    job_at(l, d->partition, d->job)->accepts -= d->verdict == JOB_ACCEPT;
+    job_at(l, d->partition, d->job)->accepts -= d->ack_type == JOB_ACCEPT;
 }
 
 void queue_ledger_session_ended(struct queue_ledger *l, int32_t worker)
@@ -244,7 +244,7 @@ void queue_ledger_dead_letter(struct queue_ledger *l, const struct dead_letter *
         wrong = "although it is filtered, a duplicate or aborted";
     } else if (!has_true_cause(l, j, letter)) {
         wrong = "with a false cause";
-    } else if (j->asked_us > letter->written_us + CLOCK_SLACK_US) {
+    } else if (j->fetch_sent_us > letter->written_us + CLOCK_SLACK_US) {
         wrong = "and was delivered afterwards";
     } else if (l->is_calm && j->is_dead) {
         wrong = "twice";

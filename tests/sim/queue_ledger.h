@@ -55,7 +55,7 @@ enum job_kind {
 };
 
 /* The protocol's acknowledge types; JOB_ABANDON sends nothing. */
-enum job_verdict { JOB_ABANDON, JOB_ACCEPT, JOB_RELEASE, JOB_REJECT };
+enum job_ack_type { JOB_ABANDON, JOB_ACCEPT, JOB_RELEASE, JOB_REJECT };
 
 struct job {
     enum job_kind kind;
@@ -65,7 +65,7 @@ struct job {
     bool is_uncommitted;    /* it is in a transaction whose commit was not requested yet */
     int64_t offset;         /* -1: not known yet */
     uint64_t due_us;        /* set when it is first sent; 0 until then */
-    uint64_t asked_us;      /* when the latest fetch that got it was sent */
+    uint64_t fetch_sent_us; /* when the latest fetch that got it was sent */
     uint64_t ended_us;      /* when an accept or reject was confirmed; 0 until then */
     uint64_t retry_us;      /* the end of the back-off of the last confirmed release */
     uint64_t released_us;   /* when that release was confirmed */
@@ -100,10 +100,10 @@ void queue_ledger_fill(struct queue_ledger *l);
 struct delivery {
     int32_t worker, broker, partition, count;
     int64_t job, offset;
-    uint64_t asked_us;   /* when the fetch was sent */
-    int32_t asked_epoch; /* queue_ledger_epoch() at that time */
-    enum job_verdict verdict;
-    uint64_t verdict_us; /* when the acknowledgement was sent */
+    uint64_t fetch_sent_us; /* when the fetch was sent */
+    int32_t fetch_epoch;    /* queue_ledger_epoch() at that time */
+    enum job_ack_type ack_type;
+    uint64_t ack_sent_us; /* when the acknowledgement was sent */
 };
 
 /* The newest epoch in which a leader has served. */
@@ -111,10 +111,10 @@ int32_t queue_ledger_epoch(const struct queue_ledger *l, int32_t partition);
 /* Records the offset that a broker has reported for the job. */
 void queue_ledger_stored(struct queue_ledger *l, int64_t partition, int64_t job, int64_t offset);
 void queue_ledger_delivered(struct queue_ledger *l, const struct delivery *d);
-void queue_ledger_verdict_sent(struct queue_ledger *l, const struct delivery *d);
-void queue_ledger_verdict_confirmed(struct queue_ledger *l, const struct delivery *d);
+void queue_ledger_ack_sent(struct queue_ledger *l, const struct delivery *d);
+void queue_ledger_ack_confirmed(struct queue_ledger *l, const struct delivery *d);
 /* The broker has responded that the acknowledgement had no effect. */
-void queue_ledger_verdict_refused(struct queue_ledger *l, const struct delivery *d);
+void queue_ledger_ack_refused(struct queue_ledger *l, const struct delivery *d);
 /* The worker's connection has closed, which releases its locks. */
 void queue_ledger_session_ended(struct queue_ledger *l, int32_t worker);
 

@@ -200,7 +200,7 @@ void queue_stage_start(struct queue_stage *q, const char *user)
     struct queue_client_options o = {.ledger = &q->ledger,
                                      .topic_id = q->topic_id,
                                      .server_count = q->cluster->count,
-                                     .rest_ppm = q->rest_ppm,
+                                     .idle_ppm = q->idle_ppm,
                                      .seed = q->cluster->run->seed};
 
     if (user != NULL) {

@@ -27,7 +27,7 @@ struct queue_stage {
     int32_t depth_max;     /* 0: no limit */
     int32_t history;       /* records in each partition before the group's start */
     uint32_t pause_us_max; /* the producers' longest pause */
-    uint32_t rest_ppm;     /* see queue_client_options */
+    uint32_t idle_ppm;     /* see queue_client_options */
     struct queue_ledger ledger;
 
     struct uuid topic_id;

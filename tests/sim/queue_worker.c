@@ -33,10 +33,10 @@ struct queue_worker {
     struct queue_client_options options;
     struct sim_random random;
     struct arena arena;
-    int32_t session_epoch, asked_epoch;
+    int32_t session_epoch, fetch_epoch;
     struct delivery held[2 * QUEUE_JOBS_MAX]; /* without those that it abandons */
     int32_t held_count;
-    uint64_t asked_us, busy_until_us;
+    uint64_t fetch_sent_us, busy_until_us;
     bool stopping;
 };
 
@@ -45,9 +45,9 @@ struct queue_worker {
 static void note_verdicts_sent(struct queue_worker *w)
 {
     for (int32_t i = 0; i < w->held_count; i++) {
-        w->held[i].verdict_us = sim_now(w->options.ledger->sim);
+        w->held[i].ack_sent_us = sim_now(w->options.ledger->sim);
         if (w->held[i].job != MARKER) {
-            queue_ledger_verdict_sent(w->options.ledger, &w->held[i]);
+            queue_ledger_ack_sent(w->options.ledger, &w->held[i]);
         }
     }
 }
@@ -56,7 +56,7 @@ static struct int8_array verdict_of(struct queue_worker *w, const struct deliver
 {
     struct int8_array types = int8_array_new(&w->arena, 1);
 
-    types.at[0] = (int8_t)d->verdict;
+    types.at[0] = (int8_t)d->ack_type;
     return types;
 }
 
@@ -84,8 +84,8 @@ static void send_fetch(struct queue_worker *w)
         p->acknowledgement_batches.at[i] = (struct share_fetch_request_acknowledgement_batch){
             w->held[i].offset, w->held[i].offset, verdict_of(w, &w->held[i]), NULL};
     }
-    w->asked_us = sim_now(w->options.ledger->sim);
-    w->asked_epoch = queue_ledger_epoch(w->options.ledger, w->options.partition);
+    w->fetch_sent_us = sim_now(w->options.ledger->sim);
+    w->fetch_epoch = queue_ledger_epoch(w->options.ledger, w->options.partition);
     kafka_link_send(&w->link, API_SHARE_FETCH, VERSION, &rq, 0);
 }
 
@@ -125,15 +125,15 @@ static void settle(struct queue_worker *w, enum kafka_error e)
             continue;
         }
         if (e == KAFKA_NONE) {
-            queue_ledger_verdict_confirmed(w->options.ledger, &w->held[i]);
+            queue_ledger_ack_confirmed(w->options.ledger, &w->held[i]);
         } else if (refused) {
-            queue_ledger_verdict_refused(w->options.ledger, &w->held[i]);
+            queue_ledger_ack_refused(w->options.ledger, &w->held[i]);
         }
     }
     w->held_count = 0;
 }
 
-static enum job_verdict judge(struct queue_worker *w, enum job_kind kind)
+static enum job_ack_type judge(struct queue_worker *w, enum job_kind kind)
 {
     if (sim_random_chance(&w->random, ABANDON_PPM)) {
         return JOB_ABANDON;
@@ -183,8 +183,8 @@ static void take_records(struct queue_worker *w, const struct share_fetch_respon
                                  .broker = kafka_link_broker(&w->link),
                                  .job = job_in(p->records, offset),
                                  .offset = offset,
-                                 .asked_us = w->asked_us,
-                                 .asked_epoch = w->asked_epoch};
+                                 .fetch_sent_us = w->fetch_sent_us,
+                                 .fetch_epoch = w->fetch_epoch};
 
             if (d.job == MARKER) {
                 w->held[w->held_count++] = d;
@@ -192,9 +192,9 @@ static void take_records(struct queue_worker *w, const struct share_fetch_respon
             }
             SCENARIO_CHECK(d.job >= 0, "no job was sent for the acquired offset %" PRId64, offset);
             queue_ledger_delivered(l, &d);
-            d.verdict = judge(w, l->jobs[d.partition][d.job].kind);
+            d.ack_type = judge(w, l->jobs[d.partition][d.job].kind);
             w->held[w->held_count] = d;
-            w->held_count += d.verdict != JOB_ABANDON;
+            w->held_count += d.ack_type != JOB_ABANDON;
         }
     }
     if (last >= 0) {
@@ -266,7 +266,7 @@ static void go_on(struct queue_worker *w)
         kafka_link_drop(&w->link);
         return;
     }
-    if (w->held_count == 0 && sim_random_chance(&w->random, w->options.rest_ppm)) {
+    if (w->held_count == 0 && sim_random_chance(&w->random, w->options.idle_ppm)) {
         w->busy_until_us = env_now_us(w->link.env) + sim_random_below(&w->random, REST_US_MAX);
         return;
     }

@@ -61,7 +61,7 @@ static const char *problem_of(const struct idle_cluster *c, const struct script_
 
         if (c->stage.brokers[t->brokers[i]].node == NULL) {
             down |= 1U << i;
-        } else if (g == NULL || !g->resting) {
+        } else if (g == NULL || !g->is_quiesced) {
             return "a replica is not quiesced";
         } else if (g->serving) {
             leader = (struct leader){t->brokers[i], (int32_t)g->term};
@@ -209,7 +209,7 @@ static void lose_announcements(struct idle_cluster *c, int down)
     int follower = REPLICAS - down - script_leader(c->client, "first", 0);
     const struct image_topic *topic = topic_on(c, follower, "first");
 
-    replicas_behind_heard(topic, 0, leader_of(topic, 0).epoch, 0);
+    replicas_behind_update(topic, 0, leader_of(topic, 0).epoch, 0);
     leader_stepped_down(topic, 0, leader_of(topic, 0));
 }
 

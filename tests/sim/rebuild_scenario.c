@@ -262,7 +262,7 @@ static bool is_whole(const struct world *w)
         const struct core *zero = node_core(n, 0);
         int count = replica_members(&zero->metadata->replica, members, &settled);
         if (count != NODES || !settled || !members[0].voter || !members[1].voter ||
-            !members[2].voter || !registration_stands(zero) ||
+            !members[2].voter || !registration_is_active(zero) ||
             image_version(zero->image) != image_version(node_core(w->places[0].node, 0)->image)) {
             return false;
         }

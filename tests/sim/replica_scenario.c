@@ -5,7 +5,7 @@
  */
 #include "broker/replica/raft_group_internal.h"
 #include "tests/sim/nemesis.h"
-#include "tests/sim/replica_wishes.h"
+#include "tests/sim/replica_changes.h"
 
 enum {
     TROUBLE_US = 12 * 1000 * 1000,
@@ -74,7 +74,7 @@ SCENARIO(replicas_agree_when_all_is_well, SIM_FEW_SEEDS)
     SCENARIO_CHECK(sim_run_until(run->sim, many_are_committed, &w, 2 * TROUBLE_US),
                    "only %lld values", (long long)w.end); /* a sync may take seconds */
     replica_world_check(&w);
-    replica_world_strike(&w);
+    replica_world_teardown(&w);
 }
 
 static bool one_serves(void *context)
@@ -108,7 +108,7 @@ SCENARIO(new_replicas_have_a_leader_at_once, SIM_FEW_SEEDS)
     }
     SCENARIO_CHECK(sim_run_until(run->sim, one_serves, &w, AT_ONCE_US), "there is no leader");
     replica_world_check(&w);
-    replica_world_strike(&w);
+    replica_world_teardown(&w);
 }
 
 /* Without its first entry a log does not know its members, and no other replica can tell it. */
@@ -131,7 +131,7 @@ SCENARIO(new_replicas_begin_when_their_first_write_has_failed, SIM_FEW_SEEDS)
     }
     SCENARIO_CHECK(sim_run_until(run->sim, one_serves, &w, TROUBLE_US), "there is no leader");
     replica_world_check(&w);
-    replica_world_strike(&w);
+    replica_world_teardown(&w);
 }
 
 static bool all_rest(void *context)
@@ -139,7 +139,7 @@ static bool all_rest(void *context)
     const struct replica_world *w = context;
 
     for (int i = 0; i < w->count; i++) {
-        if (!w->nodes[i].replica.group->resting) {
+        if (!w->nodes[i].replica.group->is_quiesced) {
             return false;
         }
     }
@@ -163,7 +163,7 @@ SCENARIO(replicas_come_to_rest_however_far_apart_they_are, SIM_FEW_SEEDS)
     SCENARIO_CHECK(sim_run_until(run->sim, all_rest, &w, RESTING_US), "a replica does not rest");
     sim_run_for(run->sim, RESTING_US / 2);
     SCENARIO_CHECK(all_rest(&w), "a replica rests no more, and nothing has happened");
-    replica_world_strike(&w);
+    replica_world_teardown(&w);
 }
 
 /* The node whose replica serves in the newest term. */
@@ -220,7 +220,7 @@ SCENARIO(a_silent_leader_is_replaced_within_a_second, SIM_FEW_SEEDS)
         sim_net_heal_all(run->sim);
         replica_world_check(&w);
     }
-    replica_world_strike(&w);
+    replica_world_teardown(&w);
 }
 
 /* Simulates `others` more active replicas on the node's core, until the node restarts. */
@@ -265,7 +265,7 @@ SCENARIO(a_crowded_leader_sends_few_heartbeats_and_keeps_its_followers, SIM_FEW_
     SCENARIO_CHECK(replies <= CROWDED_BEATS_MAX, "%d heartbeats", replies);
     SCENARIO_CHECK(sim_run_until(run->sim, all_rest, &w, 2 * ELECTED_US), "they do not quiesce");
     SCENARIO_CHECK(newest_term(&w) == term, "there was an election");
-    replica_world_strike(&w);
+    replica_world_teardown(&w);
 }
 
 /* The delay models the queues of saturated cores. It grows slowly, so that no node considers another dead. */
@@ -295,7 +295,7 @@ SCENARIO(crowded_replicas_hold_no_election_because_of_delays, SIM_FEW_SEEDS)
     silence(&w, old, CUT_OFF);
     sim_run_for(run->sim, TROUBLE_US);
     SCENARIO_CHECK(newest_leader(&w) != old, "no other replica leads");
-    replica_world_strike(&w);
+    replica_world_teardown(&w);
 }
 
 SCENARIO(a_quiesced_leader_wakes_only_when_it_loses_its_majority, SIM_FEW_SEEDS)
@@ -320,7 +320,7 @@ SCENARIO(a_quiesced_leader_wakes_only_when_it_loses_its_majority, SIM_FEW_SEEDS)
                                  : !leader->replica.role.serving,
                        "the leader is in the wrong state without %d followers", lost);
     }
-    replica_world_strike(&w);
+    replica_world_teardown(&w);
 }
 
 static struct nemesis *make_trouble(struct replica_world *w)
@@ -360,7 +360,7 @@ SCENARIO(replicas_lose_nothing_in_trouble, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
     }
     replica_world_check(&w);
     nemesis_free(m);
-    replica_world_strike(&w);
+    replica_world_teardown(&w);
 }
 
 SCENARIO(members_change_when_all_is_well, SIM_FEW_SEEDS)
@@ -372,13 +372,13 @@ SCENARIO(members_change_when_all_is_well, SIM_FEW_SEEDS)
                               .trims = run->seed % 2 == 0};
 
     replica_world_set(&w);
-    replica_wishes_start(&w);
+    replica_changes_start(&w);
     sim_run_for(run->sim, TROUBLE_US);
-    SCENARIO_CHECK(replica_wishes_end(&w), "the members are never as wished");
-    SCENARIO_CHECK(replica_wishes_fulfilled(&w) >= 2, "only %d changes of members",
-                   replica_wishes_fulfilled(&w));
+    SCENARIO_CHECK(replica_changes_end(&w), "the members are never as wished");
+    SCENARIO_CHECK(replica_changes_completed(&w) >= 2, "only %d changes of members",
+                   replica_changes_completed(&w));
     replica_world_check(&w);
-    replica_world_strike(&w);
+    replica_world_teardown(&w);
 }
 
 SCENARIO(members_change_in_trouble, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
@@ -390,15 +390,15 @@ SCENARIO(members_change_in_trouble, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
                               .trims = run->seed % 4 == 1};
 
     replica_world_set(&w);
-    replica_wishes_start(&w);
+    replica_changes_start(&w);
     struct nemesis *m = make_trouble(&w);
     sim_run_for(run->sim, TROUBLE_US);
     nemesis_calm(m);
     replica_world_blackout(&w);
-    SCENARIO_CHECK(replica_wishes_end(&w), "the members are never as wished");
+    SCENARIO_CHECK(replica_changes_end(&w), "the members are never as wished");
     replica_world_check(&w);
     nemesis_free(m);
-    replica_world_strike(&w);
+    replica_world_teardown(&w);
 }
 
 static int serving_in(const struct replica_world *w)
@@ -460,5 +460,5 @@ SCENARIO(replicas_keep_their_word_when_deposed, SIM_FEW_SEEDS)
         depose(&w, serving_in(&w));
     }
     replica_world_check(&w);
-    replica_world_strike(&w);
+    replica_world_teardown(&w);
 }

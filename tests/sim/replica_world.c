@@ -1,6 +1,6 @@
 /* tests/sim/replica_world.c: runs the replicas of one partition on full nodes, and compares their logs.
  *
- * HOW      An extra core_part opens the partition without metadata. Whatever a replica reports as committed is read from its
+ * HOW      An extra core_module opens the partition without metadata. Whatever a replica reports as committed is read from its
  *          log at once, and compared with what the other replicas have committed at those offsets.
  */
 #include "tests/sim/replica_world.h"
@@ -337,7 +337,7 @@ void replica_world_close(struct replica_node_of *n, bool for_ever)
     n->open = false;
 }
 
-static struct replica_world *the_world; /* global, because a core_part has no context argument */
+static struct replica_world *the_world; /* global, because a core_module has no context argument */
 
 static struct replica_node_of *node_of(const struct core *c)
 {
@@ -434,7 +434,7 @@ bool replica_world_up(struct replica_world *w, int node)
     promises_follow(w->promises, n->node);
     sim_release(n->parts);
     n->parts = sim_alloc(((size_t)n->node->part_count + 1) * sizeof(n->parts[0]));
-    n->parts[0] = (struct core_part){.open = part_open, .free = part_free};
+    n->parts[0] = (struct core_module){.open = part_open, .free = part_free};
     memcpy(&n->parts[1], n->node->parts, (size_t)n->node->part_count * sizeof(n->parts[0]));
     n->node->parts = n->parts;
     n->node->part_count++;
@@ -568,10 +568,10 @@ void replica_world_check(struct replica_world *w)
     check_places(w);
 }
 
-void replica_world_strike(struct replica_world *w)
+void replica_world_teardown(struct replica_world *w)
 {
     w->calm = true;
-    sim_release(w->wishes);
+    sim_release(w->changes);
     for (int i = 0; i < w->count; i++) {
         struct replica_node_of *n = &w->nodes[i];
 

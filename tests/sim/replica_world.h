@@ -15,7 +15,7 @@
 #pragma once
 
 #include "broker/config/config.h"
-#include "broker/core/part.h"
+#include "broker/core/module.h"
 #include "broker/node_life.h"
 #include "broker/replica/raft_group.h"
 #include "broker/replica/replica.h"
@@ -53,7 +53,7 @@ struct replica_node_of {
     int64_t read_to;    /* the offset up to which its log was verified */
     struct plog_read read;
     bool reading;
-    struct core_part *parts; /* the broker's parts, plus one for the replica */
+    struct core_module *parts; /* the broker's parts, plus one for the replica */
 };
 
 struct replica_world {
@@ -78,7 +78,7 @@ struct replica_world {
     int64_t goal;
     bool seldom; /* write values only rarely */
     bool calm;   /* stop writing values */
-    struct replica_wishes *wishes;
+    struct replica_changes *changes;
     struct sim_node *machines[REPLICA_NODES_MAX]; /* for a nemesis */
 };
 
@@ -98,4 +98,4 @@ void replica_world_leave(struct core *c);
 /* Opens the replica with id `n->id`, as a metadata change would. */
 enum err replica_world_open(struct replica_node_of *n, bool is_new);
 void replica_world_close(struct replica_node_of *n, bool for_ever);
-void replica_world_strike(struct replica_world *w);
+void replica_world_teardown(struct replica_world *w);

@@ -220,8 +220,8 @@ struct script_client *script_client_begin(struct cluster_stage *s)
 void script_client_end(struct script_client *c)
 {
     script_client_free(c);
-    cluster_stage_look(c->stage);
-    cluster_stage_strike(c->stage);
+    cluster_stage_check_clients(c->stage);
+    cluster_stage_teardown(c->stage);
 }
 
 /* ---- requests ---- */

@@ -158,9 +158,9 @@ void storage_forget(struct storage_host *h)
         plog_free(h->logs[i].log);
         h->logs[i].log = NULL;
     }
-    if (h->read_pool != NULL) {
-        env_pool_free(h->env, h->read_pool);
-        h->read_pool = NULL;
+    if (h->read_lane != NULL) {
+        env_lane_free(h->env, h->read_lane);
+        h->read_lane = NULL;
     }
     for (int i = 0; i < STORAGE_CORES_MAX; i++) {
         if (h->pollers[i] != NULL) {
@@ -214,7 +214,7 @@ static enum err start_stores(struct storage_host *h, struct store_recovery *r)
     struct expiry_clock clock;
 
     expiry_clock_resume(&clock, env_now_us(h->env), env_wall_ms(h->env) - h->wall_error_ms);
-    TRY(env_pool_new(h->env, "read", 2, &h->read_pool));
+    TRY(env_lane_new(h->env, "read", 2, &h->read_lane));
     for (int i = 0; i < h->cores; i++) {
         TRY(env_poller_new(h->env, &h->pollers[i]));
         struct store_config c = {.env = h->env,
@@ -225,10 +225,10 @@ static enum err start_stores(struct storage_host *h, struct store_recovery *r)
                                  .journal_file_bytes = h->journal_file_bytes,
                                  .clock = clock,
                                  .upgrade = h->upgrade,
-                                 .stream_bytes = h->stream_bytes,
+                                 .bypass_bytes = h->bypass_bytes,
                                  .freed_bytes = h->freed_bytes,
                                  .recovery = r,
-                                 .read_pool = h->read_pool};
+                                 .read_lane = h->read_lane};
         TRY(store_new(&c, &h->stores[i]));
     }
     return open_logs(h);

@@ -16,8 +16,8 @@
 #include "storage/store.h"
 #include "tests/sim/env_sim.h"
 
-/* What makes a stream of a log: never here; always; now and then. */
-static const uint64_t storage_stream_bytes[] = {0, 1, 300, 6000};
+/* What makes a log bypass the journal: never here; always; now and then. */
+static const uint64_t storage_bypass_bytes[] = {0, 1, 300, 6000};
 enum {
     STORAGE_LOGS = 5,
     STORAGE_CORES_MAX = 4,
@@ -70,12 +70,12 @@ struct storage_host {
     struct sim_node *node;
     struct env *env;
     int cores;
-    uint64_t journal_file_bytes, stream_bytes, freed_bytes; /* of store_config */
+    uint64_t journal_file_bytes, bypass_bytes, freed_bytes; /* of store_config */
     size_t memory_bytes;
     int64_t wall_error_ms;         /* storage_wall_error_set() */
     struct expiry_upgrade upgrade; /* that the next start is told */
     struct env_poller *pollers[STORAGE_CORES_MAX];
-    struct env_pool *read_pool;
+    struct env_lane *read_lane;
     struct store *stores[STORAGE_CORES_MAX];
     struct storage_log logs[STORAGE_LOGS];
     bool up, killed;    /* killed: the last one ended so, and its disk had worked */

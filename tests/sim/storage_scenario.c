@@ -185,8 +185,8 @@ SCENARIO(storage_keeps_what_it_acknowledged, 0)
     struct storage_host *h = storage_host_new(run->sim, sim_node_add(run->sim, "10.0.0.1"));
 
     h->journal_file_bytes = below(h, 2) == 0 ? 64 << 10 : 0;
-    h->stream_bytes = storage_stream_bytes[below(h, COUNT_OF(storage_stream_bytes))];
-    h->freed_bytes = h->stream_bytes == 0 ? 0 : FREED_BYTES;
+    h->bypass_bytes = storage_bypass_bytes[below(h, COUNT_OF(storage_bypass_bytes))];
+    h->freed_bytes = h->bypass_bytes == 0 ? 0 : FREED_BYTES;
     h->memory_bytes = below(h, 2) == 0 ? 512 << 10 : 8 << 20;
     for (int i = 0; i < STORAGE_LOGS; i++) {
         h->logs[i].settings.segment_bytes = 8000 << below(h, 6);
@@ -259,8 +259,8 @@ SCENARIO(a_compacted_log_keeps_the_last_value_of_each_key, 0)
 
     h->journal_file_bytes = below(h, 2) == 0 ? 64 << 10 : 0;
     h->memory_bytes = below(h, 2) == 0 ? 512 << 10 : 8 << 20;
-    h->stream_bytes = storage_stream_bytes[below(h, COUNT_OF(storage_stream_bytes))];
-    h->freed_bytes = h->stream_bytes == 0 ? 0 : FREED_BYTES;
+    h->bypass_bytes = storage_bypass_bytes[below(h, COUNT_OF(storage_bypass_bytes))];
+    h->freed_bytes = h->bypass_bytes == 0 ? 0 : FREED_BYTES;
     h->logs[KEYED_LOG].settings.segment_bytes = 4000 << below(h, 5);
     keyed_log_init(&k, h, KEYED_LOG, 5 << below(h, 10));
     k.transactions = below(h, 2) == 0;
@@ -292,8 +292,8 @@ SCENARIO(logs_that_replicas_agree_on_hold_the_same, 0)
     struct agreed_pair p;
 
     h->journal_file_bytes = below(h, 2) == 0 ? 64 << 10 : 0;
-    h->stream_bytes = storage_stream_bytes[below(h, COUNT_OF(storage_stream_bytes))];
-    h->freed_bytes = h->stream_bytes == 0 ? 0 : FREED_BYTES;
+    h->bypass_bytes = storage_bypass_bytes[below(h, COUNT_OF(storage_bypass_bytes))];
+    h->freed_bytes = h->bypass_bytes == 0 ? 0 : FREED_BYTES;
     h->memory_bytes = below(h, 2) == 0 ? 512 << 10 : 8 << 20;
     for (size_t i = 0; i < COUNT_OF(logs); i++) {
         h->logs[logs[i]].settings.segment_bytes = 1000 << below(h, 7);

@@ -67,7 +67,7 @@ static bool is_written_while_squeezed(void *context)
 {
     const struct squeeze *q = context;
 
-    cluster_stage_look(q->stage);
+    cluster_stage_check_clients(q->stage);
     sim_disk_capacity_set(q->disk, sim_disk_used(q->disk) + q->free_bytes);
     return node_writer_acked(q->stage->writers[0]) >= q->goal;
 }
@@ -96,7 +96,7 @@ SCENARIO(one_full_disk_of_two_does_not_stop_writes, SIM_FEW_SEEDS)
     sim_disk_faults_clear(q.disk);
     sim_disk_capacity_set(q.disk, sim_profile_of(run->sim)->capacity_bytes);
     check_both_replicas(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 /* ---- corruption ---- */
@@ -153,7 +153,7 @@ static bool is_repaired_or_rebuilt(void *context)
     const struct raft_group *g = takeover_group(c->stage, c->broker, 0);
     struct store_stats stats;
 
-    cluster_stage_look(c->stage);
+    cluster_stage_check_clients(c->stage);
     if (g == NULL) {
         return false;
     }
@@ -203,7 +203,7 @@ static void lose_data_on_one(struct scenario_run *run, bool other_is_away)
     check_both_replicas(&s);
     SCENARIO_CHECK(takeover_group(&s, other, 0)->config.replica_id == intact_id,
                    "the intact replica was replaced");
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 SCENARIO(the_intact_replica_of_two_wins, SIM_FEW_SEEDS)
@@ -233,5 +233,5 @@ SCENARIO(a_replica_that_led_alone_does_not_restart_without_a_segment, SIM_FEW_SE
     takeover_check_leaderless(&s);
     SCENARIO_CHECK(plog_start(takeover_group(&s, other, 0)->log) == 0,
                    "the intact replica has deleted records");
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }

@@ -145,7 +145,7 @@ SCENARIO(one_of_two_replicas_continues_alone, SIM_FEW_SEEDS)
     (void)takeover_wait_whole(&s, followers);
     cluster_stage_read_again(&s);
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 /* ---- replicas that must not lead ---- */
@@ -198,7 +198,7 @@ SCENARIO(a_replica_that_was_left_out_never_leads, SIM_FEW_SEEDS)
     takeover_power_on(&s, holder);
     cluster_stage_read_again(&s);
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 SCENARIO(a_replica_that_has_lost_its_files_never_takes_over, SIM_FEW_SEEDS)
@@ -228,7 +228,7 @@ SCENARIO(a_replica_that_has_lost_its_files_never_takes_over, SIM_FEW_SEEDS)
     takeover_power_on(&s, intact);
     cluster_stage_read_again(&s);
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 SCENARIO(takeovers_wait_for_the_feature_level, SIM_FEW_SEEDS)
@@ -245,7 +245,7 @@ SCENARIO(takeovers_wait_for_the_feature_level, SIM_FEW_SEEDS)
     takeover_check_leaderless(&s);
     takeover_power_on(&s, followers[0]);
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 /* ---- many faults at once ---- */
@@ -293,7 +293,7 @@ SCENARIO(two_replicas_race_for_a_takeover, SIM_FEW_SEEDS)
     (void)takeover_wait_whole(&s, followers);
     cluster_stage_read_again(&s);
     cluster_stage_check(&s);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }
 
 /* Partition 0 gets one, two or three replicas. */
@@ -337,5 +337,5 @@ SCENARIO(two_replicas_lose_nothing_in_trouble, SIM_WITH_NET_ERRORS | SIM_FEW_SEE
     cluster_stage_read_again(&s);
     cluster_stage_check(&s);
     nemesis_free(m);
-    cluster_stage_strike(&s);
+    cluster_stage_teardown(&s);
 }

@@ -70,7 +70,7 @@ static bool is_whole(void *stage)
 {
     const struct cluster_stage *s = stage;
 
-    cluster_stage_look(s);
+    cluster_stage_check_clients(s);
     for (int32_t p = 0; p < NODE_TOPIC_PARTITIONS; p++) {
         int leader = takeover_leader(s, p), whole = 0;
 
@@ -104,7 +104,7 @@ static bool is_written(void *context)
 {
     const struct awaited *a = context;
 
-    cluster_stage_look(a->stage);
+    cluster_stage_check_clients(a->stage);
     return node_writer_acked(a->stage->writers[0]) >= a->value;
 }
 

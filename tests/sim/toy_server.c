@@ -1,6 +1,6 @@
 /* tests/sim/toy_server.c: a server that sends back what it gets, after making it durable.
  *
- * HOW      One actor, one poller, one pool of width 1. What connections receive waits in `in`; when no job is
+ * HOW      One actor, one poller, one lane of width 1. What connections receive waits in `in`; when no job is
  *          under way all of it becomes one batch, written and synced by a job; when the job is back the bytes
  *          move to the `out` of the connections they came from and are sent.
  * FAILURE  After a failed write or sync nothing is answered any more (an fsync is not retried).
@@ -30,7 +30,7 @@ struct toy_server {
     struct env *env;
     enum toy_mode mode;
     struct env_poller *poller;
-    struct env_pool *pool;
+    struct env_lane *lane;
     struct env_thread *thread;
     int listener, file;
     uint64_t position;
@@ -132,7 +132,7 @@ static void batch_start(struct toy_server *s)
     if (s->mode != TOY_ECHO) {
         s->job = (struct env_job){job_run, s->poller, NULL};
         s->job_out = true;
-        env_job_submit(s->env, s->pool, &s->job);
+        env_job_submit(s->env, s->lane, &s->job);
     }
 }
 
@@ -224,7 +224,7 @@ enum err toy_server_new(struct env *e, enum toy_mode mode, struct toy_server **o
     if (opened != OK || env_listen(e, &at, &s->listener, &port) != OK ||
         env_poller_new(e, &s->poller) != OK ||
         env_watch(e, s->poller, s->listener, ENV_READABLE, s) != OK ||
-        env_pool_new(e, "log", 1, &s->pool) != OK ||
+        env_lane_new(e, "log", 1, &s->lane) != OK ||
         env_thread_start(e, "toy server", step, s, &s->thread) != OK) {
         toy_server_free(s);
         return opened == OK ? fail(ERR_IO, "toy server cannot start") : opened;
@@ -258,8 +258,8 @@ void toy_server_free(struct toy_server *s)
         env_unwatch(s->env, s->poller, s->listener);
         env_close_socket(s->env, s->listener);
     }
-    if (s->pool != NULL) {
-        env_pool_free(s->env, s->pool);
+    if (s->lane != NULL) {
+        env_lane_free(s->env, s->lane);
     }
     if (s->poller != NULL) {
         env_poller_free(s->env, s->poller);

@@ -74,8 +74,8 @@ static void check(struct transaction_cluster *t)
     cluster_stage_blackout(&t->cluster);
     ledger_stage_check(&t->ledger);
     cluster_stage_check(&t->cluster);
-    ledger_stage_strike(&t->ledger);
-    cluster_stage_strike(&t->cluster);
+    ledger_stage_teardown(&t->ledger);
+    cluster_stage_teardown(&t->cluster);
 }
 
 SCENARIO(transactions_in_a_cluster_are_whole_when_all_is_well, SIM_FEW_SEEDS)
@@ -165,7 +165,7 @@ SCENARIO(transactions_ahead_of_their_coordinator_survive_a_blackout, SIM_FEW_SEE
             sim_disk_faults_clear(sim_node_disk(t.machines[k]));
         }
         cluster_stage_blackout(&t.cluster);
-        ledger_stage_look(&t.ledger);
+        ledger_stage_check_clients(&t.ledger);
     }
     check(&t);
 }

@@ -39,8 +39,8 @@ static void check(struct node_stage *s, struct ledger_stage *l)
     node_stage_kill(s);
     ledger_stage_check(l);
     node_stage_check(s);
-    ledger_stage_strike(l);
-    node_stage_strike(s);
+    ledger_stage_teardown(l);
+    node_stage_teardown(s);
 }
 
 /* Each core has its own journal, so a write may survive a crash while one that it depends on, in another journal, is lost. */
@@ -73,7 +73,7 @@ SCENARIO(transactions_at_a_node_are_whole_or_not_there, SIM_WITH_NET_ERRORS)
     set(run, &s, &l, false);
     for (int i = (int)sim_random_below(s.random, TROUBLE_COUNT_MAX + 1); i > 0; i--) {
         sim_run_for(s.sim, sim_random_below(s.random, TROUBLE_EVERY_US));
-        ledger_stage_look(&l);
+        ledger_stage_check_clients(&l);
         if (sim_random_below(s.random, 3) == 0) {
             cut_power_in_slow_sync(&s);
         } else {
@@ -96,7 +96,7 @@ SCENARIO(transactions_on_a_failing_disk_are_whole_or_not_there, SIM_WITH_NET_ERR
     set(run, &s, &l, false);
     for (int i = (int)sim_random_range(s.random, 1, DISK_TROUBLE_COUNT_MAX); i > 0; i--) {
         sim_run_for(s.sim, sim_random_below(s.random, TROUBLE_EVERY_US));
-        ledger_stage_look(&l);
+        ledger_stage_check_clients(&l);
         node_trouble_disk(&s);
     }
     node_trouble_heal(&s);
@@ -114,7 +114,7 @@ SCENARIO(transactions_ahead_of_their_coordinator_survive_power_loss, SIM_FEW_SEE
         (void)sim_run_until(s.sim, ledger_stage_is_ahead, &l, TROUBLE_EVERY_US);
         node_stage_power_off(&s);
         sim_disk_faults_clear(sim_node_disk(s.machine));
-        ledger_stage_look(&l);
+        ledger_stage_check_clients(&l);
     }
     check(&s, &l);
 }

@@ -12,7 +12,7 @@ static void stand_outside(struct engine *e)
         struct core *c = node_core(e->node, i);
 
         (void)core_act_as(c);
-        admission_stand_outside(c, true);
+        admission_set_outside(c, true);
         (void)core_act_as(NULL);
         env_wake(sim_node_env(e->server), c->poller);
     }

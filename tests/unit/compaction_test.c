@@ -414,7 +414,7 @@ TEST(a_file_of_many_pieces_is_compacted_sooner_in_a_hurry)
         struct storage_host *h = host_of(&sim, 3, NULL);
         struct keyed_log k;
 
-        h->stream_bytes = 6000; /* these files bypass the page cache */
+        h->bypass_bytes = 6000; /* these files bypass the page cache */
         h->logs[LOG].settings.segment_bytes = 3 << 20;
         CHECK_OK(storage_start(h, 1));
         keyed_log_init(&k, h, LOG, 5000);

@@ -48,7 +48,7 @@ static struct storage_host *host_new(struct sim **sim, uint64_t seed, int cores)
     struct sim_profile profile = work_rough();
     struct storage_host *h = work_host(sim, seed, &profile);
 
-    h->stream_bytes = 0;
+    h->bypass_bytes = 0;
     h->journal_file_bytes = 288 << 10;
     h->memory_bytes = 16 << 20;
     for (int i = 0; i < STORAGE_LOGS; i++) {

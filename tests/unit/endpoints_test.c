@@ -28,18 +28,18 @@ static struct config *config_with(const struct setting *s)
 }
 
 /* Formats the advertised addresses as "IN=host:port OUT=host:port", with controller listeners after a '|'. */
-static struct bytes told(struct arena *arena, const struct endpoints *e)
+static struct bytes advertised(struct arena *arena, const struct endpoints *e)
 {
     struct bytes text = BYTES("");
 
     for (int i = 0; i < e->count + e->count_controllers; i++) {
-        CHECK_BYTES_EQ(e->told[i].name, e->listeners[i].name);
+        CHECK_BYTES_EQ(e->advertised[i].name, e->listeners[i].name);
         text = arena_format(arena, "%.*s%s%.*s=%.*s:%u", BYTES_ARG(text),
                             i == e->count ? "|"
                             : i == 0      ? ""
                                           : " ",
-                            BYTES_ARG(e->told[i].name), BYTES_ARG(e->told[i].host),
-                            (unsigned)e->told[i].port);
+                            BYTES_ARG(e->advertised[i].name), BYTES_ARG(e->advertised[i].host),
+                            (unsigned)e->advertised[i].port);
     }
     return text;
 }
@@ -48,7 +48,7 @@ TEST(each_listener_has_its_own_address)
 {
     static const struct {
         struct setting setting;
-        const char *told;
+        const char *advertised;
     } cases[] = {
         {{"PLAINTEXT://:9092", NULL, NULL, NULL}, "PLAINTEXT=:9092"},
         {{"PLAINTEXT://0.0.0.0:9092", NULL, NULL, NULL}, "PLAINTEXT=:9092"},
@@ -77,7 +77,7 @@ TEST(each_listener_has_its_own_address)
         struct config *c = config_with(&cases[i].setting);
         struct endpoints e;
         CHECK_OK(endpoints_of(c, &e));
-        CHECK_BYTES_EQ(told(arena, &e), bytes_of(cases[i].told));
+        CHECK_BYTES_EQ(advertised(arena, &e), bytes_of(cases[i].advertised));
         config_free(c);
     }
 }

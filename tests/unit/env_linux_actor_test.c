@@ -18,7 +18,7 @@ struct test_job {
 struct actor {
     struct env *env;
     struct env_poller *poller;
-    struct env_pool *pool;
+    struct env_lane *lane;
     struct env_thread *thread;
     bool (*act)(struct actor *a); /* after each poll; false ends the actor */
     int64_t timeout_us;
@@ -80,15 +80,15 @@ static void submit(struct actor *a, void (*run)(struct env_job *job))
 
     *j = (struct test_job){
         .job = {.run = run, .home = a->poller}, .actor = a, .number = a->submitted++};
-    env_job_submit(a->env, a->pool, &j->job);
+    env_job_submit(a->env, a->lane, &j->job);
 }
 
 static void actor_init(struct actor *a)
 {
     CHECK_OK(env_linux_new(&a->env));
     CHECK_OK(env_poller_new(a->env, &a->poller));
-    CHECK_OK(env_pool_new(a->env, "test", 1, &a->pool));
-    env_pool_run_in_place(a->env, a->pool);
+    CHECK_OK(env_lane_new(a->env, "test", 1, &a->lane));
+    env_lane_run_in_place(a->env, a->lane);
     CHECK_EQ(pipe(a->gate), 0);
 }
 
@@ -103,7 +103,7 @@ static void actor_end(struct actor *a)
     struct env_event events[EVENTS];
 
     env_thread_join(a->env, a->thread);
-    env_pool_free(a->env, a->pool);
+    env_lane_free(a->env, a->lane);
     a->done += env_poll(a->env, a->poller, events, EVENTS, 0);
     CHECK_EQ(a->run, a->submitted);
     CHECK_EQ(a->done, a->submitted);
@@ -120,7 +120,7 @@ static void wait_for(atomic_bool *flag)
     CHECK(*flag);
 }
 
-/* A job runs in place only when the pool's helper sleeps, so this gives it time. */
+/* A job runs in place only when the lane's helper sleeps, so this gives it time. */
 static bool submit_slowly(struct actor *a, void (*run)(struct env_job *job))
 {
     if (a->done == a->submitted) {

@@ -1,4 +1,4 @@
-/* tests/unit/env_linux_test.c: the real world: limits, clock, pollers, pools, actors. Files and sockets
+/* tests/unit/env_linux_test.c: the real world: limits, clock, pollers, lanes, actors. Files and sockets
  * have tests of their own beside this one. Nothing sleeps: waiting is env_poll(). */
 #include "base/env_linux_internal.h"
 #include "base/mem.h"
@@ -45,16 +45,16 @@ TEST(making_an_environment_survives_any_failed_allocation)
     for (uint64_t nth = 1; nth < 10; nth++) {
         struct env *e = NULL;
         struct env_poller *p = NULL;
-        struct env_pool *l = NULL;
+        struct env_lane *l = NULL;
         (void)mem_fail_nth(nth);
         enum err result = env_linux_new(&e);
         result = result != OK ? result : env_poller_new(e, &p);
-        result = result != OK ? result : env_pool_new(e, "pool", 2, &l);
+        result = result != OK ? result : env_lane_new(e, "lane", 2, &l);
         bool reached = mem_fail_nth(0) == 0;
         CHECK_EQ(result, reached ? ERR_NOMEM : OK);
         CHECK_EQ(nth <= 3, reached);
         if (e != NULL) {
-            env_pool_free(e, l);
+            env_lane_free(e, l);
             env_poller_free(e, p);
         }
         env_linux_free(e);
@@ -251,7 +251,7 @@ struct count_job {
     struct env_job job;
     int number;
     _Atomic int *at_once, *at_once_max;
-    int *plain; /* written without a lock: right only if jobs of a pool of one exclude each other */
+    int *plain; /* written without a lock: right only if jobs of a lane of one exclude each other */
 };
 
 static void count(struct env_job *job)
@@ -273,13 +273,13 @@ static void run_jobs(struct arena *arena, int width, bool ordered)
 {
     struct env *e = new_env();
     struct env_poller *p = new_poller(e);
-    struct env_pool *l;
+    struct env_lane *l;
     struct env_event events[EVENTS];
     struct count_job *jobs = ARENA_ARRAY(arena, struct count_job, JOB_COUNT);
     _Atomic int at_once = 0, at_once_max = 0;
     int plain = 0, done = 0;
 
-    CHECK_OK(env_pool_new(e, "test", width, &l));
+    CHECK_OK(env_lane_new(e, "test", width, &l));
     for (int i = 0; i < JOB_COUNT; i++) {
         jobs[i] = (struct count_job){.job = {.run = count, .home = p},
                                      .number = i,
@@ -299,17 +299,17 @@ static void run_jobs(struct arena *arena, int width, bool ordered)
     }
     CHECK(at_once_max >= 1 && at_once_max <= width);
     CHECK_EQ(env_poll(e, p, events, EVENTS, 0), 0);
-    env_pool_free(e, l);
+    env_lane_free(e, l);
     env_poller_free(e, p);
     env_linux_free(e);
 }
 
-TEST(a_pool_of_width_one_keeps_order)
+TEST(a_lane_of_width_one_keeps_order)
 {
     run_jobs(arena, 1, true);
 }
 
-TEST(a_wide_pool_runs_everything_and_never_more_at_once_than_its_width)
+TEST(a_wide_lane_runs_everything_and_never_more_at_once_than_its_width)
 {
     run_jobs(arena, 4, false);
 }
@@ -335,7 +335,7 @@ TEST(each_step_runs_once_and_all_have_ended_on_return)
 }
 
 /* Each of two jobs ends only after the other has begun, and both are submitted while one thread is idle,
- * or about to be: the pool must see that it needs a second. */
+ * or about to be: the lane must see that it needs a second. */
 struct bootstrap_config {
     struct env_job job;
     _Atomic bool *wait_for, *set;
@@ -361,24 +361,24 @@ static void wait_for_jobs(struct env *e, struct env_poller *p, int count)
     }
 }
 
-TEST(two_jobs_of_a_wide_pool_run_at_the_same_time)
+TEST(two_jobs_of_a_wide_lane_run_at_the_same_time)
 {
     struct env *e = new_env();
     struct env_poller *p = new_poller(e);
 
     for (int round = 0; round < 50; round++) {
-        struct env_pool *l;
+        struct env_lane *l;
         _Atomic bool a_came = false, b_came = false, alone = true;
         struct bootstrap_config first = {{.run = meet, .home = p}, &alone, &alone};
         struct bootstrap_config a = {{.run = meet, .home = p}, &b_came, &a_came};
         struct bootstrap_config b = {{.run = meet, .home = p}, &a_came, &b_came};
-        CHECK_OK(env_pool_new(e, "test", 2, &l));
+        CHECK_OK(env_lane_new(e, "test", 2, &l));
         env_job_submit(e, l, &first.job);
         wait_for_jobs(e, p, 1);
         env_job_submit(e, l, &a.job);
         env_job_submit(e, l, &b.job);
         wait_for_jobs(e, p, 2);
-        env_pool_free(e, l);
+        env_lane_free(e, l);
     }
     env_poller_free(e, p);
     env_linux_free(e);
@@ -394,36 +394,36 @@ TEST(a_poller_may_be_freed_as_soon_as_its_last_job_has_come_back)
 {
     enum { ROUNDS = 2000 };
     struct env *e = new_env();
-    struct env_pool *pool;
+    struct env_lane *lane;
 
-    CHECK_OK(env_pool_new(e, "test", 1, &pool));
+    CHECK_OK(env_lane_new(e, "test", 1, &lane));
     for (int i = 0; i < ROUNDS; i++) {
         struct env_job job = {.run = do_nothing, .home = new_poller(e)};
 
-        env_job_submit(e, pool, &job);
+        env_job_submit(e, lane, &job);
         wait_for_jobs(e, job.home, 1);
         env_poller_free(e, job.home);
     }
-    env_pool_free(e, pool);
+    env_lane_free(e, lane);
     env_linux_free(e);
 }
 
-TEST(freeing_a_pool_waits_for_its_jobs)
+TEST(freeing_a_lane_waits_for_its_jobs)
 {
     struct env *e = new_env();
     struct env_poller *p = new_poller(e);
-    struct env_pool *l;
+    struct env_lane *l;
     struct env_event events[EVENTS];
     struct count_job jobs[EVENTS / 2];
     _Atomic int at_once = 0, at_once_max = 0;
 
-    CHECK_OK(env_pool_new(e, "test", 3, &l));
+    CHECK_OK(env_lane_new(e, "test", 3, &l));
     for (int i = 0; i < EVENTS / 2; i++) {
         jobs[i] = (struct count_job){
             .job = {.run = count, .home = p}, .at_once = &at_once, .at_once_max = &at_once_max};
         env_job_submit(e, l, &jobs[i].job);
     }
-    env_pool_free(e, l);
+    env_lane_free(e, l);
     CHECK_EQ(env_poll(e, p, events, EVENTS, 0), EVENTS / 2);
     env_poller_free(e, p);
     env_linux_free(e);

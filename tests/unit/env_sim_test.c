@@ -33,21 +33,21 @@ static void count_run(struct env_job *job)
     c->ended_us = env_now_us(c->env);
 }
 
-TEST(jobs_of_a_narrow_pool_run_in_order_and_come_home_after_their_time)
+TEST(jobs_of_a_narrow_lane_run_in_order_and_come_home_after_their_time)
 {
     struct sim *s = sim_new(1, NULL);
     struct env *e = sim_node_env(sim_node_add(s, "10.0.0.1"));
     struct counting_job jobs[4];
     struct env_event events[8];
     struct env_poller *poller;
-    struct env_pool *pool;
+    struct env_lane *lane;
     int next = 0;
 
     CHECK_OK(env_poller_new(e, &poller));
-    CHECK_OK(env_pool_new(e, "one", 1, &pool));
+    CHECK_OK(env_lane_new(e, "one", 1, &lane));
     for (int i = 0; i < 4; i++) {
         jobs[i] = (struct counting_job){.job = {count_run, poller, NULL}, .env = e, .next = &next};
-        env_job_submit(e, pool, &jobs[i].job);
+        env_job_submit(e, lane, &jobs[i].job);
     }
     CHECK_EQ(next, 0);
     CHECK_EQ(env_poll(e, poller, events, 8, 0), 0);
@@ -60,30 +60,30 @@ TEST(jobs_of_a_narrow_pool_run_in_order_and_come_home_after_their_time)
         CHECK(jobs[i].ended_us >= jobs[i].began_us + 100);
         CHECK(i == 0 || jobs[i].began_us >= jobs[i - 1].ended_us);
     }
-    env_pool_free(e, pool);
+    env_lane_free(e, lane);
     env_poller_free(e, poller);
     sim_free(s);
 }
 
-TEST(freeing_a_pool_finishes_its_jobs)
+TEST(freeing_a_lane_finishes_its_jobs)
 {
     struct sim *s = sim_new(1, NULL);
     struct env *e = sim_node_env(sim_node_add(s, "10.0.0.1"));
     struct counting_job jobs[3];
     struct env_event events[8];
     struct env_poller *poller;
-    struct env_pool *pool;
+    struct env_lane *lane;
     int next = 0;
 
     CHECK_OK(env_poller_new(e, &poller));
-    CHECK_OK(env_pool_new(e, "two", 2, &pool));
+    CHECK_OK(env_lane_new(e, "two", 2, &lane));
     for (int i = 0; i < 3; i++) {
         jobs[i] = (struct counting_job){.job = {count_run, poller, NULL}, .env = e, .next = &next};
-        env_job_submit(e, pool, &jobs[i].job);
+        env_job_submit(e, lane, &jobs[i].job);
     }
     CHECK(sim_step(s)); /* one has run, one waits for its start, one is queued */
     CHECK_EQ(next, 1);
-    env_pool_free(e, pool);
+    env_lane_free(e, lane);
     CHECK_EQ(next, 3);
     CHECK_EQ(env_poll(e, poller, events, 8, 0), 3);
     sim_run_until_idle(s);
@@ -97,20 +97,20 @@ TEST(a_job_at_the_crash_point_takes_its_machine_down)
     struct sim_node *n = sim_node_add(s, "10.0.0.1");
     struct env *e = sim_node_env(n);
     struct env_poller *poller;
-    struct env_pool *pool;
+    struct env_lane *lane;
     int next = 0;
     struct counting_job job;
 
     CHECK_OK(env_poller_new(e, &poller));
-    CHECK_OK(env_pool_new(e, "one", 1, &pool));
+    CHECK_OK(env_lane_new(e, "one", 1, &lane));
     job = (struct counting_job){.job = {count_run, poller, NULL}, .env = e, .next = &next};
     sim_disk_crash_in(sim_node_disk(n), 2);
-    env_job_submit(e, pool, &job.job);
+    env_job_submit(e, lane, &job.job);
     sim_run_until_idle(s);
     CHECK_EQ(next, 1);
     CHECK(!sim_node_up(n));
     CHECK(sim_node_env(n) == NULL);
-    env_pool_free(e, pool); /* the dead door takes these */
+    env_lane_free(e, lane); /* the dead door takes these */
     env_poller_free(e, poller);
     CHECK_OK(env_mkdir(sim_node_restart(n), "/d"));
     sim_free(s);

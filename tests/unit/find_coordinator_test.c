@@ -74,7 +74,7 @@ TEST(a_group_is_coordinated_where_its_partition_is_led)
     bench_init(b, arena, 3, true);
     find_coordinator_request_init(&in);
     in.key = BYTES("group");
-    leader_heard(image_topic_by_name(b->rq.image, OFFSETS_TOPIC), 0, (struct leader){8, 1});
+    leader_update_known(image_topic_by_name(b->rq.image, OFFSETS_TOPIC), 0, (struct leader){8, 1});
     for (int fenced = 0; fenced < 2; fenced++) {
         const struct image *before = b->rq.image;
         CHECK_OK(image_edit_new(before, &e));

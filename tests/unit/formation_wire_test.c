@@ -44,7 +44,7 @@ TEST(a_message_comes_back_as_it_was)
 
 TEST(a_message_that_ends_early_or_counts_too_much_is_refused)
 {
-    const struct formation_message m = full(), none = {.kind = FORMATION_ASK};
+    const struct formation_message m = full(), none = {.kind = FORMATION_GET_STATE};
     uint8_t at[FORMATION_BYTES_MAX];
     struct formation_message out;
     size_t len = formation_write(&m, at);

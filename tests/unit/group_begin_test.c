@@ -156,7 +156,7 @@ TEST(a_hidden_end_stays_until_there_is_a_leader_and_the_log_can_be_cut)
     CHECK_OK(storage_hide_end(s->host, LOG, path));
     group_set(s);
     CHECK(begins(s));
-    s->group.news_waits = true; /* there are no peers to notify */
+    s->group.notification_queued = true; /* there are no peers to notify */
     map_add(&s->core.groups, raft_group_hash(&s->group.config.key), &s->group.link);
     (void)core_act_as(&s->core);
     hear_leader(s, TERM - 1); /* a stale term */

@@ -7,7 +7,7 @@ enum {
     RECORDS = 16,
     VALUE_BYTES = 8000,
     BATCH_BYTES = RECORDS * VALUE_BYTES,
-    STREAM_BYTES = 100 << 10, /* so a stream preallocates 1.6 MB at most */
+    BYPASS_BYTES = 100 << 10, /* so a bypass preallocates 1.6 MB at most */
     STEP_US = 1000,
     STEPS_MAX = 5000,
 };
@@ -18,7 +18,7 @@ static struct storage_host *host_new(struct sim **sim, uint64_t seed, int cores,
     struct storage_host *h = work_host(sim, seed, NULL);
 
     h->journal_file_bytes = 256 << 10;
-    h->stream_bytes = STREAM_BYTES;
+    h->bypass_bytes = BYPASS_BYTES;
     h->memory_bytes = 1 << 20; /* so the reserve is small beside what is preallocated */
     for (int i = 0; i < STORAGE_LOGS; i++) {
         h->logs[i].settings.segment_bytes = segment_bytes;

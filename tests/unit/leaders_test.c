@@ -40,7 +40,7 @@ TEST(a_leader_is_not_known_before_it_is_heard_of_and_older_news_change_nothing)
 
     check(i, 0, -1, -1);
     for (size_t k = 0; k < COUNT_OF(heard); k++) {
-        leader_heard(image_topic_by_id(i, topic_id), 0, heard[k]);
+        leader_update_known(image_topic_by_id(i, topic_id), 0, heard[k]);
         check(i, 0, known[k].broker, known[k].epoch);
         check(i, 1, -1, -1);
     }
@@ -55,14 +55,14 @@ TEST(a_leader_that_steps_down_is_named_no_more_unless_another_has_followed)
     const struct image *i = with(NULL, 1);
     const struct image_topic *t = image_topic_by_id(i, topic_id);
 
-    leader_heard(t, 0, (struct leader){3, 5});
+    leader_update_known(t, 0, (struct leader){3, 5});
     leader_stepped_down(t, 0,
                         (struct leader){4, 6}); /* ignored, because broker 4 is not the leader */
     leader_stepped_down(t, 0, (struct leader){3, 4});
     check(i, 0, 3, 5);
     leader_stepped_down(t, 0, (struct leader){3, 6});
     check(i, 0, -1, 5);
-    leader_heard(t, 0, (struct leader){4, 5});
+    leader_update_known(t, 0, (struct leader){4, 5});
     check(i, 0, 4, 5);
     image_unref(i);
 }
@@ -73,8 +73,8 @@ TEST(a_topic_that_grows_keeps_its_leaders_and_those_heard_of_meanwhile)
 
     for (int32_t count = 2; count <= 300; count = count * 3 / 2 + 1) {
         i = with(i, count);
-        leader_heard(image_topic_by_id(first, topic_id), 0, (struct leader){count, count});
-        leader_heard(image_topic_by_id(i, topic_id), count - 1, (struct leader){count, 1});
+        leader_update_known(image_topic_by_id(first, topic_id), 0, (struct leader){count, count});
+        leader_update_known(image_topic_by_id(i, topic_id), count - 1, (struct leader){count, 1});
         check(i, 0, count, count);
         check(i, count - 1, count, 1);
     }

@@ -53,11 +53,11 @@ TEST(a_replica_may_lack_records_until_it_is_known_that_none_does)
     core->now_us++;
     CHECK(!maintenance_may_lack(p));
 
-    replicas_behind_heard(topic, 0, 1, THIRD_REPLICA);
+    replicas_behind_update(topic, 0, 1, THIRD_REPLICA);
     CHECK(!maintenance_may_lack(p)); /* that report was for another partition */
-    replicas_behind_heard(topic, PARTITION, 1, THIRD_REPLICA);
+    replicas_behind_update(topic, PARTITION, 1, THIRD_REPLICA);
     CHECK(maintenance_may_lack(p));
-    replicas_behind_heard(topic, PARTITION, 1, 0);
+    replicas_behind_update(topic, PARTITION, 1, 0);
     CHECK(!maintenance_may_lack(p));
 
     p->key.topic_id.at[0]++;

@@ -372,11 +372,11 @@ TEST(a_snapshot_that_a_crash_interrupts_is_fetched_again)
 /* ---- quorum queries ---- */
 
 struct asked {
-    struct quorum_question question;
+    struct quorum_query question;
     int answers;
 };
 
-static void looked(struct quorum_question *q)
+static void looked(struct quorum_query *q)
 {
     CONTAINER_OF(q, struct asked, question)->answers++;
 }
@@ -387,7 +387,7 @@ static void look(struct place *p, int id, struct asked *a)
 
     *a = (struct asked){.question.done = looked};
     (void)core_act_as(c);
-    quorum_ask(c, &a->question);
+    quorum_query_submit(c, &a->question);
     (void)core_act_as(NULL);
     env_wake(c->env, c->poller);
     sim_run_for(p->sim, SECOND_US);
@@ -421,14 +421,14 @@ TEST(the_controller_alone_says_how_far_the_replicas_of_the_metadata_are)
     for (int id = 0; id < NODES; id++) {
         CHECK(replica_of(&a, id)->voter);
         CHECK_EQ(replica_of(&a, id)->end, a.question.high_watermark);
-        CHECK(replica_of(&a, id)->heard_ms > 0);
+        CHECK(replica_of(&a, id)->last_response_ms > 0);
     }
-    int64_t before = replica_of(&a, controller)->heard_ms;
+    int64_t before = replica_of(&a, controller)->last_response_ms;
     node_down(&p, other);
     sim_run_for(p.sim, 10 * SECOND_US);
     look(&p, controller, &a);
-    CHECK(replica_of(&a, controller)->heard_ms >= before + 10 * 1000);
-    CHECK(replica_of(&a, other)->heard_ms < before + 1000);
+    CHECK(replica_of(&a, controller)->last_response_ms >= before + 10 * 1000);
+    CHECK(replica_of(&a, other)->last_response_ms < before + 1000);
     CHECK(replica_of(&a, other)->caught_up_ms < before + 1000);
     place_free(&p);
 }

@@ -43,7 +43,7 @@ static void bench_init(struct bench *b, struct arena *arena)
         e, &(struct image_topic){
                .id = ID_B, .name = BYTES("b"), .partitions = &partition, .partition_count = 1});
     CHECK_OK(image_edit_finish(e, 1, &b->rq.image));
-    leader_heard(image_topic_by_id(b->rq.image, ID_A), 0, (struct leader){7, 0});
+    leader_update_known(image_topic_by_id(b->rq.image, ID_A), 0, (struct leader){7, 0});
     metadata_request_init(&b->in);
     metadata_response_init(&b->out);
     b->in.allow_auto_topic_creation = false;
@@ -164,8 +164,8 @@ static void more_brokers(struct bench *b)
                .id = ID_OTHER, .name = BYTES("c"), .partitions = partitions, .partition_count = 2});
     CHECK_OK(image_edit_finish(e, 2, &b->rq.image));
     image_unref(before);
-    leader_heard(image_topic_by_id(b->rq.image, ID_OTHER), 0, (struct leader){7, 1});
-    leader_heard(image_topic_by_id(b->rq.image, ID_OTHER), 1, (struct leader){8, 1});
+    leader_update_known(image_topic_by_id(b->rq.image, ID_OTHER), 0, (struct leader){7, 1});
+    leader_update_known(image_topic_by_id(b->rq.image, ID_OTHER), 1, (struct leader){8, 1});
 }
 
 static void check_nodes(struct int32_array found, int32_t first, int32_t count)

@@ -5,7 +5,7 @@
 #include "base/crc32c.h"
 
 static const struct peer_item item = {.kind = 1,
-                                      .form = PEER_ASKED,
+                                      .form = PEER_FORM_REQUEST,
                                       .status = 2,
                                       .group = {{1, 2, 3}},
                                       .partition = -4,

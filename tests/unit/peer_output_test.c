@@ -23,15 +23,15 @@ static int heartbeats_taken(struct peer_output *o)
 
 static void drain(struct peer_output *o)
 {
-    for (struct peer_sheet *s = peer_output_take(o); s != NULL; s = peer_output_take(o)) {
-        peer_sheet_free(s);
+    for (struct peer_out_frame *s = peer_output_take(o); s != NULL; s = peer_output_take(o)) {
+        peer_out_frame_free(s);
     }
 }
 
 TEST(a_bulk_channel_that_is_full_of_entries_still_takes_a_bounded_number_of_heartbeats)
 {
     struct peer_output o = {
-        .channel = PEER_BULK, .bytes_max = CHANNEL_BYTES, .sheet_bytes = SHEET_BYTES};
+        .channel = PEER_BULK, .bytes_max = CHANNEL_BYTES, .frame_capacity = SHEET_BYTES};
 
     for (int round = 0; round < 2; round++) {
         CHECK_OK(peer_output_put(&o, &append));

@@ -42,7 +42,7 @@ static void asked(struct core *on, const struct peer_message *m, struct peer_req
         seen.question = q;
         return;
     }
-    peers_answer(on, q, m->head);
+    peers_respond(on, q, m->head);
 }
 
 static void changed(struct core *on, int32_t node, bool alive)
@@ -499,7 +499,7 @@ TEST(a_question_without_an_answer_says_why)
     sim_run_for(s.sim, 2 * SECOND_US);
     CHECK_ERR(answer.err, ERR_AGAIN);
     struct core *c = stage_enter(&s, 1, 0);
-    peers_answer(c, seen.question, BYTES("too late"));
+    peers_respond(c, seen.question, BYTES("too late"));
     stage_leave(c);
     ask(&s, &call, 1, PEER_RAFT, "later");
     sim_run_for(s.sim, SECOND_US / 2);

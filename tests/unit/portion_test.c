@@ -15,7 +15,7 @@ struct many {
     struct sim_node *node;
     struct env *env;
     struct env_poller *poller;
-    struct env_pool *read_pool;
+    struct env_lane *read_lane;
     struct store *store;
     struct plog *logs[LOGS];
 };
@@ -23,14 +23,14 @@ struct many {
 static enum err open_all(struct many *m, struct store_recovery *r)
 {
     TRY(env_poller_new(m->env, &m->poller));
-    TRY(env_pool_new(m->env, "read", 1, &m->read_pool));
+    TRY(env_lane_new(m->env, "read", 1, &m->read_lane));
     struct store_config config = {.env = m->env,
                                   .home = m->poller,
                                   .data_dir = DATA_DIR,
                                   .memory_bytes_max = MEMORY_BYTES,
                                   .files_max = STORE_FILES_MIN,
                                   .recovery = r,
-                                  .read_pool = m->read_pool};
+                                  .read_lane = m->read_lane};
 
     expiry_clock_resume(&config.clock, env_now_us(m->env), env_wall_ms(m->env));
     TRY(store_new(&config, &m->store));
@@ -57,7 +57,7 @@ static void end_process(struct many *m, bool power_off)
     for (int i = 0; i < LOGS; i++) {
         plog_free(m->logs[i]);
     }
-    env_pool_free(m->env, m->read_pool);
+    env_lane_free(m->env, m->read_lane);
     env_poller_free(m->env, m->poller);
     *m = (struct many){.sim = m->sim, .node = m->node, .env = sim_node_restart(m->node)};
 }
@@ -181,7 +181,7 @@ TEST(a_portion_is_synced_by_a_real_helper_thread)
     CHECK(p != NULL);
     CHECK_OK(portion_add_checkpoint(p, BYTES("x"), NULL, "/nonexistent/topics/many/0"));
     portion_sync_begin(p);
-    CHECK(p->pool != NULL);
+    CHECK(p->lane != NULL);
     portion_wait(p);
     CHECK_EQ(p->checkpoints.len, 1);
     list_for_each (&p->checkpoints, link) {

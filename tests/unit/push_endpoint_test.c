@@ -10,7 +10,7 @@ static enum share_outcome judge(struct push_endpoint *p, int64_t offset, int sta
 {
     struct http_client_response response = {.status = MAX(status, 0), .sent = status != NOT_SENT};
 
-    return push_endpoint_judge(p, &(struct consumed){.offset = offset}, &response, now_us);
+    return push_endpoint_classify(p, &(struct consumed){.offset = offset}, &response, now_us);
 }
 
 static struct share_limits limits_at(const struct push_endpoint *p, uint64_t now_us)

@@ -1,7 +1,7 @@
 /* tests/unit/queue_headers_test.c: how a queue topic validates the `weir-` headers of a batch, and which ids are duplicates. */
 #include "protocol/queue_headers.h"
 
-#include "broker/queues/lane_ids.h"
+#include "broker/queues/band_ids.h"
 #include "protocol/batch_builder.h"
 #include "protocol/batch_validate.h"
 #include "tests/harness/test.h"
@@ -172,31 +172,31 @@ TEST(a_stored_record_keeps_its_valid_weir_headers_beside_an_invalid_one)
     buf_deinit(&bytes);
 }
 
-static struct lane_id id_of(int n, int64_t timestamp_ms)
+static struct band_id id_of(int n, int64_t timestamp_ms)
 {
     char text[16];
 
     (void)snprintf(text, sizeof(text), "%d", n);
-    return lane_id_of(bytes_of(text), timestamp_ms);
+    return band_id_of(bytes_of(text), timestamp_ms);
 }
 
-static bool repeats(const struct lane_ids *ids, int n, int64_t timestamp_ms)
+static bool repeats(const struct band_ids *ids, int n, int64_t timestamp_ms)
 {
-    struct lane_id id = id_of(n, timestamp_ms);
+    struct band_id id = id_of(n, timestamp_ms);
 
-    return lane_ids_repeat(ids, &id, 100);
+    return band_ids_repeat(ids, &id, 100);
 }
 
-static void remember(struct lane_ids *ids, int n, int64_t timestamp_ms)
+static void remember(struct band_ids *ids, int n, int64_t timestamp_ms)
 {
-    struct lane_id id = id_of(n, timestamp_ms);
+    struct band_id id = id_of(n, timestamp_ms);
 
-    lane_ids_add(ids, &id, &(struct lane_id_rules){100, 1000, NOW + 1000});
+    band_ids_add(ids, &id, &(struct band_id_rules){100, 1000, NOW + 1000});
 }
 
 TEST(a_weir_id_repeats_within_the_window_and_the_oldest_is_forgotten_first)
 {
-    struct lane_ids ids = {0};
+    struct band_ids ids = {0};
 
     (void)arena;
     for (int n = 0; n < 2500; n++) {
@@ -214,5 +214,5 @@ TEST(a_weir_id_repeats_within_the_window_and_the_oldest_is_forgotten_first)
     remember(&ids, 2, NOW + 900);
     remember(&ids, 3, NOW + 3600000);
     CHECK(repeats(&ids, 2, NOW + 950));
-    lane_ids_deinit(&ids);
+    band_ids_deinit(&ids);
 }

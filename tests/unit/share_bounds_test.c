@@ -1,8 +1,8 @@
 /* tests/unit/share_bounds_test.c: share groups with very large states, changed settings and many members; their state topic. */
 #include "broker/image/internal_topics.h"
 #include "broker/queues/share_events.h"
+#include "broker/queues/share_format.h"
 #include "broker/queues/share_leader.h"
-#include "broker/queues/share_stored.h"
 #include "schema/delete_records.h"
 #include "schema/delete_topics.h"
 #include "tests/sim/share_stage.h"
@@ -41,7 +41,7 @@ static void scatter(struct trio *t, enum share_ack_type type)
     }
 }
 
-/* Removed in one save, 25 times as many spans would exceed QUEUE_STATE_UNSENT_BYTES_MAX, and do so again after each reload. */
+/* Removed in one save, 25 times as many spans would exceed DURABLE_MAP_UNSENT_BYTES_MAX, and do so again after each reload. */
 static void check_removed_in_portions(struct trio *t, uint64_t saves_before)
 {
     stage_run_ms(t, 10000);

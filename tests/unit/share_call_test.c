@@ -148,7 +148,7 @@ TEST(share_fetches_wait_in_line_and_end_with_the_topic)
     }
     struct core *core = trio_enter(&t, 0, calls[0]->call.core->index);
 
-    share_call_hurry(&calls[0]->call);
+    share_call_stop_waiting(&calls[0]->call);
     trio_leave(core);
     CHECK_EQ(stage_wait(&t, calls[0])->count, 0);
     stage_produce(&t, (struct stage_batch){.count = 3});

@@ -1,4 +1,4 @@
-/* tests/unit/share_index_test.c: share groups whose lane index is behind the log, missing or damaged. */
+/* tests/unit/share_index_test.c: share groups whose band index is behind the log, missing or damaged. */
 #include "broker/queues/share_acquire.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"

@@ -1,4 +1,4 @@
-/* tests/unit/share_queue_test.c: back-off, dead letters, order per key, lanes, filters, expiry and the depth limit. */
+/* tests/unit/share_queue_test.c: back-off, dead letters, order per key, bands, filters, expiry and the depth limit. */
 #include "broker/queues/share_metrics.h"
 #include "tests/sim/share_stage.h"
 

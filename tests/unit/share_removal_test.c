@@ -61,7 +61,7 @@ TEST(share_removed_records_are_counted_exactly_with_priorities_and_delays)
 
     trio_down(&t, leader);
     stage_run_ms(&t, 10000);
-    CHECK(stage_leader(&t) != leader && stage_metrics(&t, 0).has_figures);
+    CHECK(stage_leader(&t) != leader && stage_metrics(&t, 0).has_values);
     CHECK_EQ(removed(&t), 0);
     CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 5000), 18, 19);
     trio_free(&t);

@@ -75,7 +75,7 @@ static enum share_limit limit(struct queue *q)
 static void check_invariants(struct queue *q)
 {
     struct partition *p = enter(q);
-    const char *why = lanes_check(p);
+    const char *why = bands_check(p);
 
     why = why != NULL ? why : share_check(p);
     CHECK_SAYS(why == NULL, "%s", why);
@@ -580,7 +580,7 @@ TEST(share_groups_store_nothing_new_below_feature_level_2)
             const struct share_partition *sp = share_leader_find(share_leader_active(p), GROUP);
 
             CHECK(sp->state.postponed.count == 0 &&
-                  lanes_position(sp->lanes)->lanes[0].pass_ms == 0);
+                  bands_position(sp->bands)->bands[0].pass_ms == 0);
             trio_leave(p->core);
             stage_run_ms(&q->t, 300);
             (void)work(q, 10, SHARE_ACK_ACCEPT);

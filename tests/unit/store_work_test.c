@@ -28,7 +28,7 @@ struct storage_host *work_host(struct sim **sim, uint64_t seed, const struct sim
 
     seed_now = seed;
     h->journal_file_bytes = JOURNAL_BYTES;
-    h->stream_bytes = storage_stream_bytes[seed % COUNT_OF(storage_stream_bytes)];
+    h->bypass_bytes = storage_bypass_bytes[seed % COUNT_OF(storage_bypass_bytes)];
     for (int i = 0; i < STORAGE_LOGS; i++) {
         h->logs[i].settings.segment_bytes = SEGMENT_BYTES;
     }

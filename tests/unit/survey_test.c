@@ -30,16 +30,16 @@ static struct surveyed three_replicas(void)
     return s;
 }
 
-static enum survey_verdict verdict(struct surveyed *s)
+static enum survey_outcome outcome(struct surveyed *s)
 {
     const struct image_topic topic = {.partitions = &s->partition, .partition_count = 1};
     const struct replica_state *states[COUNT] = {&s->states[0], &s->states[1], &s->states[2]};
     struct survey_replica replicas[COUNT];
     struct survey_row row = {.topic = &topic, .replicas = replicas};
 
-    survey_judge(&row, states);
+    survey_evaluate(&row, states);
     s->row = (struct survey_row){.survivor = row.survivor, .term_seen = row.term_seen};
-    return row.verdict;
+    return row.outcome;
 }
 
 TEST(a_majority_that_can_vote_is_never_forced)
@@ -48,11 +48,11 @@ TEST(a_majority_that_can_vote_is_never_forced)
 
     s.states[0] = (struct replica_state){0};
     s.states[1].last.index = 9;
-    CHECK_EQ(verdict(&s), SURVEY_ELECTS);
+    CHECK_EQ(outcome(&s), SURVEY_ELECTS);
     s.states[1].condition = REPLICA_STARTING;
-    CHECK_EQ(verdict(&s), SURVEY_ELECTS);
+    CHECK_EQ(outcome(&s), SURVEY_ELECTS);
     s.states[1].condition = REPLICA_LEADING;
-    CHECK_EQ(verdict(&s), SURVEY_HAS_LEADER);
+    CHECK_EQ(outcome(&s), SURVEY_HAS_LEADER);
     CHECK_EQ(s.row.survivor, -1);
 }
 
@@ -64,12 +64,12 @@ TEST(the_survivor_has_the_latest_term_and_then_the_longest_log)
     s.states[1].last.index = 11;
     s.states[2].last = (struct raft_bound){20, 3};
     s.states[2].term = 9;
-    CHECK_EQ(verdict(&s), SURVEY_NEEDS_FORCE);
+    CHECK_EQ(outcome(&s), SURVEY_NEEDS_FORCE);
     CHECK(s.row.survivor == 1 && s.row.term_seen == 9);
     s.states[1].condition = REPLICA_FAILED;
-    CHECK(verdict(&s) == SURVEY_NEEDS_FORCE && s.row.survivor == 0);
+    CHECK(outcome(&s) == SURVEY_NEEDS_FORCE && s.row.survivor == 0);
     s.states[0].condition = s.states[2].condition = REPLICA_FAILED;
-    CHECK_EQ(verdict(&s), SURVEY_NO_SURVIVOR);
+    CHECK_EQ(outcome(&s), SURVEY_NO_SURVIVOR);
 }
 
 TEST(of_equally_complete_survivors_an_intact_one_is_chosen)
@@ -79,9 +79,9 @@ TEST(of_equally_complete_survivors_an_intact_one_is_chosen)
     s.states[1].condition = REPLICA_DAMAGED;
     s.states[2] = (struct replica_state){0};
     s.states[0].is_corrupt = true;
-    CHECK(verdict(&s) == SURVEY_NEEDS_FORCE && s.row.survivor == 1);
+    CHECK(outcome(&s) == SURVEY_NEEDS_FORCE && s.row.survivor == 1);
     s.states[0].last.index++;
-    CHECK(verdict(&s) == SURVEY_NEEDS_FORCE && s.row.survivor == 0);
+    CHECK(outcome(&s) == SURVEY_NEEDS_FORCE && s.row.survivor == 0);
 }
 
 TEST(a_joint_configuration_needs_both_majorities)
@@ -94,7 +94,7 @@ TEST(a_joint_configuration_needs_both_majorities)
         s.states[i].voters[1][0] = s.states[0].id;
         s.states[i].voters[1][1] = replica_id_make(3, 0);
     }
-    CHECK_EQ(verdict(&s), SURVEY_NEEDS_FORCE);
+    CHECK_EQ(outcome(&s), SURVEY_NEEDS_FORCE);
 }
 
 TEST(a_replica_that_can_take_over_without_loss_is_not_forced)
@@ -104,9 +104,9 @@ TEST(a_replica_that_can_take_over_without_loss_is_not_forced)
     s.states[1] = s.states[2] = (struct replica_state){0};
     s.states[0].voter_count[0] = 2;
     s.states[0].is_essential = true;
-    CHECK_EQ(verdict(&s), SURVEY_ELECTS);
+    CHECK_EQ(outcome(&s), SURVEY_ELECTS);
     s.partition.takeover = (struct image_takeover){.replica_id = replica_id_make(2, 0), .term = 5};
-    CHECK_EQ(verdict(&s), SURVEY_NEEDS_FORCE);
+    CHECK_EQ(outcome(&s), SURVEY_NEEDS_FORCE);
 }
 
 TEST(a_forced_recovery_is_repeated_only_when_its_order_has_expired)
@@ -115,9 +115,9 @@ TEST(a_forced_recovery_is_repeated_only_when_its_order_has_expired)
 
     s.states[1] = s.states[2] = (struct replica_state){0};
     s.partition.takeover = (struct image_takeover){s.states[0].id, 1004, 1004};
-    CHECK_EQ(verdict(&s), SURVEY_ELECTS);
+    CHECK_EQ(outcome(&s), SURVEY_ELECTS);
     s.states[0].term = 1004;
-    CHECK_EQ(verdict(&s), SURVEY_NEEDS_FORCE);
+    CHECK_EQ(outcome(&s), SURVEY_NEEDS_FORCE);
 }
 
 TEST(the_state_of_a_replica_is_decoded_whole_or_not_at_all)

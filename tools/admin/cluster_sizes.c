@@ -73,22 +73,22 @@ request_for(struct cli *c, const struct metadata_response_topic *topics, int32_t
 
     for (int32_t i = 0; i < out.len; i++) {
         struct int32_array numbers = int32_array_new(c->arena, topics[i].partitions.len);
-        int32_t asked = 0;
+        int32_t requested = 0;
 
         for (int32_t k = 0; k < numbers.len; k++) {
             if (is_asked(&topics[i].partitions.at[k], leader)) {
-                numbers.at[asked++] = topics[i].partitions.at[k].partition_index;
+                numbers.at[requested++] = topics[i].partitions.at[k].partition_index;
             }
         }
-        numbers.len = asked;
+        numbers.len = requested;
         out.at[i].topic = topics[i].name;
         out.at[i].partitions = numbers;
     }
     return out;
 }
 
-static bool ask(struct cli *c, int32_t broker, struct describe_log_dirs_request_topics topics,
-                struct cluster_sizes *s)
+static bool query_log_dirs(struct cli *c, int32_t broker,
+                           struct describe_log_dirs_request_topics topics, struct cluster_sizes *s)
 {
     struct describe_log_dirs_request rq;
     struct describe_log_dirs_response rs;
@@ -109,7 +109,7 @@ struct cluster_sizes cluster_sizes(struct cli *c, const struct metadata_response
         request_for(c, m->topics.at, m->topics.len, CLIENT_ANY_BROKER);
 
     for (int32_t i = 0; s.known && i < m->brokers.len; i++) {
-        s.known = ask(c, m->brokers.at[i].node_id, topics, &s);
+        s.known = query_log_dirs(c, m->brokers.at[i].node_id, topics, &s);
     }
     if (s.count > 0) {
         qsort(s.at, (size_t)s.count, sizeof(*s.at), by_topic);
@@ -123,12 +123,13 @@ struct cluster_sizes cluster_sizes_of_topic(struct cli *c, const struct metadata
 
     for (int32_t i = 0; i < t->partitions.len; i++) {
         int32_t leader = t->partitions.at[i].leader_id;
-        bool asked = leader < 0;
+        bool requested = leader < 0;
 
-        for (int32_t j = 0; j < i && !asked; j++) {
-            asked = t->partitions.at[j].leader_id == leader;
+        for (int32_t j = 0; j < i && !requested; j++) {
+            requested = t->partitions.at[j].leader_id == leader;
         }
-        s.known = (asked || ask(c, leader, request_for(c, t, 1, leader), &s)) && s.known;
+        s.known =
+            (requested || query_log_dirs(c, leader, request_for(c, t, 1, leader), &s)) && s.known;
     }
     return s;
 }

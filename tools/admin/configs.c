@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-enum { AWAIT_LOOKS_MAX = 6 };
+enum { AWAIT_POLLS_MAX = 6 };
 
 struct configs_target configs_of_broker(struct cli *c, enum configs_resource resource, int32_t id)
 {
@@ -159,8 +159,8 @@ static void await(struct cli *c, const struct configs_target *t,
     }
     for (int32_t i = 0; i < m.brokers.len; i++) {
         struct configs_target at = {t->resource, t->name, m.brokers.at[i].node_id};
-        bool asked = t->broker == CLIENT_ANY_BROKER || t->broker == at.broker;
-        while (asked && retry.count < AWAIT_LOOKS_MAX && is_pending(c, &at, changes) &&
+        bool is_affected = t->broker == CLIENT_ANY_BROKER || t->broker == at.broker;
+        while (is_affected && retry.count < AWAIT_POLLS_MAX && is_pending(c, &at, changes) &&
                client_retry(c->client, &retry)) {
         }
     }

@@ -151,8 +151,8 @@ static enum err add_whole_topics(const struct ends *e, struct group_view_group *
 }
 
 /* Sets o->place and adds an end-offset query for the partition. `t` is its topic, or NULL if that is unknown. */
-static void add_question(struct ends *e, const struct metadata_response_topic *t,
-                         struct group_offset *o)
+static void add_query(struct ends *e, const struct metadata_response_topic *t,
+                      struct group_offset *o)
 {
     bool exists = t != NULL && o->partition >= 0 && o->partition < t->partitions.len;
 
@@ -185,7 +185,7 @@ static enum err add_group(struct ends *e, struct group_view_group *g)
     }
     for (int32_t i = 0; i < g->offset_count; i++) {
         t = group_offset_begins_topic(g->offsets, i) ? find_topic(e, g->offsets[i].topic) : t;
-        add_question(e, t, &g->offsets[i]);
+        add_query(e, t, &g->offsets[i]);
     }
     return OK;
 }
@@ -193,7 +193,7 @@ static enum err add_group(struct ends *e, struct group_view_group *g)
 /* ---- end offsets ---- */
 
 /* Compacts the sparse query array, runs the queries, and moves the results back to their original indexes. */
-static enum err ask_questions(struct ends *e)
+static enum err run_queries(struct ends *e)
 {
     int32_t *places = ARENA_ARRAY(e->cli->arena, int32_t, e->place_count);
     int32_t count = 0;
@@ -249,7 +249,7 @@ enum err group_view_ends(struct cli *c, struct group_view *v, enum group_ends wh
         for (int32_t i = 0; i < v->count; i++) {
             TRY(add_group(&e, &v->groups[i]));
         }
-        TRY(ask_questions(&e));
+        TRY(run_queries(&e));
     }
     v->at_ms = env_wall_ms(c->env);
     for (int32_t i = 0; count > 0 && i < v->count; i++) {

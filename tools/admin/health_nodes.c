@@ -14,7 +14,7 @@ enum { LOST_REPLICA_MS = 2000 };
 
 static void check_controller(struct findings *f, const struct cluster_nodes *n)
 {
-    if (!n->decides) {
+    if (!n->has_controller) {
         finding_add(
             f, &(struct finding){
                    .check = "controller",
@@ -30,7 +30,7 @@ static void check_controller(struct findings *f, const struct cluster_nodes *n)
 static void check_reachable(struct findings *f, const struct cluster_node *n, bool has_controller)
 {
     struct arena *arena = f->cli->arena;
-    struct finding one = {.check = "node", .wrong = true, .since_ms = n->heard_ms};
+    struct finding one = {.check = "node", .wrong = true, .since_ms = n->last_fetch_ms};
 
     if (n->state == NODE_AWAY) {
         one.what =
@@ -275,7 +275,7 @@ void health_check_nodes(struct findings *f, const struct cluster_nodes *n)
 {
     check_controller(f, n);
     for (int32_t i = 0; i < n->count; i++) {
-        check_reachable(f, &n->at[i], n->decides);
+        check_reachable(f, &n->at[i], n->has_controller);
         check_disk(f, &n->at[i]);
         check_storage(f, n, &n->at[i]);
     }

@@ -83,7 +83,7 @@ static int32_t replicas_up(const struct cluster_nodes *n,
 static bool can_drain(struct cli *c, const struct cluster_nodes *n)
 {
     int32_t takers = 0;
-    bool can = n->decides;
+    bool can = n->has_controller;
 
     for (int32_t i = 0; i < n->count; i++) {
         takers += n->at[i].state == NODE_UP && !node_is_cordoned(c, n->at[i].id);
@@ -129,7 +129,7 @@ static enum condition condition_of(const struct cluster_nodes *n,
 void health_check_partitions(struct findings *f, const struct cluster_nodes *n)
 {
     struct health_problem found[WELL] = {0};
-    struct min_isr minimums = min_isr_ask(f->cli, &n->metadata.topics, true);
+    struct min_isr minimums = min_isr_load(f->cli, &n->metadata.topics, true);
 
     for (int32_t i = 0; i < n->metadata.topics.len; i++) {
         const struct metadata_response_topic *t = &n->metadata.topics.at[i];

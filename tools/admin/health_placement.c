@@ -13,8 +13,8 @@ enum { RESOURCE_BROKER = 4, SOURCE_DEFAULT = 5 };
 /* The nodes and racks that can accept new replicas. */
 struct capacity {
     int32_t nodes_up;
-    int32_t racks;  /* 0: some node has no rack */
-    int32_t anyone; /* id of any node that is up, or -1 */
+    int32_t racks;    /* 0: some node has no rack */
+    int32_t any_node; /* id of any node that is up, or -1 */
 };
 
 static bool add_new(struct bytes *set, int32_t *count, struct bytes rack)
@@ -31,14 +31,14 @@ static bool add_new(struct bytes *set, int32_t *count, struct bytes rack)
 static struct capacity capacity_of(struct cli *c, const struct cluster_nodes *n,
                                    struct bytes *racks)
 {
-    struct capacity out = {.anyone = -1};
+    struct capacity out = {.any_node = -1};
     bool all_have_racks = true;
 
     for (int32_t i = 0; i < n->count; i++) {
         const struct cluster_node *node = &n->at[i];
 
         all_have_racks = all_have_racks && node->rack.len > 0;
-        out.anyone = node->state == NODE_UP ? node->id : out.anyone;
+        out.any_node = node->state == NODE_UP ? node->id : out.any_node;
         if (node->state == NODE_UP && !node_is_cordoned(c, node->id)) {
             out.nodes_up++;
             (void)add_new(racks, &out.racks, node->rack);
@@ -51,8 +51,8 @@ static struct capacity capacity_of(struct cli *c, const struct cluster_nodes *n,
 /* ---- internal topics ---- */
 
 /* Reads one setting of a broker. Returns NULL on any failure. */
-static const struct describe_configs_response_config *ask_setting(struct cli *c, int32_t node,
-                                                                  const char *name)
+static const struct describe_configs_response_config *query_setting(struct cli *c, int32_t node,
+                                                                    const char *name)
 {
     struct describe_configs_request rq;
     struct describe_configs_response rs;
@@ -80,7 +80,7 @@ static void check_factor(struct findings *f, const struct metadata_response_topi
 {
     struct arena *arena = f->cli->arena;
     const struct describe_configs_response_config *config =
-        ask_setting(f->cli, capacity->anyone, setting);
+        query_setting(f->cli, capacity->any_node, setting);
     struct health_problem found = {0};
     int64_t factor;
 
@@ -136,7 +136,7 @@ void health_check_placement(struct findings *f, const struct cluster_nodes *n)
     }
     struct capacity capacity = capacity_of(f->cli, n, racks);
 
-    for (int32_t i = 0; capacity.anyone >= 0 && i < n->metadata.topics.len; i++) {
+    for (int32_t i = 0; capacity.any_node >= 0 && i < n->metadata.topics.len; i++) {
         const struct metadata_response_topic *t = &n->metadata.topics.at[i];
 
         if (bytes_equal(t->name, BYTES("__consumer_offsets"))) {

@@ -16,8 +16,8 @@ static bool is_behind(const struct metadata_response_topic *t)
     return false;
 }
 
-struct min_isr min_isr_ask(struct cli *c, const struct metadata_response_topics *topics,
-                           bool behind)
+struct min_isr min_isr_load(struct cli *c, const struct metadata_response_topics *topics,
+                            bool behind)
 {
     struct describe_configs_request rq;
     struct describe_configs_response rs;

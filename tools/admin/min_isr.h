@@ -11,7 +11,7 @@ struct min_isr {
 };
 
 /* Reads min.insync.replicas with one request. With `behind`, reads it only for topics that have an out-of-sync replica. */
-struct min_isr min_isr_ask(struct cli *c, const struct metadata_response_topics *topics,
-                           bool behind);
+struct min_isr min_isr_load(struct cli *c, const struct metadata_response_topics *topics,
+                            bool behind);
 /* Topics must be looked up in the order given to min_isr_load(). Returns 1 for a skipped topic, or if the request failed. */
 int64_t min_isr_of(struct min_isr *m, struct bytes topic);

@@ -10,7 +10,7 @@
 #include "schema/dispatch.h"
 #include "tools/admin/nodes.h"
 
-enum { LOOK_AGAIN_MS = 1000, PERCENT = 100 };
+enum { POLL_INTERVAL_MS = 1000, PERCENT = 100 };
 
 /* ---- running reassignments ---- */
 
@@ -70,7 +70,7 @@ static void take_sizes(struct moves_progress *p, int32_t broker,
     }
 }
 
-static void ask(struct cli *c, int32_t broker, struct moves_progress *p)
+static void query_log_dirs(struct cli *c, int32_t broker, struct moves_progress *p)
 {
     struct describe_log_dirs_request rq;
     struct describe_log_dirs_response rs;
@@ -96,14 +96,14 @@ static void ask(struct cli *c, int32_t broker, struct moves_progress *p)
     }
 }
 
-static void look(struct cli *c, const struct metadata_response *m, struct moves_progress *p)
+static void take_sample(struct cli *c, const struct metadata_response *m, struct moves_progress *p)
 {
     for (int32_t i = 0; i < p->count; i++) {
         p->at[i].before = p->at[i].copied;
         p->at[i].copied = p->at[i].all = 0;
     }
     for (int32_t i = 0; i < m->brokers.len; i++) {
-        ask(c, m->brokers.at[i].node_id, p);
+        query_log_dirs(c, m->brokers.at[i].node_id, p);
     }
     for (int32_t i = 0; i < p->count; i++) { /* a copy with other segment bounds can be larger */
         p->at[i].copied = MIN(p->at[i].copied, p->at[i].all);
@@ -119,10 +119,10 @@ struct moves_progress moves_progress(struct cli *c, const struct metadata_respon
         return p;
     }
     int64_t began_ms = env_wall_ms(c->env);
-    look(c, m, &p);
-    if (client_wait(c->client, LOOK_AGAIN_MS)) {
-        look(c, m, &p);
-        p.looked_ms = env_wall_ms(c->env) - began_ms;
+    take_sample(c, m, &p);
+    if (client_wait(c->client, POLL_INTERVAL_MS)) {
+        take_sample(c, m, &p);
+        p.interval_ms = env_wall_ms(c->env) - began_ms;
     }
     return p;
 }
@@ -147,8 +147,8 @@ int64_t move_percent(int64_t copied, int64_t all)
 
 int64_t move_left_ms(const struct moves_progress *p, int64_t before, int64_t copied, int64_t all)
 {
-    return copied <= before || p->looked_ms <= 0
+    return copied <= before || p->interval_ms <= 0
                ? -1
-               : (int64_t)((double)(all - copied) * (double)p->looked_ms /
+               : (int64_t)((double)(all - copied) * (double)p->interval_ms /
                            (double)(copied - before));
 }

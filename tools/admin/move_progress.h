@@ -17,7 +17,7 @@ struct move_progress {
 struct moves_progress {
     struct move_progress *at;
     int32_t count;
-    int64_t looked_ms; /* time between the two samples */
+    int64_t interval_ms; /* time between the two samples */
 };
 
 /* Samples the replica sizes twice, one second apart. Returns at once if no reassignment is running. */

@@ -14,7 +14,12 @@
 
 #include <stdio.h>
 
-enum { MOVES_AT_ONCE = 50, LOOK_AGAIN_MS = 200, LOOKS_PER_CHECK = 10, LOOK_BYTES_MAX = 64 << 20 };
+enum {
+    MOVES_AT_ONCE = 50,
+    POLL_INTERVAL_MS = 200,
+    POLLS_PER_CHECK = 10,
+    POLL_BYTES_MAX = 64 << 20
+};
 
 /* One batch of moves and their results. */
 struct portion {
@@ -127,7 +132,7 @@ static void take_answer(struct portion *p, struct bytes topic,
     }
 }
 
-static int ask(struct cli *c, struct portion *p)
+static int submit_moves(struct cli *c, struct portion *p)
 {
     struct alter_partition_reassignments_request rq;
     struct alter_partition_reassignments_response rs;
@@ -215,17 +220,17 @@ static struct bytes obstacle_of(struct cli *c, const struct metadata_response *m
 
 struct waiting {
     int32_t moving;
-    int64_t looks;
+    int64_t polls;
     uint64_t reported; /* hash of the obstacle that was printed last */
 };
 
 /* Counts the unfinished moves and prints any new reason for a stall. If the request fails, all are considered unfinished. */
-static void look(struct cli *c, const struct portion *p, struct waiting *w)
+static void poll_moves(struct cli *c, const struct portion *p, struct waiting *w)
 {
     struct list_partition_reassignments_response_topics now;
     struct metadata_response m;
     struct bytes obstacle = BYTES("");
-    bool listed = moves_list(c, &now) == OK, checks = ++w->looks % LOOKS_PER_CHECK == 0;
+    bool listed = moves_list(c, &now) == OK, checks = ++w->polls % POLLS_PER_CHECK == 0;
 
     if (!listed && checks) {
         obstacle = BYTES("the controller does not respond");
@@ -289,15 +294,15 @@ static int wait_for(struct cli *c, struct portion *p, int32_t done, int32_t all)
     struct arena scratch, *arena = c->arena;
     struct waiting w = {0};
 
-    arena_init(&scratch, LOOK_BYTES_MAX); /* reset for each poll, as there may be thousands */
+    arena_init(&scratch, POLL_BYTES_MAX); /* reset for each poll, as there may be thousands */
     c->arena = &scratch;
     do {
         arena_reset(&scratch);
-        look(c, p, &w);
+        poll_moves(c, p, &w);
         if (c->terminal_err && !p->cancels) {
             (void)fprintf(stderr, "\r%d of %d moved ", done + p->count - w.moving, all);
         }
-    } while (w.moving > 0 && client_wait(c->client, LOOK_AGAIN_MS));
+    } while (w.moving > 0 && client_wait(c->client, POLL_INTERVAL_MS));
     c->arena = arena;
     arena_deinit(&scratch);
     if (c->terminal_err && !p->cancels && (w.moving > 0 || done + p->count == all)) {
@@ -366,7 +371,7 @@ static int run(struct cli *c, const struct move_plan *plan, bool cancels)
             done++;
             continue;
         }
-        exit = ask(c, &p);
+        exit = submit_moves(c, &p);
         exit = exit == CLI_OK ? wait_for(c, &p, done, plan->count) : exit;
         if (exit == CLI_OK) {
             failed += add_results(c, t, &p);

@@ -54,12 +54,12 @@ static struct cluster_node *add_node(struct cluster_nodes *n, int32_t id, struct
                                 .bytes = -1,
                                 .disk = -1,
                                 .disk_free = -1,
-                                .heard_ms = -1};
+                                .last_fetch_ms = -1};
     return to;
 }
 
 /* Lists the nodes with DescribeCluster. Returns false if that fails or is unsupported. */
-static bool ask_cluster(struct cli *c, struct cluster_nodes *n)
+static bool query_cluster(struct cli *c, struct cluster_nodes *n)
 {
     struct describe_cluster_request rq;
     struct describe_cluster_response rs;
@@ -129,7 +129,7 @@ static void count_partition(struct cluster_nodes *n, const struct metadata_respo
     }
 }
 
-static void ask_disk(struct cli *c, struct cluster_node *n, bool with_sizes)
+static void query_disk(struct cli *c, struct cluster_node *n, bool with_sizes)
 {
     struct describe_log_dirs_request rq;
     struct describe_log_dirs_response rs;
@@ -156,7 +156,7 @@ static void ask_disk(struct cli *c, struct cluster_node *n, bool with_sizes)
     }
 }
 
-static void ask_node(struct cli *c, struct cluster_node *n, bool with_sizes)
+static void query_node(struct cli *c, struct cluster_node *n, bool with_sizes)
 {
     if (n->state == NODE_UP && client_version(c->client, n->id, API_METADATA) < 0) {
         struct bytes why = arena_format(c->arena, "%s%c", err_reason(), 0);
@@ -164,13 +164,13 @@ static void ask_node(struct cli *c, struct cluster_node *n, bool with_sizes)
         n->why = why.at == NULL ? "" : (const char *)why.at;
     }
     if (n->state == NODE_UP) {
-        ask_disk(c, n, with_sizes);
+        query_disk(c, n, with_sizes);
     }
 }
 
 /* ---- the metadata log ---- */
 
-enum quorum_answer cluster_quorum(const struct cli *c,
+enum quorum_result cluster_quorum(const struct cli *c,
                                   struct describe_quorum_response_partition *out)
 {
     struct describe_quorum_request rq;
@@ -204,7 +204,7 @@ static void take_times(struct cluster_nodes *n,
     for (int32_t i = 0; i < replicas->len; i++) {
         struct cluster_node *node = cluster_node_find(n, replicas->at[i].replica_id);
         if (node != NULL) {
-            node->heard_ms = replicas->at[i].last_fetch_timestamp;
+            node->last_fetch_ms = replicas->at[i].last_fetch_timestamp;
         }
     }
 }
@@ -238,7 +238,7 @@ static int load(struct cli *c, bool with_sizes, struct cluster_nodes *out)
         return cli_fail_err(c, e, "metadata");
     }
     leaders_check(c, &out->metadata);
-    if (!ask_cluster(c, out)) {
+    if (!query_cluster(c, out)) {
         take_brokers(c, out);
     }
     if (out->count == 0) {
@@ -256,15 +256,17 @@ static int load(struct cli *c, bool with_sizes, struct cluster_nodes *out)
         }
     }
     for (int32_t i = 0; i < out->count; i++) {
-        ask_node(c, &out->at[i], with_sizes);
+        query_node(c, &out->at[i], with_sizes);
     }
-    bool tells = client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) >= 0;
-    enum quorum_answer answer = out->metadata.controller_id >= 0 && tells
+    bool has_describe_quorum =
+        client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) >= 0;
+    enum quorum_result answer = out->metadata.controller_id >= 0 && has_describe_quorum
                                     ? cluster_quorum(c, &out->quorum)
                                     : QUORUM_NO_LEADER;
     out->has_quorum = answer == QUORUM_DESCRIBED;
     out->denied = answer == QUORUM_DENIED;
-    out->decides = out->metadata.controller_id >= 0 && (!tells || answer != QUORUM_NO_LEADER);
+    out->has_controller =
+        out->metadata.controller_id >= 0 && (!has_describe_quorum || answer != QUORUM_NO_LEADER);
     if (out->denied) {
         (void)cli_fail(c, CLI_OK,
                        "this user may not describe the cluster: the controller quorum, the disks "

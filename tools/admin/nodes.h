@@ -28,14 +28,14 @@ struct cluster_node {
     int32_t behind;          /* number of its replicas that are out of sync */
     int64_t bytes;           /* total size of its replicas; -1: unknown */
     int64_t disk, disk_free; /* bytes; -1: unknown */
-    int64_t heard_ms;        /* time of its last fetch of the metadata log; -1: unknown */
+    int64_t last_fetch_ms;   /* time of its last fetch of the metadata log; -1: unknown */
 };
 
 struct cluster_nodes {
     struct cluster_node *at; /* sorted by id */
     int32_t count;
     struct metadata_response metadata; /* all topics, sorted by name */
-    bool decides;                      /* the cluster has a responding controller */
+    bool has_controller;               /* the cluster has a responding controller */
     bool has_quorum;                   /* DescribeQuorum succeeded */
     bool denied; /* the user may not describe the cluster, so quorum and disks are unknown */
     struct describe_quorum_response_partition quorum; /* valid if has_quorum */
@@ -50,8 +50,8 @@ int cluster_nodes_connect(struct cli *c);
 /* Sets leader_id to -1 where the leader is unreachable. Without a controller, metadata keeps listing dead leaders. */
 void leaders_check(struct cli *c, const struct metadata_response *m);
 /* The result of DescribeQuorum. QUORUM_DENIED means that the user lacks permission, so the quorum's state is unknown. */
-enum quorum_answer { QUORUM_DESCRIBED, QUORUM_NO_LEADER, QUORUM_DENIED };
-enum quorum_answer cluster_quorum(const struct cli *c,
+enum quorum_result { QUORUM_DESCRIBED, QUORUM_NO_LEADER, QUORUM_DENIED };
+enum quorum_result cluster_quorum(const struct cli *c,
                                   struct describe_quorum_response_partition *out);
 /* Returns NULL if the cluster has no such node. */
 struct cluster_node *cluster_node_find(const struct cluster_nodes *n, int32_t id);

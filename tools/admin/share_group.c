@@ -53,15 +53,15 @@ static enum err describe_once(struct cli *c, struct bytes group, int32_t records
                               struct describe_share_group_offsets_response_group *out)
 {
     struct describe_share_group_offsets_request rq;
-    struct describe_share_group_offsets_request_group asked = {.group_id = group,
-                                                               .topics = {NULL, -1}};
+    struct describe_share_group_offsets_request_group requested = {.group_id = group,
+                                                                   .topics = {NULL, -1}};
     struct describe_share_group_offsets_response rs;
     struct client_call call = {
         .api = API_DESCRIBE_SHARE_GROUP_OFFSETS, .request = &rq, .response = &rs};
     struct metadata_response brokers;
 
     describe_share_group_offsets_request_init(&rq);
-    rq.groups = (struct describe_share_group_offsets_request_groups){&asked, 1};
+    rq.groups = (struct describe_share_group_offsets_request_groups){&requested, 1};
     rq.weir_records_max = records_max;
     TRY(client_metadata(c->client, c->arena, &BYTES_NULL, 0, &brokers));
     TRY(group_coordinator(c->client, c->arena, group, &call.broker));
@@ -73,17 +73,18 @@ static enum err describe_once(struct cli *c, struct bytes group, int32_t records
     return OK;
 }
 
-static bool is_passing(enum kafka_error e)
+static bool is_retriable(enum kafka_error e)
 {
     return e != KAFKA_NONE && e != KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
            e != KAFKA_UNKNOWN_TOPIC_ID && kafka_error_info(e)->retriable;
 }
 
-static bool has_passing_partition(const struct describe_share_group_offsets_response_topics *topics)
+static bool
+has_retriable_partition(const struct describe_share_group_offsets_response_topics *topics)
 {
     for (int32_t i = 0; i < topics->len; i++) {
         for (int32_t k = 0; k < topics->at[i].partitions.len; k++) {
-            if (is_passing(topics->at[i].partitions.at[k].error_code)) {
+            if (is_retriable(topics->at[i].partitions.at[k].error_code)) {
                 return true;
             }
         }
@@ -100,9 +101,9 @@ enum err share_group_describe(struct cli *c, struct bytes group, int32_t records
 
     do {
         e = describe_once(c, group, records_max, &g);
-    } while (((e == ERR_CLOSED || (e == OK && is_passing(g.error_code))) &&
+    } while (((e == ERR_CLOSED || (e == OK && is_retriable(g.error_code))) &&
               client_retry(c->client, &retry)) ||
-             (e == OK && has_passing_partition(&g.topics) && client_settle(c->client)));
+             (e == OK && has_retriable_partition(&g.topics) && client_settle(c->client)));
     TRY(e);
     *out = g.topics;
     return g.error_code == KAFKA_NONE || g.error_code == KAFKA_GROUP_ID_NOT_FOUND
@@ -169,13 +170,13 @@ static bool is_replaced(struct incremental_alter_configs_request_configs replace
     return false;
 }
 
-void share_group_tell_inherited(struct cli *c, struct bytes group,
+void share_group_warn_inherited(struct cli *c, struct bytes group,
                                 struct incremental_alter_configs_request_configs replaced)
 {
     struct configs_target target = {CONFIGS_GROUP, group, CLIENT_ANY_BROKER};
     struct describe_share_group_offsets_response_topics known;
     struct describe_configs_response_configs now;
-    bool has_told = false;
+    bool has_warned = false;
 
     if (share_group_describe(c, group, -1, &known) != OK || known.len > 0 ||
         configs_read(c, &target, &now) != OK) {
@@ -186,17 +187,17 @@ void share_group_tell_inherited(struct cli *c, struct bytes group,
             is_replaced(replaced, s->name)) {
             continue;
         }
-        if (!has_told) {
+        if (!has_warned) {
             (void)cli_fail(
                 c, CLI_OK,
                 "warning: the new queue %.*s inherits settings that its name already had:",
                 BYTES_ARG(group));
         }
-        has_told = true;
+        has_warned = true;
         (void)fprintf(cli_err(c), "    %.*s=%.*s\n", BYTES_ARG(cli_plain(c->arena, s->name)),
                       BYTES_ARG(cli_plain(c->arena, s->value)));
     }
-    if (has_told) {
+    if (has_warned) {
         (void)fprintf(cli_err(c), "  remove one with: weir config unset --group %.*s KEY\n",
                       BYTES_ARG(cli_plain(c->arena, cli_quoted(c->arena, group))));
     }

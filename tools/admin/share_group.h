@@ -37,7 +37,7 @@ share_group_start(const struct describe_share_group_offsets_response_topics *top
 
 /* A group's settings outlive it, as in Kafka. If the group has no topic yet, this warns on standard error about its existing
  * settings, except for those in `replaced`. */
-void share_group_tell_inherited(struct cli *c, struct bytes group,
+void share_group_warn_inherited(struct cli *c, struct bytes group,
                                 struct incremental_alter_configs_request_configs replaced);
 
 /* Kafka starts a new group after the last record, which surprises someone who has just produced jobs. If the group has neither

@@ -21,8 +21,8 @@ static int by_place(const void *a, const void *b)
 }
 
 /* Builds an end-offset query for every partition. Returns NULL if out of memory. */
-static struct cluster_offset *questions_of(struct arena *arena, const struct metadata_response *m,
-                                           int32_t *count)
+static struct cluster_offset *end_queries_of(struct arena *arena, const struct metadata_response *m,
+                                             int32_t *count)
 {
     struct cluster_offset *all;
 
@@ -70,8 +70,8 @@ struct held {
     int32_t count;
 };
 
-static void ask_for(struct cli *c, const struct held *h, int32_t leader,
-                    struct describe_producers_request *rq)
+static void fill_request(struct cli *c, const struct held *h, int32_t leader,
+                         struct describe_producers_request *rq)
 {
     int32_t count = 0;
 
@@ -145,7 +145,7 @@ static enum err ask_leader(struct cli *c, const struct held *h, int32_t leader,
         .broker = leader, .api = API_DESCRIBE_PRODUCERS, .request = &rq, .response = &rs};
 
     describe_producers_request_init(&rq);
-    ask_for(c, h, leader, &rq);
+    fill_request(c, h, leader, &rq);
     TRY(client_do(c->client, &call, c->arena));
     if (!grow(c, out, &rs)) {
         return fail(ERR_NOMEM, "out of memory for producers");
@@ -196,8 +196,8 @@ int txn_places_find(struct cli *c, struct txn_places *out)
     if (exit != CLI_OK) {
         return exit;
     }
-    struct cluster_offset *stable = questions_of(c->arena, &m, &count);
-    struct cluster_offset *ends = questions_of(c->arena, &m, &count);
+    struct cluster_offset *stable = end_queries_of(c->arena, &m, &count);
+    struct cluster_offset *ends = end_queries_of(c->arena, &m, &count);
     if (stable == NULL || ends == NULL) {
         return cli_fail(c, CLI_REFUSED, "out of memory for %d partitions", count);
     }

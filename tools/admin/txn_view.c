@@ -14,11 +14,11 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 
-enum { IDS_AT_ONCE = 1000, LOOKS_MAX = 30, LOOK_AGAIN_MS = 100 };
+enum { IDS_AT_ONCE = 1000, POLLS_MAX = 30, POLL_INTERVAL_MS = 100 };
 
 /* ---- ListTransactions ---- */
 
-static enum err ask_for_ids(struct cli *c, int32_t broker, struct list_transactions_response *rs)
+static enum err list_ids(struct cli *c, int32_t broker, struct list_transactions_response *rs)
 {
     struct list_transactions_request rq;
     struct client_call call = {
@@ -80,7 +80,7 @@ static int32_t led_by(const struct metadata_response *m, int32_t broker)
 }
 
 /* Lists the ids on every broker. An unreachable broker makes the list incomplete only if it is still a coordinator. */
-static enum err look_at_ids(struct cli *c, struct txn_view *v)
+static enum err list_all_ids(struct cli *c, struct txn_view *v)
 {
     struct metadata_response m;
     struct bytes topic = BYTES("__transaction_state");
@@ -91,7 +91,7 @@ static enum err look_at_ids(struct cli *c, struct txn_view *v)
     for (int32_t i = 0; i < m.brokers.len; i++) {
         struct list_transactions_response rs;
         int32_t broker = m.brokers.at[i].node_id;
-        enum err e = ask_for_ids(c, broker, &rs);
+        enum err e = list_ids(c, broker, &rs);
 
         if (e != OK && e != ERR_CLOSED) {
             return e;
@@ -107,7 +107,7 @@ static enum err look_at_ids(struct cli *c, struct txn_view *v)
 
 int txn_view_ids(struct cli *c, struct txn_view *v)
 {
-    enum err e = look_at_ids(c, v);
+    enum err e = list_all_ids(c, v);
 
     return e == OK ? CLI_OK : cli_fail_err(c, e, "transactions");
 }
@@ -154,12 +154,12 @@ static void take_state(struct cli *c, struct txn_view_one *one, const struct txn
 }
 
 /* The transactions of one DescribeTransactions request, all with the same coordinator. */
-struct asked {
+struct describe_batch {
     struct txn_view_one *at;
     int32_t count, next; /* searches start at `next`, as results usually come in request order */
 };
 
-static struct txn_view_one *asked_for(struct asked *a, struct bytes id)
+static struct txn_view_one *find_in_batch(struct describe_batch *a, struct bytes id)
 {
     for (int32_t i = 0; i < a->count; i++) {
         int32_t at = (a->next + i) % a->count;
@@ -172,7 +172,7 @@ static struct txn_view_one *asked_for(struct asked *a, struct bytes id)
     return NULL;
 }
 
-static enum err describe(struct cli *c, struct txn_view *v, struct asked *a,
+static enum err describe(struct cli *c, struct txn_view *v, struct describe_batch *a,
                          const struct txn_places *open)
 {
     struct describe_transactions_request rq;
@@ -191,7 +191,7 @@ static enum err describe(struct cli *c, struct txn_view *v, struct asked *a,
     for (int32_t i = 0; i < rs.transaction_states.len; i++) {
         const struct describe_transactions_response_transaction_state *from =
             &rs.transaction_states.at[i];
-        struct txn_view_one *one = asked_for(a, from->transactional_id);
+        struct txn_view_one *one = find_in_batch(a, from->transactional_id);
 
         if (one != NULL && from->error_code == KAFKA_NONE) {
             take_state(c, one, open, from);
@@ -204,10 +204,10 @@ static enum err describe(struct cli *c, struct txn_view *v, struct asked *a,
 
 static void load_states(struct cli *c, struct txn_view *v, const struct txn_places *open)
 {
-    struct asked a;
+    struct describe_batch a;
 
     for (int32_t first = 0; first < v->count; first += a.count) {
-        a = (struct asked){.at = &v->at[first], .count = 1};
+        a = (struct describe_batch){.at = &v->at[first], .count = 1};
         while (first + a.count < v->count && a.count < IDS_AT_ONCE &&
                a.at[a.count].coordinator == a.at[0].coordinator) {
             a.count++;
@@ -292,7 +292,7 @@ static int by_age(const void *a, const void *b)
                       : (x->producer_id > y->producer_id) - (x->producer_id < y->producer_id);
 }
 
-static int look(struct cli *c, struct txn_view *v, struct txn_places *open)
+static int load_once(struct cli *c, struct txn_view *v, struct txn_places *open)
 {
     int exit = txn_places_find(c, open);
 
@@ -303,7 +303,7 @@ static int look(struct cli *c, struct txn_view *v, struct txn_places *open)
     return exit;
 }
 
-static void tell_unknown(struct cli *c, const struct txn_view *v, const struct txn_places *open)
+static void report_unknown(struct cli *c, const struct txn_view *v, const struct txn_places *open)
 {
     if (v->unknown > 0) {
         (void)cli_fail(c, CLI_PARTLY,
@@ -321,20 +321,20 @@ static void tell_unknown(struct cli *c, const struct txn_view *v, const struct t
 int txn_view_load(struct cli *c, struct txn_view *out)
 {
     struct txn_places open;
-    int exit = look(c, out, &open);
+    int exit = load_once(c, out, &open);
 
     /* Retry while coordinators fail over after the loss of a broker. */
-    for (int i = 0; i < LOOKS_MAX && exit == CLI_OK && out->unknown > 0; i++) {
-        if (!client_wait(c->client, LOOK_AGAIN_MS)) {
+    for (int i = 0; i < POLLS_MAX && exit == CLI_OK && out->unknown > 0; i++) {
+        if (!client_wait(c->client, POLL_INTERVAL_MS)) {
             return CLI_INTERRUPTED;
         }
-        exit = look(c, out, &open);
+        exit = load_once(c, out, &open);
     }
     exit = exit == CLI_OK ? load_forgotten(c, out, &open) : exit;
     if (exit != CLI_OK) {
         return exit;
     }
-    tell_unknown(c, out, &open);
+    report_unknown(c, out, &open);
     out->unknown += open.unknown;
     if (out->count > 0) {
         qsort(out->at, (size_t)out->count, sizeof(*out->at), by_age);

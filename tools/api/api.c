@@ -317,7 +317,7 @@ static enum http_status respond(struct api_request *r, FILE *to)
 }
 
 /* Returns false if the stream was never opened, or if a write failed. */
-static bool stream_close(FILE *f)
+static bool bypass_close(FILE *f)
 {
     bool is_whole = f != NULL && ferror(f) == 0;
 
@@ -354,12 +354,12 @@ void api_serve(struct api_exchange *x)
     if (to != NULL && r->embedding.out != NULL && r->embedding.err != NULL) {
         x->status = respond(r, to);
     }
-    if (!stream_close(to)) {
+    if (!bypass_close(to)) {
         x->status = HTTP_UNAVAILABLE;
         buf_reset(&x->response);
     }
-    (void)stream_close(r->embedding.out);
-    (void)stream_close(r->embedding.err);
+    (void)bypass_close(r->embedding.out);
+    (void)bypass_close(r->embedding.err);
     client_free(r->cli.client);
     buf_deinit(&r->out);
     buf_deinit(&r->err);

@@ -41,7 +41,7 @@ static struct bytes value_at(struct arena *a, struct bytes text)
 }
 
 /* Returns the text after `label` ("name":) in the row, or null if the row has no such member. */
-static struct bytes behind(struct bytes row, struct bytes label)
+static struct bytes text_after(struct bytes row, struct bytes label)
 {
     const uint8_t *at = memmem(row.at, row.len, label.at, label.len);
 
@@ -73,7 +73,7 @@ static enum err sort_rows(struct arena *a, struct bytes field, struct api_page *
         return fail(ERR_NOMEM, "out of memory for sorting");
     }
     for (size_t i = 0; i < page->total; i++) {
-        struct bytes rest = behind(page->rows[i], label);
+        struct bytes rest = text_after(page->rows[i], label);
 
         if (rest.at == NULL) {
             return fail(ERR_MALFORMED, "sort: the items have no field %.*s", BYTES_ARG(name));
@@ -117,7 +117,8 @@ enum err api_page_make(struct arena *a, struct bytes lines, const struct cli_pag
     while (out->rows != NULL && lines.len > 0) {
         struct bytes row = api_take_field(&lines, '\n');
 
-        if (search.len == 0 || cli_text_contains(value_at(a, behind(row, BYTES("\":"))), search)) {
+        if (search.len == 0 ||
+            cli_text_contains(value_at(a, text_after(row, BYTES("\":"))), search)) {
             out->rows[out->total++] = row;
         }
     }

@@ -247,14 +247,15 @@ static int read_round(struct reading *g)
         return cli_fail_err(g->cli, e, "read records");
     }
     topic_reader_set_wait(reader, 1);
-    for (bool goes_on = true; goes_on;) {
+    for (bool keeps_reading = true; keeps_reading;) {
         struct consumed record;
 
         e = topic_reader_next(reader, &record);
         g->scanned += e == OK;
         e = e == OK && matches(g, &record) ? print_record(g, &record) : e;
-        goes_on = e == OK ? !is_full(g) && (g->scanned % CLOCK_EVERY_RECORDS != 0 || !is_late(g))
-                          : e == ERR_AGAIN && !is_late(g);
+        keeps_reading = e == OK
+                            ? !is_full(g) && (g->scanned % CLOCK_EVERY_RECORDS != 0 || !is_late(g))
+                            : e == ERR_AGAIN && !is_late(g);
     }
     int exit = e == OK || e == ERR_AGAIN || e == ERR_NOT_FOUND ? CLI_OK
                : e == ERR_USAGE ? cli_fail_kafka(g->cli, g->topic.name,

@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-enum { VERSION_BYTES = 2, NOBODY = -1 };
+enum { VERSION_BYTES = 2, UNASSIGNED = -1 };
 
 struct member {
     const struct join_group_response_member *joined;
@@ -183,7 +183,7 @@ static void withhold_owned(const struct assigning *a, int32_t member, struct byt
              bytes_equal(owned->at[i].topic, topic) && k < owned->at[i].partitions.len; k++) {
             int32_t p = owned->at[i].partitions.at[k];
             if (p >= 0 && p < targets->len && targets->at[p] != member) {
-                targets->at[p] = NOBODY;
+                targets->at[p] = UNASSIGNED;
             }
         }
     }

@@ -58,8 +58,8 @@ static bool is_retriable(enum kafka_error e)
     return e != KAFKA_NONE && kafka_error_info(e)->retriable;
 }
 
-static enum err ask_coordinator(struct client *c, struct arena *arena, struct bytes group,
-                                struct find_coordinator_response *rs)
+static enum err query_coordinator(struct client *c, struct arena *arena, struct bytes group,
+                                  struct find_coordinator_response *rs)
 {
     struct find_coordinator_request rq;
     struct client_call call = {
@@ -90,7 +90,7 @@ enum err group_coordinator_once(struct client *c, struct arena *arena, struct by
 {
     struct find_coordinator_response rs;
 
-    TRY(ask_coordinator(c, arena, group, &rs));
+    TRY(query_coordinator(c, arena, group, &rs));
     if (is_retriable(rs.error_code)) {
         return fail(ERR_AGAIN, "the group has no coordinator: %s",
                     kafka_error_info(rs.error_code)->name);
@@ -139,8 +139,9 @@ static enum err outcome(struct group_session *s)
 }
 
 /* Sends the call to the coordinator. `error_of` finds the error code in its response. */
-static enum err ask(struct group_session *s, struct client_call *call, struct arena *arena,
-                    enum kafka_error (*error_of)(const void *response))
+static enum err call_coordinator(struct group_session *s, struct client_call *call,
+                                 struct arena *arena,
+                                 enum kafka_error (*error_of)(const void *response))
 {
     struct client_retry retry = {0};
     enum err e;
@@ -187,7 +188,7 @@ static enum err send_join(struct group_session *s, struct string_array topics,
     rq.member_id = member_id(s);
     rq.protocol_type = BYTES("consumer");
     rq.protocols = assignor_protocols(&s->joined, topics);
-    enum err e = ask(s, &call, &s->joined, join_error);
+    enum err e = call_coordinator(s, &call, &s->joined, join_error);
     if (e == OK || s->error == KAFKA_MEMBER_ID_REQUIRED) {
         buf_reset(&s->member_id);
         TRY(buf_add(&s->member_id, rs->member_id));
@@ -236,7 +237,7 @@ static enum err join_once(struct group_session *s, struct string_array topics)
     if (bytes_equal(group.leader, group.member_id)) {
         TRY(assign(s, &group, &rq.assignments));
     }
-    TRY(ask(s, &call, &s->joined, sync_error));
+    TRY(call_coordinator(s, &call, &s->joined, sync_error));
     return assignor_decode(&s->joined, rs.assignment, &s->assignment);
 }
 
@@ -269,7 +270,7 @@ enum err group_session_heartbeat(struct group_session *s)
     rq.group_id = s->group;
     rq.generation_id = s->generation;
     rq.member_id = member_id(s);
-    return ask(s, &call, &s->scratch, heartbeat_error);
+    return call_coordinator(s, &call, &s->scratch, heartbeat_error);
 }
 
 static enum kafka_error offsets_error(const void *response)
@@ -308,7 +309,7 @@ enum err group_session_offsets(struct group_session *s, struct arena *arena,
         rq.topics.at[i].name = assigned->at[i].topic;
         rq.topics.at[i].partition_indexes = assigned->at[i].partitions;
     }
-    TRY(ask(s, &call, arena, offsets_error));
+    TRY(call_coordinator(s, &call, arena, offsets_error));
     *out = rs.topics;
     return OK;
 }
@@ -346,7 +347,7 @@ enum err group_session_commit(struct group_session *s, struct offset_commit_requ
     rq.generation_id_or_member_epoch = s->generation;
     rq.member_id = member_id(s);
     rq.topics = offsets;
-    return ask(s, &call, &s->scratch, commit_error);
+    return call_coordinator(s, &call, &s->scratch, commit_error);
 }
 
 void group_session_leave(struct group_session *s)

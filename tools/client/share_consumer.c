@@ -78,7 +78,7 @@ static uint64_t next_renewal_us(const struct share_consumer *c)
 }
 
 /* Turns the errors of an unreachable broker into ERR_AGAIN. */
-static enum err passing(enum err e)
+static enum err as_retriable(enum err e)
 {
     return e == ERR_CLOSED || e == ERR_NOT_FOUND ? fail(ERR_AGAIN, "%s", err_reason()) : e;
 }
@@ -331,9 +331,9 @@ static enum err send_due(struct share_consumer *c)
 
 enum err share_consumer_maintain(struct share_consumer *c)
 {
-    TRY(passing(send_due(c)));
-    TRY(passing(share_member_maintain(&c->member, now_us(c))));
-    return passing(refresh_leaders(c));
+    TRY(as_retriable(send_due(c)));
+    TRY(as_retriable(share_member_maintain(&c->member, now_us(c))));
+    return as_retriable(refresh_leaders(c));
 }
 
 /* ---- fetching ---- */
@@ -530,7 +530,7 @@ enum err share_consumer_fetch(struct share_consumer *c, int32_t records_max, int
     enum err e = client_do(c->options.client, &call, &c->arena);
     if (e != OK || rs.error_code != KAFKA_NONE) {
         reset_session(c, s);
-        return e != OK ? passing(e) : fetch_failed(c, rs.error_code, rs.error_message);
+        return e != OK ? as_retriable(e) : fetch_failed(c, rs.error_code, rs.error_message);
     }
     advance_session(s);
     return take_response(c, &rs);

@@ -232,10 +232,10 @@ static void add_hosts(struct acl_entries *rows, const struct rules *rules,
 static bool has_all_operations(const struct rules *rules, const struct acl_selection *s,
                                struct acl_entries rows)
 {
-    uint32_t asked = (s->operations & acl_bit(ACL_ALL)) != 0 ? UINT32_MAX : s->operations;
+    uint32_t requested = (s->operations & acl_bit(ACL_ALL)) != 0 ? UINT32_MAX : s->operations;
 
     for (int32_t i = 0; i < rows.len; i++) {
-        uint32_t wanted = asked & acl_operations_of((enum acl_resource)rows.at[i].type);
+        uint32_t wanted = requested & acl_operations_of((enum acl_resource)rows.at[i].type);
 
         if (wanted == 0 || (wanted & ~rights_of(rules, &rows.at[i]).allowed) != 0) {
             return false;

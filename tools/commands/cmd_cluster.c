@@ -30,7 +30,7 @@ static void cell_known(struct cli_table *t, int64_t number)
 
 static const char *role_of(const struct cluster_nodes *n, int32_t node)
 {
-    if (n->decides && !n->denied &&
+    if (n->has_controller && !n->denied &&
         node == (n->has_quorum ? n->quorum.leader_id : n->metadata.controller_id)) {
         return "controller";
     }

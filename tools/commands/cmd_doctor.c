@@ -101,7 +101,7 @@ static struct bytes advice_for(const struct doctor *d, const struct metadata_res
 }
 
 /* Sends a Metadata request without topics to this specific node. */
-static enum err ask_node(struct cli *c, int32_t node, struct metadata_response *out)
+static enum err query_node(struct cli *c, int32_t node, struct metadata_response *out)
 {
     struct metadata_request rq;
     struct client_call call = {
@@ -111,28 +111,28 @@ static enum err ask_node(struct cli *c, int32_t node, struct metadata_response *
     return client_do(c->client, &call, c->arena);
 }
 
-static void check_told(struct doctor *d, int32_t at)
+static void check_advertised(struct doctor *d, int32_t at)
 {
     struct cli *c = d->cli;
     const struct metadata_response_broker *b = &d->metadata.brokers.at[at];
     const struct metadata_response_broker *other = same_address(&d->metadata, at);
     struct metadata_response theirs;
     struct finding one = {.check = "address", .wrong = true};
-    struct bytes told = arena_format(c->arena, "node %d advertises %.*s:%d", b->node_id,
-                                     BYTES_ARG(b->host), b->port);
+    struct bytes advertised = arena_format(c->arena, "node %d advertises %.*s:%d", b->node_id,
+                                           BYTES_ARG(b->host), b->port);
 
     if (other != NULL) {
-        one.what =
-            arena_format(c->arena, "%.*s, and so does node %d", BYTES_ARG(told), other->node_id);
-    } else if (ask_node(c, b->node_id, &theirs) != OK) {
+        one.what = arena_format(c->arena, "%.*s, and so does node %d", BYTES_ARG(advertised),
+                                other->node_id);
+    } else if (query_node(c, b->node_id, &theirs) != OK) {
         one.what = arena_format(c->arena, "%.*s, which is not reachable from here: %s",
-                                BYTES_ARG(told), err_reason());
+                                BYTES_ARG(advertised), err_reason());
     } else if (!bytes_equal(theirs.cluster_id, d->metadata.cluster_id)) {
         one.what = arena_format(c->arena, "%.*s, which belongs to another cluster (%.*s)",
-                                BYTES_ARG(told), BYTES_ARG(theirs.cluster_id));
+                                BYTES_ARG(advertised), BYTES_ARG(theirs.cluster_id));
     } else {
         one.wrong = false;
-        one.what = arena_format(c->arena, "%.*s, which is reachable", BYTES_ARG(told));
+        one.what = arena_format(c->arena, "%.*s, which is reachable", BYTES_ARG(advertised));
     }
     one.advice = one.wrong ? advice_for(d, b) : BYTES_NULL;
     finding_add(&d->findings, &one);
@@ -143,8 +143,9 @@ static void check_told(struct doctor *d, int32_t at)
 static void check_controller(struct doctor *d)
 {
     struct describe_quorum_response_partition log = {.leader_id = d->metadata.controller_id};
-    bool tells = client_version(d->cli->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) >= 0;
-    bool wrong = tells && cluster_quorum(d->cli, &log) == QUORUM_NO_LEADER;
+    bool has_describe_quorum =
+        client_version(d->cli->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) >= 0;
+    bool wrong = has_describe_quorum && cluster_quorum(d->cli, &log) == QUORUM_NO_LEADER;
 
     finding_add(
         &d->findings,
@@ -185,7 +186,7 @@ static void check_copies(struct doctor *d)
 static void check_min_isr(struct doctor *d)
 {
     struct cli *c = d->cli;
-    struct min_isr minimums = min_isr_ask(c, &d->metadata.topics, false);
+    struct min_isr minimums = min_isr_load(c, &d->metadata.topics, false);
 
     for (int32_t i = 0; i < d->metadata.topics.len; i++) {
         const struct metadata_response_topic *t = &d->metadata.topics.at[i];
@@ -225,7 +226,7 @@ static void check_cluster(struct doctor *d)
         return;
     }
     for (int32_t i = 0; i < d->metadata.brokers.len; i++) {
-        check_told(d, i);
+        check_advertised(d, i);
     }
     check_controller(d);
     check_copies(d);

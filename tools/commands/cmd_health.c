@@ -14,7 +14,7 @@
 enum { CONTROLLERS = 2 };
 
 /* Gets the number of brokers (or of controllers, on a controller listener) and the id of the active controller. */
-static enum err ask(struct cli *c, int32_t *count, int32_t *controller)
+static enum err query_cluster(struct cli *c, int32_t *count, int32_t *controller)
 {
     struct describe_cluster_request in;
     struct describe_cluster_response out;
@@ -39,7 +39,7 @@ static enum err ask(struct cli *c, int32_t *count, int32_t *controller)
 }
 
 /* *state is 0 if the broker does not report its readiness. */
-static enum err ask_readiness(struct cli *c, int *state)
+static enum err query_readiness(struct cli *c, int *state)
 {
     struct api_versions_request in;
     struct api_versions_response out;
@@ -97,7 +97,7 @@ static int probe(struct cli *c)
     static const struct cli_column columns[] = {{"STATE", "state", CLI_TEXT}};
     bool readiness = cli_has(c, CLI_OPT_READY);
     int state = 0;
-    enum err e = ask_readiness(c, &state);
+    enum err e = query_readiness(c, &state);
 
     if (e != OK) {
         return cli_fail_err(c, e, "the broker does not answer");
@@ -130,7 +130,7 @@ int command_health(struct cli *c)
     if (cli_has(c, CLI_OPT_LIVE) || cli_has(c, CLI_OPT_READY)) {
         return probe(c);
     }
-    enum err e = ask(c, &count, &controller);
+    enum err e = query_cluster(c, &count, &controller);
     if (e != OK) {
         return cli_fail_err(c, e, "the broker does not answer");
     }

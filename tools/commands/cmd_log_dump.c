@@ -25,7 +25,7 @@ struct dump {
     struct arena arena; /* of a batch */
     struct compression *compression;
     struct buf unpacked;
-    bool records, metadata, share_state, bad;
+    bool records, metadata, share_spans, bad;
 };
 
 /* ---- batches ---- */
@@ -104,7 +104,7 @@ static enum err add_record(struct dump *d, const struct batch_header *h, const s
     struct bytes headers;
     bool appended = (h->attributes & BATCH_LOG_APPEND_TIME) != 0;
 
-    enum err e = d->share_state ? share_state_text(&d->arena, r, &text) : ERR_MALFORMED;
+    enum err e = d->share_spans ? share_state_text(&d->arena, r, &text) : ERR_MALFORMED;
 
     TRY(e == ERR_MALFORMED ? record_text(&d->arena, h, r, d->metadata, &text) : e);
     TRY(headers_text(d, r, &headers));
@@ -246,7 +246,7 @@ int command_log_dump(struct cli *c)
     struct dump d = {.cli = c,
                      .records = cli_has(c, CLI_OPT_RECORDS),
                      .metadata = record_text_is_metadata(c->arguments[0]),
-                     .share_state = record_text_is_share_state(c->arguments[0])};
+                     .share_spans = record_text_is_share_state(c->arguments[0])};
 
     if (bytes_to_cstr(c->arguments[0], path, sizeof(path)) != OK) {
         return cli_fail(c, CLI_USAGE, "the path is too long (%zu bytes)", c->arguments[0].len);

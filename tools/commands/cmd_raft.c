@@ -70,7 +70,7 @@ int command_raft_status(struct cli *c)
     if (client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) < 0) {
         return cli_fail(c, CLI_REFUSED, "the broker does not support DescribeQuorum");
     }
-    enum quorum_answer answer = cluster_quorum(c, &log);
+    enum quorum_result answer = cluster_quorum(c, &log);
     if (answer == QUORUM_DENIED) {
         return cli_fail_kafka(c, BYTES("quorum"), KAFKA_CLUSTER_AUTHORIZATION_FAILED, BYTES_NULL);
     }

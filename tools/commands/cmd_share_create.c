@@ -332,7 +332,7 @@ static struct bytes own_principal(struct cli *c)
 }
 
 /* Warns if changing the group's settings made this user its owner. Kafka and feature level 1 have no owners. */
-static void tell_new_owner(struct create *k)
+static void report_new_owner(struct create *k)
 {
     struct cli *c = k->cli;
     struct describe_share_group_offsets_response_topics now;
@@ -388,7 +388,7 @@ static int plan_offsets(struct create *k, struct group_plan *plan)
 }
 
 /* Warns if the dead-letter topic is not empty: a deleted queue of the same name may have left dead letters in it. */
-static void tell_old_dead_letters(struct create *k)
+static void report_old_dead_letters(struct create *k)
 {
     struct cli *c = k->cli;
     struct metadata_response m;
@@ -415,13 +415,13 @@ static int ensure_group(struct create *k)
     int exit = plan_offsets(k, &plan);
 
     if (exit == CLI_OK && k->is_new) {
-        share_group_tell_inherited(c, k->group.name, k->settings);
-        tell_old_dead_letters(k);
+        share_group_warn_inherited(c, k->group.name, k->settings);
+        report_old_dead_letters(k);
     }
     if (exit == CLI_OK && k->settings.len > 0) {
         exit = configs_alter(c, &k->group, k->settings);
         if (exit == CLI_OK && !k->is_new) {
-            tell_new_owner(k);
+            report_new_owner(k);
         }
     }
     if (exit == CLI_OK && plan.count > 0) {

@@ -92,8 +92,8 @@ static enum err finish(void *context, struct share_job *job, enum share_outcome 
         *out = SHARE_RELEASE;
         return fail(s->error, "cannot send any request: %s", job->why);
     }
-    *out = push_endpoint_judge(&p->endpoint, &job->record->data, &s->response,
-                               env_now_us(p->cli->env));
+    *out = push_endpoint_classify(&p->endpoint, &job->record->data, &s->response,
+                                  env_now_us(p->cli->env));
     if (*out == SHARE_ACCEPT) {
         job->why[0] = 0;
     }

@@ -28,8 +28,8 @@ static struct bytes user_name(struct bytes text)
 }
 
 /* Sends the call, and retries on NOT_CONTROLLER. `error` points to the error field of the call's response. */
-static int ask(struct cli *c, struct client_call call, const enum kafka_error *error,
-               const char *doing)
+static int send_request(struct cli *c, struct client_call call, const enum kafka_error *error,
+                        const char *doing)
 {
     struct client_retry retry = {0};
     enum err e;
@@ -78,12 +78,12 @@ static int describe(struct cli *c, struct describe_delegation_token_response *rs
         .owners = {&owner, cli_has(c, CLI_OPT_OWNER) ? 1 : -1}};
     int exit = cli_connect(c);
 
-    return exit != CLI_OK
-               ? exit
-               : ask(c,
-                     (struct client_call){
-                         .api = API_DESCRIBE_DELEGATION_TOKEN, .request = &rq, .response = rs},
-                     &rs->error_code, "list tokens");
+    return exit != CLI_OK ? exit
+                          : send_request(c,
+                                         (struct client_call){.api = API_DESCRIBE_DELEGATION_TOKEN,
+                                                              .request = &rq,
+                                                              .response = rs},
+                                         &rs->error_code, "list tokens");
 }
 
 int command_token_list(struct cli *c)
@@ -135,7 +135,7 @@ int command_token_create(struct cli *c)
         client_version(c->client, CLIENT_ANY_BROKER, call.api) < OWNER_FROM_VERSION) {
         return cli_fail(c, CLI_REFUSED, "this broker cannot create a token for another user");
     }
-    exit = exit == CLI_OK ? ask(c, call, &rs.error_code, "create a token") : exit;
+    exit = exit == CLI_OK ? send_request(c, call, &rs.error_code, "create a token") : exit;
     if (exit != CLI_OK) {
         return exit;
     }
@@ -154,7 +154,7 @@ static int renew(struct cli *c, struct describe_delegation_token_response_token 
     const struct renew_delegation_token_request rq = {.hmac = token->hmac, .renew_period_ms = ms};
     struct renew_delegation_token_response rs = {0};
     struct client_call call = {.api = API_RENEW_DELEGATION_TOKEN, .request = &rq, .response = &rs};
-    int exit = ask(c, call, &rs.error_code, "renew the token");
+    int exit = send_request(c, call, &rs.error_code, "renew the token");
 
     token->expiry_timestamp = rs.expiry_timestamp_ms;
     return exit;
@@ -166,7 +166,7 @@ static int expire(struct cli *c, struct describe_delegation_token_response_token
                                                        .expiry_time_period_ms = ms};
     struct expire_delegation_token_response rs = {0};
     struct client_call call = {.api = API_EXPIRE_DELEGATION_TOKEN, .request = &rq, .response = &rs};
-    int exit = ask(c, call, &rs.error_code, "expire the token");
+    int exit = send_request(c, call, &rs.error_code, "expire the token");
 
     token->expiry_timestamp = rs.expiry_timestamp_ms;
     return exit;

@@ -31,8 +31,8 @@ struct trimming {
 
 /* ---- the plan ---- */
 
-static int ask(struct cli *c, const struct metadata_response_topic *topic, int64_t at,
-               struct cluster_offset **out)
+static int query_offsets(struct cli *c, const struct metadata_response_topic *topic, int64_t at,
+                         struct cluster_offset **out)
 {
     *out = cluster_offsets_of(c->arena, topic, at);
     enum err e = *out == NULL ? fail(ERR_NOMEM, "out of memory for offsets")
@@ -62,11 +62,11 @@ static int fail_partition(struct cli *c, struct bytes topic, int32_t partition,
 static int plan_topic(struct trimming *t, const struct metadata_response_topic *topic)
 {
     struct cluster_offset *starts = NULL, *ends = NULL, *times = NULL;
-    int exit = ask(t->cli, topic, CLUSTER_OFFSET_START, &starts);
+    int exit = query_offsets(t->cli, topic, CLUSTER_OFFSET_START, &starts);
 
-    exit = exit == CLI_OK ? ask(t->cli, topic, CLUSTER_OFFSET_END, &ends) : exit;
+    exit = exit == CLI_OK ? query_offsets(t->cli, topic, CLUSTER_OFFSET_END, &ends) : exit;
     if (exit == CLI_OK && t->to.kind == CLI_POSITION_TIME) {
-        exit = ask(t->cli, topic, t->to.value, &times);
+        exit = query_offsets(t->cli, topic, t->to.value, &times);
     } else if (exit == CLI_OK) {
         times = ends;
     }
@@ -172,7 +172,7 @@ static void note(struct trimming *t, struct bytes topic,
     }
 }
 
-static enum err ask_leader(struct trimming *t, int32_t leader)
+static enum err send_delete_records(struct trimming *t, int32_t leader)
 {
     struct client *client = t->cli->client;
     struct delete_records_request rq;
@@ -192,7 +192,7 @@ static enum err ask_leader(struct trimming *t, int32_t leader)
     return OK;
 }
 
-static bool was_asked(const struct trimming *t, int32_t at)
+static bool is_leader_done(const struct trimming *t, int32_t at)
 {
     for (int32_t i = 0; i < at; i++) {
         if (t->cuts[i].leader == t->cuts[at].leader) {
@@ -255,7 +255,7 @@ int command_topic_trim(struct cli *c)
     }
     exit = exit == CLI_OK ? confirm(&t) : exit;
     for (int32_t i = 0; exit == CLI_OK && i < t.count; i++) {
-        enum err e = was_asked(&t, i) ? OK : ask_leader(&t, t.cuts[i].leader);
+        enum err e = is_leader_done(&t, i) ? OK : send_delete_records(&t, t.cuts[i].leader);
         exit = e == OK ? CLI_OK : cli_fail_err(c, e, "trim");
     }
     return exit == CLI_OK ? print(&t, true) : exit;

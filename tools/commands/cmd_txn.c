@@ -133,7 +133,7 @@ static int print_for_programs(struct cli *c, const struct txn_view *v)
     return cli_table_end_partly(t, v->count, v->unknown, CLI_PARTLY);
 }
 
-static int print_for_eyes(struct cli *c, const struct txn_view_one *one)
+static int print_for_people(struct cli *c, const struct txn_view_one *one)
 {
     char since[MOMENT_TEXT_BYTES], timeout[DURATION_TEXT_BYTES];
 
@@ -178,7 +178,7 @@ int command_txn_describe(struct cli *c)
     }
     for (int32_t i = 0; i < v.count && exit == CLI_OK; i++) {
         (void)fputs(i == 0 ? "" : "\n", stdout);
-        exit = print_for_eyes(c, &v.at[i]);
+        exit = print_for_people(c, &v.at[i]);
     }
     return exit == CLI_OK && v.unknown > 0 ? CLI_PARTLY : exit;
 }

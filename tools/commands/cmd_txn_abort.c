@@ -26,7 +26,7 @@ static bool is_ongoing(const struct txn_view_one *one)
 
 /* ---- through the coordinator ---- */
 
-static bool passes(enum kafka_error e)
+static bool is_retriable(enum kafka_error e)
 {
     return e == KAFKA_CONCURRENT_TRANSACTIONS || e == KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
 }
@@ -45,7 +45,7 @@ static int abort_known(struct cli *c, const struct txn_view_one *one)
     rq.transaction_timeout_ms = one->timeout_ms > 0 ? one->timeout_ms : TIMEOUT_MS;
     do {
         e = client_do(c->client, &call, c->arena);
-    } while (e == OK && passes(rs.error_code) && client_retry(c->client, &retry));
+    } while (e == OK && is_retriable(rs.error_code) && client_retry(c->client, &retry));
     if (e != OK) {
         return cli_fail_err(c, e, "abort");
     }

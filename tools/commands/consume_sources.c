@@ -219,7 +219,7 @@ int consume_refused(struct consume *k, struct consume_source *s)
     const struct consumer_refusal *r = topic_reader_refused(s->reader);
     struct consumer_partition *p = &s->partitions[r->partition - s->partitions];
     struct bytes what = arena_format(&k->scratch, "%.*s[%d]", BYTES_ARG(s->topic), p->index);
-    int64_t asked = p->at;
+    int64_t requested = p->at;
 
     if (r->error != KAFKA_OFFSET_OUT_OF_RANGE) {
         return cli_fail_kafka(k->cli, what, r->error, BYTES_NULL);
@@ -228,25 +228,26 @@ int consume_refused(struct consume *k, struct consume_source *s)
     if (exit != CLI_OK) {
         return exit;
     }
-    if (asked < p->start &&
+    if (requested < p->start &&
         (k->count > 0 || k->session != NULL || k->from.kind != CLI_POSITION_OFFSET)) {
         p->at = p->start;
         return cli_fail(k->cli, CLI_OK,
                         "%.*s: offsets %" PRId64 " to %" PRId64
                         " have been deleted; continuing after them",
-                        BYTES_ARG(what), asked, p->start - 1);
+                        BYTES_ARG(what), requested, p->start - 1);
     }
     if (k->session != NULL) {
         p->at = position_resolve(&k->from, p->start, p->end, -1);
         return cli_fail(k->cli, CLI_OK,
                         "%.*s: offset %" PRId64
                         " is past the end of the log; continuing at %" PRId64,
-                        BYTES_ARG(what), asked, p->at);
+                        BYTES_ARG(what), requested, p->at);
     }
     return cli_fail(k->cli, CLI_REFUSED,
                     "%.*s: offset %" PRId64 " is out of range: the log goes from %" PRId64
                     " to %" PRId64 "\n  use --from start, --from end or --from %" PRId64,
-                    BYTES_ARG(what), asked, p->start, p->end, asked < p->start ? p->start : p->end);
+                    BYTES_ARG(what), requested, p->start, p->end,
+                    requested < p->start ? p->start : p->end);
 }
 
 /* ---- sources ---- */

@@ -160,7 +160,7 @@ static struct bytes list_of(const struct dev_nodes *d, const char *separator, bo
 }
 
 /* Builds a node's arguments. Later settings win: dev defaults, then the user's --set, then those that define the cluster. */
-static void tell_node(const struct dev_nodes *d, struct dev_node *n, int number)
+static void build_arguments(const struct dev_nodes *d, struct dev_node *n, int number)
 {
     struct cli *c = d->cli;
     struct arguments a = {.cli = c, .node = n};
@@ -371,7 +371,7 @@ static int run(struct dev_nodes *d)
     int exit = CLI_OK;
 
     for (int i = 0; i < d->count && exit == CLI_OK; i++) {
-        tell_node(d, &d->at[i], i + 1);
+        build_arguments(d, &d->at[i], i + 1);
         exit = start(d, i);
     }
     if (exit == CLI_OK && !wait_formed(d) && !env_linux_stop_asked()) {

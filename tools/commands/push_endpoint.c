@@ -43,7 +43,7 @@ static void note_failed(struct push_endpoint *p, const struct consumed *record)
 static void pause_requests(struct push_endpoint *p, const struct http_client_response *response,
                            uint64_t now_us)
 {
-    uint64_t asked_us =
+    uint64_t retry_after_us =
         (uint64_t)MIN(response->retry_after_s, (uint32_t)PUSH_RETRY_AFTER_MAX_S) * US_PER_S;
 
     if (now_us >= p->resume_us) {
@@ -51,11 +51,12 @@ static void pause_requests(struct push_endpoint *p, const struct http_client_res
         p->probes = MAX(MIN(p->probes + response->sent, PUSH_PROBES_MAX), 1);
         p->resume_us = now_us + (uint64_t)p->pause_ms * US_PER_MS;
     }
-    p->resume_us = MAX(p->resume_us, now_us + asked_us);
+    p->resume_us = MAX(p->resume_us, now_us + retry_after_us);
 }
 
-enum share_outcome push_endpoint_judge(struct push_endpoint *p, const struct consumed *record,
-                                       const struct http_client_response *response, uint64_t now_us)
+enum share_outcome push_endpoint_classify(struct push_endpoint *p, const struct consumed *record,
+                                          const struct http_client_response *response,
+                                          uint64_t now_us)
 {
     if (!is_retriable(response->status)) {
         /* A request from before the pause does not cancel a Retry-After. */

@@ -37,8 +37,8 @@ struct push_endpoint {
 };
 
 /* `response->status` is 0 if there was no response. */
-enum share_outcome push_endpoint_judge(struct push_endpoint *p, const struct consumed *record,
-                                       const struct http_client_response *response,
-                                       uint64_t now_us);
+enum share_outcome push_endpoint_classify(struct push_endpoint *p, const struct consumed *record,
+                                          const struct http_client_response *response,
+                                          uint64_t now_us);
 void push_endpoint_limit(const struct push_endpoint *p, struct share_limits *limits,
                          uint64_t now_us);

@@ -34,7 +34,7 @@ struct worker {
     int64_t concurrency, count_max, idle_ms; /* -1: no limit */
     struct share_consumer *consumer;
     struct env_poller *poller;
-    struct env_pool *pool;
+    struct env_lane *lane;
     struct list fresh, postponed; /* struct task */
     struct task *running[SHARE_SLOTS_MAX];
     int32_t running_count;
@@ -43,7 +43,7 @@ struct worker {
     uint64_t active_us;                         /* when a record was last held */
     uint64_t started_us;                        /* when the newest job started */
     uint64_t trouble_first_us, trouble_last_us; /* span of the current outage; 0: none */
-    bool trouble_told, served, stopping, signalled;
+    bool trouble_reported, served, stopping, signalled;
     int exit;
 };
 
@@ -80,19 +80,19 @@ static void check(struct worker *w, enum err e)
     if (e == ERR_AGAIN) {
         w->trouble_first_us = w->trouble_first_us == 0 ? now : w->trouble_first_us;
         w->trouble_last_us = now;
-        if (!w->trouble_told && now - w->trouble_first_us > TROUBLE_US) {
-            w->trouble_told = true;
+        if (!w->trouble_reported && now - w->trouble_first_us > TROUBLE_US) {
+            w->trouble_reported = true;
             (void)cli_fail(w->cli, CLI_OK, "a broker is unavailable (%s); still trying",
                            err_reason());
         }
     } else if (e != OK) {
         stop_with(w, e);
     } else if (now - w->trouble_last_us > TROUBLE_US) {
-        if (w->trouble_told) {
+        if (w->trouble_reported) {
             (void)cli_fail(w->cli, CLI_OK, "the cluster is available again");
         }
         w->trouble_first_us = 0;
-        w->trouble_told = false;
+        w->trouble_reported = false;
     }
 }
 
@@ -163,7 +163,7 @@ static void start_task(struct worker *w, struct task *t)
     w->running[t->job.slot] = t;
     w->running_count++;
     w->started_us = now_us(w);
-    env_job_submit(w->cli->env, w->pool, &t->on_helper);
+    env_job_submit(w->cli->env, w->lane, &t->on_helper);
 }
 
 static void finish_task(struct worker *w, struct task *t)
@@ -294,14 +294,14 @@ static bool fetch(struct worker *w, struct share_limits limits)
 static void turn(struct worker *w)
 {
     struct share_limits limits = limits_of(w);
-    bool asked = fetch(w, limits);
+    bool fetched = fetch(w, limits);
 
     while (w->exit == CLI_OK && w->running_count < limits.running &&
            held_count(w) > w->running_count) {
         start_task(w, task_of(list_take(list_empty(&w->fresh) ? &w->postponed : &w->fresh)));
     }
     bool active = held_count(w) > 0;
-    collect_tasks(w, asked ? 0 : WAIT_BUSY_MS);
+    collect_tasks(w, fetched ? 0 : WAIT_BUSY_MS);
     w->active_us = active ? now_us(w) : w->active_us;
     check(w, share_consumer_maintain(w->consumer));
     check_signals(w);
@@ -318,7 +318,7 @@ static enum err open_worker(struct worker *w)
         c->client); /* an interrupted request would lose the locks of the running jobs */
     TRY(env_poller_new(c->env, &w->poller));
     TRY(env_linux_on_stop(c->env, w->poller));
-    TRY(env_pool_new(c->env, "job", (int)w->concurrency, &w->pool));
+    TRY(env_lane_new(c->env, "job", (int)w->concurrency, &w->lane));
     TRY(share_consumer_new(&options, &w->consumer));
     w->active_us = now_us(w);
     check(w, share_consumer_maintain(w->consumer));
@@ -333,8 +333,8 @@ static void close_worker(struct worker *w)
     if (w->consumer != NULL) {
         share_consumer_free(w->consumer);
     }
-    if (w->pool != NULL) {
-        env_pool_free(w->cli->env, w->pool);
+    if (w->lane != NULL) {
+        env_lane_free(w->cli->env, w->lane);
     }
     if (w->poller != NULL) {
         (void)env_linux_on_stop(w->cli->env, NULL);
@@ -369,7 +369,7 @@ int share_worker_run(struct cli *c, const struct share_handler *handler)
     exit = exit == CLI_OK ? share_group_connect(c) : exit;
     exit = exit == CLI_OK ? cluster_topic(c, c->arena, c->arguments[1], &topic) : exit;
     if (exit == CLI_OK) {
-        share_group_tell_inherited(c, c->arguments[0],
+        share_group_warn_inherited(c, c->arguments[0],
                                    (struct incremental_alter_configs_request_configs){0});
     }
     exit =

@@ -1,6 +1,6 @@
-/* tools/records/share_state_text.c: decodes the format of broker/queues/state_table.h.
+/* tools/records/share_state_text.c: decodes the format of broker/queues/durable_map_table.h.
  *
- * An entry's key encodes its kind (broker/queues/share_stored.c). Its value is shown as bytes.
+ * An entry's key encodes its kind (broker/queues/share_format.c). Its value is shown as bytes.
  */
 #include "tools/records/share_state_text.h"
 

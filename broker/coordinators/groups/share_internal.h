@@ -57,8 +57,8 @@ struct share_group {
     uint64_t
         work_until_us; /* deadline of that work; without a token, the earliest time to plan new work */
     bool work_holds_assignment;
-    uint64_t visited_layout,
-        revisit_us; /* share_probes.c: the layout hash at the last probe; when to retry it, or 0 */
+    uint64_t probed_layout,
+        probe_retry_us; /* share_probes.c: the layout hash at the last probe; when to retry it, or 0 */
 };
 
 /* ---- share.c ---- */

@@ -73,11 +73,11 @@ void group_share_grow(struct groups *g, struct coordinator_call *c);
 /* Step 3. Fails with COORDINATOR_LOAD_IN_PROGRESS if another change has started, or the coordinator has changed. */
 void group_share_finish(struct groups *g, struct coordinator_call *c);
 
-/* ---- for broker/coordinators/share/share_upkeep.h; called outside of operations ---- */
+/* ---- for broker/coordinators/share/share_monitor.h; called outside of operations ---- */
 
 size_t group_share_count(const struct groups *g);
 /* Calls probe() for each share group whose partitions or leaders changed since its last probe, until probe() returns false. A probe
- * is retried after a delay, unless group_share_visited() reports its success. */
-void group_share_visit_due(struct groups *g, bool (*visit)(void *context, struct bytes group),
+ * is retried after a delay, unless group_share_probe_succeeded() reports its success. */
+void group_share_probe_due(struct groups *g, bool (*probe)(void *context, struct bytes group),
                            void *context);
-void group_share_visited(struct groups *g, struct bytes id);
+void group_share_probe_succeeded(struct groups *g, struct bytes id);

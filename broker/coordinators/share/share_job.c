@@ -77,8 +77,8 @@ static void refuse_job(struct coordinator_call *c, enum kafka_error error)
     c->share_work->message = BYTES_NULL;
 }
 
-static void ask_coordinator(struct share_job *job, group_operation *operation,
-                            void (*done)(struct coordinator_request *r))
+static void call_coordinator(struct share_job *job, group_operation *operation,
+                             void (*done)(struct coordinator_request *r))
 {
     struct coordinator_request *r =
         group_request_new(job->rq, job->rq->in, job->rq->out, operation);
@@ -241,7 +241,7 @@ static void round_end(struct share_job *job)
         job->timer.fire = round_due;
         request_timer(rq, &job->timer, ROUND_PAUSE_US);
     } else if (job->work.token != 0) {
-        ask_coordinator(job, group_share_finish, finished);
+        call_coordinator(job, group_share_finish, finished);
     } else {
         end(job);
     }
@@ -262,7 +262,7 @@ static void leader_answered(struct broker_call *call, enum err e)
             job->is_open[c->items[i]] = false;
         }
     }
-    if (--job->calls_away == 0) {
+    if (--job->calls_in_flight == 0) {
         round_end(job);
     }
 }
@@ -284,7 +284,7 @@ static void call_leader(struct leader_call *c)
         c->call.in = initialize_request(c);
     }
     if (c->call.in != NULL) {
-        job->calls_away++;
+        job->calls_in_flight++;
         broker_call_start(job->rq->core, c->node, &c->call);
     }
 }
@@ -329,12 +329,12 @@ static void round_start(struct share_job *job)
             call_leader(c);
         }
     }
-    if (job->calls_away == 0) {
+    if (job->calls_in_flight == 0) {
         round_end(job);
     }
 }
 
-static void visit_leaders(struct share_job *job)
+static void call_leaders(struct share_job *job)
 {
     job->is_planned = job->work.error == KAFKA_NONE;
     if (!job->is_planned || job->work.kind == SHARE_WORK_NONE ||
@@ -354,7 +354,7 @@ static void visit_leaders(struct share_job *job)
 
 static void planned(struct coordinator_request *r)
 {
-    visit_leaders(r->context);
+    call_leaders(r->context);
 }
 
 /* ---- starting a job ---- */
@@ -385,9 +385,9 @@ void share_job_start(struct share_job *job, group_operation *plan)
         job->work.message = BYTES("Share groups are not available yet: " FEATURE_LEVEL_ADVICE);
         end(job);
     } else if (plan == NULL) {
-        visit_leaders(job);
+        call_leaders(job);
     } else {
-        ask_coordinator(job, plan, planned);
+        call_coordinator(job, plan, planned);
     }
 }
 

@@ -30,7 +30,7 @@ struct share_job {
 
     /* Private to share_job.c. */
     struct leader_call *calls;
-    int32_t call_count, calls_away;
+    int32_t call_count, calls_in_flight;
     bool *is_open; /* per item: no final result yet */
     uint64_t until_us;
     int64_t begun_ms; /* wall clock */

@@ -318,9 +318,9 @@ static void continue_with(struct share_request *r, struct share_session *session
     }
 }
 
-static bool search_visit(struct core *on, struct core_collect *tour)
+static bool search_on_core(struct core *on, struct core_collect *collect)
 {
-    struct share_request *r = CONTAINER_OF(tour, struct share_request, tour);
+    struct share_request *r = CONTAINER_OF(collect, struct share_request, collect);
     struct share_session *s =
         r->has_session ? NULL : share_session_find(on, r->call.group, r->call.member);
 
@@ -330,18 +330,18 @@ static bool search_visit(struct core *on, struct core_collect *tour)
     return false;
 }
 
-static void search_done(struct core_collect *tour)
+static void search_done(struct core_collect *collect)
 {
-    struct share_request *r = CONTAINER_OF(tour, struct share_request, tour);
+    struct share_request *r = CONTAINER_OF(collect, struct share_request, collect);
 
     r->error = r->has_session ? r->error : KAFKA_SHARE_SESSION_NOT_FOUND;
     continue_with(r, NULL);
 }
 
 /* Runs on each core: counts its sessions, and drops an old session that the member left on another connection. */
-static bool open_visit(struct core *on, struct core_collect *tour)
+static bool open_on_core(struct core *on, struct core_collect *collect)
 {
-    struct share_request *r = CONTAINER_OF(tour, struct share_request, tour);
+    struct share_request *r = CONTAINER_OF(collect, struct share_request, collect);
     struct share_session *old =
         on == r->call.core ? NULL : share_session_find(on, r->call.group, r->call.member);
 
@@ -352,9 +352,9 @@ static bool open_visit(struct core *on, struct core_collect *tour)
     return false;
 }
 
-static void open_done(struct core_collect *tour)
+static void open_done(struct core_collect *collect)
 {
-    struct share_request *r = CONTAINER_OF(tour, struct share_request, tour);
+    struct share_request *r = CONTAINER_OF(collect, struct share_request, collect);
     struct share_session *s = share_session_find(r->call.core, r->call.group, r->call.member);
 
     if (s == NULL) {
@@ -385,8 +385,8 @@ static void open_session(struct share_request *r, struct share_session *old)
         return;
     }
     r->lock_ms = share_session_lock_ms(s, r->rq->image);
-    r->tour = (struct core_collect){.visit = open_visit, .done = open_done};
-    core_collect_start(r->call.core, &r->tour);
+    r->collect = (struct core_collect){.visit = open_on_core, .done = open_done};
+    core_collect_start(r->call.core, &r->collect);
 }
 
 /* ---- the request ---- */
@@ -471,7 +471,7 @@ void share_request_start(struct share_request *r)
     } else if (s != NULL) {
         continue_with(r, use_session(r, s));
     } else {
-        r->tour = (struct core_collect){.visit = search_visit, .done = search_done};
-        core_collect_start(rq->core, &r->tour);
+        r->collect = (struct core_collect){.visit = search_on_core, .done = search_done};
+        core_collect_start(rq->core, &r->collect);
     }
 }

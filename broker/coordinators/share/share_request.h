@@ -49,7 +49,7 @@ struct share_request {
     struct leader_hints hints;
 
     /* Private to share_request.c. */
-    struct core_collect tour;
+    struct core_collect collect;
     size_t sessions; /* share sessions on all cores, summed by `collect` */
     bool has_acks, has_session, is_started;
     struct share_session_fetch fetch;

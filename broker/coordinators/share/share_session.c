@@ -90,7 +90,7 @@ static void fetch_unlink(struct share_session_fetch *fetch)
 static void fetches_hurry(struct share_session *s)
 {
     list_for_each (&s->fetches, link) {
-        share_call_hurry(CONTAINER_OF(link, struct share_session_fetch, link)->call);
+        share_call_stop_waiting(CONTAINER_OF(link, struct share_session_fetch, link)->call);
     }
 }
 
@@ -242,7 +242,7 @@ void share_session_drop(struct share_session *s)
             CONTAINER_OF(list_first(&s->fetches), struct share_session_fetch, link);
 
         fetch_unlink(fetch);
-        share_call_hurry(fetch->call);
+        share_call_stop_waiting(fetch->call);
     }
     session_free(s);
 }

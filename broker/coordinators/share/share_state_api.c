@@ -35,7 +35,7 @@ static void op_done(struct share_admin *admin)
     request_release(op->rq);
 }
 
-void share_state_api_run(struct request *rq, const struct share_admin *question,
+void share_state_api_run(struct request *rq, const struct share_admin *params,
                          enum kafka_error refusal, share_state_api_answer *answer, void *out)
 {
     struct state_op *op = ARENA_NEW(rq->arena, struct state_op);
@@ -43,14 +43,13 @@ void share_state_api_run(struct request *rq, const struct share_admin *question,
     if (op == NULL) {
         return;
     }
-    *op = (struct state_op){.admin = *question, .rq = rq, .answer = answer, .out = out};
+    *op = (struct state_op){.admin = *params, .rq = rq, .answer = answer, .out = out};
     op->admin.done = op_done;
     op->admin.error = refusal;
     if (refusal == KAFKA_NONE) {
-        const struct image_topic *topic = image_topic_by_id(rq->image, question->topic_id);
+        const struct image_topic *topic = image_topic_by_id(rq->image, params->topic_id);
 
-        if (topic == NULL || question->partition < 0 ||
-            question->partition >= topic->partition_count) {
+        if (topic == NULL || params->partition < 0 || params->partition >= topic->partition_count) {
             op->admin.error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         }
     }

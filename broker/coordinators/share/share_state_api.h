@@ -12,7 +12,7 @@ typedef void share_state_api_answer(struct request *rq, const struct share_admin
 
 /* `params` is copied, and its `done` is ignored. The request is held until answer() is called. The errors are those of
  * share_admin.h, but NOT_COORDINATOR if another node is the leader. `refusal` is the result of share_state_api_refusal(). */
-void share_state_api_run(struct request *rq, const struct share_admin *question,
+void share_state_api_run(struct request *rq, const struct share_admin *params,
                          enum kafka_error refusal, share_state_api_answer *answer, void *out);
 
 /* Checks authorization, feature level and group id. Returns the error for all partitions of the request, or KAFKA_NONE. */

@@ -25,7 +25,7 @@ struct marker_sender_part {
     struct marker_call call;
     struct marker_sender *all;
     struct bytes topic; /* points into the txn_marking; invalid after marker_sender_forget() */
-    bool done, away, reported;
+    bool done, in_flight, reported;
 };
 
 struct marker_sender {
@@ -35,7 +35,7 @@ struct marker_sender {
     struct marker_sender_order order;
     struct timer timer; /* for the next retry, or the deferred `done` */
     uint64_t begun_us;
-    int32_t count, left, away;
+    int32_t count, left, in_flight;
     bool sending; /* try_all() is running */
     struct marker_sender_part parts[];
 };
@@ -78,20 +78,20 @@ static void due_in(struct marker_sender *w, uint64_t us)
     }
 }
 
-static void came_back(struct marker_call *call)
+static void marker_done(struct marker_call *call)
 {
     struct marker_sender_part *part = CONTAINER_OF(call, struct marker_sender_part, call);
     const struct marker *marker = &call->marker;
     struct marker_sender *w = part->all;
 
-    part->away = false;
-    w->away--;
+    part->in_flight = false;
+    w->in_flight--;
     if (marker->error == KAFKA_NONE) {
         part->done = true;
         w->left--;
     }
     if (w->of == NULL) {
-        if (w->away == 0) {
+        if (w->in_flight == 0) {
             discard(w);
         }
         return;
@@ -109,7 +109,7 @@ static void came_back(struct marker_call *call)
         log_warn("transaction marker refused: this coordinator was replaced",
                  "transactional_id=%.*s topic=%.*s partition=%d",
                  BYTES_ARG(w->of->transactional_id), BYTES_ARG(part->topic), marker->op.partition);
-        part->away = true; /* so that it is never retried */
+        part->in_flight = true; /* so that it is never retried */
     } else if (marker->error != KAFKA_NONE) {
         due_in(w, RETRY_US);
     } else if (w->left == 0 && !w->sending) {
@@ -135,8 +135,8 @@ static void try_one(struct marker_sender *w, struct marker_sender_part *part)
     } else if (topic == NULL) {
         due_in(w, RETRY_US);
     } else {
-        part->away = true;
-        w->away++;
+        part->in_flight = true;
+        w->in_flight++;
         part->call.marker.op.topic_id = topic->id;
         marker_call_start(w->core, leader_of(topic, part->call.marker.op.partition).broker,
                           &part->call);
@@ -147,7 +147,7 @@ static void try_all(struct marker_sender *w)
 {
     w->sending = true;
     for (int32_t i = 0; i < w->count; i++) {
-        if (!w->parts[i].done && !w->parts[i].away) {
+        if (!w->parts[i].done && !w->parts[i].in_flight) {
             try_one(w, &w->parts[i]);
         }
     }
@@ -168,7 +168,7 @@ static void fill(struct marker_sender *w, const struct txn_marking *m)
                                             .producer_id = m->producer_id,
                                             .producer_epoch = m->producer_epoch},
                                     .bumped = m->bumped},
-                         .done = came_back},
+                         .done = marker_done},
                 .all = w,
                 .topic = m->topics[i].name};
         }
@@ -209,7 +209,7 @@ void marker_sender_forget(struct txn_marking *m)
     }
     w->of = NULL;
     timer_wheel_cancel(&w->core->timers, &w->timer);
-    if (w->away == 0) {
+    if (w->in_flight == 0) {
         discard(w);
     }
 }

@@ -19,5 +19,5 @@ bool marker_sender_start(struct core *c, struct txn_marking *m,
                          const struct marker_sender_order *order);
 /* Cancels sending: there are no more retries, and `done` is not called. */
 void marker_sender_forget(struct txn_marking *m);
-/* Frees the core's senders. Call after all cores have stopped (broker/core/part.h). */
+/* Frees the core's senders. Call after all cores have stopped (broker/core/module.h). */
 void markings_free(struct core *c);

@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "broker/coordinators/transactions/transaction_machine.h"
 
-enum { ANSWER_US = 10 * 1000 * 1000, ASKED_BYTES_MAX = 64 << 20, ONE_OF_MANY_FROM = 4 };
+enum { ANSWER_US = 10 * 1000 * 1000, INCOMING_BYTES_MAX = 64 << 20, ONE_OF_MANY_FROM = 4 };
 
 /* ---- the sending node ---- */
 
@@ -55,10 +55,10 @@ void transaction_call_start(struct core *c, const struct transaction_place *to,
 
 /* ---- the coordinator's node ---- */
 
-struct asked {
+struct incoming {
     struct list_link link; /* core->transactions_asked */
     struct core *core;
-    struct peer_request *question;
+    struct peer_request *request;
     struct arena arena;
     struct coordinator_call call;
     struct partition *at; /* the coordinator's partition; NULL if it is not on this node */
@@ -68,7 +68,7 @@ struct asked {
     struct add_partitions_to_txn_response out;
 };
 
-static void asked_free(struct asked *a)
+static void incoming_free(struct incoming *a)
 {
     list_remove(&a->core->transactions_asked, &a->link);
     arena_deinit(&a->arena);
@@ -83,7 +83,7 @@ static void refuse(struct coordinator_call *c, enum kafka_error error)
     out->error_code = error;
 }
 
-static void tell(struct asked *a)
+static void send_response(struct incoming *a)
 {
     const struct coordinator_call *c = &a->call;
     size_t len = sizeof(a->epoch) + add_partitions_to_txn_response_size(&a->out, c->version);
@@ -94,25 +94,25 @@ static void tell(struct asked *a)
         wire_put_i32(&w, a->epoch);
         add_partitions_to_txn_response_write(&w, &a->out, c->version);
     }
-    peers_answer(a->core, a->question, at == NULL ? BYTES("") : (struct bytes){at, len});
+    peers_respond(a->core, a->request, at == NULL ? BYTES("") : (struct bytes){at, len});
     if (a->at != NULL) {
         partition_leave(a->at);
     }
-    asked_free(a);
+    incoming_free(a);
 }
 
 static void confirmed(struct replica_confirmation *c, bool leads)
 {
-    struct asked *a = CONTAINER_OF(c, struct asked, confirmation);
+    struct incoming *a = CONTAINER_OF(c, struct incoming, confirmation);
 
     if (!leads) {
         refuse(&a->call, KAFKA_NOT_COORDINATOR);
     }
-    tell(a);
+    send_response(a);
 }
 
 /* True if the response has an error for any partition. */
-static bool denies(const struct asked *a)
+static bool denies(const struct incoming *a)
 {
     const struct add_partitions_to_txn_response_topic_results *topics =
         &a->out.results_by_transaction.at[0].topic_results;
@@ -129,19 +129,19 @@ static bool denies(const struct asked *a)
 
 static void answer(struct coordinator_call *c)
 {
-    struct asked *a = CONTAINER_OF(c, struct asked, call);
+    struct incoming *a = CONTAINER_OF(c, struct incoming, call);
 
     if (a->at != NULL && replica_is_replicated(&a->at->replica) &&
         a->out.results_by_transaction.len > 0 && denies(a)) {
         a->confirmation.done = confirmed;
         replica_confirm(&a->at->replica, &a->confirmation);
     } else {
-        tell(a);
+        send_response(a);
     }
 }
 
 /* Decodes the request. Returns false if it is malformed, or if out of memory. */
-static bool read_question(struct asked *a, const struct peer_message *m)
+static bool read_request(struct incoming *a, const struct peer_message *m)
 {
     struct wire_reader head = wire_reader_of(m->head);
     struct bytes body = m->body_count == 0 ? BYTES("") : arena_copy(&a->arena, m->body[0]);
@@ -166,22 +166,22 @@ static bool read_question(struct asked *a, const struct peer_message *m)
     return !a->arena.exhausted;
 }
 
-void transaction_asked(struct core *on, const struct peer_message *m, struct peer_request *q)
+void transaction_call_serve(struct core *on, const struct peer_message *m, struct peer_request *q)
 {
     struct partition *p = partition_find(on, &m->group, m->partition);
-    struct asked *a = mem_zalloc(1, sizeof(*a));
+    struct incoming *a = mem_zalloc(1, sizeof(*a));
 
     if (a == NULL) {
-        peers_answer(on, q, BYTES(""));
+        peers_respond(on, q, BYTES(""));
         return;
     }
     a->core = on;
-    a->question = q;
-    arena_init(&a->arena, ASKED_BYTES_MAX);
+    a->request = q;
+    arena_init(&a->arena, INCOMING_BYTES_MAX);
     list_add_last(&on->transactions_asked, &a->link);
-    if (!read_question(a, m)) {
-        peers_answer(on, q, BYTES(""));
-        asked_free(a);
+    if (!read_request(a, m)) {
+        peers_respond(on, q, BYTES(""));
+        incoming_free(a);
     } else if (p == NULL || p->machine == NULL) {
         refuse(&a->call, KAFKA_NOT_COORDINATOR);
         answer(&a->call);
@@ -193,9 +193,9 @@ void transaction_asked(struct core *on, const struct peer_message *m, struct pee
     }
 }
 
-void transactions_asked_free(struct core *c)
+void transaction_calls_free(struct core *c)
 {
     while (!list_empty(&c->transactions_asked)) {
-        asked_free(CONTAINER_OF(list_first(&c->transactions_asked), struct asked, link));
+        incoming_free(CONTAINER_OF(list_first(&c->transactions_asked), struct incoming, link));
     }
 }

@@ -29,6 +29,6 @@ void transaction_call_start(struct core *c, const struct transaction_place *to,
                             struct transaction_call *t);
 
 /* The peer message handler on the coordinator's node; registered in broker/node_life.c. */
-void transaction_asked(struct core *on, const struct peer_message *m, struct peer_request *q);
+void transaction_call_serve(struct core *on, const struct peer_message *m, struct peer_request *q);
 /* Frees the unfinished requests from other nodes. Call after all cores have stopped. */
-void transactions_asked_free(struct core *c);
+void transaction_calls_free(struct core *c);

@@ -7,7 +7,7 @@
  *          partition with the successor's marker knows the newer coordinator epoch, and the old coordinator's success is ignored.
  * RETRY    With transaction version 2 the first batch often arrives before the previous transaction's marker. The coordinator
  *          responds after that marker, which has changed the fence. So the partitions are read again after the response, and if a
- *          fence has changed the request is repeated, up to ASKS_MAX requests in all. The client sees no retry.
+ *          fence has changed the request is repeated, up to QUERIES_MAX requests in all. The client sees no retry.
  * ERRORS   Transient errors become NOT_ENOUGH_REPLICAS, which producers retry. A partition that is not in the transaction gets
  *          TRANSACTION_ABORTABLE, or INVALID_TXN_STATE for clients that do not know that error.
  */
@@ -20,7 +20,7 @@
 #include "broker/image/leaders.h"
 
 enum { VERIFIES = 4, ADDS = 5 }; /* versions of AddPartitionsToTxn */
-enum { ASKS_MAX = 3 };
+enum { QUERIES_MAX = 3 };
 
 static void look_at_all(struct transaction_checks *all);
 
@@ -54,7 +54,7 @@ static void finish(struct transaction_checks *all)
 }
 
 /* True for transient errors. The last two occur when the coordinator's node does not have a new topic's metadata yet. */
-static bool may_pass(enum kafka_error error)
+static bool is_transient(enum kafka_error error)
 {
     return error == KAFKA_CONCURRENT_TRANSACTIONS || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
            error == KAFKA_COORDINATOR_NOT_AVAILABLE || error == KAFKA_NOT_COORDINATOR ||
@@ -66,7 +66,7 @@ static enum kafka_error error_for(const struct transaction_checks *all, enum kaf
     if (error == KAFKA_TRANSACTION_ABORTABLE && !all->knows_abortable) {
         return KAFKA_INVALID_TXN_STATE;
     }
-    return may_pass(error)                  ? KAFKA_NOT_ENOUGH_REPLICAS
+    return is_transient(error)              ? KAFKA_NOT_ENOUGH_REPLICAS
            : error == KAFKA_PRODUCER_FENCED ? KAFKA_INVALID_PRODUCER_EPOCH
                                             : error;
 }
@@ -106,14 +106,14 @@ static void take_answer(struct transaction_checks *all, int32_t epoch,
     int32_t at = 0;
 
     for (struct transaction_check *one = all->first; one != NULL; one = one->next) {
-        if (one->asks) {
+        if (one->queries) {
             enum kafka_error error = answer_at(out, at++);
             bool replaced = error == KAFKA_NONE && epoch < one->look.coordinator_epoch;
 
             one->error = error_for(all, replaced ? KAFKA_NOT_COORDINATOR : error);
         }
     }
-    if (all->adds && all->asks < ASKS_MAX) {
+    if (all->adds && all->queries < QUERIES_MAX) {
         look_at_all(all);
     } else {
         finish(all);
@@ -130,8 +130,8 @@ static void called(struct transaction_call *t)
     take_answer(CONTAINER_OF(t, struct transaction_checks, call), t->epoch, t->out);
 }
 
-static struct add_partitions_to_txn_request *question(const struct transaction_checks *all,
-                                                      int32_t count)
+static struct add_partitions_to_txn_request *build_request(const struct transaction_checks *all,
+                                                           int32_t count)
 {
     struct arena *a = all->rq->arena;
     struct add_partitions_to_txn_request *in = ARENA_NEW(a, struct add_partitions_to_txn_request);
@@ -153,7 +153,7 @@ static struct add_partitions_to_txn_request *question(const struct transaction_c
     t->topics = add_partitions_to_txn_request_topics_new(a, count);
     for (struct transaction_check *one = all->first; one != NULL && at < t->topics.len;
          one = one->next) {
-        if (one->asks) {
+        if (one->queries) {
             t->topics.at[at].name = one->topic->name;
             t->topics.at[at++].partitions = (struct int32_array){&one->partition, 1};
         }
@@ -176,8 +176,9 @@ static bool is_elsewhere(const struct transaction_checks *all, struct transactio
     return out->node >= 0 && out->node != c->node->broker_id;
 }
 
-static void ask_here(struct transaction_checks *all, const struct add_partitions_to_txn_request *in,
-                     struct add_partitions_to_txn_response *out)
+static void query_local(struct transaction_checks *all,
+                        const struct add_partitions_to_txn_request *in,
+                        struct add_partitions_to_txn_response *out)
 {
     struct coordinator_request *r = transaction_request_new(all->rq, in, out, txn_add_for_batch);
 
@@ -195,9 +196,9 @@ static void ask_here(struct transaction_checks *all, const struct add_partitions
     coordinator_request_start(r);
 }
 
-static void ask(struct transaction_checks *all, int32_t count)
+static void query_coordinator(struct transaction_checks *all, int32_t count)
 {
-    const struct add_partitions_to_txn_request *in = question(all, count);
+    const struct add_partitions_to_txn_request *in = build_request(all, count);
     struct add_partitions_to_txn_response *out =
         ARENA_NEW(all->rq->arena, struct add_partitions_to_txn_response);
     struct transaction_place place;
@@ -208,7 +209,7 @@ static void ask(struct transaction_checks *all, int32_t count)
     }
     add_partitions_to_txn_response_init(out);
     if (!is_elsewhere(all, &place)) {
-        ask_here(all, in, out);
+        query_local(all, in, out);
         return;
     }
     all->call = (struct transaction_call){.in = in,
@@ -224,20 +225,21 @@ static void looked(struct transaction_look *l)
     struct transaction_checks *all = l->context;
     int32_t count = 0;
 
-    if (--all->away > 0) {
+    if (--all->in_flight > 0) {
         return;
     }
     for (struct transaction_check *one = all->first; one != NULL; one = one->next) {
-        one->asks = one->error == KAFKA_NONE && !one->look.open &&
-                    (all->asks == 0 || !producer_fence_equal(one->look.stand, one->asked_at));
-        one->asked_at = one->look.stand;
-        count += one->asks ? 1 : 0;
+        one->queries =
+            one->error == KAFKA_NONE && !one->look.open &&
+            (all->queries == 0 || !producer_fence_equal(one->look.stand, one->queried_fence));
+        one->queried_fence = one->look.stand;
+        count += one->queries ? 1 : 0;
     }
     if (count == 0) {
         finish(all);
     } else {
-        all->asks++;
-        ask(all, count);
+        all->queries++;
+        query_coordinator(all, count);
     }
 }
 
@@ -245,7 +247,8 @@ static void look_at_all(struct transaction_checks *all)
 {
     struct core *c = all->rq->core;
 
-    all->away = all->count; /* set first, because transaction_look() may complete synchronously */
+    all->in_flight =
+        all->count; /* set first, because transaction_look() may complete synchronously */
     for (struct transaction_check *one = all->first, *next; one != NULL; one = next) {
         next = one->next;
         one->look = (struct transaction_look){

@@ -26,8 +26,8 @@ struct transaction_check {
         error; /* the result, as a Produce error. A leader change is left for the append to report */
     /* Private to transaction_check.c, except for the producer fence in `look`, which must be passed to the append. */
     struct transaction_look look;
-    bool asks;                      /* it is part of the current request to the coordinator */
-    struct producer_fence asked_at; /* the partition's producer fence before that request */
+    bool queries;                        /* it is part of the current request to the coordinator */
+    struct producer_fence queried_fence; /* the partition's producer fence before that request */
     struct transaction_check *next;
 };
 
@@ -41,8 +41,8 @@ struct transaction_checks {
         struct transaction_checks *all); /* may be called inside transaction_checks_start() */
     /* Private to transaction_check.c. */
     struct transaction_check *first, *last;
-    int32_t count, away;
-    int32_t asks;          /* requests to the coordinator so far */
+    int32_t count, in_flight;
+    int32_t queries;       /* requests to the coordinator so far */
     bool ready;            /* finished, but may still wait for the client's earlier requests */
     struct list_link link; /* core->transaction_checks */
     struct transaction_call call;

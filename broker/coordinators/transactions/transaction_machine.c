@@ -138,7 +138,7 @@ void transaction_machine_run(struct machine *m, struct coordinator_call *call,
 {
     const struct hosted_txns *h = machine_state(m);
 
-    if (h != NULL && !machine_is_apart(m)) {
+    if (h != NULL && !machine_is_stale(m)) {
         txns_run(h->txns, call, operation);
         return;
     }

@@ -14,7 +14,7 @@ static void draw(struct world *w, void *state)
 static void act(struct world *w, void *state)
 {
     (void)state;
-    cluster_stage_look(&w->cluster);
+    cluster_stage_check_clients(&w->cluster);
 }
 
 static const char *pending(struct world *w, void *state)

@@ -31,7 +31,7 @@ static void start(struct world *w, void *state)
 static void act(struct world *w, void *state)
 {
     (void)w;
-    ledger_stage_look(state);
+    ledger_stage_check_clients(state);
 }
 
 static void quiet(struct world *w, void *state)
@@ -49,7 +49,7 @@ static void verify(struct world *w, void *state)
 static void release(struct world *w, void *state)
 {
     (void)w;
-    ledger_stage_strike(state);
+    ledger_stage_teardown(state);
 }
 
 const struct part transactions_part = {.state_bytes = sizeof(struct ledger_stage),

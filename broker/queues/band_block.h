@@ -1,0 +1,82 @@
+/* broker/queues/band_block.h: a block of the band index: priorities and due times of up to BAND_BLOCK_RECORDS consecutive offsets.
+ *
+ * A block's summary stays in memory. Its detail is read from disk when a reader needs it. No I/O; not thread-safe.
+ */
+#pragma once
+
+#include "base/bytes.h"
+#include "protocol/queue_headers.h"
+
+enum {
+    BAND_BLOCK_RECORDS = 4096,
+    BAND_COUNT = QUEUE_PRIORITY_MAX + 1,
+    BAND_NONE = 15, /* the band of a duplicate or a transaction marker */
+    BAND_BLOCK_HEAD_BYTES = 31,
+    BAND_BLOCK_BYTES_MAX = BAND_BLOCK_HEAD_BYTES + BAND_BLOCK_RECORDS * 35,
+};
+
+struct band_summary {
+    int64_t after; /* end of the previous block; there are no records from there to `first` */
+    int64_t first, end;
+    int64_t due_min, due_max; /* 0: no record has a due time */
+    uint16_t records[BAND_COUNT];
+    uint16_t timed[BAND_COUNT]; /* how many of `records` have a due time */
+};
+
+/* The sort key of delayed records. */
+struct band_key {
+    int64_t due_ms, offset;
+};
+
+static inline bool band_key_less(struct band_key a, struct band_key b)
+{
+    return a.due_ms != b.due_ms ? a.due_ms < b.due_ms : a.offset < b.offset;
+}
+
+/* A `weir-id` that was not a duplicate. */
+struct band_id {
+    uint64_t hash[2];
+    int64_t timestamp_ms;
+};
+
+struct band_detail {
+    int64_t first;
+    uint32_t count, timed_count, capacity;
+    uint64_t *entries; /* by offset: due time << 8 | band */
+    uint16_t *order;   /* indexes of the entries with a due time, by band and key */
+    struct buf ids;    /* struct band_id, by offset */
+};
+
+static inline int band_at(const struct band_detail *d, int64_t offset)
+{
+    return (int)(d->entries[offset - d->first] & 0xff);
+}
+
+/* The due time is 0 if the record has none. */
+static inline struct band_key band_key_at(const struct band_detail *d, int64_t offset)
+{
+    return (struct band_key){(int64_t)(d->entries[offset - d->first] >> 8), offset};
+}
+
+/* The offset of the record at index `place` of `order`. */
+static inline int64_t band_ordered(const struct band_detail *d, uint32_t place)
+{
+    return d->first + d->order[place];
+}
+
+/* Allocates an empty detail. NULL: out of memory. */
+struct band_detail *band_detail_new(int64_t first);
+/* NULL is allowed. */
+void band_detail_free(struct band_detail *d);
+/* Adds the record at s->end to a block that is not full. ERR_NOMEM: nothing was added. */
+enum err band_block_add(struct band_summary *s, struct band_detail *d, int band, int64_t due_ms);
+/* Binary search: the first index of `order` that does not sort before this band and key. */
+uint32_t band_detail_search(const struct band_detail *d, int band, struct band_key key);
+
+/* Appends the stored form. ERR_LIMIT, ERR_NOMEM. */
+enum err band_block_encode(const struct band_summary *s, const struct band_detail *d,
+                           struct buf *out);
+/* Reads a block's size from its first BAND_BLOCK_HEAD_BYTES. Returns 0 if the size is invalid. */
+size_t band_block_size(const uint8_t *head);
+/* `in` is exactly one block. ERR_CORRUPT, ERR_NOMEM. */
+enum err band_block_decode(struct bytes in, struct band_summary *s, struct band_detail **out);

@@ -1,0 +1,39 @@
+/* broker/queues/band_files.h: the files of the band index, `<first offset, 20 digits>.lanes` in the log's directory.
+ *
+ * A file is a sequence of blocks (broker/queues/band_block.h). Nothing is synced: crash damage is detected by a checksum or by a gap
+ * in the offsets, and is rebuilt from the log. The files may be deleted at any time. All functions block.
+ */
+#pragma once
+
+#include "base/env.h"
+#include "broker/queues/band_ids.h"
+
+struct band_place {
+    int64_t file; /* the offset in the file's name */
+    uint32_t position, bytes;
+};
+
+struct band_block {
+    struct band_summary summary;
+    struct band_place place;    /* zeroes: not written yet */
+    struct band_detail *detail; /* NULL: only on disk */
+};
+
+/* The index of the records from `log_start` to `log_end`, as loaded from the files. */
+struct band_files {
+    int64_t log_start, log_end;
+    struct band_id_rules rules;
+    struct buf blocks; /* struct band_block, without gaps from `log_start` on */
+    struct band_ids ids;
+};
+
+/* Fills `blocks` and `ids`, and removes everything after the first block that is damaged, missing or past the log's end. */
+enum err band_files_load(struct env *env, const char *dir, struct band_files *files);
+/* ERR_NOT_FOUND: the directory does not exist yet. ERR_NOSPACE, ERR_IO. */
+enum err band_files_write(struct env *env, const char *dir, struct band_place place,
+                          struct bytes block);
+/* ERR_CORRUPT: the block is damaged or its file is missing. ERR_NOMEM, ERR_LIMIT, ERR_IO. */
+enum err band_files_read(struct env *env, const char *dir, struct band_place place,
+                         struct band_block *out);
+/* Removes the files whose name is below `offset`. */
+enum err band_files_remove(struct env *env, const char *dir, int64_t offset);

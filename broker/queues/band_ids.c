@@ -1,0 +1,122 @@
+/* broker/queues/band_ids.c: a ring of ids in order of arrival, with a chained hash table over it.
+ *
+ * Forgetting an id too soon lets a duplicate through and loses nothing, so no function fails.
+ */
+#include "broker/queues/band_ids.h"
+
+#include "base/mem.h"
+
+enum { CAPACITY_FIRST = 64 };
+
+/* The hashes are stored in the index files, so the seeds are fixed. */
+#define SEED_LOW  UINT64_C(0x9e3779b97f4a7c15)
+#define SEED_HIGH UINT64_C(0xc2b2ae3d27d4eb4f)
+
+struct band_id band_id_of(struct bytes id, int64_t timestamp_ms)
+{
+    return (struct band_id){{bytes_hash(id, SEED_LOW), bytes_hash(id, SEED_HIGH)}, timestamp_ms};
+}
+
+static uint32_t *bucket_of(const struct band_ids *ids, const struct band_id *id)
+{
+    return &ids->buckets[id->hash[0] % ids->capacity];
+}
+
+static bool is_same(const struct band_id *a, const struct band_id *b)
+{
+    return a->hash[0] == b->hash[0] && a->hash[1] == b->hash[1];
+}
+
+/* The link that points to the newest id of this value; it holds 0 if there is none. */
+static uint32_t *find(const struct band_ids *ids, const struct band_id *id)
+{
+    uint32_t *link = bucket_of(ids, id);
+
+    while (*link != 0 && !is_same(&ids->ring[*link - 1], id)) {
+        link = &ids->older[*link - 1];
+    }
+    return link;
+}
+
+bool band_ids_repeat(const struct band_ids *ids, const struct band_id *id, int64_t window_ms)
+{
+    uint32_t at = ids->count == 0 ? 0 : *find(ids, id);
+
+    if (at == 0) {
+        return false;
+    }
+    int64_t distance = id->timestamp_ms - ids->ring[at - 1].timestamp_ms;
+    return distance < window_ms && -distance < window_ms;
+}
+
+/* An older id with the same value is removed from the hash table, but stays in the ring until it is evicted. */
+static void push(struct band_ids *ids, const struct band_id *id)
+{
+    ASSERT(ids->capacity > 0 && ids->count < ids->capacity);
+    uint32_t at = (ids->first + ids->count++) % ids->capacity, *link = find(ids, id);
+
+    ids->ring[at] = *id;
+    ids->older[at] = *link == 0 ? 0 : ids->older[*link - 1];
+    *link = at + 1;
+}
+
+static void forget_oldest(struct band_ids *ids)
+{
+    uint32_t *link = find(ids, &ids->ring[ids->first]);
+
+    if (*link == ids->first + 1) {
+        *link = ids->older[ids->first];
+    }
+    ids->first = (ids->first + 1) % ids->capacity;
+    ids->count--;
+}
+
+/* Returns false if out of memory. */
+static bool grow(struct band_ids *ids, uint32_t capacity)
+{
+    struct band_ids larger = {.capacity = capacity,
+                              .ring = mem_alloc(capacity * sizeof(struct band_id)),
+                              .older = mem_alloc(capacity * sizeof(uint32_t)),
+                              .buckets = mem_zalloc(capacity, sizeof(uint32_t))};
+
+    if (larger.ring == NULL || larger.older == NULL || larger.buckets == NULL) {
+        band_ids_deinit(&larger);
+        return false;
+    }
+    for (uint32_t i = 0; i < ids->count; i++) {
+        push(&larger, &ids->ring[(ids->first + i) % ids->capacity]);
+    }
+    band_ids_deinit(ids);
+    *ids = larger;
+    return true;
+}
+
+void band_ids_add(struct band_ids *ids, const struct band_id *id, const struct band_id_rules *rules)
+{
+    int64_t now_ms = MAX(MIN(id->timestamp_ms, rules->now_ms), 0);
+    uint32_t count_max = (uint32_t)rules->count_max;
+
+    ASSERT(count_max > 0 && id->timestamp_ms >= 0);
+    /* Keep ids for twice the window, because timestamps arrive somewhat out of order. */
+    while (ids->count > 0 &&
+           (ids->count >= count_max ||
+            (now_ms - ids->ring[ids->first].timestamp_ms) / 2 > rules->window_ms)) {
+        forget_oldest(ids);
+    }
+    if (ids->count == ids->capacity &&
+        !grow(ids, MIN(MAX(2 * ids->capacity, (uint32_t)CAPACITY_FIRST), count_max))) {
+        if (ids->count == 0) {
+            return;
+        }
+        forget_oldest(ids);
+    }
+    push(ids, id);
+}
+
+void band_ids_deinit(struct band_ids *ids)
+{
+    mem_free(ids->ring);
+    mem_free(ids->older);
+    mem_free(ids->buckets);
+    *ids = (struct band_ids){0};
+}

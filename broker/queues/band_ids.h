@@ -1,0 +1,28 @@
+/* broker/queues/band_ids.h: the recent `weir-id` header values of a partition, for de-duplication.
+ *
+ * The window is measured between record timestamps, so every replica finds the same duplicates, whenever it reads the records.
+ * An id costs 32 bytes. A zeroed struct is empty. No I/O; not thread-safe.
+ */
+#pragma once
+
+#include "broker/queues/band_block.h"
+
+struct band_ids {
+    struct band_id *ring;
+    uint32_t *older;   /* hash chains: ring index + 1 of the next id in the bucket; 0: none */
+    uint32_t *buckets; /* ring index + 1 of the first id in each bucket; 0: none */
+    uint32_t first, count, capacity;
+};
+
+struct band_id_rules {
+    int64_t window_ms; /* weir.queue.dedup.ms */
+    int32_t count_max; /* weir.queue.dedup.max */
+    int64_t now_ms;    /* caps timestamps, so that a future one cannot evict other ids */
+};
+
+struct band_id band_id_of(struct bytes id, int64_t timestamp_ms);
+bool band_ids_repeat(const struct band_ids *ids, const struct band_id *id, int64_t window_ms);
+/* Adds an id. Evicts the oldest ids that exceed the rules' limits, or to make room if memory runs out. */
+void band_ids_add(struct band_ids *ids, const struct band_id *id,
+                  const struct band_id_rules *rules);
+void band_ids_deinit(struct band_ids *ids);

@@ -1,0 +1,45 @@
+/* broker/queues/band_table.h: the blocks of a partition's band index in memory, and how batches are added to them.
+ *
+ * A block is sealed when it is full, or when the next batch is in another segment. No I/O; not thread-safe.
+ */
+#pragma once
+
+#include "broker/queues/band_files.h"
+#include "protocol/compression.h"
+#include "protocol/record_batch.h"
+
+struct band_table {
+    struct buf blocks; /* struct band_block, by offset */
+    bool last_is_open;
+    int64_t from, end;  /* every record between them is in a block */
+    int64_t sealed_end; /* end of the last sealed block, even if it was dropped */
+    size_t open_bytes;  /* total size of the batches in the open block */
+    struct band_ids ids;
+};
+
+/* Takes ownership of the blocks and ids of `files`. */
+void band_table_init(struct band_table *t, struct band_files *files);
+void band_table_deinit(struct band_table *t);
+
+static inline size_t band_table_count(const struct band_table *t)
+{
+    return t->blocks.len / sizeof(struct band_block);
+}
+
+/* Valid until the table changes. */
+static inline struct band_block *band_table_at(const struct band_table *t, size_t i)
+{
+    return (struct band_block *)(void *)t->blocks.at + i;
+}
+
+/* The index of the first block that ends after `offset`; band_table_count() if there is none. */
+size_t band_table_find(const struct band_table *t, int64_t offset);
+
+/* Adds the records of the batch from t->end on. ERR_NOMEM: some are left; add the batch again. */
+enum err band_table_add(struct band_table *t, const struct batch *b,
+                        const struct band_id_rules *rules, struct compression *compression);
+void band_table_seal(struct band_table *t);
+/* Advances t->end to `offset`, over a gap without records. */
+void band_table_skip_to(struct band_table *t, int64_t offset);
+/* Drops the blocks that end at or below `offset`; returns how many. */
+size_t band_table_drop_below(struct band_table *t, int64_t offset);

@@ -1,0 +1,127 @@
+/* broker/queues/bands_internal.h: the private types and functions of a reader, shared by the bands*.c files. */
+#pragma once
+
+#include "broker/queues/band_index.h"
+#include "broker/queues/bands.h"
+
+enum { BANDS_DUE_RUN_MAX = 128, BANDS_RUN_MAX = 512, BANDS_SKEW_MS_MAX = 60 * 1000 };
+
+enum { PREVIEW_KEYS_MAX = 24 };
+
+/* A cache of a block's earliest-due skipped records, from when its detail was last read. Some may have been yielded since. */
+struct preview {
+    int count;
+    bool has_more;
+    int64_t due_ms[PREVIEW_KEYS_MAX];
+    uint16_t at[PREVIEW_KEYS_MAX]; /* offset in the block */
+};
+
+/* The records of one block that a band has skipped and not yet yielded. */
+struct skipped {
+    int64_t block;           /* the block's first offset */
+    struct band_key next;    /* a lower bound of the records' keys */
+    int32_t count;           /* an upper bound while next.due_ms is 0 (not counted yet) */
+    struct preview *preview; /* owned; may be NULL */
+};
+
+struct band_state {
+    struct buf skipped;  /* struct skipped, by block */
+    int64_t next_due_ms; /* no skipped record is due earlier */
+};
+
+struct bands_reader {
+    struct partition *partition;
+    struct bands_position position;
+    bool is_merging;   /* its position has priorities, but it yields in offset order */
+    int64_t queue_end; /* the log end when a switch to BANDS_PLAIN was first tried, or 0 */
+    void (*wake)(void *context);
+    void *context;
+
+    struct band_index *index; /* NULL: plain */
+    struct band_listener listener;
+    uint64_t generation; /* the index generation for which `bands` was built; 0: not built */
+    struct band_state bands[BANDS_MAX];
+    bool has_uncounted;    /* some `skipped` entries may not be counted exactly yet */
+    int64_t awaited_end;   /* the index must reach this offset before the next run; 0: none */
+    uint64_t caught_up_us; /* when it last reached it */
+    int64_t run_block, run_due_ms[BANDS_DUE_RUN_MAX]; /* the last run that became due */
+};
+
+/* The arguments of one peek into one band. */
+struct band_peek {
+    struct bands_reader *reader;
+    const struct band_table *table;
+    int band;
+    struct band_position *at;
+    struct band_state *state;
+    int64_t now_ms, end;
+    struct bands_run *out;
+};
+
+static inline size_t skipped_count(const struct band_state *l)
+{
+    return l->skipped.len / sizeof(struct skipped);
+}
+
+static inline struct skipped *skipped_at(const struct band_state *l, size_t i)
+{
+    return (struct skipped *)(void *)l->skipped.at + i;
+}
+
+static inline struct band_key band_point(const struct band_position *at)
+{
+    return (struct band_key){at->due_ms, at->due_offset};
+}
+
+/* Does a band at this position still have to yield this record? This defines what a position means. */
+static inline bool band_is_pending(const struct band_position *at, struct band_key key)
+{
+    return key.offset >= at->offset ||
+           (key.due_ms != 0 && !band_key_less(key, band_point(at)) &&
+            (key.due_ms >= at->pass_ms || key.offset >= at->pass_offset));
+}
+
+/* The lowest offset that the reader may still yield. */
+static inline int64_t bands_floor(const struct bands_reader *r)
+{
+    return MAX(r->position.floor, plog_start(r->partition->log));
+}
+
+/* Is a record of this priority in the reader's band? */
+static inline bool band_holds(const struct bands_reader *r, int band, int priority)
+{
+    return r->position.order == BANDS_PRIORITY ? priority == band : priority != BAND_NONE;
+}
+
+/* ---- bands.c ---- */
+
+/* How many records of the block are in the band, and how many of these the reader treats as delayed. */
+int band_records(const struct bands_reader *r, int band, const struct band_summary *s);
+int band_timed(const struct bands_reader *r, int band, const struct band_summary *s);
+/* The index's table, with r->bands built for it. NULL: not ready; wake() is called later. */
+const struct band_table *bands_table(struct bands_reader *r);
+/* Moves the reader to another position. ERR_NOMEM: nothing has changed. */
+enum err bands_adopt(struct bands_reader *r, const struct bands_position *position);
+
+/* ---- bands_skipped.c ---- */
+
+/* Blocks are added in ascending order. ERR_NOMEM. */
+enum err skipped_add(struct band_state *l, struct skipped more);
+/* Removes all blocks and frees their previews. */
+void skipped_clear(struct band_state *l);
+/* Derives r->bands[band] from the position and the summaries. ERR_NOMEM. */
+enum err skipped_build(struct bands_reader *r, const struct band_table *t, int band);
+/* The next skipped records that are due. The errors of bands_peek(). After ERR_NOT_FOUND a pass may be waiting for the clock. */
+enum err skipped_peek(const struct band_peek *k);
+void skipped_take(struct bands_reader *r, const struct bands_run *run, int64_t count);
+/* Counts the skipped records of blocks whose count is unknown. Blocks on disk are read one at a time; each wake() continues. */
+void bands_count_skipped(struct bands_reader *r);
+/* NULL: the block was dropped. */
+const struct band_block *bands_block_of(const struct band_table *t, const struct skipped *s);
+
+/* ---- bands_reorder.c ---- */
+
+/* bands_peek() for a reader that is merging its bands. ERR_NOT_FOUND also if the merge has just finished. */
+enum err bands_merge_peek(struct bands_reader *r, const struct band_table *t, int64_t end,
+                          struct bands_run *out);
+void bands_merge_take(struct bands_reader *r, int64_t next);

@@ -1,0 +1,74 @@
+/* broker/queues/durable_map.h: a fenced, durable key-value map that belongs to one partition and is used by its leader.
+ *
+ * It maps (group name, 64-bit key) to opaque bytes; share groups keep their state in it. It is stored in a partition of
+ * __share_group_state (durable_map_store.h), on this node or another. README.md says why it is not in the partition's own log.
+ *
+ *     durable_map_open() -> entry() for every key -> loaded() -> put, remove, drop ... committed() ... -> durable_map_close()
+ *                                                                                      lost() ----------> durable_map_close()
+ *
+ * FENCED    Opening the map starts a session and fences all earlier ones: none of their changes is committed afterwards. So entry()
+ *           reports every change that an earlier leader saw committed, and perhaps later ones.
+ * ATOMIC    Changes are committed in order. All changes made within one callback of the event loop are committed atomically.
+ * DURABLE   Committed means synced, on a majority if there are replicas, regardless of weir.durability. A change is also not
+ *           written before the records that were readable when it was made are synced, so the map is never ahead of the log.
+ * WAITING   While the state topic is missing, has no leader or cannot write, loading and commits wait and are retried. The caller
+ *           must time out its own requests.
+ * OWNER     The partition's core. No callback is called from inside these functions, and a callback may close the map.
+ */
+#pragma once
+
+#include "broker/partition/partition.h"
+
+enum {
+    DURABLE_MAP_GROUP_BYTES_MAX = 32767,
+    DURABLE_MAP_VALUE_BYTES_MAX = 32767,
+    DURABLE_MAP_UNSENT_BYTES_SOFT = 256 << 10, /* see durable_map_has_room() */
+    DURABLE_MAP_UNSENT_BYTES_MAX = 4 << 20,    /* exceeding it leads to lost() */
+};
+
+struct durable_map;
+
+struct durable_map_user {
+    /* Reports one committed entry. A group's entries arrive together, in any key order. The bytes are borrowed. Returning an error
+     * aborts the load and leads to lost(). */
+    enum err (*entry)(void *context, struct bytes group, uint64_t key, struct bytes value);
+    /* All entries were reported, and changes may be made. `valid_end` is INT64_MAX unless the log has lost records since the
+     * last change (forced recovery, disk damage). Then everything stored about offsets from `valid_end` on is invalid, and the
+     * caller must correct it with its first changes. */
+    void (*loaded)(void *context, int64_t valid_end);
+    /* All changes up to this mark are committed. */
+    void (*committed)(void *context, uint64_t mark);
+    /* A newer session has fenced this one, or memory ran out. Uncommitted changes may or may not be stored. The caller must discard
+     * its in-memory state, close the map, and open it again when it is needed. */
+    void (*lost)(void *context);
+};
+
+/* Starts loading. The replica must be the serving leader; close the map when it stops serving or its epoch changes. The caller
+ * must check FEATURE_LEVEL_1. One map per partition. ERR_NOMEM. */
+enum err durable_map_open(struct partition *p, const struct durable_map_user *user, void *context,
+                          struct durable_map **out);
+/* No callback runs afterwards. Uncommitted changes may or may not be stored. NULL is allowed. */
+void durable_map_close(struct durable_map *s);
+
+/* Only after loaded(). These copy their arguments and cannot fail: lost() is called if memory runs out. The changes are sent
+ * later in this event loop iteration, or as soon as the previous ones are committed. */
+void durable_map_put(struct durable_map *s, struct bytes group, uint64_t key, struct bytes value);
+void durable_map_remove(struct durable_map *s, struct bytes group, uint64_t key);
+/* Removes all keys of the group, at a cost that does not depend on their number. */
+void durable_map_drop(struct durable_map *s, struct bytes group);
+
+/* A mark is a sequence number that covers all changes made so far. Marks increase; 0 is always committed. */
+uint64_t durable_map_mark(const struct durable_map *s);
+bool durable_map_is_committed(const struct durable_map *s, uint64_t mark);
+/* False if many changes are unsent. The caller should then defer optional work (deliveries, timers) until committed(). */
+bool durable_map_has_room(const struct durable_map *s);
+
+/* Returns the violated invariant, or NULL. Call it between event loop iterations. */
+const char *durable_map_check(const struct durable_map *s);
+
+/* ---- for broker/node_life.c ---- */
+
+/* Retries the requests to a node that has died, without waiting for their timeout. */
+void durable_maps_peer_changed(struct core *on, int32_t node, bool alive);
+/* Call it after partitions_close(): frees the closed maps that still had messages in flight. */
+void durable_maps_free(struct core *c);

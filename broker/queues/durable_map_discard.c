@@ -1,0 +1,135 @@
+/* broker/queues/durable_map_discard.c: writes the markers that record lost state.
+ *
+ * They go into a new segment before the log start moves there. So a crash in between leaves the log corrupt, but never empty
+ * without them.
+ */
+#include "broker/queues/durable_map_discard.h"
+
+#include "base/log.h"
+#include "broker/partition/machine.h"
+#include "broker/queues/durable_map_table.h"
+#include "protocol/batch_builder.h"
+#include "storage/plog_raft.h"
+#include "storage/scrub.h"
+
+enum { MARKS_BYTES_MAX = 32 << 20 };
+
+struct marks {
+    struct core *core;
+    const struct durable_map_table
+        *table; /* markers that it already has are skipped; NULL: all state is discarded */
+    struct batch_builder builder;
+    struct buf record, batch;
+};
+
+static enum err add_record(struct marks *m, const struct durable_map_record *r)
+{
+    struct batch_builder_record out = {.timestamp_ms = m->core->wall_ms};
+
+    TRY(durable_map_record_encode(r, &m->record, &out.key, &out.value));
+    return batch_builder_add(&m->builder, &out);
+}
+
+static enum err add_mark(struct marks *m, struct uuid topic_id, int32_t partition)
+{
+    struct durable_map_record r = {.type = DURABLE_MAP_RECORD_GROUP,
+                                   .topic_id = topic_id,
+                                   .partition = partition,
+                                   .group_id = env_random(m->core->env) | 1,
+                                   .bytes = BYTES("")};
+    const struct stored_partition *stored =
+        m->table == NULL ? NULL : durable_map_table_partition(m->table, topic_id, partition);
+
+    if (stored != NULL && durable_map_table_group(m->table, stored, r.bytes) != NULL) {
+        return OK;
+    }
+    TRY(add_record(m, &r));
+    r.type = DURABLE_MAP_RECORD_ENTRY;
+    return add_record(m, &r);
+}
+
+static enum err build(struct marks *m, const struct partition *p)
+{
+    const struct image *image = p->core->image;
+    const struct image_topic *own = image_topic_by_id(image, p->key.topic_id);
+    const struct batch_builder_options options = batch_builder_options_default();
+
+    for (int32_t i = 0; own != NULL && i < image_topic_count(image); i++) {
+        const struct image_topic *t = image_topic_at(image, i);
+
+        for (int32_t k = 0; k < t->partition_count && !t->internal; k++) {
+            if (durable_map_store_of(t->id, k, own->partition_count) == p->key.partition) {
+                TRY(add_mark(m, t->id, k));
+            }
+        }
+    }
+    return m->builder.count == 0 ? OK : batch_builder_finish(&m->builder, &options, &m->batch);
+}
+
+/* Sets *start to the offset of the first marker. */
+static enum err append_marks(struct partition *p, const struct durable_map_table *table,
+                             int64_t *start)
+{
+    struct marks m = {.core = p->core, .table = table};
+    int64_t end_offset;
+
+    batch_builder_init(&m.builder, MARKS_BYTES_MAX);
+    buf_init(&m.record, MARKS_BYTES_MAX);
+    buf_init(&m.batch, MARKS_BYTES_MAX + BATCH_HEADER_BYTES);
+
+    enum err e = build(&m, p);
+
+    e = e == OK && table == NULL ? plog_start_segment(p->log) : e;
+    *start = plog_end(p->log);
+    if (e == OK && m.batch.len > 0) {
+        e = machine_append(p->machine, buf_view(&m.batch), &end_offset);
+    }
+    batch_builder_deinit(&m.builder);
+    buf_deinit(&m.record);
+    buf_deinit(&m.batch);
+    return e;
+}
+
+bool durable_map_mark_if_lost(struct partition *p, const struct durable_map_table *table)
+{
+    int64_t start;
+
+    if (replica_is_replicated(&p->replica) || !image_allows(p->core->image, FEATURE_LEVEL_2) ||
+        !plog_end_was_lost(p->log)) {
+        return false;
+    }
+    enum err e = append_marks(p, table, &start);
+
+    if (e != OK) {
+        log_error("queue state was lost, and that cannot be recorded; reset the share groups",
+                  "topic=%.*s partition=%d error=%s: %s", BYTES_ARG(p->topic), p->key.partition,
+                  err_name(e), err_cause(e));
+    } else if (plog_end(p->log) > start) {
+        log_warn("queue state was lost; share groups without state start at the oldest record",
+                 "topic=%.*s partition=%d", BYTES_ARG(p->topic), p->key.partition);
+    }
+    return plog_end(p->log) > start;
+}
+
+enum kafka_error durable_map_discard(struct partition *p, int64_t *start)
+{
+    if (!plog_has_corruption(p->log) || replica_is_replicated(&p->replica)) {
+        return KAFKA_INVALID_TOPIC_EXCEPTION;
+    }
+    if (*start <= plog_start(p->log) && *start < partition_high_watermark(p)) {
+        return KAFKA_OFFSET_OUT_OF_RANGE;
+    }
+    if (!image_allows(p->core->image, FEATURE_LEVEL_2)) {
+        return KAFKA_UNSUPPORTED_VERSION;
+    }
+    enum err e = append_marks(p, NULL, start);
+
+    if (e != OK) {
+        log_error("cannot discard corrupt queue state", "topic=%.*s partition=%d error=%s: %s",
+                  BYTES_ARG(p->topic), p->key.partition, err_name(e), err_cause(e));
+        return KAFKA_STORAGE_ERROR;
+    }
+    log_warn("corrupt queue state was discarded; its share groups start again at the oldest record",
+             "topic=%.*s partition=%d", BYTES_ARG(p->topic), p->key.partition);
+    return KAFKA_NONE;
+}

@@ -1,0 +1,72 @@
+/* broker/queues/share_decision.c: applies the filter, per-key ordering, the time to live and the delay, in that order.
+ *
+ * A deferred record is found again by its key and the filter alone (broker/queues/share_keys.h). So a record that must wait for
+ * its key is deferred even if it has expired; otherwise it would expire a second time.
+ */
+#include "broker/queues/share_decision.h"
+
+#include "broker/queues/share_keys.h"
+
+enum { PARSE_WEIGHT = 16, BYTE_PAIRS_PER_WORK = 1024 };
+
+bool share_decision_uses_keys(const struct share_partition *sp)
+{
+    /* Deferred records are known by a range of offsets, so the bands must yield offsets in order. */
+    return (sp->settings.key_order || sp->state.keys.unmarked > 0) && bands_ascend(sp->bands);
+}
+
+bool share_decision_is_needed(const struct share_partition *sp)
+{
+    return sp->filter != NULL || sp->settings.ttl_ms > 0 || sp->partition->settings.queue.enabled ||
+           share_decision_uses_keys(sp);
+}
+
+int64_t share_decision_work(const struct share_partition *sp, const struct share_record *record)
+{
+    size_t bytes = record->record.key.len + record->record.headers.len;
+
+    return (int64_t)(bytes * (sp->filter_text.len + PARSE_WEIGHT) / BYTE_PAIRS_PER_WORK);
+}
+
+static bool is_for_group(const struct share_partition *sp, const struct record *record,
+                         const struct queue_headers *headers)
+{
+    return (headers->only_group.len == 0 ||
+            bytes_equal(headers->only_group, share_partition_group(sp))) &&
+           (sp->filter == NULL || record_filter_matches(sp->filter, record));
+}
+
+struct share_decision share_decision_of(const struct share_partition *sp,
+                                        const struct share_record *record,
+                                        const struct share_span *span, int64_t now_ms)
+{
+    struct share_decision v = {.action = SHARE_DELIVER, .ready_ms = record->timestamp_ms};
+    struct queue_headers headers = {0};
+
+    if (sp->partition->settings.queue.enabled && record->record.header_count > 0) {
+        (void)queue_headers_parse(&record->record, record->timestamp_ms, &headers);
+    }
+    if ((span == NULL || span->delivery_count == 0) &&
+        !is_for_group(sp, &record->record, &headers)) {
+        return (struct share_decision){.action = SHARE_FILTER};
+    }
+    v.due_ms = headers.due_ms;
+    v.ready_ms = headers.due_ms > 0 ? MAX(v.ready_ms, headers.due_ms) : v.ready_ms;
+    v.expires_ms = headers.expires_ms > 0 ? headers.expires_ms : INT64_MAX;
+    if (sp->settings.ttl_ms > 0 && v.ready_ms >= 0 &&
+        v.ready_ms < INT64_MAX - sp->settings.ttl_ms) {
+        v.expires_ms = MIN(v.expires_ms, v.ready_ms + sp->settings.ttl_ms);
+    }
+    if (span == NULL && record->record.key.at != NULL && share_decision_uses_keys(sp)) {
+        v.key_hash = share_key_hash(record->record.key);
+    }
+    if (v.key_hash != 0 && share_key_find(&sp->state, v.key_hash) != NULL) {
+        v.action = SHARE_DEFER;
+    } else if (v.expires_ms <= now_ms) {
+        v.action = SHARE_EXPIRE;
+    } else if (headers.due_ms > now_ms) {
+        v.action = SHARE_DELAY;
+        v.ready_ms = headers.due_ms;
+    }
+    return v;
+}

@@ -1,0 +1,33 @@
+/* broker/queues/share_decision.h: decides what a share group does with one record, from its key, headers and time. Read-only. */
+#pragma once
+
+#include "broker/queues/share_partition.h"
+
+enum share_action {
+    SHARE_DELIVER,
+    SHARE_SKIP,   /* the offset has no record that any consumer would get */
+    SHARE_FILTER, /* the record is not for this group */
+    SHARE_DEFER,  /* an earlier record of its key is unfinished */
+    SHARE_DELAY,
+    SHARE_POSTPONE, /* set by the caller if share_schedule_wants() the record */
+    SHARE_EXPIRE,
+};
+
+struct share_decision {
+    enum share_action action;
+    uint64_t key_hash;  /* 0: it is not ordered by key */
+    int64_t ready_ms;   /* its timestamp or due time, whichever is later; negative: unknown */
+    int64_t due_ms;     /* 0: it has none */
+    int64_t expires_ms; /* INT64_MAX: never */
+};
+
+/* If false, all records are delivered, so none has to be decoded. */
+bool share_decision_is_needed(const struct share_partition *sp);
+/* Do new records wait for earlier ones with the same key? */
+bool share_decision_uses_keys(const struct share_partition *sp);
+/* The cost of a decision in share_reader.work. A long filter over long headers costs much more than reading the record. */
+int64_t share_decision_work(const struct share_partition *sp, const struct share_record *record);
+/* `span` is the available span that has the record; NULL for a record that the bands yield. */
+struct share_decision share_decision_of(const struct share_partition *sp,
+                                        const struct share_record *record,
+                                        const struct share_span *span, int64_t now_ms);

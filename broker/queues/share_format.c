@@ -1,0 +1,311 @@
+/* broker/queues/share_format.c: the stored format of a share group's state. All numbers are zigzag varints.
+ *
+ *     head   version (0), state epoch, length and bytes of the position, then to the end:
+ *            first offset minus that of the previous span, span
+ *     span   records - 1, flags (state + 4 * cause + 16 * priority), delivery count, [end of the wait,] key hash or 0,
+ *            length and bytes of the history
+ *     key    lowest deferred offset, highest minus lowest, number of deferred records, [1 if it is marked]
+ *
+ * The pages of postponed records are those of offset_set.c. The entry SHARE_ENTRY_SCHEDULED exists while has_scheduled
+ * is set, and holds 2 with has_delayed, otherwise 1. Without it, a new leader need not read the postponed records.
+ *
+ * Most spans are acknowledged within a save or two. The newest ones are therefore part of the head, so that a busy group rewrites
+ * one entry instead of adding and removing one for each fetch.
+ */
+#include "broker/queues/share_format.h"
+
+#include "base/mem.h"
+#include "broker/queues/share_keys.h"
+#include "protocol/queue_headers.h"
+#include "protocol/varint.h"
+
+enum {
+    VERSION = 0,
+    NUMBER_BYTES_MAX = 10,
+    SPAN_BYTES_MAX = 7 * NUMBER_BYTES_MAX, /* with its first offset, without its history */
+    HEAD_BYTES_MAX =
+        3 * NUMBER_BYTES_MAX + SHARE_POSITION_BYTES_MAX + SHARE_HEAD_SPANS_MAX * SPAN_BYTES_MAX,
+    FLAG_CAUSE = 4,
+    FLAG_PRIORITY = 16,
+};
+
+/* Keeps sums of stored numbers from overflowing. */
+#define NUMBER_MAX (INT64_C(1) << 62)
+
+/* ---- saving ---- */
+
+static uint8_t *put_bytes(uint8_t *to, struct bytes b)
+{
+    to = varlong_put(to, (int64_t)b.len);
+    if (b.len > 0) {
+        memcpy(to, b.at, b.len);
+    }
+    return to + b.len;
+}
+
+static uint8_t *put_span(uint8_t *to, const struct share_span *span)
+{
+    bool is_locked = span->state == SHARE_RECORD_LOCKED;
+    int state = is_locked ? SHARE_RECORD_AVAILABLE : span->state;
+
+    to = varlong_put(to, span_size(span) - 1);
+    to = varlong_put(to, state + FLAG_CAUSE * span->cause + FLAG_PRIORITY * span->priority);
+    to = varlong_put(to, span->delivery_count - is_locked);
+    if (state == SHARE_RECORD_WAITING) {
+        to = varlong_put(to, span->by_state.major);
+    }
+    to = varlong_put(to, span->key == NULL ? 0 : (int64_t)span->key->hash);
+    return put_bytes(to, span->history == NULL ? BYTES_NULL : bytes_of(span->history));
+}
+
+/* Spans that go into the head stay in the list of unsaved spans. */
+static uint8_t *save_spans(struct share_spans *s, uint8_t *head, const struct share_output *out)
+{
+    size_t left = s->unsaved.len;
+    int64_t previous = 0;
+
+    list_for_each (&s->unsaved, link) {
+        struct share_span *span = CONTAINER_OF(link, struct share_span, unsaved);
+        uint8_t value[SPAN_BYTES_MAX + SHARE_HISTORY_BYTES_MAX];
+
+        if (left-- <= SHARE_HEAD_SPANS_MAX && !span->has_entry && span->history == NULL &&
+            span->state != SHARE_RECORD_WAITING) {
+            head = put_span(varlong_put(head, span_first(span) - previous), span);
+            previous = span_first(span);
+            continue;
+        }
+        size_t len = (size_t)(put_span(value, span) - value);
+
+        out->put(out->context, (uint64_t)span_first(span), (struct bytes){value, len});
+        span->has_entry = true;
+        list_remove(&s->unsaved, link);
+    }
+    return head;
+}
+
+static void save_keys(struct share_spans *s, const struct share_output *out)
+{
+    while (!list_empty(&s->keys.unsaved)) {
+        struct share_key *key =
+            CONTAINER_OF(list_take(&s->keys.unsaved), struct share_key, unsaved);
+        uint8_t value[4 * NUMBER_BYTES_MAX], *to = value;
+
+        if (key->deferred > 0) {
+            to = varlong_put(to, share_key_first(key));
+            to = varlong_put(to, key->last - share_key_first(key));
+            to = varlong_put(to, key->deferred);
+            to = key->is_marked ? varlong_put(to, 1) : to;
+            out->put(out->context, SHARE_ENTRY_KEYS | key->hash,
+                     (struct bytes){value, (size_t)(to - value)});
+        } else if (key->has_entry) {
+            out->remove(out->context, SHARE_ENTRY_KEYS | key->hash);
+        }
+        key->has_entry = key->deferred > 0;
+    }
+}
+
+static void store_page(const void *context, int64_t page, struct bytes value)
+{
+    const struct share_output *out = context;
+
+    if (value.len > 0) {
+        out->put(out->context, SHARE_ENTRY_POSTPONED + (uint64_t)page, value);
+    } else {
+        out->remove(out->context, SHARE_ENTRY_POSTPONED + (uint64_t)page);
+    }
+}
+
+static void save_postponed(struct share_spans *s, const struct share_output *out)
+{
+    const int8_t scheduled = (int8_t)(s->has_scheduled ? 1 + s->has_delayed : 0);
+    uint8_t value[NUMBER_BYTES_MAX];
+
+    offset_set_save(&s->postponed, store_page, out);
+    if (scheduled != s->stored_scheduled && scheduled != 0) {
+        out->put(out->context, SHARE_ENTRY_SCHEDULED,
+                 (struct bytes){value, (size_t)(varlong_put(value, scheduled) - value)});
+    } else if (scheduled != s->stored_scheduled) {
+        out->remove(out->context, SHARE_ENTRY_SCHEDULED);
+    }
+    s->stored_scheduled = scheduled;
+}
+
+int64_t share_format_save(struct share_spans *s, const struct share_head *head,
+                          const struct share_output *out)
+{
+    uint8_t value[HEAD_BYTES_MAX], *to = value;
+
+    ASSERT(!s->failed && head->position.len <= SHARE_POSITION_BYTES_MAX);
+    /* Removals come first, because their keys may be in use again. */
+    for (size_t at = 0; at < s->removed.len; at += sizeof(uint64_t)) {
+        uint64_t key;
+
+        memcpy(&key, s->removed.at + at, sizeof(key));
+        out->remove(out->context, key);
+    }
+    buf_reset(&s->removed);
+    to = varlong_put(to, VERSION);
+    to = varlong_put(to, head->state_epoch);
+    to = put_bytes(to, head->position);
+    to = save_spans(s, to, out);
+    save_keys(s, out);
+    save_postponed(s, out);
+    out->put(out->context, SHARE_ENTRY_HEAD, (struct bytes){value, (size_t)(to - value)});
+    s->wants_save = false;
+    return s->generation++;
+}
+
+size_t share_format_pending(const struct share_spans *s)
+{
+    return s->unsaved.len + s->keys.unsaved.len + s->postponed.unsaved.len +
+           s->removed.len / sizeof(uint64_t);
+}
+
+void share_format_remove(struct share_spans *s, uint64_t key)
+{
+    if (buf_add(&s->removed, (struct bytes){(const uint8_t *)&key, sizeof(key)}) != OK) {
+        s->failed = true;
+    }
+}
+
+/* ---- loading ---- */
+
+struct input {
+    struct varint_reader bytes;
+    bool is_bad;
+};
+
+/* Returns `min` once the input is bad. */
+static int64_t take(struct input *in, int64_t min, int64_t max)
+{
+    int64_t number = 0;
+
+    in->is_bad = in->is_bad || !varlong_take(&in->bytes, &number) || number < min || number > max;
+    return in->is_bad ? min : number;
+}
+
+static struct bytes take_bytes(struct input *in, int64_t max)
+{
+    int64_t len = take(in, 0, max);
+    const uint8_t *at = in->bytes.at;
+
+    in->is_bad = in->is_bad || len > in->bytes.end - at;
+    len = in->is_bad ? 0 : len;
+    in->bytes.at += len;
+    return (struct bytes){at, (size_t)len};
+}
+
+static bool may_block(const struct share_spans *s, uint64_t hash, int64_t size)
+{
+    const struct share_key *key = share_key_find(s, hash);
+
+    return size == 1 && (key == NULL || !key->has_span);
+}
+
+static struct share_span *load_span(struct share_spans *s, struct input *in, int64_t first)
+{
+    int64_t last = first + take(in, 0, NUMBER_MAX - first);
+    int flags = (int)take(in, 0, FLAG_PRIORITY * (QUEUE_PRIORITY_MAX + 1) - 1);
+    int state = flags % FLAG_CAUSE, cause = flags % FLAG_PRIORITY / FLAG_CAUSE;
+    int64_t delivery_count = take(in, 0, INT16_MAX);
+    int64_t due_ms = state == SHARE_RECORD_WAITING ? take(in, INT64_MIN, INT64_MAX) : 0;
+    uint64_t hash = (uint64_t)take(in, 0, (INT64_C(1) << SHARE_KEY_HASH_BITS) - 1);
+    struct bytes history = take_bytes(in, SHARE_HISTORY_BYTES_MAX);
+    struct share_span *span = share_spans_from(s, first);
+
+    in->is_bad = in->is_bad || state == SHARE_RECORD_LOCKED || cause > SHARE_CAUSE_EXPIRED ||
+                 (span != NULL && span_first(span) <= last) ||
+                 (hash != 0 && !may_block(s, hash, last - first + 1));
+    if (in->is_bad || (span = share_spans_add(s, first, last, flags / FLAG_PRIORITY)) == NULL) {
+        return NULL;
+    }
+    span->delivery_count = (int16_t)delivery_count;
+    span->cause = (uint8_t)cause;
+    if (state != SHARE_RECORD_AVAILABLE) {
+        share_spans_move(s, span, (enum share_record_state)state, due_ms);
+    }
+    if (hash != 0) {
+        share_key_block(s, span, hash);
+    }
+    if (history.len > 0) {
+        span->history = mem_counted_alloc(s->memory, history.len + 1);
+        s->failed = s->failed || span->history == NULL;
+    }
+    if (span->history != NULL) {
+        memcpy(span->history, history.at, history.len);
+    }
+    return span;
+}
+
+static void load_head(struct share_spans *s, struct input *in, struct share_head *head)
+{
+    int64_t first = 0;
+
+    (void)take(in, VERSION, VERSION);
+    head->state_epoch = (int32_t)take(in, INT32_MIN, INT32_MAX);
+    head->position = take_bytes(in, SHARE_POSITION_BYTES_MAX);
+    while (!in->is_bad && !s->failed && in->bytes.at < in->bytes.end) {
+        first += take(in, -first, NUMBER_MAX - first);
+        (void)load_span(s, in, first);
+    }
+}
+
+static void load_key(struct share_spans *s, struct input *in, uint64_t hash)
+{
+    int64_t first = take(in, 0, NUMBER_MAX), last = first + take(in, 0, NUMBER_MAX - first);
+    int64_t deferred = take(in, 1, NUMBER_MAX);
+    bool is_marked = in->bytes.at < in->bytes.end && take(in, 1, 1) == 1;
+    struct share_key *key = in->is_bad ? NULL : share_key_get(s, hash);
+
+    if (key != NULL) {
+        key->is_marked = is_marked;
+        key->is_trimmed = true; /* not stored; an earlier leader may have passed deleted records */
+        key->scan_from = first;
+        key->last = last;
+        key->has_entry = true;
+        share_key_set_deferred(s, key, MIN(deferred, INT32_MAX));
+    }
+}
+
+enum err share_format_load(struct share_spans *s, uint64_t key, struct bytes value,
+                           struct share_head *head)
+{
+    struct input in = {.bytes = {value.at, value.at + value.len}};
+
+    if (key == SHARE_ENTRY_HEAD) {
+        load_head(s, &in, head);
+    } else if (key > SHARE_ENTRY_KEYS && key < SHARE_ENTRY_HEAD) {
+        load_key(s, &in, key - SHARE_ENTRY_KEYS);
+    } else if (key == SHARE_ENTRY_SCHEDULED) {
+        s->stored_scheduled = (int8_t)take(&in, 1, 2);
+        s->has_scheduled = true;
+        s->has_delayed = s->stored_scheduled == 2;
+    } else if (key >= SHARE_ENTRY_POSTPONED && key < SHARE_ENTRY_KEYS) {
+        enum err e = offset_set_load(&s->postponed, (int64_t)(key - SHARE_ENTRY_POSTPONED), value);
+
+        s->failed = s->failed || e == ERR_NOMEM;
+        in.is_bad = e != OK;
+        in.bytes.at = in.bytes.end;
+    } else if (key <= (uint64_t)NUMBER_MAX) {
+        struct share_span *span = load_span(s, &in, (int64_t)key);
+
+        if (span != NULL) {
+            span->has_entry = true;
+            list_remove(&s->unsaved, &span->unsaved);
+        }
+    } else {
+        in.is_bad = true;
+    }
+    if (s->failed) {
+        return fail(ERR_NOMEM, "out of memory for the state of a share group");
+    }
+    if (in.is_bad || in.bytes.at != in.bytes.end) {
+        return fail(ERR_CORRUPT, "entry %" PRIu64 " of a share group's state is invalid", key);
+    }
+    return OK;
+}
+
+void share_format_loaded(struct share_spans *s)
+{
+    share_keys_loaded(s);
+}

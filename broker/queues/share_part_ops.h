@@ -1,0 +1,15 @@
+/* broker/queues/share_part_ops.h: the operations that a share_call runs on the core of each of its partitions.
+ *
+ * These are the run() callbacks of a share_part's partition_op fields (broker/partition/partition.h).
+ */
+#pragma once
+
+#include "broker/queues/share_call.h"
+
+/* For ack_op: acknowledges and releases records, and finishes once that is committed. */
+void share_part_acknowledge(struct partition_op *op, struct partition *p);
+/* For acquire_op: acquires records. If there are none and `is_first` is set, the part is parked (`did_park`), and its `wake`
+ * message is sent to the calling core when a retry may succeed. */
+void share_part_acquire(struct partition_op *op, struct partition *p);
+/* For acquire_op: cancels the part's wait for records. If it was still parked (`did_unpark`), no `wake` message is sent. */
+void share_part_recall(struct partition_op *op, struct partition *p);

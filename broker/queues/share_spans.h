@@ -1,0 +1,221 @@
+/* broker/queues/share_spans.h: the unfinished records of one share group on one partition, in memory. No I/O and no clock.
+ *
+ * Records that the group has not reached yet have no state here (broker/queues/bands.h), and finished records are forgotten.
+ * The others form spans: ranges of offsets that are in the same state. Spans are split as needed and never joined.
+ *
+ *     add -> AVAILABLE -- lock --> LOCKED -- accept, gap --> finished
+ *               ^  ^                 |
+ *               |  +-----------------+  release or lock expiry, below the delivery limit
+ *               +----- WAITING <-----+  the same, with a back-off
+ *                         DEAD <-----+  reject or delivery limit; finished once its dead letter is written
+ *
+ * POSTPONED With per-key ordering, a record that the bands have yielded may have to wait without a span. It then has a bit in
+ *          `postponed`, and is either deferred by its key (share_keys.h) or in the group's schedule (share_schedule.h).
+ * SAVING   share_format.h encodes what has changed. Saves are numbered by `generation`. Two actions need a change to be durable, and
+ *          so wait for share_spans_committed(): delivering the next record of a key, and writing a dead letter.
+ * MEMORY   If an allocation fails, `failed` is set and the operation stops half-way. The owner must then discard the state
+ *          without saving it.
+ */
+#pragma once
+
+#include "base/hash_map.h"
+#include "base/list.h"
+#include "broker/queues/offset_set.h"
+#include "broker/queues/share_settings.h"
+#include "schema/errors.h"
+
+/* The values are those of the Kafka protocol. */
+enum share_ack_type {
+    SHARE_ACK_GAP,
+    SHARE_ACK_ACCEPT,
+    SHARE_ACK_RELEASE,
+    SHARE_ACK_REJECT,
+    SHARE_ACK_RENEW,
+};
+
+/* The caller has validated these: ascending, not overlapping, known types, and one type or one per offset. */
+struct share_ack {
+    int64_t first_offset, last_offset;
+    const int8_t *types; /* enum share_ack_type */
+    int32_t type_count;
+};
+
+/* These numbers are stored. */
+enum share_record_state {
+    SHARE_RECORD_AVAILABLE, /* can be acquired */
+    SHARE_RECORD_LOCKED,
+    SHARE_RECORD_WAITING, /* waits for its back-off or delay to end */
+    SHARE_RECORD_DEAD,    /* waits for its dead letter to be written */
+};
+enum { SHARE_RECORD_STATE_COUNT = SHARE_RECORD_DEAD + 1 };
+
+/* Why a record is dead. These numbers are stored. */
+enum share_cause { SHARE_CAUSE_REJECTED, SHARE_CAUSE_EXHAUSTED, SHARE_CAUSE_EXPIRED };
+
+/* What can happen to a record; counted for the metrics. */
+enum share_outcome {
+    SHARE_DELIVERED,
+    SHARE_ACCEPTED,
+    SHARE_RELEASED,
+    SHARE_REJECTED,
+    SHARE_TIMED_OUT, /* its lock expired */
+    SHARE_EXHAUSTED, /* it reached the delivery limit */
+    SHARE_EXPIRED,   /* its time to live ended */
+    SHARE_FILTERED,
+    SHARE_DEAD_LETTERED,
+    SHARE_REMOVED, /* retention or DeleteRecords removed it unfinished */
+    SHARE_DISCARDED, /* it was rejected, exhausted or expired, and the group has no dead-letter topic */
+};
+enum { SHARE_OUTCOME_COUNT = SHARE_DISCARDED + 1 };
+
+enum { SHARE_HISTORY_BYTES_MAX = 2048, SHARE_CLIENT_ID_BYTES_MAX = 48 };
+
+/* Locks run on the monotonic clock. Waits are stored, so they run on the wall clock. */
+struct share_time {
+    int64_t monotonic_ms, wall_ms;
+};
+
+/* A group member. It exists only while it holds a lock. */
+struct share_member {
+    struct map_link link;
+    size_t span_count;
+    char client_id[SHARE_CLIENT_ID_BYTES_MAX + 1]; /* printable, without blanks and commas */
+    size_t id_len;
+    uint8_t id[];
+};
+
+/* The holder of a new lock. */
+struct share_holder {
+    struct bytes member, client_id;
+    int64_t now_ms; /* monotonic */
+};
+
+struct share_key; /* broker/queues/share_keys.h */
+
+struct share_span {
+    struct ordered_node by_offset; /* `major` is the first offset */
+    /* `major` is the sort key: minus the priority (AVAILABLE), the deadline (LOCKED, WAITING), or the save generation (DEAD). */
+    struct ordered_node by_state;
+    struct list_link unsaved;
+    int64_t last;
+    struct share_member *member; /* while it is locked */
+    struct share_key *key;       /* the key that it blocks; then it is a single record */
+    char *history;               /* its failed attempts as text; NULL: none */
+    int32_t first_size;          /* size of the span when its records were first delivered */
+    int16_t delivery_count;
+    uint8_t state; /* enum share_record_state */
+    uint8_t cause; /* enum share_cause */
+    uint8_t priority;
+    bool has_entry; /* stored as its own map entry, not inside the head entry */
+};
+
+struct share_keys {
+    struct map all;
+    struct list freed;          /* keys whose record is finished, but not committed yet */
+    struct ordered_set starved; /* keys whose next record must be searched in the log */
+    struct list unsaved;
+    int64_t blocked, deferred; /* keys with deferred records, and the number of those records */
+    int64_t unmarked;          /* blocked keys whose records have no bit in `postponed` */
+    uint64_t scan;             /* number of the current search */
+};
+
+struct share_spans {
+    const struct share_settings *settings;
+    size_t *memory; /* a counter to which allocated bytes are added */
+    uint64_t seed, random;
+    struct ordered_set spans, by_state[SHARE_RECORD_STATE_COUNT];
+    int64_t records[SHARE_RECORD_STATE_COUNT];
+    int64_t delayed; /* waiting records that were never delivered */
+    struct map members;
+    struct share_keys keys;
+    struct offset_set postponed;
+    bool may_postpone;       /* set by share_partition.c; needs FEATURE_LEVEL_2 */
+    bool has_scheduled;      /* some postponed records may belong in the schedule */
+    bool has_delayed;        /* some have a delay, which applies even if weir.queue is turned off */
+    int8_t stored_scheduled; /* those two flags as last saved by share_format.c */
+    bool schedule_is_outdated; /* the scheduled records changed; share_schedule.c clears it */
+    uint64_t outcomes[SHARE_OUTCOME_COUNT];
+
+    struct list unsaved;     /* spans that have changed or have no entry */
+    struct buf removed;      /* uint64_t: map keys that the next save removes */
+    int64_t log_start;       /* as given to share_spans_trim() */
+    int64_t generation;      /* the number of the next save, from 1 */
+    int64_t committed;       /* the last generation that is durable */
+    bool wants_save, failed; /* acquiring records does not set wants_save */
+    bool needs_trim;         /* share_spans_trim() has stopped because too much is unsaved */
+};
+
+static inline int64_t span_first(const struct share_span *span)
+{
+    return span->by_offset.major;
+}
+
+static inline int64_t span_size(const struct share_span *span)
+{
+    return span->last - span_first(span) + 1;
+}
+
+/* `settings` and `memory` must outlive the state. `seed` is a random number. */
+void share_spans_init(struct share_spans *s, const struct share_settings *settings, size_t *memory,
+                      uint64_t seed);
+void share_spans_deinit(struct share_spans *s);
+
+/* ---- lookups; NULL if there is no such span ---- */
+
+/* The first span that ends at or after `offset`. */
+struct share_span *share_spans_from(const struct share_spans *s, int64_t offset);
+/* The first span in this state: the next to be delivered, to time out, to become available, or to get a dead letter. */
+struct share_span *share_spans_next(const struct share_spans *s, enum share_record_state state);
+/* The one after `span` in that order. */
+struct share_span *share_spans_after(const struct share_spans *s, const struct share_span *span);
+/* The lowest offset that is unfinished here; INT64_MAX if there is none. */
+int64_t share_spans_lowest(const struct share_spans *s);
+
+/* ---- changes made by the leader ---- */
+
+/* Adds an available span, which must overlap no other. NULL: out of memory. */
+struct share_span *share_spans_add(struct share_spans *s, int64_t first, int64_t last,
+                                   int priority);
+/* Splits the span after `last`, if it extends beyond that offset. False: out of memory. */
+bool share_spans_cut(struct share_spans *s, struct share_span *span, int64_t last);
+/* Changes the span's state and releases its lock. `order` becomes by_state.major. It requests no save and counts no outcome. */
+void share_spans_move(struct share_spans *s, struct share_span *span, enum share_record_state state,
+                      int64_t order);
+/* Locks an available span and counts the delivery. */
+void share_spans_lock(struct share_spans *s, struct share_span *span,
+                      const struct share_holder *holder);
+/* Extends a span that was just added and locked up to `last`. */
+void share_spans_extend(struct share_spans *s, struct share_span *span, int64_t last);
+/* Makes an available span wait until this wall-clock time. */
+void share_spans_delay(struct share_spans *s, struct share_span *span, int64_t due_ms);
+/* Makes the span dead, or finishes it if the group has no dead-letter topic. */
+void share_spans_give_up(struct share_spans *s, struct share_span *span, enum share_cause cause);
+/* For a span that was deleted from the log: makes it dead if it was delivered and there is a dead-letter topic, else finishes it. */
+void share_spans_drop(struct share_spans *s, struct share_span *span);
+/* Frees the span. */
+void share_spans_finish(struct share_spans *s, struct share_span *span);
+
+/* Ends up to `max` locks and waits whose deadline has passed. */
+void share_spans_advance(struct share_spans *s, struct share_time now, int max);
+/* Drops the records below the new log start. Locked and dead records stay until they are acknowledged or dead-lettered.
+ * Call it again after the next save if it sets `needs_trim`. */
+void share_spans_trim(struct share_spans *s, int64_t log_start);
+/* Forgets the records from `end` on, which the log has lost. */
+void share_spans_truncate(struct share_spans *s, int64_t end);
+void share_spans_committed(struct share_spans *s, int64_t generation);
+
+/* ---- requests of members ---- */
+
+struct share_acks {
+    struct bytes member;
+    const struct share_ack *at;
+    int32_t count;
+    int64_t
+        start_offset; /* offsets below it that the member does not hold are ignored, as in Kafka */
+};
+
+/* Applies all acknowledgements or none. After INVALID_RECORD_STATE, *message is a string literal with the reason. */
+enum kafka_error share_spans_acknowledge(struct share_spans *s, const struct share_acks *acks,
+                                         struct share_time now, const char **message);
+/* Releases all locks of the member. The delivery counts stay raised, but there is no back-off. */
+void share_spans_release_all(struct share_spans *s, struct bytes member, struct share_time now);

@@ -1,0 +1,157 @@
+/* storage/bypass_policy.c: decides which logs bypass the journal or the page cache, and times the rounds of journal bypass.
+ *
+ * COSTS    The journal writes every byte twice, but needs one fsync for all logs. A bypass writes it once, but updates file metadata
+ *          in every round, and its producers wait for two fsyncs. So a log bypasses the journal if it alone adds bypass_bytes to a
+ *          group, or if it has a fair share of a large load, where the disk's bandwidth limits the rate.
+ * LINGER   Producers send again as soon as they get a response. If rounds ran back to back, each would find only half of the bytes
+ *          in flight, at the same fixed cost. So a log with little to write waits until its last round is acknowledged, and then
+ *          for as many bytes as were in flight, but no longer than a round takes.
+ * CROWDED  When many logs become busy at once, the journal refuses some appends. Then a single large group starts a bypass, and a
+ *          log whose bypass is starting leaves the journal to the others. Otherwise the same few logs would fill every group.
+ * CACHE    Consumers at the end of a log read from memory, so the page cache serves only those that lag. Rounds and large flushes
+ *          of busy logs use direct I/O (direct.c), unless the log's files were read recently.
+ */
+#include "storage/bypass_policy.h"
+
+/* Sizes are fractions or multiples of bypass_bytes; the comments give the defaults. */
+enum {
+    FAIR_PART = 20,          /* 26 KB from one log in a group or round: two batches of 16 KB */
+    LARGE_LOAD_QUARTERS = 3, /* 384 KiB from all logs, appended and not yet durable */
+    LARGE_FLUSH_PART = 8,    /* 64 KiB */
+    LARGE_FILE_GROUPS = 16,  /* 8 MiB */
+};
+
+enum {
+    READ_RECENTLY_US = 10 * 1000 * 1000,
+    WRITTEN_RECENTLY_US = 1000 * 1000,
+    LOADED_US =
+        20 *
+        1000, /* the load varies with each group and round, so a peak is remembered this long */
+    CROWDED_US = 100 * 1000,
+    LINGER_US_MAX = 2000,
+    EXPECTED_SLACK_PART = 8,
+    ROUNDS_MAX = 2,
+};
+
+static uint64_t heavy_bytes(const struct store *s)
+{
+    return s->config.bypass_bytes == 0 ? (uint64_t)STORE_BYPASS_BYTES : s->config.bypass_bytes;
+}
+
+uint64_t bypass_large_file_bytes(const struct store *s)
+{
+    return MIN(heavy_bytes(s), UINT64_MAX / LARGE_FILE_GROUPS) * LARGE_FILE_GROUPS;
+}
+
+static bool is_within(const struct store *s, uint64_t then_us, uint64_t span_us)
+{
+    return then_us != 0 && s->now_us - then_us < span_us;
+}
+
+bool bypass_passes_cache(const struct plog *l, uint64_t bytes)
+{
+    const struct store *s = l->store;
+    bool is_large = l->role == PLOG_RECORDS && bytes >= heavy_bytes(s) / LARGE_FLUSH_PART &&
+                    is_within(s, l->files_written_us, WRITTEN_RECENTLY_US);
+
+    return (bypass_flows(l) || is_large) && !is_within(s, l->files_read_us, READ_RECENTLY_US) &&
+           l->flushed_at >= l->flush_failed_at;
+}
+
+bool bypass_is_crowded(const struct store *s)
+{
+    return is_within(s, s->crowded_us, CROWDED_US);
+}
+
+bool bypass_journal_takes(const struct plog *l, size_t bytes)
+{
+    struct store *s = l->store;
+    bool heavy = bytes >= heavy_bytes(s);
+
+    if (heavy && l->bypass.way == BYPASS_BEGINS && bypass_is_crowded(s)) {
+        return false;
+    }
+    bool takes = journal_wants(&s->journal, bytes);
+    if (!takes && heavy && l->bypass.way == BYPASS_NOT) {
+        s->crowded_us = s->now_us;
+    }
+    return takes;
+}
+
+/* A follower without room refuses its copy, and the leader sends it again and again. A producer's batch can simply wait. */
+bool plog_crowds_out_copies(const struct plog *l, size_t bytes)
+{
+    enum {
+        LARGE_BYTES = 64 << 10,
+        GROUP_PART = 8,
+        USED_EIGHTHS = 5 /* recycling begins at 4 eighths */
+    };
+    const struct journal *j = &l->store->journal;
+
+    return bytes >= LARGE_BYTES && !bypass_flows(l) &&
+           (j->open.len >= JOURNAL_GROUP_BYTES_MAX / GROUP_PART ||
+            journal_used(j) > j->bytes_max / 8 * USED_EIGHTHS);
+}
+
+bool bypass_is_heavy(const struct store *s, uint64_t bytes)
+{
+    return bytes >= heavy_bytes(s) ||
+           (bytes > heavy_bytes(s) / FAIR_PART && is_within(s, s->rounds.loaded_us, LOADED_US));
+}
+
+/* -- rounds -- */
+
+void bypass_policy_update(struct store *s)
+{
+    struct bypass_rounds *r = &s->rounds;
+    uint64_t load = s->journal.flying.len + s->journal.open.len;
+
+    r->due_us = r->waiting_bytes = 0;
+    list_for_each (&s->bypasses, link) {
+        struct plog *l = CONTAINER_OF(link, struct plog, bypass.link);
+        struct bypass *m = &l->bypass;
+
+        if (m->acknowledged_at != l->stable.at) {
+            m->expected_bytes = l->end.at - MIN(m->acknowledged_at, l->stable.at);
+            m->acknowledged_at = l->stable.at;
+            m->due_us = s->now_us + MIN(r->took_us, (uint64_t)LINGER_US_MAX);
+        }
+        load += bypass_flows(l) ? l->end.at - l->stable.at : 0;
+        r->waiting_bytes += l->flush_busy || !bypass_flows(l) ? 0 : l->end.at - l->flushed_at;
+    }
+    if (load >= heavy_bytes(s) / 4 * LARGE_LOAD_QUARTERS) {
+        r->loaded_us = s->now_us;
+    }
+}
+
+/* Appends accumulate while a round is in flight, as they do for the journal. A second round is queued only if it is full. */
+bool bypass_round_is_due(const struct store *s)
+{
+    return s->rounds.count == 0 ||
+           (s->rounds.count < ROUNDS_MAX && s->rounds.waiting_bytes >= BYPASS_ROUND_BYTES);
+}
+
+bool bypass_lingers(struct plog *l)
+{
+    struct store *s = l->store;
+    const struct bypass *m = &l->bypass;
+    uint64_t bytes = l->end.at - l->journaled.at;
+
+    if (!bypass_flows(l) || m->loose || s->inline_jobs || bytes == 0 || bytes >= heavy_bytes(s)) {
+        return false;
+    }
+    if (l->stable.at < l->journaled.at) {
+        return true;
+    }
+    if (bytes >= m->expected_bytes - m->expected_bytes / EXPECTED_SLACK_PART ||
+        s->now_us >= m->due_us) {
+        return false;
+    }
+    s->rounds.due_us = s->rounds.due_us == 0 ? m->due_us : MIN(s->rounds.due_us, m->due_us);
+    return true;
+}
+
+uint64_t bypass_deadline_us(const struct store *s)
+{
+    return s->rounds.due_us == 0 ? UINT64_MAX : s->rounds.due_us;
+}

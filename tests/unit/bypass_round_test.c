@@ -1,0 +1,245 @@
+/* tests/unit/bypass_round_test.c: several logs that bypass the journal in shared rounds, and the padding of their files. */
+#include "storage/storage_internal.h"
+#include "tests/harness/test.h"
+#include "tests/unit/store_work.h"
+
+/* Three logs with one batch each are a large load, and none of them fills a group. Log 0 holds metadata, and never bypasses the journal. */
+enum { BYPASS_BYTES = 16000, FIRST = 1, LAST = 3, WARM_ROUNDS = 6, SEGMENT_BYTES = 64 << 20 };
+enum { TURNS_MAX = 1000, TURN_US = 20, OPERATIONS_MAX = 1000, IDLE_US = 1100 * 1000 };
+
+static const struct storage_sent batch = {
+    .records = 5, .value_bytes = 1000, .timestamp = 1000, .producer = -1};
+
+static struct storage_host *started(struct sim **sim, uint64_t seed, int64_t segment_bytes)
+{
+    struct sim_profile profile = work_rough();
+
+    profile.direct_refused = false;
+    struct storage_host *h = work_host(sim, seed, &profile);
+    h->bypass_bytes = BYPASS_BYTES;
+    h->journal_file_bytes = 256 << 10;
+    h->memory_bytes = 16 << 20;
+    for (int i = FIRST; i <= LAST; i++) {
+        h->logs[i].settings.segment_bytes = segment_bytes;
+    }
+    CHECK_OK(storage_start(h, 1));
+    return h;
+}
+
+/* Ends early if the machine crashes. */
+static void rounds(struct storage_host *h, int count, int last_log)
+{
+    for (int n = 0; n < count && !sim_node_crashed(h->node); n++) {
+        for (int i = FIRST; i <= last_log; i++) {
+            enum err e = storage_append(h, i, &batch);
+
+            CHECK(e == OK || h->logs_may_fail);
+        }
+        storage_settle(h);
+    }
+}
+
+static struct storage_host *bypassing(struct sim **sim, uint64_t seed, int64_t segment_bytes)
+{
+    struct storage_host *h = started(sim, seed, segment_bytes);
+
+    rounds(h, WARM_ROUNDS, LAST);
+    for (int i = FIRST; i <= LAST; i++) {
+        CHECK_EQ(h->logs[i].log->bypass.way, BYPASS_FLOWS);
+    }
+    return h;
+}
+
+/* By how much the files of a log are longer than its segments. */
+static int64_t padding_of(struct storage_host *h, int log)
+{
+    const struct plog *l = h->logs[log].log;
+    char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
+    int64_t sum = 0;
+
+    plog_dir(l, dir);
+    list_for_each (&l->segments, link) {
+        const struct segment *g = CONTAINER_OF(link, struct segment, link);
+        struct buf content;
+
+        buf_init(&content, SEGMENT_BYTES);
+        segment_path(dir, &g->name, ".log", path);
+        CHECK_OK(sim_disk_peek(sim_node_disk(h->node), path, &content));
+        CHECK(!g->sealed || content.len == g->summary.bytes);
+        sum += (int64_t)content.len - (int64_t)g->summary.bytes;
+        buf_deinit(&content);
+    }
+    return sum;
+}
+
+TEST(logs_that_share_a_large_load_are_written_once_and_synced_in_their_round)
+{
+    struct sim *sim;
+    struct storage_host *h = bypassing(&sim, 1, SEGMENT_BYTES);
+    struct store_stats before = h->stores[0]->stats;
+
+    rounds(h, 10, LAST);
+    CHECK_EQ(h->stores[0]->stats.groups - before.groups, 10);
+    CHECK_EQ(h->stores[0]->stats.group_bytes - before.group_bytes, 10 * JOURNAL_BLOCK_BYTES);
+    CHECK_EQ(h->stores[0]->stats.syncs, before.syncs);
+    storage_check(h);
+    work_end(h, sim);
+}
+
+TEST(the_same_log_alone_stays_in_the_journal)
+{
+    struct sim *sim;
+    struct storage_host *h = started(&sim, 1, SEGMENT_BYTES);
+
+    rounds(h, WARM_ROUNDS, FIRST);
+    CHECK_EQ(h->logs[FIRST].log->bypass.way, BYPASS_NOT);
+    work_end(h, sim);
+}
+
+TEST(a_bypass_removes_its_padding_before_it_returns_to_the_journal)
+{
+    struct sim *sim;
+    struct storage_host *h = bypassing(&sim, 1, SEGMENT_BYTES);
+
+    CHECK(padding_of(h, FIRST) > 0);
+    rounds(h, 30, FIRST);
+    CHECK_EQ(h->logs[FIRST].log->bypass.way, BYPASS_NOT);
+    CHECK(padding_of(h, FIRST) <= 0);
+    CHECK_OK(storage_crash_and_restart(h, 1, true));
+    storage_check(h);
+    work_end(h, sim);
+}
+
+TEST(an_idle_store_has_no_padding_and_bypasses_the_journal_again_later)
+{
+    struct sim *sim;
+    struct storage_host *h = bypassing(&sim, 1, SEGMENT_BYTES);
+
+    sim_run_for(sim, IDLE_US);
+    storage_settle(h);
+    CHECK_EQ(padding_of(h, LAST), 0);
+    CHECK(h->stores[0]->stage.at == NULL);
+    rounds(h, 1, LAST);
+    CHECK(padding_of(h, LAST) > 0);
+    CHECK_OK(storage_stop(h));
+    CHECK_OK(storage_start(h, 1));
+    CHECK_EQ(padding_of(h, LAST), 0);
+    storage_check(h);
+    work_end(h, sim);
+}
+
+TEST(a_silent_bypass_removes_its_padding_before_its_journal_file_is_reused)
+{
+    struct sim *sim;
+    struct storage_host *h = bypassing(&sim, 1, SEGMENT_BYTES);
+
+    for (int i = 0; i < TURNS_MAX && h->logs[LAST].log->bypass.way != BYPASS_NOT; i++) {
+        const struct storage_sent large = {.records = 40, .value_bytes = 1000, .producer = -1};
+
+        CHECK_OK(storage_append(h, 0, &large));
+        storage_settle(h);
+    }
+    CHECK_EQ(h->logs[LAST].log->bypass.way, BYPASS_NOT);
+    CHECK_EQ(padding_of(h, LAST), 0);
+    work_end(h, sim);
+}
+
+static void turn_until_durable(struct storage_host *h, int log, int64_t offset)
+{
+    for (int i = 0; i < TURNS_MAX * 10 && plog_durable_end(h->logs[log].log) < offset; i++) {
+        sim_run_for(h->sim, TURN_US);
+        (void)storage_turn(h);
+    }
+    CHECK_EQ(plog_durable_end(h->logs[log].log), offset);
+}
+
+/* One batch is acknowledged while a second one waits. */
+static const struct plog *half_acknowledged(struct storage_host *h)
+{
+    const struct plog *l = h->logs[FIRST].log;
+
+    CHECK_OK(storage_append(h, FIRST, &batch));
+    int64_t first_end = plog_end(l);
+    (void)storage_turn(h);
+    CHECK_OK(storage_append(h, FIRST, &batch));
+    turn_until_durable(h, FIRST, first_end);
+    CHECK(!l->flush_busy && l->flushed_at == l->stable.at);
+    return l;
+}
+
+TEST(a_round_waits_briefly_for_the_producers_that_were_just_answered)
+{
+    struct sim *sim;
+    struct storage_host *h = bypassing(&sim, 1, SEGMENT_BYTES);
+    const struct plog *l = half_acknowledged(h);
+
+    CHECK_OK(storage_append(h, FIRST, &batch));
+    (void)storage_turn(h);
+    CHECK(l->flush_busy && l->bypass.goal.at == l->end.at);
+    storage_settle(h);
+
+    l = half_acknowledged(h); /* this time they send no more */
+    CHECK(store_deadline_us(h->stores[0]) <= env_now_us(h->env) + 2000);
+    turn_until_durable(h, FIRST, plog_end(l));
+    work_end(h, sim);
+}
+
+/* The rounds fill and roll segments, and the pause removes the padding. */
+static void busy_then_idle(struct storage_host *h)
+{
+    h->logs_may_fail = true;
+    rounds(h, 4, LAST);
+    sim_run_for(h->sim, IDLE_US);
+    storage_settle(h);
+    rounds(h, 1, LAST);
+}
+
+TEST(a_kill_or_a_power_loss_at_any_step_of_padded_rounds_loses_nothing)
+{
+    bool crashed = true;
+
+    for (uint64_t n = 1; crashed; n++) {
+        struct sim *sim;
+        struct storage_host *h = bypassing(&sim, n, 43000);
+
+        CHECK(n < OPERATIONS_MAX);
+        (n % 3 == 0 ? sim_disk_kill_in : sim_disk_crash_in)(sim_node_disk(h->node), n);
+        busy_then_idle(h);
+        crashed = sim_node_crashed(h->node);
+        sim_disk_crash_in(sim_node_disk(h->node), 0);
+        CHECK_OK(storage_crash_and_restart(h, 1, n % 3 != 0));
+        storage_check(h);
+        CHECK_EQ(padding_of(h, FIRST) + padding_of(h, LAST), 0);
+        work_end(h, sim);
+    }
+}
+
+/* Returns whether the fault was reached. */
+static bool fail_once(uint64_t nth, enum err e)
+{
+    struct sim *sim;
+    struct storage_host *h = bypassing(&sim, nth, 43000);
+    struct sim_disk *disk = sim_node_disk(h->node);
+    int failed = 0;
+
+    sim_disk_fault_add(disk, &(struct sim_disk_fault){
+                                 .op = SIM_DISK_ANY, .path_part = ".log", .nth = nth, .err = e});
+    busy_then_idle(h);
+    bool reached = sim_disk_fault_count(disk) > 0;
+    for (int i = FIRST; i <= LAST; i++) {
+        failed += h->logs[i].log->failure != OK;
+    }
+    CHECK(failed <= 1);
+    sim_disk_faults_clear(disk);
+    CHECK_OK(storage_crash_and_restart(h, 1, true));
+    storage_check(h);
+    work_end(h, sim);
+    return reached;
+}
+
+TEST(an_error_at_any_step_of_a_round_fails_one_log_at_most_and_loses_nothing)
+{
+    for (uint64_t nth = 1; fail_once(nth, ERR_IO) && fail_once(nth, ERR_NOSPACE); nth++) {
+        CHECK(nth < OPERATIONS_MAX);
+    }
+}
