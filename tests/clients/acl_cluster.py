@@ -2,13 +2,10 @@
 
 Users log in with SASL PLAIN. The nodes and the tests' setup are the super user "admin". The second listener is for anonymous clients.
 """
-import pathlib
-import shutil
 import signal
-import tempfile
 
 from ask import Client, accept, patiently
-from cluster import Member
+from cluster import Cluster, Member
 from node import free_port, until
 
 TYPES = {"Topic": 2, "Group": 3, "Cluster": 4, "TransactionalId": 5, "DelegationToken": 6, "User": 7}
@@ -24,8 +21,7 @@ EVERYTHING = {"resource_type_filter": ANY, "resource_name_filter": None, "patter
               "host_filter": None, "operation": ANY, "permission_type": ANY}
 PROPERTIES = """
 process.roles={roles}
-node.id={id}
-controller.quorum.voters=1@127.0.0.1:{controller}
+controller.quorum.voters=1@{controller}
 listeners=USERS://{at},OPEN://{open}{more_listeners}
 inter.broker.listener.name=USERS
 controller.listener.names=CONTROLLER
@@ -38,7 +34,6 @@ listener.name.controller.plain.sasl.jaas.config={jaas}
 delegation.token.secret.key=only-for-tests
 {authorizer}
 super.users=User:admin
-log.dirs={data}
 weir.cores={cores}
 offsets.topic.num.partitions=1
 offsets.topic.replication.factor=1
@@ -97,56 +92,44 @@ def listed(client, **fields):
             for r in answer["resources"] for a in r["acls"]]
 
 
-class AclCluster:
+class AclCluster(Cluster):
     def __init__(self, users, *settings):
-        self.folder = tempfile.mkdtemp(prefix="weir-test-")
-        controller = free_port()
-        self.controller_at = f"127.0.0.1:{controller}"
-        self.nodes = [Member(number, self.folder, [controller]) for number in (1, 2)]
-        self.admins = []
-        for node in self.nodes:
-            node.open = f"127.0.0.1:{free_port()}"
-            first = node.number == 1
-            with open(f"{self.folder}/{node.number}.properties", "w", encoding="utf-8") as file:
-                file.write(PROPERTIES.format(roles="broker,controller" if first else "broker", id=node.number, cores=2 if first else 1,
-                                             controller=controller,
-                                             at=node.at, open=node.open, jaas=jaas(users), authorizer=AUTHORIZER,
-                                             more_listeners=f",CONTROLLER://{self.controller_at}" if first else "",
-                                             data=f"{self.folder}/{node.number}") + "\n".join(settings))
+        self.users, self.admins = users, []
+        super().__init__()
+        self.set(*settings)
 
-    def __enter__(self):
-        try:
-            self.start()
-        except BaseException as error:
-            self.__exit__(type(error))
-            raise
-        return self
+    def make_members(self, binary):
+        self.controller_at = f"127.0.0.1:{free_port()}"
+        members = [Member(number, self.folder, binary) for number in (1, 2)]
+        for member in members:
+            member.at, member.open = f"127.0.0.1:{free_port()}", f"127.0.0.1:{free_port()}"
+            first = member.number == 1
+            member.set(PROPERTIES.format(roles="broker,controller" if first else "broker", cores=2 if first else 1, at=member.at,
+                                         open=member.open, controller=self.controller_at, jaas=jaas(self.users), authorizer=AUTHORIZER,
+                                         more_listeners=f",CONTROLLER://{self.controller_at}" if first else ""))
+        return members
 
     def start(self):
-        self.nodes[0].start()
-        self.admin = login(self.nodes[0].at, "admin")
+        self.members[0].start()
+        self.admin = login(self.members[0].at, "admin")
         patiently(self.admin.coordinator, "any")
         patiently(lambda: accept(self.admin.call("init_producer_id", 4, transactional_id="any", transaction_timeout_ms=60000), "init")
                   if accept(self.admin.call("find_coordinator", 3, key="any", key_type=1), "coordinator") else None)
         patiently(self.admin.committed, "any")
-        self.nodes[1].start()
-        until(lambda: all(knows_both_brokers(node.at, "admin") for node in self.nodes), "both brokers")
-        self.admins = [self.admin, login(self.nodes[1].at, "admin")]
+        self.members[1].start()
+        until(lambda: all(knows_both_brokers(node.at, "admin") for node in self.members), "both brokers")
+        self.admins = [self.admin, login(self.members[1].at, "admin")]
         until(lambda: not failures(self.admins[1].call("delete_acls", 3, filters=[{**EVERYTHING, "principal_filter": "User:"}])),
               "the feature level")
 
     def stop(self, how=signal.SIGTERM):
         for admin in self.admins:
             admin.socket.close()
-        return [node.end(how) for node in reversed(self.nodes) if node.process]
+        return [node.end(how) for node in reversed(self.members) if node.process]
 
     def __exit__(self, kind, *_):
-        ends = self.stop(signal.SIGTERM if kind is None else signal.SIGKILL)
-        if kind is not None or any(ends):
-            for log in sorted(pathlib.Path(self.folder).glob("log-*")):
-                print(log.name, log.read_text(errors="replace")[-1500:])
-        shutil.rmtree(self.folder, ignore_errors=True)
-        assert kind is not None or ends == [0, 0], f"the nodes ended with {ends}"
+        self.stop(signal.SIGKILL if kind else signal.SIGTERM)
+        super().__exit__(kind)
 
     # Changes go through node 2, which answers once its only core has them too.
 

@@ -165,7 +165,7 @@ class Matrix:
 
     def run(self, cases, place):
         """`place` is "leader", "other" or "controller"."""
-        node = self.cluster.nodes[place == "other"]
+        node = self.cluster.members[place == "other"]
         at = self.cluster.controller_at if place == "controller" else node.at
         by_user = collections.defaultdict(list)
         for case in cases:

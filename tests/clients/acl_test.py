@@ -32,7 +32,7 @@ from acl_cluster import (
 from acl_probes import MEMBER
 from ask import GROUP, Client, accept, patiently
 from batch import batch
-from cluster import Member
+from cluster import PlainMember
 from node import WEIR, Node, Tests, free_port, until
 from releases import LEVEL_0
 from share_client import ACCEPT, ack, acquired, heartbeat, offsets, reset
@@ -102,7 +102,7 @@ def a_change_applies_to_open_connections_and_fetch_sessions(cluster, _):
     cluster.create("live")
     cluster.admin.produce("live", 0, batch())
     cluster.add(acl("*", "Read Topic", "live"))
-    with login(cluster.nodes[0].at, "alice") as alice:
+    with login(cluster.members[0].at, "alice") as alice:
         first = alice.call("fetch", 12, max_bytes=1000, session_epoch=0, topics=[{"topic": "live", "partitions": [{"partition": 0}]}])
         assert first["session_id"] and not failures(first)
         cluster.add(acl("alice", "Read Topic", "li", PREFIXED, DENY))
@@ -152,7 +152,7 @@ def authorized_operations_follow_the_acls(cluster, _):
     cluster.admin.commit("ops", "ops", {0: 0})
     cluster.add(acl("alice", "Write Topic", "ops"), acl("alice", "AlterConfigs Topic", "ops"), acl("alice", "Read Group", "ops"),
                 acl("alice", "Alter Cluster", CLUSTER))
-    with login(cluster.nodes[0].at, "alice") as alice:
+    with login(cluster.members[0].at, "alice") as alice:
         for answer in (alice.call("metadata", 12, topics=[{"name": "ops"}], include_topic_authorized_operations=True),
                        alice.call("describe_topic_partitions", 0, topics=[{"name": "ops"}])):
             assert answer["topics"][0]["topic_authorized_operations"] == bits("Write", "Describe", "AlterConfigs", "DescribeConfigs")
@@ -167,7 +167,7 @@ def a_denied_topic_does_not_stop_the_others(cluster, _):
     cluster.admin.commit("g", "o-no", {0: 1})
     cluster.add(acl("alice", "All Group", "g"), acl("alice", "All Topic", "o-yes"), acl("alice", "Write TransactionalId", "t"),
                 acl("alice", "Write Topic", "__consumer_offsets"))
-    with login(cluster.nodes[0].at, "alice") as alice:
+    with login(cluster.members[0].at, "alice") as alice:
         answer = alice.call("offset_commit", 9, group_id="g", topics=[
             {"name": name, "partitions": [{"committed_offset": 7}]} for name in ("o-no", "o-yes")])
         assert [errors(t) for t in answer["topics"]] == [{DENIED}, {"NONE"}]
@@ -195,7 +195,7 @@ def a_regex_matches_only_topics_that_may_be_described(cluster, _):
         ever.update(now := {t["topic_id"] for t in member["topic_partitions"]})
         return now
 
-    with login(cluster.nodes[0].at, "alice") as alice:
+    with login(cluster.members[0].at, "alice") as alice:
         until(lambda: assigned() == {first}, "the first topic")
         assert ever == {first}
         cluster.add(acl("alice", "Read Topic", "re-2"))
@@ -211,7 +211,7 @@ def a_share_group_gives_no_access_to_its_topic(cluster, _):
     admin.produce("queue", 0, batch())
     assert patiently(reset, admin, "queue", "queue", {0: 0}) == ["NONE"]
     cluster.add(acl("alice", "All Group", "queue"))
-    with login(cluster.nodes[0].at, "alice") as alice:
+    with login(cluster.members[0].at, "alice") as alice:
         assert offsets(alice, "queue") == {} and reset(alice, "queue", "queue", {0: 1}) == [DENIED]
         assert failures(alice.call("delete_share_group_offsets", 0, group_id="queue", topics=[{"topic_name": "queue"}])) == {DENIED}
         until(lambda: heartbeat(admin, "queue", "queue"), "an assignment")
@@ -242,12 +242,11 @@ def plain_pair(binaries, settings):
     """A controller and a broker that do not authenticate each other, each with its own settings. Yields the broker."""
     with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
         voters = [free_port()]
-        nodes = [Member(i + 1, folder, voters, binary) for i, binary in enumerate(binaries)]
+        nodes = [PlainMember(i + 1, folder, voters, binary) for i, binary in enumerate(binaries)]
         try:
             for node, own in zip(nodes, settings, strict=True):
                 hold = ["weir.feature.level.max=0"] if LEVEL_0 in binaries and node.binary == WEIR else []
-                with open(f"{folder}/{node.number}.properties", "a", encoding="utf-8") as file:
-                    file.write("\n".join((*own, *hold)).replace("{at}", node.at))
+                node.set("\n".join((*own, *hold)).replace("{at}", node.at))
                 node.start()
             until(lambda: knows_both_brokers(nodes[1].at), "both brokers")
             yield nodes[1]
@@ -283,7 +282,7 @@ def a_controller_without_an_authorizer_gives_no_rights(binaries):
 
 def main():
     tests = Tests()
-    with AclCluster(["alice"]) as cluster, login(cluster.nodes[1].at, "alice") as alice:
+    with AclCluster(["alice"]) as cluster, login(cluster.members[1].at, "alice") as alice:
         for test in (invalid_acls_are_refused_one_by_one, filters_select_and_delete, one_request_changes_a_bounded_number,
                      a_change_applies_to_open_connections_and_fetch_sessions, deleting_a_topic_reveals_only_what_may_be_described,
                      only_allowed_topics_are_created_on_first_use, writing_any_topic_gives_a_producer_id,

@@ -4,7 +4,6 @@ import base64
 import contextlib
 import json
 import pathlib
-import re
 import shutil
 import signal
 import tempfile
@@ -12,9 +11,8 @@ import tempfile
 import tls_cluster
 from ask import BROKER, TOPIC, Client, Refused, accept
 from batch import batch
-from cli import rows, weir
+from cli import retry, rows, weir
 from cluster import Cluster, Member
-from cluster import weir as weir_with_retries
 from node import Tests, free_port, until
 from sasl import TOKENS, SaslNode, jaas, upsertion
 from tls_node import AUTHORIZER
@@ -40,12 +38,9 @@ class SecuredCluster(Cluster):
     def __init__(self):
         super().__init__()
         for member in self.members:
-            path = pathlib.Path(self.folder, f"{member.number}.properties")
             member.users = f"127.0.0.1:{free_port()}"
-            text = path.read_text(encoding="utf-8")
-            listeners = re.search(r"^listeners=(.*)", text, re.MULTILINE).group(1)
-            text = re.sub(r"^(listeners|listener.security.protocol.map|advertised.listeners)=.*", "", text, flags=re.MULTILINE)
-            path.write_text(text + SETTINGS.format(listeners=listeners, users=member.users, secret=SECRET), encoding="utf-8")
+            del member.settings["advertised.listeners"]
+            member.set(SETTINGS.format(listeners=member.settings["listeners"], users=member.users, secret=SECRET))
 
 
 def login(member: Member, user, password=SECRET):
@@ -66,7 +61,7 @@ def refusal(function, *arguments):
 def trail(cluster):
     if AUDIT not in weir(cluster.at, "topic", "list", "--internal")[0]:
         return []
-    return [json.loads(line) for line in weir_with_retries(cluster, "consume", AUDIT, "--from", "start", "-e").splitlines()]
+    return [json.loads(line) for line in retry(cluster.at, "consume", AUDIT, "--from", "start", "-e").splitlines()]
 
 
 def wait_for(cluster, **fields):
@@ -180,12 +175,12 @@ def acknowledged_changes_outlast_kill_9():
 
 def a_controller_without_security_settings_records_the_first_change():
     with tempfile.TemporaryDirectory(prefix="weir-test-") as folder, contextlib.ExitStack() as stack:
-        controller = tls_cluster.Member(folder, 9)
+        controller = tls_cluster.TlsMember(9, folder)
         common = {**tls_cluster.voters([controller]),
                   "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURED:SASL_PLAINTEXT"}
         controller.settings.update({**common, "process.roles": "controller"})
         controller.listen("CONTROLLER")
-        controller.start()
+        controller.begin()
         stack.callback(controller.stop)
         node = stack.enter_context(SaslNode("PLAIN", jaas("PLAIN", f'user_admin="{SECRET}"'), "node.id=1", "process.roles=broker",
                                             "weir.audit.enable=false", *(f"{key}={value}" for key, value in common.items())))
@@ -202,7 +197,7 @@ def main():
     tests.test(acknowledged_changes_outlast_kill_9)
     tests.test(a_controller_without_security_settings_records_the_first_change)
     with SecuredCluster() as cluster:
-        weir_with_retries(cluster, "topic", "create", "any", "-r", "3", "--dry-run")  # waits for all nodes
+        retry(cluster.at, "topic", "create", "any", "-r", "3", "--dry-run")  # waits for all nodes
         for test in (logins_and_denials_are_recorded, a_change_names_its_author_through_every_node, a_super_user_cannot_harm_the_trail,
                      the_trail_goes_on_after_its_leader_is_killed, secrets_stay_out_of_the_trail_and_of_dumps):
             tests.test(test, cluster)

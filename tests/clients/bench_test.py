@@ -11,7 +11,7 @@ import tempfile
 import threading
 from xml.etree import ElementTree
 
-from node import WEIR, Node, Tests, run
+from node import CLI, WEIR, Node, Tests, run
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 COMPARE = str(ROOT / "tools/bench/compare.py")
@@ -95,8 +95,8 @@ def the_generator_detects_damaged_batches():
         at = f"127.0.0.1:{listener.getsockname()[1]}"
         with Node(f"advertised.listeners=PLAINTEXT://{at}") as node:
             threading.Thread(target=relay, args=(listener, node.port, damage), daemon=True).start()
-            run(WEIR, "topic", "create", "t", "-p", "1", "-b", at)
-            run(WEIR, "produce", "t", "-z", "none", "-b", at, stdin=needle + b"\n")
+            run(CLI, "topic", "create", "t", "-p", "1", "-b", at)
+            run(CLI, "produce", "t", "-z", "none", "-b", at, stdin=needle + b"\n")
             assert json.loads(run(GENERATOR, at, "scan", "t").splitlines()[-1])["fetched_batches"] == 1
             base_offset_end = 7 - 61 - 6  # the batch's header and six bytes of the record precede the value
             for position, message in (0, "wrong CRC at offset 0"), (base_offset_end, "expected offset 0, got 1"):

@@ -3,23 +3,41 @@ import json
 import os
 import subprocess
 import tempfile
+import time
 
-from node import WAIT_S, WEIR
+from node import CLI, WAIT_S
 
 OK, REFUSED, USAGE, NO_SERVER, NOT_FOUND, DENIED, PARTLY, CHECK, INTERRUPTED = 0, 1, 2, 3, 4, 5, 6, 7, 130
+RETRY_S = 0.2
 
 
 def command(at, *arguments):
     end = arguments.index("--") if "--" in arguments else len(arguments)
-    return [WEIR, *arguments[:end], *(["-b", at] if at else []), *arguments[end:]]
+    return [CLI, *arguments[:end], *(["-b", at] if at else []), *arguments[end:]]
 
 
-def weir(at, *arguments, stdin="", expect=OK, env=None, folder=None):
+def attempt(at, *arguments, stdin="", env=None, folder=None):
+    """The finished process, whatever its status. `stdin` is text or bytes; `stdout` and `stderr` are text."""
+    done = subprocess.run(command(at, *arguments), input=stdin.encode() if isinstance(stdin, str) else stdin, capture_output=True,
+                          timeout=WAIT_S, check=False, env={**os.environ, **(env or {})}, cwd=folder)
+    done.stdout, done.stderr = done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace")
+    return done
+
+
+def weir(at, *arguments, expect=OK, **how):
     """(standard output, standard error) of a command that must exit with that status."""
-    done = subprocess.run(command(at, *arguments), input=stdin, capture_output=True, text=True, timeout=WAIT_S, check=False,
-                          env={**os.environ, **(env or {})}, cwd=folder)
+    done = attempt(at, *arguments, **how)
     assert done.returncode == expect, f"{arguments}: status {done.returncode}, not {expect}\n{done.stdout[-2000:]}\n{done.stderr[-2000:]}"
     return done.stdout, done.stderr
+
+
+def retry(at, *arguments, **how):
+    """Repeats a command until it succeeds, for example after an election, and returns its standard output."""
+    end = time.monotonic() + WAIT_S
+    while (done := attempt(at, *arguments, **how)).returncode != OK:
+        assert time.monotonic() < end, f"{arguments}: still status {done.returncode} after {WAIT_S} s\n{done.stderr[-2000:]}"
+        time.sleep(RETRY_S)
+    return done.stdout
 
 
 def rows(at, *arguments, **how):

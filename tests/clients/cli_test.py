@@ -14,24 +14,14 @@ import subprocess
 import tempfile
 import time
 
+from cli import CHECK, INTERRUPTED, NO_SERVER, NOT_FOUND, OK, PARTLY, REFUSED, USAGE, weir
 from node import Node, Tests, WAIT_S, WEIR, free_port
 
-OK, REFUSED, USAGE, NO_SERVER, NOT_FOUND, PARTLY, CHECK, INTERRUPTED = 0, 1, 2, 3, 4, 6, 7, 130
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 
 
-def weir(node, *arguments, stdin=b"", expect=OK, env=None):
-    """(standard output, standard error) of a command that must end so."""
-    environment = dict(os.environ, **({"WEIR_BOOTSTRAP": node.at} if node else {}), **(env or {}))
-    done = subprocess.run([WEIR, *arguments], input=stdin, capture_output=True, timeout=WAIT_S, check=False,
-                          env=environment)
-    out, err = done.stdout.decode("utf-8", "replace"), done.stderr.decode("utf-8", "replace")
-    assert done.returncode == expect, f"{arguments}: status {done.returncode}, not {expect}\n{out[-2000:]}\n{err[-2000:]}"
-    return out, err
-
-
 def out(node, *arguments, **how):
-    return weir(node, *arguments, **how)[0]
+    return weir(node and node.at, *arguments, **how)[0]
 
 
 def begin(node, *arguments):
@@ -93,7 +83,7 @@ def a_wrong_command_line_is_told_so(node):
                             (["produce", "x", "--acks", "2"], "all, 1 or 0"),
                             (["produce", "x", "-z", "rar"], "none, gzip, snappy"),
                             (["offsets", "x", "--at", "12"], "--at 12: expected a time")]:
-        err = weir(node, *arguments, expect=USAGE)[1]
+        err = weir(None, *arguments, expect=USAGE, env={"WEIR_BOOTSTRAP": node.at})[1]
         assert said in err, (arguments, err)
 
 
@@ -235,22 +225,22 @@ def topics_are_created_listed_and_described(node):
     assert text.startswith(f"orders: 3 partitions, 1 replica, id {row[0]['id']}\n"), text
     assert "  retention.ms=604800000 (topic)\n" in text and "  segment.bytes=1048576 (topic)\n" in text, text
     assert re.search(r"^orders +2 +1 +1 +1 +0 +0 +- +-$", text, re.M), text
-    weir(node, "topic", "create", "measured")
-    weir(node, "produce", "measured", "x" * 1000)
+    weir(node.at, "topic", "create", "measured")
+    weir(node.at, "produce", "measured", "x" * 1000)
     measured = json.loads(out(node, "topic", "list", "measured", "-o", "json"))[0]["bytes"]
     assert 1024 < measured < 2048 and f"  {measured / 1024:.1f} KiB  " in out(node, "topic", "list", "measured"), measured
-    weir(node, "topic", "delete", "measured", "--yes")
+    weir(node.at, "topic", "delete", "measured", "--yes")
     told = json.loads(out(node, "topic", "describe", "orders", "-o", "jsonl"))
     assert [p["partition"] for p in told["partitions"]] == [0, 1, 2] and told["partitions"][0]["isr"] == [1], told
 
 
 def what_the_server_refuses_is_told_and_counted(node):
-    assert "TOPIC_ALREADY_EXISTS" in weir(node, "topic", "create", "orders", expect=REFUSED)[1]
-    done, err = weir(node, "topic", "create", "orders", "second", expect=PARTLY)
+    assert "TOPIC_ALREADY_EXISTS" in weir(node.at, "topic", "create", "orders", expect=REFUSED)[1]
+    done, err = weir(node.at, "topic", "create", "orders", "second", expect=PARTLY)
     assert "second" in done and "orders: TOPIC_ALREADY_EXISTS (36)" in err, (done, err)
-    assert "INVALID_CONFIG" in weir(node, "topic", "create", "x", "-c", "retention.ms=soon", expect=REFUSED)[1]
-    assert "weir topic create none" in weir(node, "topic", "describe", "none", expect=NOT_FOUND)[1]
-    weir(node, "topic", "describe", "none", "orders", expect=PARTLY)
+    assert "INVALID_CONFIG" in weir(node.at, "topic", "create", "x", "-c", "retention.ms=soon", expect=REFUSED)[1]
+    assert "weir topic create none" in weir(node.at, "topic", "describe", "none", expect=NOT_FOUND)[1]
+    weir(node.at, "topic", "describe", "none", "orders", expect=PARTLY)
 
 
 def a_dry_run_changes_nothing(node):
@@ -262,14 +252,14 @@ def a_dry_run_changes_nothing(node):
 
 def topics_grow_but_do_not_shrink(node):
     assert re.search(r"^second +grown +4$", out(node, "topic", "add-partitions", "second", "4"), re.M)
-    assert "INVALID_PARTITIONS" in weir(node, "topic", "add-partitions", "second", "2", expect=REFUSED)[1]
-    weir(node, "topic", "add-partitions", "second", "many", expect=USAGE)
+    assert "INVALID_PARTITIONS" in weir(node.at, "topic", "add-partitions", "second", "2", expect=REFUSED)[1]
+    weir(node.at, "topic", "add-partitions", "second", "many", expect=USAGE)
 
 
 def deleting_wants_to_be_confirmed(node):
-    assert "--yes" in weir(node, "topic", "delete", "second", expect=USAGE)[1]
+    assert "--yes" in weir(node.at, "topic", "delete", "second", expect=USAGE)[1]
     assert re.search(r"^second +deleted$", out(node, "topic", "delete", "second", "--yes"), re.M)
-    weir(node, "topic", "delete", "second", "--yes", expect=NOT_FOUND)
+    weir(node.at, "topic", "delete", "second", "--yes", expect=NOT_FOUND)
     assert out(node, "topic", "list", "-o", "name") == "orders\n"
 
 
@@ -291,7 +281,7 @@ def health_says_whether_a_broker_answers(node):
 
 def a_refused_record_says_why(node):
     out(node, "topic", "create", "compacted", "-c", "cleanup.policy=compact")
-    assert "key" in weir(node, "produce", "compacted", "x", expect=REFUSED)[1]
+    assert "key" in weir(node.at, "produce", "compacted", "x", expect=REFUSED)[1]
 
 
 def localhost_needs_no_hosts_file(node):
@@ -354,12 +344,12 @@ def any_bytes_survive_a_pipe_of_json(node):
 
 def a_wrong_line_ends_the_reading_and_keeps_what_came_before(node):
     out(node, "topic", "create", "wrong")
-    done, err = weir(node, "produce", "wrong", "--input", "jsonl", stdin=b'{"value":"good"}\n{"vlaue":1}\n{"value":2}\n',
+    done, err = weir(node.at, "produce", "wrong", "--input", "jsonl", stdin=b'{"value":"good"}\n{"vlaue":1}\n{"value":2}\n',
                      expect=PARTLY)
     assert "record 2: unknown field \"vlaue\": a record has \"key\"" in err and done == "wrong[0] @ 0\n", (done, err)
-    assert "has no partition 5: it has 0 to 0" in weir(node, "produce", "wrong", "x", "-p", "5", expect=USAGE)[1]
+    assert "has no partition 5: it has 0 to 0" in weir(node.at, "produce", "wrong", "x", "-p", "5", expect=USAGE)[1]
     assert out(node, "consume", "wrong", "-e") == "good\n"
-    err = weir(node, "produce", "wrong", "--input", "jsonl", stdin=b'{"partition":5,"value":"far"}\n', expect=USAGE)[1]
+    err = weir(node.at, "produce", "wrong", "--input", "jsonl", stdin=b'{"partition":5,"value":"far"}\n', expect=USAGE)[1]
     assert "it has 0 to 0" in err and "-p auto" in err, err
 
 
@@ -369,13 +359,13 @@ def files_are_read_as_editors_save_them(node):
     out(node, "produce", "saved", "--input", "jsonl", stdin='\ufeff{"value":"three"}\n'.encode())
     assert out(node, "consume", "saved", "-e") == "one\ntwo\nthree\n"
     for codec in ("utf-16", "utf-16-le", "utf-16-be"):
-        assert "UTF-16: save it as UTF-8" in weir(node, "produce", "saved", stdin="first\nsecond\n".encode(codec),
+        assert "UTF-16: save it as UTF-8" in weir(node.at, "produce", "saved", stdin="first\nsecond\n".encode(codec),
                                                   expect=USAGE)[1]
-    assert "not UTF-8" in weir(node, "produce", "saved", "--input", "jsonl", stdin='{"value":"\xfc"}'.encode("cp1252"),
+    assert "not UTF-8" in weir(node.at, "produce", "saved", "--input", "jsonl", stdin='{"value":"\xfc"}'.encode("cp1252"),
                                expect=USAGE)[1]
-    assert "one per line" in weir(node, "produce", "saved", "--input", "jsonl", stdin=b'[]', expect=USAGE)[1]
+    assert "one per line" in weir(node.at, "produce", "saved", "--input", "jsonl", stdin=b'[]', expect=USAGE)[1]
     for pretty in (b'[\n{"value":1}\n]', b'{\n  "value": 1\n}'):
-        assert "one whole object on one line" in weir(node, "produce", "saved", "--input", "jsonl", stdin=pretty,
+        assert "one whole object on one line" in weir(node.at, "produce", "saved", "--input", "jsonl", stdin=pretty,
                                                       expect=USAGE)[1]
     assert out(node, "consume", "saved", "-e").count("\n") == 3
 
@@ -392,7 +382,7 @@ def lines_are_cut_into_fields_by_the_pattern_that_prints_them(node):
                                 ("%k\\t\\x01%v", "x", "there is no '\\t\\x01' after"), ("%k%v", "x", "need a separator"),
                                 ("%s", "x", "is not an input field"), ("%h %v", "x y", "not name=value"),
                                 ("%p %v", "x y", "not a valid number"), ("<%v", "x", "does not begin with '<'")):
-        assert said in weir(node, "produce", "fields", line, "--input", pattern, expect=USAGE)[1], pattern
+        assert said in weir(node.at, "produce", "fields", line, "--input", pattern, expect=USAGE)[1], pattern
 
 
 def blank_lines_between_records_are_passed_over(node):
@@ -407,9 +397,9 @@ def blank_lines_between_records_are_passed_over(node):
 def a_time_in_seconds_is_pointed_out(node):
     out(node, "topic", "create", "seconds")
     lines = "".join(f'{{"timestamp":{t}}}\n' for t in (1763800000000, 1763800000, 1763800001))
-    err = weir(node, "produce", "seconds", "--input", "jsonl", stdin=lines.encode())[1]
+    err = weir(node.at, "produce", "seconds", "--input", "jsonl", stdin=lines.encode())[1]
     assert err.count("not seconds") == 1 and err.startswith("record 2: "), err
-    assert "Milliseconds" not in weir(node, "produce", "seconds", "--input", "%T %v", stdin=b"5000 x\n")[1]
+    assert "Milliseconds" not in weir(node.at, "produce", "seconds", "--input", "%T %v", stdin=b"5000 x\n")[1]
 
 
 def several_topics_are_read_at_once(node):
@@ -425,7 +415,7 @@ def several_topics_are_read_at_once(node):
         assert read_line(reader) == topic.encode() + b"\n"
     reader.communicate(timeout=WAIT_S)
     assert reader.returncode == OK
-    weir(node, "consume", "left", "nowhere", "-e", expect=NOT_FOUND)
+    weir(node.at, "consume", "left", "nowhere", "-e", expect=NOT_FOUND)
 
 
 def bytes_with_zeros_are_printed_whole(node):
@@ -450,10 +440,10 @@ def settings_of_topics_are_altered(node):
     assert "  retention.ms=604800000 (topic)\n" in text and "segment.ms" not in text, text
     assert "would be altered" in out(node, "topic", "alter", "altered", "-c", "retention.ms=1", "--dry-run")
     assert "retention.ms=604800000" in out(node, "topic", "describe", "altered")
-    assert "nothing to change" in weir(node, "topic", "alter", "altered", expect=USAGE)[1]
-    assert "INVALID_CONFIG" in weir(node, "topic", "alter", "altered", "-c", "retention.ms=soon", expect=REFUSED)[1]
-    weir(node, "topic", "alter", "none", "-c", "retention.ms=1", expect=NOT_FOUND)
-    weir(node, "topic", "alter", "none", "altered", "-c", "retention.ms=1", expect=PARTLY)
+    assert "nothing to change" in weir(node.at, "topic", "alter", "altered", expect=USAGE)[1]
+    assert "INVALID_CONFIG" in weir(node.at, "topic", "alter", "altered", "-c", "retention.ms=soon", expect=REFUSED)[1]
+    weir(node.at, "topic", "alter", "none", "-c", "retention.ms=1", expect=NOT_FOUND)
+    weir(node.at, "topic", "alter", "none", "altered", "-c", "retention.ms=1", expect=PARTLY)
     out(node, "topic", "delete", "altered", "--yes")
 
 
@@ -462,7 +452,7 @@ def a_batch_too_large_for_the_topic_is_cut(node):
     lines = "".join(f"{i}-{'y' * 100}\n" for i in range(1000))
     assert out(node, "produce", "small", stdin=lines.encode()).startswith("1000 sent, 0 failed, ")
     assert out(node, "consume", "small", "-e") == lines
-    err = weir(node, "produce", "small", "z" * 3000, expect=REFUSED)[1]
+    err = weir(node.at, "produce", "small", "z" * 3000, expect=REFUSED)[1]
     assert "small[0]: MESSAGE_TOO_LARGE" in err, err
 
 
@@ -547,9 +537,9 @@ def positions_are_understood(node):
 
 
 def an_offset_that_is_not_there_says_what_is(node):
-    err = weir(node, "consume", "places", "--from", "1000", "-p", "0", expect=REFUSED)[1]
+    err = weir(node.at, "consume", "places", "--from", "1000", "-p", "0", expect=REFUSED)[1]
     assert "places[0]: offset 1000 is out of range: the log goes from 0 to 10" in err and "--from 10" in err, err
-    assert "it has 0 to 1" in weir(node, "consume", "places", "-p", "2", "-e", expect=NOT_FOUND)[1]
+    assert "it has 0 to 1" in weir(node.at, "consume", "places", "-p", "2", "-e", expect=NOT_FOUND)[1]
 
 
 def offsets_are_shown_and_found_by_time(node):
@@ -559,8 +549,8 @@ def offsets_are_shown_and_found_by_time(node):
     assert re.search(r"^places +0 +6 +1970-01-01T00:16:46.000Z$", text, re.M), text
     rows = json.loads(out(node, "offsets", "places", "--at", "@-1m", "-o", "json"))
     assert rows == [{"topic": "places", "partition": p, "offset": None, "timestamp": None} for p in (0, 1)], rows
-    weir(node, "offsets", "none", expect=NOT_FOUND)
-    weir(node, "offsets", "none", "places", expect=PARTLY)
+    weir(node.at, "offsets", "none", expect=NOT_FOUND)
+    weir(node.at, "offsets", "none", "places", expect=PARTLY)
 
 
 # ---- files ----
@@ -591,7 +581,7 @@ def metadata_is_dumped_in_words(node):
 
 
 def the_journal_of_a_broker_that_runs_is_told(node):
-    text, err = weir(node, "log", "verify", f"{node.data}/data")
+    text, err = weir(None, "log", "verify", f"{node.data}/data")
     assert re.fullmatch(r"\d+ segments, [\d.]+ MiB, 0 bad\n", text) and "journal" in err, (text, err)
 
 

@@ -16,30 +16,15 @@ import time
 
 from ask import BROKER, TOPIC, Client, Refused, accept, patiently
 from batch import batch, record
-from cluster import NODES, PATIENCE_S, Cluster, create, wait_for_replicas, weir
-from node import WEIR, Tests, until
-from writer import PARTITIONS, RDKAFKA, Writer, check_all_is_there
+from cli import retry
+from cluster import NODES, PATIENCE_S, Cluster, create, wait_for_replicas
+from node import CLI, Tests, until
+from replicas import ANSWER_S, move, partitions_of, replicas, write_meanwhile
+from writer import PARTITIONS, RDKAFKA
 
 HOMES = ([1], [2, 3], [3, 1, 2], [2], [1, 2, 3])
 THROTTLED_BATCHES, BATCH_BYTES = 30, 900000
 THROTTLED_REPLICAS = ("leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
-ANSWER_S = 20  # far more than it takes, on a busy machine
-
-
-def write_meanwhile(cluster, topic, count, change):
-    """Calls change(writer) while records are written, and looks for all of them afterwards."""
-    writer = Writer(cluster, topic, count, "retry.backoff.ms=10", f"message.timeout.ms={ANSWER_S * 1000}")
-    writer.start()
-    try:
-        writer.wait_for(100)
-        change(writer)
-        writer.wait_for(count, 120)
-        writer.process.wait(timeout=120)
-        writer.join(30)
-    finally:
-        writer.process.kill()
-    assert writer.last == f"{count} passed, 0 failed", writer.last
-    check_all_is_there(cluster, topic, writer.acked, count)
 
 
 def nodes_restart_one_by_one(cluster, count):
@@ -53,16 +38,6 @@ def nodes_restart_one_by_one(cluster, count):
 
     create(cluster, "restarts")
     write_meanwhile(cluster, "restarts", count, restart)
-
-
-def partitions_of(client, topic):
-    found = client.call("metadata", 12, topics=[{"topic_id": "00000000-0000-0000-0000-000000000000", "name": topic}],
-                        allow_auto_topic_creation=False)
-    return sorted(found["topics"][0]["partitions"], key=lambda p: p["partition_index"])
-
-
-def replicas(client, topic):
-    return [p["replica_nodes"] for p in partitions_of(client, topic)]
 
 
 def assigned_replicas_are_taken(cluster):
@@ -92,17 +67,6 @@ def preferred_replicas_lead_again(cluster):
             assert partition["error_code"] in ("NONE", "ELECTION_NOT_NEEDED"), partition
         now = [(p["leader_id"], p["replica_nodes"][0]) for p in partitions_of(client, "preferred")]
     assert all(leader == first for leader, first in now), now
-
-
-class PatientCluster(Cluster):
-    """Its controller waits for a silent broker longer than any test does."""
-
-    def make_members(self, binary):
-        members = super().make_members(binary)
-        for member in members:
-            with open(f"{self.folder}/{member.number}.properties", "a", encoding="utf-8") as file:
-                file.write("\nbroker.session.timeout.ms=3600000\n")
-        return members
 
 
 def brokers_seen_by(member):
@@ -150,22 +114,6 @@ def clients_are_not_sent_to_a_node_that_has_stopped(cluster):
         member.start()
 
 
-def move(cluster, topic, home):
-    """To these nodes; returns when the data is there and the old replicas are gone."""
-    with Client(cluster.members[0].at) as client:
-        answer = client.call("alter_partition_reassignments", 1, topics=[{"name": topic, "partitions": [
-            {"partition_index": p, "replicas": home} for p in range(PARTITIONS)]}])
-        accept(answer, "move")
-        for partition in answer["responses"][0]["partitions"]:
-            accept(partition, f"move {topic} to {home}")
-        for _ in range(PATIENCE_S * 5):
-            listed = accept(client.call("list_partition_reassignments", 0, topics=None), "list")
-            if not listed["topics"] and replicas(client, topic) == [home] * PARTITIONS:
-                return
-            time.sleep(0.2)
-    raise AssertionError(f"{topic} does not get to {home}: {listed}")
-
-
 def partitions_move(cluster, count):
     create(cluster, "moves")
     write_meanwhile(cluster, "moves", count, lambda _: [move(cluster, "moves", home) for home in HOMES])
@@ -182,8 +130,8 @@ def alter(client, resources):
 
 def new_replicas_are_filled_no_faster_than_told(cluster):
     """With the settings of `kafka-reassign-partitions.sh --throttle`."""
-    weir(cluster, "topic", "create", "slow", "-p", "1", "-r", "1")
-    weir(cluster, "partition", "move", "slow", "--onto", "1")
+    retry(cluster.at, "topic", "create", "slow", "-p", "1", "-r", "1")
+    retry(cluster.at, "partition", "move", "slow", "--onto", "1")
     rates = [f"{side}.replication.throttled.rate" for side in ("leader", "follower")]
     with Client(cluster.members[0].at) as client:
         for _ in range(THROTTLED_BATCHES):
@@ -194,13 +142,13 @@ def new_replicas_are_filled_no_faster_than_told(cluster):
         alter(client, [(TOPIC, "slow", {"leader.replication.throttled.replicas": "0:1",
                                         "follower.replication.throttled.replicas": "0:2"})])
         began = time.monotonic()
-        weir(cluster, "partition", "move", "slow", "--onto", "2")
+        retry(cluster.at, "partition", "move", "slow", "--onto", "2")
         took = time.monotonic() - began
     least = THROTTLED_BATCHES / 10 - 1  # the first pieces go at once
     assert took > least, f"{took:.1f} s, not {least:.1f} at least"
     with Client(cluster.members[1].at) as client:
         assert partitions_of(client, "slow")[0]["isr_nodes"] == [2], "the new leader does not count itself"
-    assert json.loads(weir(cluster, "offsets", "slow", "-o", "json"))[0]["end"] == THROTTLED_BATCHES
+    assert json.loads(retry(cluster.at, "offsets", "slow", "-o", "json"))[0]["end"] == THROTTLED_BATCHES
 
 
 def old_records_are_copied_at_the_fill_rate(cluster):
@@ -209,12 +157,12 @@ def old_records_are_copied_at_the_fill_rate(cluster):
         alter(client, [(TOPIC, "slow", dict.fromkeys(THROTTLED_REPLICAS, ""))])
         alter(client, [(BROKER, "", {"weir.fill.rate": str(BATCH_BYTES * 10)})])
         began = time.monotonic()
-        weir(cluster, "partition", "move", "slow", "--onto", "3")
+        retry(cluster.at, "partition", "move", "slow", "--onto", "3")
         took = time.monotonic() - began
         alter(client, [(BROKER, "", {"weir.fill.rate": "0"})])
     assert took > THROTTLED_BATCHES / 10 - 1, f"{took:.1f} s"
-    weir(cluster, "partition", "move", "slow", "--onto", "1")
-    assert json.loads(weir(cluster, "offsets", "slow", "-o", "json"))[0]["end"] == THROTTLED_BATCHES
+    retry(cluster.at, "partition", "move", "slow", "--onto", "1")
+    assert json.loads(retry(cluster.at, "offsets", "slow", "-o", "json"))[0]["end"] == THROTTLED_BATCHES
 
 
 def log_dirs(member):
@@ -274,7 +222,7 @@ def wait_until_it_has(member, topic):
 
 def all_vote(cluster):
     """As `weir cluster health` has it. Partitions with two replicas stay in need after a lost disk."""
-    done = subprocess.run([WEIR, "cluster", "health", "-b", cluster.at, "-o", "json"], capture_output=True, check=False,
+    done = subprocess.run([CLI, "cluster", "health", "-b", cluster.at, "-o", "json"], capture_output=True, check=False,
                           timeout=PATIENCE_S)
     return bool(done.stdout) and not {row["check"] for row in json.loads(done.stdout)} & {"controller", "node", "voter"}
 
@@ -283,7 +231,7 @@ def emptied_disks_are_filled_again(cluster, count):
     def empty(_):
         for member in cluster.members:
             member.end(signal.SIGKILL)
-            shutil.rmtree(f"{cluster.folder}/{member.number}")
+            shutil.rmtree(member.data)
             member.start()
             wait_until_it_has(member, "disks")
             wait_for_replicas(cluster, "disks", NODES)
@@ -308,7 +256,7 @@ def main():
         tests.test(new_replicas_are_filled_no_faster_than_told, cluster)
         tests.test(old_records_are_copied_at_the_fill_rate, cluster)
         tests.test(emptied_disks_are_filled_again, cluster, count)
-    with PatientCluster() as cluster:
+    with Cluster().set("broker.session.timeout.ms=3600000") as cluster:
         tests.test(a_preferred_replica_that_is_behind_leads_when_it_has_caught_up, cluster)
         tests.test(clients_are_not_sent_to_a_node_that_has_stopped, cluster)
     tests.end()

@@ -5,40 +5,18 @@ Kills come without a pause before the next command: what the cluster settles in 
 """
 import json
 import re
-import signal
 import subprocess
 from functools import partial
 
 from ask import Client
-from cluster import NODES, Cluster, create
-from node import WAIT_S, WEIR, Tests, until
+from cli import CHECK, NO_SERVER, NOT_FOUND, PARTLY, REFUSED, USAGE, rows, weir
+from cluster import NODES, Cluster, create, kill_nodes, start_nodes
+from health import is_healthy
+from node import WAIT_S, Tests, until
 from writer import PARTITIONS
 
-OK, REFUSED, USAGE, NO_SERVER, NOT_FOUND, PARTLY, CHECK = 0, 1, 2, 3, 4, 6, 7
 RECORDS, GROUPS = 60, 8
 ALL = list(range(1, NODES + 1))
-
-
-def weir(at, *arguments, stdin=b"", expect=OK):
-    """(standard output, standard error) of a command that must end so."""
-    done = subprocess.run([WEIR, *arguments, "-b", at], input=stdin, capture_output=True, timeout=WAIT_S, check=False)
-    out, err = done.stdout.decode(), done.stderr.decode()
-    assert done.returncode == expect, f"{arguments}: status {done.returncode}, not {expect}\n{out[-2000:]}\n{err[-2000:]}"
-    return out, err
-
-
-def rows(at, *arguments, **how):
-    return json.loads(weir(at, *arguments, "-o", "json", **how)[0])
-
-
-def kill(cluster, *nodes):
-    for node in nodes:
-        cluster.members[node - 1].end(signal.SIGKILL)
-
-
-def start(cluster, *nodes):
-    for node in nodes:
-        cluster.members[node - 1].start()
 
 
 def fill(cluster):
@@ -70,21 +48,16 @@ def groups_of_all_nodes_are_listed_whichever_is_asked(cluster):
 
 def a_node_that_went_just_now_is_not_noticed(cluster):
     for number in range(1, NODES + 1):
-        kill(cluster, number)
+        kill_nodes(cluster, number)
         ends = rows(cluster.at, "offsets", "orders")
         assert [p["end"] for p in ends] == [RECORDS // PARTITIONS] * PARTITIONS, ends
-        start(cluster, number)
-        kill(cluster, number)
+        start_nodes(cluster, number)
+        kill_nodes(cluster, number)
         assert len(rows(cluster.at, "group", "list")) == GROUPS
-        start(cluster, number)
-        kill(cluster, number)
+        start_nodes(cluster, number)
+        kill_nodes(cluster, number)
         assert len(weir(cluster.at, "consume", "orders", "-e")[0].split()) == RECORDS
-        start(cluster, number)
-
-
-def is_healthy(at):
-    return subprocess.run([WEIR, "cluster", "health", "-b", at], capture_output=True, check=False,
-                          timeout=WAIT_S).returncode == OK
+        start_nodes(cluster, number)
 
 
 def the_nodes_are_shown_with_what_they_have(cluster):
@@ -106,7 +79,7 @@ def the_nodes_are_shown_with_what_they_have(cluster):
 
 
 def health_names_the_node_that_is_missing_and_what_lacks_it(cluster):
-    kill(cluster, 2)
+    kill_nodes(cluster, 2)
     at = cluster.members[0].at
     until(lambda: rows(at, "cluster", "status")[1]["state"] == "away")
     found = {p["check"]: p for p in rows(at, "cluster", "health", expect=CHECK)}
@@ -115,7 +88,7 @@ def health_names_the_node_that_is_missing_and_what_lacks_it(cluster):
     assert all(p["result"] == "wrong" for p in found.values()), found
     unhealthy = rows(at, "partition", "list", "orders", "--unhealthy")
     assert [(p["state"], sorted(p["isr"])) for p in unhealthy] == [("behind", [1, 3])] * PARTITIONS, unhealthy
-    start(cluster, 2)
+    start_nodes(cluster, 2)
     until(partial(is_healthy, at))
 
 
@@ -166,12 +139,12 @@ def a_node_is_removed_and_comes_back(cluster):
     at = cluster.members[0].at
     until(partial(is_healthy, at))
     rows(at, "cluster", "drain", "3", "--yes")
-    kill(cluster, 3)
+    kill_nodes(cluster, 3)
     until(lambda: rows(at, "cluster", "status")[2]["state"] == "away")
     weir(at, "cluster", "remove", "3")
     until(lambda: len(rows(at, "cluster", "status")) == NODES - 1)
     until(partial(is_healthy, at))
-    start(cluster, 3)
+    start_nodes(cluster, 3)
     until(lambda: len(rows(at, "cluster", "status")) == NODES)
     until(partial(is_healthy, at))
     assert values(at, "moved") == sorted(list(range(1000)) * 2)
@@ -190,20 +163,20 @@ def a_node_without_most_others_sends_clients_elsewhere(cluster):
     at = cluster.members[0].at
     questions = (Client.topics, lambda client: client.call("find_coordinator", 4, coordinator_keys=["group"]))
     with Client(at) as first, Client(at) as second:
-        kill(cluster, 2)
+        kill_nodes(cluster, 2)
         until(lambda: rows(at, "cluster", "status")[1]["state"] == "away")
         assert not any(is_sent_away(first, question) for question in questions)
-        start(cluster, 2)
+        start_nodes(cluster, 2)
         until(partial(is_healthy, at))
-        kill(cluster, 2, 3)
+        kill_nodes(cluster, 2, 3)
         for client, question in zip((first, second), questions):
             until(partial(is_sent_away, client, question))
-    start(cluster, 2, 3)
+    start_nodes(cluster, 2, 3)
     until(partial(is_healthy, at))
 
 
 def without_a_majority_commands_say_what_is_missing(cluster):
-    kill(cluster, 2, 3)
+    kill_nodes(cluster, 2, 3)
     at = cluster.members[0].at
     until(partial(nobody_leads, at))
     for arguments, status in ((("offsets", "orders"), PARTLY), (("consume", "orders", "-e"), REFUSED)):
@@ -214,7 +187,7 @@ def without_a_majority_commands_say_what_is_missing(cluster):
     found = {p["check"] for p in rows(at, "cluster", "health", expect=CHECK)}
     assert {"controller", "node", "leader"} <= found, found
     assert "the metadata quorum has no reachable leader" in weir(at, "raft", "status", expect=NO_SERVER)[1]
-    start(cluster, 2, 3)
+    start_nodes(cluster, 2, 3)
     assert len(rows(cluster.at, "group", "list")) == GROUPS
 
 

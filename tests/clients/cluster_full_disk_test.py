@@ -14,10 +14,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 from ask import Client, Refused, accept
 from batch import base_offsets, batch, record
-from cluster import NODES, PATIENCE_S, Cluster, kill, weir
+from cli import retry
+from cluster import NODES, PATIENCE_S, Cluster, kill, on_leader
 from disk.mounted import inside
 from node import Tests, run
-from rebuild_test import configure, on_leader
 
 PARTITIONS, FULL_FOR_S = 6, 1
 BATCH = batch(records=record(value=b"x" * 100_000))
@@ -26,9 +26,9 @@ BATCH = batch(records=record(value=b"x" * 100_000))
 @contextlib.contextmanager
 def cluster_on_disks(mebibytes):
     cluster = Cluster()
-    folders = [f"{cluster.folder}/{member.number}" for member in cluster.members]
+    folders = [member.data for member in cluster.members]
     for member, folder, size in zip(cluster.members, folders, mebibytes):
-        configure(member, "weir.cores=2\n")
+        member.set("weir.cores=2")
         os.mkdir(folder)
         run("mount", "-t", "tmpfs", "-o", f"size={size}m", "weir-test", folder)
     try:
@@ -79,7 +79,7 @@ def check_writable(cluster, topic):
 def full_disks_can_be_read_and_emptied(mebibytes):
     with cluster_on_disks(mebibytes) as cluster:
         for topic in "old", "new":
-            weir(cluster, "topic", "create", topic, "-p", str(PARTITIONS), "-r", str(NODES))
+            retry(cluster.at, "topic", "create", topic, "-p", str(PARTITIONS), "-r", str(NODES))
         check_writable(cluster, "old")
         acked = {}
         for _ in range(2):  # a restart frees the journal files
@@ -95,7 +95,7 @@ def full_disks_can_be_read_and_emptied(mebibytes):
             assert on_leader(cluster, lambda c, p=partition: c.trim("old", p)) > acked[partition]
         check_writable(cluster, "new")
         fill(cluster, "old", acked)
-        weir(cluster, "topic", "delete", "old", "--yes")
+        retry(cluster.at, "topic", "delete", "old", "--yes")
         check_writable(cluster, "new")
 
 

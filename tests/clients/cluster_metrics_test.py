@@ -3,21 +3,14 @@
 import signal
 
 from ask import Client
+from cli import weir
 from cluster import NODES, Cluster, create
-from cluster_cli_test import weir
-from metrics_test import numbers
-from node import Tests, free_port, until
+from metrics import listen, numbers
+from node import Tests, until
 from writer import PARTITIONS
 
 CONTROLLER, SERVER = "kafka_controller_kafkacontroller_", "kafka_server_replicamanager_"
 RECORDS = 50
-
-
-def listen(cluster):
-    for member in cluster.members:
-        member.metrics_port = free_port()
-        with open(f"{cluster.folder}/{member.number}.properties", "a", encoding="utf-8") as file:
-            file.write(f"weir.metrics.listener=127.0.0.1:{member.metrics_port}\n")
 
 
 def total(nodes, name):

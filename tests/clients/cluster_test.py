@@ -17,17 +17,17 @@ from concurrent.futures import ThreadPoolExecutor
 
 from ask import TOPIC, Client, Refused, accept, patiently
 from batch import batch
+from cli import retry
 from cluster import (
     NODES,
     PATIENCE_S,
     Cluster,
-    Member,
+    PlainMember,
     create,
     kill,
     wait_for_replicas,
-    weir,
 )
-from node import WEIR, Tests, missing, run
+from node import CLI, Tests, missing, run
 from writer import PARTITIONS, RDKAFKA, Writer, check_all_is_there
 
 
@@ -54,11 +54,11 @@ def deleted_records_stay_deleted(cluster):
     """Whichever node leads afterwards."""
     create(cluster, "trimmed")
     for partition in range(PARTITIONS):
-        weir(cluster, "produce", "trimmed", *"0123456789", "-p", str(partition))
-    weir(cluster, "topic", "trim", "trimmed", "--to", "7", "--yes")
+        retry(cluster.at, "produce", "trimmed", *"0123456789", "-p", str(partition))
+    retry(cluster.at, "topic", "trim", "trimmed", "--to", "7", "--yes")
     for member in cluster.members:
         member.end(signal.SIGKILL)
-        found = [row["start"] for row in json.loads(weir(cluster, "offsets", "trimmed", "-o", "json"))]
+        found = [row["start"] for row in json.loads(retry(cluster.at, "offsets", "trimmed", "-o", "json"))]
         assert found == [7] * PARTITIONS, f"without node {member.number}: {found}"
         member.start()
 
@@ -67,18 +67,18 @@ def too_few_replicas_refuse_what_all_should_have(cluster):
     create(cluster, "three", "-c", "min.insync.replicas=3")
     create(cluster, "two", "-c", "min.insync.replicas=2")
     wait_for_replicas(cluster, "three", NODES)
-    weir(cluster, "produce", "three", "a", "-p", "0")
+    retry(cluster.at, "produce", "three", "a", "-p", "0")
     cluster.members[1].end(signal.SIGKILL)
     wait_for_replicas(cluster, "three", NODES - 1)
-    weir(cluster, "produce", "two", "a", "-p", "0")
-    weir(cluster, "produce", "three", "b", "-p", "0", "--acks", "1")
-    refused = subprocess.run([WEIR, "produce", "three", "c", "-p", "0", "--timeout", "2", "-b", cluster.at],
+    retry(cluster.at, "produce", "two", "a", "-p", "0")
+    retry(cluster.at, "produce", "three", "b", "-p", "0", "--acks", "1")
+    refused = subprocess.run([CLI, "produce", "three", "c", "-p", "0", "--timeout", "2", "-b", cluster.at],
                              capture_output=True, text=True, check=False, timeout=PATIENCE_S)
     assert refused.returncode != 0 and "NOT_ENOUGH_REPLICAS" in refused.stderr, refused
     cluster.members[1].start()
     wait_for_replicas(cluster, "three", NODES)
-    weir(cluster, "produce", "three", "d", "-p", "0")
-    values = weir(cluster, "consume", "three", "--from", "start", "--to", "end", "-p", "0").split()
+    retry(cluster.at, "produce", "three", "d", "-p", "0")
+    values = retry(cluster.at, "consume", "three", "--from", "start", "--to", "end", "-p", "0").split()
     assert values == ["a", "b", "d"], values
 
 
@@ -109,7 +109,7 @@ def too_few_replicas_refuse_commits(cluster):
 
 def new_partitions_have_leaders(cluster):
     """When the request that makes them is answered, clients need not ask again."""
-    roles = {r["node"]: r["role"] for r in json.loads(weir(cluster, "raft", "status", "-o", "json"))}
+    roles = {r["node"]: r["role"] for r in json.loads(retry(cluster.at, "raft", "status", "-o", "json"))}
     controller = next(m for m in cluster.members if roles[m.number] == "leader")
 
     def leaders(client, topic):
@@ -164,7 +164,7 @@ def a_leader_without_a_majority_shows_no_end_below_the_consumer(cluster):
     """The consumer may have come so far with a successor."""
     create(cluster, "alone")
     wait_for_replicas(cluster, "alone", NODES)
-    leader = cluster.members[json.loads(weir(cluster, "partition", "list", "alone", "-o", "json"))[0]["leader"] - 1]
+    leader = cluster.members[json.loads(retry(cluster.at, "partition", "list", "alone", "-o", "json"))[0]["leader"] - 1]
     others = [member for member in cluster.members if member is not leader]
     with Client(leader.at) as client:
         try:
@@ -183,16 +183,16 @@ def a_leader_without_a_majority_shows_no_end_below_the_consumer(cluster):
 
 
 def partitions_without_other_replicas_are_found(cluster):
-    weir(cluster, "topic", "create", "single", "-p", str(2 * NODES), "-r", "1")
+    retry(cluster.at, "topic", "create", "single", "-p", str(2 * NODES), "-r", "1")
     for partition in range(2 * NODES):
-        weir(cluster, "produce", "single", "a", "-p", str(partition))
-    assert sorted(weir(cluster, "consume", "single", "--from", "start", "--to", "end").split()) == ["a"] * 2 * NODES
+        retry(cluster.at, "produce", "single", "a", "-p", str(partition))
+    assert sorted(retry(cluster.at, "consume", "single", "--from", "start", "--to", "end").split()) == ["a"] * 2 * NODES
 
 
 def consumers_read_from_the_replica_in_their_rack(cluster):
     create(cluster, "near")
     wait_for_replicas(cluster, "near", NODES)
-    weir(cluster, "produce", "near", "a", "b", "c", "-p", "0")
+    retry(cluster.at, "produce", "near", "a", "b", "c", "-p", "0")
     for member in cluster.members:
         read = subprocess.run(["kcat", "-C", "-b", cluster.at, "-t", "near", "-p", "0", "-o", "beginning", "-c", "3",
                                "-X", f"client.rack=rack{member.number}", "-X", "debug=fetch"],
@@ -205,13 +205,13 @@ def consumers_read_from_the_replica_in_their_rack(cluster):
 def a_node_that_lost_its_disk_hears_of_all_topics(cluster):
     """Their records are not in the metadata log any more."""
     member = cluster.members[2]
-    before = set(weir(cluster, "topic", "list", "-o", "name").split())
+    before = set(retry(cluster.at, "topic", "list", "-o", "name").split())
     member.end(signal.SIGKILL)
-    shutil.rmtree(f"{cluster.folder}/{member.number}")
+    shutil.rmtree(member.data)
     member.start()
     found = set()
     for _ in range(PATIENCE_S * 5):
-        listed = subprocess.run([WEIR, "topic", "list", "-o", "name", "-b", member.at],
+        listed = subprocess.run([CLI, "topic", "list", "-o", "name", "-b", member.at],
                                 capture_output=True, text=True, check=False, timeout=PATIENCE_S)
         found = set(listed.stdout.split())
         if found == before:
@@ -222,18 +222,18 @@ def a_node_that_lost_its_disk_hears_of_all_topics(cluster):
 
 def every_node_knows_every_topic(cluster):
     for member in cluster.members:
-        listed = run(WEIR, "topic", "list", "-b", member.at).decode()
+        listed = run(CLI, "topic", "list", "-b", member.at).decode()
         assert "kills" in listed, listed
 
 
 def a_broker_that_does_not_vote_joins(cluster):
-    fourth = Member(NODES + 1, cluster.folder, cluster.voters)
+    fourth = PlainMember(NODES + 1, cluster.folder, cluster.voters)
     fourth.start()
     try:
-        weir(fourth, "topic", "create", "wide", "-r", str(NODES + 1))
-        weir(fourth, "produce", "wide", "one")  # the controller made the topic, and this node may hear of it later
-        assert run(WEIR, "consume", "wide", "-e", "-b", cluster.members[0].at) == b"one\n"
-        roles = {r["node"]: r["role"] for r in json.loads(run(WEIR, "raft", "status", "-o", "json", "-b", fourth.at))}
+        retry(fourth.at, "topic", "create", "wide", "-r", str(NODES + 1))
+        retry(fourth.at, "produce", "wide", "one")  # the controller made the topic, and this node may hear of it later
+        assert run(CLI, "consume", "wide", "-e", "-b", cluster.members[0].at) == b"one\n"
+        roles = {r["node"]: r["role"] for r in json.loads(run(CLI, "raft", "status", "-o", "json", "-b", fourth.at))}
         assert roles[NODES + 1] == "observer" and len(roles) == NODES + 1, roles
     finally:
         assert fourth.end(signal.SIGTERM) == 0

@@ -4,14 +4,11 @@ import json
 import os
 import time
 
-from node import WAIT_S, WEIR, Node, Tests, missing, run
+from cli import rows, weir
+from node import CLI, WAIT_S, Node, Tests, missing, run
 
 SETTINGS = ("log.retention.check.interval.ms=50", "log.cleaner.backoff.ms=100", "log.segment.delete.delay.ms=0")
 KEYS, ROUNDS = 40, 60
-
-
-def weir(node, *arguments, stdin=None):
-    return run(WEIR, *arguments, "-b", node.at, stdin=stdin).decode()
 
 
 def size_of(node, topic):
@@ -31,7 +28,7 @@ def fill(node, topic, first, codec):
     """Every key again and again; returns what must be left of it."""
     lines = [{"key": f"key-{k}", "value": f"{r} " + 100 * "x"} for r in range(first, first + ROUNDS) for k in range(KEYS)]
     for at in range(0, len(lines), KEYS * 4):
-        weir(node, "produce", topic, "--input", "jsonl", "-z", codec,
+        weir(node.at, "produce", topic, "--input", "jsonl", "-z", codec,
              stdin="".join(json.dumps(line) + "\n" for line in lines[at:at + KEYS * 4]).encode())
     return {line["key"]: line["value"] for line in lines}
 
@@ -45,13 +42,13 @@ def newest(pairs):
 
 
 def by_weir(node, topic):
-    rows = weir(node, "consume", topic, "-e", "-o", "jsonl").splitlines()
-    return [(r["key"], r["value"]) for r in map(json.loads, rows)]
+    found = weir(node.at, "consume", topic, "-e", "-o", "jsonl")[0].splitlines()
+    return [(r["key"], r["value"]) for r in map(json.loads, found)]
 
 
 def by_kcat(node, topic):
-    rows = run("kcat", "-b", node.at, "-C", "-t", topic, "-e", "-q", "-f", "%k=%s\n", timeout=WAIT_S).decode().splitlines()
-    return [tuple(row.split("=", 1)) for row in rows]
+    found = run("kcat", "-b", node.at, "-C", "-t", topic, "-e", "-q", "-f", "%k=%s\n", timeout=WAIT_S).decode().splitlines()
+    return [tuple(row.split("=", 1)) for row in found]
 
 
 def by_python(node, topic):
@@ -66,7 +63,7 @@ def by_python(node, topic):
 def each_client_sees_the_last_value_of_each_key(codec):
     with Node(*SETTINGS) as node:
         segment = 25000 if codec == "none" else 2500
-        weir(node, "topic", "create", "t", "-c", "cleanup.policy=compact", "-c", f"internal.segment.bytes={segment}")
+        weir(node.at, "topic", "create", "t", "-c", "cleanup.policy=compact", "-c", f"internal.segment.bytes={segment}")
         expected = fill(node, "t", 0, codec)
         all_of_it = KEYS * ROUNDS
         end = time.monotonic() + WAIT_S
@@ -81,21 +78,21 @@ def each_client_sees_the_last_value_of_each_key(codec):
             node.start()
         expected = fill(node, "t", ROUNDS, codec)
         assert newest(by_weir(node, "t")) == expected
-        run(WEIR, "log", "verify", f"{node.data}/data")
+        run(CLI, "log", "verify", f"{node.data}/data")
 
 
 def records_without_keys_go_when_their_topic_compacts():
     """But for the last one: clients wait for it."""
     with Node(*SETTINGS) as node:
-        weir(node, "topic", "create", "t")
+        weir(node.at, "topic", "create", "t")
         run("kcat", "-b", node.at, "-P", "-t", "t", stdin=b"one\ntwo\nthree\n")
-        weir(node, "topic", "alter", "t", "-c", "cleanup.policy=compact", "-c", "max.compaction.lag.ms=1")
+        weir(node.at, "topic", "alter", "t", "-c", "cleanup.policy=compact", "-c", "max.compaction.lag.ms=1")
         for expected in ([(None, "three")], [("key", "value")]):
             end = time.monotonic() + WAIT_S
             while by_weir(node, "t") != expected:
                 assert time.monotonic() < end, f"{by_weir(node, 't')}, not {expected}"
             assert [v for _, v in by_kcat(node, "t")] == [v for _, v in by_python(node, "t")] == [expected[0][1]]
-            weir(node, "produce", "t", "-k", "key", "value")
+            weir(node.at, "produce", "t", "-k", "key", "value")
 
 
 def keys_beyond_the_memory_for_them_take_more_passes():
@@ -104,9 +101,9 @@ def keys_beyond_the_memory_for_them_take_more_passes():
     passes = {}
     for size in ("1", "134217728"):
         with Node(*SETTINGS, f"log.cleaner.dedupe.buffer.size={size}", "weir.cores=1") as node:
-            weir(node, "topic", "create", "t", "-c", "internal.segment.bytes=20000")
-            weir(node, "produce", "t", "--input", "%k\\t%v", stdin=lines)
-            weir(node, "topic", "alter", "t", "-c", "cleanup.policy=compact", "-c", "min.cleanable.dirty.ratio=0.01")
+            weir(node.at, "topic", "create", "t", "-c", "internal.segment.bytes=20000")
+            weir(node.at, "produce", "t", "--input", "%k\\t%v", stdin=lines)
+            weir(node.at, "topic", "alter", "t", "-c", "cleanup.policy=compact", "-c", "min.cleanable.dirty.ratio=0.01")
             end = time.monotonic() + WAIT_S
             while len(by_weir(node, "t")) > 1.5 * keys:
                 assert time.monotonic() < end, "it is not compacted"
@@ -119,7 +116,7 @@ def keys_beyond_the_memory_for_them_take_more_passes():
 def commits_do_not_fill_the_disk():
     with Node(*SETTINGS, "offsets.topic.num.partitions=1", "offsets.topic.segment.bytes=1048576") as node:
         import kafka  # pylint: disable=import-outside-toplevel
-        weir(node, "topic", "create", "t")
+        weir(node.at, "topic", "create", "t")
         partition = kafka.TopicPartition("t", 0)
         consumer = kafka.KafkaConsumer(bootstrap_servers=node.at, group_id="g", enable_auto_commit=False)
         consumer.assign([partition])
@@ -129,8 +126,8 @@ def commits_do_not_fill_the_disk():
         consumer.close()
         node.kill9()
         node.start()
-        rows = json.loads(weir(node, "offsets", "t", "-g", "g", "-o", "json"))
-        assert rows[0]["committed"] == 1599, rows
+        found = rows(node.at, "offsets", "t", "-g", "g")
+        assert found[0]["committed"] == 1599, found
 
 
 def main():

@@ -48,8 +48,7 @@ class ConsoleCluster(Cluster):
         super().__init__()
         for member in self.members:
             member.http = f"127.0.0.1:{free_port()}"
-            with open(f"{self.folder}/{member.number}.properties", "a", encoding="utf-8") as file:
-                file.write(SETTINGS.format(jaas=jaas(["guest"]), authorizer=AUTHORIZER, http=member.http))
+            member.set(SETTINGS.format(jaas=jaas(["guest"]), authorizer=AUTHORIZER, http=member.http))
         client = pathlib.Path(self.folder, "client.properties")
         client.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={jaas([])}\n", encoding="utf-8")
         os.environ["WEIR_COMMAND_CONFIG"] = str(client)

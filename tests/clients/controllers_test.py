@@ -1,75 +1,49 @@
 #!/usr/bin/env python3
 """Files as Apache Kafka has them for clusters with controllers of their own: its two example files, three controllers with three
 brokers, and a quorum that is named by addresses alone. Kafka's own tools ask the controllers (KIP-919), if Java is there."""
+import itertools
 import json
-import pathlib
 import re
 import shutil
 import signal
 import subprocess
-import tempfile
 
 from ask import Client
-from node import WAIT_S, WEIR, Tests, free_port, missing, run, until
+from cli import retry
+from cluster import Cluster, Member
+from node import CLI, KAFKA, WAIT_S, Tests, free_port, missing, run, until
 
-KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
 NAMES = "controller.listener.names=CONTROLLER\nlistener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n"
 
 
-class Process:
-    """One node from a file of settings; `at` is where clients reach it, controllers have none."""
+class SeparateRoles(Cluster):
+    """Controllers and brokers, numbered in that order. Only brokers have an `at`. The quorum is listed by "number" or by "address"."""
 
-    def __init__(self, folder, number, roles, quorum, port=None):
-        self.number, self.at, self.file = number, None, f"{folder}/{number}.properties"
-        self.data, self.log = f"{folder}/{number}", f"{folder}/log-{number}"
-        listeners = []
-        if "broker" in roles:
-            self.at = f"localhost:{free_port()}"
-            listeners.append(f"PLAINTEXT://{self.at}")
-        if "controller" in roles:
-            listeners.append(f"CONTROLLER://localhost:{port}")
-        with open(self.file, "w", encoding="utf-8") as file:
-            file.write(f"process.roles={roles}\nnode.id={number}\n{quorum}\nlisteners={','.join(listeners)}\n{NAMES}"
-                       f"log.dirs={self.data}\noffsets.topic.replication.factor=1\n")
-        self.process = None
+    def __init__(self, controllers, brokers, by):
+        self.ports, self.count, self.by = [free_port() for _ in range(controllers)], controllers + brokers, by
+        super().__init__()
+        self.controllers, self.brokers = self.members[:controllers], self.members[controllers:]
 
-    def begin(self):
-        with open(self.log, "ab") as log:
-            self.process = subprocess.Popen([WEIR, "broker", "-c", self.file], stdout=subprocess.PIPE, stderr=log, text=True)
-        return self
+    def make_members(self, binary):
+        members = [Member(i + 1, self.folder, binary) for i in range(self.count)]
+        for member, port in itertools.zip_longest(members, self.ports):
+            member.at = None if port else f"localhost:{free_port()}"
+            member.set(quorum_of(self.ports, self.by), NAMES, "offsets.topic.replication.factor=1",
+                       {"process.roles": "controller" if port else "broker",
+                        "listeners": f"CONTROLLER://localhost:{port}" if port else f"PLAINTEXT://{member.at}"})
+        return members
 
-    def wait(self):
-        line = self.process.stdout.readline()
-        assert f"  {'kafka' if self.at else 'controller'} " in line, f"node {self.number}: {line!r}"
-        return self
-
-    def end(self, how=signal.SIGTERM):
-        self.process.send_signal(how)
-        self.process.stdout.close()
-        return self.process.wait(timeout=WAIT_S)
-
-
-class Cluster:
-    """All of them started at once, the brokers first; clean ends are checked."""
-
-    def __init__(self, folder, *members):
-        self.folder, self.members = folder, members
-        self.brokers = [m for m in members if m.at]
-
-    def __enter__(self):
+    def start(self):
+        """All at once, the brokers first."""
         for member in reversed(self.members):
             member.begin()
         for member in self.members:
-            member.wait()
-        return self
-
-    def __exit__(self, kind, *_):
-        ends = [member.end(signal.SIGTERM if kind is None else signal.SIGKILL) for member in self.members]
-        assert kind is not None or ends == [0] * len(ends), f"the nodes ended with {ends}"
+            line = member.wait()
+            assert f"  {'kafka' if member.at else 'controller'} " in line, f"node {member.number}: {line!r}"
 
 
 def quorum_at(at):
-    done = subprocess.run([WEIR, "raft", "status", "-b", at, "-o", "json"], capture_output=True, text=True, check=False,
+    done = subprocess.run([CLI, "raft", "status", "-b", at, "-o", "json"], capture_output=True, text=True, check=False,
                           timeout=WAIT_S)
     return json.loads(done.stdout) if done.returncode == 0 else []
 
@@ -86,21 +60,16 @@ def wait_for_voters(at, *voters):
 
 def records_go_through(cluster, topic):
     at = cluster.brokers[0].at
-    create = [WEIR, "topic", "create", topic, "-p", "6", "-r", str(len(cluster.brokers)), "-b", at]
-    until(lambda: subprocess.run(create, capture_output=True, check=False, timeout=WAIT_S).returncode == 0,
-               f"{topic} is not created")
-    run(WEIR, "produce", topic, "one", "-b", cluster.brokers[-1].at)
-    assert run(WEIR, "consume", topic, "-e", "-b", at) == b"one\n"
+    retry(at, "topic", "create", topic, "-p", "6", "-r", str(len(cluster.brokers)))
+    run(CLI, "produce", topic, "one", "-b", cluster.brokers[-1].at)
+    assert run(CLI, "consume", topic, "-e", "-b", at) == b"one\n"
 
 
 def kafka_s_two_example_files_make_a_cluster():
-    with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
-        port = free_port()
-        quorum = f"controller.quorum.bootstrap.servers=localhost:{port}"
-        with Cluster(folder, Process(folder, 1, "controller", quorum, port), Process(folder, 2, "broker", quorum)) as cluster:
-            records_go_through(cluster, "isolated")
-            roles = {row["node"]: row["role"] for row in quorum_at(cluster.brokers[0].at)}
-            assert roles == {1: "leader", 2: "observer"}, roles
+    with SeparateRoles(1, 1, "address") as cluster:
+        records_go_through(cluster, "isolated")
+        roles = {row["node"]: row["role"] for row in quorum_at(cluster.brokers[0].at)}
+        assert roles == {1: "leader", 2: "observer"}, roles
 
 
 def quorum_of(ports, by):
@@ -110,22 +79,19 @@ def quorum_of(ports, by):
 
 
 def three_controllers_and_three_brokers(by):
-    with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
-        ports = [free_port() for _ in range(3)]
-        controllers = [Process(folder, i + 1, "controller", quorum_of(ports, by), port) for i, port in enumerate(ports)]
-        brokers = [Process(folder, i, "broker", quorum_of(ports, by)) for i in (4, 5, 6)]
-        with Cluster(folder, *controllers, *brokers) as cluster:
-            wait_for_voters(brokers[0].at, 1, 2, 3)
-            until(lambda: len(quorum_at(brokers[0].at)) == 6, "not all follow the metadata")
-            records_go_through(cluster, "first")
-            controllers[0].end(signal.SIGKILL)
-            records_go_through(cluster, "second")
-            shutil.rmtree(controllers[0].data) # an emptied controller comes back in
-            controllers[0].begin().wait()
-            wait_for_voters(brokers[0].at, 1, 2, 3)
-            controllers[1].end(signal.SIGKILL)
-            records_go_through(cluster, "third")
-            controllers[1].begin().wait()
+    with SeparateRoles(3, 3, by) as cluster:
+        controllers, brokers = cluster.controllers, cluster.brokers
+        wait_for_voters(brokers[0].at, 1, 2, 3)
+        until(lambda: len(quorum_at(brokers[0].at)) == 6, "not all follow the metadata")
+        records_go_through(cluster, "first")
+        controllers[0].end(signal.SIGKILL)
+        records_go_through(cluster, "second")
+        shutil.rmtree(controllers[0].data) # an emptied controller comes back in
+        controllers[0].start()
+        wait_for_voters(brokers[0].at, 1, 2, 3)
+        controllers[1].end(signal.SIGKILL)
+        records_go_through(cluster, "third")
+        controllers[1].start()
 
 
 def voters_are_not_chosen_by_hand(at):
@@ -144,26 +110,24 @@ def voters_are_not_chosen_by_hand(at):
 
 
 def kafka_s_tools_ask_the_controllers():
-    with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
-        ports = [free_port() for _ in range(3)]
-        nodes = [Process(folder, i + 1, "controller", quorum_of(ports, "address"), port) for i, port in enumerate(ports)]
-        with Cluster(folder, *nodes, Process(folder, 4, "broker", quorum_of(ports, "address"))) as cluster:
-            wait_for_voters(cluster.brokers[0].at, 1, 2, 3)
-            until(lambda: len(quorum_at(cluster.brokers[0].at)) == 4, "the broker does not follow the metadata")
+    with SeparateRoles(3, 1, "address") as cluster:
+        ports = cluster.ports
+        wait_for_voters(cluster.brokers[0].at, 1, 2, 3)
+        until(lambda: len(quorum_at(cluster.brokers[0].at)) == 4, "the broker does not follow the metadata")
 
-            def ask(tool, *words):
-                at = ("--bootstrap-controller", f"localhost:{ports[1]}")
-                return run(KAFKA, "run", tool, *(words + at if tool == "cluster" else at + words)).decode()
+        def ask(tool, *words):
+            at = ("--bootstrap-controller", f"localhost:{ports[1]}")
+            return run(KAFKA, "run", tool, *(words + at if tool == "cluster" else at + words)).decode()
 
-            status = ask("metadata-quorum", "describe", "--status")
-            assert re.search(r"CurrentObservers:.*\"id\": 4", status) and re.search(rf"CONTROLLER://\S+:{ports[2]}\b", status), status
-            assert re.findall(r"^(\d+) .*controller", ask("cluster", "list-endpoints"), re.MULTILINE) == ["1", "2", "3"]
-            assert re.search(r"Cluster ID: \S+", ask("cluster", "cluster-id"))
-            assert "4.4" in next(line for line in ask("features", "describe").splitlines() if "metadata.version" in line)
-            voters_are_not_chosen_by_hand(f"localhost:{ports[1]}")
-            ask("configs", "--entity-type", "brokers", "--entity-default", "--alter", "--add-config", "message.max.bytes=2000000")
-            found = ask("configs", "--entity-type", "brokers", "--entity-default", "--describe")
-            assert "message.max.bytes=2000000" in found, found
+        status = ask("metadata-quorum", "describe", "--status")
+        assert re.search(r"CurrentObservers:.*\"id\": 4", status) and re.search(rf"CONTROLLER://\S+:{ports[2]}\b", status), status
+        assert re.findall(r"^(\d+) .*controller", ask("cluster", "list-endpoints"), re.MULTILINE) == ["1", "2", "3"]
+        assert re.search(r"Cluster ID: \S+", ask("cluster", "cluster-id"))
+        assert "4.4" in next(line for line in ask("features", "describe").splitlines() if "metadata.version" in line)
+        voters_are_not_chosen_by_hand(f"localhost:{ports[1]}")
+        ask("configs", "--entity-type", "brokers", "--entity-default", "--alter", "--add-config", "message.max.bytes=2000000")
+        found = ask("configs", "--entity-type", "brokers", "--entity-default", "--describe")
+        assert "message.max.bytes=2000000" in found, found
 
 
 def main():

@@ -9,8 +9,10 @@ import signal
 import subprocess
 import time
 
-from cluster import NODES, PATIENCE_S, Cluster, create, wait_for_replicas, weir
-from node import WEIR, Tests, missing
+from cli import retry
+from cluster import NODES, PATIENCE_S, Cluster, create, wait_for_replicas
+from node import Tests, missing
+from replicas import turn_bit, verifies
 
 BATCHES = 12
 
@@ -23,28 +25,13 @@ def fill(cluster, topic, halfway=lambda: None):
     for i, value in enumerate(values):
         if i == BATCHES // 2:
             halfway()
-        weir(cluster, "produce", topic, value, "-p", "0")
+        retry(cluster.at, "produce", topic, value, "-p", "0")
     return values
 
 
 def folder_of(cluster, member, topic):
     [folder] = glob.glob(f"{cluster.folder}/{member.number}/topics/{topic}/*-0")
     return folder
-
-
-def turn_bit(path, text):
-    """In the last place where the file has this text; True if it has."""
-    with open(path, "r+b") as file:
-        at = file.read().rfind(text.encode())
-        if at < 0:
-            return False
-        file.seek(at)
-        file.write(bytes([text.encode()[0] ^ 1]))
-    return True
-
-
-def verifies(folder):
-    return subprocess.run([WEIR, "log", "verify", folder], capture_output=True, check=False, timeout=PATIENCE_S).returncode == 0
 
 
 def read_from(cluster, member, topic):

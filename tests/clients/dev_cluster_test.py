@@ -7,7 +7,7 @@ import signal
 import subprocess
 import tempfile
 
-from node import WAIT_S, WEIR, Tests, run
+from node import CLI, WAIT_S, WEIR, Tests, run
 
 READY = re.compile(r"ready in \d+ ms  kafka (\S+)  data (\S+)\n")
 KILL = re.compile(r" +kill -9 (\d+) ")
@@ -46,12 +46,12 @@ def children_of(process):
 
 def a_killed_node_comes_back_and_all_end_together(folder):
     with Dev(folder, "--port", "0") as dev:
-        run(WEIR, "produce", "hello", "one", "-b", dev.at)
+        run(CLI, "produce", "hello", "one", "-b", dev.at)
         os.kill(dev.last_node, signal.SIGKILL)
         assert "node 3 exited with status 137" in dev.process.stdout.readline()
-        run(WEIR, "produce", "hello", "two", "-b", dev.at)
+        run(CLI, "produce", "hello", "two", "-b", dev.at)
         assert re.fullmatch(r"node 3 is back, as process \d+\n", dev.process.stdout.readline())
-        assert run(WEIR, "consume", "hello", "-e", "-o", "%v\\n", "-b", dev.at.split(",")[2]) == b"one\ntwo\n"
+        assert run(CLI, "consume", "hello", "-e", "-o", "%v\\n", "-b", dev.at.split(",")[2]) == b"one\ntwo\n"
         nodes = children_of(dev.process.pid)
         assert len(nodes) == 3, nodes
     assert dev.process.returncode == 0 and not any(map(is_there, nodes))

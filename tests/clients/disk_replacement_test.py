@@ -4,15 +4,15 @@ import json
 import signal
 import subprocess
 
-from membership_test import Nodes, listed_cluster
-from node import WAIT_S, WEIR, Tests, until
+from joining import Nodes, listed_cluster
+from node import CLI, WAIT_S, Tests, until
 
 EVERYONE = [1, 2, 3]
 ELECTIONS_MAX = 20
 
 
 def members(nodes, asked):
-    done = subprocess.run([WEIR, "raft", "status", "-b", nodes.at(asked), "-o", "json", "--timeout", "1"], capture_output=True,
+    done = subprocess.run([CLI, "raft", "status", "-b", nodes.at(asked), "-o", "json", "--timeout", "1"], capture_output=True,
                           check=False, timeout=WAIT_S)
     return json.loads(done.stdout) if done.returncode == 0 else []
 

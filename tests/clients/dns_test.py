@@ -10,8 +10,8 @@ import subprocess
 import sys
 import time
 
-from membership_test import Nodes
-from node import WEIR, Tests, missing, run
+from joining import Nodes
+from node import CLI, Tests, missing, run
 
 UNSHARE = ("unshare", "--user", "--map-root-user", "--mount", "--net")
 LOOKUP_S = 30  # that a lookup waits for the silent server
@@ -37,7 +37,7 @@ def a_silent_name_server_stops_nothing(nodes):
         server.bind(("127.0.0.1", 53))
         hosts.write_text("127.0.0.1 localhost n1.test n2.test\n")
         nodes[3].end(signal.SIGKILL)
-        run(WEIR, "produce", "t", "-b", nodes.at(1), stdin=b"x" * 100_000 + b"\n")
+        run(CLI, "produce", "t", "-b", nodes.at(1), stdin=b"x" * 100_000 + b"\n")
         began = time.monotonic()
         nodes[3].begin().wait()
         nodes.weir(1, "cluster", "health")

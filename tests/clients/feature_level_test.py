@@ -10,8 +10,8 @@ import subprocess
 import tempfile
 
 from ask import Client
-from join_test import Joining, nodes_of, refusal, voters
-from node import WAIT_S, WEIR, Tests, run, until
+from joining import Joining, nodes_of, refusal, voters
+from node import CLI, WAIT_S, WEIR, Tests, run, until
 from releases import LAST, LAST_LEVEL, LATEST_LEVEL, LEVEL_0
 
 HOLD = ["--set", "weir.feature.level.max=0"]
@@ -30,7 +30,7 @@ def log_of(node):
 def level_after_a_change(node, topic):
     """The controller would have raised the level before it has created two topics in a row."""
     for name in (topic, f"{topic}-2"):
-        until(lambda name=name: subprocess.run([WEIR, "topic", "create", name, "-r", "1", "-b", node.at], capture_output=True,
+        until(lambda name=name: subprocess.run([CLI, "topic", "create", name, "-r", "1", "-b", node.at], capture_output=True,
                                                     check=False, timeout=WAIT_S).returncode == 0, "no topic can be created")
     return level(node)
 
@@ -39,7 +39,7 @@ def restart(node, binary, *options):
     assert node.end() == 0
     node.command = [binary, *node.command[1:6], *options]
     node.begin().wait()
-    until(lambda: node.at in run(WEIR, "cluster", "status", "-b", node.at).decode(), "it does not come back")
+    until(lambda: node.at in run(CLI, "cluster", "status", "-b", node.at).decode(), "it does not come back")
 
 
 def three_nodes(folder, binary, *options_of_first):
@@ -91,8 +91,8 @@ def an_upgrade_can_be_rolled_back_until_the_level_rises(folder, old, old_level):
     hold = ["--set", f"weir.feature.level.max={old_level}"]
     try:
         until(lambda: voters(nodes[0].at) == nodes_of(nodes[0].at) == [1, 2, 3], "not all nodes vote")
-        run(WEIR, "topic", "create", "kept", "-r", "3", "-b", nodes[0].at)
-        run(WEIR, "produce", "kept", "one", "-b", nodes[0].at)
+        run(CLI, "topic", "create", "kept", "-r", "3", "-b", nodes[0].at)
+        run(CLI, "produce", "kept", "one", "-b", nodes[0].at)
         for step, (node, binary, options) in enumerate(((2, WEIR, hold), (1, WEIR, []), (0, WEIR, []), (1, old, []), (2, WEIR, []))):
             restart(nodes[node], binary, *options)
             assert level_after_a_change(nodes[2], f"step-{step}") == old_level, step
@@ -105,7 +105,7 @@ def an_upgrade_can_be_rolled_back_until_the_level_rises(folder, old, old_level):
         nodes[1].end()  # from level 1 on, it has exited by itself
         nodes[1].command[0] = WEIR
         nodes[1].begin().wait()
-        assert run(WEIR, "consume", "kept", "-e", "-b", nodes[1].at) == b"one\n"
+        assert run(CLI, "consume", "kept", "-e", "-b", nodes[1].at) == b"one\n"
     finally:
         for node in nodes:
             node.end()

@@ -14,7 +14,7 @@ import time
 from ask import TOPIC, Client, Refused, patiently
 from batch import batch, record, records
 from disk.mounted import inside
-from metrics_test import numbers
+from metrics import numbers
 from node import Node, Tests, free_port, run, until
 
 MEBIBYTES, BATCHES_MAX, WAIT_S = 96, 1000, 20

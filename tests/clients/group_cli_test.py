@@ -6,7 +6,6 @@ import glob
 import io
 import json
 import os
-import pathlib
 import re
 import select
 import signal
@@ -14,25 +13,15 @@ import subprocess
 import tempfile
 import time
 
-from node import WAIT_S, WEIR, Node, Tests, missing, until
+from cli import CHECK, INTERRUPTED, NOT_FOUND, OK, PARTLY, REFUSED, USAGE, weir
+from node import KAFKA, WAIT_S, WEIR, Node, Tests, missing, until
 
-OK, REFUSED, USAGE, NOT_FOUND, PARTLY, CHECK, INTERRUPTED = 0, 1, 2, 4, 6, 7, 130
-KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
 HOUR_MS = 3600000
 MANY = 1000
 
 
-def weir(node, *arguments, stdin=b"", expect=OK):
-    """(standard output, standard error) of a command that must end so. It runs in a folder of the node's own."""
-    done = subprocess.run([WEIR, *arguments], input=stdin, capture_output=True, timeout=WAIT_S, check=False,
-                          env=dict(os.environ, WEIR_BOOTSTRAP=node.at), cwd=node.folder)
-    out, err = done.stdout.decode("utf-8", "replace"), done.stderr.decode("utf-8", "replace")
-    assert done.returncode == expect, f"{arguments}: status {done.returncode}, not {expect}\n{out[-2000:]}\n{err[-2000:]}"
-    return out, err
-
-
 def out(node, *arguments, **how):
-    return weir(node, *arguments, **how)[0]
+    return weir(node.at, *arguments, **how)[0]
 
 
 def rows(node, *arguments, **how):
@@ -74,11 +63,11 @@ class Member:
 
 def nothing_is_there_at_first(node):
     assert rows(node, "group", "list") == []
-    err = weir(node, "group", "describe", "billing", expect=NOT_FOUND)[1]
+    err = weir(node.at, "group", "describe", "billing", expect=NOT_FOUND)[1]
     assert "there is no group billing" in err and "weir group list" in err, err
-    assert weir(node, "group", "events", "billing", expect=NOT_FOUND)[0] == ""
-    weir(node, "group", "lag", "billing", expect=NOT_FOUND)
-    weir(node, "group", "seek", "billing", "--to", "start", "--yes", expect=NOT_FOUND)
+    assert weir(node.at, "group", "events", "billing", expect=NOT_FOUND)[0] == ""
+    weir(node.at, "group", "lag", "billing", expect=NOT_FOUND)
+    weir(node.at, "group", "seek", "billing", "--to", "start", "--yes", expect=NOT_FOUND)
 
 
 def a_wrong_command_line_is_told_so(node):
@@ -97,13 +86,13 @@ def a_wrong_command_line_is_told_so(node):
                             (["topic", "list", "-r", "."], "does not take -r"),
                             (["offsets"], "usage: weir offsets TOPIC"),
                             (["offsets", "-g", "g", "--at", "@1"], "--at and --group")]:
-        err = weir(node, *arguments, expect=USAGE)[1]
+        err = weir(node.at, *arguments, expect=USAGE)[1]
         assert said in err, (arguments, err)
 
 
 def a_seek_makes_a_group_and_the_list_shows_it(node):
     node.newest_ms = fill(node, "orders", 3, 100)
-    text, err = weir(node, "group", "seek", "billing", "--to", "60", "--topic", "orders", "--yes")
+    text, err = weir(node.at, "group", "seek", "billing", "--to", "60", "--topic", "orders", "--yes")
     assert re.fullmatch(r"TOPIC +PARTITION +OLD +NEW +DELTA\n(orders +[012] +- +60 +-\n){3}", text), text
     assert re.search(r"^undo with: weir group seek billing --undo weir-undo-billing-\S+\.jsonl$", err, re.M), err
     text = out(node, "groups", "ls")
@@ -115,7 +104,7 @@ def a_seek_makes_a_group_and_the_list_shows_it(node):
                    "status": "unread"}, row
     assert out(node, "group", "list", "-r", "^b.l", "-o", "name") == "billing\n"
     assert rows(node, "group", "list", "x*") == []
-    weir(node, "group", "list", "nobody", "billing", expect=PARTLY)
+    weir(node.at, "group", "list", "nobody", "billing", expect=PARTLY)
 
 
 def lag_is_shown_in_records_and_in_time(node):
@@ -181,7 +170,7 @@ def offsets_show_what_groups_committed(node):
     assert [(r["topic"], r["group"], r["committed"], r["lag"]) for r in told if r["partition"] == 0] == [
         ("orders", "billing", 60, 40), ("orders", "slow", None, None), ("stale", "billing", None, None),
         ("stale", "slow", 5, 5)], told
-    weir(node, "offsets", "-g", "nobody", expect=NOT_FOUND)
+    weir(node.at, "offsets", "-g", "nobody", expect=NOT_FOUND)
 
 
 # ---- seeking ----
@@ -205,15 +194,15 @@ def every_position_is_understood(node):
 
 
 def a_seek_can_be_undone(node):
-    assert "--yes" in weir(node, "group", "seek", "billing", "--to", "start", expect=USAGE)[1]
+    assert "--yes" in weir(node.at, "group", "seek", "billing", "--to", "start", expect=USAGE)[1]
     assert committed(node, "billing") == [60] * 3
-    err = weir(node, "group", "seek", "billing", "--to", "start", "-p", "1-2", "--yes")[1]
+    err = weir(node.at, "group", "seek", "billing", "--to", "start", "-p", "1-2", "--yes")[1]
     file = re.search(r"--undo (\S+)", err).group(1)
     assert committed(node, "billing") == [60, 0, 0]
     with open(f"{node.folder}/{file}", encoding="utf-8") as undo:
         assert [json.loads(line) for line in undo] == [
             {"group": "billing", "topic": "orders", "partition": p, "offset": 60, "metadata": ""} for p in (1, 2)]
-    assert "for group billing, not for slow" in weir(node, "group", "seek", "slow", "--undo", file, "--yes",
+    assert "for group billing, not for slow" in weir(node.at, "group", "seek", "slow", "--undo", file, "--yes",
                                                    expect=USAGE)[1]
     text = out(node, "group", "seek", "billing", "--undo", file, "--yes")
     assert re.search(r"^orders +1 +0 +60 +60$", text, re.M), text
@@ -225,31 +214,31 @@ def a_seek_can_be_undone(node):
     out(node, "group", "seek", "billing", "--undo", "saved", "--yes")
     with open(f"{node.folder}/wide", "w", encoding="utf-16", newline="") as wide:
         wide.write(text)
-    assert "UTF-16: save it as UTF-8" in weir(node, "group", "seek", "billing", "--undo", "wide", "--yes",
+    assert "UTF-16: save it as UTF-8" in weir(node.at, "group", "seek", "billing", "--undo", "wide", "--yes",
                                               expect=REFUSED)[1]
     with open(f"{node.folder}/wrong", "w", encoding="utf-8") as wrong:
         wrong.write('{"group":"billing","topic":"orders","partition":0,"ofset":1}\n')
-    assert 'line 1: unknown field "ofset"' in weir(node, "group", "seek", "billing", "--undo", "wrong", "--yes",
+    assert 'line 1: unknown field "ofset"' in weir(node.at, "group", "seek", "billing", "--undo", "wrong", "--yes",
                                                  expect=REFUSED)[1]
-    weir(node, "group", "seek", "billing", "--undo", "nowhere", "--yes", expect=NOT_FOUND)
+    weir(node.at, "group", "seek", "billing", "--undo", "nowhere", "--yes", expect=NOT_FOUND)
 
 
 def undoing_a_first_commit_takes_it_away(node):
-    err = weir(node, "group", "seek", "brief", "--to", "start", "--topic", "orders", "--yes")[1]
+    err = weir(node.at, "group", "seek", "brief", "--to", "start", "--topic", "orders", "--yes")[1]
     out(node, "group", "seek", "brief", "--undo", re.search(r"--undo (\S+)", err).group(1), "--yes")
     assert rows(node, "group", "lag", "-r", "^brief$") == []
 
 
 def a_name_may_be_anything(node):
     for name in ("odd 'name'", "-n", "\x1b[31mred", "two\nlines", "größe", "all*"):
-        err = weir(node, "group", "seek", "--to", "start", "--topic", "orders", "--yes", "--", name)[1]
+        err = weir(node.at, "group", "seek", "--to", "start", "--topic", "orders", "--yes", "--", name)[1]
         assert "\x1b" not in err and err.count("\n") == 1, err
         undo = err.removeprefix("undo with: ")
         if name.isprintable():  # the line can be given to a shell
             subprocess.run(undo.strip().replace("weir", WEIR, 1) + " --yes" if name != "-n" else
                            undo.strip().replace("weir", WEIR, 1).replace(" -- ", " --yes -- "), shell=True, check=True,
                            cwd=node.folder, env=dict(os.environ, WEIR_BOOTSTRAP=node.at), capture_output=True)
-            weir(node, "group", "seek", "--to", "start", "--topic", "orders", "--yes", "--", name)
+            weir(node.at, "group", "seek", "--to", "start", "--topic", "orders", "--yes", "--", name)
         for verb in ("list", "describe", "lag", "members", "events"):
             text = out(node, "group", verb, "--", name)
             assert "\x1b" not in text and "two\nlines" not in text, text
@@ -310,15 +299,15 @@ def nothing_is_moved_or_deleted_under_a_member(node):
     with Member(node, "billing", "orders"):
         until(lambda: (state(node, "billing") or {}).get("members") == 1)
         before = sorted(glob.glob(f"{node.folder}/weir-undo*"))
-        text, err = weir(node, "group", "seek", "billing", "--to", "@-2h", "--topic", "orders", "--yes", expect=REFUSED)
+        text, err = weir(node.at, "group", "seek", "billing", "--to", "@-2h", "--topic", "orders", "--yes", expect=REFUSED)
         assert "PARTITION" in text and "DELTA" in text, text
         assert "billing has 1 active member on 127.0.0.1: stop them" in err, err
         assert sorted(glob.glob(f"{node.folder}/weir-undo*")) == before
-        err = weir(node, "group", "seek", "billing", "--to", "start", "--dry-run")[1]
+        err = weir(node.at, "group", "seek", "billing", "--to", "start", "--dry-run")[1]
         assert "1 active member on 127.0.0.1" in err, err
-        err = weir(node, "group", "delete", "billing", "--yes", expect=REFUSED)[1]
+        err = weir(node.at, "group", "delete", "billing", "--yes", expect=REFUSED)[1]
         assert "NON_EMPTY_GROUP" in err and "1 active member on 127.0.0.1: stop them first" in err, err
-        err = weir(node, "group", "delete", "billing", "--topic", "orders", "--yes", expect=REFUSED)[1]
+        err = weir(node.at, "group", "delete", "billing", "--topic", "orders", "--yes", expect=REFUSED)[1]
         assert "GROUP_SUBSCRIBED_TO_TOPIC" in err, err
     until(lambda: state(node, "billing")["state"] == "Empty")
 
@@ -401,16 +390,16 @@ def the_newer_protocol_is_shown(node):
 def groups_and_their_commits_are_deleted(node):
     text = out(node, "group", "delete", "slow", "--dry-run")
     assert text == "slow: classic, Empty, 1 committed offset\n", text
-    assert "--yes" in weir(node, "group", "delete", "slow", expect=USAGE)[1]
+    assert "--yes" in weir(node.at, "group", "delete", "slow", expect=USAGE)[1]
     text = out(node, "group", "delete", "slow", "--yes")
     assert re.search(r"^slow +deleted$", text, re.M), text
-    weir(node, "group", "delete", "slow", "--yes", expect=NOT_FOUND)
+    weir(node.at, "group", "delete", "slow", "--yes", expect=NOT_FOUND)
     for topic in ("orders", "stale"):
         out(node, "group", "seek", "both", "--to", "start", "--topic", topic, "--yes")
     text = out(node, "group", "delete", "both", "--topic", "orders", "--yes")
     assert len(re.findall(r"^both +orders +[012] +deleted$", text, re.M)) == 3, text
     assert [r["topic"] for r in rows(node, "group", "lag", "both", "--interval", "0")] == ["stale"]
-    weir(node, "group", "delete", "both", "slow", "--yes", expect=PARTLY)
+    weir(node.at, "group", "delete", "both", "slow", "--yes", expect=PARTLY)
 
 
 def prune_takes_what_nobody_misses(node):
@@ -421,7 +410,7 @@ def prune_takes_what_nobody_misses(node):
     told = rows(node, "group", "prune", "--older-than", "0s", "--dry-run", "pack*")
     assert [r["why"] for r in told] == ["no sign of life"] * 4, told
     assert all(abs(r["last_sign"] - time.time() * 1000) < 600000 for r in told), told
-    assert "--yes" in weir(node, "group", "prune", "--older-than", "0s", "pack*", expect=USAGE)[1]
+    assert "--yes" in weir(node.at, "group", "prune", "--older-than", "0s", "pack*", expect=USAGE)[1]
     assert set(out(node, "group", "list", "-o", "name").split()) == names
     text = out(node, "group", "prune", "--older-than", "0s", "pack*", "--yes")
     assert text.count("deleted") == 4, text
@@ -465,6 +454,7 @@ def main():
     tests = Tests()
     with Node() as node, tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
         node.folder = folder
+        os.chdir(folder)  # `weir group seek` saves its undo files there
         for function in (nothing_is_there_at_first, a_wrong_command_line_is_told_so,
                          a_seek_makes_a_group_and_the_list_shows_it, lag_is_shown_in_records_and_in_time,
                          a_condition_picks_rows_and_ends_with_seven, two_looks_say_when_it_will_be_done,

@@ -11,7 +11,7 @@ import sys
 import threading
 import time
 
-from node import Node, Tests, WEIR, run
+from node import CLI, WEIR, Node, Tests, run
 
 RDKAFKA = os.path.join(os.path.dirname(WEIR), "weir_rdkafka")
 PARTITIONS, MEMBERS = 6, 3
@@ -93,7 +93,7 @@ def committed_now(node):
 
 
 def nothing_committed_is_lost_and_nothing_skipped(node, strategy, rounds, count):
-    run(WEIR, "topic", "create", "kill", "-p", str(PARTITIONS), "-b", node.at)
+    run(CLI, "topic", "create", "kill", "-p", str(PARTITIONS), "-b", node.at)
     ledger, dice = Ledger(), random.Random(1848)
     members = [Member(node, ledger, strategy) for _ in range(MEMBERS)]
     writer = subprocess.Popen([RDKAFKA, "write", node.at, "kill", str(PARTITIONS), "0", str(count),

@@ -127,9 +127,7 @@ def main():
         tests.test(pages_are_slices_of_the_list, node, Api(node.http))
         tests.test(a_page_reads_few_topics, Api(node.http))
     cluster = Cluster()
-    for member in cluster.members:
-        with open(f"{cluster.folder}/{member.number}.properties", "a", encoding="utf-8") as file:
-            file.write("weir.cores=2\noffsets.topic.num.partitions=6\n")
+    cluster.set("weir.cores=2", "offsets.topic.num.partitions=6")
     with cluster:
         tests.test(many_groups_in_one_request_need_a_majority, cluster)
     tests.end()

@@ -10,7 +10,7 @@ import subprocess
 from acl_cluster import AUTHORIZER
 from cli import OK, REFUSED, command, rows, weir
 from cluster import Cluster
-from health_test import finding, findings
+from health import finding, findings, is_healthy
 from node import WAIT_S, Node, Tests, until
 from sasl import SaslNode, entry, jaas
 
@@ -40,8 +40,7 @@ def follow(at, advice, *more, reported=None, expect=OK, folder=None, **values):
 
 
 def wait_until_healthy(at):
-    until(lambda: subprocess.run(command(at, "cluster", "health"), capture_output=True, timeout=WAIT_S, check=False).returncode == OK,
-          "health")
+    until(lambda: is_healthy(at), "health")
 
 
 def work(at, queue, count, *job):

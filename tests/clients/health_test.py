@@ -1,43 +1,23 @@
 #!/usr/bin/env python3
 """`weir cluster health` is right in both directions: it reports what is wrong, and says "healthy" only when a node may go."""
 import glob
-import json
 import shutil
 import signal
 import subprocess
 from functools import partial
 
-from cluster import Cluster
-from cluster_cli_test import CHECK, OK, is_healthy, kill, rows, start, weir
-from damage_test import turn_bit
-from node import WAIT_S, WEIR, Node, Tests, until
+from cli import rows, weir
+from cluster import Cluster, kill_nodes, start_nodes
+from health import finding, findings, is_healthy
+from node import CLI, WAIT_S, Node, Tests, until
+from replicas import turn_bit
 
 VALUE = "a-value-that-must-survive"
 
 
-def findings(at):
-    done = subprocess.run([WEIR, "cluster", "health", "-b", at, "-o", "json"], capture_output=True, check=False,
-                          timeout=WAIT_S)
-    found = json.loads(done.stdout) if done.returncode in (OK, CHECK) else []
-    assert done.returncode != OK or not found, found
-    return found
-
-
-def finding(at, check, text=""):
-    """Waits for a finding of this check that contains the text, and returns it."""
-    seen = []
-
-    def is_reported():
-        seen[:] = [one for one in findings(at) if one["check"] == check and text in one["what"]]
-        return seen
-
-    until(is_reported)
-    return seen[0]
-
-
 def has_value(member):
     """In its journal or in a segment."""
-    done = subprocess.run(["grep", "-rqs", VALUE, f"{member.folder}/{member.number}"], check=False)
+    done = subprocess.run(["grep", "-rqs", VALUE, member.data], check=False)
     return done.returncode == 0
 
 
@@ -47,7 +27,7 @@ def every_disk_can_be_replaced_as_soon_as_the_cluster_is_healthy(cluster):
     until(partial(is_healthy, cluster.at))
     for member in cluster.members:
         member.end(signal.SIGKILL)
-        shutil.rmtree(f"{member.folder}/{member.number}")
+        shutil.rmtree(member.data)
         member.start()
         until(partial(is_healthy, ",".join(other.at for other in cluster.members if other is not member)))
         assert has_value(member), f"healthy, but node {member.number} lacks the record"
@@ -57,20 +37,19 @@ def every_disk_can_be_replaced_as_soon_as_the_cluster_is_healthy(cluster):
 def a_lost_majority_is_offline_and_the_advice_names_the_recovery(cluster):
     at = cluster.members[0].at
     weir(at, "topic", "create", "offline", "-p", "3", "-r", "3")
-    kill(cluster, 2, 3)
+    kill_nodes(cluster, 2, 3)
     try:
         until(lambda: [p["state"] for p in rows(at, "partition", "list", "offline")] == ["offline"] * 3)
         assert "weir partition recover" in finding(at, "leader", "too few replicas")["advice"]
         assert not [one for one in findings(at) if one["check"] == "replica"]
     finally:
-        start(cluster, 2, 3)
+        start_nodes(cluster, 2, 3)
     until(partial(is_healthy, at))
 
 
 def replicas_in_one_rack_are_reported_until_they_are_spread(cluster):
     member = cluster.members[1]
-    with open(f"{cluster.folder}/2.properties", "a", encoding="utf-8") as file:
-        file.write("broker.rack=rack1\n")
+    member.set("broker.rack=rack1")
     weir(cluster.at, "topic", "create", "crowded", "-p", "1", "-r", "2")
     weir(cluster.at, "partition", "move", "crowded", "--onto", "1,2")
     until(partial(is_healthy, cluster.at))
@@ -101,7 +80,7 @@ def corruption_that_cannot_be_repaired_is_reported():
         [segment] = glob.glob(f"{node.data}/data/topics/rotten/*/*.log")
         assert turn_bit(segment, VALUE)
         node.start()
-        subprocess.run([WEIR, "consume", "rotten", "-e", "--timeout", "1", "-b", node.at], capture_output=True,
+        subprocess.run([CLI, "consume", "rotten", "-e", "--timeout", "1", "-b", node.at], capture_output=True,
                        check=False, timeout=WAIT_S)
         assert "rotten[0]" in finding(node.at, "storage", "corrupt")["what"]
 

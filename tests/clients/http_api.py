@@ -6,7 +6,8 @@ import pathlib
 import re
 import urllib.parse
 
-from node import WAIT_S, free_port
+from node import WAIT_S, free_port, until
+from sasl import jaas
 
 try:
     import yaml
@@ -18,6 +19,8 @@ SPEC = yaml and yaml.load((ROOT / "broker/http/openapi.yaml").read_text(encoding
 TYPES = {"string": (str,), "integer": (int,), "number": (int, float), "boolean": (bool,), "array": (list,), "null": (type(None),)}
 REMOTE = {"X-Forwarded-For": "192.0.2.1"}  # what a proxy on the broker's machine adds
 SEEN = set()  # the operations that have answered with an item
+SCRAM_ADMIN = "weir.sasl.scram.initial.users=SCRAM-SHA-512=[name=admin,password=secret]"
+PLAIN_USERS = jaas("PLAIN", 'user_ann="plain:text"')
 
 
 def resolve(part):
@@ -122,3 +125,10 @@ class Api:
         session = self.page("POST", "/session", **credentials)
         self.headers["Cookie"] = self.response.getheader("Set-Cookie").split(";")[0]
         return session
+
+
+def audited(admin, **fields):
+    def found():
+        records = admin.ask("GET", "/topics/__audit_log/records", count=1000)[1].get("items", [])
+        return [e for e in (json.loads(r["value"]) for r in records) if fields.items() <= e.items()]
+    return until(found, f"an audit record with {fields}")

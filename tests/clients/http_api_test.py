@@ -9,16 +9,13 @@ import signal
 import time
 
 from ask import Client, accept, patiently
+from cli import rows
 from cluster import Cluster
 from http_api import ROOT, SEEN, SPEC, Api, operations, quote, with_console
-from node import WEIR, Node, Tests, free_port, run, until
-from txn_cli_test import Producer
+from node import CLI, Node, Tests, free_port, run, until
+from transaction_client import Producer
 
 AUTHORIZER = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-
-
-def weir(node, *words):
-    return json.loads(run(WEIR, *words, "-b", node.at, "-o", "json"))
 
 
 def values(items):
@@ -44,9 +41,9 @@ def topics_and_settings(node, api):
     api.post("/topics", topic="never", dry_run=True)
     api.post("/topics/shop/partitions", count=3)
     until(lambda: [p["end"] for p in api.get("/topics/shop")[0]["partitions"]] == [0, 0, 0], "the new partition")
-    assert api.get("/topics/shop") == weir(node, "topic", "describe", "shop")
-    assert api.get("/topics/shop/offsets") == weir(node, "offsets", "shop")
-    assert api.get("/partitions", topic="shop") == weir(node, "partition", "list", "shop")
+    assert api.get("/topics/shop") == rows(node.at, "topic", "describe", "shop")
+    assert api.get("/topics/shop/offsets") == rows(node.at, "offsets", "shop")
+    assert api.get("/partitions", topic="shop") == rows(node.at, "partition", "list", "shop")
     api.post("/settings", topic="shop", set=["max.message.bytes=2MiB"])
     api.delete("/settings", topic="shop", name=["retention.ms"])
     assert [(s["name"], s["value"]) for s in api.get("/settings", topic="shop", changed=True)] == [("max.message.bytes", "2097152")]
@@ -57,7 +54,7 @@ def topics_and_settings(node, api):
     page = api.page("GET", "/topics", sort="-partitions", offset=1, limit=2)
     assert (page["total"], [t["topic"] for t in page["items"]]) == (4, ["a", "shop"]), page
     page = api.page("GET", "/topics", search="SH", offset=1, limit=5)
-    assert (page["total"], page["items"]) == (2, weir(node, "topic", "list", "shop")), page
+    assert (page["total"], page["items"]) == (2, rows(node.at, "topic", "list", "shop")), page
     assert [d["bytes"] for d in api.get("/disks", sizes=False) + api.get("/nodes", sizes=False)] == [None] * 2 and api.status("GET", "/disks", sizes="no") == 400
     assert [t["topic"] for t in api.get("/topics", search="SH", sort="topic")] == ["Shed", "shop"]
     api.delete("/topics/b")
@@ -91,7 +88,7 @@ def records_are_written_read_and_filtered(node, api):
         for n in range(30)])
     assert api.post("/topics/shop/records", records=[{"partition": 0, "key_base64": raw, "value": None}])[0]["first"] == 10
     everything = api.get("/topics/shop/records")
-    assert sorted(everything, key=str) == sorted(weir(node, "consume", "shop", "-e"), key=str) and len(everything) == 31
+    assert sorted(everything, key=str) == sorted(rows(node.at, "consume", "shop", "-e"), key=str) and len(everything) == 31
     assert api.get("/topics/shop/records", partitions=0, **{"from": -1})[0]["key_base64"] == raw
     assert values(api.get("/topics/shop/records", partitions="1", count=2, **{"from": "@11000"})) == ["value 10", "value 13"]
     assert values(api.get("/topics/shop/records", key="K29")) == values(api.post("/topics/shop/search", text="UE 29")) == ["value 29"]
@@ -127,15 +124,15 @@ def groups_have_lag_and_can_be_reset(node, api):
             patiently(client.coordinator, group)
             patiently(client.commit, group, "shop", {0: 4})
     path = "/groups/" + quote(name)
-    (shown,), (printed,) = api.get(path), weir(node, "group", "describe", name)
+    (shown,), (printed,) = api.get(path), rows(node.at, "group", "describe", name)
     assert shown["lag"] == printed["lag"] > 0 and shown["lag_ms"] > 0 and shown["offsets"][0]["committed"] == 4
     assert api.post(path + "/seek", to="start", dry_run=True) == [{"topic": "shop", "partition": 0, "old": 4, "new": 0, "delta": -4}]
     assert api.get(path)[0]["offsets"][0]["committed"] == 4
     api.post(path + "/seek", shift=2)
     assert api.get(path)[0]["offsets"][0]["committed"] == 6 and not list(pathlib.Path().glob("*.undo"))
-    run(WEIR, "consume", "a", "-g", "reader", "-e", "-b", node.at)
-    assert api.get("/groups/reader/events") == weir(node, "group", "events", "reader")
-    assert [g["group"] for g in api.get("/groups", topic="a")] == ["reader"] == [g["group"] for g in weir(node, "group", "list", "-t", "a")]
+    run(CLI, "consume", "a", "-g", "reader", "-e", "-b", node.at)
+    assert api.get("/groups/reader/events") == rows(node.at, "group", "events", "reader")
+    assert [g["group"] for g in api.get("/groups", topic="a")] == ["reader"] == [g["group"] for g in rows(node.at, "group", "list", "-t", "a")]
     assert api.status("DELETE", "/groups/*") == 404
     api.delete(path)
     assert len(api.get("/groups")) == 2
@@ -153,11 +150,11 @@ def many_groups_on_many_topics_fit_into_memory(api):
 
 
 def dead_letters_are_shown_and_redriven(node, api):
-    run(WEIR, "share", "create", "mailers", "mail", "--backoff", "10m", "-b", node.at)
+    run(CLI, "share", "create", "mailers", "mail", "--backoff", "10m", "-b", node.at)
     api.post("/topics/mail/records", records=[{"value": "65"}, {"value": "1"}])
-    run(WEIR, "share", "work", "mailers", "mail", "-n", "2", "-b", node.at, "--", "sh", "-c", "exit $(cat)")
+    run(CLI, "share", "work", "mailers", "mail", "-n", "2", "-b", node.at, "--", "sh", "-c", "exit $(cat)")
     (letter,) = until(lambda: api.get("/dead-letters/mailers"), "the dead letter")
-    assert letter["dead_letter"]["value"] == "65" and [letter] == weir(node, "dlq", "show", "mailers")
+    assert letter["dead_letter"]["value"] == "65" and [letter] == rows(node.at, "dlq", "show", "mailers")
     assert [r["offset"] for r in until(lambda: api.get("/queues/mailers/inflight"), "the retry") if r["offset"] == 1] == [1]
     assert api.get("/queues", group="mailers")[0]["waiting"] == 1 and api.get("/dead-letters")[0]["pending"] == 1
     assert api.post("/dead-letters/mailers/redrive")[0]["redriven"] == 1 and api.get("/dead-letters/mailers") == []
@@ -177,7 +174,7 @@ def a_transaction_is_shown_and_aborted(node, api):
 def users_acls_and_quotas(node, api):
     api.post("/users", user="ann", password="first")
     api.post("/users/ann/password", password="second")
-    assert api.get("/users") == weir(node, "user", "list") != [] and api.status("POST", "/users", user="bob") == 400
+    assert api.get("/users") == rows(node.at, "user", "list") != [] and api.status("POST", "/users", user="bob") == 400
     api.delete("/users/ann")
     added = api.post("/acls", principal="ann", role="producer", topic="shop")
     assert sorted(api.get("/acls"), key=str) == sorted(added, key=str) == sorted(api.delete("/acls", principal="ann"), key=str)
@@ -195,9 +192,8 @@ def commands_print_nothing_into_the_brokers_output(node):
 
 def three_nodes_of_which_one_dies():
     cluster, ports = Cluster(), [free_port(), free_port()]
-    for number, port in enumerate(ports, 1):  # the third has no HTTP listener
-        with open(f"{cluster.folder}/{number}.properties", "a", encoding="utf-8") as file:
-            file.write(f"\nweir.http.listener=127.0.0.1:{port}\n")
+    for member, port in zip(cluster.members[:2], ports, strict=True):  # the third has no HTTP listener
+        member.set(f"weir.http.listener=127.0.0.1:{port}")
     with cluster:
         one, two = map(Api, ports)
         for api in one, two:
@@ -208,7 +204,7 @@ def three_nodes_of_which_one_dies():
         assert sorted(values(one.get("/topics/wide/records"))) == list("012345678")
         assert [s["node"] for s in two.get("/stats", sort="node")] == [d["node"] for d in two.get("/disks", sort="node")] == [1, 2, 3]
         assert sum(s["records_in"] for s in one.get("/stats")) == 9 and len(one.get("/quorum")) == 3
-        assert one.get("/cluster") == two.get("/cluster") == weir(cluster, "cluster", "id")
+        assert one.get("/cluster") == two.get("/cluster") == rows(cluster.at, "cluster", "id")
         until(lambda: one.get("/health") == [], "health")
 
         cluster.members[2].end(signal.SIGKILL)

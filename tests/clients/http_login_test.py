@@ -1,19 +1,25 @@
 #!/usr/bin/env python3
 """Who may use the HTTP listener: logins, ACLs, quotas and the audit trail; clients without a login; other sites and host names."""
 import http.client
-import json
 import tempfile
 import time
 
 import certificates
-from http_api import REMOTE, SPEC, Api, basic, with_console
+from http_api import (
+    PLAIN_USERS,
+    REMOTE,
+    SCRAM_ADMIN,
+    SPEC,
+    Api,
+    audited,
+    basic,
+    with_console,
+)
 from identity_servers import NO_PROVIDER, Key, Provider, claims, encode
 from node import Node, Tests, until
 from sasl import SaslNode, jaas, start_error
 from tls_node import AUTHORIZER, TlsNode
 
-SCRAM_ADMIN = "weir.sasl.scram.initial.users=SCRAM-SHA-512=[name=admin,password=secret]"
-PLAIN_USERS = jaas("PLAIN", 'user_ann="plain:text"')
 JSON = {"Content-Type": "application/json"}
 
 
@@ -21,13 +27,6 @@ def everywhere(node):
     """A SASL listener on a loopback address lends its logins only to local clients. This name is loopback without looking like it."""
     node.set(f"listeners=PLAINTEXT://{node.at},SECURED://2130706433:{node.secured.split(':')[1]}")
     return node
-
-
-def audited(admin, **fields):
-    def found():
-        records = admin.ask("GET", "/topics/__audit_log/records", count=1000)[1].get("items", [])
-        return [e for e in (json.loads(r["value"]) for r in records) if fields.items() <= e.items()]
-    return until(found, f"an audit record with {fields}")
 
 
 # ---- without authentication ----

@@ -11,7 +11,7 @@ import subprocess
 import tempfile
 
 from http_api import ROOT, Api, with_console
-from node import WAIT_S, WEIR, Node, Tests, free_port, run, until
+from node import CLI, WAIT_S, WEIR, Node, Tests, free_port, run, until
 from tls_node import read_to_end
 
 CONNECTIONS_MAX = 64
@@ -75,7 +75,7 @@ def an_idle_connection_makes_room(node):
 
 
 def slow_clients_are_closed_and_delay_nobody(node):
-    run(WEIR, "produce", "large", "-b", node.at, stdin=(b"\1" * 250000 + b"\n") * 2)  # 3 MB as JSON
+    run(CLI, "produce", "large", "-b", node.at, stdin=(b"\1" * 250000 + b"\n") * 2)  # 3 MB as JSON
     with connect(node) as silent, connect(node) as half, connect(node, 4096) as deaf, connect(node, 4096) as slow:
         half.sendall(b"GET / HTTP/1.1\r\nHo")
         deaf.sendall(request("/api/v1/topics/large/records") * 8)

@@ -9,7 +9,7 @@ import tempfile
 
 import certificates
 from certificates import PASSWORD, Authority, write
-from node import WAIT_S, WEIR, Tests, free_port, missing
+from node import CLI, WAIT_S, WEIR, Tests, free_port, missing
 from sasl import SHA_256, SHA_512, entry
 from tls_node import AUTHORIZER
 
@@ -60,7 +60,7 @@ class Container:
         client = {"security.protocol": "SASL_SSL" if tls else "SASL_PLAINTEXT", "sasl.mechanism": mechanism,
                   "sasl.jaas.config": entry(mechanism, f'username="{user}" password="{escaped}"'),
                   **({"ssl.truststore.location": self.ca.certificate} if tls else {})}
-        return subprocess.run([WEIR, "topic", "list", "-b", self.at, "--command-config", self.properties("client", client)],
+        return subprocess.run([CLI, "topic", "list", "-b", self.at, "--command-config", self.properties("client", client)],
                               env=self.variables, capture_output=True, timeout=WAIT_S, check=False).returncode == 0
 
 

@@ -2,14 +2,12 @@
 """Apache Kafka's own consumers and kafka-consumer-groups, classic and KIP-848: groups share, commit, move, upgrade from one
 protocol to the other while they run, and what the tool shows is what was committed. Kafka comes from Maven Central."""
 import os
-import pathlib
 import re
 import subprocess
 import time
 
-from node import Node, Tests, missing, run
+from node import KAFKA, Node, Tests, missing, run
 
-KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
 PROTOCOLS = ("classic", "consumer")
 COUNT, PARTITIONS, TOOL_S = 60, 4, 60
 

@@ -8,9 +8,8 @@ import pathlib
 import re
 import subprocess
 
-from node import Node, Tests, missing, run
+from node import KAFKA, Node, Tests, missing, run
 
-KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 COUNT, PARTITIONS, PERF_COUNT = 300, 3, 2000
 TOOL_S = 60

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """A node that runs alone, with topics, becomes a cluster while it runs: two others join by its address, at the same time."""
-import json
 import os
 import pathlib
 import shutil
@@ -8,57 +7,27 @@ import signal
 import subprocess
 import tempfile
 
-from node import READY, WAIT_S, WEIR, Tests, free_port, run, until
-
-
-class Joining:
-    """A broker with nothing but a data folder, a port, and the address of another one."""
-
-    def __init__(self, folder, *options):
-        self.port = free_port()
-        self.at = f"127.0.0.1:{self.port}"
-        self.folder = folder
-        self.command = [WEIR, "broker", "-d", folder, "--set", f"listeners=PLAINTEXT://{self.at}", *options]
-
-    def begin(self):
-        with open(f"{self.folder}.log", "ab") as log:
-            self.process = subprocess.Popen(self.command, stdout=subprocess.PIPE, stderr=log, text=True)
-        return self
-
-    def wait(self):
-        line = self.process.stdout.readline()
-        assert READY.match(line), line
-        return self
-
-    def end(self, how=signal.SIGTERM):
-        self.process.send_signal(how)
-        self.process.stdout.close()
-        return self.process.wait(timeout=WAIT_S)
-
-
-def voters(at):
-    done = subprocess.run([WEIR, "raft", "status", "-b", at, "-o", "json"], capture_output=True, text=True, check=False,
-                          timeout=WAIT_S)
-    return sorted(row["node"] for row in json.loads(done.stdout) if row["role"] != "observer") if done.returncode == 0 else []
+from joining import Joining, nodes_of, refusal, voters
+from node import CLI, WAIT_S, WEIR, Tests, free_port, run, until
 
 
 def a_node_alone_becomes_a_cluster(folder):
     first = Joining(f"{folder}/first").begin().wait()
     nodes = [first]
     try:
-        run(WEIR, "produce", "old", "before", "-b", first.at)
+        run(CLI, "produce", "old", "before", "-b", first.at)
         nodes += [Joining(f"{folder}/{i}", "--seed", first.at).begin() for i in (2, 3)]
         for node in nodes[1:]:
             node.wait()
         until(lambda: voters(first.at) == [1, 2, 3], "not all nodes vote")
-        assert run(WEIR, "consume", "old", "-e", "-b", nodes[2].at) == b"before\n"
-        run(WEIR, "topic", "create", "new", "-r", "3", "-b", nodes[1].at)
-        run(WEIR, "produce", "new", "one", "-b", nodes[1].at)
+        assert run(CLI, "consume", "old", "-e", "-b", nodes[2].at) == b"before\n"
+        run(CLI, "topic", "create", "new", "-r", "3", "-b", nodes[1].at)
+        run(CLI, "produce", "new", "one", "-b", nodes[1].at)
         first.end(signal.SIGKILL)
-        run(WEIR, "produce", "new", "two", "-b", nodes[1].at)
-        assert run(WEIR, "consume", "new", "-e", "-b", nodes[2].at) == b"one\ntwo\n"
+        run(CLI, "produce", "new", "two", "-b", nodes[1].at)
+        assert run(CLI, "consume", "new", "-e", "-b", nodes[2].at) == b"one\ntwo\n"
         first.begin().wait()
-        assert run(WEIR, "consume", "old", "-e", "-b", nodes[2].at) == b"before\n"
+        assert run(CLI, "consume", "old", "-e", "-b", nodes[2].at) == b"before\n"
         assert nodes[2].end() == 0 # it needs its seed no more
         nodes[2].command = nodes[2].command[:-2]
         nodes[2].begin().wait()
@@ -66,12 +35,6 @@ def a_node_alone_becomes_a_cluster(folder):
     finally:
         ends = [node.end() for node in nodes]
     assert ends == [0] * 3, ends
-
-
-def nodes_of(at):
-    done = subprocess.run([WEIR, "cluster", "status", "-b", at, "-o", "json"], capture_output=True, text=True, check=False,
-                          timeout=WAIT_S)
-    return [row["node"] for row in json.loads(done.stdout) if row["state"] == "up"] if done.returncode == 0 else []
 
 
 def a_node_that_was_removed_comes_back(folder):
@@ -84,9 +47,9 @@ def a_node_that_was_removed_comes_back(folder):
         for node in (nodes[2], nodes[3]):  # one votes about the metadata, the other does not
             number = str(nodes.index(node) + 1)
             assert node.end() == 0
-            until(lambda number=number: subprocess.run([WEIR, "cluster", "remove", number, "-b", first.at], capture_output=True,
+            until(lambda number=number: subprocess.run([CLI, "cluster", "remove", number, "-b", first.at], capture_output=True,
                                                             check=False, timeout=WAIT_S).returncode == 0, "it is not removed")
-            run(WEIR, "topic", "create", f"without-{number}", "-b", first.at)
+            run(CLI, "topic", "create", f"without-{number}", "-b", first.at)
             node.command = node.command[:6]  # it needs no seed
             node.begin().wait()
             until(lambda: nodes_of(first.at) == [1, 2, 3, 4], "a removed node does not come back")
@@ -102,8 +65,8 @@ def a_node_with_damaged_metadata_says_what_to_do(folder):
     nodes = [first] + [Joining(f"{folder}/sound-{i}", "--seed", first.at).begin().wait() for i in (2, 3)]
     try:
         until(lambda: voters(first.at) == [1, 2, 3], "not all nodes vote")
-        run(WEIR, "topic", "create", "kept", "-r", "3", "-b", first.at)
-        run(WEIR, "produce", "kept", "one", "-b", first.at)
+        run(CLI, "topic", "create", "kept", "-r", "3", "-b", first.at)
+        run(CLI, "produce", "kept", "one", "-b", first.at)
         assert first.end() == 0
         [checkpoint] = pathlib.Path(first.folder).glob("topics/__cluster_metadata/*/checkpoint")
         checkpoint.write_bytes(checkpoint.read_bytes()[::-1])
@@ -111,7 +74,7 @@ def a_node_with_damaged_metadata_says_what_to_do(folder):
             assert "an empty data directory" in refusal(first)
         nodes[0] = Joining(f"{folder}/anew", "--seed", nodes[1].at, "--set", "node.id=1").begin().wait()  # on another port
         until(lambda: nodes_of(nodes[0].at) == [1, 2, 3], "it is not taken in")
-        assert run(WEIR, "consume", "kept", "-e", "-b", nodes[0].at) == b"one\n"
+        assert run(CLI, "consume", "kept", "-e", "-b", nodes[0].at) == b"one\n"
     finally:
         ends = [node.end() for node in nodes]
     assert ends == [0] * 3, ends
@@ -124,24 +87,18 @@ def damage_metadata(node, text):
     return segment
 
 
-def refusal(node):
-    done = subprocess.run(node.command, capture_output=True, text=True, check=False, timeout=WAIT_S)
-    assert done.returncode != 0, done
-    return done.stderr
-
-
 def damaged_metadata_come_from_another_node(folder):
     """The first topic stands before all addresses in the log, and has its only replica on the first node."""
     first = Joining(f"{folder}/mends").begin().wait()
-    run(WEIR, "produce", "early", "one", "-b", first.at)
+    run(CLI, "produce", "early", "one", "-b", first.at)
     nodes = [first] + [Joining(f"{folder}/helps-{i}", "--seed", first.at).begin().wait() for i in (2, 3)]
     try:
         until(lambda: voters(first.at) == nodes_of(first.at) == [1, 2, 3], "not all nodes vote")
-        run(WEIR, "topic", "create", "later", "-r", "3", "-b", first.at)
+        run(CLI, "topic", "create", "later", "-r", "3", "-b", first.at)
         assert first.end() == 0
         segment = damage_metadata(first, b"later")
         assert first.begin().wait().end() == 0
-        run(WEIR, "log", "verify", str(segment))
+        run(CLI, "log", "verify", str(segment))
 
         damage_metadata(first, b"early")
         assert "start with --seed" in refusal(first)
@@ -151,7 +108,7 @@ def damaged_metadata_come_from_another_node(folder):
         assert first.end() == 0
         first.command[-1] = nodes[1].at
         first.begin().wait()
-        assert run(WEIR, "consume", "early", "-e", "-b", first.at) == b"one\n"
+        assert run(CLI, "consume", "early", "-e", "-b", first.at) == b"one\n"
 
         assert first.end() == 0
         for lose in (segment.unlink, lambda: shutil.rmtree(segment.parent)):  # no other node knows how far it went
@@ -166,7 +123,7 @@ def what_cannot_join_says_why(folder):
     first = Joining(f"{folder}/alone").begin().wait()
     other = Joining(f"{folder}/other").begin().wait()
     try:
-        run(WEIR, "produce", "own", "x", "-b", other.at)
+        run(CLI, "produce", "own", "x", "-b", other.at)
         other.end()
         for data, number, said in ((f"{folder}/other", "7", "belongs to a single-node cluster"),
                                    (f"{folder}/fresh", "1", "belongs to a node of the cluster")):

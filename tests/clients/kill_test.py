@@ -12,7 +12,7 @@ import random
 import sys
 
 from java_workload import NO_JAVA, JavaWorkload, has_java
-from node import Node, Tests, WEIR, run
+from node import CLI, Node, Tests, run
 from writer import PARTITIONS, RDKAFKA, Writer, check_all_is_there, read_all
 
 
@@ -37,12 +37,12 @@ def write_over_kills(node, topic, rounds, count, *settings):
 
 
 def what_was_acknowledged_survives(node, topic, rounds, count, *options):
-    run(WEIR, "topic", "create", topic, "-p", str(PARTITIONS), "-b", node.at, *options)
+    run(CLI, "topic", "create", topic, "-p", str(PARTITIONS), "-b", node.at, *options)
     check_all_is_there(node, topic, write_over_kills(node, topic, rounds, count), count)
 
 
 def acks_one_loses_nothing(node, rounds, count):
-    run(WEIR, "topic", "create", "one", "-p", str(PARTITIONS), "-b", node.at)
+    run(CLI, "topic", "create", "one", "-p", str(PARTITIONS), "-b", node.at)
     acked = write_over_kills(node, "one", rounds, count, "enable.idempotence=false", "acks=1")
     there = {(partition, offset): value for partition, offset, value in read_all(node, "one")}
     lost = [value for value, at in acked.items() if there.get(at) != value]

@@ -2,12 +2,12 @@
 """A log level belongs to one process: changing it needs neither the controller nor a quorum."""
 import json
 
-from join_test import nodes_of
-from node import WEIR, Node, Tests, run, until
+from joining import nodes_of
+from node import CLI, Node, Tests, run, until
 
 
 def levels(node, *options):
-    rows = json.loads(run(WEIR, "config", "get", "--loggers", *options, "-o", "json", "-b", node.at))
+    rows = json.loads(run(CLI, "config", "get", "--loggers", *options, "-o", "json", "-b", node.at))
     return {row["broker"]: row["value"] for row in rows}
 
 
@@ -17,10 +17,10 @@ def a_broker_that_is_not_the_controller_changes_its_level():
         node.set(f"controller.quorum.voters=1@{first.at}")
     with first, second:
         until(lambda: nodes_of(first.at) == nodes_of(second.at) == [1, 2], "the brokers do not join")
-        run(WEIR, "config", "set", "root=warn", "--loggers", "-b", first.at)
+        run(CLI, "config", "set", "root=warn", "--loggers", "-b", first.at)
         assert levels(first) == {1: "WARN", 2: "WARN"}
         first.kill9()
-        run(WEIR, "config", "set", "root=error", "--loggers", "--broker", "2", "-b", second.at)
+        run(CLI, "config", "set", "root=error", "--loggers", "--broker", "2", "-b", second.at)
         assert levels(second, "--broker", "2") == {2: "ERROR"}
 
 

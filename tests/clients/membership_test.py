@@ -3,85 +3,22 @@
 
     membership_test.py [part of a test's name]
 """
-import json
 import pathlib
-import shutil
 import signal
-import subprocess
 import sys
-import tempfile
 
 from ask import TOPIC, Client, patiently
-from join_test import Joining, nodes_of, voters
-from node import WAIT_S, WEIR, Tests, free_port, run, until
-
-SMALL = ("--cores", "1", "--set", "offsets.topic.num.partitions=3", "--set", "transaction.state.log.num.partitions=3")
-
-
-class Nodes:
-    """Nodes by id. Those that still run at the end are killed."""
-
-    def __init__(self):
-        self.folder = tempfile.mkdtemp(prefix="weir-test-")
-        self.ports, self.all = {}, {}
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        ends = {number: node.end(signal.SIGKILL) for number, node in self.all.items()}
-        shutil.rmtree(self.folder)
-        assert set(ends.values()) <= {0, -signal.SIGKILL}, f"the nodes have ended with {ends}"
-
-    def show_logs(self):
-        for number in self.all:
-            print(f"--- node {number}\n{self.log(number)[-2500:]}")
-
-    def __getitem__(self, number):
-        return self.all[number]
-
-    def at(self, number):
-        return f"127.0.0.1:{self.ports.get(number) or self.ports.setdefault(number, free_port())}"
-
-    def log(self, number):
-        return pathlib.Path(f"{self.folder}/{number}.log").read_text()
-
-    def listed(self, *numbers):
-        return "--set", "controller.quorum.voters=" + ",".join(f"{n}@{self.at(n)}" for n in numbers)
-
-    def start(self, number, *options):
-        node = self.all[number] = Joining(f"{self.folder}/{number}", *SMALL, "--set", f"node.id={number}", *options)
-        node.at = self.at(number)
-        node.command[5] = f"listeners=PLAINTEXT://{node.at}"
-        return node.begin()
-
-    def wipe(self, number):
-        self[number].end(signal.SIGKILL)
-        shutil.rmtree(self[number].folder)
-
-    def weir(self, number, *command):
-        """Until it succeeds."""
-        until(lambda: status(*command, "-b", self.at(number)) == 0, f"weir {' '.join(command)} does not succeed")
-
-    def wait_for(self, *numbers):
-        at = self.at(numbers[0])
-        until(lambda: voters(at) == nodes_of(at) == list(numbers), f"nodes {numbers} are not the voters")
-
-    def replicas(self, number, topic):
-        """Of each partition, if all of them are in sync."""
-        with Client(self.at(number)) as client:
-            [found] = client.call("metadata", 12, topics=[{"name": topic}], allow_auto_topic_creation=False)["topics"]
-        return [sorted(p["replica_nodes"]) for p in found["partitions"] if len(p["isr_nodes"]) == len(p["replica_nodes"])]
-
-
-def status(*command):
-    return subprocess.run([WEIR, *command], capture_output=True, check=False, timeout=WAIT_S).returncode
-
-
-def listed_cluster(nodes):
-    for number in (1, 2, 3):
-        nodes.start(number, *nodes.listed(1, 2, 3)).wait()
-    nodes.wait_for(1, 2, 3)
+from joining import (
+    Nodes,
+    listed_cluster,
+    nodes_of,
+    recover,
+    start_broker,
+    start_controller,
+    status,
+    voters,
+)
+from node import CLI, Tests, run, until
 
 
 def seeded_cluster(nodes):
@@ -89,17 +26,6 @@ def seeded_cluster(nodes):
     for number in (2, 3):
         nodes.start(number, "--seed", nodes.at(1)).wait()
     nodes.wait_for(1, 2, 3)
-
-
-def start_controller(nodes, number, *numbers):
-    node = nodes.start(number, *nodes.listed(*numbers), "--set", "process.roles=controller", "--set", "controller.listener.names=CONTROLLER",
-                       "--set", f"listeners=CONTROLLER://{nodes.at(number)}")
-    assert "controller" in node.process.stdout.readline()
-
-
-def start_broker(nodes, number, controllers, *settings):
-    options = [word for setting in ("process.roles=broker", *settings) for word in ("--set", setting)]
-    nodes.start(number, *nodes.listed(*controllers), *options).wait()
 
 
 def the_settings_of_brokers_count_where_the_controller_is_separate(nodes):
@@ -205,12 +131,7 @@ def empty_nodes_join_after_the_list_of_voters_was_edited(nodes):
         nodes.start(number, *nodes.listed(1, 2, 3, 4)).wait()
     nodes.wait_for(1, 2, 3, 4)
     until(lambda: nodes.replicas(1, "t") == [[1, 2, 3]], "the empty disk is not filled")
-    assert run(WEIR, "consume", "t", "-e", "-b", nodes.at(4)) == b"one\n"
-
-
-def recover(nodes, number, *options, expect=0):
-    shown = run(WEIR, "raft", "recover", "-d", nodes[number].folder, "-o", "json", *options, expect=expect)
-    return json.loads(shown)[0] if shown else None
+    assert run(CLI, "consume", "t", "-e", "-b", nodes.at(4)) == b"one\n"
 
 
 def a_quorum_is_rebuilt_from_one_directory(nodes):
@@ -231,7 +152,7 @@ def a_quorum_is_rebuilt_from_one_directory(nodes):
     recover(nodes, 3, "--yes")
     nodes[3].begin().wait()
     nodes.weir(3, "topic", "create", "alone")
-    assert run(WEIR, "consume", "t", "-p", own, "-e", "-b", nodes.at(3)) == f"{own}\n".encode()
+    assert run(CLI, "consume", "t", "-p", own, "-e", "-b", nodes.at(3)) == f"{own}\n".encode()
     for number in (1, 2):
         nodes[number].begin().wait()
     nodes.wait_for(1, 2, 3)
@@ -255,7 +176,7 @@ def old_voters_are_fenced_even_as_a_majority(nodes):
     for number in (1, 2, 3):
         with Client(nodes.at(number)) as client:
             assert sorted(client.topics()) == ["new", "t"], number
-    assert sorted(run(WEIR, "consume", "t", "-e", "-b", nodes.at(1)).split()) == [b"0", b"1", b"2"]
+    assert sorted(run(CLI, "consume", "t", "-e", "-b", nodes.at(1)).split()) == [b"0", b"1", b"2"]
 
 
 def only_a_directory_of_a_cluster_is_recovered(nodes):

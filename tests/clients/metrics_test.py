@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """GET /metrics: what Prometheus reads of topics, groups and the node itself, while members come and go."""
-import re
 import socket
 import struct
 import subprocess
@@ -10,35 +9,10 @@ import urllib.error
 import urllib.request
 
 from ask import Client
-from node import WAIT_S, WEIR, Node, Tests, free_port, missing, run, until
+from cli import weir
+from metrics import get, numbers, promtool_finds_nothing_wrong
+from node import WAIT_S, Node, Tests, free_port, missing, run, until
 from transaction_client import Producer, repeat
-
-LINE = re.compile(r'([a-zA-Z_:][a-zA-Z0-9_:]*)(?:\{((?:[a-z_]+="(?:\\[\\"n]|[^"\\\n])*",?)*)\})? (-?\d+(?:\.\d+)?)')
-
-
-def get(node, path="/metrics", method="GET"):
-    request = urllib.request.Request(f"http://127.0.0.1:{node.metrics_port}{path}", method=method)
-    with urllib.request.urlopen(request, timeout=WAIT_S) as answer:
-        return answer.read().decode(), answer.headers
-
-
-def numbers(node):
-    """{(name, labels): value}; every line must be a line of the format, every name must have its type once."""
-    values, types = {}, {}
-    for line in get(node)[0].splitlines():
-        if line.startswith("# TYPE "):
-            name, kind = line.split()[2:]
-            assert name not in types and kind in ("counter", "gauge", "histogram"), line
-            assert (kind == "counter") == name.endswith("_total"), line
-            types[name] = kind
-        elif not line.startswith("# HELP "):
-            found = LINE.fullmatch(line)
-            assert found, line
-            assert found.group(1) in types or types[re.sub("_(bucket|sum|count)$", "", found.group(1))] == "histogram", line
-            key = (found.group(1), found.group(2) or "")
-            assert key not in values, line
-            values[key] = float(found.group(3)) if "." in found.group(3) else int(found.group(3))
-    return values
 
 
 def of(node, group):
@@ -58,10 +32,6 @@ def wait_for(node, group, name, value):
 
 def produce(node, topic, partition, count):
     run("kcat", "-b", node.at, "-P", "-t", topic, "-p", str(partition), stdin=b"x\n" * count)
-
-
-def weir(node, *arguments):
-    return run(WEIR, *arguments, "-b", node.at, folder=node.data)
 
 
 def the_node_tells_its_own_numbers(node):
@@ -86,7 +56,7 @@ def topics_show_their_partitions_and_offsets(node):
 
 
 def a_group_without_members_shows_where_it_stands(node):
-    weir(node, "group", "seek", "billing", "--to", "4", "--topic", "orders", "--yes")
+    weir(node.at, "group", "seek", "billing", "--to", "4", "--topic", "orders", "--yes", folder=node.data)
     told = of(node, "billing")
     places = [told[("kafka_consumergroup_current_offset", f'topic="orders",partition="{p}"')] for p in (0, 1, 2)]
     lags = [told[("kafka_consumergroup_lag", f'topic="orders",partition="{p}"')] for p in (0, 1, 2)]
@@ -149,7 +119,7 @@ def transactions_are_counted(node):
         return tuple(numbers(node)[(f"weir_txn_{name}", "")] for name in (
             "open", "committed_total", "aborted_total", "timed_out_total"))
 
-    weir(node, "topic", "create", "paid")
+    weir(node.at, "topic", "create", "paid")
     with Client(node.at) as client:
         good, bad, slow = (Producer(client, name, timeout_ms) for name, timeout_ms in (("good", 60000), ("bad", 60000), ("slow", 200)))
         for producer in (good, bad):
@@ -166,16 +136,16 @@ def transactions_are_counted(node):
 
 def names_are_escaped(node):
     group = 'a\\b "c"\nd\u00e4'
-    weir(node, "group", "seek", group, "--to", "1", "--topic", "orders", "--yes")
+    weir(node.at, "group", "seek", group, "--to", "1", "--topic", "orders", "--yes", folder=node.data)
     told = of(node, r'a\\b \"c\"\nd' + "\u00e4")
     assert ("kafka_consumergroup_lag_sum", 'topic="orders"') in told, told
 
 
 def a_topic_that_is_gone_has_no_lag(node):
     produce(node, "short", 0, 3)
-    weir(node, "group", "seek", "reader", "--to", "1", "--topic", "short", "--yes")
+    weir(node.at, "group", "seek", "reader", "--to", "1", "--topic", "short", "--yes", folder=node.data)
     assert of(node, "reader")[("kafka_consumergroup_lag", 'topic="short",partition="0"')] == 2
-    weir(node, "topic", "delete", "short", "--yes")
+    weir(node.at, "topic", "delete", "short", "--yes")
     assert not any("short" in labels for name, labels in numbers(node) if name != "kafka_consumergroup_current_offset")
 
 
@@ -213,22 +183,12 @@ def everything_is_there_after_kill_9(node):
     assert stored() == before
 
 
-def promtool_finds_nothing_wrong(node):
-    """The strict page differs only in the released names that break the rules."""
-    pages = [get(node, path)[0] for path in ("/metrics", "/metrics?strict=true")]
-    run("promtool", "check", "metrics", stdin=pages[1].encode())
-    full, strict = (set(re.findall(r"(?m)^# TYPE (.*)", page)) for page in pages)
-    sums = ("kafka_consumergroup_lag_sum", "kafka_consumergroup_current_offset_sum")
-    assert full - strict == {"weir_commit_us_total counter", *(f"{name} gauge" for name in sums)}, full - strict
-    assert strict - full == {f"{name} untyped" for name in sums}, strict - full
-
-
 def the_http_listener_has_the_strict_page():
     port = free_port()
     with Node(f"weir.http.listener=127.0.0.1:{port}") as node:
         node.metrics_port = port
         produce(node, "orders", 0, 1)
-        weir(node, "group", "seek", "billing", "--to", "0", "--topic", "orders", "--yes")
+        weir(node.at, "group", "seek", "billing", "--to", "0", "--topic", "orders", "--yes", folder=node.data)
         run("promtool", "check", "metrics", stdin=get(node)[0].encode())
 
 

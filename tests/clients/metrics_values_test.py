@@ -11,8 +11,8 @@ import time
 
 from ask import Client, patiently
 from batch import batch, record
-from metrics_test import get, numbers
-from node import WEIR, Node, Tests, free_port, run, until
+from metrics import get, numbers
+from node import CLI, Node, Tests, free_port, run, until
 from transaction_client import Producer, repeat
 
 HOUR_S, SLACK_S = 3600, 120
@@ -85,7 +85,7 @@ def resources_agree_with_the_system(node, _):
     assert resident / 2 < told["process_resident_memory_bytes", ""] < resident * 2
     assert 0 < told["weir_disk_free_bytes", ""] <= told["weir_disk_size_bytes", ""] == disk.f_blocks * disk.f_frsize
     assert told["weir_disk_full", ""] == 0 and told["weir_cores", ""] == 2
-    version = re.search(r"weir (\S+),", run(WEIR, "--version").decode())[1]
+    version = re.search(r"weir (\S+),", run(CLI, "--version").decode())[1]
     assert told["weir_build_info", f'node_id="7",version="{version}"'] == 1
 
 

@@ -15,10 +15,9 @@ import certificates
 import cli
 from ask import Client, Refused
 from batch import batch
-from cli import Running
-from cluster import NODES, Cluster, create, weir
-from cluster_metrics_test import listen
-from metrics_test import numbers
+from cli import Running, retry
+from cluster import NODES, Cluster, create
+from metrics import listen, numbers
 from node import WAIT_S, Tests, free_port, missing, run, until
 from tls_node import connect, read_to_end
 
@@ -78,12 +77,11 @@ def add_tls_listener(cluster):
     authority = certificates.Authority(cluster.folder)
     for member in cluster.members:
         member.identity, member.secured = authority.issue(f"node{member.number}"), f"127.0.0.1:{free_port()}"
-        path = pathlib.Path(cluster.folder, f"{member.number}.properties")
-        text = re.sub(r"(?m)^(advertised\.)?listeners=.*", rf"\g<0>,SSL://{member.secured}", path.read_text(encoding="utf-8"))
-        settings = {**certificates.broker_settings(member.identity), "offsets.topic.num.partitions": 2,
-                    "transaction.state.log.num.partitions": 2, "group.initial.rebalance.delay.ms": 0}
-        path.write_text(text.replace("protocol.map=", "protocol.map=SSL:SSL,") + "".join(f"{k}={v}\n" for k, v in settings.items()),
-                        encoding="utf-8")
+        for key in "listeners", "advertised.listeners":
+            member.settings[key] += f",SSL://{member.secured}"
+        member.settings["listener.security.protocol.map"] += ",SSL:SSL"
+        member.set(certificates.broker_settings(member.identity), "offsets.topic.num.partitions=2",
+                   "transaction.state.log.num.partitions=2", "group.initial.rebalance.delay.ms=0")
     return authority
 
 
@@ -131,8 +129,8 @@ def panels_use_the_data_source_variable_and_do_not_overlap():
 def work(cluster):
     """A transaction, a group that keeps up, a queue, and a request that fails."""
     run("kcat", "-b", cluster.at, "-P", "-t", "orders", "-X", "transactional.id=shop", stdin=b"a\nb\n")
-    weir(cluster, "consume", "orders", "-g", "billing", "--from", "start", "-n", "2")
-    weir(cluster, "produce", "jobs", "a")
+    retry(cluster.at, "consume", "orders", "-g", "billing", "--from", "start", "-n", "2")
+    retry(cluster.at, "produce", "jobs", "a")
     cli.weir(cluster.at, "share", "work", "workers", "jobs", "-n", "1", "--", "true")
     with Client(cluster.members[0].at) as client:
         client.call("metadata", 12, topics=[{"name": "missing"}], allow_auto_topic_creation=False)
@@ -160,7 +158,7 @@ def a_healthy_cluster_raises_no_alert(_, prometheus):
 
 
 def stalled_consumers_and_dead_letters_raise_alerts(cluster, prometheus):
-    weir(cluster, "produce", "jobs", "poison")
+    retry(cluster.at, "produce", "jobs", "poison")
     cli.weir(cluster.at, "share", "work", "workers", "jobs", "-n", "1", "--", "sh", "-c", "exit 65")
     seek(cluster, "start")
     for topic in ("old", "jobs"):
@@ -211,7 +209,7 @@ def with_a_cluster(tests):
             stack.callback(member.end, signal.SIGKILL)
         for topic in ("orders", "old"):
             create(cluster, topic)
-        weir(cluster, "share", "create", "workers", "jobs")
+        retry(cluster.at, "share", "create", "workers", "jobs")
         work(cluster)
         until(prometheus.is_scraping, "two scrapes of every node")
         tests.test(every_query_returns_data, cluster, prometheus)

@@ -8,6 +8,7 @@ The binary is $WEIR; the settings in $WEIR_TEST_SETTINGS ("weir.cores=4 ...") go
 processes started here are ended, by their id.
 """
 import os
+import pathlib
 import random
 import re
 import shutil
@@ -21,8 +22,11 @@ import time
 import traceback
 
 WEIR = os.path.abspath(os.environ.get("WEIR", "build/debug/weir"))
+# The binary for client commands. The runner names one without sanitizers, except in the tests of the command line.
+CLI = os.path.abspath(os.environ.get("WEIR_CLI", WEIR))
 # The build without sanitizers, for tests of memory use.
 RELEASE = os.path.abspath(os.path.join(os.environ.get("WEIR_BUILD", "build"), "release", "weir"))
+KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")  # runs Kafka's own tools and clients
 SETTINGS = tuple(os.environ.get("WEIR_TEST_SETTINGS", "").split())
 READY = re.compile(r"ready in (\d+) ms  kafka (\S+):(\d+)  data (.*)")
 WAIT_S = 60

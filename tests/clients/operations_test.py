@@ -12,8 +12,8 @@ import subprocess
 import sys
 import time
 
-from membership_test import Nodes, status
-from node import WAIT_S, WEIR, Tests, until
+from joining import Nodes, status
+from node import CLI, WAIT_S, Tests, until
 from writer import PARTITIONS, RDKAFKA, Writer, read_all
 
 EVERYONE = (1, 2, 3, 4, 5)
@@ -44,7 +44,7 @@ class Trial:
         action, fault = self.choose_action(), self.dice.choice(("kill", "kill", "pause", "wipe"))
         victims = self.dice.sample(EVERYONE, 1 if fault == "wipe" else self.dice.choice((1, 2)))
         print(f"        {' '.join(action)}; {fault} {victims}", flush=True)
-        with subprocess.Popen([WEIR, *action, "-b", self.at], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as operator:
+        with subprocess.Popen([CLI, *action, "-b", self.at], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as operator:
             try:
                 self.disturb(fault, victims)
                 operator.wait(WAIT_S)  # it may fail
@@ -72,7 +72,7 @@ class Trial:
             until(lambda: status("cluster", "health", "-b", self.at) == 0, "the cluster does not become healthy")
         except AssertionError:
             for command in (("cluster", "health"), ("partition", "list"), ("raft", "status")):
-                subprocess.run([WEIR, *command, "-b", self.at], check=False, timeout=WAIT_S)
+                subprocess.run([CLI, *command, "-b", self.at], check=False, timeout=WAIT_S)
             raise
         for topic, writer in writers.items():
             goal = writer.wait_for(0) + SOME

@@ -9,7 +9,7 @@ import random
 import signal
 import sys
 
-from cluster import NODES, Cluster, Member, create, wait_for_replicas
+from cluster import NODES, Cluster, PlainMember, create, wait_for_replicas
 from disk.mounted import EXT4, Disk, inside
 from node import Tests, free_port
 from writer import RDKAFKA, Writer, check_all_is_there
@@ -19,7 +19,7 @@ END_S = 180
 BETWEEN = 300  # records that are acknowledged between two troubles, at most
 
 
-class Machine(Member):
+class Machine(PlainMember):
     """Its data lies on a disk of its own, from its first start to the end of the test."""
 
     def __init__(self, number, folder, voters, binary):
@@ -27,8 +27,7 @@ class Machine(Member):
         self.disk = Disk(EXT4)
         self.disk.__enter__()
         os.symlink(self.disk.folder, f"{folder}/{number}")
-        with open(f"{folder}/{number}.properties", "a", encoding="utf-8") as file:
-            file.write(SETTINGS)
+        self.set(SETTINGS)
 
 
 class Machines(Cluster):

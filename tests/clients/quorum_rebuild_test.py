@@ -5,22 +5,23 @@ import pathlib
 import signal
 
 from ask import Client
-from join_test import nodes_of, voters
-from membership_test import (
+from joining import (
     Nodes,
     listed_cluster,
+    nodes_of,
     recover,
     start_broker,
     start_controller,
     status,
+    voters,
 )
-from node import WEIR, Tests, run, until
-from takeover_test import create
+from node import CLI, Tests, run, until
+from replicas import create_assigned
 
 
 def create_on(nodes, topic, homes, value):
     nodes.members = [nodes[homes[0]]]
-    create(nodes, topic, [homes])
+    create_assigned(nodes, topic, [homes])
     nodes.weir(homes[0], "produce", topic, value)
 
 
@@ -29,12 +30,12 @@ def wait_until_known(nodes, number, topic):
 
 
 def consume(nodes, number, topic):
-    return run(WEIR, "consume", topic, "-e", "-b", nodes.at(number))
+    return run(CLI, "consume", topic, "-e", "-b", nodes.at(number))
 
 
 def set_aside(nodes, number):
     """The records in each folder that was set aside, by topic."""
-    return {folder.parent.name: b"".join(run(WEIR, "log", "dump", str(file), "--records") for file in sorted(folder.glob("*.log")))
+    return {folder.parent.name: b"".join(run(CLI, "log", "dump", str(file), "--records") for file in sorted(folder.glob("*.log")))
             for folder in pathlib.Path(nodes[number].folder).glob("set-aside-*/*/*")}
 
 
@@ -84,7 +85,7 @@ def a_takeover_that_the_recovered_metadata_lacks_is_not_repeated(nodes):
     nodes[3].begin().wait()
     force(nodes, 3, "forced", 3)
     nodes.weir(3, "produce", "forced", "later")
-    [plan] = json.loads(run(WEIR, "partition", "recover", "waits", "--dry-run", "-o", "json", "-b", nodes.at(3)))
+    [plan] = json.loads(run(CLI, "partition", "recover", "waits", "--dry-run", "-o", "json", "-b", nodes.at(3)))
     assert plan["status"] == "planned", plan
     for number in (1, 2):
         nodes[number].begin().wait()

@@ -3,19 +3,16 @@
 
     quota_test.py [java]        also with Kafka's Java clients and kafka-configs
 """
-import pathlib
 import signal
 import sys
 import time
 
 from ask import Client, accept, patiently
 from batch import batch, record
-from cli import REFUSED, USAGE, rows, weir
+from cli import REFUSED, USAGE, retry, rows, weir
 from cluster import Cluster
-from cluster import weir as weir_with_retries
-from node import Tests, missing, run, until
+from node import KAFKA, Tests, missing, run, until
 
-KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
 RATE = 100_000  # bytes per second; the burst is one second's worth
 OURS = ("--client-id", "oracle")  # the client id of ask.Client
 
@@ -202,12 +199,10 @@ def connections_over_the_rate_are_closed_but_nodes_get_in(cluster):
 def main():
     tests = Tests()
     cluster = Cluster()
-    for member in cluster.members:
-        with open(f"{cluster.folder}/{member.number}.properties", "a", encoding="utf-8") as file:
-            file.write("quota.window.num=2\nweir.cores=2\ngroup.initial.rebalance.delay.ms=0\noffsets.topic.num.partitions=1\n")
+    cluster.set("quota.window.num=2", "weir.cores=2", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1")
     with cluster:
-        weir_with_retries(cluster, "topic", "create", "t", "-p", "1", "-r", "3", "--if-not-exists")
-        weir_with_retries(cluster, "quota", "unset", "producer_byte_rate", *OURS)  # waits for the feature level
+        retry(cluster.at, "topic", "create", "t", "-p", "1", "-r", "3", "--if-not-exists")
+        retry(cluster.at, "quota", "unset", "producer_byte_rate", *OURS)  # waits for the feature level
         for test in (the_command_line_sets_lists_and_refuses, a_producer_that_ignores_the_throttle_is_muted,
                      a_new_connection_does_not_escape_the_fetch_quota, a_fetch_session_goes_on_after_an_empty_response,
                      mutations_are_refused_through_every_node, request_time_is_throttled):

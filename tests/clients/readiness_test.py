@@ -10,7 +10,7 @@ import urllib.error
 import urllib.request
 
 from ask import BROKER, Client
-from node import READY, WAIT_S, WEIR, Node, Tests, free_port, missing, run
+from node import CLI, READY, WAIT_S, WEIR, Node, Tests, free_port, missing, run
 
 RUNNING = "Transitioning from RECOVERY to RUNNING"
 NOT_READY = 7
@@ -37,14 +37,14 @@ class Probed(Node):
         deadline = time.monotonic() + WAIT_S
         while True:
             status, text = self.get("/readyz")
-            done = subprocess.run([WEIR, "health", "--ready", "-b", self.at], capture_output=True, text=True, check=False)
+            done = subprocess.run([CLI, "health", "--ready", "-b", self.at], capture_output=True, text=True, check=False)
             wanted = (200, 0) if state == "ready" else (503, NOT_READY)
             if (status, done.returncode) == wanted and state in text and state in done.stdout + done.stderr:
                 break
             assert time.monotonic() < deadline, f"not '{state}': {status} {text}; {done}"
             time.sleep(0.05)
         assert self.get("/livez") == self.get("/healthz") == (200, "ok\n")
-        run(WEIR, "health", "--live", "-b", self.at)
+        run(CLI, "health", "--live", "-b", self.at)
 
 
 def cluster(count, voters):
@@ -58,7 +58,7 @@ def cluster(count, voters):
 def a_single_node_is_ready_at_once():
     with Probed() as node:
         assert node.get("/readyz") == (200, "ready")
-        run(WEIR, "produce", "orders", "x", "-b", node.at)
+        run(CLI, "produce", "orders", "x", "-b", node.at)
         node.becomes("ready")
         assert node.logged().count(RUNNING) == 1
 
@@ -97,8 +97,8 @@ def offline_partitions_count_only_if_all_are_offline():
     with nodes[0], nodes[1], nodes[2]:
         for node in nodes:
             node.becomes("ready")
-        run(WEIR, "topic", "create", "wide", "-r", "3", "-b", nodes[0].at)
-        run(WEIR, "produce", "wide", "x", "-b", nodes[0].at)
+        run(CLI, "topic", "create", "wide", "-r", "3", "-b", nodes[0].at)
+        run(CLI, "produce", "wide", "x", "-b", nodes[0].at)
         nodes[1].kill9()
         nodes[2].kill9()
         nodes[0].becomes("have no leader")
@@ -112,8 +112,8 @@ def a_replaced_disk_is_ready_when_it_has_the_data():
         at = nodes[0].at
         for node in nodes:
             node.becomes("ready")
-        run(WEIR, "topic", "create", "orders", "-r", "3", "-b", at)
-        run(WEIR, "produce", "orders", "-b", at, stdin=(b"x" * 999 + b"\n") * 8000)
+        run(CLI, "topic", "create", "orders", "-r", "3", "-b", at)
+        run(CLI, "produce", "orders", "-b", at, stdin=(b"x" * 999 + b"\n") * 8000)
         with Client(at) as client:
             client.alter(BROKER, "", {"weir.fill.rate": "1000"})
             nodes[2].kill9()

@@ -8,36 +8,18 @@ import signal
 import subprocess
 import urllib.request
 
-from ask import Client, Refused, patiently
+from ask import Client, patiently
 from batch import batch, record, records
-from cluster import NODES, PATIENCE_S, Cluster, weir
-from damage_test import turn_bit, verifies
-from node import WEIR, Node, Tests, free_port, until
+from cli import retry
+from cluster import NODES, PATIENCE_S, Cluster, on_leader
+from node import CLI, Node, Tests, free_port, until
+from replicas import turn_bit, verifies
 
 KEYS, GROUP, OFFSETS = 60, "g", "__consumer_offsets"
 SETTINGS = """log.cleaner.backoff.ms=100
 log.cleaner.max.compaction.lag.ms=200
 offsets.topic.num.partitions=1
 """
-
-
-def configure(member, text):
-    with open(f"{member.folder}/{member.number}.properties", "a", encoding="utf-8") as file:
-        file.write(text)
-
-
-def on_leader(cluster, action):
-    """Tries all running nodes until one is the leader or coordinator for it."""
-    def try_all():
-        for member in cluster.members:
-            if member.process.poll() is None:
-                try:
-                    with Client(member.at) as client:
-                        return [action(client)]
-                except Refused:
-                    pass
-        return None
-    return until(try_all, "a leader that serves the request")[0]
 
 
 def write(cluster, keys, version):
@@ -82,7 +64,7 @@ def read_topic(client):
 def corrupt_first_node(cluster):
     """Returns the corrupt files. The node is stopped."""
     victim, last, paths = cluster.members[0], KEYS - 1, []
-    weir(cluster, "topic", "create", "t", "-p", "1", "-r", str(NODES), "-c", "cleanup.policy=compact")
+    retry(cluster.at, "topic", "create", "t", "-p", "1", "-r", str(NODES), "-c", "cleanup.policy=compact")
     with Client(victim.at) as client:
         patiently(client.coordinator, GROUP)
     write(cluster, range(KEYS), 1)
@@ -102,11 +84,11 @@ def corrupt_replicas_are_rebuilt(found_by):
     cluster, port = Cluster(), free_port()
     victim = cluster.members[0]
     for member in cluster.members:
-        configure(member, SETTINGS)
+        member.set(SETTINGS)
     with cluster:
         paths = corrupt_first_node(cluster)
-        configure(victim, f"log.cleaner.enable=false\nweir.metrics.listener=127.0.0.1:{port}\n" +
-                  ("weir.scrub.interval.ms=200\n" if found_by == "the scrubber" else "weir.scrub.rate=0\n"))
+        victim.set("log.cleaner.enable=false", f"weir.metrics.listener=127.0.0.1:{port}",
+                   "weir.scrub.interval.ms=200" if found_by == "the scrubber" else "weir.scrub.rate=0")
         victim.start()
         versions = {key: 1 if key < 5 else 2 for key in range(KEYS)}
         expected = {key: f"value-{version}-{key}." for key, version in versions.items()}
@@ -139,7 +121,7 @@ def corruption_that_cannot_be_repaired_shows_in_health():
         node.start()
 
         def health_names_it():
-            done = subprocess.run([WEIR, "cluster", "health", "-b", node.at], capture_output=True, text=True, check=False,
+            done = subprocess.run([CLI, "cluster", "health", "-b", node.at], capture_output=True, text=True, check=False,
                                   timeout=PATIENCE_S)
             return done.returncode != 0 and "corrupt" in done.stdout
 
@@ -147,7 +129,7 @@ def corruption_that_cannot_be_repaired_shows_in_health():
 
 
 def partition_of(cluster, topic):
-    return json.loads(weir(cluster, "topic", "describe", topic, "-o", "json"))[0]["partitions"][0]
+    return json.loads(retry(cluster.at, "topic", "describe", topic, "-o", "json"))[0]["partitions"][0]
 
 
 def make_leader(cluster, member):

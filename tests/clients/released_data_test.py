@@ -10,7 +10,7 @@ import sys
 from base64 import b64decode
 
 from ask import BROKER, GROUP, TOPIC, Client, Refused, accept, patiently
-from node import WEIR, Node, Tests, run, until
+from node import CLI, Node, Tests, run, until
 from transaction_client import Producer, repeat, stable_end
 from transaction_client import committed as committed_records
 
@@ -40,7 +40,7 @@ def plain(thing, name):
 def every_record_is_there(node, ends):
     for topic, (partitions, *_) in made.TOPICS.items():
         seen = [0] * partitions
-        for line in run(WEIR, "consume", topic, "--from", "start", "-e", "-o", "jsonl", "-b", node.at).splitlines():
+        for line in run(CLI, "consume", topic, "--from", "start", "-e", "-o", "jsonl", "-b", node.at).splitlines():
             found = json.loads(line)
             partition, offset = found["partition"], found["offset"]
             assert offset == seen[partition], f"{topic}/{partition}: {offset} after {seen[partition] - 1}"
@@ -240,7 +240,7 @@ def a_cluster_opens_whole_and_goes_on(archive, settings=(), check_more=None):
                 check_more(cluster)
             values.append(name.encode())
             three_nodes.transact(Producer(three_nodes.AnyNode(cluster), name), values[-1], True)
-            three_nodes.restart(three_nodes.configure(cluster, f"weir.cores={cores}"), signal.SIGKILL)
+            three_nodes.restart(cluster.set(f"weir.cores={cores}"), signal.SIGKILL)
         three_nodes.check(cluster, values)
 
 

@@ -1,24 +1,20 @@
 #!/usr/bin/env python3
 """Old records go: by age, by size, on request; and what went does not come back after `kill -9`."""
-import json
 import os
 import time
 
 from ask import Client
 from batch import batch
-from node import WAIT_S, WEIR, Node, Tests, run
+from cli import rows, weir
+from node import CLI, WAIT_S, Node, Tests, run
 
 SETTINGS = ("log.retention.check.interval.ms=50", "log.segment.delete.delay.ms=0", "auto.create.topics.enable=false")
 VALUE = "x" * 900
 
 
-def weir(node, *arguments):
-    return run(WEIR, *arguments, "-b", node.at).decode()
-
-
 def start_and_end(node, topic, partition=0):
-    rows = json.loads(weir(node, "offsets", topic, "-o", "json"))
-    return next((r["start"], r["end"]) for r in rows if r["partition"] == partition)
+    found = rows(node.at, "offsets", topic)
+    return next((r["start"], r["end"]) for r in found if r["partition"] == partition)
 
 
 def until(node, topic, wanted):
@@ -31,7 +27,7 @@ def until(node, topic, wanted):
 def produce(node, topic, count):
     """One batch each."""
     for number in range(count):
-        weir(node, "produce", topic, f"{number}{VALUE}")
+        weir(node.at, "produce", topic, f"{number}{VALUE}")
 
 
 def files_of(node, topic):
@@ -41,26 +37,26 @@ def files_of(node, topic):
 
 def an_idle_topic_loses_all_records_when_their_time_is_over():
     with Node(*SETTINGS) as node:
-        weir(node, "topic", "create", "t")
+        weir(node.at, "topic", "create", "t")
         produce(node, "t", 3)
         assert start_and_end(node, "t") == (0, 3)
-        weir(node, "topic", "alter", "t", "-c", "retention.ms=1")
+        weir(node.at, "topic", "alter", "t", "-c", "retention.ms=1")
         until(node, "t", (3, 3))
-        weir(node, "topic", "alter", "t", "-c", "retention.ms=-1")
-        weir(node, "produce", "t", "new")
+        weir(node.at, "topic", "alter", "t", "-c", "retention.ms=-1")
+        weir(node.at, "produce", "t", "new")
         node.kill9()
         node.start()
         assert start_and_end(node, "t") == (3, 4)
-        assert weir(node, "consume", "t", "-e").strip() == "new"
+        assert weir(node.at, "consume", "t", "-e")[0].strip() == "new"
 
 
 def the_brokers_settings_hold_where_the_topic_says_nothing():
     for setting in ("log.retention.ms=1", "log.retention.minutes=0", "log.retention.hours=0"):
         with Node(*SETTINGS, setting) as node:
-            weir(node, "topic", "create", "t")
-            weir(node, "topic", "create", "kept", "-c", "cleanup.policy=compact")
+            weir(node.at, "topic", "create", "t")
+            weir(node.at, "topic", "create", "kept", "-c", "cleanup.policy=compact")
             produce(node, "t", 1)
-            weir(node, "produce", "kept", "-k", "key", "value")
+            weir(node.at, "produce", "kept", "-k", "key", "value")
             until(node, "t", (1, 1))
             assert start_and_end(node, "kept") == (0, 1)
 
@@ -68,7 +64,7 @@ def the_brokers_settings_hold_where_the_topic_says_nothing():
 def the_time_of_an_append_survives_kill_9():
     """Twice: the first start takes it from the journal, the second from a checkpoint."""
     with Node(*SETTINGS) as node:
-        weir(node, "topic", "create", "t", "-c", "retention.ms=1h")
+        weir(node.at, "topic", "create", "t", "-c", "retention.ms=1h")
         produce(node, "t", 1)
         produced = time.monotonic()
         for _ in range(2):
@@ -93,7 +89,7 @@ def record_timestamps_count_if_the_topic_says_so():
 
 def a_topic_keeps_its_size():
     with Node(*SETTINGS) as node:
-        weir(node, "topic", "create", "t", "-c", "internal.segment.bytes=3000", "-c", "retention.bytes=5000")
+        weir(node.at, "topic", "create", "t", "-c", "internal.segment.bytes=3000", "-c", "retention.bytes=5000")
         produce(node, "t", 20)
         until(node, "t", (14, 20))
         assert sum(os.path.getsize(f) for f in files_of(node, "t")) < 9000
@@ -101,8 +97,8 @@ def a_topic_keeps_its_size():
 
 def next_deletion(node, topic):
     """As `topic list` says it for the whole topic, and `topic describe` for its first partition."""
-    of_all = json.loads(weir(node, "topic", "list", topic, "-o", "json"))[0]
-    of_first = json.loads(weir(node, "topic", "describe", topic, "-o", "json"))[0]["partitions"][0]
+    of_all = rows(node.at, "topic", "list", topic)[0]
+    of_first = rows(node.at, "topic", "describe", topic)[0]["partitions"][0]
     found = [(told["next_deletion_by"], told["next_deletion_ms"]) for told in (of_all, of_first)]
     assert found[0][0] == found[1][0], found
     return found[1]
@@ -111,39 +107,39 @@ def next_deletion(node, topic):
 def it_is_told_when_records_go_next():
     """Without a look of the broker meanwhile."""
     with Node("log.retention.check.interval.ms=3600000") as node:
-        weir(node, "topic", "create", "t", "-c", "internal.segment.bytes=3000", "-c", "retention.ms=4h")
+        weir(node.at, "topic", "create", "t", "-c", "internal.segment.bytes=3000", "-c", "retention.ms=4h")
         assert next_deletion(node, "t") == (None, None)
         produce(node, "t", 4)
         by, in_ms = next_deletion(node, "t")
         assert by == "retention.ms" and 3.9 < in_ms / 3600_000 <= 4, (by, in_ms)
-        assert "  retention.ms\n" in weir(node, "topic", "describe", "t"), "not in the table"
-        weir(node, "topic", "alter", "t", "-c", "retention.bytes=1000")
+        assert "  retention.ms\n" in weir(node.at, "topic", "describe", "t")[0], "not in the table"
+        weir(node.at, "topic", "alter", "t", "-c", "retention.bytes=1000")
         assert next_deletion(node, "t") == ("retention.bytes", 0)
-        weir(node, "topic", "alter", "t", "-c", "retention.ms=0")
+        weir(node.at, "topic", "alter", "t", "-c", "retention.ms=0")
         assert next_deletion(node, "t") == ("retention.ms", 0)
-        weir(node, "topic", "alter", "t", "-c", "retention.ms=-1", "-c", "retention.bytes=-1")
+        weir(node.at, "topic", "alter", "t", "-c", "retention.ms=-1", "-c", "retention.bytes=-1")
         assert next_deletion(node, "t") == (None, None)
 
 
 def trimmed_records_are_gone_at_once_and_for_good():
     with Node(*SETTINGS) as node:
-        weir(node, "topic", "create", "t", "-p", "2")
-        weir(node, "produce", "t", "-p", "1", "a")
+        weir(node.at, "topic", "create", "t", "-p", "2")
+        weir(node.at, "produce", "t", "-p", "1", "a")
         for value in ("a", "b", "c"):
-            weir(node, "produce", "t", "-p", "0", value)
-        plan = json.loads(weir(node, "topic", "trim", "t", "--to", "-1", "-p", "0", "--dry-run", "-o", "json"))
+            weir(node.at, "produce", "t", "-p", "0", value)
+        plan = rows(node.at, "topic", "trim", "t", "--to", "-1", "-p", "0", "--dry-run")
         assert plan == [{"topic": "t", "partition": 0, "start": 2, "deleted": 2}], plan
         assert start_and_end(node, "t") == (0, 3)
-        assert json.loads(weir(node, "topic", "trim", "t", "--to", "-1", "-p", "0", "--yes", "-o", "json")) == plan
+        assert rows(node.at, "topic", "trim", "t", "--to", "-1", "-p", "0", "--yes") == plan
         node.kill9()
         node.start()
         assert start_and_end(node, "t") == (2, 3) and start_and_end(node, "t", 1) == (0, 1)
-        weir(node, "topic", "trim", "t", "--to", "end", "--yes")
+        weir(node.at, "topic", "trim", "t", "--to", "end", "--yes")
         assert start_and_end(node, "t") == (3, 3) and start_and_end(node, "t", 1) == (1, 1)
-        run(WEIR, "topic", "trim", "t", "--yes", "-b", node.at, expect=2)
-        run(WEIR, "topic", "trim", "t", "--to", "end", "-b", node.at, expect=2)
-        weir(node, "topic", "alter", "t", "-c", "cleanup.policy=compact")
-        run(WEIR, "topic", "trim", "t", "--to", "end", "--yes", "-b", node.at, expect=1)
+        run(CLI, "topic", "trim", "t", "--yes", "-b", node.at, expect=2)
+        run(CLI, "topic", "trim", "t", "--to", "end", "-b", node.at, expect=2)
+        weir(node.at, "topic", "alter", "t", "-c", "cleanup.policy=compact")
+        run(CLI, "topic", "trim", "t", "--to", "end", "--yes", "-b", node.at, expect=1)
 
 
 def main():

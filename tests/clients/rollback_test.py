@@ -8,9 +8,9 @@ import subprocess
 
 import runbook
 from cluster import NODES, Cluster, create, wait_for_replicas
-from node import WAIT_S, WEIR, Tests, until
+from node import CLI, WAIT_S, WEIR, Tests, until
 from releases import LAST, LAST_LEVEL, LATEST_LEVEL, LEVEL_0
-from runbooks_test import Machines
+from runbook import Machines
 
 PAGE = runbook.PAGE.with_name("upgrades.md")
 PACKAGES = """
@@ -57,7 +57,7 @@ def an_upgrade_is_rolled_back(old, level):
 
 def readiness_of_an_old_node_follows_the_replicas():
     def status():
-        return subprocess.run([WEIR, "health", "--ready", "-b", cluster.members[0].at], capture_output=True, check=False,
+        return subprocess.run([CLI, "health", "--ready", "-b", cluster.members[0].at], capture_output=True, check=False,
                               timeout=WAIT_S).returncode
 
     with Cluster(LEVEL_0) as cluster:

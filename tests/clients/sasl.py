@@ -13,7 +13,8 @@ import pathlib
 import subprocess
 
 from ask import Client, Refused, accept
-from node import WAIT_S, WEIR, Node, free_port
+from cli import attempt
+from node import WAIT_S, Node, free_port
 
 MODULES = {"PLAIN": "org.apache.kafka.common.security.plain.PlainLoginModule",
            "SCRAM-SHA-256": "org.apache.kafka.common.security.scram.ScramLoginModule",
@@ -143,8 +144,7 @@ class SaslNode(Node):
         """Runs the command line against the SASL listener, with these client properties."""
         path = pathlib.Path(self.data, "client.properties")
         path.write_text("".join(f"{k}={v}\n" for k, v in {"security.protocol": "SASL_PLAINTEXT", **properties}.items()), encoding="utf-8")
-        return subprocess.run([WEIR, *words, "-b", self.secured, "--command-config", str(path)], input=stdin, text=True,
-                              capture_output=True, timeout=WAIT_S, check=False, env={**os.environ, "XDG_CONFIG_HOME": self.data})
+        return attempt(self.secured, *words, "--command-config", str(path), stdin=stdin, env={"XDG_CONFIG_HOME": self.data})
 
     def kcat(self, *settings):
         """Does kcat get the metadata from the SASL listener?"""

@@ -7,9 +7,9 @@ import subprocess
 import certificates
 from certificates import broker_settings, write
 from java_workload import KAFKA, NO_JAVA, PATIENCE_S, has_java
-from node import WAIT_S, WEIR, Tests, missing, run, until
+from node import CLI, WAIT_S, Tests, missing, run, until
 from sasl import SHA_512, entry
-from tls_cluster import cluster_of, protocols, voters
+from tls_cluster import TlsCluster, protocols, voters
 from tls_node import AUTHORIZER
 
 USERS = "admin", "ann", "worker"
@@ -43,7 +43,7 @@ def start(cluster):
 def kcat(cluster, member, user, *arguments, stdin=""):
     settings = ("security.protocol=SASL_SSL", f"sasl.mechanism={SHA_512}", f"sasl.username={user}", f"sasl.password={user}-secret",
                 f"ssl.ca.location={cluster.ca.certificate}", "broker.address.family=v4")
-    return subprocess.run(["kcat", "-b", member.at("CLIENT"), "-m", "30", *(word for s in settings for word in ("-X", s)), *arguments],
+    return subprocess.run(["kcat", "-b", member.at, "-m", "30", *(word for s in settings for word in ("-X", s)), *arguments],
                           input=stdin, capture_output=True, text=True, timeout=WAIT_S, check=False)
 
 
@@ -53,7 +53,7 @@ def transaction(cluster, member, jobs):
 
 
 def work(cluster, member, deliveries):
-    return run(WEIR, "share", "work", "queue", "jobs", "-n", str(deliveries), "-b", member.at("CLIENT"), "--command-config",
+    return run(CLI, "share", "work", "queue", "jobs", "-n", str(deliveries), "-b", member.at, "--command-config",
                properties(cluster, "worker"), "--", "sh", "-c", JOB).decode().split()
 
 
@@ -62,7 +62,7 @@ def has_denial(cluster, member):
 
 
 def everything_outlasts_a_killed_leader():
-    with cluster_of(3) as cluster:
+    with TlsCluster(3) as cluster:
         start(cluster)
         first = cluster.members[0]
         cluster.weir(first, "topic", "create", "--if-not-exists", "jobs", "-p", "1", "-r", "3")
@@ -85,7 +85,7 @@ def everything_outlasts_a_killed_leader():
 
         if has_java():
             transaction(cluster, other, "three\n")
-            read = run(KAFKA, "run", SHARE_CONSUMER, "--bootstrap-server", other.at("CLIENT"), "--topic", "jobs", "--group", "queue",
+            read = run(KAFKA, "run", SHARE_CONSUMER, "--bootstrap-server", other.at, "--topic", "jobs", "--group", "queue",
                        "--max-messages", "1", "--command-config", properties(cluster, "worker"), timeout=PATIENCE_S)
             assert b"three" in read.split(), read
         else:

@@ -3,7 +3,6 @@
 
     secured_rejoin_test.py [part of a test's name]
 """
-import os
 import shutil
 import signal
 import sys
@@ -14,7 +13,7 @@ from certificates import broker_settings
 from http_api import Api, basic
 from node import Tests, free_port, until
 from sasl import SHA_256, SaslClient, entry
-from tls_cluster import cluster_of, is_turned_away, protocols, voters
+from tls_cluster import TlsCluster, is_turned_away, protocols, voters
 from tls_node import AUTHORIZER
 
 CATCHES_UP = "receiving metadata on a connection to a node that cannot be verified yet"
@@ -39,17 +38,17 @@ def with_scram(cluster, *users):
 
 def replace_disk(member):
     member.stop(signal.SIGKILL)
-    shutil.rmtree(member.base)
+    shutil.rmtree(member.data)
 
 
 def rejoins(member):
-    before = member.logged().count('"serving"') if os.path.exists(member.base + ".log") else 0
-    member.start()
+    before = member.logged().count('"serving"')
+    member.begin()
     until(lambda: CATCHES_UP in member.logged() and member.serving() > before, f"node {member.number} rejoins")
 
 
 def cluster_action_by_acl_with_mutual_tls():
-    with cluster_of(4) as cluster:
+    with TlsCluster(4) as cluster:
         founders, new = cluster.members[:3], cluster.members[3]
         first, _, third = founders
         for member in cluster.members:
@@ -57,7 +56,7 @@ def cluster_action_by_acl_with_mutual_tls():
         cluster.set({**SMALL, **protocols(CLIENT="SSL", INTERNAL="SSL", CONTROLLER="SSL"), **broker_settings(cluster.node),
                      "controller.listener.names": "CONTROLLER", "ssl.client.auth": "required",
                      "authorizer.class.name": AUTHORIZER, "super.users": "User:CN=admin;User:CN=node"})
-        cluster.set(voters(founders), founders)
+        cluster.set(voters(founders), members=founders)
         cluster.client.update(broker_settings(cluster.ca.issue("admin")))
         cluster.start(founders)
         cluster.weir(first, "acl", "add", "User:CN=node", "--operation", "ClusterAction", "--cluster")
@@ -66,28 +65,28 @@ def cluster_action_by_acl_with_mutual_tls():
         replace_disk(third)
         for member in founders[:2]:
             member.process.send_signal(signal.SIGSTOP)  # so that the empty node stays empty
-        third.start()
+        third.begin()
         until(lambda: third.logged().count("ready in") == 2, "the empty node listens")
         assert is_turned_away(third, "CONTROLLER", cluster.ca.context(cluster.ca.issue("alice")), "without ClusterAction")
         for member in founders[:2]:
             member.process.send_signal(signal.SIGCONT)
         until(lambda: third.serving() == 2, "the empty node rejoins")
 
-        new.settings["weir.seeds"] = first.at("INTERNAL")
+        new.settings["weir.seeds"] = first.address("INTERNAL")
         rejoins(new)
         cluster.check_replication(cluster.members)
         assert CATCHES_UP in third.logged() and CATCHES_UP not in first.logged()
 
 
 def an_empty_node_does_not_take_missing_acls_for_permission():
-    with cluster_of(2) as cluster:
+    with TlsCluster(2) as cluster:
         first = cluster.members[0]
         for member in cluster.members:
             member.listen("CLIENT", "INTERNAL", "CONTROLLER")
         cluster.set({**SMALL, **protocols(CLIENT="SSL", INTERNAL="SSL", CONTROLLER="SSL"), **broker_settings(cluster.node),
                      **voters(cluster.members), "ssl.client.auth": "required", "authorizer.class.name": AUTHORIZER,
                      "super.users": "User:CN=node", "allow.everyone.if.no.acl.found": "true"})
-        first.start()
+        first.begin()
         until(lambda: "ready in" in first.logged(), "the empty node listens")
         alice = cluster.ca.context(cluster.ca.issue("alice"))
         assert all(is_turned_away(first, listener, alice, "without ClusterAction") for listener in ("CONTROLLER", "INTERNAL"))
@@ -98,7 +97,7 @@ def an_empty_node_does_not_take_missing_acls_for_permission():
 
 def the_password_changed_while_a_node_was_down():
     """Only one other voter is up, so there is no controller until the returning node votes."""
-    with cluster_of(3) as cluster:
+    with TlsCluster(3) as cluster:
         first, second, third = cluster.members
         with_scram(cluster)
         cluster.set({**voters(cluster.members), **jaas("node", "old")})
@@ -109,16 +108,16 @@ def the_password_changed_while_a_node_was_down():
         cluster.set(jaas("node", "new"))
         first.stop()
         second.stop()
-        first.start()
+        first.begin()
         rejoins(third)
         cluster.restart(first)
-        second.start()
+        second.begin()
         cluster.check_replication(cluster.members)
 
 
 def login_at(member, user, password, extensions=""):
     try:
-        with SaslClient(member.at("CLIENT")) as client:
+        with SaslClient(member.at) as client:
             client.scram(user, password, extensions=extensions)
     except Refused:
         return "refused"
@@ -129,7 +128,7 @@ def login_at(member, user, password, extensions=""):
 
 def a_node_that_is_behind_does_not_refuse_users():
     """The user is created while the node is down. It returns with its old disk, and then with an empty one."""
-    with cluster_of(3) as cluster:
+    with TlsCluster(3) as cluster:
         first, second, third = cluster.members
         with_scram(cluster)
         cluster.set({**voters(cluster.members), **jaas("node", "node"), "weir.sasl.failures.per.minute": 1})
@@ -144,7 +143,7 @@ def a_node_that_is_behind_does_not_refuse_users():
             cluster.weir(first, "user", "create", user, stdin="secret\n")
             for member in first, second:
                 member.process.send_signal(signal.SIGSTOP)
-            third.start()
+            third.begin()
             until(lambda n=starts: third.logged().count("ready in") == n, "the node listens")
             assert login_at(third, user, "secret") == login_at(third, "token", "hmac", ",tokenauth=true") == "closed"
             assert Api(port, basic(user, "secret")).raw("GET", "/api/v1/session")[0] == 503
@@ -160,7 +159,7 @@ def a_node_that_is_behind_does_not_refuse_users():
 
 
 def dedicated_controllers_with_one_user_each():
-    with cluster_of(4) as cluster:
+    with TlsCluster(4) as cluster:
         controllers, broker = cluster.members[:3], cluster.members[3]
         with_scram(cluster, *(f"n{member.number}" for member in cluster.members))
         for member in cluster.members:
@@ -176,14 +175,14 @@ def dedicated_controllers_with_one_user_each():
         replace_disk(controllers[2])
         rejoins(controllers[2])
         replace_disk(broker)
-        broker.start()
+        broker.begin()
         until(lambda: broker.serving() == 2, "the broker rejoins")
         until(lambda: cluster.weir(broker, "raft", "status", "-o", "csv").count(",voter,") == 2, "all controllers vote")
 
 
 def a_node_that_lost_its_right_stays_out():
     """It can still be dialed, and the others refuse it all the time, so they would offer if that were enough."""
-    with cluster_of(3) as cluster:
+    with TlsCluster(3) as cluster:
         first, second, third = cluster.members
         with_scram(cluster, "n1", "n2", "n3")
         for member in cluster.members:
@@ -191,12 +190,12 @@ def a_node_that_lost_its_right_stays_out():
         cluster.set({**voters(cluster.members), "authorizer.class.name": AUTHORIZER, "super.users": "User:admin;User:n1;User:n2;User:n3"})
         cluster.start()
         cluster.weir(first, "acl", "add", "User:n1", "--operation", "ClusterAction", "--cluster")
-        cluster.set({"super.users": "User:admin;User:n1;User:n2"}, [first, second])
+        cluster.set({"super.users": "User:admin;User:n1;User:n2"}, members=[first, second])
         third.stop()
         cluster.restart(first)
         cluster.restart(second)
         cluster.weir(first, "topic", "create", "later", "-r", "1")
-        third.start()
+        third.begin()
         until(lambda: "without ClusterAction" in first.logged() and "without ClusterAction" in second.logged(), "the refusals")
         cluster.restart(second, signal.SIGKILL)  # no controller for a while
         assert third.serving() == 1 and not any(CATCHES_UP in member.logged() for member in cluster.members)

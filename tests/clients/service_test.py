@@ -8,7 +8,7 @@ import socket
 import subprocess
 import tempfile
 
-from node import WAIT_S, WEIR, Tests, run
+from node import CLI, WAIT_S, WEIR, Tests, run
 
 
 class Manager:
@@ -45,7 +45,7 @@ def a_service_is_ready_when_clients_are_answered(name, journal):
         try:
             assert manager.hear() == "READY=1"
             at = re.search(r"kafka (\S+)", manager.broker.stdout.readline()).group(1)
-            run(WEIR, "health", "-b", at)
+            run(CLI, "health", "-b", at)
             lines = manager.end().splitlines()
             assert manager.hear() == "STOPPING=1"
             assert lines and all(line.startswith("<6>") == journal for line in lines if " info " in line), lines

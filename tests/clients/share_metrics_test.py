@@ -3,7 +3,7 @@
 from ask import Client
 from batch import batch, record
 from cli import weir
-from metrics_test import numbers, promtool_finds_nothing_wrong
+from metrics import numbers, promtool_finds_nothing_wrong
 from node import Node, Tests, free_port, missing, until
 from share_client import ACCEPT, Member, ack, acquired, heartbeat, queue
 

@@ -2,8 +2,7 @@
 """Whoever changes a share group's settings becomes its owner, on every route. tests/unit/share_rights_test.c has the rules."""
 from acl_cluster import AclCluster, acl, failures, login
 from cli import rows, weir
-from http_api import SPEC, Api, basic, with_console
-from http_login_test import PLAIN_USERS, SCRAM_ADMIN, audited
+from http_api import PLAIN_USERS, SCRAM_ADMIN, SPEC, Api, audited, basic, with_console
 from node import Tests, until
 from sasl import SaslNode
 from tls_node import AUTHORIZER
@@ -15,10 +14,10 @@ def a_forwarded_change_keeps_its_user_and_address():
     """Node 2 is not the controller. The anonymous user creates the queue and reads its status."""
     with AclCluster(["team"], "allow.everyone.if.no.acl.found=true", "share.coordinator.state.topic.num.partitions=1",
                     "share.coordinator.state.topic.replication.factor=1") as cluster:
-        at = cluster.nodes[1].open
+        at = cluster.members[1].open
         weir(at, "share", "create", "mailers", "mail")
         cluster.add(acl("ANONYMOUS", "All Topic", "mail"), acl("team", "Read Topic", "mail", host="192.0.2.1"))
-        with login(cluster.nodes[1].at, "team") as team:
+        with login(cluster.members[1].at, "team") as team:
             assert not failures(team.call("incremental_alter_configs", 1, resources=[{
                 "resource_type": GROUP_RESOURCE, "resource_name": "mailers",
                 "configs": [{"name": "weir.share.ttl.ms", "config_operation": 0, "value": "1"}]}]))

@@ -7,7 +7,8 @@ import uuid
 
 from ask import GROUP, Client, Refused, accept, patiently
 from batch import batch
-from cluster import NODES, PARTITIONS, Cluster, create, wait_for_replicas, weir
+from cli import retry
+from cluster import NODES, PARTITIONS, Cluster, create, wait_for_replicas
 from node import Node, Tests, until
 from share_client import (
     ACCEPT,
@@ -201,7 +202,7 @@ def share_groups_wait_for_the_feature_level():
 
 
 def a_partition_without_a_leader_is_reported(cluster):
-    weir(cluster, "topic", "create", "single", "-p", str(NODES), "-r", "1")
+    retry(cluster.at, "topic", "create", "single", "-p", str(NODES), "-r", "1")
 
     def leaders():
         with Client(cluster.members[0].at) as client:
@@ -230,7 +231,7 @@ def the_coordinator_reaches_every_leader(cluster):
         topic_id = client.topics()["spread"][0]
 
     def at_coordinator(function, *arguments):
-        with Client(next(m.at for m in cluster.members if m.process.poll() is None)) as client:
+        with Client(next(m.at for m in cluster.members if m.is_running())) as client:
             found = accept(client.call("find_coordinator", 4, coordinator_keys=["g"])["coordinators"][0], "coordinator")
         with Client(cluster.members[found["node_id"] - 1].at) as client:
             return function(client, *arguments)

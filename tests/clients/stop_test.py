@@ -4,7 +4,7 @@ what it holds. What it had acknowledged is there at the next start."""
 import os
 import signal
 
-from node import WEIR, Node, Tests, run
+from node import CLI, Node, Tests, run
 
 
 def an_idle_broker_stops_with_status_0():
@@ -15,11 +15,11 @@ def an_idle_broker_stops_with_status_0():
 def a_stop_that_cannot_write_ends_with_status_1_and_says_why():
     with Node() as node:
         topics = f"{node.data}/data/topics"
-        run(WEIR, "topic", "create", "t", "-b", node.at)
+        run(CLI, "topic", "create", "t", "-b", node.at)
         os.rename(topics, f"{topics}.away")
         with open(topics, "w", encoding="ascii"):
             pass  # a file where a folder must be
-        run(WEIR, "produce", "t", "-b", node.at, stdin=b"kept\n")
+        run(CLI, "produce", "t", "-b", node.at, stdin=b"kept\n")
         status = node.end(signal.SIGTERM)
         with open(f"{node.data}/log", encoding="utf-8") as log:
             said = [line for line in log if "stop failed" in line]
@@ -28,7 +28,7 @@ def a_stop_that_cannot_write_ends_with_status_1_and_says_why():
         os.unlink(topics)
         os.rename(f"{topics}.away", topics)
         node.start()
-        assert run(WEIR, "consume", "t", "-b", node.at, "-n", "1", "-o", "%v\\n") == b"kept\n"
+        assert run(CLI, "consume", "t", "-b", node.at, "-n", "1", "-o", "%v\\n") == b"kept\n"
 
 
 if __name__ == "__main__":

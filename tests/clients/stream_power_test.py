@@ -11,7 +11,7 @@ import threading
 from ask import Client
 from batch import batch, record, records
 from disk.mounted import EXT4, OVERLAY, Disk, inside
-from node import WEIR, Node, Tests, run
+from node import CLI, Node, Tests, run
 
 SEED, TURNS, PARTITIONS, VARIANTS = 7, 4, 8, 3
 ROUNDS_BEFORE, ROUNDS_MAX = 8, 300
@@ -110,7 +110,7 @@ def nothing_acknowledged_is_lost(kind, seed, turns):
             node.start()
         assert padded > 0, "no partition wrote directly to its segment"
         node.stop()
-        run(WEIR, "log", "verify", f"{disk.folder}/data")
+        run(CLI, "log", "verify", f"{disk.folder}/data")
 
 
 def main():

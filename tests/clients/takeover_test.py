@@ -11,41 +11,22 @@ import subprocess
 import sys
 import time
 
-from ask import Client, Refused, accept, patiently
-from batch import batch, record, records
-from cluster import PATIENCE_S, Cluster, wait_for_replicas, weir
-from cluster_change_test import partitions_of
-from node import WEIR, Tests, until
-from trouble_test import KAFKA, JavaWriter
-from writer import PARTITIONS, RDKAFKA, Writer, check_all_is_there
+from ask import Client, Refused, patiently
+from batch import batch, records
+from cli import retry
+from cluster import PATIENCE_S, Cluster, wait_for_replicas
+from node import KAFKA, Tests, until
+from replicas import (
+    create_assigned,
+    partitions_of,
+    planned,
+    produce,
+    recover_partitions,
+    wait_for_isr,
+)
+from writer import PARTITIONS, RDKAFKA, JavaWriter, Writer, check_all_is_there
 
 FAILOVER_S = 20  # far more than it takes, on a busy machine
-
-
-def create(cluster, topic, homes, settings=None):
-    with Client(cluster.members[0].at) as client:
-        accept(client.call("create_topics", 7, timeout_ms=PATIENCE_S * 1000, topics=[{
-            "name": topic, "num_partitions": -1, "replication_factor": -1,
-            "configs": [{"name": name, "value": value} for name, value in (settings or {}).items()],
-            "assignments": [{"partition_index": i, "broker_ids": home} for i, home in enumerate(homes)]}])["topics"][0], "create")
-
-
-def wait_for_isr(member, topic, isr):
-    def has_it():
-        with Client(member.at) as client:
-            return any(p["leader_id"] in isr and sorted(p["isr_nodes"]) == isr for p in partitions_of(client, topic)[:1])
-    until(has_it, f"the in-sync replicas of {topic} are not {isr}")
-
-
-def produce(cluster, topic, value, acks=-1):
-    """To partition 0, at whichever running node leads it."""
-    def once():
-        running = [m for m in cluster.members if m.process.poll() is None]
-        with Client(running[0].at) as client:
-            leader = partitions_of(client, topic)[0]["leader_id"]
-        with Client(next((m for m in running if m.number == leader), running[0]).at) as client:
-            return client.produce(topic, 0, batch(records=record(value=value)), acks)
-    return patiently(once)
 
 
 def values(member, topic):
@@ -56,7 +37,7 @@ def values(member, topic):
 def either_replica_continues_alone(cluster, writer_class, count):
     """Each node is a leader of some partitions and a follower of others; one of them is the controller."""
     topic = f"pairs-{writer_class.__name__}"
-    weir(cluster, "topic", "create", topic, "-p", str(PARTITIONS), "-r", "2")
+    retry(cluster.at, "topic", "create", topic, "-p", str(PARTITIONS), "-r", "2")
     wait_for_replicas(cluster, topic, 2)
     writer = writer_class(cluster, topic, count, "retry.backoff.ms=20")
     writer.start()
@@ -101,8 +82,8 @@ def confirms(cluster, asked, topic, partition):
 
 def min_insync_replicas_still_gates_writes(cluster):
     one, two, _ = cluster.members
-    create(cluster, "strict", [[1, 2]], {"min.insync.replicas": "2"})
-    create(cluster, "lax", [[1, 2]])
+    create_assigned(cluster, "strict", [[1, 2]], {"min.insync.replicas": "2"})
+    create_assigned(cluster, "lax", [[1, 2]])
     wait_for_isr(one, "strict", [1, 2])
     wait_for_isr(one, "lax", [1, 2])
     produce(cluster, "strict", b"both")
@@ -123,25 +104,15 @@ def min_insync_replicas_still_gates_writes(cluster):
     produce(cluster, "strict", b"again")
 
 
-def recover(cluster, *options):
-    return subprocess.run([WEIR, "partition", "recover", *options, "-b", cluster.at], stdin=subprocess.DEVNULL,
-                          capture_output=True, text=True, check=False, timeout=PATIENCE_S)
-
-
-def planned(cluster, topic, status):
-    done = recover(cluster, topic, "--dry-run", "-o", "json")
-    return done.returncode == 0 and [row["status"] for row in json.loads(done.stdout)] == [status]
-
-
 def with_weir(cluster, topic):
     plan = {"topic": topic, "partition": 0, "survivor": 2, "end_offset": 1, "discarded_replicas": [1], "unavailable_replicas": [1]}
-    unconfirmed = recover(cluster, topic)
+    unconfirmed = recover_partitions(cluster, topic)
     assert unconfirmed.returncode != 0 and "SURVIVOR" in unconfirmed.stdout and "--yes" in unconfirmed.stderr, unconfirmed
     assert planned(cluster, topic, "planned")
-    done = recover(cluster, topic, "-p", "0", "--yes", "-o", "json")
+    done = recover_partitions(cluster, topic, "-p", "0", "--yes", "-o", "json")
     (row,) = json.loads(done.stdout)
     assert done.returncode == 0 and row == {**plan, "last_epoch": row["last_epoch"], "status": "recovered"}, done
-    again = recover(cluster, topic, "--yes", "-o", "json")
+    again = recover_partitions(cluster, topic, "--yes", "-o", "json")
     assert again.returncode == 0 and json.loads(again.stdout) == [] and "Nothing to recover" in again.stderr, again
 
 
@@ -155,7 +126,7 @@ def with_kafkas_tool(cluster, topic):
 def a_stale_replica_leads_only_when_forced(cluster, force):
     one, two, three = cluster.members
     topic = force.__name__
-    create(cluster, topic, [[1, 2]])
+    create_assigned(cluster, topic, [[1, 2]])
     wait_for_isr(one, topic, [1, 2])
     produce(cluster, topic, b"kept")
     two.end(signal.SIGKILL)
@@ -189,14 +160,14 @@ def a_stale_replica_leads_only_when_forced(cluster, force):
 
 def recovery_says_what_it_cannot_do(cluster):
     one = cluster.members[0]
-    create(cluster, "single", [[1]])
-    assert recover(cluster, "absent").returncode == 4
-    assert recover(cluster, "single", "-p", "9").returncode == 4
-    assert recover(cluster, "single", "-p", "x").returncode == 2
+    create_assigned(cluster, "single", [[1]])
+    assert recover_partitions(cluster, "absent").returncode == 4
+    assert recover_partitions(cluster, "single", "-p", "9").returncode == 4
+    assert recover_partitions(cluster, "single", "-p", "x").returncode == 2
     one.end(signal.SIGKILL)
     try:
         until(lambda: planned(cluster, "single", "no survivor"), "the partition is not shown")
-        done = recover(cluster, "single", "--yes")
+        done = recover_partitions(cluster, "single", "--yes")
         assert done.returncode == 1 and "no usable replica" in done.stderr, done
     finally:
         one.start()

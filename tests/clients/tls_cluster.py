@@ -1,89 +1,68 @@
 """Nodes with several listeners that use TLS, for tests that change their settings between restarts."""
-import os
-import pathlib
 import signal
-import subprocess
-import tempfile
 
 from certificates import Authority, broker_settings, write
-from node import WAIT_S, WEIR, free_port, until
+from cli import retry
+from cluster import Cluster, Member
+from node import free_port, until
 from tls_node import NODE_MAGIC, TlsClient, connect, read_to_end
 
 MARK = "a-record-that-must-stay-secret"
 
 
-class Member:
-    def __init__(self, folder, number):
-        self.number, self.base, self.process = number, os.path.join(folder, str(number)), None
+class TlsMember(Member):
+    def __init__(self, number, folder):
+        super().__init__(number, folder)
         self.ports = {name: free_port() for name in ("CLIENT", "INTERNAL", "CONTROLLER", "SECURE_CONTROLLER")}
-        self.settings = {"node.id": number, "log.dirs": self.base, "weir.cores": 1 + number % 2}
-        self.variables = {}
+        self.settings["weir.cores"] = 1 + number % 2
 
-    def at(self, listener):
+    @property
+    def at(self):
+        return self.address("CLIENT")
+
+    def address(self, listener):
         return f"localhost:{self.ports[listener]}"
 
     def listen(self, *names):
-        self.settings["listeners"] = ",".join(f"{name}://{self.at(name)}" for name in names)
-
-    def start(self):
-        write(self.base + ".properties", "".join(f"{key}={value}\n" for key, value in self.settings.items()))
-        with open(self.base + ".log", "ab") as log:
-            self.process = subprocess.Popen([WEIR, "broker", "-c", self.base + ".properties"], stdout=log, stderr=log,
-                                            env={**os.environ, **self.variables})
-
-    def stop(self, how=signal.SIGTERM):
-        if self.process:
-            self.process.send_signal(how)
-            status, self.process = self.process.wait(WAIT_S), None
-            assert status == 0 or how != signal.SIGTERM, self.logged()[-3000:]
-
-    def logged(self):
-        return pathlib.Path(self.base + ".log").read_text(encoding="utf-8", errors="replace")
+        self.settings["listeners"] = ",".join(f"{name}://{self.address(name)}" for name in names)
 
     def serving(self):
-        """How often it has become ready."""
-        assert self.process.poll() is None, self.logged()[-3000:]
-        return self.logged().count('"serving"')
+        """How many times it has started to serve clients."""
+        return self.log_while_running().count('"serving"')
 
 
-class Cluster:
-    def __init__(self, folder, count):
-        self.folder, self.members = folder, [Member(folder, i + 1) for i in range(count)]
-        self.ca = Authority(folder)
+class TlsCluster(Cluster):
+    """Entering the `with` block starts no node: the test sets the listeners first."""
+
+    def __init__(self, count, folder=None):
+        self.count = count
+        super().__init__(folder=folder)
+        self.ca = Authority(self.folder)
         self.node = self.ca.issue("node")
         self.client = {"security.protocol": "SSL", **broker_settings(self.node)}
 
-    def set(self, settings, members=None):
-        for member in members or self.members:
-            member.settings.update(settings)
+    def make_members(self, binary):
+        return [TlsMember(i + 1, self.folder) for i in range(self.count)]
+
+    def __enter__(self):
+        return self
 
     def start(self, members=None):
         for member in members or self.members:
-            member.start()
+            member.begin()
         for member in members or self.members:
             until(member.serving, f"node {member.number} serves")
 
     def restart(self, member, how=signal.SIGTERM):
         before = member.serving()
         member.stop(how)
-        member.start()
+        member.begin()
         until(lambda: member.serving() > before, f"node {member.number} serves again")
 
-    def weir(self, member, *command, stdin=None):
-        """Tries until it succeeds."""
+    def weir(self, member, *command, **how):
+        """Repeats a command with the client's settings until it succeeds."""
         file = write(self.folder + "/client.properties", "".join(f"{key}={value}\n" for key, value in self.client.items()))
-        results = []
-
-        def succeeds():
-            results.append(subprocess.run([WEIR, *command, "-b", member.at("CLIENT"), "--command-config", file],
-                                          input=stdin, capture_output=True, text=True, timeout=WAIT_S, check=False))
-            return results[-1].returncode == 0
-
-        try:
-            until(succeeds, command)
-        except AssertionError as error:
-            raise AssertionError(results[-1].stderr) from error
-        return results[-1].stdout
+        return retry(member.at, *command, "--command-config", file, **how)
 
     def check_replication(self, brokers, topic="t"):
         """With min.insync.replicas at the maximum, an acknowledgement shows that the leader reaches the others."""
@@ -94,25 +73,8 @@ class Cluster:
         assert self.weir(brokers[-1], "consume", topic, "-e").count(MARK + "\n") >= 6
 
 
-def cluster_of(count):
-    with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
-        cluster = Cluster(folder, count)
-        try:
-            yield cluster
-            for member in cluster.members:
-                member.stop()
-        except Exception:
-            for member in cluster.members:
-                if member.process:
-                    print(f"---- node {member.number}\n{member.logged()[-2500:]}")
-            raise
-        finally:
-            for member in cluster.members:
-                member.stop(signal.SIGKILL)
-
-
 def voters(members, listener="CONTROLLER"):
-    return {"controller.quorum.voters": ",".join(f"{m.number}@{m.at(listener)}" for m in members),
+    return {"controller.quorum.voters": ",".join(f"{m.number}@{m.address(listener)}" for m in members),
             "controller.listener.names": listener}
 
 
@@ -126,7 +88,7 @@ def is_turned_away(member, listener, context, words):
     before = member.logged().count(words)
 
     def attempt():
-        with TlsClient(member.at(listener), context).socket if context else connect(member.at(listener)) as connection:
+        with TlsClient(member.address(listener), context).socket if context else connect(member.address(listener)) as connection:
             connection.sendall(NODE_MAGIC)
             assert read_to_end(connection) == b""
         return member.logged().count(words) > before

@@ -10,30 +10,27 @@ import certificates
 from certificates import broker_settings, write
 from node import Tests, free_port, until
 from sasl import entry
-from tls_cluster import MARK, cluster_of, is_turned_away, protocols, voters
+from tls_cluster import MARK, TlsCluster, is_turned_away, protocols, voters
 from tls_node import AUTHORIZER
 
 
-@contextlib.contextmanager
-
-
 def certificates_and_acls_admit_nodes_and_nobody_else():
-    with cluster_of(4) as cluster:
+    with TlsCluster(4) as cluster:
         founders, late = cluster.members[:3], cluster.members[3]
         for member in cluster.members:
             member.listen("CLIENT", "INTERNAL", "CONTROLLER")
         cluster.set({**protocols(CLIENT="SSL", INTERNAL="SSL", CONTROLLER="SSL"), **broker_settings(cluster.node),
                      "controller.listener.names": "CONTROLLER", "ssl.client.auth": "required",
                      "authorizer.class.name": AUTHORIZER, "super.users": "User:CN=node"})
-        cluster.set(voters(founders), founders)
+        cluster.set(voters(founders), members=founders)
         cluster.start(founders)
         alice = cluster.ca.context(cluster.ca.issue("alice"))
         assert is_turned_away(founders[0], "CLIENT", cluster.ca.context(cluster.node), "only for clients")
         assert is_turned_away(founders[0], "INTERNAL", alice, "without ClusterAction")
         assert is_turned_away(founders[0], "CONTROLLER", alice, "without ClusterAction")
 
-        late.settings.update({"weir.seeds": founders[1].at("INTERNAL"), **broker_settings(cluster.ca.issue("late"))})
-        late.start()
+        late.settings.update({"weir.seeds": founders[1].address("INTERNAL"), **broker_settings(cluster.ca.issue("late"))})
+        late.begin()
         until(lambda: "without ClusterAction" in founders[1].logged(), "the new node is refused")
         cluster.weir(founders[0], "acl", "add", "User:CN=late", "--operation", "ClusterAction", "--cluster")
         until(late.serving, "the new node serves")
@@ -41,14 +38,14 @@ def certificates_and_acls_admit_nodes_and_nobody_else():
 
 
 def a_node_with_the_wrong_name_in_its_certificate_is_not_dialed():
-    with cluster_of(2) as cluster:
+    with TlsCluster(2) as cluster:
         first, second = cluster.members
         for member in cluster.members:
             member.listen("INTERNAL")
         cluster.set({**protocols(INTERNAL="SSL"), **broker_settings(cluster.ca.issue("elsewhere", names="DNS:elsewhere"))})
-        second.settings["weir.seeds"] = first.at("INTERNAL")
+        second.settings["weir.seeds"] = first.address("INTERNAL")
         cluster.start([first])
-        second.start()
+        second.begin()
         until(lambda: "hostname mismatch" in second.logged(), "the mismatch is logged")
         cluster.set({"ssl.endpoint.identification.algorithm": ""})
         cluster.restart(first)
@@ -86,7 +83,7 @@ class Tap:
 
 def records_stay_encrypted_beside_a_plaintext_controller_listener():
     login = entry("SCRAM-SHA-512", 'username="node" password="node-secret"')
-    with cluster_of(3) as cluster:
+    with TlsCluster(3) as cluster:
         taps = [Tap(member.ports["CONTROLLER"]) for member in cluster.members]
         for member in cluster.members:
             member.listen("CLIENT", "INTERNAL", "CONTROLLER")
@@ -107,14 +104,14 @@ def records_stay_encrypted_beside_a_plaintext_controller_listener():
 
 
 def a_dedicated_controller_needs_no_credentials_for_brokers():
-    with cluster_of(3) as cluster:
+    with TlsCluster(3) as cluster:
         controller, *brokers = cluster.members
         jaas = write(cluster.folder + "/jaas.conf", "KafkaServer { " + entry("PLAIN", 'username="node" password="s" user_node="s"') + " };")
         controller.listen("CONTROLLER")
         cluster.set({**voters([controller]), "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.controller.protocol": "PLAIN"})
-        cluster.set({"process.roles": "controller", "listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT"}, [controller])
+        cluster.set({"process.roles": "controller", "listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT"}, members=[controller])
         cluster.set({**protocols(CLIENT="SSL", INTERNAL="SSL", CONTROLLER="SASL_PLAINTEXT"), **broker_settings(cluster.node),
-                     "process.roles": "broker", "ssl.client.auth": "required"}, brokers)
+                     "process.roles": "broker", "ssl.client.auth": "required"}, members=brokers)
         for member in brokers:
             member.listen("CLIENT", "INTERNAL")
         for member in cluster.members:
@@ -127,7 +124,7 @@ def a_dedicated_controller_needs_no_credentials_for_brokers():
 
 
 def rolling_restarts_secure_a_running_cluster():
-    with cluster_of(3) as cluster:
+    with TlsCluster(3) as cluster:
         members, written = cluster.members, []
 
         def roll(settings, *listeners):

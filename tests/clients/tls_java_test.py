@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Stores made by Java's keytool, and Kafka's Java client with a client certificate."""
 import os
-import pathlib
 import shlex
 import shutil
 import subprocess
@@ -10,11 +9,9 @@ import tempfile
 import certificates
 from ask import Client
 from certificates import PASSWORD, Authority, read, write
-from node import Tests, missing, run
-from tls_node import AUTHORIZER, TlsNode
-from tls_test import refusal_to_start
+from node import KAFKA, Tests, missing, run
+from tls_node import AUTHORIZER, TlsNode, refusal_to_start
 
-KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
 RECORDS = 300
 QUIET_JVM = "-J-XX:TieredStopAtLevel=1"
 

@@ -6,10 +6,11 @@
 node.at is a plaintext listener, and node.secured the one named SSL.
 """
 import pathlib
+import shutil
 import socket
 import ssl
 
-from ask import Client
+from ask import Client, Refused
 from node import WAIT_S, Node, free_port
 
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
@@ -64,3 +65,23 @@ def is_served(address, context):
         return True
     except (ConnectionError, ssl.SSLError):
         return False
+
+
+def refusal_to_start(settings):
+    node = TlsNode(settings)
+    try:
+        node.start()
+    except RuntimeError as error:
+        return str(error)
+    finally:
+        node.kill9()
+        shutil.rmtree(node.data)
+    raise AssertionError(f"the broker started with {list(settings)}")
+
+
+def refusal(function, *arguments):
+    try:
+        function(*arguments)
+    except Refused as error:
+        return error
+    raise AssertionError(f"{function.__name__} was not refused")

@@ -12,10 +12,16 @@ import tempfile
 import certificates
 from ask import BROKER, Client
 from certificates import PASSWORD, Authority, broker_settings, openssl, read, write
-from node import WAIT_S, WEIR, Tests, until
-from tls_cluster import cluster_of, protocols, voters
-from tls_node import AUTHORIZER, TlsClient, TlsNode, is_served
-from tls_test import refusal, refusal_to_start
+from node import CLI, WAIT_S, Tests, until
+from tls_cluster import TlsCluster, protocols, voters
+from tls_node import (
+    AUTHORIZER,
+    TlsClient,
+    TlsNode,
+    is_served,
+    refusal,
+    refusal_to_start,
+)
 
 try:
     from cryptography import x509
@@ -54,7 +60,7 @@ def revocation_list(authority, *revoked, days=7, signer=None):
 
 
 def tls_findings(address, *options):
-    done = subprocess.run([WEIR, "cluster", "health", "-b", address, "-o", "json", *options], capture_output=True, text=True,
+    done = subprocess.run([CLI, "cluster", "health", "-b", address, "-o", "json", *options], capture_output=True, text=True,
                           timeout=WAIT_S, check=False)
     found = [row for row in json.loads(done.stdout or "[]") if row["check"] == "tls"]
     assert done.returncode != 0 or not found, done
@@ -142,7 +148,7 @@ def revoked_clients_are_cut_off(folder):
             settings = {"security.protocol": "SSL", **broker_settings(ann), "ssl.crl.location": write(ca.base + ".own", text),
                         "enable.ssl.certificate.verification": verifies}
             file = write(ca.base + ".properties", "".join(f"{key}={value}\n" for key, value in settings.items()))
-            done = subprocess.run([WEIR, "topic", "list", "-b", node.secured, "--command-config", file], capture_output=True, text=True,
+            done = subprocess.run([CLI, "topic", "list", "-b", node.secured, "--command-config", file], capture_output=True, text=True,
                                   timeout=WAIT_S, check=False)
             assert done.returncode == status and (status != 5 or "revoked" in done.stderr), done
 
@@ -180,7 +186,7 @@ def an_unusable_list_stops_the_start(folder):
 
 
 def a_node_keeps_a_certificate_that_the_others_accept(_):
-    with cluster_of(3) as cluster:
+    with TlsCluster(3) as cluster:
         ca, (first, second, third) = cluster.ca, cluster.members
         own = {member: ca.issue(f"node{member.number}", "/CN=node") for member in cluster.members}
         lists = write(ca.base + ".crl", revocation_list(ca))
@@ -194,10 +200,10 @@ def a_node_keeps_a_certificate_that_the_others_accept(_):
         cluster.weir(first, "cluster", "health")
 
         def findings():
-            return tls_findings(second.at("CLIENT"), "--command-config", cluster.folder + "/client.properties")
+            return tls_findings(second.at, "--command-config", cluster.folder + "/client.properties")
 
         def serial(listener):
-            with TlsClient(first.at(listener), ca.context(cluster.node)) as client:
+            with TlsClient(first.address(listener), ca.context(cluster.node)) as client:
                 return client.serial()
 
         before = serial("INTERNAL")
@@ -205,7 +211,7 @@ def a_node_keeps_a_certificate_that_the_others_accept(_):
                                (ca.issue("unmapped", "/O=node"), "no rule"), (ca.issue("renamed"), "User:renamed lacks ClusterAction")):
             write(own[first].pem, read(renewed.pem))
             until(lambda words=words: words in findings(), words)
-            assert serial("INTERNAL") == serial("CONTROLLER") == before and is_served(first.at("CLIENT"), ca.context(cluster.node))
+            assert serial("INTERNAL") == serial("CONTROLLER") == before and is_served(first.at, ca.context(cluster.node))
         cluster.weir(second, "acl", "add", "renamed", "--operation", "ClusterAction", "--cluster", "--host", "127.0.0.0/8", "--host", "::1")
         until(lambda: not findings() and serial("INTERNAL") != before, "the renewal")
 
@@ -215,7 +221,7 @@ def a_node_keeps_a_certificate_that_the_others_accept(_):
 
 
 def a_broker_checks_the_certificate_that_it_shows_to_controllers(_):
-    with cluster_of(2) as cluster:
+    with TlsCluster(2) as cluster:
         controller, broker = cluster.members
         own = cluster.ca.issue("broker", "/CN=node")
         controller.listen("CONTROLLER")
@@ -229,9 +235,9 @@ def a_broker_checks_the_certificate_that_it_shows_to_controllers(_):
         for renewed, words in ((Authority(cluster.folder, "other").issue("foreign", "/CN=node"), "local issuer"),
                                (cluster.ca.issue("renamed"), "lacks ClusterAction")):
             write(own.pem, read(renewed.pem))
-            until(lambda words=words: words in tls_findings(broker.at("INTERNAL")), words)
+            until(lambda words=words: words in tls_findings(broker.address("INTERNAL")), words)
         write(own.pem, right)
-        until(lambda: not tls_findings(broker.at("INTERNAL")), "the end of the finding")
+        until(lambda: not tls_findings(broker.address("INTERNAL")), "the end of the finding")
 
 
 def main():

@@ -13,32 +13,21 @@ import tempfile
 import threading
 
 import certificates
-from ask import BROKER, Client, Refused, api
+from ask import BROKER, Client, api
 from batch import batch, record
 from certificates import PASSWORD, Authority, broker_settings, read, write
 from node import WAIT_S, Tests, missing, run, until
 from sasl import entry
-from tls_node import AUTHORIZER, TlsClient, TlsNode, connect, is_served, read_to_end
-
-
-def refusal_to_start(settings):
-    node = TlsNode(settings)
-    try:
-        node.start()
-    except RuntimeError as error:
-        return str(error)
-    finally:
-        node.kill9()
-        shutil.rmtree(node.data)
-    raise AssertionError(f"the broker started with {list(settings)}")
-
-
-def refusal(function, *arguments):
-    try:
-        function(*arguments)
-    except Refused as error:
-        return error
-    raise AssertionError(f"{function.__name__} was not refused")
+from tls_node import (
+    AUTHORIZER,
+    TlsClient,
+    TlsNode,
+    connect,
+    is_served,
+    read_to_end,
+    refusal,
+    refusal_to_start,
+)
 
 
 def every_store_format_is_read(ca, server):

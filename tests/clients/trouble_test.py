@@ -8,7 +8,6 @@ Before that, single troubles: clients must not stay with, or wait for, a node th
     trouble_test.py [seconds]        WEIR_SEED=N repeats the choice of troubles
 """
 import os
-import pathlib
 import random
 import subprocess
 import sys
@@ -16,25 +15,20 @@ import time
 
 from ask import Client, Refused, accept, patiently
 from batch import batch, record
-from cluster import NODES, wait_for_replicas, weir
-from cluster_change_test import partitions_of
+from cli import retry
+from cluster import NODES, wait_for_replicas
 from disk.mounted import inside
 from lab.machines import ALSO, PROGRAMS, Lab
-from node import Tests, until
-from writer import PARTITIONS, RDKAFKA, Writer, check_all_is_there
+from node import KAFKA, Tests, until
+from replicas import partitions_of
+from writer import PARTITIONS, RDKAFKA, JavaWriter, Writer, check_all_is_there
 
-KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
 ROUND_S, LAST_S, GAP_S, END_S = 40, 8, 3, 180
 COUNT = 12000  # records of each writer in a round
 ENDLESS, MORE, LEAVE_S = 1 << 30, 2000, 30  # a writer that goes on has so many more acknowledged in that time
 WAIT_S, LARGE_BYTES = 8, 500000
 ATTEMPTS_S = 2  # in which a node tries to connect again
 WORST = 0.1    # of the troubles: all nodes die
-
-
-class JavaWriter(Writer):
-    program = (KAFKA, "run", str(pathlib.Path(__file__).with_name("JavaWriter.java")))
-    defaults = ("pause.ms=2", "delivery.timeout.ms=600000")
 
 
 def writers():
@@ -80,7 +74,7 @@ def nothing_is_lost(lab, kinds, dice, number):
     replicas = {**dict.fromkeys(topics, NODES), f"pairs-{number}": 2}
     topics[f"pairs-{number}"] = "librdkafka"
     for topic in topics:
-        weir(lab, "topic", "create", topic, "-p", str(PARTITIONS), "-r", str(replicas[topic]))
+        retry(lab.at, "topic", "create", topic, "-p", str(PARTITIONS), "-r", str(replicas[topic]))
         wait_for_replicas(lab, topic, replicas[topic])
     running = {topic: kinds[kind](lab, topic, COUNT, "linger.ms=5") for topic, kind in topics.items()}
     try:
@@ -100,7 +94,7 @@ def nothing_is_lost(lab, kinds, dice, number):
     for topic, writer in running.items():
         wait_for_replicas(lab, topic, replicas[topic])
         check_all_is_there(lab, topic, writer.acked, COUNT)
-        weir(lab, "topic", "delete", topic, "--yes")
+        retry(lab.at, "topic", "delete", topic, "--yes")
 
 
 def create_led_by_the_first(topic, machines):
@@ -130,7 +124,7 @@ def a_producer_leaves_a_node_that_is_cut_off(lab, kind, writer_of):
         writer.process.kill()
         leader.heal()
     wait_for_replicas(lab, topic, NODES)
-    weir(lab, "topic", "delete", topic, "--yes")
+    retry(lab.at, "topic", "delete", topic, "--yes")
 
 
 def refusal(request, *arguments):
@@ -170,9 +164,9 @@ def a_consumer_is_sent_away_from_a_replica_that_gets_no_records(lab, why):
             assert time.monotonic() - began < WAIT_S, "its fetch has waited to its end"
         finally:
             leader.heal()
-    weir(lab, "cluster", "health")  # a full broker needs a moment to notice the space
+    retry(lab.at, "cluster", "health")  # a full broker needs a moment to notice the space
     wait_for_replicas(lab, topic, NODES)
-    weir(lab, "topic", "delete", topic, "--yes")
+    retry(lab.at, "topic", "delete", topic, "--yes")
 
 
 def no_batch_waits_for_a_leader_that_is_gone(lab):
@@ -189,8 +183,8 @@ def no_batch_waits_for_a_leader_that_is_gone(lab):
                 assert refusal(client.produce, "alone", 0, batch()) == "NOT_LEADER_OR_FOLLOWER", "it was passed on"
         finally:
             leader.heal()
-    weir(lab, "cluster", "health")  # until it passes: a request whose answer is lost is made twice, and fails the second time
-    weir(lab, "topic", "delete", "alone", "--yes")
+    retry(lab.at, "cluster", "health")  # until it passes: a request whose answer is lost is made twice, and fails the second time
+    retry(lab.at, "topic", "delete", "alone", "--yes")
 
 
 def main():

@@ -1,35 +1,23 @@
 #!/usr/bin/env python3
 """`weir txn ...`: what is open, what waits for it, what hangs; and how an operator ends it. The names in it are hostile."""
 import json
-import os
-import pathlib
 import signal
 import subprocess
 import time
 
 from ask import Client, accept, patiently
 from batch import batch, record
+from cli import NOT_FOUND, OK, REFUSED, USAGE, weir
 from cluster import Cluster, create
-from node import WAIT_S, WEIR, Node, Tests, missing, until
+from node import KAFKA, WAIT_S, WEIR, Node, Tests, missing, until
 from transaction_client import Producer, refused, repeat, stable_end
 from writer import PARTITIONS
 
-OK, REFUSED, USAGE, NOT_FOUND = 0, 1, 2, 4
-KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")
 HOSTILE = "\x1b[31m\"row\",\n[a*]'; \u202e\\"
 
 
-def weir(node, *arguments, expect=OK):
-    """(standard output, standard error) of a command that must end so."""
-    done = subprocess.run([WEIR, *arguments], stdin=subprocess.DEVNULL, capture_output=True, timeout=WAIT_S, check=False,
-                          env=dict(os.environ, WEIR_BOOTSTRAP=node.at))
-    told = done.stdout.decode(), done.stderr.decode()
-    assert done.returncode == expect, f"{arguments}: status {done.returncode}, not {expect}\n{told}"
-    return told
-
-
 def out(node, *arguments):
-    return weir(node, *arguments)[0]
+    return weir(node.at, *arguments)[0]
 
 
 def rows(node, *arguments):
@@ -46,11 +34,11 @@ def nothing_is_there_at_first(node):
     assert rows(node, "txn", "list") == []
     assert out(node, "txn", "list", "--hanging", "5m", "-o", "name") == ""
     for verb in (["describe"], ["abort", "--yes"]):
-        assert "there is no transactional id pay" in weir(node, "txn", *verb, "pay", expect=NOT_FOUND)[1]
-        assert "producer 7" in weir(node, "txn", *verb, "--producer", "7", expect=NOT_FOUND)[1]
-    assert "name the transaction" in weir(node, "txn", "abort", expect=USAGE)[1]
-    assert "needs one of: list describe abort" in weir(node, "txn", expect=USAGE)[1]
-    assert "expected a duration" in weir(node, "txn", "list", "--hanging", "long", expect=USAGE)[1]
+        assert "there is no transactional id pay" in weir(node.at, "txn", *verb, "pay", expect=NOT_FOUND)[1]
+        assert "producer 7" in weir(node.at, "txn", *verb, "--producer", "7", expect=NOT_FOUND)[1]
+    assert "name the transaction" in weir(node.at, "txn", "abort", expect=USAGE)[1]
+    assert "needs one of: list describe abort" in weir(node.at, "txn", expect=USAGE)[1]
+    assert "expected a duration" in weir(node.at, "txn", "list", "--hanging", "long", expect=USAGE)[1]
 
 
 def an_open_transaction_is_shown_with_what_waits_for_it(node):
@@ -85,14 +73,14 @@ def an_operator_aborts_one(node):
     with Client(node.at) as client:
         producer = Producer(client, "stuck")
         producer.send("pay", 1, b"never")
-        assert "--yes" in weir(node, "txn", "abort", "stuck", expect=USAGE)[1]
+        assert "--yes" in weir(node.at, "txn", "abort", "stuck", expect=USAGE)[1]
         assert out(node, "txn", "abort", "stuck", "--dry-run") == "stuck: Ongoing, 1 partition, 1 record blocked\n"
         assert row(node, "stuck")["state"] == "Ongoing"
         assert rows(node, "txn", "abort", "stuck", "--yes") == [
             {"transactional_id": "stuck", "producer_id": producer.id, "result": "aborted"}]
         assert stable_end(client, "pay", 1) == client.end_of("pay", 1)
         assert refused(producer.end, True) == "PRODUCER_FENCED"
-        assert "has no open transaction" in weir(node, "txn", "abort", "stuck", "--yes", expect=REFUSED)[1]
+        assert "has no open transaction" in weir(node.at, "txn", "abort", "stuck", "--yes", expect=REFUSED)[1]
 
 
 def names_do_not_break_out(node):

@@ -14,10 +14,11 @@ import signal
 import sys
 
 from ask import Client, accept, patiently
-from cluster import NODES, create, wait_for_replicas, weir
-from cluster_change_test import move, write_meanwhile
+from cli import retry
+from cluster import NODES, create, wait_for_replicas
 from node import WEIR, Tests, until
 from releases import LAST, LATEST_LEVEL, LEVEL_0
+from replicas import move, write_meanwhile
 from transaction_client import Producer, repeat
 from writer import RDKAFKA
 
@@ -46,11 +47,11 @@ def old_and_new_work_together(cluster, step):
     topic = f"mixed-{step}"
     create(cluster, topic)
     wait_for_replicas(cluster, topic, NODES)
-    weir(cluster, "produce", topic, "a", "b", "-p", "0")
+    retry(cluster.at, "produce", topic, "a", "b", "-p", "0")
     move(cluster, topic, HOMES[step])
-    weir(cluster, "cluster", "balance", "--yes")
+    retry(cluster.at, "cluster", "balance", "--yes")
     for member in cluster.members:
-        assert weir(member, "consume", topic, "--from", "start", "--to", "end").split() == ["a", "b"], member.number
+        assert retry(member.at, "consume", topic, "--from", "start", "--to", "end").split() == ["a", "b"], member.number
     patiently(commit, cluster, step + 1)
 
 

@@ -1,9 +1,10 @@
 """A librdkafka producer that records what was acknowledged, and the check that all of it can be read."""
 import os
+import pathlib
 import subprocess
 import threading
 
-from node import WEIR, run
+from node import KAFKA, WEIR, run
 
 RDKAFKA = os.path.join(os.path.dirname(WEIR), "weir_rdkafka")
 PARTITIONS = 4
@@ -64,3 +65,8 @@ def check_all_is_there(node, topic, acked, count):
     assert not lost, (f"{len(lost)} acknowledged records lost or moved, the first: {lost[0]}, "
                       f"acknowledged at {acked[lost[0]]}, found at {there.get(lost[0])}")
     assert len(there) == count, f"{len(there)} records, not {count}"
+
+
+class JavaWriter(Writer):
+    program = (KAFKA, "run", str(pathlib.Path(__file__).with_name("JavaWriter.java")))
+    defaults = ("pause.ms=2", "delivery.timeout.ms=600000")

@@ -16,12 +16,12 @@ sys.path.insert(0, str(HERE.parent / "clients"))
 if __name__ == "__main__":
     os.environ["WEIR"] = sys.argv[1]
 sys.dont_write_bytecode = True
-import takeover_test as pairs
+import replicas
 import three_nodes
 from ask import TOPIC
-from cluster import weir
-from cluster_change_test import partitions_of
+from cli import retry
 from node import WEIR, run, until
+from replicas import partitions_of
 
 ARCHIVE = HERE / "format-4.tar.xz"
 # In this format time switched off counts, and the archive gets older every day.
@@ -45,17 +45,17 @@ def feature_level(client):
 
 def wait_for_both_replicas(cluster):
     for topic, home in HOMES.items():
-        pairs.wait_for_isr(cluster.members[2], topic, home)
+        replicas.wait_for_isr(cluster.members[2], topic, home)
 
 
 def listed(cluster, *command):
-    return json.loads(weir(cluster, *command, "-o", "json"))
+    return json.loads(retry(cluster.at, *command, "-o", "json"))
 
 
 def write_security(cluster):
     run(WEIR, "user", "create", USER, "-b", cluster.at, stdin=b"a password for this archive\n")
-    weir(cluster, "acl", "add", USER, "--role", "producer", "--topic", QUEUE)
-    weir(cluster, "quota", "set", f"producer_byte_rate={QUOTA_BYTES}", "--user", USER)
+    retry(cluster.at, "acl", "add", USER, "--role", "producer", "--topic", QUEUE)
+    retry(cluster.at, "quota", "set", f"producer_byte_rate={QUOTA_BYTES}", "--user", USER)
 
 
 def check_security(cluster):
@@ -67,16 +67,16 @@ def check_security(cluster):
 
 def write_queue(cluster):
     """One record is accepted, one is rejected, and two wait."""
-    weir(cluster, "share", "create", WORKERS, QUEUE, "--attempts", "10")
-    weir(cluster, "produce", QUEUE, "good", "bad")
+    retry(cluster.at, "share", "create", WORKERS, QUEUE, "--attempts", "10")
+    retry(cluster.at, "produce", QUEUE, "good", "bad")
     run(WEIR, "share", "work", WORKERS, QUEUE, "-n", "2", "--reject-on", "1", "-b", cluster.at, "--", "grep", "-q", "good")
-    weir(cluster, "produce", QUEUE, "ordinary")
-    weir(cluster, "produce", QUEUE, "urgent", "--priority", "9")
+    retry(cluster.at, "produce", QUEUE, "ordinary")
+    retry(cluster.at, "produce", QUEUE, "urgent", "--priority", "9")
 
 
 def check_queue(cluster):
     """Each call uses up one attempt of the urgent record, and releases it."""
-    until(lambda: weir(cluster, "consume", f"dlq.{WORKERS}", "--from", "start", "--to", "end").split() == ["bad"])
+    until(lambda: retry(cluster.at, "consume", f"dlq.{WORKERS}", "--from", "start", "--to", "end").split() == ["bad"])
     until(lambda: [s["lag"] for s in listed(cluster, "share", "status", WORKERS)] == [2])
     first = run(WEIR, "share", "work", WORKERS, QUEUE, "-n", "1", "-b", cluster.at, "--", "sh", "-c", "cat; exit 1")
     assert first == b"urgent", first
@@ -86,20 +86,20 @@ def write_more(cluster, client):
     one, two, _ = cluster.members
     until(lambda: feature_level(client) == 1)
     client.create(STAMPED, 1, STAMPED_SETTINGS)
-    pairs.produce(cluster, STAMPED, b"stamped")
+    replicas.produce(cluster, STAMPED, b"stamped")
     for topic, home in HOMES.items():
-        pairs.create(cluster, topic, [home])
+        replicas.create_assigned(cluster, topic, [home])
     wait_for_both_replicas(cluster)
     for topic in HOMES:
-        pairs.produce(cluster, topic, b"both")
+        replicas.produce(cluster, topic, b"both")
     two.end(signal.SIGKILL)
     for topic in HOMES:
-        pairs.produce(cluster, topic, b"alone")
+        replicas.produce(cluster, topic, b"alone")
     one.end(signal.SIGKILL)
     two.start()
-    until(lambda: pairs.planned(cluster, FORCED, "planned"))
-    weir(cluster, "partition", "recover", FORCED, "--yes")
-    pairs.produce(cluster, FORCED, VALUES[FORCED][-1])
+    until(lambda: replicas.planned(cluster, FORCED, "planned"))
+    retry(cluster.at, "partition", "recover", FORCED, "--yes")
+    replicas.produce(cluster, FORCED, VALUES[FORCED][-1])
     one.start()
     wait_for_both_replicas(cluster)
     write_security(cluster)
@@ -113,11 +113,11 @@ def check(cluster):
     assert feature_level(client) >= 1
     wait_for_both_replicas(cluster)
     for topic, values in VALUES.items():
-        assert weir(cluster, "consume", topic, "--from", "start", "--to", "end").encode().splitlines() == values, topic
+        assert retry(cluster.at, "consume", topic, "--from", "start", "--to", "end").encode().splitlines() == values, topic
     assert partitions_of(client, FORCED)[0]["leader_epoch"] >= FORCED_EPOCH_MIN
     found = client.settings(TOPIC, STAMPED)
     assert {key: found[key][0] for key in STAMPED_SETTINGS} == STAMPED_SETTINGS
-    assert weir(cluster, "consume", STAMPED, "--from", "start", "--to", "end").split() == ["stamped"]
+    assert retry(cluster.at, "consume", STAMPED, "--from", "start", "--to", "end").split() == ["stamped"]
     check_security(cluster)
     check_queue(cluster)
 

@@ -24,7 +24,7 @@ if __name__ == "__main__":
     os.environ["WEIR"] = sys.argv[1]
 sys.dont_write_bytecode = True
 import three_nodes
-from cluster import weir
+from cli import retry
 from format_4 import AGELESS, CENTURY_MS, listed
 from node import WEIR, free_port, run, until
 from sasl import SHA_256, entry
@@ -50,8 +50,8 @@ def secure(cluster, ports=None):
     """Gives each node the listener USERS. cluster.users is its bootstrap address."""
     addresses = [f"127.0.0.1:{port}" for port in ports or [free_port() for _ in cluster.members]]
     for member, at in zip(cluster.members, addresses, strict=True):
-        file = pathlib.Path(cluster.folder, f"{member.number}.properties")
-        file.write_text(file.read_text().replace("listeners=PLAINTEXT:", f"listeners=USERS://{at},PLAINTEXT:"))
+        for key in "listeners", "advertised.listeners":
+            member.settings[key] = f"USERS://{at},{member.settings[key]}"
     cluster.users = types.SimpleNamespace(at=",".join(addresses))
     cluster.login = pathlib.Path(cluster.folder, f"{USER}.properties")
     cluster.login.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={SHA_256}\nsasl.jaas.config={jaas(USER)}\n")
@@ -67,7 +67,7 @@ def unpacked(binary=WEIR, archive=ARCHIVE):
 
 
 def as_user(cluster, *command):
-    return weir(cluster.users, *command, "--command-config", str(cluster.login))
+    return retry(cluster.users.at, *command, "--command-config", str(cluster.login))
 
 
 def once_as_user(cluster, *command, script=None, **how):
@@ -86,7 +86,7 @@ def dead_letters(cluster, group):
 
 def create_queue(cluster, name, *options):
     as_user(cluster, "share", "create", name, name, *options)
-    weir(cluster, "topic", "alter", name, "-c", f"weir.queue.delay.max.ms={CENTURY_MS}", "-c", f"weir.queue.dedup.ms={CENTURY_MS}")
+    retry(cluster.at, "topic", "alter", name, "-c", f"weir.queue.delay.max.ms={CENTURY_MS}", "-c", f"weir.queue.dedup.ms={CENTURY_MS}")
 
 
 def write_queues(cluster):
@@ -109,7 +109,7 @@ def write_queues(cluster):
 
 def write_more(cluster, _):
     run(WEIR, "user", "create", USER, "-b", cluster.at, stdin=b"a password for this archive\n")
-    weir(cluster, "acl", "add", USER, "--operation", "All", "--prefixed", "--topic", "q.", "--topic", "dlq.q.", "--group", "q.")
+    retry(cluster.at, "acl", "add", USER, "--operation", "All", "--prefixed", "--topic", "q.", "--topic", "dlq.q.", "--group", "q.")
     write_queues(cluster)
     check(cluster)
     until(lambda: len({file.parts[-5] for file in pathlib.Path(cluster.folder).glob("*/topics/q.orders/*/*.lanes")}) == 3)

@@ -16,7 +16,8 @@ sys.path.insert(0, str(HERE.parent / "clients"))
 sys.dont_write_bytecode = True
 import format_2
 from ask import ON_ITS_WAY, TOPIC, Client, accept, patiently
-from cluster import NODES, Cluster, Member, weir
+from cli import retry
+from cluster import NODES, Cluster, PlainMember
 from format_1 import without_owner
 from node import WEIR, until
 from transaction_client import Producer, committed, repeat, stable_end
@@ -44,7 +45,7 @@ class AnyNode(Client):
     def call_each(self, name, version, fields):
         error = None
         for member in self.cluster.members:
-            if member.process.poll() is None:
+            if member.is_running():
                 with Client(member.at) as client:
                     answer = client.call(name, version, **fields)
                 error = next((e for e in (*ON_ITS_WAY, "UNKNOWN_TOPIC_OR_PARTITION") if f"'{e}'" in repr(answer)), None)
@@ -54,14 +55,7 @@ class AnyNode(Client):
 
     def create(self, topic, partitions, settings=None, replicas=NODES):
         options = [word for key, value in (settings or {}).items() for word in ("-c", f"{key}={value}")]
-        weir(self.cluster, "topic", "create", topic, "-p", str(partitions), "-r", str(replicas), *options)
-
-
-def configure(cluster, *settings):
-    for member in cluster.members:
-        with open(f"{cluster.folder}/{member.number}.properties", "a", encoding="utf-8") as file:
-            file.write("\n".join((*settings, "")))
-    return cluster
+        retry(self.cluster.at, "topic", "create", topic, "-p", str(partitions), "-r", str(replicas), *options)
 
 
 def restart(cluster, how):
@@ -76,10 +70,10 @@ def restart(cluster, how):
 
 class Recorded(Cluster):
     def make_members(self, binary):
-        members = [Member(i + 1, self.folder, VOTER_PORTS, binary) for i in range(NODES)]
+        members = [PlainMember(i + 1, self.folder, VOTER_PORTS, binary) for i in range(NODES)]
         for member, port in zip(members, CLIENT_PORTS, strict=True):
-            file = pathlib.Path(f"{self.folder}/{member.number}.properties")
-            file.write_text(file.read_text().replace(":" + member.at.partition(":")[2], f":{port}"))
+            for key in "listeners", "advertised.listeners":
+                member.settings[key] = member.settings[key].replace(":" + member.at.partition(":")[2], f":{port}")
             member.at = f"127.0.0.1:{port}"
         return members
 
@@ -133,8 +127,8 @@ def after_the_stop(client):
 
 def write(archive, more=None, settings=(), prepare=lambda cluster: cluster):
     """Runs $WEIR. prepare(cluster) runs before the nodes start. more(cluster, client) adds content; it leaves all nodes running."""
-    with configure(prepare(Recorded()), *SETTINGS, *settings, "log.cleaner.backoff.ms=100",
-                   "log.segment.delete.delay.ms=0") as cluster:
+    with prepare(Recorded()).set(*SETTINGS, *settings, "log.cleaner.backoff.ms=100",
+                                 "log.segment.delete.delay.ms=0") as cluster:
         client = AnyNode(cluster)
         before_the_stop(cluster, client)
         restart(cluster, signal.SIGTERM)
@@ -149,7 +143,7 @@ def write(archive, more=None, settings=(), prepare=lambda cluster: cluster):
             member.end(signal.SIGKILL)
         with tarfile.open(archive, "w:xz", preset=9) as packed:
             for member in cluster.members:
-                packed.add(f"{cluster.folder}/{member.number}", str(member.number), filter=without_owner)
+                packed.add(member.data, str(member.number), filter=without_owner)
         for member in cluster.members:
             member.start()
         check(cluster)
@@ -161,7 +155,7 @@ def write(archive, more=None, settings=(), prepare=lambda cluster: cluster):
 
 def unpacked(archive, *settings, binary=WEIR):
     """A cluster on the archive's data, on other ports. It is not started yet."""
-    cluster = configure(Cluster(binary), *SETTINGS, "log.retention.check.interval.ms=100", *settings)
+    cluster = Cluster(binary).set(*SETTINGS, "log.retention.check.interval.ms=100", *settings)
     shutil.unpack_archive(archive, cluster.folder)
     return cluster
 
@@ -169,7 +163,7 @@ def unpacked(archive, *settings, binary=WEIR):
 def records_in(cluster, topic):
     """[(offset, key, value)] of each partition."""
     found = [[] for _ in range(PARTITIONS)]
-    for line in weir(cluster, "consume", topic, "--from", "start", "-e", "-o", "jsonl").splitlines():
+    for line in retry(cluster.at, "consume", topic, "--from", "start", "-e", "-o", "jsonl").splitlines():
         r = json.loads(line)
         found[r["partition"]].append((r["offset"], r["key"].encode(), None if r["value"] is None else r["value"].encode()))
     return found

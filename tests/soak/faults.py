@@ -12,14 +12,14 @@ def kill(soak):
     soak.announce(f"kill -9 node {member.number}")
     member.stop(signal.SIGKILL)
     time.sleep(soak.random.uniform(*DOWN_S))
-    member.start()
+    member.begin()
 
 
 def kill_all(soak):
     soak.announce("kill -9 all nodes")
     soak.cluster.close()
     for member in soak.cluster.members:
-        member.start()
+        member.begin()
 
 
 def stall(soak):
@@ -34,9 +34,9 @@ def restart(soak):
     member = soak.random.choice(soak.cluster.members)
     soak.announce(f"restart node {member.number}")
     # A process that has only just started has no signal handler yet.
-    soak.cluster.run("health", at=member.at("CLIENT"))
+    soak.cluster.run("health", at=member.at)
     member.stop()
-    member.start()
+    member.begin()
 
 
 def move(soak):
@@ -54,9 +54,9 @@ def replace_disk(soak):
     soak.announce(f"replace the disk of node {member.number}")
     soak.wait_for_health()
     member.stop(signal.SIGKILL)
-    shutil.rmtree(member.base)
-    member.start()
-    soak.cluster.run("health", "--ready", at=member.at("CLIENT"))
+    shutil.rmtree(member.data)
+    member.begin()
+    soak.cluster.run("health", "--ready", at=member.at)
     soak.wait_for_health()
 
 

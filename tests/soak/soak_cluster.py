@@ -7,9 +7,9 @@ import time
 import urllib.request
 
 from certificates import broker_settings, write
-from node import WEIR, free_port
+from node import CLI, free_port
 from sasl import SHA_256, entry
-from tls_cluster import Cluster, protocols, voters
+from tls_cluster import TlsCluster, protocols, voters
 from tls_node import AUTHORIZER
 
 USERS = "admin", "node", "app", "guest"
@@ -27,11 +27,11 @@ SETTINGS = {
        for name, ms in (("heartbeat.interval.ms", 1000), ("session.timeout.ms", 10000))}}
 
 
-class SoakCluster(Cluster):
+class SoakCluster(TlsCluster):
     """`patience_s` bounds every wait. `watch` is called during each, and may raise."""
 
     def __init__(self, folder, patience_s):
-        super().__init__(str(folder), 3)
+        super().__init__(3, str(folder))
         self.patience_s, self.watch = patience_s, lambda: None
         self.metrics = [f"127.0.0.1:{free_port()}" for _ in self.members]
         for member, metrics in zip(self.members, self.metrics, strict=True):
@@ -39,7 +39,6 @@ class SoakCluster(Cluster):
             member.settings["weir.metrics.listener"] = metrics
         self.set({**SETTINGS, **voters(self.members), **protocols(CLIENT="SASL_SSL", INTERNAL="SASL_SSL", CONTROLLER="SASL_SSL"),
                   **broker_settings(self.node), "sasl.jaas.config": self.jaas("node"), "super.users": "User:admin;User:node"})
-        self.at = ",".join(member.at("CLIENT") for member in self.members)
         for user in USERS:
             write(self.login(user), f"bootstrap.servers={self.at}\nsecurity.protocol=SASL_SSL\nsasl.mechanism={SHA_256}\n"
                   f"ssl.truststore.type=PEM\nssl.truststore.location={self.ca.certificate}\nsasl.jaas.config={self.jaas(user)}\n")
@@ -78,7 +77,7 @@ class SoakCluster(Cluster):
 
     def attempt(self, *command, user="admin", at=None, stdin=""):
         try:
-            return subprocess.run([WEIR, *map(str, command), "-b", at or self.at, "--command-config", self.login(user)],
+            return subprocess.run([CLI, *map(str, command), "-b", at or self.at, "--command-config", self.login(user)],
                                   input=stdin, capture_output=True, text=True, timeout=self.patience_s, check=False)
         except subprocess.TimeoutExpired as error:
             raise AssertionError(f"waited {self.patience_s} s for `weir {' '.join(map(str, command))}` to exit") from error

@@ -73,8 +73,7 @@ def start(count: int) -> Iterator[Nodes]:
             yield Nodes({1: node.at}, http, [node.pid()])
         return
     cluster = Cluster()
-    with open(f"{cluster.folder}/1.properties", "a", encoding="utf-8") as file:
-        file.write(f"weir.http.listener={http}\n")
+    cluster.members[0].set(f"weir.http.listener={http}")
     with cluster:
         yield Nodes({m.number: m.at for m in cluster.members}, http, [m.process.pid for m in cluster.members])
 

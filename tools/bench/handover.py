@@ -25,7 +25,8 @@ from collections.abc import Callable
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent.parent / "tests" / "clients"))
 import cluster as cluster_helpers
-from cluster import NODES, PATIENCE_S, Cluster, Member, weir
+from cli import retry
+from cluster import NODES, PATIENCE_S, Cluster, Member
 from servers import ROOT, load_program, run
 
 BEFORE_S, AFTER_S, LONGEST_S = 0.3, 1.5, 5
@@ -70,17 +71,17 @@ class Writer(threading.Thread):
 
 
 def leader(cluster: Cluster, topic: str) -> Member:
-    rows = json.loads(weir(cluster, "partition", "list", topic, "-o", "json"))
+    rows = json.loads(retry(cluster.at, "partition", "list", topic, "-o", "json"))
     return cluster.members[rows[0]["leader"] - 1]
 
 
 def elect(cluster: Cluster, _: str) -> None:
-    weir(cluster, "cluster", "balance", "--yes")
+    retry(cluster.at, "cluster", "balance", "--yes")
 
 
 def move(cluster: Cluster, topic: str) -> None:
     first = leader(cluster, topic).number % NODES
-    weir(cluster, "partition", "move", topic, "--onto", f"{first + 1},{(first + 1) % NODES + 1}")
+    retry(cluster.at, "partition", "move", topic, "--onto", f"{first + 1},{(first + 1) % NODES + 1}")
 
 
 def stop(cluster: Cluster, topic: str) -> None:
@@ -101,7 +102,7 @@ def settle(cluster: Cluster, topic: str, replicas: int) -> None:
 def measure(cluster: Cluster, change: Callable[[Cluster, str], None], client: str, times: int) -> list[float]:
     topic, gaps = change.__name__, []
     replicas = REPLICAS[topic]
-    weir(cluster, "topic", "create", topic, "-p", "1", "-r", str(replicas))
+    retry(cluster.at, "topic", "create", topic, "-p", "1", "-r", str(replicas))
     writer = Writer(cluster, topic, client)
     writer.start()
     try:

@@ -24,7 +24,8 @@ from collections.abc import Callable
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent.parent / "tests" / "clients"))
 from ask import Client, api, patiently
 from batch import batch
-from cluster import Cluster, weir
+from cli import retry
+from cluster import Cluster
 from servers import Weir, cpu_seconds, memory_mib
 
 TOPICS_PER_REQUEST, PARTITIONS_PER_TOPIC = 1000, 1000
@@ -60,7 +61,7 @@ def idle(args: argparse.Namespace) -> dict[str, float]:
 def replicas(args: argparse.Namespace) -> dict[str, float]:
     with Cluster() as cluster:
         for first in range(0, args.logs, PARTITIONS_PER_TOPIC):
-            weir(cluster, "topic", "create", f"idle-{first}", "-p", str(min(PARTITIONS_PER_TOPIC, args.logs - first)), "-r", "3")
+            retry(cluster.at, "topic", "create", f"idle-{first}", "-p", str(min(PARTITIONS_PER_TOPIC, args.logs - first)), "-r", "3")
         time.sleep(SETTLE_S)
         before = {member.process.pid: cpu_seconds(member.process.pid) for member in cluster.members}
         time.sleep(IDLE_S)

@@ -26,7 +26,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent.parent / "
 import cluster as cluster_helpers
 from ask import Client, Refused
 from batch import batch, record
-from cluster import NODES, PATIENCE_S, weir
+from cli import retry
+from cluster import NODES, PATIENCE_S
 from disk.mounted import inside
 from lab.machines import ALSO, PROGRAMS, Lab, Machine
 
@@ -103,7 +104,7 @@ def main() -> None:
     cluster_helpers.PARTITIONS = 1
     with Lab() as lab:
         for trouble in [args.only] if args.only else TROUBLES:
-            weir(lab, "topic", "create", trouble, "-p", "1", "-r", str(NODES))
+            retry(lab.at, "topic", "create", trouble, "-p", "1", "-r", str(NODES))
             for state, quiet_s in QUIET_S.items():
                 gaps = [measure(lab, trouble, trouble, quiet_s) for _ in range(args.times)]
                 print(f"{trouble:5} {state}: median {statistics.median(gaps):.0f} ms, longest {max(gaps):.0f} ms "

@@ -29,12 +29,12 @@ def address(number):
 
 class Machine(Member):
     def __init__(self, number, folder, binary=WEIR):
-        super().__init__(number, folder, [CONTROLLER_PORT] * NODES, binary)
+        super().__init__(number, folder, binary)
         self.name, self.host = f"node{number}", address(number)
         self.at = f"{self.host}:{PORT}"
         self.before = ("ip", "netns", "exec", self.name)
         self.set_network()
-        self.disk = f"{folder}/{number}"
+        self.disk = self.data
         os.mkdir(self.disk)
         run("mount", "-t", "tmpfs", "-o", f"size={DISK_MEBIBYTES}m", "weir-test", self.disk)
 
@@ -49,15 +49,12 @@ class Machine(Member):
     def write_settings(self):
         """Each machine has the same ports, at an address of its own."""
         voters = ",".join(f"{n}@{address(n)}:{CONTROLLER_PORT}" for n in range(1, NODES + 1))
-        with open(f"{self.folder}/{self.number}.properties", "w", encoding="utf-8") as file:
-            file.write(f"process.roles=broker,controller\nnode.id={self.number}\ncontroller.quorum.voters={voters}\n"
-                       f"listeners=PLAINTEXT://{self.host}:{PORT},CONTROLLER://{self.host}:{CONTROLLER_PORT}\n"
-                       f"controller.listener.names=CONTROLLER\nlog.dirs={self.disk}/data\n"
-                       "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n"
-                       "offsets.topic.replication.factor=3\nlog.segment.bytes=4000000\nfile.delete.delay.ms=1000\n"
-                       "metadata.log.max.record.bytes.between.snapshots=20000\n")
-
-    # ---- what goes wrong ----
+        self.set(f"process.roles=broker,controller\ncontroller.quorum.voters={voters}\n"
+                 f"listeners=PLAINTEXT://{self.host}:{PORT},CONTROLLER://{self.host}:{CONTROLLER_PORT}\n"
+                 f"controller.listener.names=CONTROLLER\nlog.dirs={self.disk}/data\n"
+                 "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n"
+                 "offsets.topic.replication.factor=3\nlog.segment.bytes=4000000\nfile.delete.delay.ms=1000\n"
+                 "metadata.log.max.record.bytes.between.snapshots=20000\n")
 
     def drop(self, chain, *match):
         run(*self.before, "iptables", "-A", chain, *match, "-j", "DROP")
