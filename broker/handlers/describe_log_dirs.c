@@ -6,6 +6,7 @@
 #include "broker/handlers/handler.h"
 
 #include "base/mem.h"
+#include "base/version.h"
 #include "broker/core/node.h"
 #include "broker/partition/maintenance.h"
 #include "broker/queues/share_stop.h"
@@ -190,6 +191,9 @@ void handle_describe_log_dirs(struct request *rq, const struct describe_log_dirs
     int32_t most = rq->image == NULL ? 0 : (all ? image_topic_count(rq->image) : in->topics.len);
     int32_t count = 0;
 
+    if (in->weir_version) {
+        out->weir_version = bytes_of(weir_version);
+    }
     if (in->weir_tls) {
         add_tls_problems(rq, out);
     }

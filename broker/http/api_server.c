@@ -9,6 +9,7 @@
 #include "broker/http/api_server.h"
 
 #include "base/base64.h"
+#include "base/version.h"
 #include "broker/controller/registration.h"
 #include "broker/core/node.h"
 #include "broker/http/http_login.h"
@@ -140,7 +141,7 @@ static void respond_session(struct api_request_state *v)
         &rq->arena,
         "{\"node\":%d,\"version\":\"%s\"%.*s,\"login_required\":%s,\"login_methods\":[%.*s],\"can_"
         "write\":%s,\"can_read_records\":%s}\n",
-        zero->node->broker_id, WEIR_VERSION,
+        zero->node->broker_id, weir_version,
         BYTES_ARG(text.text.len == 0 || text.failed ? BYTES(",\"user\":null")
                                                     : buf_view(&text.text)),
         boolean(v->methods.is_required), BYTES_ARG(bytes_slice(methods, 1, methods.len)),

@@ -575,6 +575,7 @@ components:
         behind: {type: [integer, "null"]}
         bytes: {type: [integer, "null"]}
         disk_free: {type: [integer, "null"]}
+        version: {type: string, description: '"unknown" if the node is down or older than 0.2.0.'}
     ClusterId:
       required: [cluster_id]
       properties:

@@ -4,6 +4,7 @@
  */
 #include "broker/metrics/metrics_node.h"
 
+#include "base/version.h"
 #include "broker/core/node.h"
 #include "broker/security/node_tls.h"
 #include "schema/dispatch.h"
@@ -135,7 +136,7 @@ static void write_identity(struct metrics_text *out, const struct node *n)
 
     (void)snprintf(id, sizeof(id), "%d", n->broker_id);
     metrics_text_label(out, "node_id", bytes_of(id));
-    metrics_text_label(out, "version", BYTES(WEIR_VERSION));
+    metrics_text_label(out, "version", bytes_of(weir_version));
     gauge(out, "weir_build_info", "always 1; the labels name this node and its version", 1);
     metrics_text_unlabel(out);
 }

@@ -138,9 +138,11 @@ static void query_disk(struct cli *c, struct cluster_node *n, bool with_sizes)
 
     describe_log_dirs_request_init(&rq);
     rq.topics.len = with_sizes ? -1 : 0;
+    rq.weir_version = true;
     if (client_do(c->client, &call, c->arena) != OK || rs.error_code != KAFKA_NONE) {
         return;
     }
+    n->version = rs.weir_version;
     n->bytes = with_sizes ? 0 : -1;
     for (int32_t i = 0; i < rs.results.len; i++) {
         const struct describe_log_dirs_response_result *dir = &rs.results.at[i];

@@ -24,6 +24,7 @@ struct cluster_node {
     struct bytes rack; /* null if the node has no rack */
     enum node_state state;
     const char *why;         /* the connection error for NODE_SILENT, else "" */
+    struct bytes version;    /* empty: unknown, as for Kafka and for Weir before 0.2.0 */
     int32_t leads, replicas; /* numbers of partitions that it leads and hosts */
     int32_t behind;          /* number of its replicas that are out of sync */
     int64_t bytes;           /* total size of its replicas; -1: unknown */

@@ -2,6 +2,7 @@
  *
  * WHY      The parser uses the same rows, so the help cannot list an option that a command does not accept.
  */
+#include "base/version.h"
 #include "tools/cli/cli_internal.h"
 #include "tools/records/record_pattern.h"
 
@@ -137,6 +138,6 @@ int command_help(struct cli *c)
 int command_version(struct cli *c)
 {
     (void)c;
-    (void)printf("weir %s, speaks the protocol of Kafka 4.4\n", WEIR_VERSION);
+    (void)printf("weir %s, speaks the protocol of Kafka 4.4\n", weir_version);
     return CLI_OK;
 }

@@ -5,6 +5,7 @@
  *          help does not list it.
  * FORMS    man, man-settings: roff. commands, settings: tables in Markdown. sample: server.properties.
  */
+#include "base/version.h"
 #include "broker/config/config.h"
 #include "tools/cli/cli_internal.h"
 #include "tools/records/record_pattern.h"
@@ -87,7 +88,7 @@ static void roff_command(const struct cli_command *command)
 
 static void man(void)
 {
-    (void)printf(".TH WEIR 1 \"\" \"weir %s\" \"User Commands\"\n", WEIR_VERSION);
+    (void)printf(".TH WEIR 1 \"\" \"weir %s\" \"User Commands\"\n", weir_version);
     (void)printf(".SH NAME\nweir \\- Kafka-compatible streaming server and command line\n");
     (void)printf(
         ".SH SYNOPSIS\n.B weir\n.I NOUN\n[\\fIVERB\\fR] [\\fIARGUMENTS\\fR] "
@@ -124,7 +125,7 @@ static void man(void)
 
 static void man_settings(void)
 {
-    (void)printf(".TH WEIR.PROPERTIES 5 \"\" \"weir %s\" \"File Formats\"\n", WEIR_VERSION);
+    (void)printf(".TH WEIR.PROPERTIES 5 \"\" \"weir %s\" \"File Formats\"\n", weir_version);
     (void)printf(".SH NAME\nweir.properties \\- broker settings for weir(1)\n");
     (void)printf(
         ".SH DESCRIPTION\nOne setting per line, as in the server.properties of Apache "

@@ -80,7 +80,7 @@ static struct bytes feature_level_text(struct cli *c)
 
     api_versions_request_init(&rq);
     rq.client_software_name = BYTES("weir");
-    rq.client_software_version = BYTES(WEIR_VERSION);
+    rq.client_software_version = BYTES("1");
     if (client_do(c->client, &call, c->arena) != OK) {
         return BYTES("");
     }
@@ -104,7 +104,8 @@ int command_cluster_status(struct cli *c)
         {"RACK", "rack", CLI_TEXT},           {"STATE", "state", CLI_TEXT},
         {"ROLE", "role", CLI_TEXT},           {"LEADS", "leads", CLI_NUMBER},
         {"REPLICAS", "replicas", CLI_NUMBER}, {"BEHIND", "behind", CLI_NUMBER},
-        {"SIZE", "bytes", CLI_SIZE},          {"DISK-FREE", "disk_free", CLI_SIZE}};
+        {"SIZE", "bytes", CLI_SIZE},          {"DISK-FREE", "disk_free", CLI_SIZE},
+        {"VERSION", "version", CLI_TEXT}};
     struct cluster_nodes n;
     int exit = c->embedding != NULL && c->embedding->skips_sizes
                    ? cluster_nodes_load(c, &n)
@@ -133,6 +134,7 @@ int command_cluster_status(struct cli *c)
         cli_cell_number(t, at->behind);
         cell_known(t, at->bytes);
         cell_known(t, at->disk_free);
+        cli_cell(t, at->version.len > 0 ? at->version : BYTES("unknown"));
     }
     return cli_table_end(t);
 }
