@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/calls/broker_call.h"
 #include "broker/clients/admission.h"
 #include "broker/clients/connection.h"
 #include "broker/clients/forward.h"
@@ -61,8 +62,8 @@
 #include "broker/replica/raft_group_full_disk.h"
 #include "broker/replica/raft_group_rebuild.h"
 #include "broker/security/audit.h"
-#include "broker/security/broker_call.h"
 #include "broker/security/credential_maintenance.h"
+#include "broker/security/entry.h"
 #include "broker/security/handshake.h"
 #include "broker/security/node_tls.h"
 #include "broker/security/peer_login.h"
@@ -193,7 +194,7 @@ static const struct peer_handler takers[] = {
     {.kind = PEER_FAREWELL, .take = broker_watch_take_farewell},
     {.kind = PEER_PRODUCE, .asked = forward_serve_produce},
     {.kind = PEER_CALL, .asked = broker_call_serve_peer},
-    {.kind = PEER_STATS, .asked = http_stats_requested},
+    {.kind = PEER_STATS, .asked = broker_call_serve_old_stats},
     {.kind = PEER_SNAPSHOT, .asked = metadata_snapshot_requested},
     {.kind = PEER_RAFT, .take = raft_groups_take, .changed = raft_groups_peer_changed},
     {.kind = PEER_FORMATION, .asked = formation_serve, .changed = formation_peer_changed},
@@ -212,6 +213,8 @@ static const struct peer_handler takers[] = {
     {.kind = PEER_LEADERSHIP, .take = leadership_requested, .changed = leadership_peer_changed},
     {.kind = PEER_LEADERS, .take = leader_updates_take, .changed = leader_updates_peer_changed},
 };
+
+static const struct call_checks call_checks = {request_enter_call, request_finish_call};
 
 static uint64_t us_of_ms(int64_t ms)
 {
@@ -255,6 +258,7 @@ enum err node_new(const struct node_options *options, struct node **out)
     n->part_count = COUNT_OF(parts);
     n->machines = machines;
     n->machine_count = COUNT_OF(machines);
+    n->call_checks = &call_checks;
     n->peer_takers = takers;
     n->peer_handler_count = COUNT_OF(takers);
     n->broker_id = (int32_t)config_i64(options->config, CONFIG_NODE_ID);

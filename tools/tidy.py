@@ -27,8 +27,8 @@ LAYERS = {
 }
 # The folder of broker/ on which each of the others stands: it may include that one, and what that one may include.
 # The files of broker/ itself and of broker/cluster/ put a node together and include all of them.
-STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "replica", "metadata": "image", "security": "metadata",
-             "controller": "security", "partition": "controller", "clients": "controller", "queues": "partition",
+STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "replica", "metadata": "image", "calls": "metadata",
+             "security": "calls", "controller": "security", "partition": "controller", "clients": "controller", "queues": "partition",
              "coordinators": "queues", "metrics": "coordinators", "http": "metrics", "handlers": "coordinators"}
 LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|wire|varint)\.h",
                "tools": r"broker/(broker_main|http/api_exchange|cluster/quorum_rebuild|config/(config|config_value|properties))\.h"}  # `weir broker`

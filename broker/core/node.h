@@ -79,6 +79,7 @@ struct node {
     int machine_count;
     const struct peer_handler *peer_takers; /* broker/peers/peers.h */
     int peer_handler_count;
+    const struct call_checks *call_checks; /* broker/calls/broker_call.h */
     int32_t
         unclean_ends;  /* of the data directory, this start's included; broker/cluster/identity.h */
     bool ends_unsaved; /* this start's is not in the directory yet */

@@ -104,7 +104,7 @@ void handle_api_versions(struct request *rq, const struct api_versions_request *
     out->api_keys.len = 0;
     for (int32_t i = 0; i < room; i++) {
         const struct api_info *api = dispatch_rows[i].api;
-        if (request_may_use(rq, api)) {
+        if (api->key < API_OWN_FIRST && request_may_use(rq, api)) {
             out->api_keys.at[out->api_keys.len++] =
                 (struct api_versions_response_api_key){.api_key = api->key,
                                                        .min_version = api->advertise_from,

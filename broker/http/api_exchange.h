@@ -14,8 +14,6 @@ enum {
     API_BODY_BYTES_MAX = 2 << 20,
     API_RESPONSE_BYTES_MAX = 16 << 20,
     API_ANY_NODE = -1,
-    /* In place of an API key: the node's counters as a JSON object (broker/http/node_stats.h). It checks no ACL. */
-    API_NODE_STATS = -1,
 };
 
 struct api_call {

@@ -79,14 +79,6 @@ static void call_ended(struct broker_call *call, enum err e)
     reply(job, e);
 }
 
-static void stats_ended(struct stats_call *call, enum err e, struct bytes json)
-{
-    struct api_job *job = CONTAINER_OF(call, struct api_job, stats);
-
-    job->request.response = arena_copy(&job->call_arena, json);
-    reply(job, job->call_arena.exhausted ? ERR_NOMEM : e);
-}
-
 static void start_call(struct core *zero, struct api_job *job, uint64_t timeout_us)
 {
     const struct api_call *current = &job->current;
@@ -128,13 +120,7 @@ static void request_arrived(struct core *zero, struct core_job *request_message)
     uint64_t timeout_us =
         MIN((uint64_t)job->current.timeout_ms * US_PER_MS, job->until_us - zero->now_us);
     job->is_calling = true;
-    if (job->current.api == API_NODE_STATS) {
-        job->stats =
-            (struct stats_call){.done = stats_ended, .summaries = &job->jobs->stats_summaries};
-        stats_call_start(zero, job->current.node, timeout_us, &job->stats);
-    } else {
-        start_call(zero, job, timeout_us);
-    }
+    start_call(zero, job, timeout_us);
 }
 
 /* ---- on the helper thread ---- */
@@ -271,7 +257,6 @@ void api_job_cancel(struct api_job *job)
     job->is_cancelled = true;
     if (job->is_calling) {
         broker_call_cancel(&job->call);
-        stats_call_cancel(&job->stats);
         reply(job, ERR_AGAIN);
     }
 }
@@ -286,7 +271,6 @@ enum err api_jobs_open(struct core *zero, struct api_jobs *jobs)
 
 void api_jobs_free(struct api_jobs *jobs)
 {
-    stats_summaries_free(&jobs->stats_summaries);
     if (jobs->messenger == NULL) {
         return;
     }

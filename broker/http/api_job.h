@@ -6,9 +6,8 @@
  */
 #pragma once
 
+#include "broker/calls/broker_call.h"
 #include "broker/http/api_exchange.h"
-#include "broker/http/node_stats.h"
-#include "broker/security/broker_call.h"
 #include "broker/security/login.h"
 
 enum {
@@ -26,7 +25,6 @@ struct api_jobs {
     struct core *core;
     struct env_lane *lanes[API_JOB_KINDS], *messenger;
     struct list all[API_JOB_KINDS];
-    struct list stats_summaries; /* summaries in progress; see broker/http/node_stats.h */
     /* Users that are over a quota. Kafka throttles by pausing the connection, but HTTP clients can open a new one. */
     struct api_throttle {
         uint64_t key, until_us;
@@ -60,7 +58,6 @@ struct api_job {
     struct arena call_arena;
     /* Used only by core 0. */
     struct broker_call call;
-    struct stats_call stats;
     bool is_calling, is_cancelled;
 };
 

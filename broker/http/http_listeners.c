@@ -193,15 +193,6 @@ const char *http_listeners_url(const struct core *zero)
                : zero->http->url;
 }
 
-void http_stats_requested(struct core *c, const struct peer_message *m, struct peer_request *q)
-{
-    (void)m;
-    if (c->index == 0 && c->http == NULL) {
-        c->http = mem_zalloc(1, sizeof(*c->http));
-    }
-    stats_respond(c, c->http == NULL ? NULL : &c->http->api.jobs.stats_summaries, q);
-}
-
 void http_listeners_stop(struct core *zero)
 {
     struct http_listeners *l = zero->http;

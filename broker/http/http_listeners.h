@@ -17,8 +17,6 @@ enum { METRICS_CLIENTS_MAX = 16, HTTP_CLIENTS_MAX = 64, HTTP_URL_BYTES = ENV_HOS
 enum err http_listeners_open(struct core *zero);
 /* Returns the console's URL for a local browser, or "" if there is no console. Constant once the cores are running. */
 const char *http_listeners_url(const struct core *zero);
-/* Handles a PEER_STATS request from another node; see broker/http/node_stats.h. */
-void http_stats_requested(struct core *c, const struct peer_message *m, struct peer_request *q);
 /* Stops listening, and ends all connections. */
 void http_listeners_stop(struct core *zero);
 /* Call after all cores have stopped. */

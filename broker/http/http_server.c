@@ -9,9 +9,9 @@
 
 #include "base/mem.h"
 #include "base/transport.h"
+#include "broker/calls/broker_call.h"
 #include "broker/core/acceptor.h"
 #include "broker/security/audit.h"
-#include "broker/security/broker_call.h"
 #include "broker/security/handshake.h"
 #include "broker/security/login.h"
 #include "broker/security/node_tls.h"

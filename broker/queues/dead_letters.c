@@ -7,9 +7,9 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/calls/broker_produce.h"
 #include "broker/queues/share_format.h"
 #include "broker/queues/share_leader.h"
-#include "broker/security/broker_produce.h"
 #include "broker/security/owner.h"
 #include "protocol/batch_builder.h"
 

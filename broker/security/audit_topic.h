@@ -7,10 +7,10 @@
  */
 #pragma once
 
+#include "broker/calls/broker_produce.h"
 #include "broker/core/caller.h"
 #include "broker/image/config_view.h"
 #include "broker/image/internal_topics.h"
-#include "broker/security/broker_produce.h"
 
 /* The only caller that may create the topic and write to it. Other writes of a node, such as dead letters, have targets that clients
  * choose. */

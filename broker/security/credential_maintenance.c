@@ -7,7 +7,7 @@
 #include "broker/security/credential_maintenance.h"
 
 #include "base/log.h"
-#include "broker/security/broker_call.h"
+#include "broker/calls/broker_call.h"
 #include "broker/security/delegation_tokens.h"
 #include "broker/security/sasl_internal.h"
 #include "broker/security/scram_users.h"

@@ -6,6 +6,7 @@
 
 #include "broker/security/access.h"
 #include "broker/security/audit.h"
+#include "broker/security/quota.h"
 #include "schema/dispatch.h"
 
 static struct bytes resource_name(const struct request *rq, const struct dispatch_need *need)
@@ -40,4 +41,20 @@ void request_enter(struct request *rq, const struct dispatch_row *row)
     } else if (rq->caller.checks == CALLER_UNCHECKED || check_needs(rq, row)) {
         row->handle(rq, rq->in, rq->out);
     }
+}
+
+void request_enter_call(struct request *rq, const struct dispatch_row *row, bool is_of_client)
+{
+    uint64_t began_us = is_of_client ? quota_request_begins(rq) : 0;
+
+    request_enter(rq, row);
+    quota_request_handled(rq, began_us);
+}
+
+void request_finish_call(struct request *rq, const struct dispatch_row *row, bool is_of_client)
+{
+    if (is_of_client) {
+        quota_request_ends(rq, row);
+    }
+    audit_request(rq, row);
 }

@@ -4,7 +4,7 @@ import os
 
 from access import entry_needs, has_field
 from emit_messages import HEAD
-from schema import Mistake
+from schema import OWN_KEY_FIRST, Mistake
 
 
 def served(house, folder):
@@ -61,13 +61,9 @@ def dispatch_c(house, apis):
     place = {a.key: i for i, a in enumerate(house.apis)}
     text += "const struct dispatch_row dispatch_rows[] = {\n"
     text += "".join(row(a, place[a.key]) for a in apis) + "    {0},\n};\n\n"
-    keys = (apis[-1].key + 1) if apis else 0
-    rows = "".join(f"    [API_{a.c_name.upper()}] = {i + 1},\n" for i, a in enumerate(apis)) or "    0,\n"
-    text += f"/* Place in dispatch_rows by key, plus 1. */\nstatic const uint8_t places[] = {{\n{rows}}};\n\n"
-    return text + (
-        "const struct dispatch_row *dispatch_find(int16_t api_key)\n{\n"
-        f"    if (api_key < 0 || api_key >= {keys} || places[api_key] == 0) {{\n        return NULL;\n    }}\n"
-        "    return &dispatch_rows[places[api_key] - 1];\n}\n")
+    cases = "".join(f"    case API_{a.c_name.upper()}:\n        return &dispatch_rows[{i}];\n" for i, a in enumerate(apis))
+    return text + ("const struct dispatch_row *dispatch_find(int16_t api_key)\n{\n"
+                   f"    switch (api_key) {{\n{cases}    default:\n        return NULL;\n    }}\n}}\n")
 
 
 def files(house, folder):
@@ -77,6 +73,6 @@ def files(house, folder):
 
 def table(house, folder):
     text = "| key | API | versions | |\n| ---: | --- | --- | --- |\n"
-    for a in (a for a in served(house, folder) if "broker" in a.listeners):
+    for a in (a for a in served(house, folder) if "broker" in a.listeners and a.key < OWN_KEY_FIRST):
         text += f"| {a.key} | {a.name} | {a.advertise_from}-{a.last_stable} | {a.about} |\n"
     return text

@@ -24,6 +24,7 @@ NUMBER_BITS = {"int8": 8, "int16": 16, "int32": 32, "int64": 64}
 KINDS = {"header", "coordinator-key", "coordinator-value", "metadata", "data"}
 NEVER = 32767
 DEPTH_MAX = 8
+OWN_KEY_FIRST = 30000  # Weir's own requests have the keys from here on
 
 API_KEYS = {"api", "key", "versions", "flexible", "unstable", "advertise_from", "response_header",
             "listeners", "for_controller", "access", "about",
@@ -233,6 +234,8 @@ class Api:
         self.advertise_from = raw.get("advertise_from", self.versions[0])
         self.response_header_zero = raw.get("response_header") == 0
         self.listeners = raw["listeners"]
+        if not self.listeners and self.key < OWN_KEY_FIRST:
+            raise Mistake(f"{where}: only Weir's own requests, with keys from {OWN_KEY_FIRST} on, may have no listener")
         self.for_controller = raw.get("for_controller", False)
         self.access = raw.get("access")
         self.c_name = snake(self.name)

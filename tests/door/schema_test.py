@@ -56,6 +56,7 @@ MISTAKES = [  # what is changed, what must be said
     (["request", 0, "type"], "[]double", "double must be described once"),
     (["request", 0, "type"], "[]bytes", "no array of bytes"),
     (["request_structs"], {"unused": [{"name": "size", "type": "int8"}]}, "struct unused is used nowhere"),
+    (["listeners"], [], "only Weir's own requests"),
     (["api"], "Pong", "must be called pong.json"),
 ]
 

@@ -4,7 +4,7 @@
  *          valid AlterClientQuotas header.
  * PASSES   Every accepted call gets exactly one response, and quota lookups work on whatever was stored.
  */
-#include "broker/security/served_call.h"
+#include "broker/calls/served_call.h"
 
 #include "base/log.h"
 #include "broker/node_life.h"

@@ -5,10 +5,10 @@
  *          record reports its crash.
  */
 #include "base/log.h"
+#include "broker/calls/broker_call.h"
 #include "broker/image/image_records.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/leaders.h"
-#include "broker/security/broker_call.h"
 #include "protocol/batch_builder.h"
 #include "schema/alter_client_quotas.h"
 #include "schema/apis.h"

@@ -2,8 +2,8 @@
  * (broker/queues/share_call.h). For unit tests. */
 #pragma once
 
+#include "broker/calls/broker_produce.h"
 #include "broker/queues/share_admin.h"
-#include "broker/security/broker_produce.h"
 #include "schema/incremental_alter_configs.h"
 #include "schema/init_producer_id.h"
 #include "tests/sim/trio_stage.h"

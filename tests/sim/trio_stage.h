@@ -2,11 +2,11 @@
 #pragma once
 
 #include "base/log.h"
+#include "broker/calls/broker_call.h"
 #include "broker/config/config.h"
 #include "broker/image/leaders.h"
 #include "broker/metadata/metadata.h"
 #include "broker/node_life.h"
-#include "broker/security/broker_call.h"
 #include "protocol/batch_builder.h"
 #include "schema/apis.h"
 #include "schema/fetch.h"

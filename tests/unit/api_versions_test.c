@@ -28,7 +28,8 @@ static struct api_versions_response answer(struct arena *arena, int16_t version)
     CHECK_EQ(out.error_code, KAFKA_NONE);
     int32_t for_clients = 0;
     for (int32_t i = 0; i < DISPATCH_COUNT; i++) {
-        for_clients += (dispatch_rows[i].api->listeners & API_ON_BROKER) != 0;
+        const struct api_info *api = dispatch_rows[i].api;
+        for_clients += api->key < API_OWN_FIRST && (api->listeners & API_ON_BROKER) != 0;
     }
     CHECK_EQ(out.api_keys.len, for_clients);
     CHECK(for_clients < DISPATCH_COUNT); /* what is for nodes is not told */

@@ -1,7 +1,7 @@
 /* tests/unit/broker_call_test.c: the broker's own requests, across nodes, changes of leader and shutdown. */
-#include "broker/security/broker_call.h"
+#include "broker/calls/broker_call.h"
 
-#include "broker/security/broker_produce.h"
+#include "broker/calls/broker_produce.h"
 #include "schema/list_groups.h"
 #include "tests/sim/trio_stage.h"
 

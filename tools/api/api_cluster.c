@@ -5,6 +5,7 @@
 #include "tools/api/api_internal.h"
 
 #include "schema/describe_log_dirs.h"
+#include "schema/node_stats.h"
 #include "tools/admin/group_text.h"
 #include "tools/admin/move_progress.h"
 #include "tools/admin/moves.h"
@@ -84,6 +85,26 @@ int api_disks(struct api_request *r)
     return cli_table_end_partly(t, m.brokers.len - failed, failed, exit);
 }
 
+static enum err print_stats(struct api_request *r, int32_t node)
+{
+    const struct api_call call = {
+        .node = node,
+        .api = API_NODE_STATS,
+        .request = node_stats_request_bytes(r->cli.arena, &(struct node_stats_request){0}, 0),
+        .timeout_ms = NODES_TIMEOUT_MS};
+    struct node_stats_response rs;
+    struct bytes response = BYTES_NULL;
+
+    TRY(r->exchange->call(r->exchange, &call, &response));
+    struct wire_reader reader = wire_reader_of(response);
+    TRY(message_read(&reader, r->cli.arena, &node_stats_response_message, 0, &rs));
+    if (rs.error_code != KAFKA_NONE) {
+        return fail(ERR_AGAIN, "node %d: %s", node, kafka_error_info(rs.error_code)->text);
+    }
+    (void)fprintf(cli_out(&r->cli), "%.*s\n", BYTES_ARG(rs.json));
+    return OK;
+}
+
 int api_stats(struct api_request *r)
 {
     struct cli *c = &r->cli;
@@ -91,17 +112,10 @@ int api_stats(struct api_request *r)
     struct describe_log_dirs_response unused;
     int exit = load_brokers(c, &m), failed = 0;
 
-    /* The counters require Describe on the cluster. DescribeLogDirs needs the same permission, so it serves as the check. */
+    /* Older nodes do not check Describe on the cluster for their counters. DescribeLogDirs needs it, so it serves as the check. */
     exit = exit == CLI_OK ? describe_disks(c, CLIENT_ANY_BROKER, false, &unused) : exit;
     for (int32_t i = 0; exit == CLI_OK && i < m.brokers.len; i++) {
-        const struct api_call call = {
-            .node = m.brokers.at[i].node_id, .api = API_NODE_STATS, .timeout_ms = NODES_TIMEOUT_MS};
-        struct bytes stats = BYTES_NULL;
-        enum err e = r->exchange->call(r->exchange, &call, &stats);
-
-        if (e == OK) {
-            (void)fprintf(cli_out(c), "%.*s\n", BYTES_ARG(stats));
-        } else {
+        if (print_stats(r, m.brokers.at[i].node_id) != OK) {
             failed++;
             (void)cli_fail(c, CLI_OK, "no counters: %s", err_reason());
         }

@@ -354,7 +354,9 @@ void client_settled(struct client *c)
 static enum err choose_version(const struct client_connection *conn, const struct api_info *api,
                                int16_t version_max, int16_t *out)
 {
-    struct version_range theirs = conn->versions[api->key];
+    struct version_range theirs = api->key < API_OWN_FIRST
+                                      ? conn->versions[api->key]
+                                      : (struct version_range){api->first, api->last_stable};
     int16_t last = MIN(theirs.last, api->last_stable);
 
     if (version_max > 0) {

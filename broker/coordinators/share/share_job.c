@@ -5,9 +5,9 @@
  */
 #include "broker/coordinators/share/share_job.h"
 
+#include "broker/calls/broker_call.h"
 #include "broker/coordinators/group_machine.h"
 #include "broker/image/leaders.h"
-#include "broker/security/broker_call.h"
 #include "broker/security/owner.h"
 #include "schema/apis.h"
 #include "schema/delete_groups.h"

@@ -5,9 +5,9 @@
 #include "broker/coordinators/share/share_monitor.h"
 
 #include "base/mem.h"
+#include "broker/calls/broker_call.h"
 #include "broker/coordinators/groups/share_work.h"
 #include "broker/core/node.h"
-#include "broker/security/broker_call.h"
 #include "schema/apis.h"
 #include "schema/describe_share_group_offsets.h"
 

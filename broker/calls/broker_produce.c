@@ -1,9 +1,9 @@
-/* broker/security/broker_produce.c: the retry loop of an internal write. Each attempt uses the core's latest image.
+/* broker/calls/broker_produce.c: the retry loop of an internal write. Each attempt uses the core's latest image.
  *
  * An attempt sends CreateTopics if the topic is missing, waits if the partition has no known leader, and otherwise sends Produce.
  * It is limited to ATTEMPT_US, so that a hung leader does not use up the whole timeout.
  */
-#include "broker/security/broker_produce.h"
+#include "broker/calls/broker_produce.h"
 
 #include "broker/core/request.h"
 #include "broker/image/leaders.h"

@@ -1,7 +1,7 @@
-/* broker/security/broker_call.h: Kafka requests that the broker makes itself, to this node or to another.
+/* broker/calls/broker_call.h: Kafka's or Weir's own requests that the broker makes, to this node or to another.
  *
  * The ordinary handler serves the request with the given caller, so ACLs and the audit trail apply as they do to a client. Request
- * and response are in the API's newest stable version. To write records, see broker/security/broker_produce.h.
+ * and response are in the API's newest stable version. To write records, see broker/calls/broker_produce.h.
  *
  *     w->call = (struct broker_call){.api = API_LIST_OFFSETS, .in = &in, .out = &w->out, .arena = &w->arena, .done = listed};
  *     broker_call_start(core, leader, &w->call);
@@ -24,7 +24,9 @@ enum {
     BROKER_CALL_SERVED_MAX = 4096, /* calls that one core serves at a time */
 };
 
+struct dispatch_row;
 struct login;
+struct request;
 struct served_call;
 
 /* A request on behalf of an HTTP API client. Quotas apply. The caller does the encoding and decoding, to keep that work off the cores. */
@@ -54,9 +56,9 @@ struct broker_call {
     int32_t partition;
     /* Called once, never inside broker_call_start(). It may free or restart the call.
      * OK: the handler has responded; Kafka's error codes are in `out`.
-     * Not served: ERR_NOT_FOUND (no such node), ERR_UNSUPPORTED (that node lacks the API, or the cluster is below feature level 1),
-     * ERR_LIMIT (too many calls). Possibly served: ERR_AGAIN (timeout), ERR_CLOSED (the connection broke, or the handler refused the
-     * request), ERR_NOMEM. */
+     * Not served: ERR_NOT_FOUND (no such node), ERR_UNSUPPORTED (that node lacks the API, or the cluster is below feature level 1).
+     * Possibly served: ERR_AGAIN (timeout), ERR_CLOSED (the connection broke, or the handler refused the request), ERR_NOMEM, and
+     * ERR_LIMIT (too many calls, or the other node could not send its response because of its size or a full connection). */
     void (*done)(struct broker_call *call, enum err e);
 
     /* Private from here on. */
@@ -76,5 +78,16 @@ void broker_call_cancel(struct broker_call *call);
 
 /* ---- for broker/node_life.c ---- */
 
+/* The access checks, quotas and audit trail of a served call. Quotas apply only if it is made for a client. */
+struct call_checks {
+    /* Runs the handler if the caller has access. */
+    void (*enter)(struct request *rq, const struct dispatch_row *row, bool is_of_client);
+    /* Called when the handler has finished, before the response is encoded. */
+    void (*finish)(struct request *rq, const struct dispatch_row *row, bool is_of_client);
+};
+
 void broker_call_serve_peer(struct core *c, const struct peer_message *m, struct peer_request *q);
+/* Serves PEER_STATS, which older nodes send in place of NodeStats. */
+void broker_call_serve_old_stats(struct core *c, const struct peer_message *m,
+                                 struct peer_request *q);
 void broker_calls_free(struct core *c);

@@ -1,14 +1,14 @@
-/* broker/security/broker_produce.h: writes one batch to a topic, wherever the partition's leader is.
+/* broker/calls/broker_produce.h: writes one batch to a topic, wherever the partition's leader is.
  *
- * The batch goes through the Produce handler with acks=all (broker/security/broker_call.h). Retriable errors, such as a change of
+ * The batch goes through the Produce handler with acks=all (broker/calls/broker_call.h). Retriable errors, such as a change of
  * leader, are retried until the timeout. Delivery is at least once: a batch whose acknowledgement was lost is written again.
  *
  * OWNER    The calling core. A pending write must be cancelled before its memory is freed, even at shutdown.
  */
 #pragma once
 
+#include "broker/calls/broker_call.h"
 #include "broker/image/image.h"
-#include "broker/security/broker_call.h"
 #include "schema/create_topics.h"
 #include "schema/produce.h"
 

@@ -1,20 +1,21 @@
-/* broker/security/served_call.c: a request without a connection, made by this node or another.
+/* broker/calls/served_call.c: a request without a connection, made by this node or another.
  *
  * WHY      A local call is copied and decoded like a remote one. The handler then owns all the memory that it uses, so the caller
  *          can give up at any time.
  * OWNER    The core that serves; core->broker_calls lists its requests.
  */
-#include "broker/security/served_call.h"
+#include "broker/calls/served_call.h"
 
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "broker/core/request.h"
 #include "broker/metadata/metadata.h"
-#include "broker/security/audit.h"
-#include "broker/security/entry.h"
-#include "broker/security/quota.h"
 #include "schema/dispatch.h"
+#include "schema/node_stats.h"
 
-enum { SERVED_ARENA_BYTES = 256 << 20 };
+enum { SERVED_ARENA_BYTES = 256 << 20, OLD_STATS_HEAD_BYTES_MAX = 128 };
+
+#define NO_FIELDS BYTES("\0") /* an empty request in a flexible version */
 
 struct served_call {
     struct request rq;
@@ -22,7 +23,7 @@ struct served_call {
     struct message message;
     struct arena arena;
     const struct dispatch_row *row;
-    bool is_of_client;
+    bool is_of_client, is_old_stats;
     /* The recipient of the response: another node or a call on this core. Both are NULL if the call was abandoned. */
     struct peer_request *remote;
     struct broker_call *local;
@@ -107,15 +108,16 @@ static void served_finished(struct request *rq)
     static const uint8_t refused = CALL_REFUSED;
     struct served_call *s = CONTAINER_OF(rq, struct served_call, rq);
 
-    if (s->is_of_client) {
-        quota_request_ends(rq, s->row);
-    }
+    rq->core->node->call_checks->finish(rq, s->row, s->is_of_client);
     struct bytes answer =
         rq->close || rq->abandoned || s->arena.exhausted ? BYTES_NULL : encode_answer(s);
 
-    audit_request(rq, s->row);
     answer = answer.at == NULL ? (struct bytes){&refused, sizeof(refused)} : answer;
-    if (s->remote != NULL) {
+    if (s->is_old_stats) {
+        const struct node_stats_response *out = rq->out;
+
+        peers_respond(rq->core, s->remote, answer.at[0] == CALL_ANSWERED ? out->json : BYTES(""));
+    } else if (s->remote != NULL) {
         peers_respond(rq->core, s->remote, answer);
     } else if (s->local != NULL) {
         s->local->served = NULL;
@@ -147,8 +149,8 @@ static enum call_status decode(struct served_call *s, struct bytes head, struct 
         return CALL_NOT_CONTROLLER;
     }
     s->row = rq->core->node->options.api_find(rq->api_key);
-    if (s->row == NULL || !request_may_use(rq, s->row->api) || rq->version < s->row->api->first ||
-        rq->version > s->row->api->last_stable) {
+    if (s->row == NULL || (rq->api_key < API_OWN_FIRST && !request_may_use(rq, s->row->api)) ||
+        rq->version < s->row->api->first || rq->version > s->row->api->last_stable) {
         return CALL_UNSUPPORTED;
     }
     rq->in = arena_alloc(&s->arena, s->row->request_bytes);
@@ -167,9 +169,7 @@ static void serve(struct core *c, struct message *m)
 
     s->rq.image = c->image == NULL ? NULL : image_ref(c->image);
     s->rq.holds = 1;
-    uint64_t began_us = s->is_of_client ? quota_request_begins(&s->rq) : 0;
-    request_enter(&s->rq, s->row);
-    quota_request_handled(&s->rq, began_us);
+    c->node->call_checks->enter(&s->rq, s->row, s->is_of_client);
     request_release(&s->rq);
 }
 
@@ -233,6 +233,27 @@ void broker_call_serve_peer(struct core *c, const struct peer_message *m, struct
         peers_respond(c, q, (struct bytes){&status, sizeof(status)});
     } else {
         s->remote = q;
+    }
+}
+
+void broker_call_serve_old_stats(struct core *c, const struct peer_message *m,
+                                 struct peer_request *q)
+{
+    uint8_t head[OLD_STATS_HEAD_BYTES_MAX];
+    struct wire_writer w = wire_writer_of(head, sizeof(head));
+    struct served_call *s = NULL;
+
+    (void)m;
+    wire_put_u8(&w, 0);
+    wire_put_u16(&w, API_NODE_STATS);
+    wire_put_u16(&w, 0);
+    caller_write(&w, &CALLER_NODE);
+    (void)served_new(c, (struct bytes){head, (size_t)(w.at - head)}, NO_FIELDS, &s);
+    if (s == NULL) {
+        peers_respond(c, q, BYTES(""));
+    } else {
+        s->remote = q;
+        s->is_old_stats = true;
     }
 }
 

@@ -1,12 +1,13 @@
-/* broker/security/served_call.h: the serving side of broker/security/broker_call.h, and the wire format between the two sides.
+/* broker/calls/served_call.h: the serving side of broker/calls/broker_call.h, and the wire format between the two sides.
  *
  * FORMAT   The head of a call: u8 call_flags, i16 API key, i16 version, the caller. Its body is the Kafka request without a header.
  *          The reply: u8 status, then for CALL_ANSWERED u32 throttle milliseconds (only with CALL_OF_CLIENT) and the Kafka response
  *          without a header.
+ * OLDER    Nodes without NodeStats use PEER_STATS instead. Its request is empty. Its reply is the JSON, or empty after an error.
  */
 #pragma once
 
-#include "broker/security/broker_call.h"
+#include "broker/calls/broker_call.h"
 
 enum call_flags { CALL_FOR_CONTROLLER = 1, CALL_OF_CLIENT = 2 };
 

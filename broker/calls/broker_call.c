@@ -1,15 +1,16 @@
-/* broker/security/broker_call.c: the calling side: encode, send, decode.
+/* broker/calls/broker_call.c: the calling side: encode, send, decode.
  *
  * TIMER    One timer per call. It ends a call that failed inside broker_call_start(), delays a retry, or bounds a local call.
  *          A remote call is bounded by peers_call().
  */
-#include "broker/security/broker_call.h"
+#include "broker/calls/broker_call.h"
 
+#include "broker/calls/served_call.h"
 #include "broker/core/node.h"
 #include "broker/image/image.h"
-#include "broker/security/served_call.h"
 #include "protocol/frame.h"
 #include "schema/dispatch.h"
+#include "schema/node_stats.h"
 
 enum { RETRY_US = 100 * 1000, HEAD_FIXED_BYTES = 5 };
 
@@ -107,6 +108,28 @@ static void answered(struct broker_call *call, struct bytes answer)
     end(call, decode_answer(call, answer));
 }
 
+/* Ends a NodeStats call with an older node's reply to PEER_STATS. */
+static void old_stats_answered(struct core *on, struct peer_call *remote, enum err e,
+                               struct bytes json)
+{
+    struct broker_call *call = CONTAINER_OF(remote, struct broker_call, remote);
+
+    ASSERT_ON_CORE(on);
+    if (e != OK || json.len == 0) {
+        end(call, e == OK ? ERR_LIMIT : e);
+        return;
+    }
+    const struct node_stats_response out = {.json = arena_copy(call->arena, json)};
+    if (call->of_client == NULL) {
+        *(struct node_stats_response *)call->out = out;
+    } else if (!call->arena->exhausted) {
+        call->of_client->throttle_ms = 0;
+        call->of_client->response =
+            node_stats_response_bytes(call->arena, &out, call->of_client->version);
+    }
+    end(call, call->arena->exhausted ? ERR_NOMEM : OK);
+}
+
 static void remote_answered(struct core *on, struct peer_call *remote, enum err e,
                             struct bytes answer)
 {
@@ -117,6 +140,11 @@ static void remote_answered(struct core *on, struct peer_call *remote, enum err 
     ASSERT_ON_CORE(on);
     if (call->node == BROKER_CALL_ANY && moved) {
         retry(call);
+    } else if (call->api == API_NODE_STATS && e == OK && answer.len > 0 &&
+               answer.at[0] == CALL_UNSUPPORTED) {
+        call->remote = (struct peer_call){.done = old_stats_answered};
+        peers_call(on, &call->remote,
+                   &(struct peer_message){.node = call->node, .kind = PEER_STATS}, left_us(call));
     } else {
         end(call, e == OK ? decode_answer(call, answer) : e);
     }
