@@ -73,8 +73,9 @@ void load_producer_init(struct load_producer *p, struct load *l, struct load_pro
         .production = production,
         .index = index,
         .share = load_topic_share(production->topic, index, production->connections),
-        .start_us = load_alloc((size_t)production->depth, sizeof(*p->start_us))};
-    p->end_offsets = load_alloc((size_t)p->share.count, sizeof(*p->end_offsets));
+        .requests = load_alloc((size_t)production->depth, sizeof(*p->requests))};
+    p->end_offsets =
+        load_alloc((size_t)production->topic->partition_count, sizeof(*p->end_offsets));
     p->link = load_connect(l, p->share.broker, p);
     buf_init(&p->stamped, BATCH_BYTES_MAX);
     if (production->rate > 0 && buf_add(&p->stamped, production->batch) != OK) {
@@ -86,7 +87,7 @@ void load_producer_deinit(struct load_producer *p)
 {
     buf_deinit(&p->stamped);
     mem_free(p->share.partitions);
-    mem_free(p->start_us);
+    mem_free(p->requests);
     mem_free(p->end_offsets);
 }
 
@@ -98,7 +99,8 @@ static void send_batch(struct load_producer *p, struct bytes batch, uint64_t sta
     struct produce_request_topic topic = {.topic_id = all->topic->id,
                                           .partition_data = {&partition, 1}};
 
-    p->start_us[p->sent++ % (uint64_t)all->depth] = start_us;
+    p->requests[p->sent++ % (uint64_t)all->depth] =
+        (struct load_request){start_us, partition.index};
     load_send(p->link, API_PRODUCE, LOAD_PRODUCE_VERSION,
               &(struct produce_request){
                   .acks = ACKS_ALL, .timeout_ms = TIMEOUT_MS, .topic_data = {&topic, 1}});
@@ -108,7 +110,7 @@ uint64_t load_producer_send(struct load_producer *p)
 {
     const struct load_production *all = p->production;
 
-    while (load_can_send(p->link) && p->link->in_flight < all->depth) {
+    while (p->share.count > 0 && load_can_send(p->link) && p->link->in_flight < all->depth) {
         uint64_t now_us = env_now_us(p->link->load->env);
         uint64_t number = p->sent * (uint64_t)all->connections + (uint64_t)p->index;
         uint64_t due_us = all->rate == 0 ? now_us : all->start_us + number * 1000000 / all->rate;
@@ -124,11 +126,44 @@ uint64_t load_producer_send(struct load_producer *p)
     return UINT64_MAX;
 }
 
+/* The producer with the fewest partitions among those that are connected to this node, or NULL. */
+static struct load_producer *producer_for(const struct load_production *all,
+                                          const struct produce_response_node_endpoint *node)
+{
+    struct load_producer *best = NULL;
+
+    for (int i = 0; i < all->connections; i++) {
+        struct load_producer *p = &all->producers[i];
+
+        if (p->share.broker->port == node->port &&
+            bytes_equal(bytes_of(p->share.broker->host), node->host) &&
+            (best == NULL || p->share.count < best->share.count)) {
+            best = p;
+        }
+    }
+    return best;
+}
+
+static void follow_leader(struct load_producer *p, const struct produce_response *r,
+                          const struct produce_response_partition *got)
+{
+    for (int32_t i = 0; i < r->node_endpoints.len; i++) {
+        const struct produce_response_node_endpoint *node = &r->node_endpoints.at[i];
+        struct load_producer *next = node->node_id == got->current_leader.leader_id
+                                         ? producer_for(p->production, node)
+                                         : NULL;
+
+        if (next != NULL) {
+            load_share_move(&p->share, &next->share, got->index);
+        }
+    }
+}
+
 void load_producer_on_response(struct load_producer *p, const struct produce_response *r)
 {
     struct load_production *all = p->production;
-    uint64_t slot = p->acknowledged % (uint64_t)p->share.count;
-    int32_t index = p->share.partitions[slot];
+    struct load_request request = p->requests[p->answered++ % (uint64_t)all->depth];
+    int32_t index = request.partition;
     struct batch_header header;
 
     if (r->responses.len != 1 || r->responses.at[0].partition_responses.len != 1 ||
@@ -136,19 +171,22 @@ void load_producer_on_response(struct load_producer *p, const struct produce_res
         load_fail("the response to a produce request is not for partition %d", index);
     }
     const struct produce_response_partition *got = r->responses.at[0].partition_responses.at;
+    if (all->topic->broker_count > 1 && kafka_error_info(got->error_code)->retriable) {
+        load_window_count(all->window, LOAD_REFUSED, all->batch.len);
+        follow_leader(p, r, got);
+        return;
+    }
     if (got->error_code != KAFKA_NONE) {
         load_fail("produce to partition %d: %s", index, kafka_error_info(got->error_code)->name);
     }
-    if (got->base_offset < p->end_offsets[slot]) {
+    if (got->base_offset < p->end_offsets[index]) {
         load_fail("partition %d acknowledged offset %" PRId64 " after %" PRId64, index,
-                  got->base_offset, p->end_offsets[slot] - 1);
+                  got->base_offset, p->end_offsets[index] - 1);
     }
     enum err e = batch_header_read(all->batch, &header);
     ASSERT(e == OK);
-    p->end_offsets[slot] = got->base_offset + header.record_count;
-    all->end_offsets[index] = MAX(all->end_offsets[index], p->end_offsets[slot]);
+    p->end_offsets[index] = got->base_offset + header.record_count;
+    all->end_offsets[index] = MAX(all->end_offsets[index], p->end_offsets[index]);
     load_window_count(all->window, LOAD_PRODUCED, all->batch.len);
-    load_window_time(all->window, LOAD_PRODUCED,
-                     p->start_us[p->acknowledged++ % (uint64_t)all->depth],
-                     env_now_us(p->link->load->env));
+    load_window_time(all->window, LOAD_PRODUCED, request.start_us, env_now_us(p->link->load->env));
 }

@@ -2,6 +2,9 @@
  *
  * In a closed loop it keeps `depth` requests in flight. In an open loop its batches are due at fixed times, and latency runs from
  * that time however late the batch is sent. Such a batch carries its due time, so that a reader can measure from it too.
+ *
+ * With several leaders, a batch that is refused with a retriable error is counted and not sent again. If the response names a new
+ * leader, the partition moves to a producer that is connected to it.
  */
 #pragma once
 
@@ -17,9 +20,15 @@ struct load_production {
     struct load_window *window;
     struct bytes batch;
     int depth, connections;
-    uint64_t rate;        /* batches per second of all connections; 0: closed loop */
-    uint64_t start_us;    /* when the first batch is due */
-    int64_t *end_offsets; /* for each partition, after its last acknowledged batch */
+    struct load_producer *producers; /* one for each connection */
+    uint64_t rate;                   /* batches per second of all connections; 0: closed loop */
+    uint64_t start_us;               /* when the first batch is due */
+    int64_t *end_offsets;            /* for each partition, after its last acknowledged batch */
+};
+
+struct load_request {
+    uint64_t start_us;
+    int32_t partition;
 };
 
 struct load_producer {
@@ -27,10 +36,10 @@ struct load_producer {
     struct load_link *link;
     struct load_share share;
     int index;
-    uint64_t sent, acknowledged; /* batches */
-    uint64_t *start_us;          /* batch n's start time is at index n % depth */
-    int64_t *end_offsets; /* for each partition of the share, after this producer's last batch */
-    struct buf stamped;   /* open loop: its own copy of the batch */
+    uint64_t sent, answered;       /* batches */
+    struct load_request *requests; /* of batch n at n % depth */
+    int64_t *end_offsets;          /* for each partition, after this producer's last batch */
+    struct buf stamped;            /* open loop: its own copy of the batch */
 };
 
 /* Initializes `out` with as many records of `record_bytes` as fit into `batch_bytes`, and at least one. Its stamp is 0.

@@ -1,7 +1,6 @@
 /* tests/bench/load_topic.c: finds a topic's leaders with Metadata requests.
  *
- * The leaders are looked up once, on a connection of their own. A load does not follow a later change of leadership: it fails,
- * because the measurement would include an election.
+ * The leaders are looked up once, on a connection of their own. Producers follow a later change of leadership; readers fail.
  */
 #include "tests/bench/load_topic.h"
 
@@ -116,4 +115,23 @@ struct load_share load_topic_share(const struct load_topic *t, int index, int co
         share.partitions[share.count++] = share.partitions[i];
     }
     return share;
+}
+
+static bool remove_partition(struct load_share *s, int32_t partition)
+{
+    for (int i = 0; i < s->count; i++) {
+        if (s->partitions[i] == partition) {
+            s->partitions[i] = s->partitions[--s->count];
+            return true;
+        }
+    }
+    return false;
+}
+
+void load_share_move(struct load_share *from, struct load_share *to, int32_t partition)
+{
+    if (remove_partition(from, partition)) {
+        (void)remove_partition(to, partition);
+        to->partitions[to->count++] = partition;
+    }
 }

@@ -18,7 +18,7 @@ struct load_topic {
 /* The partitions of one connection. They have the same leader. */
 struct load_share {
     const struct env_endpoint *broker;
-    int32_t *partitions; /* the caller frees it with mem_free() */
+    int32_t *partitions; /* has room for the whole topic; free it with mem_free() */
     int count;
 };
 
@@ -29,6 +29,9 @@ void load_topic_deinit(struct load_topic *t);
 /* The share of connection `index` out of `connections`, which must be at least broker_count. Connections are spread evenly over
  * the brokers. A partition is in several shares only if its leader has more connections than partitions. */
 struct load_share load_topic_share(const struct load_topic *t, int index, int connections);
+
+/* Does nothing if `from` does not have the partition. */
+void load_share_move(struct load_share *from, struct load_share *to, int32_t partition);
 
 /* The address of a node. False if the response does not list it. */
 bool load_broker_address(const struct metadata_response *r, int32_t node_id,

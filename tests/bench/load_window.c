@@ -105,7 +105,7 @@ static void print_percentiles(const char *flow, struct buf *latencies)
 
 void load_window_print(struct load_window *w)
 {
-    static const char *const names[LOAD_FLOWS] = {"produced", "fetched"};
+    static const char *const names[LOAD_FLOWS] = {"produced", "fetched", "refused"};
 
     (void)printf("{\"seconds\": %.6f", (double)(w->end_us - w->begin_us) / 1e6);
     for (int i = 0; i < LOAD_FLOWS; i++) {

@@ -12,6 +12,7 @@ enum load_phase { LOAD_WARM, LOAD_MEASURE, LOAD_DRAIN };
 enum load_flow {
     LOAD_PRODUCED, /* latency until the acknowledgement */
     LOAD_FETCHED,  /* latency until a reader has the batch */
+    LOAD_REFUSED,  /* by a broker that is not the leader, for example; without latencies */
     LOAD_FLOWS
 };
 

@@ -172,6 +172,7 @@ static void add_producers(struct run *r, int count)
         .rate = (uint64_t)o->rate,
         .end_offsets = load_alloc((size_t)r->topic.partition_count, sizeof(int64_t))};
     r->producers = load_alloc((size_t)count, sizeof(*r->producers));
+    r->production.producers = r->producers;
     r->producer_count = count;
     for (int i = 0; i < count; i++) {
         load_producer_init(&r->producers[i], &r->load, &r->production, i);
