@@ -2,6 +2,7 @@
 """`tools/dev bench` works: very short runs without Kafka, the report from raw results, and the load generator's checks."""
 import contextlib
 import importlib
+import itertools
 import json
 import pathlib
 import socket
@@ -11,9 +12,10 @@ import tempfile
 import threading
 from xml.etree import ElementTree
 
-from node import CLI, WEIR, Node, Tests, run
+from node import CLI, WEIR, Node, Tests, run, until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tools/bench"))
 COMPARE = str(ROOT / "tools/bench/compare.py")
 GENERATOR = str(pathlib.Path(WEIR).with_name("weir_record_load"))
 SHORT = ("--no-kafka", "--no-release", "--seconds", "0.1", "--partitions", "6", "-o", "json")
@@ -29,10 +31,11 @@ def lines_of(output):
 
 def rows_give_figures():
     """On a busy machine a closed loop may count nothing in so short a time, so its rate may be 0."""
-    lines = lines_of(compare(*SHORT, "--rows", "small,16k,latency,read-16k,librdkafka,failover"))
+    lines = lines_of(compare(*SHORT, "--rows", "small,16k,latency,read-16k,librdkafka,groups,queue-100,failover"))
     for key in ("small", "requests_per_s"), ("16k", "mb_per_s"):
         assert lines[key]["medians"]["weir"] >= 0, key
-    for key in ("latency", "p50_ms"), ("read-16k", "mb_per_s"), ("librdkafka", "consumer_mb_per_s"), ("failover", "writable_s"):
+    for key in (("latency", "p50_ms"), ("read-16k", "mb_per_s"), ("librdkafka", "consumer_mb_per_s"), ("groups", "mb_per_s"),
+                ("queue-100", "take_per_s"), ("failover", "writable_s")):
         assert lines[key]["medians"]["weir"] > 0, key
     assert lines["read-16k", "mb_per_s"]["medians"]["control"] > 0
 
@@ -48,23 +51,62 @@ def a_failure_loses_no_other_result():
     assert "100-byte requests, Weir, pair 2: node 1 exited with status 1" in " ".join(notes), notes
 
 
-def the_page_gets_medians_and_a_chart():
-    sys.path.insert(0, str(ROOT / "tools/bench"))
+def results_of(row, figure, **sides):
     script = importlib.import_module("compare")
-    rates = {("16k", "weir"): (100, 900, 200), ("16k", "kafka"): (50, 100, 400), ("1m", "weir"): (400, 1000, 400)}
-    results = [script.Result(row, row, side, pair, "A machine.", {"mb_per_s": rate})
-               for (row, side), pairs in rates.items() for pair, rate in enumerate(pairs)]
-    results.append(script.Result("1m", "1m", "kafka", 0, "A machine.", not_run="java is missing"))
+    return [script.Result(row, row, side.lstrip("_"), pair, "A machine.", {figure: value})
+            for side, values in sides.items() for pair, value in enumerate(values)]
+
+
+def regressions_are_flagged():
+    results = [*results_of("16k", "mb_per_s", weir=(89, 500, 40), _abc=(100, 100, 100), _def=(95, 95, 95)),
+               *results_of("16k", "cpu_s_per_gb", weir=(1.2,), _abc=(1.1,), _def=(1,)),
+               *results_of("16k", "memory_mib", weir=(200,), _abc=(100,)),
+               *results_of("1m-600", "elections", weir=(0, 7, 0))]
+    with tempfile.NamedTemporaryFile() as raw:
+        for result in results:
+            result.append_to(pathlib.Path(raw.name))
+        lines, text = lines_of(compare("--report", raw.name, "-o", "json")), " ".join(compare("--report", raw.name).split())
+    assert [lines["16k", figure]["worse_than"] for figure in ("mb_per_s", "cpu_s_per_gb", "memory_mib")] == [["abc"], ["def"], []]
+    assert lines["1m-600", "elections"]["medians"] == {"weir": 7}
+    assert "| MB/s | 89.0 | 100 | WORSE 0.89 (0.40-5.00) | 95.0 | 0.94 (0.42-5.26) |" in text, text
+
+
+def the_page_gets_medians_and_a_chart():
+    results = [*results_of("16k", "mb_per_s", weir=(100, 900, 200), kafka=(50, 100, 400), _abc=(900, 900, 900)),
+               *results_of("read-1m", "mb_per_s", weir=(100,), kafka=(400,), control=(800,)),
+               *results_of("1m-600", "mb_per_s", weir=(60,)),
+               *results_of("1m", "mb_per_s", weir=(400,)),
+               *results_of("read-16k", "mb_per_s", weir=(300, 9), kafka=(600, 7))]
+    results[-1].figures["cold"] = 1
     with tempfile.TemporaryDirectory() as folder:
         page = pathlib.Path(folder, "page.md")
         page.write_text((ROOT / "docs/performance.md").read_text(encoding="utf-8"), encoding="utf-8")
-        script.publish(script.summarize(results), page)
+        importlib.import_module("compare").publish(results, page)
         text = " ".join(page.read_text(encoding="utf-8").split())
-        labels = [element.text for element in ElementTree.parse(page.with_suffix(".svg")).iter()]
-    for expected in ("| 16k | MB/s | 200 | 100 | 2.00 (0.50-9.00) |", "| 400 | not run |",
-                     "Kafka was not run: java is missing", "(page.svg)", "## Method"):
+        elements = list(ElementTree.parse(page.with_suffix(".svg")).iter())
+    for expected in ("| Produce 16 KB batches | 200 MB/s | 100 MB/s |", "| Produce 1 MB batches | 400 MB/s | not measured |",
+                     "| First read of 16 KB batches | 300 MB/s | 600 MB/s |", "new data at 800 MB/s.", "worse than in release abc", "(page.svg)", "## Method"):
         assert expected in text, expected
-    assert {"200 MB/s", "100 MB/s", "400 MB/s"} <= set(labels), labels
+    assert "**Three nodes** accept" not in text, "its elections were not measured"
+    bars = {label.text: bar.get("class") for bar, label in itertools.pairwise(elements)}
+    assert (bars["2.00×"], bars["0.25×"]) == ("better", "worse"), bars
+
+
+def kafka_is_warm_when_it_no_longer_gets_faster():
+    is_warm = importlib.import_module("comparison.warm_kafka").is_warm
+    busy = {"compiler_cores": 0.5, "cpu_us": 50}
+    assert is_warm(busy | {"compiler_cores": 0.01}, [])
+    assert not is_warm(busy, []) and not is_warm(busy, [busy | {"cpu_us": 60}])
+    assert is_warm(busy, [busy | {"cpu_us": 90}, busy | {"cpu_us": 52}])
+
+
+def bad_options_are_refused():
+    with tempfile.TemporaryDirectory() as folder:
+        pathlib.Path(folder, "precious").touch()
+        for words, message in ((("--keep-kafka", folder, "--no-release"), "has other contents"), (("--release", "nothing"), "cannot build"),
+                               (("--release", f"{folder}/precious"), "is not an executable file")):
+            done = subprocess.run([sys.executable, COMPARE, *words], capture_output=True, text=True, check=False, timeout=120)
+            assert done.returncode == 1 and message in done.stderr, done
 
 
 def relay(listener, port, damage):
@@ -106,8 +148,28 @@ def the_generator_detects_damaged_batches():
         listener.shutdown(socket.SHUT_RDWR)
 
 
+def the_generator_follows_a_new_leader():
+    loads = importlib.import_module("comparison.loads")
+    with importlib.import_module("comparison.clusters").WeirCluster(3) as cluster:
+        def first_partition(*words):
+            rows = map(json.loads, cluster.admin(*words, topic, "-o", "jsonl").stdout.splitlines())
+            return next((row for row in rows if row["partition"] == 0), {})
+
+        topic = cluster.create_topic(3)
+        with loads.start_generator(cluster, "produce", topic, rate=100, seconds=600) as load:
+            load.begin()
+            old = until(lambda: first_partition("partition", "list").get("leader"))
+            new = old % 3 + 1
+            cluster.must("partition", "move", topic, "-p", "0", "--onto", f"{new},{old},{6 - new - old}")
+            until(lambda: cluster.admin("partition", "elect", topic) and first_partition("partition", "list").get("leader") == new)
+            end = until(lambda: first_partition("offsets").get("end"))
+            until(lambda: (first_partition("offsets").get("end") or 0) > end + 3, "the new leader gets batches")
+            assert load.stop()["refused_batches"] > 0
+
+
 tests = Tests()
-for check in (rows_give_figures, a_failure_loses_no_other_result, the_page_gets_medians_and_a_chart,
-              the_generator_detects_damaged_batches):
+for check in (rows_give_figures, a_failure_loses_no_other_result, regressions_are_flagged, the_page_gets_medians_and_a_chart,
+              kafka_is_warm_when_it_no_longer_gets_faster, bad_options_are_refused,
+              the_generator_detects_damaged_batches, the_generator_follows_a_new_leader):
     tests.test(check)
 tests.end()

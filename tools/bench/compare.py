@@ -31,10 +31,11 @@ from dataclasses import asdict
 
 sys.dont_write_bytecode = True
 from comparison import warm_kafka
-from comparison.chart import chart
+from comparison.chart import TITLE, chart
 from comparison.clusters import Failed, NotRun
+from comparison.page import results_section
 from comparison.pairs import Plan, Runner
-from comparison.results import Result, Summary, read_results, summarize
+from comparison.results import Result, read_results, summarize
 from comparison.rows import ROWS, Row
 from comparison.table import table
 from comparison.workloads import Size
@@ -103,23 +104,25 @@ def parse_options() -> argparse.Namespace:
 def print_list(partitions: int) -> None:
     print("Rows (tools/dev bench --rows NAME,...); those with * run only if named:")
     for row in ROWS:
-        print(f"  {row.name:13} {row.title.format(partitions=partitions)}{'' if row.default else ' *'}")
+        print(f"  {row.name:18} {row.title.format(partitions=partitions)}{'' if row.default else ' *'}")
     print("\nOther benchmarks (tools/dev bench NAME):")
     for path in sorted(pathlib.Path(__file__).parent.iterdir()):
         if path.is_file() and os.access(path, os.X_OK) and not path.samefile(__file__):
-            print(f"  {path.stem:13} {path.read_text(encoding='utf-8').splitlines()[1].partition(': ')[2]}")
+            print(f"  {path.stem:18} {path.read_text(encoding='utf-8').splitlines()[1].partition(': ')[2]}")
 
 
-def publish(summary: Summary, page: pathlib.Path) -> None:
+def publish(results: list[Result], page: pathlib.Path) -> None:
+    """Leaves out the pairs that were unfair to Kafka."""
+    unfair = {(result.row, result.pair) for result in results if result.handicap()}
+    summary = summarize([result for result in results if (result.row, result.pair) not in unfair])
     before, begin, rest = page.read_text(encoding="utf-8").partition(BEGIN)
     _, end, after = rest.partition(END)
     if not end:
         sys.exit(f"{page} lacks the lines {BEGIN.strip()} and {END.strip()}")
     image = page.with_suffix(".svg")
     image.write_text(chart(summary), encoding="utf-8")
-    page.write_text(f"{before}{begin}![Throughput and CPU time of Weir and Kafka]({image.name})\n\n{table(summary)}\n{end}{after}",
-                    encoding="utf-8")
-    print(f"wrote {page} and {image}")
+    page.write_text(f"{before}{begin}![{TITLE}]({image.name})\n\n{results_section(summary)}\n{end}{after}", encoding="utf-8")
+    print("\n".join([f"wrote {page} and {image}", *summarize(results).notes]))
 
 
 def earlier_results(options: argparse.Namespace) -> list[Result]:
@@ -196,7 +199,7 @@ def main() -> int:
     succeeded = bool(options.report or options.publish) or measure(options, results)
     summary = summarize(results)
     if options.publish:
-        publish(summary, ROOT / "docs" / "performance.md")
+        publish(results, ROOT / "docs" / "performance.md")
     else:
         print(json.dumps(asdict(summary), indent=2) if options.output == "json" else table(summary))
     return 0 if succeeded else 1

@@ -12,18 +12,18 @@ lag       `weir group lag` over 1,000 groups: wall time of the command
 
 Kafka runs with its defaults: it answers a commit when it is in its page cache.
 """
-import argparse
 import functools
 import resource
 import statistics
 import subprocess
 import time
 
-from servers import WEIR, Kafka, Weir, load_program, memory_mib, run
-from servers import load as load_with
+from comparison.loads import run_load
+from comparison.scripts import argument_parser, brokers
+from servers import WEIR, load_program, run
 
 DELAY_MS = 3000
-load = functools.partial(load_with, "weir_group_load")
+load = functools.partial(run_load, "weir_group_load")
 
 
 def topic(server):
@@ -32,18 +32,14 @@ def topic(server):
     load(server, "commits", 1, 1)
 
 
-def members(kind):
-    with kind(f"group.initial.rebalance.delay.ms={DELAY_MS}") as server:
-        topic(server)
-        got = load(server, "members", 1000)
+def members(server):
+    got = load(server, "members", 1000)
     return {"assigned after delay, ms": got["assigned_ms"] - DELAY_MS, "broker CPU-s": got["cpu_s"]}
 
 
-def commits(kind):
-    with kind("group.initial.rebalance.delay.ms=0") as server:
-        topic(server)
-        load(server, "commits", 64, 3)
-        got = load(server, "commits", 64, 8)
+def commits(server):
+    load(server, "commits", 64, 3)
+    got = load(server, "commits", 64, 8)
     return {"commits/s": got["commits_per_s"], "CPU us/commit": got["cpu_s"] / 9 / got["commits_per_s"] * 1e6}
 
 
@@ -55,30 +51,24 @@ def wait_for_group(server):
     return time.monotonic() - begin
 
 
-def groups(kind):
-    with kind("group.initial.rebalance.delay.ms=0") as server:
-        topic(server)
-        load(server, "groups", 10000)
-        figures = {"RSS MiB": memory_mib(server.pid())}
-        if kind is Weir:
-            server.kill9()
-            begin = time.monotonic()
-            server.start()
-            wait_for_group(server)
-            figures["restart s"] = time.monotonic() - begin
-            figures["RSS MiB after it"] = memory_mib(server.pid())
+def groups(server):
+    load(server, "groups", 10000)
+    figures = {"RSS MiB": server.memory_mib("VmRSS")}
+    if server.name == "weir":
+        server.kill(1)
+        server.start_node(1)
+        figures["restart s"] = wait_for_group(server)
+        figures["RSS MiB after it"] = server.memory_mib("VmRSS")
     return figures
 
 
-def lag(kind):
-    with kind("group.initial.rebalance.delay.ms=0") as server:
-        topic(server)
-        load(server, "groups", 1000)
-        took = []
-        for _ in range(5):
-            begin = time.monotonic()
-            run(WEIR, "group", "lag", "load-*", "-b", server.at)
-            took.append(time.monotonic() - begin)
+def lag(server):
+    load(server, "groups", 1000)
+    took = []
+    for _ in range(5):
+        begin = time.monotonic()
+        run(WEIR, "group", "lag", "load-*", "-b", server.at)
+        took.append(time.monotonic() - begin)
     return {"ms": statistics.median(took) * 1000}
 
 
@@ -86,18 +76,17 @@ PROGRAMS = {"members": members, "commits": commits, "groups": groups, "lag": lag
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--kafka", action="store_true", help="also Apache Kafka, in turn")
-    parser.add_argument("--pairs", type=int, default=1)
+    parser = argument_parser(__doc__)
     parser.add_argument("--only", choices=PROGRAMS)
     args = parser.parse_args()
     load_program("weir_group_load")
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    for name, program in PROGRAMS.items():
-        for _ in range(args.pairs if args.only in (None, name) else 0):
-            for kind in (Kafka, Weir) if args.kafka else (Weir,):
-                figures = "  ".join(f"{key} {value:.1f}" for key, value in program(kind).items())
-                print(f"{name:8} {kind.name:6} {figures}", flush=True)
+    for name in [args.only] if args.only else PROGRAMS:
+        for server in brokers(args, f"group.initial.rebalance.delay.ms={DELAY_MS if name == 'members' else 0}"):
+            with server:
+                topic(server)
+                figures = "  ".join(f"{key} {value:.1f}" for key, value in PROGRAMS[name](server).items())
+            print(f"{name:8} {server.name:6} {figures}", flush=True)
 
 
 main()

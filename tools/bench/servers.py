@@ -1,58 +1,21 @@
-"""What the benchmarks share: Weir and Apache Kafka as servers to measure, and what their processes took."""
-import json
+"""What the benchmarks share: the tests' helpers, and the CPU time and memory of a process."""
 import os
 import pathlib
-import shutil
 import sys
-import tempfile
-from typing import Self
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "clients"))
 sys.dont_write_bytecode = True
 from node import WEIR, Node, free_port, run
 
+__all__ = ["KAFKA", "ROOT", "TICKS", "WEIR", "Weir", "cpu_seconds", "free_port", "load_program", "memory_mib", "run"]
 TICKS = os.sysconf("SC_CLK_TCK")
 KAFKA = str(ROOT / "tests" / "oracle" / "kafka")
 
 
 class Weir(Node):
-    """The broker with Kafka's initial delay, unless told otherwise."""
-    name = "weir"
-
     def pid(self) -> int:
         return self.process.pid
-
-
-class Kafka:
-    """Apache Kafka with its defaults and the settings given."""
-    name = "kafka"
-
-    def __init__(self, *settings: str) -> None:
-        self.data, self.settings, self.at = tempfile.mkdtemp(prefix="weir-bench-"), settings, ""
-
-    def __enter__(self) -> Self:
-        for tries in range(3):
-            port = free_port()
-            try:
-                run(KAFKA, "start", self.data, "-p", str(port), *self.settings, timeout=300)
-            except AssertionError:  # its second port, the next one, was taken
-                if tries == 2:
-                    raise
-                continue
-            self.at = f"127.0.0.1:{port}"
-            break
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        run(KAFKA, "stop", self.data)
-        shutil.rmtree(self.data, ignore_errors=True)
-
-    def pid(self) -> int:
-        return int(next(pathlib.Path(self.data).rglob("*pid*")).read_text(encoding="ascii"))
-
-
-Server = Weir | Kafka
 
 
 def cpu_seconds(pid: int) -> float:
@@ -67,16 +30,8 @@ def memory_mib(pid: int, key: str = "VmRSS") -> float:
 
 
 def load_program(name: str) -> str:
-    """The program that makes a load, beside the binary that is measured."""
+    """The path of a load generator, which is in the same folder as $WEIR."""
     path = pathlib.Path(WEIR).with_name(name)
     if not path.exists():
         sys.exit(f"skipped: {path} is not built (a build with tests makes it)")
     return str(path)
-
-
-def load(program: str, server: Server, *words: object) -> dict[str, float]:
-    """The load's figures, with the processor seconds of the broker meanwhile."""
-    before = cpu_seconds(server.pid())
-    figures = json.loads(run(load_program(program), server.at, *map(str, words), timeout=600).splitlines()[-1])
-    figures["cpu_s"] = cpu_seconds(server.pid()) - before
-    return figures

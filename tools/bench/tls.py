@@ -8,10 +8,8 @@ storm     One client sends a small request every millisecond: first alone, then 
           fast as they can. Those four run only on idle processors, so that they do not delay the measured client themselves.
 
 Both servers use an RSA-2048 certificate and AES-128-GCM. Each part runs once unmeasured, to warm up the JVM. The key exchange
-is the one that the system's OpenSSL settings prefer, and P-384 costs several times as much as X25519. Kafka runs in a session of
-its own, so with the kernel's autogroup scheduling the four clients do compete with it: compare its storm figures with care.
+is the one that the system's OpenSSL settings prefer, and P-384 costs several times as much as X25519.
 """
-import argparse
 import contextlib
 import multiprocessing
 import os
@@ -21,7 +19,8 @@ import time
 from collections.abc import Iterator
 from multiprocessing.sharedctypes import Synchronized
 
-from servers import TICKS, Kafka, Server, Weir, cpu_seconds, free_port
+from comparison.scripts import argument_parser, brokers
+from servers import TICKS, cpu_seconds, free_port
 
 # isort: split
 from ask import api, patiently
@@ -33,19 +32,6 @@ from tls_node import TlsClient
 VALUE_BYTES = 999_000
 STORM_CLIENTS = 4
 PAUSE_S = 0.001
-
-
-def secured(name: str, address: str, stores: dict[str, str]) -> Server:
-    """A server whose listener at this address has TLS."""
-    settings = [f"{key}={value}" for key, value in stores.items()]
-    settings += ["ssl.enabled.protocols=TLSv1.3", "ssl.cipher.suites=TLS_AES_128_GCM_SHA256"]
-    if name == "weir":
-        server = Weir(*settings)
-        server.set(f"listeners=PLAINTEXT://{server.at},SSL://{address}")
-        return server
-    controller = f"127.0.0.1:{free_port()}"
-    return Kafka(*settings, f"listeners=SSL://{address},CONTROLLER://{controller}", "inter.broker.listener.name=SSL",
-                 "listener.security.protocol.map=SSL:SSL,CONTROLLER:PLAINTEXT", f"controller.quorum.bootstrap.servers={controller}")
 
 
 def bulk(client: TlsClient, pid: int, topic: str, count: int) -> str:
@@ -114,25 +100,24 @@ def storm(client: TlsClient, address: str, seconds: float) -> str:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--kafka", action="store_true", help="also Apache Kafka, in turn")
-    parser.add_argument("--pairs", type=int, default=1)
+    parser = argument_parser(__doc__)
     parser.add_argument("--mb", type=int, default=1500, help="batches to produce and fetch")
     parser.add_argument("--seconds", type=float, default=5, help="of each latency measurement")
     parser.add_argument("--only", choices=("bulk", "storm"))
     args = parser.parse_args()
     with tempfile.TemporaryDirectory() as directory:
         authority = Authority(directory)
-        stores = broker_settings(authority.issue("server", rsa=True))
-        for name in (["weir", "kafka"] if args.kafka else ["weir"]) * args.pairs:
-            address = f"127.0.0.1:{free_port()}"
-            with secured(name, address, stores) as server, TlsClient(address, authority.context()) as client:
+        stores = [f"{key}={value}" for key, value in broker_settings(authority.issue("server", rsa=True)).items()]
+        for server in brokers(args, *stores, "ssl.enabled.protocols=TLSv1.3", "ssl.cipher.suites=TLS_AES_128_GCM_SHA256"):
+            name, address = server.name, f"127.0.0.1:{free_port()}"
+            server.overrides["listeners"] = f"{server.settings(1)['listeners']},SSL://{address}"
+            with server, TlsClient(address, authority.context()) as client:
                 if args.only != "bulk":
                     storm(client, address, args.seconds)
                     print(f"storm {name:5} {storm(client, address, args.seconds)}", flush=True)
                 if args.only != "storm":
-                    bulk(client, server.pid(), "warm-up", args.mb)
-                    print(f"bulk  {name:5} {bulk(client, server.pid(), 'measured', args.mb)}", flush=True)
+                    bulk(client, server.processes[1].pid, "warm-up", args.mb)
+                    print(f"bulk  {name:5} {bulk(client, server.processes[1].pid, 'measured', args.mb)}", flush=True)
 
 
 main()

@@ -9,13 +9,15 @@ retention, compaction   16 producers of another topic wait for each answer. Thei
                         partition's files go or are compacted, against the spans before and after.
 cost                    processor time and memory of that compaction on an idle broker; beside Apache Kafka if asked
 """
-import argparse
 import pathlib
 import statistics
 import subprocess
 import time
 
-from servers import WEIR, Kafka, Server, Weir, cpu_seconds, load, memory_mib, run
+from comparison.clusters import Cluster, WeirCluster
+from comparison.loads import generate
+from comparison.scripts import argument_parser, brokers
+from servers import WEIR, run
 
 QUIET_SPANS, SPANS_MAX, SPAN_S, PATIENCE_S = 3, 20, 2, 900
 BEGIN = {"retention": ("-c", "retention.bytes=1"), "compaction": ("-c", "cleanup.policy=compact")}
@@ -23,13 +25,9 @@ PROMPT = ("log.retention.check.interval.ms=500", "log.cleaner.backoff.ms=500", "
           "log.segment.bytes=104857600", "log.cleaner.min.cleanable.ratio=0.01")
 
 
-def weir(server: Server, *words: str) -> None:
-    run(WEIR, *words, "-b", server.at, timeout=120)
-
-
-def fill(server: Server, gb: float) -> list[pathlib.Path]:
+def fill(server: Cluster, gb: float) -> list[pathlib.Path]:
     """The files that are to go: all but the newest."""
-    weir(server, "topic", "create", "old", "-p", "1")
+    server.must("topic", "create", "old", "-p", "1")
     command = [WEIR, "produce", "old", "--input", r"%k\t%v", "-z", "none", "-b", server.at]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as producer:
         assert producer.stdin is not None
@@ -37,16 +35,16 @@ def fill(server: Server, gb: float) -> list[pathlib.Path]:
         producer.stdin.writelines(b"%010d\t%s\n" % (n if n % 10 else n // 2, value) for n in range(int(gb * 1e6)))
     assert producer.returncode == 0
     run("sync", timeout=PATIENCE_S)
-    return sorted(path for path in pathlib.Path(server.data).rglob("*.log") if "/old" in str(path))[:-1]
+    return sorted(path for path in server.folder.rglob("*.log") if "/old" in str(path))[:-1]
 
 
 class Work:
     """Begins retention or compaction, and says when its last file has been removed or replaced."""
 
-    def __init__(self, server: Server, name: str, files: list[pathlib.Path]) -> None:
+    def __init__(self, server: Cluster, name: str, files: list[pathlib.Path]) -> None:
         self.last, self.size, self.begin = files[-1], files[-1].stat().st_size, time.monotonic()
         self.inode = self.last.stat().st_ino
-        weir(server, "topic", "alter", "old", *BEGIN[name])
+        server.must("topic", "alter", "old", *BEGIN[name])
 
     def goes_on(self) -> bool:
         assert time.monotonic() - self.begin < PATIENCE_S, f"{self.last} stays"
@@ -61,14 +59,14 @@ class Work:
             time.sleep(0.1)
 
 
-def span(server: Server) -> float:
-    return load("weir_record_load", server, "produce", "load", "connections=16", "warm=1", f"seconds={SPAN_S}")["produced_p99_ms"]
+def span(server: Cluster) -> float:
+    return generate(server, "produce", "load", connections=16, warm=1, seconds=SPAN_S)["produced_p99_ms"]
 
 
 def noticed(name: str, gb: float) -> str:
-    with Weir(*PROMPT) as server:
+    with WeirCluster(1, settings=PROMPT) as server:
         files = fill(server, gb)
-        weir(server, "topic", "create", "load", "-p", "8")
+        server.must("topic", "create", "load", "-p", "8")
         quiet = [span(server) for _ in range(QUIET_SPANS)]
         work = Work(server, name, files)
         beside = [span(server)]
@@ -82,28 +80,25 @@ def noticed(name: str, gb: float) -> str:
             f"{b / a:.2f}x; done after {took:.0f} s")
 
 
-def cost(server: Server, gb: float) -> str:
+def cost(server: Cluster, gb: float) -> str:
     with server:
         files = fill(server, gb)
-        before, held = cpu_seconds(server.pid()), memory_mib(server.pid(), "VmHWM")
+        before, held = server.cpu_s(), server.memory_mib()
         work = Work(server, "compaction", files)
         work.wait()
-        return (f"{server.name:5} {cpu_seconds(server.pid()) - before:.1f} CPU-s in {time.monotonic() - work.begin:.0f} s; "
-                f"most memory {memory_mib(server.pid(), 'VmHWM'):.0f} MiB, {held:.0f} before it")
+        return (f"{server.name:5} {server.cpu_s() - before:.1f} CPU-s in {time.monotonic() - work.begin:.0f} s; "
+                f"most memory {server.memory_mib():.0f} MiB, {held:.0f} before it")
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argument_parser(__doc__)
     parser.add_argument("--only", choices=[*BEGIN, "cost"])
     parser.add_argument("--gb", type=float, default=2)
-    parser.add_argument("--pairs", type=int, default=1)
-    parser.add_argument("--kafka", action="store_true", help="also Apache Kafka's cost, in turn")
     args = parser.parse_args()
     for name in [args.only] if args.only else [*BEGIN, "cost"]:
-        for _ in range(args.pairs):
-            print(f"{name:11}", noticed(name, args.gb) if name in BEGIN else cost(Weir(*PROMPT), args.gb), flush=True)
-            if name == "cost" and args.kafka:
-                print(f"{name:11}", cost(Kafka(*PROMPT), args.gb), flush=True)
+        runs = (noticed(name, args.gb) for _ in range(args.pairs)) if name in BEGIN else (cost(one, args.gb) for one in brokers(args, *PROMPT))
+        for result in runs:
+            print(f"{name:11}", result, flush=True)
 
 
 main()

@@ -14,6 +14,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable
+from typing import Self
 
 from servers import KAFKA, TICKS, WEIR, cpu_seconds, free_port, memory_mib
 
@@ -84,7 +85,8 @@ class Inherited:
 
 
 class Cluster(abc.ABC):
-    """Nodes are numbered from 1. close() kills them and deletes their data."""
+    """Nodes are numbered from 1. `with` starts them, and in the end kills them and deletes their data."""
+    name: str
     detached = False  # the nodes get a session of their own, so that they can outlive this program
 
     def __init__(self, nodes: int, settings: tuple[str, ...] = (), folder: pathlib.Path | None = None) -> None:
@@ -95,6 +97,16 @@ class Cluster(abc.ABC):
         self.controllers = {node: f"127.0.0.1:{free_port()}" for node in self.addresses}
         self.processes: dict[int, subprocess.Popen[bytes] | Inherited] = {}
         self.topics: list[str] = []
+
+    def __enter__(self) -> Self:
+        with contextlib.ExitStack() as on_failure:
+            on_failure.callback(self.close)
+            self.start()
+            on_failure.pop_all()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
     @abc.abstractmethod
     def command(self, node: int) -> list[str]:
@@ -203,12 +215,12 @@ class Cluster(abc.ABC):
         return total
 
     def counter(self, name: str, *nodes: int) -> float:
-        """One of Weir's counters in a cluster of several nodes, summed over these nodes or all. NaN for other brokers."""
+        """One of Weir's counters in a cluster of several nodes, summed over these nodes or all. NaN in any other cluster."""
         return math.nan
 
-    def memory_mib(self) -> float:
-        """The highest resident memory that a node has had."""
-        return max(memory_mib(process.pid, "VmHWM") for process in self.processes.values())
+    def memory_mib(self, key: str = "VmHWM") -> float:
+        """Of the largest node; by default its peak."""
+        return max(memory_mib(process.pid, key) for process in self.processes.values())
 
     def wait_until_idle(self) -> None:
         """Gives background work, such as a JVM's compiler, a few seconds to finish."""
@@ -220,6 +232,8 @@ class Cluster(abc.ABC):
 
 
 class WeirCluster(Cluster):
+    name = "weir"
+
     def __init__(self, nodes: int, binary: str = WEIR, settings: tuple[str, ...] = ()) -> None:
         super().__init__(nodes, settings)
         self.binary = binary
@@ -235,6 +249,8 @@ class WeirCluster(Cluster):
         return [self.binary, "broker", "-c", str(self.properties(node))]
 
     def counter(self, name: str, *nodes: int) -> float:
+        if self.nodes == 1:
+            return math.nan
         total = 0.0
         for node in nodes or self.processes:
             connection = http.client.HTTPConnection(self.metrics[node], timeout=PATIENCE_S)
@@ -246,13 +262,18 @@ class WeirCluster(Cluster):
 
 
 class KafkaCluster(Cluster):
+    name = "kafka"
+
     def __init__(self, nodes: int, settings: tuple[str, ...] = (), folder: pathlib.Path | None = None) -> None:
         self.home = kafka_home()
         super().__init__(nodes, settings, folder)
 
     def settings(self, node: int) -> dict[str, object]:
-        # By default the files of a deleted topic stay for a minute.
-        return super().settings(node) | {"log.segment.delete.delay.ms": 200, "log.initial.task.delay.ms": 200}
+        internal = {f"{topic}.{key}": value for topic in ("transaction.state.log", "share.coordinator.state.topic")
+                    for key, value in (("replication.factor", self.nodes), ("min.isr", self.nodes // 2 + 1))}
+        prompt = {"log.segment.delete.delay.ms": 200, "log.initial.task.delay.ms": 200}  # deleted files would stay for a minute
+        protocols = {"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT"}
+        return super().settings(node) | internal | prompt | protocols
 
     def prepare(self) -> None:
         super().prepare()

@@ -30,11 +30,18 @@ def per(amount: float, unit: float) -> float:
     return amount / unit if unit else math.nan
 
 
-def output_of(command: list[str], limit_s: float = OVERTIME_S) -> str:
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=limit_s)
+def last_line_and_cpu(cluster: Cluster, command: list[str], seconds: float = 0) -> tuple[str, float]:
+    """For a program without windows: the last line that it prints, and the brokers' CPU time while it ran."""
+    before = cluster.counters()["cpu_s"]
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=seconds + OVERTIME_S)
     if done.returncode != 0:
         raise Failed(last_line(done.stderr or done.stdout) or f"{command[0]} exited with status {done.returncode}")
-    return done.stdout
+    return last_line(done.stdout), cluster.counters()["cpu_s"] - before
+
+
+def run_load(name: str, cluster: Cluster, *words: object) -> Figures:
+    line, cpu_s = last_line_and_cpu(cluster, [program(name), cluster.at, *map(str, words)], OVERTIME_S)
+    return dict(json.loads(line)) | {"cpu_s": cpu_s}
 
 
 class Load:
@@ -74,6 +81,11 @@ class Load:
         self.read_line("end")
         grown = {key: value - self.before[key] for key, value in self.cluster.counters().items()}
         return grown | dict(json.loads(self.read_line("{")))
+
+    def stop(self) -> Figures:
+        """Ends the window now."""
+        self.process.terminate()
+        return self.end()
 
     def window(self) -> Figures:
         self.begin()

@@ -27,13 +27,13 @@ from comparison.clusters import (
     WeirCluster,
 )
 from comparison.loads import Figures
-from comparison.results import Result
+from comparison.results import EVICTED_MAX, Result
 from comparison.rows import ROWS, Row
 from comparison.table import number
-from comparison.warm_kafka import COMPILER_CORES_MAX, WarmKafka
+from comparison.warm_kafka import WarmKafka, is_warm
 
 CORES_PER_KAFKA = 2  # with fewer, the JVMs of a cluster still get faster after minutes
-KAFKA_TRIES = 3  # of a row whose code Kafka has yet to compile
+ROW_WARM_SHARE = 1 / 3  # of --kafka-warm: for how long a row is repeated while Kafka compiles its code
 SETTLE_S = 0.5  # at most, after the deletion of a row's data is synced
 FAILURES = (Failed, OSError, ValueError, KeyError, subprocess.SubprocessError, http.client.HTTPException)
 
@@ -107,8 +107,7 @@ class Runner:
             self.kafka.wait_until_idle()
 
     def on_new_cluster(self, cluster: Cluster, row: Row, size: workloads.Size) -> Figures:
-        with contextlib.closing(cluster):
-            cluster.start()
+        with cluster:
             self.settle()
             return row.measure(cluster, size) | {"memory_mib": cluster.memory_mib()}
 
@@ -128,19 +127,30 @@ class Runner:
         except FAILURES as error:
             self.say(f"Kafka is prepared again for the next row: {error}")
             self.release_kafka()
-        return figures if cluster.warm else figures | {"cold": 1}
+        return figures
 
     def on_kafka(self, row: Row) -> Figures:
         if row.kills and not self.plan.kafka_failover_s:
             raise NotRun("its failover is measured only with `--kafka-failover`")
         if row.kills:
             return self.on_new_cluster(KafkaCluster(row.nodes), row, replace(self.plan.size, limit_s=self.plan.kafka_failover_s))
-        for _ in range(KAFKA_TRIES):
+        return self.on_warm_kafka(row) | {"cold": 1} if self.plan.cold_kafka else self.until_stable(row)
+
+    def until_stable(self, row: Row) -> Figures:
+        """Repeats the row while Kafka compiles its code and still gets faster, or has to read new data from the disk."""
+        deadline = time.monotonic() + self.plan.kafka_warm_s * ROW_WARM_SHARE
+        earlier: list[Figures] = []
+        while True:
             figures = self.on_warm_kafka(row)
-            if figures["compiler_cores"] <= COMPILER_CORES_MAX or self.plan.cold_kafka:
-                return figures
-            self.say(f"Kafka's compiler used {figures['compiler_cores']:.2f} cores, so that run counts as warm-up")
-        raise NotRun(f"its compiler was still busy after {KAFKA_TRIES} runs of \"{row.title}\"")
+            warm = is_warm(figures, earlier)
+            if (warm and figures.get("read", 0) <= EVICTED_MAX) or time.monotonic() > deadline:
+                break
+            self.say("the run is repeated: Kafka " + ("had lost data from the page cache" if warm else
+                                                      f"was compiling, with {figures['compiler_cores']:.2f} cores"))
+            earlier.append(figures)
+        if not warm:
+            raise NotRun(f"it was still getting faster in \"{row.title}\"; raise `--kafka-warm`")
+        return figures
 
     def figures(self, row: Row, side: str) -> Figures:
         if side in self.plan.binaries:
@@ -179,9 +189,7 @@ class Runner:
             with contextlib.suppress(Failed, NotRun):  # reported with Kafka's measurement
                 self.warm_kafka(row.nodes)  # now, so that the runs of the pair follow each other
         for side in sides:
-            yield (result := self.measure(row, side, pair))
-            if "NOT_LEADER" in result.failed:  # an election under overload: it is reported, and measured once more
-                yield self.measure(row, side, pair)
+            yield self.measure(row, side, pair)
 
     def run(self) -> Generator[Result, None, None]:
         for _, group in itertools.groupby(self.plan.rows, lambda row: (row.nodes, row.kills)):

@@ -6,9 +6,9 @@ from dataclasses import asdict, dataclass, field
 
 from comparison.loads import Figures
 from comparison.rows import MEMORY, ROWS, Row
-from comparison.warm_kafka import COMPILER_CORES_MAX
 
 SIDES = ("weir", "kafka", "control")  # any other side is a release
+EVICTED_MAX = 0.1  # of the data of a first read; more means that something has emptied Kafka's page cache
 REGRESSION = 0.9  # a figure is flagged below this share of a release's performance
 
 
@@ -24,9 +24,11 @@ class Result:
     not_run: str = ""
     timed_out: str = ""
 
-    def is_cold(self) -> bool:
-        """Whether these are figures of a Kafka that had not finished its warm-up."""
-        return bool(self.figures.get("cold")) or self.figures.get("compiler_cores", 0) > COMPILER_CORES_MAX
+    def handicap(self) -> str:
+        """Why these figures are unfair to Kafka, if they are."""
+        if self.figures.get("cold"):
+            return "Kafka was measured with `--cold-kafka`"
+        return "Kafka had lost data from the page cache" if self.side == "kafka" and self.figures.get("read", 0) > EVICTED_MAX else ""
 
     def append_to(self, path: pathlib.Path) -> None:
         with open(path, "a", encoding="utf-8") as file:
@@ -63,6 +65,9 @@ class Summary:
     lines: list[Line]
     notes: list[str]
 
+    def line(self, row: str, figure: str) -> Line | None:
+        return next((line for line in self.lines if (line.row, line.figure) == (row, figure)), None)
+
 
 def values_by_pair(results: list[Result], side: str, figure: str) -> dict[int, float]:
     return {r.pair: r.figures[figure] for r in results if r.side == side and figure in r.figures}
@@ -81,7 +86,7 @@ def summarize_row(row: Row, results: list[Result], releases: list[str]) -> list[
     lines: list[Line] = []
     for key, figure in (row.figures | MEMORY).items():
         values = {side: values_by_pair(results, side, key) for side in (*SIDES, *releases)}
-        medians = {side: statistics.median(pairs.values()) for side, pairs in values.items() if pairs}
+        medians = {side: figure.combine(pairs.values()) for side, pairs in values.items() if pairs}
         missing = {side: reason for side, reason in reasons.items() if side not in medians}
         of_releases = {release: found for release in releases if (found := ratios(values["weir"], values[release]))}
         worse_than = [release for release, found in of_releases.items() if is_worse(statistics.median(found), figure.better)]
@@ -105,7 +110,7 @@ def summarize(results: list[Result]) -> Summary:
         for title in dict.fromkeys(r.title for r in results if r.row == row.name):
             lines += summarize_row(row, [r for r in results if (r.row, r.title) == (row.name, title)], releases)
     notes = [note(r) for r in results if not r.figures]
-    notes += [f"{r.title}: Kafka was not warm, so its figures may still improve." for r in results if r.is_cold()]
+    notes += [f"{r.title}: {r.handicap()}; such pairs are not published." for r in results if r.handicap()]
     notes += [f"{line.title}, {line.label}: more than {1 - REGRESSION:.0%} worse than {release}." for line in lines
               for release in line.worse_than]
     return Summary(list(dict.fromkeys(r.setup for r in results)), releases, lines, list(dict.fromkeys(notes)))

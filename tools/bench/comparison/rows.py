@@ -1,9 +1,10 @@
 """The rows of the comparison, in the order in which they run and appear."""
-from collections.abc import Callable
+import statistics
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import partial
 
-from comparison import controls, workloads
+from comparison import client_workloads, controls, workloads
 from comparison.clusters import Cluster, WeirCluster
 from comparison.loads import Figures
 from comparison.slow_disks import CappedDisk, SlowFollower
@@ -16,6 +17,7 @@ HIGHER, LOWER = 1, -1
 class Figure:
     label: str
     better: int = 0  # HIGHER or LOWER; 0 if the figure is not checked against a release
+    combine: Callable[[Iterable[float]], float] = statistics.median  # the values of several runs
 
 
 @dataclass(frozen=True)
@@ -41,14 +43,22 @@ MEMORY = {"memory_mib": Figure("Peak memory, MiB")}
 BULK = {"mb_per_s": Figure("MB/s", HIGHER), "cpu_s_per_gb": Figure("CPU s/GB", LOWER)}
 BATCHES = BULK | {"written": Figure("Bytes written per byte")}
 CAPPED = BATCHES | {"disk_writes_per_s": Figure("Disk writes/s")}
-REPLICATED = BATCHES | {"elections": Figure("Elections")}
+ELECTIONS = {"elections": Figure("Elections, most in a run", combine=max)}
+REPLICATED = BATCHES | ELECTIONS | {"refused": Figure("Refused batches, most in a run", combine=max)}
 READS = BULK | {"read": Figure("Bytes from disk per byte")}
 REQUESTS = {"requests_per_s": Figure("Requests/s", HIGHER), "cpu_us": Figure("CPU µs/request", LOWER), "p99_ms": Figure("p99, ms")}
 RECORDS = {"cpu_us": Figure("CPU µs/record", LOWER), "p50_ms": Figure("Median, ms", LOWER), "p99_ms": Figure("p99, ms"),
            "p999_ms": Figure("p99.9, ms")}
 CLIENTS = {f"{side}_{key}": Figure(f"{side.capitalize()}, {figure.label}", figure.better) for side in ("producer", "consumer")
            for key, figure in BULK.items()} | {"cpu_s_per_gb": Figure("Both, CPU s/GB", LOWER)}
-FOLLOWER = {"received": Figure("Bytes received per byte", LOWER), "caught_up_s": Figure("Caught up after, s")}
+GROUPS = {"cpu_s_per_gb": Figure("CPU s/GB", LOWER), "p99_alone_ms": Figure("Producers' p99 with one, ms"),
+          "p99_ms": Figure("Producers' p99 with all, ms"), "p99_factor": Figure("p99 with all / with one"),
+          "mb_per_s": Figure("Reader from the start, MB/s", HIGHER)}
+QUEUE = {f"{action}_{key}": Figure(f"{action.capitalize()}, {label}", better) for action in ("send", "take")
+         for key, label, better in (("per_s", "messages/s", HIGHER), ("cpu_us", "CPU µs/message", LOWER))}
+TRANSACTIONS = {"transactions_per_s": Figure("Transactions/s", HIGHER), "cpu_us": Figure("CPU µs/transaction", LOWER),
+                "p50_ms": Figure("Median, ms"), "p99_ms": Figure("p99, ms")}
+FOLLOWER = {"received": Figure("Bytes received per byte", LOWER), "caught_up_s": Figure("Caught up after, s")} | ELECTIONS
 FAILOVER = {"writable_s": Figure("Writable after kill -9, s", LOWER), "healthy_s": Figure("Healthy after restart, s", LOWER)}
 DIRECT_READ = Control("direct read", controls.direct_read)
 
@@ -63,8 +73,13 @@ ROWS = (
     Row("read-1m", "First read of 1 MB batches", 1, partial(workloads.first_read, MB_1), READS, DIRECT_READ),
     Row("fetch", "Repeated reads of 16 KB batches", 1, workloads.repeated_read, BULK),
     Row("latency", "1,000 records/s", 1, workloads.single_records, RECORDS),
-    Row("java", "Kafka's perf tests", 1, workloads.perf_tests, CLIENTS),
-    Row("librdkafka", "librdkafka clients", 1, workloads.librdkafka_clients, CLIENTS),
+    Row("java", "Kafka's perf tests", 1, client_workloads.perf_tests, CLIENTS),
+    Row("librdkafka", "librdkafka clients", 1, client_workloads.librdkafka_clients, CLIENTS),
+    Row("groups", "Producers and three groups", 1, client_workloads.three_groups, GROUPS),
+    Row("queue", "Work queue, single messages", 1, partial(client_workloads.work_queue, 16, 1, 3_000), QUEUE),
+    Row("queue-100", "Work queue, batches of 100", 1, partial(client_workloads.work_queue, 4, 100, 70_000), QUEUE),
+    Row("transactions", "Transactions, 16 librdkafka producers", 1, client_workloads.transactions, TRANSACTIONS, default=False),
+    Row("java-transactions", "Transactions, one Java producer", 1, client_workloads.java_transactions, TRANSACTIONS),
     Row("small-3", "3 nodes: 100-byte requests", 3, workloads.small_requests, REQUESTS, default=False),
     Row("latency-3", "3 nodes: 1,000 records/s", 3, workloads.single_records, RECORDS, default=False),
     Row("16k-3", "3 nodes: 16 KB batches", 3, partial(workloads.batches, KB_16, 12), REPLICATED),

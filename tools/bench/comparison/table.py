@@ -3,9 +3,13 @@ import statistics
 
 from comparison.results import Line, Summary
 
+DURABILITY = "Weir syncs every write before it acknowledges; Kafka does not, unless the row says so."
+
 
 def number(value: float) -> str:
     """Three digits, or two decimals for small values."""
+    if value == 0:
+        return "0"
     return f"{value:,.0f}" if value >= 99.95 else f"{value:.1f}" if value >= 9.995 else f"{value:.2f}"
 
 
@@ -24,7 +28,7 @@ def caption(summary: Summary) -> str:
     counts = sorted({len(ratios) for line in summary.lines for ratios in (line.ratios, *line.release_ratios.values()) if ratios})
     pairs = ("" if not counts else "One pair of runs. " if counts == [1] else
              f"Medians of {counts[0] if len(counts) == 1 else f'{counts[0]} to {counts[-1]}'} pairs of runs. ")
-    return "\n".join([f"{pairs}Weir syncs every write before it acknowledges; Kafka does not, unless the row says so.", *summary.setups])
+    return pairs + "\n".join(summary.setups)
 
 
 def markdown(rows: list[list[str]], text_columns: int) -> str:
@@ -49,4 +53,5 @@ def table(summary: Summary) -> str:
         control = cell(line, "control")
         rows.append([*row, control and f"{line.control}: {control}"])
         title = line.title
-    return "\n\n".join(part for part in (markdown(rows, 2), caption(summary), "\n".join(f"- {note}" for note in summary.notes)) if part)
+    parts = markdown(rows, 2), f"{DURABILITY}\n{caption(summary)}", "\n".join(f"- {note}" for note in summary.notes)
+    return "\n\n".join(filter(None, parts))

@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable
 
 from comparison.clusters import Failed, Inherited, KafkaCluster
-from comparison.loads import generate, per
+from comparison.loads import Figures, generate, per
 from comparison.workloads import KB_16, MB_1
 
 STATE = "kafka.json"
@@ -13,7 +13,7 @@ ROUND_S = 3
 STABLE_ROUNDS = 2
 PROGRESS = 0.9  # a round that needs less than this share of the best earlier CPU time shows that Kafka still gets faster
 COMPILER_SHARE_MAX = 0.1  # of a warm JVM's CPU time under full load
-COMPILER_CORES_MAX = 0.1  # of a warm JVM during a row
+COMPILER_CORES_MAX = 0.15  # of a warm JVM during a row
 
 
 class WarmKafka(KafkaCluster):
@@ -80,6 +80,12 @@ class WarmKafka(KafkaCluster):
     def reset_peak_memory(self) -> None:
         for process in self.processes.values():
             pathlib.Path(f"/proc/{process.pid}/clear_refs").write_text("5")
+
+
+def is_warm(run: Figures, earlier: list[Figures]) -> bool:
+    """Whether a run of a row counts. A busy compiler may be working on rare paths, such as creating a topic; then CPU time is stable."""
+    return run["compiler_cores"] <= COMPILER_CORES_MAX or (bool(earlier) and all(
+        value >= PROGRESS * min(other.get(key, value) for other in earlier) for key, value in run.items() if "cpu" in key))
 
 
 def check_folder(folder: pathlib.Path) -> None:

@@ -1,7 +1,6 @@
-"""What each row does to a started cluster, and the figures that it returns. docs/performance.md describes the workloads."""
+"""What the rows with the load generator do to a started cluster, and the figures that they return."""
 import json
 import math
-import re
 import subprocess
 import time
 from dataclasses import dataclass, replace
@@ -15,12 +14,10 @@ from comparison.clusters import (
     Cluster,
     Failed,
     TimedOut,
-    java,
-    kafka_home,
     last_line,
     wait_until,
 )
-from comparison.loads import Figures, Load, generate, output_of, per, program
+from comparison.loads import Figures, generate, per, program
 from comparison.slow_disks import CAP_BYTES_PER_S, SLOW_NODE
 
 KB_16, MB_1 = 16384, 1_000_000
@@ -28,7 +25,7 @@ DISK_GB_MAX = 4  # of one row, with all replicas
 FIRST_READ_GB_PER_S = 2 / 3  # of --seconds
 CAP_TOLERANCE = 1.2
 OPEN_LOOP_DEPTH = 1024
-CLIENT_RECORD_BYTES = 1000
+RECORD_BYTES = 1000
 PARTITIONS_PER_TOPIC = 1000
 PROBE_TIMED_OUT = 3
 
@@ -58,15 +55,16 @@ def produce_batches(batch_bytes: int, partitions: int, cluster: Cluster, size: S
     topic = cluster.create_topic(partitions)
     write_to_all(cluster, size.limit_s)
     cluster.wait_until_idle()
-    elections = cluster.counter("elections") if cluster.nodes > 1 else math.nan
+    elections = cluster.counter("elections")
     got = generate(cluster, "produce", topic, connections=16 if cluster.nodes == 1 else 12, depth=5, batch=batch_bytes,
                    warm=2 * size.warm, seconds=size.seconds, gb=DISK_GB_MAX / cluster.nodes)
-    return got | {"elections": cluster.counter("elections") - elections if cluster.nodes > 1 else math.nan}
+    return got | {"elections": cluster.counter("elections") - elections}
 
 
 def batches(batch_bytes: int, partitions: int, cluster: Cluster, size: Size) -> Figures:
     got = produce_batches(batch_bytes, partitions, cluster, size)
-    return bulk(got, "produced") | {"written": per(got["write_bytes"], got["produced_bytes"] * cluster.nodes), "elections": got["elections"]}
+    return bulk(got, "produced") | {"written": per(got["write_bytes"], got["produced_bytes"] * cluster.nodes),
+                                    "elections": got["elections"], "refused": got.get("refused_batches", math.nan)}
 
 
 def capped_batches(cluster: Cluster, size: Size) -> Figures:
@@ -109,40 +107,8 @@ def repeated_read(cluster: Cluster, size: Size) -> Figures:
     return bulk(generate(cluster, "fetch", topic, connections=8, warm=size.warm, seconds=size.seconds), "fetched")
 
 
-def with_total(figures: Figures) -> Figures:
-    return figures | {"cpu_s_per_gb": figures["producer_cpu_s_per_gb"] + figures["consumer_cpu_s_per_gb"]}
-
-
-def kafka_tool(cluster: Cluster, name: str, *words: str) -> tuple[str, float]:
-    """The last line that the tool prints, and the brokers' CPU time while it ran."""
-    command = java(kafka_home(), "tools", "-Xmx512m", f"org.apache.kafka.tools.{name}", "--bootstrap-server", cluster.at, *words)
-    before = cluster.counters()["cpu_s"]
-    return last_line(output_of(command)), cluster.counters()["cpu_s"] - before
-
-
-def perf_tests(cluster: Cluster, size: Size) -> Figures:
-    """The rates are those that the tools print, converted from MiB. The consumer's leaves out the time to join its group."""
-    gb = size.gb(1 / 3)
-    records = int(gb * 1e9 / CLIENT_RECORD_BYTES)
-    common = ("--topic", cluster.create_topic(8), "--num-records", str(records))
-    write_to_all(cluster, size.limit_s)
-    line, producer_s = kafka_tool(cluster, "ProducerPerformance", *common, "--record-size", str(CLIENT_RECORD_BYTES), "--throughput", "-1")
-    if not (sent := re.match(rf"{records} records sent, ([\d.]+) records/sec", line)):
-        raise Failed(f"producer-perf-test printed: {line}")
-    line, consumer_s = kafka_tool(cluster, "ConsumerPerformance", *common, "--timeout", "60000")
-    _, _, _, _, received, _, _, _, _, fetched_per_s = line.split(", ")
-    if int(received) < records:
-        raise Failed(f"consumer-perf-test received {received} of {records} records")
-    return with_total({"producer_mb_per_s": float(sent[1]) * CLIENT_RECORD_BYTES / 1e6, "producer_cpu_s_per_gb": producer_s / gb,
-                       "consumer_mb_per_s": float(fetched_per_s) * CLIENT_RECORD_BYTES / 1e6, "consumer_cpu_s_per_gb": consumer_s / gb})
-
-
-def librdkafka_clients(cluster: Cluster, size: Size) -> Figures:
-    records = int(size.gb(0.5) * 1e9 / CLIENT_RECORD_BYTES)
-    topic = cluster.create_topic(8)
-    write_to_all(cluster, size.limit_s)
-    with Load(cluster, [program("weir_rdkafka_load"), cluster.at, topic, str(records), str(CLIENT_RECORD_BYTES)], size.seconds) as load:
-        return with_total(bulk(load.window(), "produced", "producer_") | bulk(load.window(), "fetched", "consumer_"))
+def count_records(cluster: Cluster, topic: str) -> int:
+    return sum(json.loads(line)["end"] for line in cluster.admin("offsets", topic, "-o", "jsonl").stdout.splitlines())
 
 
 def slow_follower(cluster: Cluster, size: Size) -> Figures:
@@ -154,16 +120,18 @@ def slow_follower(cluster: Cluster, size: Size) -> Figures:
                    in ("NONE", "TOPIC_ALREADY_EXISTS"), "the topic is created")
     write_to_all(cluster, size.limit_s)
     wait_until(cluster.is_healthy, "the cluster is healthy")
+    probes, elections = count_records(cluster, "bench"), cluster.counter("elections")
     received, began = [cluster.counter("peer_bytes_in", SLOW_NODE)], time.monotonic()
     generate(cluster, "produce", "bench", connections=4, depth=8, batch=200_000, gb=size.gb(0.1), seconds=size.limit_s)
-    needed = CLIENT_RECORD_BYTES * sum(json.loads(line)["end"] - 1 for line in cluster.admin("offsets", "bench", "-o", "jsonl").stdout.splitlines())
+    needed = RECORD_BYTES * (count_records(cluster, "bench") - probes)
 
     def has_caught_up() -> bool:
         received.append(cluster.counter("peer_bytes_in", SLOW_NODE))
         return received[-1] - received[0] >= needed and received[-1] - received[-2] < MB_1 and cluster.is_healthy()
 
     wait_until(has_caught_up, "the slow follower has caught up", size.limit_s, pause_s=1)
-    return {"received": per(received[-1] - received[0], needed), "caught_up_s": time.monotonic() - began}
+    return {"received": per(received[-1] - received[0], needed), "caught_up_s": time.monotonic() - began,
+            "elections": cluster.counter("elections") - elections}
 
 
 def write_to_all(cluster: Cluster, seconds: float) -> None:

@@ -1,4 +1,4 @@
-// tools/bench/JavaTransactions.java: one producer with default settings commits one small record per transaction, back to back.
+// tools/bench/comparison/JavaTransactions.java: one producer with default settings commits one small record per transaction, back to back.
 //
 //     JavaTransactions BOOTSTRAP TOPIC WARM_SECONDS SECONDS COUNT
 //
