@@ -300,6 +300,7 @@ bool share_keys_scan_found(struct share_spans *s, int64_t from, uint64_t hash, i
         key->full_in == s->keys.scan || key->is_marked != offset_set_has(&s->postponed, offset)) {
         return true;
     }
+    key->is_trimmed = key->is_trimmed || key->scan_from < s->log_start;
     if (!cache(s, key, offset)) {
         key->full_in = s->keys.scan;
     }

@@ -441,6 +441,44 @@ TEST(share_state_forgets_removed_records_but_not_locks_and_dead_letters)
     CHECK_EQ(memory, 0);
 }
 
+/* A key with three deferred records, none of them cached. */
+static struct share_key *key_with_range(struct share_spans *s, uint64_t hash, int64_t first,
+                                        int64_t last)
+{
+    struct share_key *key = share_key_get(s, hash);
+
+    key->scan_from = first;
+    key->last = last;
+    share_key_set_deferred(s, key, 3);
+    return key;
+}
+
+TEST(share_keys_count_deleted_records_that_the_search_of_another_key_passes)
+{
+    struct share_settings settings = {.delivery_limit = 5};
+    struct share_spans s;
+    size_t memory = 0;
+
+    share_spans_init(&s, &settings, &memory, 1);
+    struct share_span *running = share_spans_add(&s, 1, 1, 0);
+    share_key_block(&s, running, 2);
+    share_spans_lock(&s, running, &(struct share_holder){.member = BYTES("a")});
+    (void)key_with_range(&s, 1, 0, 20);
+    (void)key_with_range(&s, 2, 2, 21);
+    share_keys_loaded(&s);
+    share_spans_trim(&s, 10);
+
+    CHECK_EQ(share_keys_scan_begin(&s), 0);
+    (void)share_keys_scan_found(&s, 0, 1, 20);
+    (void)share_keys_scan_found(&s, 0, 2, 21);
+    share_keys_scan_end(&s, 22);
+    CHECK_EQ(s.outcomes[SHARE_REMOVED], 2);
+    share_spans_finish(&s, running);
+    share_spans_committed(&s, s.generation);
+    CHECK_EQ(s.outcomes[SHARE_REMOVED], 4);
+    share_spans_deinit(&s);
+}
+
 TEST(share_state_with_unlimited_attempts_pauses_and_stops_counting_at_the_largest_count)
 {
     const struct share_settings settings = {.delivery_limit = 5, .is_unlimited = true};
