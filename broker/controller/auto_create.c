@@ -63,14 +63,10 @@ static struct create_topics_request_topic wish_of(const struct image *image,
                                                   const struct config *config, struct bytes name,
                                                   struct arena *arena)
 {
-    if (bytes_equal(name, OFFSETS_TOPIC)) {
-        return topic_plan_offsets_topic(image, config, arena);
-    }
-    if (bytes_equal(name, TRANSACTIONS_TOPIC)) {
-        return topic_plan_transactions_topic(image, config, arena);
-    }
-    if (bytes_equal(name, SHARE_STATE_TOPIC)) {
-        return topic_plan_share_state_topic(image, config, arena);
+    const struct internal_topic *internal = internal_topic_named(name);
+
+    if (internal != NULL && internal->partitions != CONFIG_KEY_COUNT) {
+        return topic_plan_internal(internal, image, config, arena);
     }
     return (struct create_topics_request_topic){
         .name = name,
@@ -247,17 +243,10 @@ void topic_auto_create(struct core *c, struct bytes name)
     a->last = t;
 }
 
-void offsets_topic_create(struct core *c)
+void internal_topic_create(struct core *c, struct bytes name)
 {
-    if (c->image != NULL && image_topic_by_name(c->image, OFFSETS_TOPIC) == NULL) {
-        topic_auto_create(c, OFFSETS_TOPIC);
-    }
-}
-
-void transactions_topic_create(struct core *c)
-{
-    if (c->image != NULL && image_topic_by_name(c->image, TRANSACTIONS_TOPIC) == NULL) {
-        topic_auto_create(c, TRANSACTIONS_TOPIC);
+    if (c->image != NULL && image_topic_by_name(c->image, name) == NULL) {
+        topic_auto_create(c, name);
     }
 }
 

@@ -9,11 +9,8 @@
 enum { AUTO_CREATE_PENDING_MAX = 1000 };
 void topic_auto_create(struct core *c, struct bytes name);
 
-/* The same for __consumer_offsets, with the settings of offsets.topic.*, as soon as a group needs it and whatever
- * auto.create.topics.enable says. Idempotent. */
-void offsets_topic_create(struct core *c);
-/* The same for __transaction_state. */
-void transactions_topic_create(struct core *c);
+/* The same for an internal topic (broker/image/internal_topics.h), unless it exists. auto.create.topics.enable does not apply. */
+void internal_topic_create(struct core *c, struct bytes name);
 
 /* No core runs any more: the memory of changes that were on their way. */
 void auto_creations_free(struct core *c);

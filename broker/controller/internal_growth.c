@@ -25,21 +25,13 @@
 
 enum { RETRY_US = 1000 * 1000, ARENA_BYTES = 16 << 20 };
 
-static const struct growing_topic {
-    struct bytes name;
-    enum config_key factor;
-} topics[] = {{OFFSETS_TOPIC, CONFIG_OFFSETS_TOPIC_REPLICATION_FACTOR},
-              {TRANSACTIONS_TOPIC, CONFIG_TRANSACTION_STATE_LOG_REPLICATION_FACTOR},
-              {AUDIT_TOPIC, CONFIG_OFFSETS_TOPIC_REPLICATION_FACTOR},
-              {SHARE_STATE_TOPIC, CONFIG_SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR}};
-
 struct internal_growth {
     struct core *core;
     struct arena arena; /* holds the current request */
     struct controller_call call;
     struct timer timer;
     bool due, calling;
-    bool raises_min_isr; /* this node has added replicas to __transaction_state */
+    bool raises_min_isr[INTERNAL_TOPIC_COUNT]; /* after this node has added replicas */
 };
 
 static bool takes_replicas(const struct image *image, const struct image_broker *b)
@@ -58,9 +50,9 @@ static bool has_gained(const struct image *old, const struct image *now)
             return true;
         }
     }
-    for (size_t i = 0; i < COUNT_OF(topics); i++) {
-        if (image_topic_by_name(old, topics[i].name) == NULL &&
-            image_topic_by_name(now, topics[i].name) != NULL) {
+    for (int i = 0; i < INTERNAL_TOPIC_COUNT; i++) {
+        if (image_topic_by_name(old, internal_topics[i].name) == NULL &&
+            image_topic_by_name(now, internal_topics[i].name) != NULL) {
             return true;
         }
     }
@@ -127,7 +119,7 @@ static void plan_topic(struct internal_growth *g, const struct image_topic *topi
 }
 
 /* Builds the reassignment request for the topic. Returns null if no partition can grow now. */
-static struct bytes growth_request(struct internal_growth *g, const struct growing_topic *t,
+static struct bytes growth_request(struct internal_growth *g, const struct internal_topic *t,
                                    bool *waits)
 {
     const struct image_topic *topic = image_topic_by_name(g->core->image, t->name);
@@ -139,27 +131,27 @@ static struct bytes growth_request(struct internal_growth *g, const struct growi
         return BYTES_NULL;
     }
     in.topics.at[0].name = t->name;
-    plan_topic(g, topic, factor_of(g->core, t->factor), &in.topics.at[0].partitions, waits);
+    plan_topic(g, topic, factor_of(g->core, t->replicas), &in.topics.at[0].partitions, waits);
     if (in.topics.at[0].partitions.len == 0) {
         return BYTES_NULL;
     }
     log_info("adding replicas to an internal topic", "topic=%.*s partitions=%d factor=%d",
-             BYTES_ARG(t->name), in.topics.at[0].partitions.len, factor_of(g->core, t->factor));
-    g->raises_min_isr = g->raises_min_isr || bytes_equal(t->name, TRANSACTIONS_TOPIC);
+             BYTES_ARG(t->name), in.topics.at[0].partitions.len, factor_of(g->core, t->replicas));
+    g->raises_min_isr[t - internal_topics] = t->raises_min_isr;
     return controller_frame(&g->arena, API_ALTER_PARTITION_REASSIGNMENTS, &in);
 }
 
 /* Builds the request that raises min.insync.replicas. Returns null if it is already as configured, or replicas are missing. */
-static struct bytes min_isr_request(struct internal_growth *g)
+static struct bytes min_isr_request(struct internal_growth *g, const struct internal_topic *t)
 {
     const struct core *c = g->core;
-    const struct image_topic *topic = image_topic_by_name(c->image, TRANSACTIONS_TOPIC);
-    int32_t factor = factor_of(c, CONFIG_TRANSACTION_STATE_LOG_REPLICATION_FACTOR);
-    int32_t wanted = MIN(factor_of(c, CONFIG_TRANSACTION_STATE_LOG_MIN_ISR), factor);
+    const struct image_topic *topic = image_topic_by_name(c->image, t->name);
+    int32_t factor = factor_of(c, t->replicas);
+    int32_t wanted = MIN(factor_of(c, t->min_isr), factor);
     struct incremental_alter_configs_request in;
 
     if (topic == NULL || topic->settings.min_insync_replicas >= wanted) {
-        g->raises_min_isr = false;
+        g->raises_min_isr[t - internal_topics] = false;
         return BYTES_NULL;
     }
     for (int32_t i = 0; i < topic->partition_count; i++) {
@@ -199,11 +191,11 @@ static void review(struct internal_growth *g)
     if (!g->due || g->calling || timer_pending(&g->timer) || !is_in_charge(g->core)) {
         return;
     }
-    for (size_t i = 0; i < COUNT_OF(topics) && frame.at == NULL; i++) {
-        frame = growth_request(g, &topics[i], &waits);
+    for (int i = 0; i < INTERNAL_TOPIC_COUNT && frame.at == NULL; i++) {
+        frame = growth_request(g, &internal_topics[i], &waits);
     }
-    if (frame.at == NULL && !waits && g->raises_min_isr) {
-        frame = min_isr_request(g);
+    for (int i = 0; i < INTERNAL_TOPIC_COUNT && frame.at == NULL && !waits; i++) {
+        frame = g->raises_min_isr[i] ? min_isr_request(g, &internal_topics[i]) : BYTES_NULL;
     }
     if (frame.at == NULL) {
         g->due = waits || g->arena.exhausted;

@@ -143,11 +143,9 @@ void topic_plan_partitions(struct topic_plan *plan, const struct image *image,
 
     plan->topic.partitions = partitions;
     plan->topic.partition_count = partitions == NULL ? 0 : added;
-    if (in->topic != NULL && bytes_equal(in->topic->name, SHARE_STATE_TOPIC)) {
-        (void)refuse_partitions(
-            plan, KAFKA_INVALID_PARTITIONS,
-            BYTES("The number of partitions of __share_group_state cannot change, because share "
-                  "groups would no longer find their state."));
+    const struct internal_topic *internal = in->topic == NULL ? NULL : internal_topic_of(in->topic);
+    if (internal != NULL && internal->no_more_partitions.at != NULL) {
+        (void)refuse_partitions(plan, KAFKA_INVALID_PARTITIONS, internal->no_more_partitions);
         return;
     }
     if (!count_ok(plan, in->replication_factor, arena)) {

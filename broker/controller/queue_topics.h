@@ -4,9 +4,6 @@
 #include "broker/image/config_view.h"
 #include "broker/image/image.h"
 
-/* What __share_group_state gets when it is created without a cleanup policy. */
-#define SHARE_STATE_POLICY ((struct image_config){BYTES("cleanup.policy"), BYTES("compact")})
-
 /* Checks the complete settings that a topic would have. Returns why they are refused, as a literal; BYTES_NULL if they are not. */
 struct bytes queue_topic_check_configs(const struct image *image, struct bytes topic,
                                        struct own_configs next);

@@ -171,10 +171,11 @@ static void plan_configs(struct topic_plan *plan, const struct create_topics_req
                          struct arena *arena)
 {
     struct image_config *configs = ARENA_ARRAY(arena, struct image_config, in->configs.len + 1);
+    const struct internal_topic *internal = internal_topic_named(in->name);
     int32_t count = 0;
 
-    if (configs != NULL && bytes_equal(in->name, SHARE_STATE_TOPIC)) {
-        configs[count++] = SHARE_STATE_POLICY;
+    if (configs != NULL && internal != NULL && internal->no_other_policy.at != NULL) {
+        configs[count++] = COMPACTED_POLICY;
     }
     for (int32_t i = 0; configs != NULL && i < in->configs.len; i++) {
         struct bytes name = in->configs.at[i].name, value = in->configs.at[i].value;
@@ -301,7 +302,7 @@ void topic_plan_check_memory(struct topic_plan *plan, const struct metadata *m, 
     int64_t most = memory_shares_beside(metadata_core(m)->node, 0).partition_count;
     int64_t have = image_partition_count(metadata_draft(m));
 
-    if (plan->error == KAFKA_NONE && !topic_name_is_internal(plan->topic.name) &&
+    if (plan->error == KAFKA_NONE && internal_topic_named(plan->topic.name) == NULL &&
         have + plan->topic.partition_count > most) {
         (void)refuse_plan(plan, KAFKA_POLICY_VIOLATION,
                           arena_format(arena,
@@ -313,17 +314,10 @@ void topic_plan_check_memory(struct topic_plan *plan, const struct metadata *m, 
     }
 }
 
-/* Settings that say how a topic of coordinators is made. */
-struct coordinators_topic {
-    struct bytes name;
-    enum config_key partitions, replicas, segment_bytes;
-    enum config_key in_sync; /* of min.insync.replicas; CONFIG_KEY_COUNT: as other topics */
-};
-
-static struct create_topics_request_topic plan_coordinators(const struct coordinators_topic *t,
-                                                            const struct image *image,
-                                                            const struct config *config,
-                                                            struct arena *arena)
+struct create_topics_request_topic topic_plan_internal(const struct internal_topic *t,
+                                                       const struct image *image,
+                                                       const struct config *config,
+                                                       struct arena *arena)
 {
     int64_t replicas = MIN(config_i64(config, t->replicas), cordon_open_count(image));
     /* A smaller segment than a topic may ask for would leave the cluster without this topic. */
@@ -333,7 +327,7 @@ static struct create_topics_request_topic plan_coordinators(const struct coordin
         .num_partitions = (int32_t)config_i64(config, t->partitions),
         .replication_factor = (int16_t)replicas,
         .configs = create_topics_request_configs_new(arena, COORDINATORS_TOPIC_CONFIGS +
-                                                                (t->in_sync != CONFIG_KEY_COUNT)),
+                                                                (t->min_isr != CONFIG_KEY_COUNT)),
     };
 
     if (out.configs.len >= COORDINATORS_TOPIC_CONFIGS) {
@@ -348,43 +342,7 @@ static struct create_topics_request_topic plan_coordinators(const struct coordin
     if (out.configs.len > COORDINATORS_TOPIC_CONFIGS) {
         struct create_topics_request_config *c = &out.configs.at[COORDINATORS_TOPIC_CONFIGS];
         c->name = bytes_of(topic_config_info(TOPIC_CONFIG_MIN_INSYNC_REPLICAS)->name);
-        c->value = arena_format(arena, "%" PRId64, MIN(config_i64(config, t->in_sync), replicas));
+        c->value = arena_format(arena, "%" PRId64, MIN(config_i64(config, t->min_isr), replicas));
     }
     return out;
-}
-
-struct create_topics_request_topic topic_plan_offsets_topic(const struct image *image,
-                                                            const struct config *config,
-                                                            struct arena *arena)
-{
-    static const struct coordinators_topic t = {
-        OFFSETS_TOPIC, CONFIG_OFFSETS_TOPIC_NUM_PARTITIONS, CONFIG_OFFSETS_TOPIC_REPLICATION_FACTOR,
-        CONFIG_OFFSETS_TOPIC_SEGMENT_BYTES, CONFIG_KEY_COUNT};
-
-    return plan_coordinators(&t, image, config, arena);
-}
-
-struct create_topics_request_topic topic_plan_transactions_topic(const struct image *image,
-                                                                 const struct config *config,
-                                                                 struct arena *arena)
-{
-    static const struct coordinators_topic t = {
-        TRANSACTIONS_TOPIC, CONFIG_TRANSACTION_STATE_LOG_NUM_PARTITIONS,
-        CONFIG_TRANSACTION_STATE_LOG_REPLICATION_FACTOR, CONFIG_TRANSACTION_STATE_LOG_SEGMENT_BYTES,
-        CONFIG_TRANSACTION_STATE_LOG_MIN_ISR};
-
-    return plan_coordinators(&t, image, config, arena);
-}
-
-struct create_topics_request_topic topic_plan_share_state_topic(const struct image *image,
-                                                                const struct config *config,
-                                                                struct arena *arena)
-{
-    static const struct coordinators_topic t = {
-        SHARE_STATE_TOPIC, CONFIG_SHARE_COORDINATOR_STATE_TOPIC_NUM_PARTITIONS,
-        CONFIG_SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR,
-        CONFIG_SHARE_COORDINATOR_STATE_TOPIC_SEGMENT_BYTES,
-        CONFIG_SHARE_COORDINATOR_STATE_TOPIC_MIN_ISR};
-
-    return plan_coordinators(&t, image, config, arena);
 }

@@ -30,17 +30,12 @@ void topic_plan_make(struct topic_plan *plan, const struct image *image,
 void topic_plan_check_memory(struct topic_plan *plan, const struct metadata *m,
                              struct arena *arena);
 
-/* What the topics of the coordinators are asked for as (offsets.topic.*, transaction.state.log.*): compacted, stored as it
- * comes, with no more replicas than there are brokers (broker/controller/internal_growth.h adds the rest). Made in the arena. */
-struct create_topics_request_topic topic_plan_offsets_topic(const struct image *image,
-                                                            const struct config *config,
-                                                            struct arena *arena);
-struct create_topics_request_topic topic_plan_transactions_topic(const struct image *image,
-                                                                 const struct config *config,
-                                                                 struct arena *arena);
-struct create_topics_request_topic topic_plan_share_state_topic(const struct image *image,
-                                                                const struct config *config,
-                                                                struct arena *arena);
+/* Returns the request that creates an internal topic, in the arena: compacted, not recompressed, and with no more replicas than there
+ * are brokers (broker/controller/internal_growth.h adds the rest). t->partitions must name a setting. */
+struct create_topics_request_topic topic_plan_internal(const struct internal_topic *t,
+                                                       const struct image *image,
+                                                       const struct config *config,
+                                                       struct arena *arena);
 
 /* Are these settings of a topic right, each and together? `message`: null without error. */
 enum kafka_error topic_configs_check(const struct config_view *view, struct own_configs own,

@@ -5,6 +5,7 @@
 #include "broker/controller/auto_create.h"
 #include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/handlers/handler.h"
+#include "broker/image/internal_topics.h"
 
 static struct bytes id_of_offsets(const struct coordinator_request *r)
 {
@@ -21,8 +22,8 @@ void handle_add_offsets_to_txn(struct request *rq, const struct add_offsets_to_t
 {
     struct coordinator_request *r = transaction_request_new(rq, in, out, txn_add_offsets);
 
-    offsets_topic_create(
-        rq->core); /* the topic may not exist yet: a group can commit before any FindCoordinator request */
+    /* The topic may not exist yet: a group can commit before any FindCoordinator request. */
+    internal_topic_create(rq->core, OFFSETS_TOPIC);
     if (r != NULL) {
         r->key_of = id_of_offsets;
         r->refuse = refuse_add_offsets;

@@ -30,7 +30,8 @@ static void delete_one(struct request *rq, const struct image_topic *topic,
         out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         return;
     }
-    if (topic->internal && !bytes_equal(topic->name, SHARE_STATE_TOPIC)) {
+    const struct internal_topic *internal = internal_topic_of(topic);
+    if (internal != NULL && !internal->allows_delete_records) {
         out->error_code = KAFKA_INVALID_TOPIC_EXCEPTION;
         return;
     }

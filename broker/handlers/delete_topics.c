@@ -7,8 +7,8 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/controller/names.h"
+#include "broker/image/internal_topics.h"
 #include "broker/security/audit_change.h"
-#include "broker/security/audit_topic.h"
 #include "broker/security/quota.h"
 
 enum { DELETE_BY_ID_FROM = 6 };
@@ -52,13 +52,9 @@ static void decide_delete_topics(struct metadata *m, struct metadata_change *cha
         }
         out->topic_id = topic->id;
         out->name = arena_copy(d->rq->arena, topic->name);
-        if (!audit_topic_allows_deletion(metadata_core(m)->config, topic)) {
-            refuse_delete_topics(out, KAFKA_POLICY_VIOLATION, AUDIT_DELETE_MESSAGE);
-        } else if (bytes_equal(topic->name, SHARE_STATE_TOPIC)) {
-            refuse_delete_topics(out, KAFKA_POLICY_VIOLATION,
-                                 BYTES("__share_group_state cannot be deleted, because running "
-                                       "share groups would skip or repeat records. Delete the "
-                                       "groups instead."));
+        struct bytes why = internal_topic_check_deletion(metadata_core(m)->config, topic);
+        if (why.at != NULL) {
+            refuse_delete_topics(out, KAFKA_POLICY_VIOLATION, why);
         } else if (!quota_admits_mutation(metadata_core(m), d->rq, topic->partition_count)) {
             refuse_delete_topics(out, KAFKA_THROTTLING_QUOTA_EXCEEDED, QUOTA_MUTATION_MESSAGE);
         } else {

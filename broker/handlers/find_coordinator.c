@@ -90,7 +90,7 @@ static enum kafka_error error_of(struct request *rq, int8_t key_type, struct byt
         if (access_checked_topic(rq->image, topic_of(key_type)) != NULL) {
             return KAFKA_NONE;
         }
-        (key_type == KEY_GROUP ? offsets_topic_create : transactions_topic_create)(rq->core);
+        internal_topic_create(rq->core, topic_of(key_type));
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     case KEY_SHARE:
         return rq->version >= SHARE_FROM && is_share_key(key) ? KAFKA_NONE : KAFKA_INVALID_REQUEST;

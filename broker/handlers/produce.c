@@ -231,16 +231,14 @@ static bool is_transactional(struct bytes records)
 
 static bool may_write(const struct request *rq, const struct image_topic *topic)
 {
-    if (!topic->internal) {
+    const struct internal_topic *internal = internal_topic_of(topic);
+
+    if (internal == NULL) {
         return !caller_is_audit(&rq->caller);
     }
-    /* One malformed record there would keep the state of many share groups from loading. */
-    if (bytes_equal(topic->name, SHARE_STATE_TOPIC)) {
-        return false;
-    }
-    return bytes_equal(topic->name, AUDIT_TOPIC)
-               ? caller_is_audit(&rq->caller)
-               : bytes_equal(rq->client_id, BYTES("__admin_client"));
+    return (internal->writers == WRITERS_AUDIT && caller_is_audit(&rq->caller)) ||
+           (internal->writers == WRITERS_ADMIN_CLIENT &&
+            bytes_equal(rq->client_id, BYTES("__admin_client")));
 }
 
 static enum kafka_error refusal(const struct produce_part *part)

@@ -1,4 +1,7 @@
-/* broker/image/internal_topics.h: the names of the topics in which coordinators store their state. */
+/* broker/image/internal_topics.h: the table of the topics in which the broker stores its own data, and their rules.
+ *
+ * Clients may read an internal topic. A new one needs a name here and a row in internal_topics.c. Any thread may use the table.
+ */
 #pragma once
 
 #include "broker/image/config_view.h"
@@ -8,12 +11,39 @@
 #define SHARE_STATE_TOPIC  BYTES("__share_group_state")
 #define AUDIT_TOPIC        BYTES("__audit_log") /* broker/security/audit_topic.h */
 
-/* Clients may read an internal topic; only the broker and administrators write to it. */
-static inline bool topic_name_is_internal(struct bytes name)
-{
-    return bytes_equal(name, OFFSETS_TOPIC) || bytes_equal(name, TRANSACTIONS_TOPIC) ||
-           bytes_equal(name, SHARE_STATE_TOPIC) || bytes_equal(name, AUDIT_TOPIC);
-}
+#define COMPACTED_POLICY ((struct image_config){BYTES("cleanup.policy"), BYTES("compact")})
+
+/* Who may use Produce on an internal topic. */
+enum internal_writers {
+    WRITERS_NONE,
+    WRITERS_ADMIN_CLIENT, /* as in Kafka, clients with the id "__admin_client" */
+    WRITERS_AUDIT,        /* CALLER_AUDIT */
+};
+
+struct internal_topic {
+    struct bytes name;
+    /* The broker settings that it is created with. It gets more replicas as brokers join: broker/controller/internal_growth.h.
+     * CONFIG_KEY_COUNT as `partitions`: its writer creates it. As `min_isr`: it has the same default as other topics. */
+    enum config_key partitions, replicas, segment_bytes, min_isr;
+    bool raises_min_isr; /* min.insync.replicas is raised to `min_isr` after replicas were added */
+    enum internal_writers writers;
+    bool allows_delete_records; /* its machine decides: broker/partition/machine.h */
+    /* The messages that refuse a change. Null: the change is allowed. */
+    struct bytes no_deletion, no_more_partitions, no_other_policy;
+    /* If set, the topic may be deleted despite `no_deletion` while this broker setting is "false". */
+    const enum config_key *enabled_by;
+};
+
+enum { INTERNAL_TOPIC_COUNT = 4 };
+extern const struct internal_topic internal_topics[INTERNAL_TOPIC_COUNT];
+
+/* The row with this name, or NULL. For a topic that exists, use internal_topic_of(). */
+const struct internal_topic *internal_topic_named(struct bytes name);
+/* The topic's row, or NULL if it is a client's topic. */
+const struct internal_topic *internal_topic_of(const struct image_topic *topic);
+/* Returns why the topic cannot be deleted, or BYTES_NULL if it can. */
+struct bytes internal_topic_check_deletion(const struct config *config,
+                                           const struct image_topic *topic);
 
 enum { AUDIT_TOPIC_SETTING_COUNT = 8 };
 

@@ -39,12 +39,6 @@ bool audit_topic_reserves(const struct request *rq, struct bytes name)
     return same && audit_topic_is_secured(rq) && !caller_is_audit(&rq->caller);
 }
 
-bool audit_topic_allows_deletion(const struct config *config, const struct image_topic *topic)
-{
-    return !topic->internal || !bytes_equal(topic->name, AUDIT_TOPIC) ||
-           bytes_equal_ignoring_case(config_text(config, CONFIG_WEIR_AUDIT_ENABLE), BYTES("false"));
-}
-
 static bool keeps_long_enough(const struct config *config, struct bytes retention)
 {
     int64_t least = config_i64(config, CONFIG_WEIR_AUDIT_RETENTION_MS), ms;
@@ -95,7 +89,7 @@ struct bytes audit_topic_check_configs(const struct config *config, struct own_c
 void audit_topic_plan(struct audit_topic_plan *plan, const struct config *config,
                       const struct image *image)
 {
-    int64_t replicas = MIN(config_i64(config, CONFIG_OFFSETS_TOPIC_REPLICATION_FACTOR),
+    int64_t replicas = MIN(config_i64(config, internal_topic_named(AUDIT_TOPIC)->replicas),
                            (int64_t)MAX(cordon_open_count(image), 1));
 
     memcpy(plan->configs, audit_topic_settings, sizeof(audit_topic_settings));

@@ -16,10 +16,6 @@
  * choose. */
 #define CALLER_AUDIT           ((struct caller){.principal = BYTES("Node:audit"), .is_node = true})
 #define AUDIT_RESERVED_MESSAGE BYTES("This topic name is reserved for the audit trail.")
-#define AUDIT_DELETE_MESSAGE                                                           \
-    BYTES(                                                                             \
-        "The audit topic can be deleted only while weir.audit.enable is false on the " \
-        "controller.")
 
 struct request;
 
@@ -29,8 +25,6 @@ bool audit_topic_is_secured(const struct request *rq);
 /* True if the caller may not create a topic with this name: the audit topic's, or one that differs only in '.' and '_'. Names are
  * reserved only in a cluster with security, and not against CALLER_AUDIT. */
 bool audit_topic_reserves(const struct request *rq, struct bytes name);
-/* False only for the audit topic, unless the audit trail is switched off. */
-bool audit_topic_allows_deletion(const struct config *config, const struct image_topic *topic);
 /* Null if the audit topic's settings may change from `old` to `next`; otherwise why not. */
 struct bytes audit_topic_check_configs(const struct config *config, struct own_configs old,
                                        struct own_configs next, struct arena *arena);

@@ -77,11 +77,12 @@ TEST(other_acks_and_unknown_places_are_refused_each_for_itself)
         {"t", -1, -1, 9, KAFKA_UNKNOWN_TOPIC_OR_PARTITION},
         {"x", 0, -1, 12, KAFKA_UNKNOWN_TOPIC_OR_PARTITION},
         {"x", 0, -1, 13, KAFKA_UNKNOWN_TOPIC_ID},
-        {"in", 0, -1, 9, KAFKA_INVALID_TOPIC_EXCEPTION},
+        {"__consumer_offsets", 0, -1, 9, KAFKA_INVALID_TOPIC_EXCEPTION},
     };
 
     rig_topic(rig, "t", 1, NULL);
-    rig_topic(rig, "in", 1, &(struct rig_topic_options){.compression = -1, .internal = true});
+    rig_topic(rig, "__consumer_offsets", 1,
+              &(struct rig_topic_options){.compression = -1, .internal = true});
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct served *s = rig_produce(
             rig, 0, cases[i].version,

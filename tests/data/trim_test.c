@@ -49,14 +49,15 @@ TEST(what_must_stay_is_not_deleted)
 
     rig_topic(rig, "t", 1, NULL);
     rig_topic(rig, "keys", 1, &(struct rig_topic_options){.compression = -1, .compacts = true});
-    rig_topic(rig, "own", 1, &(struct rig_topic_options){.compression = -1, .internal = true});
+    rig_topic(rig, "__consumer_offsets", 1,
+              &(struct rig_topic_options){.compression = -1, .internal = true});
     rig_fill(rig, "t", 0, 3);
     answers(ask(rig, "t", 0, 4), KAFKA_OFFSET_OUT_OF_RANGE, -1);
     answers(ask(rig, "t", 0, -2), KAFKA_OFFSET_OUT_OF_RANGE, -1);
     answers(ask(rig, "t", 1, 0), KAFKA_UNKNOWN_TOPIC_OR_PARTITION, -1);
     answers(ask(rig, "x", 0, 0), KAFKA_UNKNOWN_TOPIC_OR_PARTITION, -1);
     answers(ask(rig, "keys", 0, 0), KAFKA_POLICY_VIOLATION, -1);
-    answers(ask(rig, "own", 0, 0), KAFKA_INVALID_TOPIC_EXCEPTION, -1);
+    answers(ask(rig, "__consumer_offsets", 0, 0), KAFKA_INVALID_TOPIC_EXCEPTION, -1);
     rig_log(rig, "t", 0)->state = ERR_IO;
     answers(ask(rig, "t", 0, 1), KAFKA_STORAGE_ERROR, -1);
     CHECK_EQ(plog_start(rig_log(rig, "t", 0)), 0);

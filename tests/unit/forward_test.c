@@ -2,6 +2,7 @@
 #include "broker/controller/auto_create.h"
 #include "broker/controller/controller_call.h"
 #include "broker/controller/topic_plan.h"
+#include "broker/image/internal_topics.h"
 #include "protocol/frame.h"
 #include "schema/apis.h"
 #include "schema/create_topics.h"
@@ -172,7 +173,7 @@ TEST(topics_made_on_first_use_are_made_by_the_controller)
     (void)core_act_as(c);
     topic_auto_create(c, BYTES("used"));
     topic_auto_create(c, BYTES("bad name"));
-    offsets_topic_create(c);
+    internal_topic_create(c, OFFSETS_TOPIC);
     (void)core_act_as(NULL);
     env_wake(c->env, c->poller);
     sim_run_for(p->sim, SECOND_US);

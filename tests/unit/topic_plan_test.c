@@ -300,7 +300,8 @@ TEST(the_topic_of_the_coordinators_is_compacted_and_fits_the_brokers_there_are)
     CHECK_OK(
         config_set(config, BYTES("offsets.topic.segment.bytes"), BYTES("1000"), CONFIG_FROM_SET));
 
-    struct create_topics_request_topic in = topic_plan_offsets_topic(image, config, arena);
+    struct create_topics_request_topic in =
+        topic_plan_internal(internal_topic_named(OFFSETS_TOPIC), image, config, arena);
 
     topic_plan_make(&out, image, config, &in, arena);
     CHECK_EQ(out.error, KAFKA_NONE);
