@@ -18,6 +18,7 @@
 #include "broker/handlers/handler.h"
 #include "schema/dispatch.h"
 
+#include "base/mem.h"
 #include "broker/coordinators/transactions/transaction_check.h"
 #include "broker/image/cluster_view.h"
 #include "broker/image/leaders.h"
@@ -143,13 +144,17 @@ static bool has_overtaken(const struct produce_part *part)
 static void appended(struct append *a)
 {
     struct produce_part *part = CONTAINER_OF(a, struct produce_part, append);
+    struct bytes why =
+        a->refusal == NULL ? BYTES_NULL : arena_copy(part->all->rq->arena, bytes_of(a->refusal));
 
+    mem_free(a->refusal);
+    a->refusal = NULL;
     if (is_produce_forwarded(part)) {
         return;
     }
     part->out->error_code = has_overtaken(part) ? KAFKA_NOT_LEADER_OR_FOLLOWER : a->error;
-    if (a->refusal != NULL) {
-        part->out->error_message = bytes_of(a->refusal);
+    if (why.at != NULL) {
+        part->out->error_message = why;
     } else if (a->disk_full) {
         part->out->error_message = BYTES(
             "The disk of the broker is full. Delete records or a topic, or free disk space; writes "
@@ -185,6 +190,9 @@ static void dropped(struct request *rq)
     struct producing *p = rq->handler_state;
 
     timer_wheel_cancel(&rq->core->timers, &p->timer);
+    for (int32_t i = 0; i < p->count; i++) {
+        mem_free(p->parts[i].append.refusal);
+    }
 }
 
 /* ---- one part ---- */
@@ -323,9 +331,6 @@ static void begin_part(struct produce_part *part)
     part->append.unverified = part->check.error != KAFKA_NONE;
     part->append.starts_at_zero = part->all->checks.adds && batch_is_transactional(&v.header);
     part->append.log_append_time_ms = v.log_append_time_ms;
-    if (part->topic->settings.queue.depth_max >= 0) {
-        part->append.refusal_room = arena_alloc(part->all->rq->arena, APPEND_REFUSAL_BYTES);
-    }
     part->append.done = appended;
     part->submitted = true;
     part->all->pending++;

@@ -25,11 +25,10 @@
 #include "broker/partition/append.h"
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "broker/partition/in_sync.h"
 #include "broker/partition/traffic.h"
 #include "storage/store.h"
-
-#include <stdio.h>
 
 enum {
     ROOM_RETRY_US = 2000,
@@ -190,9 +189,10 @@ static bool admit(struct append *a, struct partition *p)
     if (error == KAFKA_NONE) {
         return true;
     }
-    if (a->refusal_room != NULL) {
-        (void)snprintf(a->refusal_room, APPEND_REFUSAL_BYTES, "%s", message);
-        a->refusal = a->refusal_room;
+    size_t bytes = strlen(message) + 1;
+    if (a->acks != 0 &&
+        (a->refusal = mem_alloc(bytes)) != NULL) { /* the request's arena belongs to another core */
+        memcpy(a->refusal, message, bytes);
     }
     append_finish(a, error);
     return false;

@@ -16,8 +16,6 @@
 #include "broker/partition/partition.h"
 #include "protocol/record_batch.h"
 
-enum { APPEND_REFUSAL_BYTES = 400 };
-
 /* Lives in the request's arena; the request holds itself for it. */
 struct append {
     struct partition_op op; /* topic_id and partition are the caller's to set */
@@ -32,15 +30,15 @@ struct append {
     bool unverified;
     /* Transaction version 2 (KIP-890): each transaction has its own epoch, so its first batch has sequence 0. */
     bool starts_at_zero;
-    char *refusal_room;             /* APPEND_REFUSAL_BYTES for `refusal`; may be NULL */
     void (*done)(struct append *a); /* on the request's core */
 
     /* The answer. log_append_time_ms is given; it becomes later where the partition has a later one. */
     enum kafka_error error;
     int64_t base_offset, log_append_time_ms, log_start_offset;
     bool answered;
-    bool disk_full;      /* the cause of a KAFKA_STORAGE_ERROR */
-    const char *refusal; /* why an observer of the partition refused it; NULL: none did */
+    bool disk_full; /* the cause of a KAFKA_STORAGE_ERROR */
+    /* Why an observer of the partition refused it, or NULL. Never set with acks=0. The submitter calls mem_free() on it. */
+    char *refusal;
 
     /* append.c's own. */
     struct list_link link; /* in `waits_in` */

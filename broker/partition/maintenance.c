@@ -72,9 +72,7 @@ static void delete_old(struct partition *p)
     int64_t before = plog_start(p->log);
 
     observers_start_may_move(p, false);
-    /* A queue without observers had no memory for its index, so its due times are not known. */
-    r.held_from =
-        p->settings.queue.enabled && p->observers == NULL ? 0 : observers_retained_from(p);
+    r.held_from = observers_retained_from(p);
     r.holds = r.held_from != INT64_MAX;
     enum err e = plog_retain(p->log, &r, partition_high_watermark(p));
 

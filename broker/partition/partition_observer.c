@@ -123,16 +123,18 @@ bool observers_hold_transfer(struct partition *p, uint64_t to)
 
 int64_t observers_retained_from(struct partition *p)
 {
+    unsigned missing = p->settings.queue.enabled ? OBSERVER_KNOWS_DUE_TIMES : 0;
     int64_t from = INT64_MAX;
 
     for (struct partition_observer *o = p->observers; o != NULL; o = o->next) {
+        missing &= ~o->hooks->knows;
         if (o->hooks->retained_from != NULL) {
             int64_t own = o->hooks->retained_from(o);
 
             from = MIN(from, own);
         }
     }
-    return from;
+    return missing != 0 ? 0 : from; /* there was no memory for that observer */
 }
 
 void observers_start_may_move(struct partition *p, bool is_after)

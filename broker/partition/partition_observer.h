@@ -1,4 +1,4 @@
-/* broker/partition/partition_observer.h: lets a module above partition/ follow one partition. Work queues use it.
+/* broker/partition/partition_observer.h: lets a module above partition/ follow one partition.
  *
  * A partition without observers pays one pointer and a few tests for NULL. Everything runs on the partition's core.
  */
@@ -9,6 +9,9 @@
 
 struct partition;
 struct partition_observer;
+
+/* Knowledge that retention depends on. If a topic's settings need it and no observer has it, retention.ms deletes nothing. */
+enum observer_knowledge { OBSERVER_KNOWS_DUE_TIMES = 1 };
 
 /* Each hook may be NULL. A hook may add and remove any observers, including its own. */
 struct partition_hooks {
@@ -31,6 +34,7 @@ struct partition_hooks {
     void (*start_may_move)(struct partition_observer *o, bool is_after);
     /* Returns the offset from which retention.ms must not delete, or INT64_MAX. Must not change the observers. */
     int64_t (*retained_from)(struct partition_observer *o);
+    unsigned knows; /* enum observer_knowledge */
 };
 
 /* Embedded in the observing module's struct. */

@@ -589,8 +589,10 @@ static int64_t retained_from(struct partition_observer *o)
     return unindexed_from(x, now_ms);
 }
 
-static const struct partition_hooks hooks = {
-    .moved = log_moved, .closed = closed, .retained_from = retained_from};
+static const struct partition_hooks hooks = {.moved = log_moved,
+                                             .closed = closed,
+                                             .retained_from = retained_from,
+                                             .knows = OBSERVER_KNOWS_DUE_TIMES};
 
 static struct band_index *index_get(struct partition *p)
 {
