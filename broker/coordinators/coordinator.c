@@ -357,3 +357,18 @@ void coordinator_forget_calls(struct coordinator *c)
     list_init(&c->calls);
     list_init(&c->waiters);
 }
+
+struct bytes coordinator_encode(struct arena *a, const struct message_info *m, int16_t prefix,
+                                int16_t version, const void *message)
+{
+    size_t bytes = sizeof(prefix) + message_size(m, version, message);
+    uint8_t *at = arena_alloc(a, bytes);
+
+    if (at == NULL) {
+        return BYTES_NULL;
+    }
+    struct wire_writer w = wire_writer_of(at, bytes);
+    wire_put_i16(&w, prefix);
+    message_write(&w, m, version, message);
+    return (struct bytes){at, bytes};
+}

@@ -24,6 +24,7 @@
 #include "broker/core/metrics.h"
 #include "broker/image/image.h"
 #include "protocol/batch_builder.h"
+#include "protocol/message.h"
 #include "protocol/record.h"
 #include "schema/errors.h"
 
@@ -161,6 +162,9 @@ void coordinator_end(struct coordinator *c);
 /* Inside an operation. Adds a record; subject NULL: of none. False: there was no memory, coordinator_break() was called. */
 bool coordinator_write(struct coordinator *c, struct coordinator_subject *subject,
                        const struct batch_builder_record *record);
+/* Encodes a message after a 16-bit prefix: a key's kind or a value's version. BYTES_NULL if the arena is exhausted. */
+struct bytes coordinator_encode(struct arena *a, const struct message_info *m, int16_t prefix,
+                                int16_t version, const void *message);
 /* All that the operation writes is part of a producer's transaction. False: the producer is fenced. */
 bool coordinator_write_for(struct coordinator *c, int64_t producer_id, int16_t producer_epoch);
 /* Ends a call: its answer leaves when the subject's records (NULL: all records) and those of the running operation are

@@ -122,15 +122,11 @@ const struct machine_kind group_machine = {
 
 void group_machine_run(struct machine *m, struct coordinator_call *call, group_operation *operation)
 {
-    const struct hosted_groups *h = machine_state(m);
+    const struct hosted_groups *h = coordinator_state_for(m, call);
 
-    if (h != NULL && !machine_is_stale(m)) {
+    if (h != NULL) {
         groups_run(h->groups, call, operation);
-        return;
     }
-    call->refuse(call, machine_is_elsewhere(m) ? KAFKA_NOT_COORDINATOR
-                                               : KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
-    call->answer(call);
 }
 
 struct group_request {

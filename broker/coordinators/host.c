@@ -98,3 +98,14 @@ struct coordinator_host coordinator_host_of(struct machine *m)
         .lost = host_lost,
     };
 }
+
+void *coordinator_state_for(const struct machine *m, struct coordinator_call *call)
+{
+    if (machine_is_active(m)) {
+        return machine_state(m);
+    }
+    call->refuse(call, machine_is_elsewhere(m) ? KAFKA_NOT_COORDINATOR
+                                               : KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    call->answer(call);
+    return NULL;
+}

@@ -6,3 +6,5 @@
 
 /* Returns the host for a machine's coordinator. It is valid as long as the machine. */
 struct coordinator_host coordinator_host_of(struct machine *m);
+/* Returns the state that serves the call. If the machine is not active, refuses and answers the call, and returns NULL. */
+void *coordinator_state_for(const struct machine *m, struct coordinator_call *call);

@@ -97,6 +97,11 @@ static enum err batch_unpack(struct bytes batch, const struct batch_header *head
     return OK;
 }
 
+static enum err release_batches(const struct machine *m)
+{
+    return m->kind->load_end == NULL ? OK : m->kind->load_end(m->state);
+}
+
 static enum err load_batch(struct machine *m, const struct batch *b)
 {
     struct buf plain;
@@ -110,7 +115,7 @@ static enum err load_batch(struct machine *m, const struct batch *b)
         e = m->kind->load(m->state, buf_view(&plain));
     }
     if (e == OK) {
-        e = m->kind->load_end(m->state);
+        e = release_batches(m);
     }
     buf_deinit(&plain);
     return e == ERR_MALFORMED ? ERR_CORRUPT : e;
@@ -130,7 +135,7 @@ static enum err load_ranges(struct machine *m, const struct plog_read *r)
             return e;
         }
     }
-    return m->kind->load_end(m->state);
+    return release_batches(m);
 }
 
 static void read_drop(struct machine *m)
@@ -365,11 +370,6 @@ bool machine_is_active(const struct machine *m)
     return m->active;
 }
 
-bool machine_is_stale(const struct machine *m)
-{
-    return m->stale;
-}
-
 bool machine_is_elsewhere(const struct machine *m)
 {
     return m->stopped || m->partition == NULL ||
@@ -400,7 +400,7 @@ void machines_image_changed(struct core *core, const struct image *old)
     list_for_each (&core->machines, link) {
         struct machine *m = CONTAINER_OF(link, struct machine, link);
 
-        if (m->active) {
+        if (m->active && m->kind->image_changed != NULL) {
             m->kind->image_changed(m->state, old);
         }
     }

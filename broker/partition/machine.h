@@ -20,7 +20,7 @@ struct machine_kind {
     /* Creates an empty state. ERR_NOMEM. */
     enum err (*create)(struct machine *m, void **state);
     /* Replays one uncompressed batch, in log order. The batch stays valid until load_end(), which is called after every few batches.
-     * After ERR_CORRUPT or ERR_NOMEM the state is discarded. */
+     * After ERR_CORRUPT or ERR_NOMEM the state is discarded. load_end() is optional. */
     enum err (*load)(void *state, struct bytes batch);
     enum err (*load_end)(void *state);
     /* Called when the replay has reached the end of the log. */
@@ -31,6 +31,7 @@ struct machine_kind {
     void (*lost)(void *state);
     /* Optional. A transaction marker in this partition is committed. */
     void (*ended)(void *state, const struct batch_end_transaction *end);
+    /* Optional. The core has a new metadata image. */
     void (*image_changed)(void *state, const struct image *old);
     /* Optional. Called when DeleteRecords discards the corrupt log of `p`. Appends the records that must survive, and sets *start to the
      * new log start offset. An error refuses the request. */
@@ -70,9 +71,8 @@ int32_t machine_epoch(const struct machine *m);
 
 /* Returns the state, which may still be loading. NULL if this replica is not the leader or the state could not be created. */
 void *machine_state(const struct machine *m);
+/* True if the state is fully loaded and matches the log. Only then may requests and metrics read it. */
 bool machine_is_active(const struct machine *m);
-/* True if the state is stale and about to be destroyed: another leader may have changed the log. */
-bool machine_is_stale(const struct machine *m);
 /* True if requests should not wait for a state here, because this broker is not the leader or is shutting down. */
 bool machine_is_elsewhere(const struct machine *m);
 /* The partition's index in its topic. */

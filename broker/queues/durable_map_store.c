@@ -502,12 +502,6 @@ static enum err load(void *state, struct bytes batch)
     return e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "a batch of queue state is malformed");
 }
 
-static enum err load_end(void *state)
-{
-    (void)state;
-    return OK;
-}
-
 static void image_changed(void *state, const struct image *old)
 {
     struct durable_map_store *s = state;
@@ -575,7 +569,6 @@ const struct machine_kind durable_map_store_machine = {
     .role = PLOG_OFFSETS,
     .create = create,
     .load = load,
-    .load_end = load_end,
     .loaded = loaded,
     .committed = committed,
     .lost = lost,

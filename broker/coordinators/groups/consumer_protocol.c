@@ -7,6 +7,8 @@
  */
 #include "broker/coordinators/groups/consumer_protocol.h"
 
+#include "broker/coordinators/coordinator.h"
+
 enum { VERSION_BYTES = 2 };
 
 int16_t consumer_protocol_version(struct bytes from)
@@ -43,13 +45,5 @@ struct bytes consumer_protocol_put_assignment(struct arena *a, int16_t version,
     const struct message_info *m = &consumer_protocol_assignment_message;
 
     version = MAX(MIN(version, m->last), m->first);
-    size_t len = VERSION_BYTES + message_size(m, version, in);
-    uint8_t *at = ARENA_ARRAY(a, uint8_t, len);
-    if (!at) {
-        return BYTES_NULL;
-    }
-    struct wire_writer w = wire_writer_of(at, len);
-    wire_put_u16(&w, (uint16_t)version);
-    message_write(&w, m, version, in);
-    return (struct bytes){at, len};
+    return coordinator_encode(a, m, version, version, in);
 }

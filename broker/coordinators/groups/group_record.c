@@ -26,22 +26,6 @@ enum {
 
 /* ---- out ---- */
 
-static struct bytes framed(struct arena *a, const struct message_info *m, int16_t frame,
-                           int16_t version, const void *message)
-{
-    size_t bytes = message_size(m, version, message) + VERSION_BYTES;
-    uint8_t *at = arena_alloc(a, bytes);
-    struct wire_writer w;
-
-    if (at == NULL) {
-        return BYTES_NULL;
-    }
-    w = wire_writer_of(at, bytes);
-    wire_put_i16(&w, frame);
-    message_write(&w, m, version, message);
-    return (struct bytes){at, bytes};
-}
-
 static int32_t headers_of(struct groups *g, const struct group_record *r,
                           struct record_header out[HEADERS_MAX])
 {
@@ -69,10 +53,11 @@ void groups_put(struct groups *g, struct group *group, const struct group_record
     }
     struct batch_builder_record record = {
         .timestamp_ms = groups_wall_ms(g),
-        .key = framed(&g->base.scratch, r->key_info, r->key_info->key, 0, r->key),
-        .value = r->value == NULL ? BYTES_NULL
-                                  : framed(&g->base.scratch, r->value_info, r->value_version,
-                                           r->value_version, r->value),
+        .key = coordinator_encode(&g->base.scratch, r->key_info, r->key_info->key, 0, r->key),
+        .value = r->value == NULL
+                     ? BYTES_NULL
+                     : coordinator_encode(&g->base.scratch, r->value_info, r->value_version,
+                                          r->value_version, r->value),
         .headers = headers,
         .header_count = headers_of(g, r, headers),
     };

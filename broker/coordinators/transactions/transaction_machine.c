@@ -74,12 +74,6 @@ static enum err load(void *state, struct bytes batch)
     return txns_load(((struct hosted_txns *)state)->txns, batch);
 }
 
-static enum err load_end(void *state)
-{
-    (void)state;
-    return OK;
-}
-
 static void loaded(void *state, int64_t end_offset)
 {
     const struct hosted_txns *h = state;
@@ -101,12 +95,6 @@ static void lost(void *state)
     txns_append_lost(((struct hosted_txns *)state)->txns);
 }
 
-static void image_changed(void *state, const struct image *old)
-{
-    (void)state; /* marker_sender.c detects deleted topics itself */
-    (void)old;
-}
-
 static void destroy(void *state)
 {
     struct hosted_txns *h = state;
@@ -123,11 +111,9 @@ const struct machine_kind transaction_machine = {
     .role = PLOG_OFFSETS,
     .create = create,
     .load = load,
-    .load_end = load_end,
     .loaded = loaded,
     .committed = committed,
     .lost = lost,
-    .image_changed = image_changed,
     .destroy = destroy,
 };
 
@@ -136,15 +122,11 @@ const struct machine_kind transaction_machine = {
 void transaction_machine_run(struct machine *m, struct coordinator_call *call,
                              txn_operation *operation)
 {
-    const struct hosted_txns *h = machine_state(m);
+    const struct hosted_txns *h = coordinator_state_for(m, call);
 
-    if (h != NULL && !machine_is_stale(m)) {
+    if (h != NULL) {
         txns_run(h->txns, call, operation);
-        return;
     }
-    call->refuse(call, machine_is_elsewhere(m) ? KAFKA_NOT_COORDINATOR
-                                               : KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
-    call->answer(call);
 }
 
 struct transaction_request {

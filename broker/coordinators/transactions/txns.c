@@ -218,22 +218,6 @@ struct transaction_log_value txn_value(struct txns *t, const struct txn *one)
 
 /* ---- writing records ---- */
 
-static struct bytes framed(struct arena *a, const struct message_info *m, int16_t version,
-                           const void *message)
-{
-    size_t bytes = message_size(m, version, message) + KIND_BYTES;
-    uint8_t *at = arena_alloc(a, bytes);
-    struct wire_writer w;
-
-    if (at == NULL) {
-        return BYTES_NULL;
-    }
-    w = wire_writer_of(at, bytes);
-    wire_put_i16(&w, version);
-    message_write(&w, m, version, message);
-    return (struct bytes){at, bytes};
-}
-
 /* Writes a tombstone if `value` is NULL. */
 static bool write_record(struct txns *t, struct txn *one, struct bytes id,
                          const struct transaction_log_value *value)
@@ -245,10 +229,11 @@ static bool write_record(struct txns *t, struct txn *one, struct bytes id,
         {LAST_EPOCH_HEADER, renewed ? arena_format(a, "%d", one->last_epoch) : BYTES_NULL}};
     struct batch_builder_record record = {
         .timestamp_ms = txns_wall_ms(t),
-        .key = framed(a, &transaction_log_key_message, KIND_TRANSACTION,
-                      &(struct transaction_log_key){.transactional_id = id}),
+        .key = coordinator_encode(a, &transaction_log_key_message, KIND_TRANSACTION, 0,
+                                  &(struct transaction_log_key){.transactional_id = id}),
         .value = value == NULL ? BYTES_NULL
-                               : framed(a, &transaction_log_value_message, VALUE_VERSION, value),
+                               : coordinator_encode(a, &transaction_log_value_message,
+                                                    VALUE_VERSION, VALUE_VERSION, value),
         .headers = headers,
         .header_count = renewed ? 2 : 1,
     };
