@@ -23,26 +23,6 @@ static bool is_memberless(const struct group_view_group *g, uint32_t parts)
     return (parts & GROUP_VIEW_EMPTY) == 0 && bytes_equal(g->state, BYTES("Empty"));
 }
 
-static bool is_classic(const struct group_view_group *g, uint32_t parts)
-{
-    return g->type == GROUP_CLASSIC && !is_memberless(g, parts);
-}
-
-static bool is_consumer(const struct group_view_group *g, uint32_t parts)
-{
-    return g->type == GROUP_CONSUMER && !is_memberless(g, parts);
-}
-
-static bool is_share(const struct group_view_group *g, uint32_t parts)
-{
-    return g->type == GROUP_SHARE && !is_memberless(g, parts);
-}
-
-static bool is_streams(const struct group_view_group *g, uint32_t parts)
-{
-    return g->type == GROUP_STREAMS && !is_memberless(g, parts);
-}
-
 static struct string_array names_of(struct cli *c, const struct group_batch *b)
 {
     struct string_array names = string_array_new(c->arena, b->count);
@@ -53,28 +33,66 @@ static struct string_array names_of(struct cli *c, const struct group_batch *b)
     return names;
 }
 
-/* ---- places ---- */
-
-static struct group_places places_new(struct arena *arena, int32_t room)
+static void members_new(struct cli *c, struct group_view_group *g, int32_t count)
 {
-    struct group_place *at = ARENA_ARRAY(arena, struct group_place, room);
-
-    return (struct group_places){at, 0};
+    g->members = ARENA_ARRAY(c->arena, struct group_member, count);
+    g->member_count = g->members == NULL ? 0 : count;
 }
 
-static void places_add(struct group_places *p, struct bytes topic, const struct int32_array *from)
-{
-    for (int32_t i = 0; p->at != NULL && i < from->len; i++) {
-        p->at[p->len++] = (struct group_place){topic, from->at[i]};
+/* The generated structs of the APIs differ in their types and not in their shape, so the common code is in two macros. */
+
+/* Defines `function`, which sorts an array of topics and their partitions into a struct group_places. */
+#define DEFINE_PLACES(function, array_type, topic_field)                                         \
+    static struct group_places function(struct arena *arena, const struct array_type *from)      \
+    {                                                                                            \
+        int32_t room = 0;                                                                        \
+        for (int32_t i = 0; i < from->len; i++) {                                                \
+            room += from->at[i].partitions.len;                                                  \
+        }                                                                                        \
+        struct group_places p = {ARENA_ARRAY(arena, struct group_place, room), 0};               \
+        for (int32_t i = 0; p.at != NULL && i < from->len; i++) {                                \
+            for (int32_t k = 0; k < from->at[i].partitions.len; k++) {                           \
+                p.at[p.len++] =                                                                  \
+                    (struct group_place){from->at[i].topic_field, from->at[i].partitions.at[k]}; \
+            }                                                                                    \
+        }                                                                                        \
+        if (p.len > 0) {                                                                         \
+            qsort(p.at, (size_t)p.len, sizeof(*p.at), group_place_compare);                      \
+        }                                                                                        \
+        return p;                                                                                \
     }
-}
 
-static void places_sort(struct group_places *p)
-{
-    if (p->len > 0) {
-        qsort(p->at, (size_t)p->len, sizeof(*p->at), group_place_compare);
+/* Defines is_<kind>(), which selects the groups of one type, and describe_<kind>(), which passes their descriptions to take_<kind>(). */
+#define DEFINE_DESCRIBER(kind, group_type, schema, names_field)                           \
+    static bool is_##kind(const struct group_view_group *g, uint32_t parts)               \
+    {                                                                                     \
+        return g->type == (group_type) && !is_memberless(g, parts);                       \
+    }                                                                                     \
+    static enum err describe_##kind(struct cli *c, const struct group_batch *b)           \
+    {                                                                                     \
+        struct schema##_request rq;                                                       \
+        struct schema##_response rs;                                                      \
+        struct client_call call = {.broker = b->coordinator,                              \
+                                   .api = schema##_request_message.key,                   \
+                                   .request = &rq,                                        \
+                                   .response = &rs};                                      \
+        schema##_request_init(&rq);                                                       \
+        rq.names_field = names_of(c, b);                                                  \
+        TRY(client_do(c->client, &call, c->arena));                                       \
+        for (int32_t i = 0; i < rs.groups.len; i++) {                                     \
+            const struct schema##_response_group *from = &rs.groups.at[i];                \
+            struct group_view_group *g =                                                  \
+                group_answered(b, from->group_id, from->error_code, from->error_message); \
+            if (g != NULL) {                                                              \
+                take_##kind(c, g, from);                                                  \
+            }                                                                             \
+        }                                                                                 \
+        return OK;                                                                        \
     }
-}
+
+DEFINE_PLACES(assignment_places, consumer_protocol_assignment_assigned_partitions, topic)
+DEFINE_PLACES(consumer_places, consumer_group_describe_response_topic_partitions, topic_name)
+DEFINE_PLACES(share_places, share_group_describe_response_topic_partitions, topic_name)
 
 /* ---- classic ---- */
 
@@ -93,20 +111,11 @@ static struct group_places classic_places(struct arena *arena, struct bytes from
 {
     struct consumer_protocol_assignment a;
     int16_t version = take_version(&from);
-    int32_t room = 0;
 
     if (version < 0 || consumer_protocol_assignment_read(arena, from, version, &a) != OK) {
         return (struct group_places){NULL, 0};
     }
-    for (int32_t i = 0; i < a.assigned_partitions.len; i++) {
-        room += a.assigned_partitions.at[i].partitions.len;
-    }
-    struct group_places p = places_new(arena, room);
-    for (int32_t i = 0; i < a.assigned_partitions.len; i++) {
-        places_add(&p, a.assigned_partitions.at[i].topic, &a.assigned_partitions.at[i].partitions);
-    }
-    places_sort(&p);
-    return p;
+    return assignment_places(arena, &a.assigned_partitions);
 }
 
 static struct string_array classic_topics(struct arena *arena, struct bytes from)
@@ -128,8 +137,7 @@ static void take_classic(struct cli *c, struct group_view_group *g,
     g->state = from->group_state;
     g->protocol_type = from->protocol_type;
     g->assignor = from->protocol_data;
-    g->members = ARENA_ARRAY(c->arena, struct group_member, from->members.len);
-    g->member_count = g->members == NULL ? 0 : from->members.len;
+    members_new(c, g, from->members.len);
     for (int32_t i = 0; i < g->member_count; i++) {
         const struct describe_groups_response_member *m = &from->members.at[i];
         g->members[i] = (struct group_member){.id = m->member_id,
@@ -144,44 +152,7 @@ static void take_classic(struct cli *c, struct group_view_group *g,
     }
 }
 
-static enum err ask_classic(struct cli *c, const struct group_batch *b)
-{
-    struct describe_groups_request rq;
-    struct describe_groups_response rs;
-    struct client_call call = {
-        .broker = b->coordinator, .api = API_DESCRIBE_GROUPS, .request = &rq, .response = &rs};
-
-    describe_groups_request_init(&rq);
-    rq.groups = names_of(c, b);
-    TRY(client_do(c->client, &call, c->arena));
-    for (int32_t i = 0; i < rs.groups.len; i++) {
-        struct group_view_group *g = group_answered(
-            b, rs.groups.at[i].group_id, rs.groups.at[i].error_code, rs.groups.at[i].error_message);
-        if (g != NULL) {
-            take_classic(c, g, &rs.groups.at[i]);
-        }
-    }
-    return OK;
-}
-
-/* ---- consumer ---- */
-
-static struct group_places
-consumer_places(struct arena *arena,
-                const struct consumer_group_describe_response_topic_partitions *from)
-{
-    int32_t room = 0;
-
-    for (int32_t i = 0; i < from->len; i++) {
-        room += from->at[i].partitions.len;
-    }
-    struct group_places p = places_new(arena, room);
-    for (int32_t i = 0; i < from->len; i++) {
-        places_add(&p, from->at[i].topic_name, &from->at[i].partitions);
-    }
-    places_sort(&p);
-    return p;
-}
+/* ---- the other types ---- */
 
 static void take_consumer(struct cli *c, struct group_view_group *g,
                           const struct consumer_group_describe_response_group *from)
@@ -190,8 +161,7 @@ static void take_consumer(struct cli *c, struct group_view_group *g,
     g->assignor = from->assignor_name;
     g->epoch = from->group_epoch;
     g->assignment_epoch = from->assignment_epoch;
-    g->members = ARENA_ARRAY(c->arena, struct group_member, from->members.len);
-    g->member_count = g->members == NULL ? 0 : from->members.len;
+    members_new(c, g, from->members.len);
     for (int32_t i = 0; i < g->member_count; i++) {
         const struct consumer_group_describe_response_member *m = &from->members.at[i];
         g->members[i] = (struct group_member){
@@ -208,46 +178,6 @@ static void take_consumer(struct cli *c, struct group_view_group *g,
     }
 }
 
-static enum err ask_consumer(struct cli *c, const struct group_batch *b)
-{
-    struct consumer_group_describe_request rq;
-    struct consumer_group_describe_response rs;
-    struct client_call call = {.broker = b->coordinator,
-                               .api = API_CONSUMER_GROUP_DESCRIBE,
-                               .request = &rq,
-                               .response = &rs};
-
-    consumer_group_describe_request_init(&rq);
-    rq.group_ids = names_of(c, b);
-    TRY(client_do(c->client, &call, c->arena));
-    for (int32_t i = 0; i < rs.groups.len; i++) {
-        struct group_view_group *g = group_answered(
-            b, rs.groups.at[i].group_id, rs.groups.at[i].error_code, rs.groups.at[i].error_message);
-        if (g != NULL) {
-            take_consumer(c, g, &rs.groups.at[i]);
-        }
-    }
-    return OK;
-}
-
-/* ---- share ---- */
-
-static struct group_places
-share_places(struct arena *arena, const struct share_group_describe_response_topic_partitions *from)
-{
-    int32_t room = 0;
-
-    for (int32_t i = 0; i < from->len; i++) {
-        room += from->at[i].partitions.len;
-    }
-    struct group_places p = places_new(arena, room);
-    for (int32_t i = 0; i < from->len; i++) {
-        places_add(&p, from->at[i].topic_name, &from->at[i].partitions);
-    }
-    places_sort(&p);
-    return p;
-}
-
 static void take_share(struct cli *c, struct group_view_group *g,
                        const struct share_group_describe_response_group *from)
 {
@@ -255,8 +185,7 @@ static void take_share(struct cli *c, struct group_view_group *g,
     g->assignor = from->assignor_name;
     g->epoch = from->group_epoch;
     g->assignment_epoch = from->assignment_epoch;
-    g->members = ARENA_ARRAY(c->arena, struct group_member, from->members.len);
-    g->member_count = g->members == NULL ? 0 : from->members.len;
+    members_new(c, g, from->members.len);
     for (int32_t i = 0; i < g->member_count; i++) {
         const struct share_group_describe_response_member *m = &from->members.at[i];
         g->members[i] = (struct group_member){
@@ -269,28 +198,6 @@ static void take_share(struct cli *c, struct group_view_group *g,
     }
 }
 
-static enum err ask_share(struct cli *c, const struct group_batch *b)
-{
-    struct share_group_describe_request rq;
-    struct share_group_describe_response rs;
-    struct client_call call = {
-        .broker = b->coordinator, .api = API_SHARE_GROUP_DESCRIBE, .request = &rq, .response = &rs};
-
-    share_group_describe_request_init(&rq);
-    rq.group_ids = names_of(c, b);
-    TRY(client_do(c->client, &call, c->arena));
-    for (int32_t i = 0; i < rs.groups.len; i++) {
-        struct group_view_group *g = group_answered(
-            b, rs.groups.at[i].group_id, rs.groups.at[i].error_code, rs.groups.at[i].error_message);
-        if (g != NULL) {
-            take_share(c, g, &rs.groups.at[i]);
-        }
-    }
-    return OK;
-}
-
-/* ---- streams ---- */
-
 /* Tasks are no partitions; what the members have of them is not told. */
 static void take_streams(struct cli *c, struct group_view_group *g,
                          const struct streams_group_describe_response_group *from)
@@ -298,8 +205,7 @@ static void take_streams(struct cli *c, struct group_view_group *g,
     g->state = from->group_state;
     g->epoch = from->group_epoch;
     g->assignment_epoch = from->assignment_epoch;
-    g->members = ARENA_ARRAY(c->arena, struct group_member, from->members.len);
-    g->member_count = g->members == NULL ? 0 : from->members.len;
+    members_new(c, g, from->members.len);
     for (int32_t i = 0; i < g->member_count; i++) {
         const struct streams_group_describe_response_member *m = &from->members.at[i];
         g->members[i] = (struct group_member){.id = m->member_id,
@@ -310,37 +216,20 @@ static void take_streams(struct cli *c, struct group_view_group *g,
     }
 }
 
-static enum err ask_streams(struct cli *c, const struct group_batch *b)
-{
-    struct streams_group_describe_request rq;
-    struct streams_group_describe_response rs;
-    struct client_call call = {.broker = b->coordinator,
-                               .api = API_STREAMS_GROUP_DESCRIBE,
-                               .request = &rq,
-                               .response = &rs};
-
-    streams_group_describe_request_init(&rq);
-    rq.group_ids = names_of(c, b);
-    TRY(client_do(c->client, &call, c->arena));
-    for (int32_t i = 0; i < rs.groups.len; i++) {
-        struct group_view_group *g = group_answered(
-            b, rs.groups.at[i].group_id, rs.groups.at[i].error_code, rs.groups.at[i].error_message);
-        if (g != NULL) {
-            take_streams(c, g, &rs.groups.at[i]);
-        }
-    }
-    return OK;
-}
+DEFINE_DESCRIBER(classic, GROUP_CLASSIC, describe_groups, groups)
+DEFINE_DESCRIBER(consumer, GROUP_CONSUMER, consumer_group_describe, group_ids)
+DEFINE_DESCRIBER(share, GROUP_SHARE, share_group_describe, group_ids)
+DEFINE_DESCRIBER(streams, GROUP_STREAMS, streams_group_describe, group_ids)
 
 enum err group_view_members(struct cli *c, struct group_view *v, uint32_t parts)
 {
     static const struct {
         group_wanted *wanted;
         group_ask *ask;
-    } kinds[] = {{is_classic, ask_classic},
-                 {is_consumer, ask_consumer},
-                 {is_share, ask_share},
-                 {is_streams, ask_streams}};
+    } kinds[] = {{is_classic, describe_classic},
+                 {is_consumer, describe_consumer},
+                 {is_share, describe_share},
+                 {is_streams, describe_streams}};
 
     for (int32_t i = 0; i < v->count; i++) {
         v->groups[i].member_count = is_memberless(&v->groups[i], parts) ? 0 : -1;
