@@ -15,8 +15,8 @@
 #include "broker/cluster/identity.h"
 
 #include "base/crc32c.h"
+#include "base/durable_file.h"
 #include "base/log.h"
-#include "broker/core/small_file.h"
 
 #include <stdio.h>
 

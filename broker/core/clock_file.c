@@ -9,9 +9,9 @@
 #include "broker/core/clock_file.h"
 
 #include "base/crc32c.h"
+#include "base/durable_file.h"
 #include "base/log.h"
 #include "broker/core/node.h"
-#include "broker/core/small_file.h"
 #include "storage/store.h"
 
 #include <stdio.h>

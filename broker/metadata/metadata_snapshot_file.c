@@ -3,13 +3,13 @@
  * FORMAT   v2 batches with consecutive offsets from 0: a SnapshotHeader control record, the records that rebuild the state
  *          (broker/metadata/metadata_state.h), and a SnapshotFooter control record. A control record's key is its version (0)
  *          and type, 16 bits each. The checksums, the consecutive offsets and the footer prove that a file is complete.
- * SAFETY   Write a temporary file, fsync it, rename it, fsync the directory: a crash after any step is safe. Each attempt creates
- *          a new temporary file, because a file's contents cannot be trusted after a failed fsync.
+ * SAFETY   As in base/durable_file.c: each attempt writes a new temporary file, which is synced and then renamed.
  * OWNER    The calling thread; images are read-only.
  * LIMITS   A batch holds at most SNAPSHOT_BATCH_BYTES plus one record, so memory use does not grow with the metadata.
  */
 #include "broker/metadata/metadata_snapshot_file.h"
 
+#include "base/durable_file.h"
 #include "base/mem.h"
 #include "broker/metadata/metadata_apply.h"
 #include "broker/metadata/metadata_encode.h"
@@ -138,51 +138,40 @@ static void output_all(struct output *o, const struct metadata_snapshot *s)
     output_control(o, CONTROL_SNAPSHOT_FOOTER, &snapshot_footer_record_message, &footer);
 }
 
-static enum err write_file(struct env *env, const char *path, const struct metadata_snapshot *s,
-                           uint64_t *bytes)
+static enum err fill_file(void *context, int file)
 {
-    struct output o = {.env = env,
-                       .options = batch_builder_options_default(),
-                       .state = {.of = s, .add = output_record}};
+    struct output *o = context;
+    const struct metadata_snapshot *s = o->state.of;
 
-    TRY(env_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_EXCLUSIVE, &o.file));
-    o.options.attributes = BATCH_LOG_APPEND_TIME;
-    o.options.append_time_ms = s->now_ms;
-    o.options.leader_epoch = s->id.epoch;
-    batch_builder_init(&o.batch, METADATA_BATCH_BYTES_MAX);
-    arena_init(&o.state.arena, SNAPSHOT_ARENA_BYTES);
-    buf_init(&o.bytes, METADATA_BATCH_BYTES_MAX + BATCH_HEADER_BYTES);
-    output_all(&o, s);
-    enum err e = o.state.err == OK ? env_sync(env, o.file) : o.state.err;
-    enum err closed = env_close(env, o.file);
-    buf_deinit(&o.bytes);
-    arena_deinit(&o.state.arena);
-    batch_builder_deinit(&o.batch);
-    *bytes = o.at;
-    return e == OK ? closed : e;
+    o->file = file;
+    o->options = batch_builder_options_default();
+    o->options.attributes = BATCH_LOG_APPEND_TIME;
+    o->options.append_time_ms = s->now_ms;
+    o->options.leader_epoch = s->id.epoch;
+    batch_builder_init(&o->batch, METADATA_BATCH_BYTES_MAX);
+    arena_init(&o->state.arena, SNAPSHOT_ARENA_BYTES);
+    buf_init(&o->bytes, METADATA_BATCH_BYTES_MAX + BATCH_HEADER_BYTES);
+    output_all(o, s);
+    buf_deinit(&o->bytes);
+    arena_deinit(&o->state.arena);
+    batch_builder_deinit(&o->batch);
+    return o->state.err;
 }
 
 enum err metadata_snapshot_write(struct env *env, const char *data_dir,
                                  const struct metadata_snapshot *s, uint64_t *bytes)
 {
     char dir[ENV_PATH_BYTES], fresh[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
+    struct output o = {.env = env, .state = {.of = s, .add = output_record}};
 
     TRY(path_of(data_dir, "", dir));
     TRY(path_of(data_dir, fresh_name, fresh));
     TRY(path_of_id(data_dir, s->id, path));
     TRY(env_mkdir(env, dir));
     TRY(env_sync_dir(env, data_dir));
-    enum err e = env_unlink(env, fresh); /* left over from an interrupted attempt */
-    if (e != OK && e != ERR_NOT_FOUND) {
-        return e;
-    }
-    e = write_file(env, fresh, s, bytes);
-    if (e != OK) {
-        (void)env_unlink(env, fresh); /* the disk may be full, so free the space */
-        return e;
-    }
-    TRY(env_rename(env, fresh, path));
-    return env_sync_dir(env, dir);
+    TRY(durable_file_write(env, fresh, fill_file, &o));
+    *bytes = o.at;
+    return durable_file_publish(env, fresh, path, dir);
 }
 
 /* ---- reading ---- */
@@ -342,8 +331,7 @@ enum err metadata_snapshot_install(struct env *env, const char *data_dir,
     TRY(path_of_id(data_dir, id, to));
     TRY(read_file(env, from, fn, context, &bytes));
     TRY(env_sync_dir(env, data_dir));
-    TRY(env_rename(env, from, to));
-    return env_sync_dir(env, dir);
+    return durable_file_publish(env, from, to, dir);
 }
 
 /* ---- listing and deleting ---- */

@@ -4,8 +4,8 @@
  */
 #include "broker/security/audit_run.h"
 
+#include "base/durable_file.h"
 #include "base/log.h"
-#include "broker/core/small_file.h"
 #include "storage/store.h"
 
 #include <stdio.h>

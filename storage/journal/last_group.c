@@ -13,15 +13,24 @@
  * ATOMIC   The copy has a temporary name until it is synced, so a copy that is found is complete.
  */
 #include "base/crc32c.h"
+#include "base/durable_file.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
 
 enum { TRIES_MAX = 3 }; /* each attempt uses a new file */
 
-static enum err write_copy(const struct store_recovery *r, int file,
-                           const struct journal_file_header *h, const struct journal_group *g)
+struct group_copy {
+    struct env *env;
+    const struct journal_file_header *header;
+    const struct journal_group *group;
+};
+
+static enum err write_copy(void *context, int file)
 {
+    const struct group_copy *c = context;
+    const struct journal_file_header *h = c->header;
+    const struct journal_group *g = c->group;
     uint8_t header[JOURNAL_BLOCK_BYTES], group[JOURNAL_GROUP_HEADER_BYTES];
     static const uint8_t zeroes[JOURNAL_BLOCK_BYTES];
 
@@ -39,23 +48,7 @@ static enum err write_copy(const struct store_recovery *r, int file,
         {group, sizeof(group)},
         {(uint8_t *)(uintptr_t)g->entries.at, g->entries.len},
         {(uint8_t *)(uintptr_t)zeroes, journal_padded(g->bytes) - g->bytes}};
-    TRY(env_write(r->env, file, slices, COUNT_OF(slices), 0));
-    return env_sync(r->env, file);
-}
-
-static enum err write_file(const struct store_recovery *r, const char *path,
-                           const struct journal_file_header *h, const struct journal_group *g)
-{
-    int file;
-
-    TRY(env_open(r->env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_EXCLUSIVE, &file));
-    enum err e = write_copy(r, file, h, g);
-    enum err closed = env_close(r->env, file);
-    e = e == OK ? closed : e;
-    if (e != OK) {
-        (void)env_unlink(r->env, path);
-    }
-    return e;
+    return env_write(c->env, file, slices, COUNT_OF(slices), 0);
 }
 
 /* The copy is registered before it is written, so that what a failure leaves behind is removed with the other journals. */
@@ -81,11 +74,10 @@ static enum err copy_group(struct store_recovery *r, const struct recovered_file
                    unfinished);
     TRY(recovery_add_file(r, strrchr(path, '/') + 1, &h, &copy));
     for (int tries = 0; e != OK && tries < TRIES_MAX; tries++) {
-        e = write_file(r, unfinished, &h, g);
+        e = durable_file_write(r->env, unfinished, write_copy, &(struct group_copy){r->env, &h, g});
     }
     TRY(e);
-    TRY(env_rename(r->env, unfinished, path));
-    TRY(env_sync_dir(r->env, r->journal_dir));
+    TRY(durable_file_publish(r->env, unfinished, path, r->journal_dir));
     copy->generation = h.generation;
     return OK;
 }

@@ -7,6 +7,7 @@
  */
 #include "storage/journal/quarantine.h"
 
+#include "base/durable_file.h"
 #include "base/mem.h"
 #include "storage/storage_internal.h"
 
@@ -65,6 +66,7 @@ enum err quarantine_order_file(struct quarantine_order *o, const struct journal 
 /* -- writing -- */
 
 struct writer {
+    struct store_recovery *recovery;
     struct env *env;
     const struct quarantine_order *order;
     int file;
@@ -151,8 +153,12 @@ static enum err write_entry(struct writer *w, struct store_recovery *r, struct r
     return OK;
 }
 
-static enum err write_logs(struct writer *w, struct store_recovery *r)
+static enum err write_logs(void *context, int file)
 {
+    struct writer *w = context;
+    struct store_recovery *r = w->recovery;
+
+    w->file = file;
     TRY(write_header(w));
     map_for_each(&r->logs, link)
     {
@@ -165,37 +171,26 @@ static enum err write_logs(struct writer *w, struct store_recovery *r)
             TRY(write_entry(w, r, l, i));
         }
     }
-    TRY(write_group(w));
-    return env_sync(w->env, w->file);
+    return write_group(w);
 }
 
 enum err quarantine_write(struct store_recovery *r, struct quarantine_order *o)
 {
     char path[ENV_PATH_BYTES], unfinished[ENV_PATH_BYTES];
-    struct writer w = {.env = r->env, .order = o, .salt = env_random(r->env)};
+    struct writer w = {.recovery = r, .env = r->env, .order = o, .salt = env_random(r->env)};
 
     (void)snprintf(path, sizeof(path), "%.900s/%" PRIu64 "-%" PRIu32 "-%" PRIu32 ".journal",
                    o->journal_dir, o->incarnation, CORE_ASIDE | o->core, o->number);
     (void)snprintf(unfinished, sizeof(unfinished), "%.*s" JOURNAL_UNFINISHED,
                    (int)(strlen(path) - strlen(".journal")), path);
-    TRY(env_open(r->env, unfinished, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_EXCLUSIVE,
-                 &w.file));
     buf_init(&w.group, SIZE_MAX / 2);
     buf_init(&w.payload, SIZE_MAX / 2);
-    enum err e = write_logs(&w, r);
-    enum err closed = env_close(r->env, w.file);
+    enum err e = durable_file_write(r->env, unfinished, write_logs, &w);
     buf_deinit(&w.group);
     buf_deinit(&w.payload);
-    e = e == OK ? closed : e;
-    if (e == OK) {
-        e = env_rename(r->env, unfinished, path);
-    }
-    if (e != OK) {
-        (void)env_unlink(r->env, unfinished);
-        return e;
-    }
+    TRY(e);
     o->bytes = w.position;
-    return env_sync_dir(r->env, o->journal_dir);
+    return durable_file_publish(r->env, unfinished, path, o->journal_dir);
 }
 
 enum err quarantine_copy(struct env *env, struct quarantine_order *o)

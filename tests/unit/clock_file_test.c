@@ -2,9 +2,9 @@
 #include "broker/core/clock_file.h"
 
 #include "base/crc32c.h"
+#include "base/durable_file.h"
 #include "base/log.h"
 #include "broker/config/config.h"
-#include "broker/core/small_file.h"
 #include "broker/node_life.h"
 #include "storage/store.h"
 #include "tests/harness/test.h"

@@ -1,6 +1,6 @@
 /* tests/unit/retention_test.c: retention by age and by size, and when segment files are deleted. */
 #include "base/crc32c.h"
-#include "broker/core/small_file.h"
+#include "base/durable_file.h"
 #include "protocol/wire.h"
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"

@@ -1,0 +1,17 @@
+/* base/durable_file.h: files that appear complete or not at all, even after a power failure. */
+#pragma once
+
+#include "base/env.h"
+
+/* Blocks. Step 1: creates `temporary` in place of any leftover, calls fill(), and syncs and closes the file. An error removes it. */
+enum err durable_file_write(struct env *env, const char *temporary,
+                            enum err (*fill)(void *context, int file), void *context);
+/* Blocks. Step 2: renames the file to `path`, and syncs `dir`, which holds both names. If the rename fails, the file is removed. */
+enum err durable_file_publish(struct env *env, const char *temporary, const char *path,
+                              const char *dir);
+
+/* Blocks. Replaces the file atomically. The new content is durable on success; an error never leaves a partial file. */
+enum err small_file_write(struct env *env, const char *dir, const char *name, struct bytes content);
+/* Blocks. Reads at most `max` bytes and sets *len to their number. ERR_NOT_FOUND: the file does not exist. */
+enum err small_file_read(struct env *env, const char *dir, const char *name, void *at, size_t max,
+                         size_t *len);
