@@ -158,7 +158,5 @@ struct coordinator_request *transaction_request_new(struct request *rq, const vo
 
 const struct txns *transaction_machine_txns(const struct machine *m)
 {
-    const struct hosted_txns *h = machine_state(m);
-
-    return h == NULL ? NULL : h->txns;
+    return machine_is_active(m) ? ((const struct hosted_txns *)machine_state(m))->txns : NULL;
 }

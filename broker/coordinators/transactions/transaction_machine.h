@@ -16,5 +16,5 @@ struct coordinator_request *transaction_request_new(struct request *rq, const vo
 /* Serves a call, now or later. Rejects it while the coordinator is loading. */
 void transaction_machine_run(struct machine *m, struct coordinator_call *call,
                              txn_operation *operation);
-/* Returns the transactional ids of one partition, or NULL if the machine has no state. */
+/* Returns the transactional ids of one partition, or NULL if its coordinator is loading or stopped. */
 const struct txns *transaction_machine_txns(const struct machine *m);
