@@ -91,7 +91,7 @@ static void checkpoint_rename(const struct plog *l)
 static void rename_synced(struct env *env, struct sync_set *y)
 {
     if (y->count > 0) {
-        sync_set_run(y, env);
+        sync_set_run_offline(y, env);
     }
     for (uint32_t i = 0; i < y->count; i++) {
         (void)env_close(env, y->files[i].file);

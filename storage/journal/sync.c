@@ -23,11 +23,14 @@ struct sync_job {
     struct store_job job;
     struct sync_set set; /* its owners are segments */
     bool bypasses;       /* those of bypassing logs alone */
+    bool is_shutdown;
 };
 
 static void sync_work(struct store_job *j)
 {
-    sync_set_run(&CONTAINER_OF(j, struct sync_job, job)->set, j->env);
+    struct sync_job *y = CONTAINER_OF(j, struct sync_job, job);
+
+    (y->is_shutdown ? sync_set_run_offline : sync_set_run)(&y->set, j->env);
 }
 
 static void sync_drop(struct store_job *j)
@@ -100,6 +103,7 @@ static void start(struct store *s, bool bypasses)
     y->job =
         (struct store_job){.work = sync_work, .done = sync_done, .drop = sync_drop, .store = s};
     y->bypasses = bypasses;
+    y->is_shutdown = s->inline_jobs;
     sync_set_init(&y->set);
     sync_fill(s, &y->set, bypasses);
     if (y->set.count == 0) {

@@ -4,8 +4,9 @@
  *          fdatasync(2). A descriptor opened later may get no error. syncfs(2) reports only failures since its own descriptor was
  *          opened, and on some file systems not even those. So the only proof is to sync each file through the descriptor that
  *          wrote it.
- * SPEED    Synced one by one, hundreds of files would each wait for a file system commit. One syncfs() beforehand does nearly all
- *          of the work; its result is ignored. The files are then synced concurrently, so that they share disk flushes.
+ * SPEED    Synced one by one, hundreds of files would each wait for a file system commit. So they are synced concurrently, and
+ *          share commits and disk flushes. At startup and shutdown, one syncfs() beforehand does nearly all of the work; its result is
+ *          ignored. A running store never calls it, because it also waits for the data of other programs.
  * NAMES    A new file survives a power failure only if the directories on its path were synced. Each directory is synced once. If
  *          that fails, all of its files fail.
  */
@@ -137,16 +138,6 @@ static void sync_file(void *context, uint32_t i)
     }
 }
 
-static void hurry(const struct sync_set *y, struct env *env)
-{
-    for (uint32_t i = 0; y->count > TOGETHER_MIN && i < y->count; i++) {
-        if (y->files[i].file >= 0) {
-            (void)env_sync_all(env, y->files[i].file);
-            return;
-        }
-    }
-}
-
 /* -- directories -- */
 
 struct sorted_name {
@@ -228,9 +219,19 @@ void sync_set_run(struct sync_set *y, struct env *env)
 {
     struct run r = {.set = y, .env = env};
 
-    hurry(y, env);
     env_each(env, y->count, sync_file, &r);
     if (y->name_count > 0) {
         sync_names(&r);
     }
+}
+
+void sync_set_run_offline(struct sync_set *y, struct env *env)
+{
+    for (uint32_t i = 0; y->count > TOGETHER_MIN && i < y->count; i++) {
+        if (y->files[i].file >= 0) {
+            (void)env_sync_all(env, y->files[i].file);
+            break;
+        }
+    }
+    sync_set_run(y, env);
 }

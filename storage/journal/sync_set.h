@@ -36,6 +36,8 @@ enum err sync_set_add(struct sync_set *y, int file, void *owner, const char *dir
 
 /* Syncs everything, and sets the result of each file. */
 void sync_set_run(struct sync_set *y, struct env *env);
+/* The same for logs that take no appends, at startup or shutdown. Faster for many files, but syncs the whole file system. */
+void sync_set_run_offline(struct sync_set *y, struct env *env);
 
 /* Empties the set. The caller closes the descriptors. */
 void sync_set_reset(struct sync_set *y);

@@ -120,7 +120,7 @@ static void replace_checkpoints(struct portion *p)
     list_for_each (&p->checkpoints, link) {
         write_checkpoint(p->env, CONTAINER_OF(link, struct portion_checkpoint, link), &written);
     }
-    sync_set_run(&written, p->env);
+    sync_set_run_offline(&written, p->env);
     close_all(p->env, &written);
     for (uint32_t i = 0; i < written.count; i++) {
         const struct sync_file *f = &written.files[i];
@@ -134,7 +134,7 @@ static void replace_checkpoints(struct portion *p)
 void portion_sync(struct portion *p)
 {
     replace_checkpoints(p);
-    sync_set_run(&p->files, p->env);
+    sync_set_run_offline(&p->files, p->env);
     close_all(p->env, &p->files);
 }
 

@@ -112,3 +112,29 @@ TEST(a_bypass_whose_file_fails_loses_appends_only_when_its_owner_is_told)
     storage_check(h);
     work_end(h, sim);
 }
+
+/* syncfs(2) also writes the data of other programs, which can take seconds. */
+TEST(a_running_store_syncs_only_its_own_files)
+{
+    enum { SEGMENTS = 40 };
+    struct sim *sim;
+    struct storage_host *h = work_host(&sim, 4, NULL);
+    struct sim_disk *disk = sim_node_disk(h->node);
+
+    h->journal_file_bytes = 0;
+    h->memory_bytes = 64 << 20;
+    CHECK_EQ(storage_start(h, 1), OK);
+    sim_disk_fault_add(disk,
+                       &(struct sim_disk_fault){.op = SIM_DISK_SYNC_ALL, .nth = 1, .err = ERR_IO});
+    for (int i = 0; i < SEGMENTS; i++) {
+        CHECK_EQ(storage_append(h, 1, &heavy), OK);
+        storage_settle(h);
+    }
+    CHECK(h->stores[0]->unsynced_segments.len > SEGMENTS / 2);
+    sync_start(h->stores[0]);
+    sim_run_for(sim, US_PER_S);
+    storage_settle(h);
+    CHECK(list_empty(&h->stores[0]->unsynced_segments));
+    CHECK_EQ(sim_disk_fault_count(disk), 0);
+    work_end(h, sim);
+}
