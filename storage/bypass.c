@@ -22,15 +22,14 @@
 #include "storage/bypass_policy.h"
 
 enum {
-    HEAVY_GROUPS = 2,  /* large journal groups in a row that start a bypass */
-    LIGHT_ROUNDS = 16, /* small rounds in a row that end it */
+    HEAVY_GROUPS = 2, /* large journal groups in a row that start a bypass */
     CLOSE_ROUNDS_MAX = 100000,
 };
 
 bool bypass_may_pad(const struct plog *l)
 {
-    return bypass_flows(l) && l->bypass.heavy < LIGHT_ROUNDS && !l->bypass.padding.is_unwanted &&
-           !held_space_is_short(l->store);
+    return bypass_flows(l) && l->bypass.heavy < BYPASS_LIGHT_ROUNDS &&
+           !l->bypass.padding.is_unwanted && !held_space_is_short(l->store);
 }
 
 void bypass_note_group(struct plog *l, uint64_t bytes)
@@ -40,10 +39,12 @@ void bypass_note_group(struct plog *l, uint64_t bytes)
     /* Each bypassing log may need its own block of the journal space that is reserved for SYNCED entries. */
     size_t bypasses_max = journal_kept_bytes(&l->store->journal) / JOURNAL_BLOCK_BYTES;
 
+    l->store->reporter.bytes += bytes;
     if (m->way != BYPASS_NOT || l->store->bypasses.len >= bypasses_max || l->failure != OK ||
         l->role != PLOG_RECORDS) {
         return;
     }
+    l->store->reporter.moderate_bytes += bypass_is_moderate(l->store, bytes) ? bytes : 0;
     m->heavy = bypass_is_heavy(l->store, bytes) ? m->heavy + 1 : 0;
     if (m->heavy >= (bypass_is_crowded(l->store) ? 1 : HEAVY_GROUPS)) {
         *m = (struct bypass){.way = BYPASS_BEGINS};
@@ -123,7 +124,7 @@ static bool choose_goal(struct plog *l)
         return false;
     }
     m->heavy = bypass_is_heavy(l->store, waits) ? 0 : m->heavy + 1;
-    if (m->heavy >= LIGHT_ROUNDS && !m->loose && !m->padding.exists &&
+    if (m->heavy >= BYPASS_LIGHT_ROUNDS && !m->loose && !m->padding.exists &&
         m->reached <= l->journaled.at && fall_back(l)) {
         return false;
     }

@@ -2,7 +2,7 @@
  *
  * COSTS    The journal writes every byte twice, but needs one fsync for all logs. A bypass writes it once, but updates file metadata
  *          in every round, and its producers wait for two fsyncs. So a log bypasses the journal if it alone adds bypass_bytes to a
- *          group, or if it has a fair share of a large load, where the disk's bandwidth limits the rate.
+ *          group. A log with a moderate part of that does so if the disk was measured to be faster that way (bypass_trial.c).
  * LINGER   Producers send again as soon as they get a response. If rounds ran back to back, each would find only half of the bytes
  *          in flight, at the same fixed cost. So a log with little to write waits until its last round is acknowledged, and then
  *          for as many bytes as were in flight, but no longer than a round takes.
@@ -15,18 +15,14 @@
 
 /* Sizes are fractions or multiples of bypass_bytes; the comments give the defaults. */
 enum {
-    FAIR_PART = 20,          /* 26 KB from one log in a group or round: two batches of 16 KB */
-    LARGE_LOAD_QUARTERS = 3, /* 384 KiB from all logs, appended and not yet durable */
-    LARGE_FLUSH_PART = 8,    /* 64 KiB */
-    LARGE_FILE_GROUPS = 16,  /* 8 MiB */
+    MODERATE_PART = 20,     /* 26 KB from one log in a group or round: two batches of 16 KB */
+    LARGE_FLUSH_PART = 8,   /* 64 KiB */
+    LARGE_FILE_GROUPS = 16, /* 8 MiB */
 };
 
 enum {
     READ_RECENTLY_US = 10 * 1000 * 1000,
     WRITTEN_RECENTLY_US = 1000 * 1000,
-    LOADED_US =
-        20 *
-        1000, /* the load varies with each group and round, so a peak is remembered this long */
     CROWDED_US = 100 * 1000,
     LINGER_US_MAX = 2000,
     EXPECTED_SLACK_PART = 8,
@@ -51,7 +47,8 @@ static bool is_within(const struct store *s, uint64_t then_us, uint64_t span_us)
 bool bypass_passes_cache(const struct plog *l, uint64_t bytes)
 {
     const struct store *s = l->store;
-    bool is_large = l->role == PLOG_RECORDS && bytes >= heavy_bytes(s) / LARGE_FLUSH_PART &&
+    uint64_t large_bytes = MIN(heavy_bytes(s), (uint64_t)STORE_BYPASS_BYTES) / LARGE_FLUSH_PART;
+    bool is_large = l->role == PLOG_RECORDS && bytes >= large_bytes &&
                     is_within(s, l->files_written_us, WRITTEN_RECENTLY_US);
 
     return (bypass_flows(l) || is_large) && !is_within(s, l->files_read_us, READ_RECENTLY_US) &&
@@ -93,10 +90,14 @@ bool plog_crowds_out_copies(const struct plog *l, size_t bytes)
             journal_used(j) > j->bytes_max / 8 * USED_EIGHTHS);
 }
 
+bool bypass_is_moderate(const struct store *s, uint64_t bytes)
+{
+    return bytes > heavy_bytes(s) / MODERATE_PART && bytes < heavy_bytes(s);
+}
+
 bool bypass_is_heavy(const struct store *s, uint64_t bytes)
 {
-    return bytes >= heavy_bytes(s) ||
-           (bytes > heavy_bytes(s) / FAIR_PART && is_within(s, s->rounds.loaded_us, LOADED_US));
+    return bypass_is_moderate(s, bytes) ? s->rounds.is_preferred : bytes >= heavy_bytes(s);
 }
 
 /* -- rounds -- */
@@ -104,8 +105,9 @@ bool bypass_is_heavy(const struct store *s, uint64_t bytes)
 void bypass_policy_update(struct store *s)
 {
     struct bypass_rounds *r = &s->rounds;
-    uint64_t load = s->journal.flying.len + s->journal.open.len;
+    bool was_preferred = r->is_preferred;
 
+    r->is_preferred = bypass_is_preferred(s);
     r->due_us = r->waiting_bytes = 0;
     list_for_each (&s->bypasses, link) {
         struct plog *l = CONTAINER_OF(link, struct plog, bypass.link);
@@ -116,11 +118,10 @@ void bypass_policy_update(struct store *s)
             m->acknowledged_at = l->stable.at;
             m->due_us = s->now_us + MIN(r->took_us, (uint64_t)LINGER_US_MAX);
         }
-        load += bypass_flows(l) ? l->end.at - l->stable.at : 0;
+        if (was_preferred && !r->is_preferred && bypass_flows(l)) {
+            m->heavy = BYPASS_LIGHT_ROUNDS; /* a trial has no time to wait for them */
+        }
         r->waiting_bytes += l->flush_busy || !bypass_flows(l) ? 0 : l->end.at - l->flushed_at;
-    }
-    if (load >= heavy_bytes(s) / 4 * LARGE_LOAD_QUARTERS) {
-        r->loaded_us = s->now_us;
     }
 }
 

@@ -101,7 +101,7 @@ struct bypass_rounds {
     uint64_t took_us; /* by the last one */
     uint64_t due_us;  /* when a bypassing log that waits for more appends is due; 0: none waits */
     uint64_t waiting_bytes; /* that the next round could take */
-    uint64_t loaded_us;     /* when the store last had a large load */
+    bool is_preferred;      /* bypass_is_preferred() as of this turn */
 };
 
 /* What a log has besides records (raft_state.c). */
@@ -280,6 +280,7 @@ struct store {
     struct store_loads loads;
     uint32_t flushes; /* logs whose flush is in flight, without those in rounds */
     struct bypass_rounds rounds;
+    struct bypass_reporter reporter;
     struct flush_batch *batch; /* being filled; NULL between turns */
     struct env_slice stage;    /* store_stage() */
     uint64_t ticket_next, ticket_open, ticket_flying, ticket_durable;

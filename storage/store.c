@@ -73,7 +73,7 @@ void store_submit(struct store *s, struct env_lane *lane, struct store_job *j)
 bool store_job_done(struct store *s, struct env_job *job)
 {
     if (job->run != store_job_run) {
-        return held_space_take_request(s, job);
+        return held_space_take_request(s, job) || bypass_report_take(s, job);
     }
     struct store_job *j = CONTAINER_OF(job, struct store_job, job);
     if (j->store != s) {
@@ -340,6 +340,9 @@ enum err store_new(const struct store_config *config, struct store **out)
         e = env_lane_new(s->env, "flush", 1, &s->flush_lane);
     }
     if (e == OK) {
+        e = env_lane_new(s->env, "report", 1, &s->reporter.lane);
+    }
+    if (e == OK) {
         e = recovery_join(s->recovery, s);
     }
     if (e != OK) {
@@ -358,7 +361,10 @@ static void lanes_free(struct store *s)
     if (s->flush_lane != NULL) {
         env_lane_free(s->env, s->flush_lane);
     }
-    s->journal_lane = s->flush_lane = NULL;
+    if (s->reporter.lane != NULL) {
+        env_lane_free(s->env, s->reporter.lane);
+    }
+    s->journal_lane = s->flush_lane = s->reporter.lane = NULL;
 }
 
 /* Logs become shells; chunks that readers hold keep their pool alive. */

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/env.h"
+#include "storage/bypass_report.h"
 
 struct store;
 struct store_recovery;
@@ -21,10 +22,12 @@ struct space_request {
 struct store_group {
     uint32_t count, users;           /* stores that have joined; stores that have not left yet */
     struct store_recovery *recovery; /* owned; kept after startup for deferred logs, or NULL */
+    struct bypass_trial trial;       /* belongs to the core of the first store */
     struct store_member {
         struct env_poller *home;
         struct space_request
             request; /* stored here, because it may outlive the store that sent it */
+        struct bypass_report report; /* likewise */
     } members[STORE_GROUP_MAX];
 };
 

@@ -190,6 +190,7 @@ static void journal_done(struct store *s, struct store_job *j)
     s->stats.groups++;
     s->stats.group_bytes += s->journal.write.len;
     journal_end(&s->journal);
+    bypass_report_end_group(s);
     if (s->journal.write.was_full) {
         (void)snprintf(s->cause, sizeof(s->cause), "no space for a new journal file");
         reserve_lend(s);
@@ -247,6 +248,7 @@ void commit_start(struct store *s)
         return; /* nothing to write, no memory or no free file: a later turn retries */
     }
     s->ticket_flying = s->ticket_next;
+    bypass_report_begin_group(s);
 
     bool wanted = move_logs_in_flight(s);
 

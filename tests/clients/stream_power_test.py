@@ -15,7 +15,7 @@ from node import CLI, Node, Tests, run
 
 SEED, TURNS, PARTITIONS, VARIANTS = 7, 4, 8, 3
 ROUNDS_BEFORE, ROUNDS_MAX = 8, 300
-SETTINGS = ("weir.cores=1", "weir.stream.bytes=65536", "log.segment.bytes=1048576")
+SETTINGS = ("weir.cores=1", "weir.stream.bytes=7000", "log.segment.bytes=1048576")
 ERROR_ROUNDS = 5  # after the disk has refused a write
 
 
@@ -24,7 +24,7 @@ def word(partition, variant):
 
 
 def values_of(variant):
-    """About 8 KB for each partition. Together they are a large load, and none ends at a block boundary."""
+    """About 8 KB for each partition. Each exceeds weir.stream.bytes, and none ends at a block boundary."""
     return [word(partition, variant).encode() * (1501 + 111 * variant + partition) for partition in range(PARTITIONS)]
 
 

@@ -3,7 +3,7 @@
 #include "tests/harness/test.h"
 #include "tests/unit/store_work.h"
 
-/* Three logs with one batch each are a large load, and none of them fills a group. Log 0 holds metadata, and never bypasses the journal. */
+/* One batch is moderate traffic for a log. Log 0 holds metadata, and never bypasses the journal. */
 enum { BYPASS_BYTES = 16000, FIRST = 1, LAST = 3, WARM_ROUNDS = 6, SEGMENT_BYTES = 64 << 20 };
 enum { TURNS_MAX = 1000, TURN_US = 20, OPERATIONS_MAX = 1000, IDLE_US = 1100 * 1000 };
 
@@ -26,6 +26,15 @@ static struct storage_host *started(struct sim **sim, uint64_t seed, int64_t seg
     return h;
 }
 
+/* As after a trial, with no further one due. */
+static void prefer(struct storage_host *h, bool bypass)
+{
+    struct bypass_trial *t = &h->stores[0]->group->trial;
+
+    t->prefers_bypass = bypass;
+    t->pause = UINT32_MAX;
+}
+
 /* Ends early if the machine crashes. */
 static void rounds(struct storage_host *h, int count, int last_log)
 {
@@ -43,6 +52,7 @@ static struct storage_host *bypassing(struct sim **sim, uint64_t seed, int64_t s
 {
     struct storage_host *h = started(sim, seed, segment_bytes);
 
+    prefer(h, true);
     rounds(h, WARM_ROUNDS, LAST);
     for (int i = FIRST; i <= LAST; i++) {
         CHECK_EQ(h->logs[i].log->bypass.way, BYPASS_FLOWS);
@@ -86,12 +96,13 @@ TEST(logs_that_share_a_large_load_are_written_once_and_synced_in_their_round)
     work_end(h, sim);
 }
 
-TEST(the_same_log_alone_stays_in_the_journal)
+TEST(the_same_logs_stay_in_the_journal_if_that_is_preferred)
 {
     struct sim *sim;
     struct storage_host *h = started(&sim, 1, SEGMENT_BYTES);
 
-    rounds(h, WARM_ROUNDS, FIRST);
+    prefer(h, false);
+    rounds(h, WARM_ROUNDS, LAST);
     CHECK_EQ(h->logs[FIRST].log->bypass.way, BYPASS_NOT);
     work_end(h, sim);
 }
@@ -102,7 +113,8 @@ TEST(a_bypass_removes_its_padding_before_it_returns_to_the_journal)
     struct storage_host *h = bypassing(&sim, 1, SEGMENT_BYTES);
 
     CHECK(padding_of(h, FIRST) > 0);
-    rounds(h, 30, FIRST);
+    prefer(h, false);
+    rounds(h, 3, FIRST);
     CHECK_EQ(h->logs[FIRST].log->bypass.way, BYPASS_NOT);
     CHECK(padding_of(h, FIRST) <= 0);
     CHECK_OK(storage_crash_and_restart(h, 1, true));
@@ -192,6 +204,8 @@ static void busy_then_idle(struct storage_host *h)
     sim_run_for(h->sim, IDLE_US);
     storage_settle(h);
     rounds(h, 1, LAST);
+    prefer(h, false);
+    rounds(h, 3, LAST);
 }
 
 TEST(a_kill_or_a_power_loss_at_any_step_of_padded_rounds_loses_nothing)
