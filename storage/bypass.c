@@ -163,6 +163,17 @@ static bool is_synced(const struct plog *l)
     return true;
 }
 
+/* The journal's reserve has one block for each log, so the entry must release all older files that the log holds. A goal from before
+ * the current file would not, and is dropped: the next round chooses a new one. */
+static bool may_use_reserve(struct bypass *m, uint64_t generation)
+{
+    if (m->named_from >= generation || m->named_next != 0) {
+        return false;
+    }
+    m->has_goal = m->goal_from >= generation;
+    return m->has_goal;
+}
+
 /* Adds the SYNCED entry once the files are synced up to the goal. If the journal has no room, a later turn retries. */
 static void add_synced_entry(struct plog *l)
 {
@@ -181,8 +192,8 @@ static void add_synced_entry(struct plog *l)
     ASSERT_SLOW(m->synced || is_synced(l));
 
     struct journal *j = &l->store->journal;
-    if (!journal_wants(j, 0) && m->named_from >= journal_generation(j)) {
-        return; /* the reserved space is for logs that hold an older journal file */
+    if (!journal_wants(j, 0) && !may_use_reserve(m, journal_generation(j))) {
+        return;
     }
     if (plog_journal(l, &(struct journal_entry){.kind = JOURNAL_SYNCED,
                                                 .topic_id = l->key.topic_id,

@@ -121,11 +121,16 @@ static uint64_t bytes_of_new(const struct journal *j, uint64_t need)
     return j->sparing ? bytes_of_small(j, need) : MAX(j->file_bytes, JOURNAL_BLOCK_BYTES + need);
 }
 
+static bool next_file_fits(const struct journal *j, uint64_t need)
+{
+    return spare_for(j, need) != NULL || journal_used(j) + bytes_of_new(j, need) <= j->bytes_max ||
+           list_empty(&j->used);
+}
+
 static bool fits(const struct journal *j, uint64_t need)
 {
     return (j->current != NULL && j->position + need <= j->current->bytes) ||
-           spare_for(j, need) != NULL || journal_used(j) + bytes_of_new(j, need) <= j->bytes_max ||
-           list_empty(&j->used);
+           next_file_fits(j, need);
 }
 
 static size_t open_len(const struct journal *j)
@@ -305,7 +310,10 @@ enum err journal_begin(struct journal *j, bool *begun)
         return OK;
     }
     if (j->current == NULL || j->position + need > j->current->bytes) {
-        TRY(next_file(j, need));
+        size_t wanted = need + (j->sparing ? 0 : journal_kept_bytes(j));
+
+        /* It may be the last file that can be made, so the room for SYNCED entries must be in it. */
+        TRY(next_file(j, next_file_fits(j, wanted) ? wanted : need));
         fresh = true;
     }
     if (!j->kept) {
