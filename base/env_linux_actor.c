@@ -228,6 +228,7 @@ enum env_linux_wait env_linux_actor_wait(int64_t *timeout_us)
 static void *first_main(void *context)
 {
     current = context;
+    env_linux_shorten_slice(); /* a synced write needs three or more wake-ups in a row */
     run_steps(current);
     return NULL;
 }

@@ -60,6 +60,9 @@ void env_linux_write_deinit(struct env_linux *e);
 /* Starts a thread that no signal interrupts, except those of its own faults. Returns 0 or an errno. */
 int env_linux_thread_create(const char *name, size_t stack_bytes, void *(*run)(void *),
                             void *context, pthread_t *out);
+/* Lets the calling thread, and those that it starts, react sooner on a busy machine. Their share of the CPU stays the same. Does
+ * nothing if the kernel refuses, or if the operator chose another scheduling policy. */
+void env_linux_shorten_slice(void);
 
 /* The calling actor takes this job to run it in place, and calls env_linux_lane_resume() later. False: it cannot, or the
  * caller is no actor. */

@@ -29,7 +29,8 @@ enum {
     LANE_WIDTH_MAX = 64,
     EACH_WIDTH_MAX = 32,
     EACH_STEPS_MIN = 4,
-    LOW_NICENESS = 5,               /* about a quarter of a processor that another thread wants */
+    LOW_NICENESS = 5,            /* about a quarter of a processor that another thread wants */
+    SHORT_SLICE_NS = 300 * 1000, /* shorter than the kernel's default, and longer than most steps */
     LOW_SLICE_NS = 4 * 1000 * 1000, /* longer than the kernel's default */
 };
 
@@ -104,20 +105,35 @@ static struct env_job *take_job(struct env_lane *l)
     return job;
 }
 
+/* The kernel's struct sched_attr, which older C libraries lack. */
+struct scheduling {
+    uint32_t size, policy;
+    uint64_t flags;
+    int32_t nice;
+    uint32_t priority;
+    uint64_t runtime, deadline, period;
+};
+
+/* Since Linux 6.12 a waking thread preempts one with a longer slice, if it has not had more than its share. */
+void env_linux_shorten_slice(void)
+{
+    struct scheduling how = {0};
+
+    if (syscall(SYS_sched_getattr, 0, &how, sizeof(how), 0) == 0 && how.policy == SCHED_OTHER) {
+        how.runtime = SHORT_SLICE_NS;
+        (void)syscall(SYS_sched_setattr, 0, &how, 0);
+    }
+}
+
 /* Niceness only limits the thread's share. SCHED_BATCH keeps it from preempting another thread, and since Linux 6.12 the long
  * slice lets another thread preempt it at once. SCHED_IDLE would starve it. If the call fails, the priority stays normal. */
 static void lower_own_priority(void)
 {
-    struct { /* struct sched_attr, which older C libraries lack */
-        uint32_t size, policy;
-        uint64_t flags;
-        int32_t nice;
-        uint32_t priority;
-        uint64_t runtime, deadline, period;
-    } how = {.size = sizeof(how),
-             .policy = SCHED_BATCH,
-             .nice = getpriority(PRIO_PROCESS, 0) + LOW_NICENESS, /* the kernel caps it */
-             .runtime = LOW_SLICE_NS};
+    struct scheduling how = {.size = sizeof(how),
+                             .policy = SCHED_BATCH,
+                             .nice = getpriority(PRIO_PROCESS, 0) +
+                                     LOW_NICENESS, /* the kernel caps it */
+                             .runtime = LOW_SLICE_NS};
 
     (void)syscall(SYS_sched_setattr, 0, &how, 0);
 }
