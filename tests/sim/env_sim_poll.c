@@ -190,6 +190,9 @@ int sim_env_poll(struct env *e, struct env_poller *poller, struct env_event *eve
         return 0;
     }
     ASSERT(max >= 2 && p->doing != SIM_DOING_JOB);
+    if (p->stepping == NULL && timeout_us != 0 && poller->jobs_out > 0) {
+        sim_run_finish_jobs(p); /* a shutdown waits for them, and no actor is left to pass time */
+    }
     bool woken = poller->woken;
     poller->woken = false;
     int count = poll_all(poller, events, max);

@@ -322,6 +322,13 @@ static void lane_finish(struct env_lane *l)
     }
 }
 
+void sim_run_finish_jobs(struct sim_process *p)
+{
+    list_for_each (&p->lanes, link) {
+        lane_finish(CONTAINER_OF(link, struct env_lane, link));
+    }
+}
+
 void sim_env_lane_free(struct env *e, struct env_lane *l)
 {
     struct sim_process *p = sim_process_of(e);
