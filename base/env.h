@@ -132,6 +132,7 @@ struct env_vtable {
     /* a file from a step: never blocks */
     enum err (*read_cached)(struct env *, int file, void *to, size_t len, uint64_t position,
                             size_t *got);
+    bool (*is_cached)(struct env *, int file, uint64_t position, size_t len);
 
     /* names (B) */
     enum err (*resolve)(struct env *, const char *host, struct env_address *out);
@@ -289,6 +290,12 @@ static inline enum err env_read_cached(struct env *e, int file, void *to, size_t
                                        uint64_t position, size_t *got)
 {
     return e->v->read_cached(e, file, to, len, position, got);
+}
+/* Does the page cache hold all of these bytes (len > 0)? Unlike a read that misses, this starts no disk read. It is only a hint, and
+ * true also where the system cannot tell. */
+static inline bool env_is_cached(struct env *e, int file, uint64_t position, size_t len)
+{
+    return e->v->is_cached(e, file, position, len);
 }
 
 /* B. The address of a host name, in figures; port is 0. An address stays as it is. ERR_NOT_FOUND. */

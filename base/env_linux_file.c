@@ -16,6 +16,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
@@ -25,6 +26,7 @@ enum {
     FILE_MODE = 0640,
     FOLDER_MODE = 0750,
     WRITE_SLICES_MAX = 64,
+    CACHED_PAGES_MAX = 1024, /* that env_is_cached() looks at */
     FOLDER_NAMES_BYTES_MAX = 64 << 20
 };
 
@@ -387,6 +389,29 @@ static enum err file_read_cached(struct env *e, int file, void *to, size_t len, 
     return OK;
 }
 
+/* cachestat(2) would be cheaper, but it needs Linux 6.5 and does not see through overlayfs. No page of the mapping is touched. */
+static bool file_is_cached(struct env *e, int file, uint64_t position, size_t len)
+{
+    unsigned char resident[CACHED_PAGES_MAX];
+    size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE), head = position % page_bytes;
+    size_t pages = MIN((head + len + page_bytes - 1) / page_bytes, sizeof(resident));
+    void *at =
+        mmap(NULL, pages * page_bytes, PROT_READ, MAP_SHARED, file, (off_t)(position - head));
+    bool is_cached = true;
+
+    (void)e;
+    if (at == MAP_FAILED) {
+        return true;
+    }
+    if (mincore(at, pages * page_bytes, resident) == 0) {
+        for (size_t i = 0; i < pages && is_cached; i++) {
+            is_cached = (resident[i] & 1) != 0;
+        }
+    }
+    (void)munmap(at, pages * page_bytes);
+    return is_cached;
+}
+
 void env_linux_file_calls(struct env_vtable *v)
 {
     v->open = file_open;
@@ -407,4 +432,5 @@ void env_linux_file_calls(struct env_vtable *v)
     v->lock = file_lock;
     v->space = path_space;
     v->read_cached = file_read_cached;
+    v->is_cached = file_is_cached;
 }

@@ -97,6 +97,18 @@ void *mem_table(size_t bytes)
     return at;
 }
 
+void *mem_huge_page(void)
+{
+    void *at = must_fail() ? NULL : aligned_alloc(MEM_HUGE_PAGE_BYTES, MEM_HUGE_PAGE_BYTES);
+
+    if (at != NULL) {
+        /* Memory that the allocator has used before is still mapped in small pages. */
+        (void)madvise(at, MEM_HUGE_PAGE_BYTES, MADV_DONTNEED);
+        (void)madvise(at, MEM_HUGE_PAGE_BYTES, MADV_HUGEPAGE);
+    }
+    return at;
+}
+
 void *mem_counted_alloc(size_t *sum, size_t bytes)
 {
     struct counted *c = bytes > SIZE_MAX / 2 ? NULL : mem_zalloc(1, sizeof(*c) + bytes);

@@ -23,6 +23,9 @@ enum { MEM_HUGE_PAGE_BYTES = 2 << 20 };
  * MEM_HUGE_PAGE_BYTES on it is aligned, and in huge pages where the system has them: a look does not search the page tables
  * as well, and the disk gets one piece. Free with mem_free(). */
 void *mem_table(size_t bytes);
+/* One huge page where the system has them, else as many small ones. Not cleared, so the first user pays for the page fault. Free
+ * with mem_free(). */
+void *mem_huge_page(void);
 
 /* Cleared memory that is counted: *sum has what it takes until mem_counted_free(), which need not know of whom it is.
  * All blocks of one sum belong to one core. */

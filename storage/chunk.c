@@ -6,6 +6,8 @@
  *          only readers hold it; it dies with the last of them.
  * GROWTH   Until a consumer misses the cache, clean chunks take only a part of the budget. Readers at the tail need no more, and
  *          reused memory is much cheaper than new pages.
+ * BUFFERS  Read-ahead buffers are chunks of one size, in huge pages if the budget allows: the disk fills those at twice the rate, for
+ *          a quarter of the CPU time. They have their own list, so that appends do not evict them before they are read.
  * LIMITS   The pool drops clean chunks until a new one fits. It never refuses: what may be dirty is judged by
  *          plog_has_room(), what may be read at once by the number of loads in flight.
  */
@@ -13,7 +15,18 @@
 
 #include "base/mem.h"
 
-enum { UNMISSED_PART = 8 };
+enum {
+    UNMISSED_PART = 8,
+    BUFFERS_PART = 2, /* of the budget, for all buffers */
+    BUFFERS_MIN = 4,  /* that fit into that part */
+    BUFFERS_MAX = 64,
+    BUFFER_BYTES_MIN = 256 << 10,
+};
+
+static struct list *lru_of(const struct chunk *c)
+{
+    return c->is_buffer ? &c->pool->buffers : &c->pool->clean;
+}
 
 enum err chunk_pool_new(uint32_t core, size_t bytes_max, struct chunk_pool **out)
 {
@@ -25,21 +38,28 @@ enum err chunk_pool_new(uint32_t core, size_t bytes_max, struct chunk_pool **out
     p->core = core;
     p->bytes_max = bytes_max;
     list_init(&p->clean);
+    list_init(&p->buffers);
     *out = p;
     return OK;
 }
 
-static void drop_oldest(struct chunk_pool *p)
+static void drop_oldest(struct list *lru)
 {
-    chunk_uncache(CONTAINER_OF(list_first(&p->clean), struct chunk, lru));
+    chunk_uncache(CONTAINER_OF(list_first(lru), struct chunk, lru));
+}
+
+/* Drops cached chunks, buffers last, until `more` bytes fit into the budget. */
+static void make_room(struct chunk_pool *p, size_t more)
+{
+    while (p->bytes + more > p->bytes_max && p->clean.len + p->buffers.len > 0) {
+        drop_oldest(list_empty(&p->clean) ? &p->buffers : &p->clean);
+    }
 }
 
 void chunk_pool_limit(struct chunk_pool *p, size_t bytes_max)
 {
     p->bytes_max = bytes_max;
-    while (p->bytes > p->bytes_max && !list_empty(&p->clean)) {
-        drop_oldest(p);
-    }
+    make_room(p, 0);
 }
 
 void chunk_pool_free(struct chunk_pool *p)
@@ -47,9 +67,7 @@ void chunk_pool_free(struct chunk_pool *p)
     if (p == NULL) {
         return;
     }
-    while (!list_empty(&p->clean)) {
-        drop_oldest(p);
-    }
+    chunk_pool_limit(p, 0);
     ASSERT(p->dirty_bytes == 0);
     p->closed = true;
     if (p->bytes == 0) {
@@ -57,43 +75,82 @@ void chunk_pool_free(struct chunk_pool *p)
     }
 }
 
-/* The memory of the oldest clean chunk, if it has this size and nobody reads it: allocator and page tables are
- * left alone. */
-static struct chunk *reuse_oldest(struct chunk_pool *p, size_t bytes)
+static struct chunk *init(struct chunk *c, struct chunk_pool *p, uint8_t *memory, size_t bytes)
 {
-    struct chunk *c = CONTAINER_OF(list_first(&p->clean), struct chunk, lru);
+    *c = (struct chunk){.references = 1, .core = p->core, .bytes = bytes, .pool = p};
+    c->at = c->memory = memory;
+    return c;
+}
 
-    if (c->bytes != bytes || c->references > 1) {
-        return NULL;
-    }
+struct chunk *chunk_reuse(struct chunk *c)
+{
+    bool is_buffer = c->is_buffer;
+
+    ASSERT(c->references == 1 && !c->dirty);
     chunk_ref(c);
     chunk_uncache(c);
-    p->bytes -= bytes;
+    init(c, c->pool, c->memory, c->bytes)->is_buffer = is_buffer;
     return c;
 }
 
 struct chunk *chunk_new(struct chunk_pool *p, size_t bytes)
 {
-    size_t limit = p->has_missed ? p->bytes_max
-                                 : MIN(p->bytes_max, p->dirty_bytes + p->bytes_max / UNMISSED_PART);
-    struct chunk *c = NULL;
+    size_t unmissed = p->dirty_bytes + p->buffer_bytes + p->bytes_max / UNMISSED_PART;
+    size_t limit = p->has_missed ? p->bytes_max : MIN(p->bytes_max, unmissed);
 
     ASSERT(bytes > 0);
-    while (c == NULL && p->bytes + bytes > limit && !list_empty(&p->clean)) {
-        c = reuse_oldest(p, bytes);
-        if (c == NULL) {
-            drop_oldest(p);
+    while (p->bytes + bytes > limit && !list_empty(&p->clean)) {
+        struct chunk *oldest = CONTAINER_OF(list_first(&p->clean), struct chunk, lru);
+
+        if (oldest->bytes == bytes && oldest->references == 1) {
+            return chunk_reuse(oldest); /* spares the allocator and the page tables */
         }
+        chunk_uncache(oldest);
     }
-    if (c == NULL && bytes <= SIZE_MAX - sizeof(*c)) {
-        c = mem_alloc(sizeof(*c) + bytes);
-    }
+    make_room(p, bytes);
+    struct chunk *c = bytes <= SIZE_MAX - sizeof(*c) ? mem_alloc(sizeof(*c) + bytes) : NULL;
     if (c == NULL) {
         return NULL;
     }
-    *c = (struct chunk){
-        .references = 1, .core = p->core, .bytes = bytes, .pool = p, .at = (uint8_t *)(c + 1)};
     p->bytes += bytes;
+    return init(c, p, (uint8_t *)(c + 1), bytes);
+}
+
+size_t chunk_buffer_bytes(const struct chunk_pool *p)
+{
+    size_t bytes = MEM_HUGE_PAGE_BYTES;
+
+    while (bytes > p->bytes_max / BUFFERS_PART / BUFFERS_MIN) {
+        bytes /= 2;
+    }
+    return bytes < BUFFER_BYTES_MIN ? 0 : bytes;
+}
+
+bool chunk_buffer_fits(const struct chunk_pool *p)
+{
+    size_t bytes = chunk_buffer_bytes(p);
+
+    return bytes > 0 &&
+           p->buffer_bytes + bytes <= MIN(p->bytes_max / BUFFERS_PART, BUFFERS_MAX * bytes);
+}
+
+struct chunk *chunk_buffer_new(struct chunk_pool *p)
+{
+    size_t bytes = chunk_buffer_bytes(p);
+    struct chunk *c = chunk_buffer_fits(p) ? mem_alloc(sizeof(*c)) : NULL;
+
+    if (c == NULL) {
+        return NULL;
+    }
+    make_room(p, bytes);
+    uint8_t *memory = bytes == MEM_HUGE_PAGE_BYTES ? mem_huge_page() : mem_pages(bytes);
+    if (memory == NULL) {
+        mem_free(c);
+        return NULL;
+    }
+    p->bytes += bytes;
+    p->buffer_bytes += bytes;
+    init(c, p, memory, bytes)->is_buffer = true;
     return c;
 }
 
@@ -112,6 +169,10 @@ void chunk_unref(struct chunk *c)
     struct chunk_pool *p = c->pool;
     ASSERT(c->log == NULL && !c->dirty && p->bytes >= c->bytes);
     p->bytes -= c->bytes;
+    if (c->is_buffer) {
+        p->buffer_bytes -= c->bytes;
+        mem_free(c->memory);
+    }
     mem_free(c);
     if (p->closed && p->bytes == 0) {
         mem_free(p);
@@ -132,14 +193,14 @@ void chunk_cache(struct chunk *c, struct list *log)
         list_insert_before_(log, before->next, &c->in_log);
     }
     c->log = log;
-    list_add_last(&c->pool->clean, &c->lru);
+    list_add_last(lru_of(c), &c->lru);
 }
 
 void chunk_uncache(struct chunk *c)
 {
     ASSERT(c->log != NULL);
     chunk_set_clean(c);
-    list_remove(&c->pool->clean, &c->lru);
+    list_remove(lru_of(c), &c->lru);
     list_remove(c->log, &c->in_log);
     c->log = NULL;
     chunk_unref(c);
@@ -147,11 +208,11 @@ void chunk_uncache(struct chunk *c)
 
 void chunk_set_dirty(struct chunk *c)
 {
-    ASSERT(c->log != NULL);
+    ASSERT(c->log != NULL && !c->is_buffer);
     if (c->dirty) {
         return;
     }
-    list_remove(&c->pool->clean, &c->lru);
+    list_remove(lru_of(c), &c->lru);
     c->dirty = true;
     c->pool->dirty_bytes += c->bytes;
 }
@@ -164,13 +225,13 @@ void chunk_set_clean(struct chunk *c)
     }
     c->dirty = false;
     c->pool->dirty_bytes -= c->bytes;
-    list_add_last(&c->pool->clean, &c->lru);
+    list_add_last(lru_of(c), &c->lru);
 }
 
 void chunk_touch(struct chunk *c)
 {
     if (list_linked(&c->lru)) {
-        list_remove(&c->pool->clean, &c->lru);
-        list_add_last(&c->pool->clean, &c->lru);
+        list_remove(lru_of(c), &c->lru);
+        list_add_last(lru_of(c), &c->lru);
     }
 }

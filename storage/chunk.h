@@ -17,6 +17,8 @@ struct chunk_pool {
     size_t bytes_max;          /* what caching may grow to; dirty and borrowed chunks may pass it */
     size_t bytes, dirty_bytes; /* memory of all chunks, of the dirty ones */
     struct list clean;         /* least recently used first */
+    struct list buffers;       /* cached read-ahead buffers, least recently used first */
+    size_t buffer_bytes;       /* of all read-ahead buffers; part of `bytes` */
     bool has_missed;           /* a consumer has needed bytes that the cache lacked */
     bool closed;               /* goes with its last chunk */
 };
@@ -27,7 +29,8 @@ struct chunk {
     size_t bytes, used; /* room and content; content never changes once it was written */
     struct chunk_pool *pool;
     struct list_link lru; /* linked while it is clean and cached */
-    uint8_t *at;
+    uint8_t *at;          /* the content; `memory`, unless a direct read has aligned it */
+    uint8_t *memory;
 
     /* Of the log that caches it; storage's own. */
     struct list *log;        /* chunks of one log in order of position; NULL: no longer cached */
@@ -37,6 +40,13 @@ struct chunk {
     int64_t next_offset;     /* after its last one */
     bool dirty;              /* holds bytes that are not in the segment file */
     bool closed;             /* nothing is appended any more */
+
+    /* Only for chunks that were loaded from a file (read_ahead.c). */
+    bool wants_next;    /* the next read from it should start a read-ahead */
+    bool is_buffer;     /* from chunk_buffer_new(); `lru` links it in the pool's `buffers` */
+    bool is_finished;   /* a buffer whose last batch was read */
+    uint32_t run_bytes; /* loaded in sequence up to its end, saturating */
+    uint64_t used_us;   /* of a buffer: when it was loaded or last read */
 };
 
 void chunk_ref(struct chunk *c);
@@ -59,6 +69,14 @@ void chunk_pool_free(struct chunk_pool *p);
 
 /* One reference, for the caller. Clean chunks are dropped to stay within the budget. NULL: no memory. */
 struct chunk *chunk_new(struct chunk_pool *p, size_t bytes);
+/* The size of a read-ahead buffer under the current budget; 0: the budget is too small for any. */
+size_t chunk_buffer_bytes(const struct chunk_pool *p);
+/* Is there room for one more buffer? */
+bool chunk_buffer_fits(const struct chunk_pool *p);
+/* As chunk_new(), for a read-ahead buffer. NULL: there is no room or no memory. */
+struct chunk *chunk_buffer_new(struct chunk_pool *p);
+/* Empties a clean, cached chunk that no reader holds, and returns it as if it were new. */
+struct chunk *chunk_reuse(struct chunk *c);
 /* Enters a chunk into a log's list at its place; the list takes the caller's reference. */
 void chunk_cache(struct chunk *c, struct list *log);
 /* Takes it out again and drops that reference. */

@@ -5,58 +5,70 @@
  * PIECES    A piece is verified right after it was read, while it is in the processor's cache. Pieces also bound the kernel's
  *           read-ahead, which grows with the size of a read.
  * JUMPS     A jump reads small pieces, and only the headers of larger batches between the index's sample and the wanted batch.
- * DIRECT    A journal write waits for all reads that the disk has already been given. A direct read gives it one piece and no
- *           read-ahead, and needs no fresh pages of the page cache. It goes through a staging buffer, because chunks are not aligned.
+ * DIRECT    Filling the page cache takes several times the CPU time of a direct read. A direct read goes straight into the chunk,
+ *           whose first batch then begins as far into a block of memory as into a block of the file. No block is read twice, so
+ *           verified bytes are never overwritten. The kernel writes dirty pages back before a direct read, but that can fail and
+ *           leave the only good copy in the page cache. So a direct load that fails is repeated through the page cache.
  */
 #include "storage/load_fill.h"
 
-#include "base/mem.h"
-
 enum {
-    BLOCK_BYTES = 4096,
     PIECES_MAX = 4096,    /* most reads from an index sample to the wanted batch */
     JUMP_PIECES_MAX = 48, /* after so many, a jump reads pieces of the usual size */
 };
 
 /* -- reading -- */
 
+/* Where in the chunk's memory the byte at d->position belongs. */
+static size_t start_of(const struct load *d)
+{
+    size_t padding = -(uintptr_t)d->chunk->memory % LOAD_BLOCK_BYTES;
+
+    return d->direct_file < 0 ? 0 : padding + d->position % LOAD_BLOCK_BYTES;
+}
+
+/* How many bytes from d->position on the chunk's memory can hold. */
+static size_t capacity_of(const struct load *d)
+{
+    const struct chunk *c = d->chunk;
+    size_t rest = d->direct_file < 0 ? 0 : (uintptr_t)(c->memory + c->bytes) % LOAD_BLOCK_BYTES;
+
+    return c->bytes - rest - start_of(d);
+}
+
 /* How many bytes the chunk can get. */
 static size_t room_of(const struct load *d)
 {
-    return (size_t)MIN((uint64_t)d->chunk->bytes, d->limit - d->position);
+    return (size_t)MIN((uint64_t)capacity_of(d), d->limit - d->position);
 }
 
-/* Without memory or a second descriptor, the load uses the page cache. */
-static void direct_begin(struct env *env, struct load *d)
+/* Moves the beginning of the chunk forward in the file, and keeps what was read from there on. */
+static void skip(struct load *d, size_t bytes)
 {
-    uint8_t last;
-    size_t got;
+    const uint8_t *kept = d->chunk->at + MIN(bytes, d->have);
 
-    /* A miss starts a read through the page cache. Asking for one byte keeps that small. */
-    if (!d->has_missed &&
-        env_read_cached(env, d->file, &last, 1, d->position + room_of(d) - 1, &got) == OK) {
-        return;
-    }
-    d->has_missed = true;
-    if (*d->stage == NULL) {
-        *d->stage = d->wants_huge_stage ? mem_table(MEM_HUGE_PAGE_BYTES)
-                                        : mem_pages(LOAD_PIECE_BYTES + BLOCK_BYTES);
-    }
-    if (*d->stage == NULL || env_open(env, d->path, ENV_OPEN_DIRECT, &d->direct_file) != OK) {
-        d->direct_file = -1;
-    }
+    d->position += bytes;
+    d->have -= MIN(bytes, d->have);
+    d->need = 0;
+    d->chunk->at = d->chunk->memory + start_of(d);
+    memmove(d->chunk->at, kept, d->have);
 }
 
+/* Reads whole blocks, so *got may be more than `len`. */
 static enum err read_direct(struct env *env, struct load *d, size_t len, size_t *got)
 {
     uint64_t position = d->position + d->have;
-    size_t head = position % BLOCK_BYTES, all;
-    size_t blocks = (head + len + BLOCK_BYTES - 1) / BLOCK_BYTES;
+    size_t head = position % LOAD_BLOCK_BYTES, all = 0;
+    size_t blocks = (head + len + LOAD_BLOCK_BYTES - 1) / LOAD_BLOCK_BYTES;
 
-    ASSERT(len <= LOAD_PIECE_BYTES);
-    TRY(env_read(env, d->direct_file, *d->stage, blocks * BLOCK_BYTES, position - head, &all));
-    *got = MIN(all - MIN(all, head), len);
-    memcpy(d->chunk->at + d->have, *d->stage + head, *got);
+    if (head == 0 || d->have == 0) { /* otherwise the last read met the end of the file */
+        uint64_t began_us = env_now_us(env);
+
+        TRY(env_read(env, d->direct_file, d->chunk->at + d->have - head, blocks * LOAD_BLOCK_BYTES,
+                     position - head, &all));
+        d->direct_us += env_now_us(env) - began_us;
+    }
+    *got = MIN(all - MIN(all, head), room_of(d) - d->have);
     return OK;
 }
 
@@ -65,6 +77,9 @@ static enum err read_piece(struct env *env, struct load *d, size_t len, size_t *
     uint8_t *to = d->chunk->at + d->have;
     uint64_t position = d->position + d->have;
 
+    if (d->direct_file >= 0) {
+        return read_direct(env, d, len, got);
+    }
     if (!d->has_missed) {
         enum err e = env_read_cached(env, d->file, to, len, position, got);
 
@@ -73,11 +88,10 @@ static enum err read_piece(struct env *env, struct load *d, size_t len, size_t *
             return e;
         }
     }
-    return d->direct_file >= 0 ? read_direct(env, d, len, got)
-                               : env_read(env, d->file, to, len, position, got);
+    return env_read(env, d->file, to, len, position, got);
 }
 
-/* Reads until the chunk has `len` bytes, or all that it can get. */
+/* Reads until the chunk has at least `len` bytes, or all that it can get. */
 static enum err read_up_to(struct env *env, struct load *d, size_t len)
 {
     for (len = MIN(len, room_of(d)); d->have < len;) {
@@ -163,7 +177,7 @@ static enum err measure_first(struct load *d)
         return fail(ERR_CORRUPT, "%s: incomplete batch at position %" PRIu64, d->path, d->position);
     }
     d->need = batch_size(&h);
-    return d->need > d->chunk->bytes ? ERR_LIMIT : OK;
+    return d->need > capacity_of(d) ? ERR_LIMIT : OK;
 }
 
 /* The chunk begins with an incomplete batch. True: it comes before the wanted one, and the load now begins after it. */
@@ -177,9 +191,8 @@ static bool step_over_first(struct load *d)
         batch_size(&h) >= d->limit - d->position) {
         return false;
     }
-    d->position += batch_size(&h);
+    skip(d, batch_size(&h));
     d->expect = batch_next_offset(&h);
-    d->have = d->need = 0;
     return true;
 }
 
@@ -198,10 +211,7 @@ static enum err seek(struct env *env, struct load *d)
             return e;
         }
         if (found > 0) {
-            d->position += found;
-            d->have -= found;
-            d->need = 0;
-            memmove(d->chunk->at, d->chunk->at + found, d->have);
+            skip(d, found);
         }
         if (e == OK) {
             return OK;
@@ -213,6 +223,12 @@ static enum err seek(struct env *env, struct load *d)
     return fail(ERR_CORRUPT, "%s: offset %" PRId64 " was not found", d->path, d->target);
 }
 
+/* May a batch end there in the chunk? */
+static bool fits(const struct load *d, size_t end)
+{
+    return end <= room_of(d) && (end <= d->bytes_max || d->next_offset <= d->target);
+}
+
 /* Verifies the complete batches that were read. Returns how many bytes the chunk needs for the next one; SIZE_MAX: it is
  * corrupt. */
 static size_t verify(struct load *d)
@@ -222,11 +238,15 @@ static size_t verify(struct load *d)
     enum err e;
 
     while ((e = batch_next(&rest, &b)) == OK) {
+        if (!fits(d, d->used + b.bytes.len)) {
+            return d->used + b.bytes.len;
+        }
         if (b.header.base_offset != d->next_offset || !batch_crc_ok(b.bytes)) {
             return SIZE_MAX;
         }
         d->epoch = d->used == 0 ? b.header.leader_epoch : d->epoch;
         d->has_other_epochs = d->has_other_epochs || b.header.leader_epoch != d->epoch;
+        d->largest = MAX(d->largest, b.bytes.len);
         d->used += b.bytes.len;
         d->next_offset = batch_next_offset(&b.header);
     }
@@ -238,14 +258,28 @@ static size_t verify(struct load *d)
                : SIZE_MAX;
 }
 
+/* How far to read when the next batch ends at `need`. A batch that does not fit into the chunk is read again by the next load. So this
+ * stops at the header of that batch, assuming that all are as large as the next one. */
+static size_t next_goal(const struct load *d, size_t need)
+{
+    size_t size = need - d->used;
+    size_t whole = d->used + (MAX(MIN(room_of(d), d->bytes_max), need) - d->used) / size * size;
+
+    return MAX(need, MIN(whole, d->have + d->piece_bytes)) + BATCH_HEADER_BYTES;
+}
+
 /* A read error after the wanted batch ends the chunk early. The load that begins there reports it. */
 static enum err fill(struct env *env, struct load *d)
 {
+    d->position = d->from.position;
+    d->expect = d->from.offset;
+    d->have = d->used = d->need = d->largest = 0;
+    d->has_other_epochs = false;
+    d->chunk->at = d->chunk->memory + start_of(d);
     TRY(seek(env, d));
     d->next_offset = d->expect;
-    for (size_t need = verify(d); need <= room_of(d); need = verify(d)) {
-        if ((d->is_jump && load_has_wanted(d)) ||
-            read_up_to(env, d, MAX(need, d->have + d->piece_bytes)) != OK) {
+    for (size_t need = verify(d); fits(d, need); need = verify(d)) {
+        if ((d->is_jump && load_has_wanted(d)) || read_up_to(env, d, next_goal(d, need)) != OK) {
             break;
         }
     }
@@ -256,16 +290,41 @@ static enum err fill(struct env *env, struct load *d)
     return OK;
 }
 
+/* ERR_AGAIN: the page cache has the bytes. */
+static enum err fill_directly(struct env *env, struct load *d)
+{
+    size_t len = (size_t)MIN((uint64_t)d->chunk->bytes, d->limit - d->from.position);
+    int file;
+
+    ASSERT(d->may_block && d->chunk->bytes > LOAD_SLACK_BYTES);
+    TRY(env_open(env, d->path, ENV_OPEN_DIRECT, &file));
+    enum err e = ERR_AGAIN;
+    if (d->source == LOAD_DIRECT || !env_is_cached(env, file, d->from.position, len)) {
+        d->source = LOAD_DIRECT;
+        d->has_missed = true;
+        d->direct_file = file;
+        e = fill(env, d);
+        d->direct_file = -1;
+    }
+    (void)env_close(env, file); /* nothing was written */
+    return e;
+}
+
 enum err load_fill(struct env *env, struct load *d)
 {
     d->direct_file = -1;
-    if (d->stage != NULL) {
-        direct_begin(env, d);
+    d->need = 0;
+    if (d->source != LOAD_BUFFERED) {
+        enum err e = fill_directly(env, d);
+
+        if (e == OK || (e == ERR_LIMIT && d->need > 0)) {
+            return e;
+        }
+        d->source = LOAD_BUFFERED;
+        d->piece_bytes = LOAD_PIECE_BYTES;
     }
-    enum err e = fill(env, d);
-    if (d->direct_file >= 0) {
-        (void)env_close(env, d->direct_file); /* nothing was written */
-        d->direct_file = -1;
+    if (d->file < 0) {
+        TRY(env_open(env, d->path, ENV_OPEN_WRITE, &d->file));
     }
-    return e;
+    return fill(env, d);
 }

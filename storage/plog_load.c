@@ -4,9 +4,13 @@
  *           epochs in memory here. A batch that fails is neither cached nor served: a read that begins there gets ERR_CORRUPT, and
  *           a read that begins before it ends early.
  * WHERE     The core itself copies from the page cache, up to TURN_BYTES per turn: that is cheaper than waking a helper. Other
- *           loads are jobs, at most LOADS_MAX per core. Unless the disk is idle, consumers of a backlog share one helper of low
- *           priority. While it is busy, a log's only reader also bypasses the page cache, so that producers wait for one piece
- *           at most. Several readers of a log use the page cache, which saves reads.
+ *           loads are jobs, at most LOADS_MAX per core; reads of the same offset share one. While producers write, consumers of a
+ *           backlog share one helper of low priority and read small pieces, so that a journal write waits for one piece at most.
+ * DIRECT    Large or sequential reads of records that the page cache lacks bypass it (load_fill.c), and are read ahead
+ *           (read_ahead.c). The page cache is asked first, because even a read that fails there starts the kernel's read-ahead.
+ * SLOW DISK Where the disk limits the rate, the page cache is worth its CPU time, because it spares later readers the disk. So
+ *           direct reads are timed. On a slow disk only a log's single reader beside producers still reads directly, because the
+ *           kernel's read-ahead would delay their writes.
  * MEMORY    A log's only sequential reader loads into its previous chunk. That memory is likely in the processor's cache, and the
  *           backlog does not evict the chunks that readers at the tail need.
  * JUMPS     A reader of scattered records would not use what follows its batch. In a log that is larger than the cache, such a load
@@ -19,27 +23,27 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/load_fill.h"
+#include "storage/read_ahead.h"
 
 enum {
     LOAD_BYTES_MAX = 1 << 20, /* unless one batch is larger */
     TURN_BYTES = 1 << 20,
     /* If a reader trails another by at most 1/FOLLOWER_PART of the cache, the next KEPT_LOADS loads stay cached for it. */
-    FOLLOWER_PART = 4,
+    FOLLOWER_PART = 2,
     KEPT_LOADS = 64,
-    COLD_LOADS = 16,
     JUMP_BYTES_MIN = 16 << 10,
-    HUGE_STAGE_PART =
-        16, /* direct reads use a huge page only if the cache is at least this many times larger */
+    DIRECT_BYTES_MIN = 64 << 10,
+    /* A disk counts as slow for SLOW_US after SLOW_BYTES in a row came at less than SLOW_BYTES_PER_US. */
+    SLOW_BYTES = 32 << 20,
+    SLOW_BYTES_PER_US = 200,
+    SLOW_US = 30 * 1000 * 1000,
 };
 
 static void load_work(struct store_job *j)
 {
     struct load *d = CONTAINER_OF(j, struct load, job);
 
-    j->err = d->file >= 0 ? OK : env_open(j->env, d->path, ENV_OPEN_WRITE, &d->file);
-    if (j->err == OK) {
-        j->err = load_fill(j->env, d);
-    }
+    j->err = load_fill(j->env, d);
     if (j->err == ERR_NOT_FOUND) {
         j->err = fail(ERR_CORRUPT, "%s is missing", d->path);
     }
@@ -86,6 +90,15 @@ static bool is_near_tail(const struct load *d)
     return d->log->flushed_at - (d->segment->at + d->position) <= d->log->store->chunks->bytes_max;
 }
 
+/* A reader has shown that it is sequential when it has read half a buffer in at least two loads. */
+static bool wants_read_ahead(const struct load *d, const struct chunk *c)
+{
+    size_t buffer_bytes = chunk_buffer_bytes(c->pool);
+
+    return d->source == LOAD_DIRECT && d->run_bytes > 0 && c->run_bytes >= buffer_bytes / 2 &&
+           d->largest + LOAD_BLOCK_BYTES <= buffer_bytes;
+}
+
 static void cache(struct load *d)
 {
     struct plog *l = d->log;
@@ -97,12 +110,12 @@ static void cache(struct load *d)
     c->log_at = d->segment->at + d->position;
     c->base_offset = d->expect;
     c->next_offset = d->next_offset;
+    c->run_bytes = (uint32_t)MIN((uint64_t)d->run_bytes + c->used, (uint64_t)UINT32_MAX);
+    c->wants_next = wants_read_ahead(d, c);
+    c->used_us = c->is_buffer ? env_now_us(l->store->env) : 0;
     chunk_cache(c, &l->chunks);
     l->loads.end_at = c->log_at + c->used;
     l->loads.end_offset = c->next_offset;
-    if (!d->is_jump) {
-        l->loads.cold_count = d->has_missed ? COLD_LOADS : MAX(l->loads.cold_count, 1u) - 1;
-    }
     /* Writing through the page cache costs producers. It does not help a reader that is far behind and reads from the disk. */
     if (!d->has_missed || is_near_tail(d)) {
         l->files_read_us = l->store->now_us;
@@ -119,11 +132,28 @@ static void load_release(struct load *d)
     mem_free(d);
 }
 
+static void resume_first(struct list *queue, enum err e)
+{
+    struct read_wait *w = CONTAINER_OF(list_take(queue), struct read_wait, link);
+
+    w->resume(w, e);
+}
+
+static void resume_all(struct list *queue, enum err e)
+{
+    while (!list_empty(queue)) {
+        resume_first(queue, e);
+    }
+}
+
 static void load_drop(struct store_job *j)
 {
     struct load *d = CONTAINER_OF(j, struct load, job);
 
-    d->work->wait.resume(&d->work->wait, ERR_CLOSED);
+    if (d->work != NULL) {
+        d->work->wait.resume(&d->work->wait, ERR_CLOSED);
+    }
+    resume_all(&d->followers, ERR_CLOSED);
     load_release(d);
 }
 
@@ -143,6 +173,12 @@ static enum err accept_result(struct store *s, struct load *d, enum err e, const
     struct plog *l = d->log;
 
     if (d->segment->log == NULL || d->cut_count != l->cut_count || l->gone) {
+        return OK;
+    }
+    if (d->work == NULL) {
+        if (e == OK && verify_epochs(l, d)) {
+            cache(d);
+        }
         return OK;
     }
     if (e == OK && !verify_epochs(l, d)) {
@@ -165,11 +201,17 @@ static enum err accept_result(struct store *s, struct load *d, enum err e, const
     return e;
 }
 
-static void resume_first(struct list *queue, enum err e)
+/* One fast load outweighs many slow ones, which a busy CPU or new memory can cause too. */
+static void rate_disk(struct store *s, const struct load *d)
 {
-    struct read_wait *w = CONTAINER_OF(list_take(queue), struct read_wait, link);
+    struct store_loads *loads = &s->loads;
+    uint64_t bytes = d->position - d->from.position + d->have;
 
-    w->resume(w, e);
+    loads->slow_bytes = bytes < d->direct_us * SLOW_BYTES_PER_US ? loads->slow_bytes + bytes : 0;
+    if (loads->slow_bytes >= SLOW_BYTES) {
+        loads->slow_until_us = s->now_us + SLOW_US;
+        loads->slow_bytes = 0;
+    }
 }
 
 static void load_done(struct store *s, struct store_job *j)
@@ -179,10 +221,16 @@ static void load_done(struct store *s, struct store_job *j)
 
     s->loads.job_count--;
     s->stats.cold_reads++;
+    if (d->source == LOAD_DIRECT) {
+        rate_disk(s, d);
+    }
     segment_opened(d->segment, s, d->file);
     enum err e = accept_result(s, d, j->err, j->why);
-    w->need = e == ERR_LIMIT ? d->need : 0;
-    w->wait.resume(&w->wait, e == ERR_LIMIT ? OK : e);
+    if (w != NULL) {
+        w->need = e == ERR_LIMIT ? d->need : 0;
+        w->wait.resume(&w->wait, e == ERR_LIMIT ? OK : e);
+    }
+    resume_all(&d->followers, OK);
     load_release(d);
     for (size_t n = s->loads.job_queue.len; n > 0 && s->loads.job_count < LOADS_MAX; n--) {
         resume_first(&s->loads.job_queue, OK);
@@ -248,6 +296,7 @@ static void aim(const struct plog_read *r, const struct chunk *before, struct lo
     const struct index_sample *sample =
         index_find_offset(&g->index, r->next_offset - (r->entries ? 1 : 0));
 
+    d->position = 0;
     d->expect = g->summary.base_offset;
     if (before != NULL) {
         d->position = before->log_at + before->used - g->at;
@@ -262,6 +311,12 @@ static void aim(const struct plog_read *r, const struct chunk *before, struct lo
         d->position = nearest->log_at + nearest->used - g->at;
         d->expect = nearest->next_offset;
     }
+    d->from = (struct damage_place){d->position, d->expect, false};
+}
+
+void load_note_second_reader(struct plog *l)
+{
+    l->loads.keep_count = KEPT_LOADS;
 }
 
 /* Tracks the log's readers. True: this load is the first or continues the last one, and no other reader seems to follow. */
@@ -273,7 +328,7 @@ static bool note_reader(const struct load *d)
 
     if (!continues && at < loads->end_at &&
         loads->end_at - at <= d->log->store->chunks->bytes_max / FOLLOWER_PART) {
-        loads->keep_count = KEPT_LOADS;
+        load_note_second_reader(d->log);
     } else if (loads->keep_count > 0) {
         loads->keep_count--;
     }
@@ -296,55 +351,38 @@ static bool wants_larger_cache(const struct load *d, const struct chunk *before)
             (before == NULL && d->position > 0 && d->log->loads.end_at > 0));
 }
 
-static struct chunk *memory_for(const struct load *d, struct chunk *before, size_t bytes)
+static struct chunk *memory_for(const struct load *d, struct chunk *before)
 {
+    size_t bytes = d->bytes_max + (d->source == LOAD_BUFFERED ? 0 : LOAD_SLACK_BYTES);
+
     d->log->store->chunks->has_missed |= wants_larger_cache(d, before);
     if (!d->is_only_reader || before == NULL || before->dirty || before->references > 1 ||
-        before->bytes < bytes || before->bytes > MAX(bytes, (size_t)LOAD_BYTES_MAX)) {
+        before->is_buffer || before->bytes < bytes ||
+        before->bytes > MAX(bytes, (size_t)LOAD_BYTES_MAX + LOAD_SLACK_BYTES)) {
         return chunk_new(d->log->store->chunks, bytes);
     }
-    chunk_ref(before);
-    chunk_uncache(before);
-    before->used = 0;
-    return before;
+    return chunk_reuse(before);
 }
 
-static struct load *load_new(struct plog_read_work *w, struct segment *g, bool jumps)
+static struct load *load_new(struct segment *g, int64_t target)
 {
-    struct plog *l = w->log;
-    struct plog_read *r = w->read;
-    /* Not for Raft reads: a chunk that ends at the offset may extend past internal entries that are wanted. */
-    struct chunk *before = r->entries || jumps ? NULL : chunk_before(l, g, r->next_offset);
+    struct plog *l = g->log;
     struct load *d = mem_zalloc(1, sizeof(*d));
+    char dir[ENV_PATH_BYTES];
 
     if (d == NULL) {
         return NULL;
     }
     d->job = (struct store_job){
         .work = load_work, .done = load_done, .drop = load_drop, .store = l->store};
-    d->work = w;
+    list_init(&d->followers);
     d->log = l;
     d->segment = g;
     d->file = g->file;
-    d->is_jump = jumps;
-    d->piece_bytes = jumps ? LOAD_JUMP_PIECE_BYTES : LOAD_PIECE_BYTES;
-    d->target = r->next_offset;
-    d->entries = r->entries;
-    d->after = r->next_index;
+    d->piece_bytes = LOAD_PIECE_BYTES;
+    d->target = target;
     d->cut_count = l->cut_count;
     d->limit = MIN(segment_end(g), l->flushed_at) - g->at;
-    aim(r, before, d);
-    d->from = (struct damage_place){d->position, d->expect, false};
-    d->is_only_reader = note_reader(d);
-    if (d->position < d->limit) {
-        d->chunk =
-            memory_for(d, before, (size_t)MIN((uint64_t)load_bytes(w), d->limit - d->position));
-    }
-    if (d->chunk == NULL) {
-        mem_free(d);
-        return NULL;
-    }
-    char dir[ENV_PATH_BYTES];
     plog_dir(l, dir);
     segment_path(dir, &g->name, ".log", d->path);
     l->users++;
@@ -352,29 +390,70 @@ static struct load *load_new(struct plog_read_work *w, struct segment *g, bool j
     return d;
 }
 
-/* -- on the core or as a job -- */
+/* -- through the page cache or directly -- */
 
-/* A read that misses the page cache starts the kernel's read-ahead, which the backlog lane does not limit. So after a miss a log is
- * left to the jobs. One hit does not end that: it may be the work of read-ahead. A jump reads too little for that. */
-static bool may_load_on_core(const struct plog_read_work *w, const struct segment *g, bool jumps)
+bool load_is_cached(const struct segment *g, uint64_t at, uint64_t len)
 {
-    if (w->read->at_once) {
-        return g->file >= 0;
-    }
-    return g->file >= 0 && (jumps || w->log->loads.cold_count == 0) && w->need <= LOAD_BYTES_MAX;
+    return g->file >= 0 && env_is_cached(g->log->store->env, g->file, at - g->at, (size_t)len);
 }
 
-/* True: the read can continue. False: `d` is unchanged, and a job finds out what is missing or wrong. */
+bool load_prefers_direct(const struct plog *l, int64_t offset)
+{
+    const struct store *s = l->store;
+    bool is_single = offset == l->loads.end_offset && l->loads.keep_count == 0;
+
+    return l->role == PLOG_RECORDS && l->failure == OK &&
+           (s->now_us >= s->loads.slow_until_us || (s->loads.is_disk_busy && is_single));
+}
+
+/* Small and scattered reads use the page cache, which keeps their bytes for the next one. */
+static enum load_source source_of(const struct load *d)
+{
+    bool is_bulk = d->run_bytes > 0 || d->work->read->bytes_max >= LOAD_PIECE_BYTES;
+
+    if (!is_bulk || d->is_jump || !load_prefers_direct(d->log, d->target) ||
+        d->limit - d->position < DIRECT_BYTES_MIN ||
+        load_is_cached(d->segment, d->segment->at + d->position, d->bytes_max)) {
+        return LOAD_BUFFERED;
+    }
+    return d->file >= 0 ? LOAD_DIRECT : LOAD_UNDECIDED;
+}
+
+/* Decides where the load begins and how it reads. Returns the chunk that it continues, or NULL. */
+static struct chunk *plan(struct load *d, struct plog_read_work *w)
+{
+    const struct plog_read *r = w->read;
+    struct chunk *before = NULL;
+
+    d->work = w;
+    d->entries = r->entries;
+    d->after = r->next_index;
+    d->is_jump = is_jump(w, d->segment);
+    if (d->is_jump) {
+        d->piece_bytes = LOAD_JUMP_PIECE_BYTES;
+    } else {
+        before = chunk_before(d->log, d->segment, r->next_offset);
+        d->run_bytes = before == NULL ? 0 : before->run_bytes;
+    }
+    /* A chunk that ends at the offset may extend past internal entries that a Raft read wants. */
+    before = r->entries ? NULL : before;
+    aim(r, before, d);
+    if (d->position < d->limit) {
+        d->bytes_max = (size_t)MIN((uint64_t)load_bytes(w), d->limit - d->position);
+        d->source = source_of(d);
+    }
+    return before;
+}
+
+/* -- on the core or as a job -- */
+
+/* True: the read can continue. False: a job finds out what is missing or wrong. */
 static bool load_on_core(struct store *s, struct load *d)
 {
-    struct load before = *d;
     struct plog_read_work *w = d->work;
-
-    if (w->read->at_once && d->chunk->bytes > LOAD_PIECE_BYTES) {
-        return false;
-    }
     enum err e = load_fill(s->env, d);
-    s->loads.turn_bytes += (size_t)(d->position - before.position) + d->have;
+
+    s->loads.turn_bytes += (size_t)(d->position - d->from.position) + d->have;
     if (e == ERR_LIMIT && d->need > d->chunk->bytes) {
         w->need = d->need;
         return true;
@@ -384,58 +463,120 @@ static bool load_on_core(struct store *s, struct load *d)
         cache(d);
         return true;
     }
-    before.has_missed = d->has_missed;
-    if (d->has_missed && !d->is_jump) {
-        d->log->loads.cold_count = COLD_LOADS;
-    }
-    *d = before;
     return false;
 }
 
 /* Replicas, state machines and small reads do not wait behind a backlog. */
-static bool takes_backlog_lane(const struct store *s, const struct load *d)
+static void submit(struct store *s, struct load *d, bool is_for_replica)
 {
-    return !d->entries && !d->is_jump && d->log->role == PLOG_RECORDS &&
-           d->limit - d->position > LOAD_PIECE_BYTES && !s->loads.is_disk_idle &&
-           s->config.backlog_lane != NULL;
-}
-
-static void submit(struct store *s, struct load *d)
-{
-    bool is_backlog = takes_backlog_lane(s, d);
-
-    /* Direct I/O only if the file is already open, so that a job never opens two descriptors. */
-    if (is_backlog && s->loads.is_disk_busy && d->is_only_reader && d->file >= 0) {
-        d->stage = &s->loads.stage;
-        d->wants_huge_stage = s->chunks->bytes_max / HUGE_STAGE_PART >= MEM_HUGE_PAGE_BYTES;
-    }
-    d->piece_bytes = LOAD_PIECE_BYTES; /* also for a jump: one disk read, not one per header */
-    if (s->loads.is_disk_idle && d->log->loads.cold_count > 0 && !d->is_jump) {
-        d->piece_bytes = LOAD_BYTES_MAX; /* the kernel reads further ahead */
-    }
+    d->is_backlog = s->loads.is_disk_busy && s->config.backlog_lane != NULL && !is_for_replica &&
+                    !d->is_jump && d->log->role == PLOG_RECORDS &&
+                    d->limit - d->from.position > LOAD_PIECE_BYTES;
+    /* A jump too: one disk read is cheaper than one per header. */
+    d->piece_bytes =
+        d->source == LOAD_BUFFERED || s->loads.is_disk_busy ? LOAD_PIECE_BYTES : LOAD_BYTES_MAX;
     d->may_block = true;
     s->loads.job_count++;
-    store_submit(s, is_backlog ? s->config.backlog_lane : s->config.read_lane, &d->job);
+    store_submit(s, d->is_backlog ? s->config.backlog_lane : s->config.read_lane, &d->job);
 }
 
-/* NULL: the read need not wait. */
-static struct list *queue_for(struct store *s, const struct plog_read_work *w, bool is_on_core)
+static struct load *running_load(const struct plog *l, int64_t offset)
 {
-    if (w->read->at_once) {
-        return NULL;
+    list_for_each (&l->store->jobs, link) {
+        struct store_job *j = CONTAINER_OF(link, struct store_job, link);
+
+        if (j->work == load_work) {
+            struct load *d = CONTAINER_OF(j, struct load, job);
+
+            if (d->log == l && d->target == offset) {
+                return d;
+            }
+        }
     }
-    if (is_on_core) {
-        return s->loads.turn_bytes >= TURN_BYTES ? &s->loads.turn_queue : NULL;
+    return NULL;
+}
+
+bool load_is_running(const struct plog *l, int64_t offset)
+{
+    return running_load(l, offset) != NULL;
+}
+
+void load_ahead(struct segment *g, const struct chunk *before, uint64_t end, struct chunk *buffer,
+                bool is_for_replica)
+{
+    struct load *d = load_new(g, before->next_offset);
+
+    if (d == NULL) {
+        chunk_unref(buffer);
+        return;
     }
-    return s->loads.job_count >= LOADS_MAX ? &s->loads.job_queue : NULL;
+    ASSERT(g->at <= before->log_at && before->log_at + before->used < end);
+    ASSERT(end - g->at <= d->limit);
+    d->chunk = buffer;
+    d->bytes_max = buffer->bytes;
+    d->position = before->log_at + before->used - g->at;
+    d->limit = end - g->at;
+    d->from = (struct damage_place){d->position, before->next_offset, false};
+    d->run_bytes = before->run_bytes;
+    d->source = g->file >= 0 ? LOAD_DIRECT : LOAD_UNDECIDED;
+    d->is_only_reader = note_reader(d);
+    submit(g->log->store, d, is_for_replica);
+}
+
+/* Where the read waits before anything is planned; NULL: nowhere. */
+static struct list *queue_for(struct store *s, const struct plog_read_work *w,
+                              const struct segment *g)
+{
+    const struct plog_read *r = w->read;
+    struct load *running = r->at_once ? NULL : running_load(w->log, r->next_offset);
+
+    if (running != NULL && !(running->is_backlog && r->entries)) {
+        return &running->followers;
+    }
+    return !r->at_once && g->file >= 0 && s->loads.turn_bytes >= TURN_BYTES ? &s->loads.turn_queue
+                                                                            : NULL;
+}
+
+static bool may_load_on_core(const struct load *d)
+{
+    const struct plog_read_work *w = d->work;
+
+    return d->file >= 0 && d->source == LOAD_BUFFERED &&
+           (w->read->at_once ? d->bytes_max <= LOAD_PIECE_BYTES : w->need <= LOAD_BYTES_MAX);
+}
+
+/* Takes over `d`. Results as for load_start(). */
+static enum err run(struct store *s, struct load *d, struct chunk *before, bool *is_done)
+{
+    struct plog_read_work *w = d->work;
+    bool is_on_core = may_load_on_core(d);
+    bool may_submit = !w->read->at_once && s->loads.job_count < LOADS_MAX;
+
+    if (is_on_core || may_submit) {
+        d->is_only_reader = note_reader(d);
+        d->chunk = d->position < d->limit ? memory_for(d, before) : NULL;
+        if (d->chunk == NULL) { /* a failed log's unflushed records are in no file */
+            load_release(d);
+            return w->log->failure != OK ? w->log->failure
+                                         : fail(ERR_NOMEM, "out of memory for reading a log");
+        }
+    }
+    *is_done = is_on_core && load_on_core(s, d);
+    if (!*is_done && may_submit) {
+        submit(s, d, d->entries);
+        return OK;
+    }
+    load_release(d);
+    if (!*is_done && !w->read->at_once) {
+        list_add_last(&s->loads.job_queue, &w->wait.link);
+    }
+    return *is_done || !w->read->at_once ? OK : ERR_AGAIN;
 }
 
 enum err load_start(struct plog_read_work *w, struct segment *g, bool *is_done)
 {
     struct store *s = w->log->store;
-    bool jumps = is_jump(w, g);
-    bool is_on_core = may_load_on_core(w, g, jumps);
-    struct list *queue = queue_for(s, w, is_on_core);
+    struct list *queue = queue_for(s, w, g);
 
     *is_done = false;
     if (queue != NULL) {
@@ -446,24 +587,13 @@ enum err load_start(struct plog_read_work *w, struct segment *g, bool *is_done)
         return fail(ERR_CORRUPT, "offset %" PRId64 " is not in any segment file",
                     w->read->next_offset);
     }
-    struct load *d = load_new(w, g, jumps);
-    if (d == NULL) { /* a failed log's unflushed records are in no file */
-        return w->log->failure != OK ? w->log->failure
-                                     : fail(ERR_NOMEM, "out of memory for reading a log");
+    struct load *d = load_new(g, w->read->next_offset);
+    if (d == NULL) {
+        return fail(ERR_NOMEM, "out of memory for reading a log");
     }
     segment_file_touch(g, s);
-    *is_done = is_on_core && load_on_core(s, d);
-    if (*is_done || w->read->at_once) {
-        load_release(d);
-        return *is_done ? OK : ERR_AGAIN;
-    }
-    if (s->loads.job_count >= LOADS_MAX) {
-        load_release(d);
-        list_add_last(&s->loads.job_queue, &w->wait.link);
-        return OK;
-    }
-    submit(s, d);
-    return OK;
+    struct chunk *before = plan(d, w);
+    return run(s, d, before, is_done);
 }
 
 void loads_run(struct store *s)
@@ -475,27 +605,22 @@ void loads_run(struct store *s)
     for (size_t n = loads->turn_queue.len; n > 0 && loads->turn_bytes < TURN_BYTES; n--) {
         resume_first(&loads->turn_queue, OK);
     }
+    read_ahead_run(s);
 }
 
-bool loads_are_due(const struct store *s)
+uint64_t loads_deadline_us(const struct store *s)
 {
-    return s->loads.has_resumed || s->loads.turn_queue.len > 0;
+    return s->loads.has_resumed || s->loads.turn_queue.len > 0 ? s->now_us
+                                                               : read_ahead_deadline_us(s);
 }
 
 void loads_drop(struct store *s)
 {
-    while (!list_empty(&s->loads.job_queue)) {
-        resume_first(&s->loads.job_queue, ERR_CLOSED);
-    }
-    while (!list_empty(&s->loads.turn_queue)) {
-        resume_first(&s->loads.turn_queue, ERR_CLOSED);
-    }
-    mem_free(s->loads.stage);
-    s->loads.stage = NULL;
+    resume_all(&s->loads.job_queue, ERR_CLOSED);
+    resume_all(&s->loads.turn_queue, ERR_CLOSED);
 }
 
-void store_disk_use_set(struct store *s, enum store_disk_use use)
+void store_disk_busy_set(struct store *s, bool is_busy)
 {
-    s->loads.is_disk_idle = use == STORE_DISK_IDLE;
-    s->loads.is_disk_busy = use == STORE_DISK_BUSY;
+    s->loads.is_disk_busy = is_busy;
 }

@@ -27,10 +27,8 @@ struct plog_read_work {
 struct log_loads {
     uint64_t end_at;    /* log position at which the last load ended; 0: there was none */
     int64_t end_offset; /* the same as an offset */
-    uint32_t
-        keep_count; /* this many more loads stay cached, because a second reader follows closely */
-    uint32_t
-        cold_count; /* this many more loads run on a helper, because one missed the page cache */
+    /* This many more loads stay cached, because a second reader follows closely. */
+    uint32_t keep_count;
 };
 
 struct store_loads {
@@ -38,18 +36,33 @@ struct store_loads {
     struct list job_queue;  /* struct read_wait: wait for one of the jobs to end */
     size_t turn_bytes;      /* bytes that the core itself has copied since store_commit() */
     struct list turn_queue; /* struct read_wait: wait for the next turn */
-    bool
-        has_resumed; /* reads were resumed in this turn; their callbacks may have left work for the next one */
-    bool is_disk_idle, is_disk_busy; /* set by store_disk_use_set() */
-    uint8_t *stage; /* for direct reads; only jobs of the backlog lane touch it; NULL: none yet */
+    /* Reads were resumed in this turn; their callbacks may have left work for the next one. */
+    bool has_resumed;
+    uint64_t slow_bytes;    /* of the latest direct loads, which were all slow */
+    uint64_t slow_until_us; /* the disk counts as slow until then */
+    bool is_disk_busy;      /* store_disk_busy_set() */
 };
 
 /* Loads the next batches of w->read from `g`, whose index must be loaded. OK with *is_done: they are cached now. OK without it:
  * w->wait is resumed later. ERR_AGAIN: an `at_once` read would have to wait. ERR_CORRUPT, ERR_NOMEM, or the log's failure. */
 enum err load_start(struct plog_read_work *w, struct segment *g, bool *is_done);
-/* Call once per turn of the event loop. Resumes the reads in turn_queue. */
+/* Call once per turn of the event loop. Resumes the reads in turn_queue, and frees unused buffers. */
 void loads_run(struct store *s);
-/* Is another turn needed at once? */
-bool loads_are_due(const struct store *s);
-/* Call when no job runs any more. Resumes all queued reads with ERR_CLOSED, and frees the staging buffer. */
+/* When loads_run() has something to do; UINT64_MAX for never. */
+uint64_t loads_deadline_us(const struct store *s);
+/* Call when no job runs any more. Resumes all queued reads with ERR_CLOSED. */
 void loads_drop(struct store *s);
+
+/* -- for read_ahead.c -- */
+
+/* Starts a job that loads what follows `before` into `buffer`, up to log position `end` at most. It takes the caller's reference. */
+void load_ahead(struct segment *g, const struct chunk *before, uint64_t end, struct chunk *buffer,
+                bool is_for_replica);
+/* Is a job loading this offset? */
+bool load_is_running(const struct plog *l, int64_t offset);
+/* Should a load of this offset bypass the page cache, if that lacks it? */
+bool load_prefers_direct(const struct plog *l, int64_t offset);
+/* Is it known that the page cache has these bytes? `at` is a log position. */
+bool load_is_cached(const struct segment *g, uint64_t at, uint64_t len);
+/* The log's next loads stay cached, because a second reader follows the first closely. */
+void load_note_second_reader(struct plog *l);

@@ -6,6 +6,7 @@
  *          start again, because the log may have changed meanwhile.
  */
 #include "base/mem.h"
+#include "storage/read_ahead.h"
 #include "storage/storage_internal.h"
 
 enum { TRIES_MAX = 64 }; /* times a read may start over */
@@ -244,6 +245,7 @@ static bool try_read(struct plog_read_work *w, enum err *e)
             return true;
         }
         if (collect(r)) {
+            read_ahead_note(r);
             *e = OK;
             return true;
         }
@@ -296,6 +298,7 @@ bool plog_read_start(struct plog_read *r)
     enum err e = judge(r);
     if (e != ERR_AGAIN || collect(r)) {
         r->err = e == ERR_AGAIN ? OK : e;
+        read_ahead_note(r);
         return true;
     }
     struct plog_read_work *w = mem_zalloc(1, sizeof(*w));

@@ -236,8 +236,8 @@ uint64_t store_deadline_us(const struct store *s)
     at = MIN(at, MIN(removal_deadline_us(s), compaction_deadline_us(s)));
     at = MIN(at, MIN(erasure_deadline_us(s), scrub_deadline_us(s)));
     at = MIN(at, MIN(bypass_deadline_us(s), held_space_deadline_us(s)));
-    at = MIN(at, deferred_deadline_us(s));
-    if (s->gathering || loads_are_due(s)) {
+    at = MIN(at, MIN(deferred_deadline_us(s), loads_deadline_us(s)));
+    if (s->gathering) {
         return s->now_us;
     }
     if (commit_will_retry(s) || s->flush_err == ERR_NOSPACE) {

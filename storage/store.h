@@ -49,7 +49,7 @@ struct store_config {
     struct expiry_upgrade upgrade;   /* converts the segment ages of formats 2 and 3 */
     struct store_recovery *recovery; /* of this start; needed */
     struct env_lane *read_lane;      /* shared by all cores: cold reads */
-    struct env_lane *backlog_lane;   /* shared, width 1: store_disk_use_set(); NULL: read_lane */
+    struct env_lane *backlog_lane;   /* shared, width 1: store_disk_busy_set(); NULL: read_lane */
     struct env_lane *slow_lane;      /* shared, width 1: unlink, rename, deferred logs */
     /* Something of the disk changed for the worse or the better; for the log line and metrics. */
     void (*on_state)(void *context, enum err e);
@@ -114,10 +114,8 @@ bool store_is_compacting(const struct store *s);
 /* The compaction under way may take the whole disk, or no longer. Each begins gently. */
 void store_compaction_hurry(struct store *s, bool hurry);
 
-/* Does any core append? Unless the disk is idle, consumers that read a backlog take turns on the backlog lane. While it is
- * busy, they may also bypass the page cache. */
-enum store_disk_use { STORE_DISK_UNKNOWN, STORE_DISK_IDLE, STORE_DISK_BUSY };
-void store_disk_use_set(struct store *s, enum store_disk_use use);
+/* Does any core append? While one does, consumers that read a backlog from the disk take turns on the backlog pool. */
+void store_disk_busy_set(struct store *s, bool is_busy);
 
 /* How much room the disk has. done() is called once, on the core; err is ERR_CLOSED when the store goes first. */
 struct store_space {

@@ -32,11 +32,8 @@ static void appends_counted(struct core_collect *t)
     }
     d->counted_us = now_us;
     /* The last append happened between two counts. "Idle" uses the later one and "busy" the earlier one, so both are certain. */
-    enum store_disk_use use = now_us - d->written_us >= IDLE_US         ? STORE_DISK_IDLE
-                              : now_us - d->written_after_us <= BUSY_US ? STORE_DISK_BUSY
-                                                                        : STORE_DISK_UNKNOWN;
-    store_compaction_hurry(t->home->store, use == STORE_DISK_IDLE);
-    store_disk_use_set(t->home->store, use);
+    store_compaction_hurry(t->home->store, now_us - d->written_us >= IDLE_US);
+    store_disk_busy_set(t->home->store, now_us - d->written_after_us <= BUSY_US);
 }
 
 void idle_disk_look(struct core *c)

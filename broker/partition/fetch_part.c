@@ -214,10 +214,12 @@ static void read_some(struct fetch_part *part, struct partition *p)
     d->read.first_whole = part->first_whole;
     d->read.done = read_done;
     d->read.context = part;
-    if (plog_read_start(&d->read)) {
+    bool is_done = plog_read_start(&d->read);
+    if (!is_done || d->read.next_offset < d->read.offset_end) {
+        idle_disk_look(p->core); /* a backlog may be read ahead, so that no read waits */
+    }
+    if (is_done) {
         read_ended(part, d);
-    } else {
-        idle_disk_look(p->core);
     }
 }
 

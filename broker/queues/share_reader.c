@@ -5,6 +5,7 @@
  */
 #include "broker/queues/share_reader.h"
 
+#include "broker/core/idle_disk.h"
 #include "broker/image/image.h"
 #include "protocol/compression.h"
 #include "storage/producers/transactions.h"
@@ -85,6 +86,9 @@ static enum err read_from(struct share_reader *r, int64_t offset)
                                  .may_jump = !continues,
                                  .done = read_done};
     r->work += BATCH_WORK;
+    if (r->bytes_max == READ_BYTES_MAX) {
+        idle_disk_look(r->partition->core); /* a backlog yields to producers */
+    }
     if (!plog_read_start(&r->read)) {
         r->read_state = SHARE_READ_PENDING;
         return ERR_AGAIN;

@@ -109,6 +109,7 @@ const struct env_vtable sim_vtable = {
     .lock = sim_env_lock,
     .space = sim_env_space,
     .read_cached = sim_env_read_cached,
+    .is_cached = sim_env_is_cached,
     .listen = sim_env_listen,
     .accept = sim_env_accept,
     .resolve = sim_env_resolve,

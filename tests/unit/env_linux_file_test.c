@@ -354,6 +354,29 @@ TEST(a_cached_read_is_right_or_says_again)
     tear_down(&f);
 }
 
+TEST(a_direct_read_sees_bytes_that_only_the_page_cache_has)
+{
+    enum { LEN = 8 * PAGE_BYTES - 10 };
+    struct fixture f = set_up(arena);
+    int file = create(&f, "a"), direct;
+    uint8_t *data = arena_alloc(arena, LEN), *have = mem_pages(LEN);
+    size_t got = 0;
+
+    for (size_t i = 0; i < LEN; i++) {
+        data[i] = (uint8_t)test_random();
+    }
+    write_at(&f, file, (struct bytes){data, LEN}, 0);
+    CHECK_OK(env_open(f.env, path(&f, "a"), ENV_OPEN_DIRECT, &direct));
+    CHECK(env_is_cached(f.env, direct, 100, LEN - 100));
+    CHECK(env_is_cached(f.env, -1, 0, 1)); /* it cannot tell */
+    CHECK_OK(env_read(f.env, direct, have, 8 * PAGE_BYTES, 0, &got));
+    CHECK_BYTES_EQ(((struct bytes){have, got}), ((struct bytes){data, LEN}));
+    mem_free(have);
+    CHECK_OK(env_close(f.env, direct));
+    CHECK_OK(env_close(f.env, file));
+    tear_down(&f);
+}
+
 TEST(a_wrong_descriptor_is_an_error_everywhere)
 {
     struct fixture f = set_up(arena);

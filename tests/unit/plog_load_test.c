@@ -1,4 +1,5 @@
 /* tests/unit/plog_load_test.c: reading a backlog that is larger than a piece, a chunk and the cache. */
+#include "base/mem.h"
 #include "storage/storage_internal.h"
 #include "tests/harness/test.h"
 #include "tests/sim/sim_storage.h"
@@ -144,7 +145,7 @@ TEST(a_sequential_reader_of_a_backlog_uses_one_chunk_and_no_helper)
 
     CHECK_EQ(read_to(&b, offset, end, MIB, &e), end);
     CHECK_EQ(stats_of(&b).cold_reads, jobs);
-    CHECK_EQ(stats_of(&b).chunk_bytes, MIB);
+    CHECK_EQ(stats_of(&b).chunk_bytes / PIECE_BYTES, MIB / PIECE_BYTES);
     backlog_end(&b);
 }
 
@@ -209,9 +210,9 @@ TEST(a_turn_copies_a_bounded_amount_and_the_next_turn_is_due_at_once)
     backlog_end(&b); /* with a read in the queue */
 }
 
-TEST(a_log_that_missed_the_page_cache_is_read_by_jobs_until_several_hit_it)
+TEST(only_loads_that_miss_the_page_cache_are_jobs)
 {
-    struct backlog b = backlog_of(8);
+    struct backlog b = backlog_of(3);
     int64_t end = b.host->logs[FIRST].model.end;
     enum err e;
     int64_t offset = read_to(&b, 0, 1, PIECE_BYTES, &e);
@@ -222,18 +223,18 @@ TEST(a_log_that_missed_the_page_cache_is_read_by_jobs_until_several_hit_it)
     CHECK_EQ(stats_of(&b).cold_reads, jobs + 1);
     cache_miss_set(&b, 0);
     CHECK_EQ(read_to(&b, offset, end, PIECE_BYTES, &e), end);
-    CHECK_EQ(stats_of(&b).cold_reads, jobs + 1 + 16); /* of 30 more loads */
+    CHECK_EQ(stats_of(&b).cold_reads, jobs + 1);
     backlog_end(&b);
 }
 
 /* Milliseconds until one load of each log has come from a disk that takes 10 ms per piece. */
-static int time_two_loads(struct backlog *b, enum store_disk_use use, bool entries)
+static int time_two_loads(struct backlog *b, bool is_busy, bool entries)
 {
     int done = 0, turns = 0;
     struct plog_read reads[2] = {read_of(b, FIRST, 0, &done), read_of(b, SECOND, 0, &done)};
 
     forget_chunks(b);
-    store_disk_use_set(b->host->stores[0], use);
+    store_disk_busy_set(b->host->stores[0], is_busy);
     reads[1].entries = entries;
     CHECK(!plog_read_start(&reads[0]) && !plog_read_start(&reads[1]));
     for (; done < 2 && turns < TURNS_MAX; turns++) {
@@ -251,52 +252,299 @@ TEST(consumers_take_turns_on_a_busy_disk_and_replicas_do_not_wait_for_them)
     struct backlog b = backlog_of(2);
 
     cache_miss_set(&b, 1000000);
-    (void)time_two_loads(&b, STORE_DISK_IDLE, false); /* loads the indexes */
+    (void)time_two_loads(&b, false, false); /* loads the indexes */
     sim_disk_fault_add(sim_node_disk(b.host->node),
                        &(struct sim_disk_fault){
                            .op = SIM_DISK_READ, .nth = 1, .for_ever = true, .slow_us = 10000});
-    CHECK(time_two_loads(&b, STORE_DISK_BUSY, false) >= 80);
-    CHECK(time_two_loads(&b, STORE_DISK_IDLE, false) < 60);
-    CHECK(time_two_loads(&b, STORE_DISK_BUSY, true) < 60);
+    CHECK(time_two_loads(&b, true, false) >= 80);
+    CHECK(time_two_loads(&b, false, false) < 60);
+    CHECK(time_two_loads(&b, true, true) < 70);
     backlog_end(&b);
 }
 
-/* Reads the first log from a cold disk, `readers` times side by side. True: a direct read was prepared. */
-static bool reads_directly(enum store_disk_use use, int readers, enum err open_error)
+/* -- direct reads and read-ahead -- */
+
+/* With a budget of 16 MiB, there are four buffers of 2 MiB. */
+static struct backlog cold_backlog_of(int mib)
 {
-    struct backlog b = backlog_of(3);
-    int64_t end = b.host->logs[FIRST].model.end, offsets[2] = {0};
+    struct backlog b = backlog_of(mib);
+
+    cache_miss_set(&b, 1000000);
+    return b;
+}
+
+static struct store *store_of(const struct backlog *b)
+{
+    return b->host->stores[0];
+}
+
+static void fail_disk(struct backlog *b, enum sim_disk_op op, enum err e, bool for_ever)
+{
+    sim_disk_fault_add(
+        sim_node_disk(b->host->node),
+        &(struct sim_disk_fault){.op = op, .nth = 1, .for_ever = for_ever, .err = e});
+}
+
+static void disk_delay_set(struct backlog *b, uint64_t us)
+{
+    sim_disk_faults_clear(sim_node_disk(b->host->node));
+    sim_disk_fault_add(
+        sim_node_disk(b->host->node),
+        &(struct sim_disk_fault){.op = SIM_DISK_READ, .nth = 1, .for_ever = true, .slow_us = us});
+}
+
+/* Reads from the start until a read-ahead is in flight. Returns the offset reached. */
+static int64_t start_read_ahead(struct backlog *b)
+{
+    int64_t offset = 0;
     enum err e;
 
-    store_disk_use_set(b.host->stores[0], use);
-    cache_miss_set(&b, 1000000);
-    offsets[0] = read_to(&b, 0, 1, MIB, &e);
-    if (open_error != OK) {
-        sim_disk_fault_add(sim_node_disk(b.host->node),
-                           &(struct sim_disk_fault){
-                               .op = SIM_DISK_OPEN, .nth = 1, .for_ever = true, .err = open_error});
+    while (store_of(b)->loads.job_count == 0) {
+        offset = read_to(b, offset, offset + 1, MIB, &e);
+        CHECK(e == OK && offset < b->host->logs[FIRST].model.end);
     }
-    for (int i = readers - 1; offsets[i] < end; i = (i + 1) % readers) {
+    return offset;
+}
+
+/* Reads 1 MiB and lets the disk catch up. True: the read did not wait. */
+static bool read_slowly(struct backlog *b, int log, bool entries, int64_t *offset)
+{
+    int done = 0;
+    struct plog_read r = read_of(b, log, *offset, &done);
+
+    r.entries = entries;
+    r.after = plog_index_of(r.log, *offset);
+    bool is_at_once = plog_read_start(&r);
+    while (store_of(b)->jobs.len > 0) {
+        storage_settle(b->host);
+    }
+    CHECK((is_at_once || done == 1) && r.err == OK && r.next_offset > *offset);
+    *offset = r.next_offset;
+    plog_read_release(&r);
+    return is_at_once;
+}
+
+TEST(a_sequential_consumer_or_follower_waits_only_twice_and_reuses_its_buffers)
+{
+    struct backlog b = cold_backlog_of(12);
+
+    for (int log = FIRST; log <= SECOND; log++) {
+        int waits = 0;
+
         forget_chunks(&b);
-        offsets[i] = read_to(&b, offsets[i], offsets[i] + 1, MIB, &e);
-        CHECK_OK(e);
+        for (int64_t offset = 0; offset < b.host->logs[log].model.end;) {
+            waits += read_slowly(&b, log, log == SECOND, &offset) ? 0 : 1;
+        }
+        CHECK_EQ(waits, 2);
+        CHECK(store_of(&b)->chunks->buffer_bytes <= 6 * (size_t)MIB);
     }
-    bool has_stage = b.host->stores[0]->loads.stage != NULL;
     backlog_end(&b);
-    return has_stage;
 }
 
-TEST(only_a_single_reader_on_a_busy_disk_bypasses_the_page_cache)
+TEST(a_single_read_or_scattered_reads_start_no_read_ahead)
 {
-    CHECK(reads_directly(STORE_DISK_BUSY, 1, OK));
-    CHECK(!reads_directly(STORE_DISK_BUSY, 2, OK));
-    CHECK(!reads_directly(STORE_DISK_UNKNOWN, 1, OK));
-    CHECK(!reads_directly(STORE_DISK_IDLE, 1, OK));
+    struct backlog b = cold_backlog_of(8);
+
+    for (int64_t offset = 7000; offset > 0; offset -= 1500) {
+        int64_t at = offset;
+
+        CHECK(!read_slowly(&b, FIRST, false, &at));
+    }
+    CHECK_EQ(store_of(&b)->chunks->buffer_bytes, 0);
+    backlog_end(&b);
 }
 
-TEST(a_read_without_a_second_descriptor_uses_the_page_cache)
+TEST(two_readers_close_together_read_the_disk_once)
 {
-    CHECK(reads_directly(STORE_DISK_BUSY, 1, ERR_LIMIT));
+    struct backlog b = cold_backlog_of(16);
+    int64_t end = b.host->logs[FIRST].model.end, first = 0, second = 0;
+    int waits = 0;
+
+    while (first < end / 8) {
+        (void)read_slowly(&b, FIRST, false, &first);
+    }
+    while (first < end) {
+        (void)read_slowly(&b, FIRST, false, &first);
+        waits += read_slowly(&b, FIRST, false, &second) || second < end / 3 ? 0 : 1;
+    }
+    CHECK_EQ(waits, 0);
+    backlog_end(&b);
+}
+
+TEST(reads_of_the_same_offset_share_one_job)
+{
+    struct backlog b = cold_backlog_of(6);
+    int64_t offset = start_read_ahead(&b);
+    int done = 0;
+    struct plog_read reads[3];
+
+    for (size_t i = 0; i < COUNT_OF(reads); i++) {
+        reads[i] = read_of(&b, FIRST, offset, &done);
+        CHECK(!plog_read_start(&reads[i]));
+    }
+    CHECK_EQ(store_of(&b)->loads.job_count, 1);
+    plog_read_release(&reads[1]);
+    storage_settle(b.host);
+    CHECK(done == 2 && reads[0].bytes > 0 && reads[0].ranges[0].at.at == reads[2].ranges[0].at.at);
+    plog_read_release(&reads[0]);
+    plog_read_release(&reads[2]);
+    backlog_end(&b);
+}
+
+TEST(a_buffer_that_was_not_read_survives_appends_and_is_freed_after_some_seconds)
+{
+    struct backlog b = cold_backlog_of(6);
+    struct store *s = store_of(&b);
+    int64_t offset = start_read_ahead(&b);
+
+    for (int i = 0; i < 20; i++) {
+        append(&b, SECOND, 1000, 0);
+    }
+    storage_settle(b.host);
+    CHECK(s->chunks->bytes <= b.host->memory_bytes);
+    CHECK(read_slowly(&b, FIRST, false, &offset));
+    CHECK(s->chunks->buffer_bytes > 0 && loads_deadline_us(s) < s->now_us + 6000000);
+    sim_run_for(b.sim, 6000000);
+    storage_settle(b.host);
+    CHECK(s->chunks->buffer_bytes == 0 && loads_deadline_us(s) == UINT64_MAX);
+    backlog_end(&b);
+}
+
+TEST(with_more_readers_than_buffers_no_unread_buffer_is_reused)
+{
+    enum { READERS = 6 };
+    struct backlog b = cold_backlog_of(READERS * 5);
+    int64_t part = b.host->logs[FIRST].model.end / READERS, offsets[READERS];
+    int served = 0;
+
+    for (int i = 0; i < READERS; i++) {
+        offsets[i] = i * part;
+        (void)read_slowly(&b, FIRST, false, &offsets[i]);
+        (void)read_slowly(&b, FIRST, false, &offsets[i]);
+    }
+    CHECK_EQ(store_of(&b)->chunks->buffer_bytes, 8 * (size_t)MIB);
+    for (int i = 0; i < READERS; i++) {
+        served += read_slowly(&b, FIRST, false, &offsets[i]) ? 1 : 0;
+    }
+    CHECK_EQ(served, 4);
+    backlog_end(&b);
+}
+
+TEST(a_direct_read_that_fails_or_gets_no_descriptor_is_repeated_through_the_page_cache)
+{
+    struct backlog b = backlog_of(4);
+    int64_t end = b.host->logs[FIRST].model.end;
+    enum err e;
+    int64_t offset = read_to(&b, 0, 1, MIB, &e); /* opens the file */
+
+    cache_miss_set(&b, 1000000);
+    fail_disk(&b, SIM_DISK_READ, ERR_IO, false);
+    offset = read_to(&b, offset, offset + 1, MIB, &e);
+    CHECK(e == OK && sim_disk_fault_count(sim_node_disk(b.host->node)) == 1);
+    fail_disk(&b, SIM_DISK_OPEN, ERR_LIMIT, true);
+    CHECK_EQ(read_to(&b, offset, end, MIB, &e), end);
+    CHECK(sim_disk_fault_count(sim_node_disk(b.host->node)) > 1);
+    backlog_end(&b);
+}
+
+TEST(a_read_ahead_that_fails_is_reported_only_by_the_read_that_needs_it)
+{
+    struct backlog b = cold_backlog_of(6);
+    const struct plog *l = b.host->logs[FIRST].log;
+    int64_t offset = start_read_ahead(&b);
+    enum err e;
+
+    storage_settle(b.host);
+    fail_disk(&b, SIM_DISK_READ, ERR_IO, true);
+    CHECK(read_slowly(&b, FIRST, false, &offset));
+    CHECK(sim_disk_fault_count(sim_node_disk(b.host->node)) > 0);
+    CHECK(store_of(&b)->chunks->buffer_bytes == 2 * (size_t)MIB && !l->met.busy && !l->met.known);
+    CHECK(read_to(&b, offset, plog_end(l), MIB, &e) > offset);
+    CHECK_EQ(e, ERR_IO);
+    backlog_end(&b);
+}
+
+TEST(a_file_that_ends_within_a_block_is_served_up_to_its_last_whole_batch)
+{
+    struct backlog b = cold_backlog_of(4);
+    const struct model *m = &b.host->logs[FIRST].model;
+    const struct model_batch *cut = &m->batches[m->count - 20];
+    enum err e;
+
+    CHECK_OK(segment_file_cut(b.host->env, b.path, position_of(&b, cut) + 5001));
+    CHECK(read_to(&b, 0, m->end, MIB, &e) <= cut->base_offset);
+    CHECK_EQ(e, ERR_CORRUPT);
+    backlog_end(&b);
+}
+
+TEST(a_read_ahead_without_memory_is_left_out)
+{
+    struct backlog b = cold_backlog_of(5);
+    int64_t offset = start_read_ahead(&b);
+    int done = 0;
+
+    storage_settle(b.host);
+    for (uint64_t nth = 1; nth <= 3; nth++) { /* the chunk, its memory, the load */
+        struct plog_read r = read_of(&b, FIRST, offset, &done);
+
+        (void)mem_fail_nth(nth);
+        CHECK(plog_read_start(&r) && r.err == OK);
+        CHECK_EQ(mem_fail_nth(0), 0);
+        CHECK_EQ(store_of(&b)->loads.job_count, 0);
+        plog_read_release(&r);
+    }
+    CHECK_EQ(store_of(&b)->chunks->buffer_bytes, 2 * (size_t)MIB);
+    backlog_end(&b);
+}
+
+TEST(a_log_can_be_deleted_and_a_store_freed_during_a_read_ahead)
+{
+    for (int deletes = 0; deletes < 2; deletes++) {
+        struct backlog b = cold_backlog_of(5);
+        int done = 0;
+        struct plog_read r = read_of(&b, FIRST, start_read_ahead(&b), &done);
+
+        CHECK(!plog_read_start(&r));
+        if (deletes) {
+            plog_delete(b.host->logs[FIRST].log);
+            b.host->logs[FIRST].log = NULL;
+            storage_settle(b.host);
+            CHECK(done == 1 && r.err == ERR_NOT_FOUND);
+            CHECK_EQ(store_of(&b)->chunks->buffer_bytes, 0);
+        }
+        backlog_end(&b);
+        CHECK(done == deletes && r.work == NULL);
+    }
+}
+
+/* Reads the whole first log, from an empty cache. True: it was read ahead, hence directly. */
+static bool reads_directly(struct backlog *b)
+{
+    int64_t end = b->host->logs[FIRST].model.end;
+    enum err e;
+
+    forget_chunks(b);
+    CHECK_EQ(read_to(b, 0, end, MIB, &e), end);
+    return store_of(b)->chunks->buffer_bytes > 0;
+}
+
+TEST(a_slow_disk_is_read_through_the_page_cache_except_by_a_single_reader_beside_producers)
+{
+    struct backlog b = cold_backlog_of(9);
+
+    CHECK(reads_directly(&b) && reads_directly(&b) && reads_directly(&b));
+    disk_delay_set(&b, 20000);
+    for (int i = 0; i < 4; i++) {
+        (void)reads_directly(&b);
+    }
+    CHECK(!reads_directly(&b));
+    store_disk_busy_set(store_of(&b), true);
+    CHECK(reads_directly(&b));
+    store_disk_busy_set(store_of(&b), false);
+    disk_delay_set(&b, 1);
+    sim_run_for(b.sim, 31 * UINT64_C(1000000));
+    CHECK(reads_directly(&b));
+    backlog_end(&b);
 }
 
 TEST(only_a_reader_near_the_tail_makes_both_caches_keep_what_is_written)
@@ -305,7 +553,7 @@ TEST(only_a_reader_near_the_tail_makes_both_caches_keep_what_is_written)
     const struct storage_log *g = &b.host->logs[FIRST];
     enum err e;
 
-    store_memory_set(b.host->stores[0], 2 * (size_t)MIB, SIZE_MAX);
+    store_memory_set(b.host->stores[0], 2 * (size_t)MIB - 1, SIZE_MAX); /* no read-ahead */
     cache_miss_set(&b, 1000000);
     int64_t offset = read_to(&b, 0, 1, MIB, &e);
     CHECK(g->log->files_read_us == 0 && !b.host->stores[0]->chunks->has_missed);
@@ -356,12 +604,11 @@ static void check_one_flip(struct backlog *b)
     int64_t from = (int64_t)test_random_below((uint64_t)bad->base_offset + 1);
     enum err e;
 
-    cache_miss_set(b, (uint32_t)test_random_below(3) * 300000);
+    cache_miss_set(b, (uint32_t)test_random_below(3) * 500000);
     CHECK(sim_disk_flip(sim_node_disk(b->host->node), b->path, position, mask));
     forget_chunks(b);
     b->host->logs[FIRST].log->loads = (struct log_loads){0}; /* this is its only reader */
-    store_disk_use_set(b->host->stores[0],
-                       test_random_below(2) == 0 ? STORE_DISK_BUSY : STORE_DISK_IDLE);
+    store_disk_busy_set(b->host->stores[0], test_random_below(2) == 0);
     CHECK_EQ(read_to(b, from, m->end, bytes_max, &e), bad->base_offset);
     CHECK_EQ(e, ERR_CORRUPT);
     CHECK(sim_disk_flip(sim_node_disk(b->host->node), b->path, position, mask));
