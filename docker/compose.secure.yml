@@ -9,11 +9,10 @@
 # The web console is at https://localhost:9680, and at 9681 and 9682 for the other nodes. It takes the same users.
 # Inside the containers, `weir` logs in as admin. Containers in the same network connect to weir-1:9092, weir-2:9092 and weir-3:9092.
 # For clients on other machines, set WEIR_HOST for both make-secrets and Compose.
-version: "3.8"
+name: weir-secure
 
 x-node: &node
   image: ${IMAGE:-weir}
-  build: {context: .., dockerfile: docker/Dockerfile}
   restart: unless-stopped
   stop_grace_period: 2m  # a node with thousands of partitions needs more than Docker's 10 s to shut down
   # The password is in a file, so that "docker inspect" does not show it.
@@ -46,31 +45,34 @@ x-cluster: &cluster
 services:
   weir-1:
     <<: *node
+    build: {context: .., dockerfile: docker/Dockerfile}
     environment:
       <<: *cluster
       KAFKA_NODE_ID: 1
       KAFKA_ADVERTISED_LISTENERS: CLIENTS://weir-1:9092,HOST://${WEIR_HOST:-localhost}:9092,NODES://weir-1:9093
-    ports: ["9092:19092", "127.0.0.1:9680:9680"]
+    extends: {file: ports.yml, service: "ports-1${WEIR_HOST:+-public}"}
     volumes:
       - secure-data-1:/var/lib/kafka/data
       - {type: bind, source: "${WEIR_SECRETS:-./secrets}/weir-1", target: /etc/kafka/secrets, read_only: true}
   weir-2:
     <<: *node
+    pull_policy: never  # weir-1 builds or pulls the image
     environment:
       <<: *cluster
       KAFKA_NODE_ID: 2
       KAFKA_ADVERTISED_LISTENERS: CLIENTS://weir-2:9092,HOST://${WEIR_HOST:-localhost}:9093,NODES://weir-2:9093
-    ports: ["9093:19092", "127.0.0.1:9681:9680"]
+    extends: {file: ports.yml, service: "ports-2${WEIR_HOST:+-public}"}
     volumes:
       - secure-data-2:/var/lib/kafka/data
       - {type: bind, source: "${WEIR_SECRETS:-./secrets}/weir-2", target: /etc/kafka/secrets, read_only: true}
   weir-3:
     <<: *node
+    pull_policy: never
     environment:
       <<: *cluster
       KAFKA_NODE_ID: 3
       KAFKA_ADVERTISED_LISTENERS: CLIENTS://weir-3:9092,HOST://${WEIR_HOST:-localhost}:9094,NODES://weir-3:9093
-    ports: ["9094:19092", "127.0.0.1:9682:9680"]
+    extends: {file: ports.yml, service: "ports-3${WEIR_HOST:+-public}"}
     volumes:
       - secure-data-3:/var/lib/kafka/data
       - {type: bind, source: "${WEIR_SECRETS:-./secrets}/weir-3", target: /etc/kafka/secrets, read_only: true}

@@ -5,12 +5,12 @@
 #
 # The web console is at http://localhost:9680, and at 9681 and 9682 for the other nodes.
 # Containers in the same network connect to weir-1:9092, weir-2:9092 and weir-3:9092.
-# For clients on other machines, set WEIR_HOST to the name or address by which they reach this machine.
-version: "3.8"
+# The ports are published on the host's loopback only. For clients on other machines, set WEIR_HOST to the name or address by which
+# they reach this machine. Anyone who can reach it can then read and delete everything.
+name: weir
 
 x-node: &node
   image: ${IMAGE:-weir}
-  build: {context: .., dockerfile: docker/Dockerfile}
   restart: unless-stopped
   stop_grace_period: 2m  # a node with thousands of partitions needs more than Docker's 10 s to shut down
   healthcheck: {test: [CMD, /etc/kafka/docker/health], interval: 5s, timeout: 5s, start_period: 30s}
@@ -28,27 +28,30 @@ x-cluster: &cluster
 services:
   weir-1:
     <<: *node
+    build: {context: .., dockerfile: docker/Dockerfile}
     environment:
       <<: *cluster
       KAFKA_NODE_ID: 1
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://weir-1:9092,HOST://${WEIR_HOST:-localhost}:9092
-    ports: ["9092:19092", "127.0.0.1:9680:9680"]
+    extends: {file: ports.yml, service: "ports-1${WEIR_HOST:+-public}"}
     volumes: ["data-1:/var/lib/kafka/data"]
   weir-2:
     <<: *node
+    pull_policy: never  # weir-1 builds or pulls the image
     environment:
       <<: *cluster
       KAFKA_NODE_ID: 2
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://weir-2:9092,HOST://${WEIR_HOST:-localhost}:9093
-    ports: ["9093:19092", "127.0.0.1:9681:9680"]
+    extends: {file: ports.yml, service: "ports-2${WEIR_HOST:+-public}"}
     volumes: ["data-2:/var/lib/kafka/data"]
   weir-3:
     <<: *node
+    pull_policy: never
     environment:
       <<: *cluster
       KAFKA_NODE_ID: 3
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://weir-3:9092,HOST://${WEIR_HOST:-localhost}:9094
-    ports: ["9094:19092", "127.0.0.1:9682:9680"]
+    extends: {file: ports.yml, service: "ports-3${WEIR_HOST:+-public}"}
     volumes: ["data-3:/var/lib/kafka/data"]
 
 volumes: {data-1: , data-2: , data-3: }

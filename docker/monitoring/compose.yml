@@ -4,7 +4,6 @@
 #
 # Grafana is then at http://localhost:3000 and Prometheus at http://localhost:9090. Neither asks for a login, so both are
 # published on the host's loopback only. Compose resolves the paths below from the folder of the first file.
-version: "3.8"
 
 x-metrics: &metrics
   environment: {KAFKA_WEIR_METRICS_LISTENER: "0.0.0.0:9644"}
